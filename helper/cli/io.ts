@@ -6,6 +6,7 @@
 import { getSystemErrorMap } from 'node:util'
 import { isEigenxError } from '../../sdk/errors.ts'
 import type { ReadLimit } from '../../sdk/node/files.ts'
+import { decodeText } from '../../sdk/node/text.ts'
 import type { readImage } from './registry.ts'
 
 export type Io = {
@@ -72,7 +73,7 @@ export async function listInput(io: Io, path: string): Promise<readonly string[]
 
 /** @throws UsageError */
 export async function readTextInput(io: Io, path: string, limit: ReadLimit): Promise<string> {
-  return new TextDecoder().decode(await readInput(io, path, limit))
+  return decodeText(await readInput(io, path, limit), path === '-' ? 'standard input' : path)
 }
 
 /** A file that may be missing. @throws UsageError */
@@ -82,7 +83,7 @@ export async function readIfThere(
   limit: ReadLimit,
 ): Promise<string | undefined> {
   try {
-    return new TextDecoder().decode(await io.readFile(path, limit))
+    return decodeText(await io.readFile(path, limit), path)
   } catch (cause) {
     if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
     // Any other reason is said as for every file of the command line.

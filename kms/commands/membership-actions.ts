@@ -41,7 +41,12 @@ import { withChain } from './with-chain.ts'
 
 const MAX_POLL_MS = 5000
 const BACKUP = { field: 'a backup', maxBytes: MAX_BACKUP_BYTES }
-const PASSPHRASE = { what: 'the passphrase', field: '--passphrase-file', maxBytes: 1024 }
+const PASSPHRASE = {
+  what: 'the passphrase',
+  field: '--passphrase-file',
+  maxBytes: 1024,
+  verbatim: true,
+}
 const PART = { what: "a custodian's part", field: '--part-file', maxBytes: 1024 }
 const EXPORT = { what: 'the exported share', field: 'file', maxBytes: MAX_EXPORT_CHARS }
 

@@ -8,6 +8,7 @@ import { type KmsConfig, MAX_CONFIG_BYTES, parseKmsConfig } from './operator-tom
 export async function loadKmsConfig(file: string): Promise<KmsConfig> {
   const limit = { field: 'operator.toml', maxBytes: MAX_CONFIG_BYTES }
   const text = await readTextFileBounded(file, limit).catch((cause: unknown) => {
+    if (isEigenxError(cause, 'CONFIG_INVALID')) throw cause
     const problem = isEigenxError(cause)
       ? `${file} is larger than ${MAX_CONFIG_BYTES} bytes.`
       : `Cannot read ${file}.`

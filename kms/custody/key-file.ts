@@ -6,13 +6,21 @@
 import { stat } from 'node:fs/promises'
 import { parseHex } from '../../sdk/bytes.ts'
 import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
-import { readTextFileBounded } from '../../sdk/node/files.ts'
+import { readFileBounded } from '../../sdk/node/files.ts'
+import { decodeText } from '../../sdk/node/text.ts'
 
 const KEY_BYTES = 32
 const MAX_KEY_FILE_BYTES = 1024
 
 /** What a file is for, as refusals say it, and the setting or option that names it. */
-export type SecretFile = { what: string; field: string; maxBytes: number; hint?: string }
+export type SecretFile = {
+  what: string
+  field: string
+  maxBytes: number
+  hint?: string
+  /** Decode as UTF-8 without normalising: a passphrase file must always yield the same key. */
+  verbatim?: boolean
+}
 type KeyFile = Pick<SecretFile, 'what' | 'field'>
 
 /** @returns 32 secret bytes. @throws EigenxError CONFIG_INVALID */
@@ -44,7 +52,9 @@ export async function readSecretFile(path: string, file: SecretFile): Promise<st
   const forbidden = groups.includes(gid) ? 0o037 : 0o077
   if ((mode & forbidden) !== 0)
     throw invalid(file, `${path} is readable by others: run chmod 600 on it`)
-  return readTextFileBounded(path, { field: file.what, maxBytes: file.maxBytes }).catch(refuse)
+  const limit = { field: file.what, maxBytes: file.maxBytes }
+  const bytes = await readFileBounded(path, limit).catch(refuse)
+  return file.verbatim ? new TextDecoder().decode(bytes) : decodeText(bytes, path)
 }
 
 function invalid(

@@ -9,6 +9,7 @@ import { open, realpath, rename, stat, unlink, writeFile } from 'node:fs/promise
 import { dirname, join } from 'node:path'
 import { concatBytes } from '../bytes.ts'
 import { inputTooLarge } from '../errors.ts'
+import { decodeText } from './text.ts'
 
 export type ReadLimit = {
   /** How the refusal calls the input. */
@@ -32,9 +33,9 @@ export function readFileBounded(
   return collectBounded(createReadStream(path, upToLast), limit)
 }
 
-/** @throws as `readFileBounded` */
+/** @throws as `readFileBounded` and `decodeText` */
 export async function readTextFileBounded(path: string, limit: ReadLimit): Promise<string> {
-  return new TextDecoder().decode(await readFileBounded(path, limit))
+  return decodeText(await readFileBounded(path, limit), path)
 }
 
 /** A stream to its end, or to its first byte too many. @throws EigenxError INPUT_TOO_LARGE */
@@ -81,6 +82,19 @@ export async function replaceFile(path: string, content: FileContent, mode: numb
     await file.close().catch(() => undefined)
     await unlink(temporary).catch(() => undefined)
     throw error
+  }
+  await syncFolder(dirname(path))
+}
+
+/** Makes a rename or removal in `path` survive a power loss. @throws Error of the file system */
+export async function syncFolder(path: string): Promise<void> {
+  try {
+    const folder = await open(path, 'r')
+    await folder.sync().finally(() => folder.close())
+  } catch (error) {
+    // Windows, write-only folders and some network file systems cannot sync a folder.
+    const unsupported = ['EACCES', 'EINVAL', 'EISDIR', 'ENOTSUP', 'EPERM']
+    if (!unsupported.includes((error as NodeJS.ErrnoException).code ?? '')) throw error
   }
 }
 

@@ -1,0 +1,47 @@
+/** The one decoder for text files that users save. @module */
+import { configInvalid } from '../errors.ts'
+
+type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
+
+/**
+ * Decodes UTF-8 or UTF-16, drops byte order marks and turns CRLF and CR into LF. Not for content
+ * that must stay byte-exact, such as initdata or a secret's value.
+ * @param name - Names the file in errors, which never quote its content.
+ * @throws EigenxError CONFIG_INVALID for any other encoding, with the first bad line.
+ */
+export function decodeText(bytes: Uint8Array, name: string): string {
+  const encoding = detectEncoding(bytes)
+  const refusal = (before: string, cause: string): Error =>
+    configInvalid(name, `${name}, line ${before.split(/\r\n?|\n/).length}: ${cause}`, {
+      hint: 'Save the file as UTF-8 text.',
+    })
+  let text: string
+  try {
+    text = new TextDecoder(encoding, { fatal: true }).decode(bytes)
+  } catch {
+    text = new TextDecoder(encoding).decode(bytes)
+    // A comment in a legacy code page changes no setting.
+    const significant = name.endsWith('.toml') ? withoutTomlComments(text) : text
+    const bad = significant.indexOf('\ufffd')
+    if (bad >= 0)
+      throw refusal(
+        significant.slice(0, bad),
+        `the encoding is not valid ${encoding.toUpperCase()}`,
+      )
+  }
+  const nul = text.indexOf('\0')
+  if (nul >= 0) throw refusal(text.slice(0, nul), 'a NUL byte; the file is binary or UTF-32')
+  return text.replace(/^\ufeff+/, '').replace(/\r\n?/g, '\n')
+}
+
+/** By the byte order mark, or else by the zero byte of a leading ASCII character (YAML 1.2, 5.2). */
+function detectEncoding([first, second]: Uint8Array): Encoding {
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
+  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be'
+  return 'utf-8'
+}
+
+function withoutTomlComments(text: string): string {
+  const stringOrComment = /("""|'{3})[\s\S]*?(?:\1|$)|"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|#.*/g
+  return text.replace(stringOrComment, (token) => (token.startsWith('#') ? '' : token))
+}
