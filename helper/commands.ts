@@ -6,23 +6,39 @@
  * @module
  */
 import { once } from 'node:events'
-import { type Command, InvalidArgumentError } from 'commander'
+import { type Command, InvalidArgumentError } from '@commander-js/extra-typings'
 import { readEnvironment } from '../sdk/client/node-http.ts'
 import { EigenxError } from '../sdk/errors.ts'
-import { addCommands } from '../sdk/node/commands.ts'
-import rows from './commands.json' with { type: 'json' }
-import type { HelperOptions } from './socket/serve.ts'
-import type { UnsealOptions } from './unseal/run.ts'
+import { help, JSON_OPTION } from '../sdk/node/commands.ts'
 
-type ServeOptions = Pick<HelperOptions, 'socketMode' | 'port'> & {
-  socket: string
-  kbs?: number
-  initdata?: readonly string[]
-}
+const INITDATA = ['--initdata <path...>', 'the pod’s initdata; the first file that exists'] as const
 
 export function registerHelperCommands(program: Command): void {
-  const actions = {
-    'helper serve': async ({ socket, kbs, initdata, ...options }: ServeOptions) => {
+  const group = program
+    .command('helper')
+    .description('run inside a pod: attest, obtain the app key and serve it')
+
+  group
+    .command('serve')
+    .description('obtain the app key from the operators and serve it on a Unix socket')
+    .option('--socket <path>', 'Unix socket to listen on', '/run/eigenx/eigenx.sock')
+    .option('--socket-mode <octal>', 'permission bits of the socket (default: 600)', parseMode)
+    .option('--port <number>', 'also listen on this loopback port', parsePort)
+    .option(
+      '--kbs <port>',
+      'serve a KBS for the CDH on this loopback port (default: the one in the initdata’s cdh.toml)',
+      parsePort,
+    )
+    .option(...INITDATA)
+    .addHelpText(
+      'after',
+      help(
+        'The app, operator set and chain come from eigenx.toml in the initdata, never from flags: only the initdata is attested.',
+        '$ eigenx-tee helper serve',
+        `$ curl --unix-socket /run/eigenx/eigenx.sock -H 'eigenx-request: true' -d '{"count":2}' http://pod/GetAddresses`,
+      ),
+    )
+    .action(async ({ socket, kbs, initdata, ...options }) => {
       const { startHelper } = await import('./socket/serve.ts')
       const helper = await startHelper({
         ...options,
@@ -36,19 +52,43 @@ export function registerHelperCommands(program: Command): void {
       })
       await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')])
       await helper.stop()
-    },
-    'helper unseal': async (options: UnsealOptions) => {
+    })
+
+  group
+    .command('unseal')
+    .description('answer one CDH plugin request: JSON on stdin, the value on stdout')
+    .option('--cache-dir <path>', 'tmpfs folder for the decrypted environment', '/run/eigenx')
+    .option('--no-cache', 'attest for every request')
+    .option(...INITDATA)
+    .addHelpText(
+      'after',
+      help(
+        'Compatible with the helper of eigenx-kms-go. Request fields that name operators or a chain are ignored.',
+        `$ echo '{"app_id":"0x…","key":"DB_PASSWORD"}' | eigenx-tee helper unseal`,
+      ),
+    )
+    .action(async (options) => {
       process.stdout.write(await (await import('./unseal/run.ts')).runUnseal(options))
-    },
-    'helper doctor': async (options: { initdata?: readonly string[]; json: boolean }) => {
+    })
+
+  group
+    .command('doctor')
+    .description('diagnose this pod’s initdata, attestation and access to operators')
+    .option(...INITDATA)
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'Changes nothing and prints no secret. Exit code 1 if the pod cannot get its key. Whether a warning matters depends on what operators and the release allow.',
+        '$ eigenx-tee helper doctor',
+      ),
+    )
+    .action(async (options) => {
       const { text, healthy } = await (await import('./doctor/run.ts')).runDoctor(options)
       process.stdout.write(`${text}\n`)
       if (!healthy)
         throw new EigenxError('KEY_NOT_READY', 'No key can be had like this; see the findings.', {})
-    },
-  }
-  const parsers = { '--socket-mode': parseMode, '--port': parsePort, '--kbs': parsePort }
-  addCommands(program, { rows, actions, parsers }, () => undefined)
+    })
 }
 
 /** One JSON object a line on stderr; journald takes it as it is. */

@@ -1,6 +1,6 @@
 /** Commands that the documents name exist, with the options that they give them. */
 import { readdirSync, readFileSync } from 'node:fs'
-import type { Command } from 'commander'
+import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
 import { describe, expect, it } from 'vitest'
 import type { Io } from '../helper/cli/io.ts'
 import { createProgram } from '../helper/cli/program.ts'

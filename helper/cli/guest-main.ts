@@ -4,7 +4,7 @@
  * @module
  */
 import { isMainThread } from 'node:worker_threads'
-import { Command } from 'commander'
+import { Command } from '@commander-js/extra-typings'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { registerHelperCommands } from '../commands.ts'
 import { VERSION } from './version.ts'

@@ -1,15 +1,19 @@
-/**
- * The command line `eigenx-tee`. `commands.json` has what `--help` tells of each command, actions.ts
- * what it does.
- * @module
- */
-import { Command, CommanderError } from 'commander'
+/** The command line `eigenx-tee`. Each command group is declared in `commands/`. @module */
+import { Command, CommanderError } from '@commander-js/extra-typings'
 import { registerKmsCommands } from '../../kms/commands/kms.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
-import { addCommands, addHelp } from '../../sdk/node/commands.ts'
+import { help } from '../../sdk/node/commands.ts'
+import { printableLines } from '../../sdk/node/printable.ts'
 import { registerHelperCommands } from '../commands.ts'
-import { createActions, PARSERS } from './actions.ts'
-import rows from './commands.json' with { type: 'json' }
+import { addDelegationCommands } from './commands/delegation.ts'
+import { addEncryptCommand } from './commands/encrypt.ts'
+import { addImageCommands } from './commands/image.ts'
+import { addMeasureCommands } from './commands/measure.ts'
+import { addPolicyCommands } from './commands/policy.ts'
+import { addReleaseCommands } from './commands/release.ts'
+import { addSecretsCommands } from './commands/secrets.ts'
+import { addSimCommands } from './commands/sim.ts'
+import { addVerifyCommand } from './commands/verify.ts'
 import type { ExitCode, Io } from './io.ts'
 import { VERSION } from './version.ts'
 
@@ -19,7 +23,7 @@ const START = [
   '  $ eigenx-tee sim                           the same devnet, to develop against',
   '  $ eigenx-tee release prepare pod.yaml      initdata and on-chain pins of a pod',
   '  $ eigenx-tee policy explain initdata.toml  what a pod’s policy really allows',
-  '  $ eigenx-tee verify evidence.json          every check of a hardware report',
+  '  $ eigenx-tee verify evidence.json          verify attestation evidence offline',
 ]
 
 const EXIT_CODES =
@@ -35,7 +39,7 @@ export async function run(argv: readonly string[], io: Io): Promise<ExitCode> {
     await createProgram(io, keepCode).parseAsync([...argv], { from: 'user' })
     return exitCode
   } catch (error) {
-    return explainFailure(error, io)
+    return explainFailure(error, { err: (text) => io.err(printableLines(text)) })
   }
 }
 
@@ -43,7 +47,7 @@ export async function run(argv: readonly string[], io: Io): Promise<ExitCode> {
 export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Command {
   const program = new Command('eigenx-tee')
     .description(
-      'Keys and secrets for attested pods: a quorum of operators checks what a pod runs, and hands back the shares of its key.',
+      'A threshold KMS, in-guest helper and SDK that give attested Confidential Containers pods persistent keys and secrets.',
     )
     .version(VERSION)
     .exitOverride()
@@ -52,15 +56,24 @@ export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Comma
       writeOut: (text) => io.out(text.trimEnd()),
       writeErr: (text) => io.err(text.trimEnd()),
     })
-  addHelp(program, 'after', START)
-  addHelp(program, 'afterAll', [EXIT_CODES])
-  addCommands(program, { rows, actions: createActions(io), parsers: PARSERS }, keepCode)
+    .addHelpText('after', help(...START))
+    .addHelpText('afterAll', help(EXIT_CODES))
+  const context = { io, exit: keepCode }
+  addSimCommands(program, context)
+  addEncryptCommand(program, context)
+  addSecretsCommands(program, context)
+  addVerifyCommand(program, context)
+  addMeasureCommands(program, context)
+  addImageCommands(program, context)
+  addPolicyCommands(program, context)
+  addReleaseCommands(program, context)
+  addDelegationCommands(program, context)
   registerKmsCommands(program)
   registerHelperCommands(program)
   return program
 }
 
-function explainFailure(error: unknown, io: Io): ExitCode {
+function explainFailure(error: unknown, io: Pick<Io, 'err'>): ExitCode {
   // commander has printed its own message already.
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2
   // Not by its class: in the built program each command has one of its own.

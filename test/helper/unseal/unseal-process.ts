@@ -1,5 +1,5 @@
 /** The helper's commands as a program, without the rest of the command line. */
-import { Command } from 'commander'
+import { Command } from '@commander-js/extra-typings'
 import { registerHelperCommands } from '../../../helper/commands.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 import { readFileSync } from 'node:fs'
-import type { Command } from 'commander'
+import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
 import type { Io } from '../../../helper/cli/io.ts'
 import { createProgram } from '../../../helper/cli/program.ts'
 import { ERRORS } from '../../../sdk/errors.ts'

@@ -1,0 +1,93 @@
+/** `delegation`. @module */
+import type { Command } from '@commander-js/extra-typings'
+import { help } from '../../../sdk/node/commands.ts'
+import { between, type Context } from './context.ts'
+import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
+
+const TENANT = 'the tenant’s chain id and contract, as in 421614:0x…'
+const RPC = [
+  '--rpc <url...>',
+  'RPC providers of the tenant’s chain; a majority must agree',
+] as const
+
+const handlers = () => import('../delegation.ts')
+
+export function addDelegationCommands(program: Command, { io, exit }: Context): void {
+  const delegation = program
+    .command('delegation')
+    .description('threshold ECIES decryption for a tenant, such as a Nox deployment')
+  const command = (name: string, description: string) =>
+    delegation
+      .command(name)
+      .description(description)
+      .argument(
+        '<folder>',
+        'release folder of the delegation manager, which names the operator set',
+      )
+      .argument('<platform>', TENANT)
+
+  delegation
+    .command('serve')
+    .description('serve the nox-kms API to a tenant’s gateway, from a pod with a helper')
+    .argument('<platform...>', TENANT)
+    .option(
+      '--port <number>',
+      'port, on all of the pod’s addresses',
+      between('--port', 'a number', 0, 65_535),
+      9000,
+    )
+    .addHelpText(
+      'after',
+      help(
+        'The manager holds no tenant key: operators that list its app under managers answer the requests that the gateway signed. Prints the address that signs its responses, which is the same at every start.',
+        '$ eigenx-tee delegation serve 421614:0x00000000000000000000000000000000000000c0',
+      ),
+    )
+    .action(async (platforms, { port }) =>
+      exit(await (await handlers()).serve(io, platforms, port)),
+    )
+
+  command('split', 'split an existing private key among the operators')
+    .requiredOption('--out <file>', 'input for "kms import", one file for all operators')
+    .addHelpText(
+      'after',
+      help(
+        'Reads the key (64 hex digits) from standard input. Run it on the machine that holds the key. Each share is encrypted to its operator, so the file is not secret. Operators must be running with the tenant in operator.toml. Any surviving copy of the key decrypts all data forever; resharing does not change that.',
+        '$ eigenx-tee delegation split release/ 421614:0x… --out split.json < ecc_key',
+      ),
+    )
+    .action(async (folder, platform, { out }) =>
+      exit(await (await handlers()).split(io, { folder, platform, out })),
+    )
+
+  command('publish', 'set the operators’ public key in the tenant’s contract, as its owner')
+    .requiredOption(...RPC)
+    .option(...KEY_FILE)
+    .option(...WEB3SIGNER)
+    .option(...WEB3SIGNER_KEY)
+    .option(...FROM)
+    .addHelpText(
+      'after',
+      help(
+        'The key comes from the certified EpochLog. If the contract already has another key, nothing is sent, because existing data is encrypted to it. Import that key instead.',
+        '$ eigenx-tee delegation publish release/ 421614:0x… --rpc https://… --key-file owner.key',
+        '$ eigenx-tee delegation publish release/ 421614:0x… --rpc https://… --from 0x… > batch.json',
+      ),
+    )
+    .action(async (folder, platform, options) =>
+      exit(await (await handlers()).publish(io, { folder, platform, ...options })),
+    )
+
+  command('check', 'check that contract, EpochLog and operators agree on a tenant’s key')
+    .requiredOption(...RPC)
+    .addHelpText(
+      'after',
+      help(
+        'Exit code 1 if decryption would fail: another key in the contract, no gateway, or too few operators.',
+        '$ eigenx-tee delegation check release/ 421614:0x… --rpc https://… https://…',
+      ),
+    )
+    .action(async (folder, platform, options) =>
+      exit(await (await handlers()).check(io, { folder, platform, ...options })),
+    )
+}

@@ -1,0 +1,92 @@
+/** `demo` and `sim`. @module */
+import { type Command, Option } from '@commander-js/extra-typings'
+import { help } from '../../../sdk/node/commands.ts'
+import { between, type Context } from './context.ts'
+
+const operatorCount = between('--operators', 'a number', 2, 10)
+const teeOption = () =>
+  new Option('--tee <name>', 'simulated TEE: AMD SEV-SNP or Intel TDX')
+    .choices(['snp', 'tdx'] as const)
+    .default('snp' as const)
+
+export function addSimCommands(program: Command, { io, exit }: Context): void {
+  program
+    .command('demo')
+    .description('run the whole system on a devnet, attacks included, and check every result')
+    .option('--operators <n>', 'number of operators, 2 to 10', operatorCount, 4)
+    .addOption(teeOption())
+    .addHelpText(
+      'after',
+      help(
+        'Starts an EVM node, the operators and a pod on loopback, prints what each verified, and stops them. Exit code 1 on any unexpected result.',
+        '$ eigenx-tee demo --operators 5',
+      ),
+    )
+    .action(async (options) => exit(await (await import('../../sim/demo.ts')).runDemo(io, options)))
+
+  const sim = program
+    .command('sim')
+    .description('simulate your pod on a local devnet until Ctrl-C')
+    .option(
+      '--pod <file>',
+      'pod manifest (default: the one last used with this state, else a demo pod)',
+    )
+    .option('--workload <name>', 'workload to use if the file has several')
+    .option('--secrets <file>', '.env file with secrets for the app and for sealed variables')
+    .option('--state <folder>', 'keeps chain, operators and keys between runs', '.eigenx-sim')
+    .option('--operators <n>', 'number of operators of a new devnet, 2 to 10', operatorCount, 3)
+    .addOption(teeOption())
+    .addHelpText(
+      'after',
+      help(
+        'Run your app beside it with the printed environment variables. Only the TEE is simulated. The state folder holds unprotected development keys, which no production operator accepts. Delete it to start over.',
+        '$ eigenx-tee sim --pod pod.yaml --secrets .env',
+        '$ . .eigenx-sim/env     in another terminal',
+        '$ node app.js',
+      ),
+    )
+    .action(async (options) => exit(await (await import('../../sim/sim.ts')).runSim(io, options)))
+
+  type Control = Parameters<typeof import('../../sim/control.ts').commandSimulator>[2]
+  const control = (name: Control, description: string, ...text: string[]) => {
+    const command = sim
+      .command(name)
+      .description(description)
+      .option('--state <folder>', 'state folder of the running simulator', '.eigenx-sim')
+      .addHelpText('after', help(...text))
+    return command.action(async () => {
+      const { commandSimulator } = await import('../../sim/control.ts')
+      // `sim` has the same option and consumes it first.
+      exit(await commandSimulator(io, sim.opts().state, name, command.args[0]))
+    })
+  }
+  control(
+    'upgrade',
+    'release the current manifest and secrets, and restart the pod',
+    'Runs "release prepare" and "release upgrade", and confirms the upgrade.',
+    '$ eigenx-tee sim upgrade',
+  )
+  control(
+    'restart-pod',
+    'restart the pod: it attests again and gets the same keys',
+    '$ eigenx-tee sim restart-pod',
+  )
+  control('kill-operator', 'crash an operator', '$ eigenx-tee sim kill-operator 2').argument(
+    '[number]',
+    'which operator (default: the last running one)',
+  )
+  control('start-operator', 'restart an operator', '$ eigenx-tee sim start-operator 2').argument(
+    '[number]',
+    'which operator (default: the first stopped one)',
+  )
+  control('fund', 'send 100 ETH to a devnet address', '$ eigenx-tee sim fund 0x…').argument(
+    '[address]',
+    'recipient (default: the app’s first address)',
+  )
+  control(
+    'read-data',
+    'decrypt a delegation tenant’s data as an authorised reader',
+    'On first use the operators restart and run a DKG for the tenant’s key, which takes a few seconds.',
+    '$ eigenx-tee sim read-data 2',
+  ).argument('[number]', 'an operator that returns a wrong partial result')
+}

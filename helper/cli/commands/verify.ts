@@ -1,0 +1,67 @@
+/** `verify`. @module */
+import { type Command, Option } from '@commander-js/extra-typings'
+import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
+import { between, type Context } from './context.ts'
+
+export function addVerifyCommand(program: Command, { io, exit }: Context): void {
+  program
+    .command('verify')
+    .description('verify attestation evidence, initdata, or one against the other')
+    .argument('<files...>', 'evidence (JSON or binary report), initdata (TOML or base64), or both')
+    .option('--certificate <file...>', 'certificates of a binary report (DER or PEM)')
+    .option('--report-data <hex>', 'require these 64 bytes of REPORT_DATA')
+    .option('--vmpl <level>', 'required VMPL, 0 to 3', between('--vmpl', 'a number', 0, 3), 0)
+    .option('--at <date>', 'verify as of this ISO 8601 date (default: now)')
+    .option(
+      '--collateral <path...>',
+      'DCAP collateral for a TDX quote: JSON bundles, or folders of them',
+    )
+    .option(
+      '--crl <path...>',
+      'AMD CRLs for an SNP report (such as vcek-milan.crl), or folders of them',
+    )
+    .addOption(
+      new Option(
+        '--config <file>',
+        'appraise evidence or request files as an operator with this operator.toml would',
+      ).conflicts([
+        'certificate',
+        'explain',
+        'vmpl',
+        'reportData',
+        'collateral',
+        'crl',
+        'eventLog',
+        'snpRoots',
+        'tdxRoots',
+      ]),
+    )
+    .option('--event-log <file>', 'CC event log (CCEL) that must replay to the quote’s RTMRs')
+    .option('--snp-roots <file>', 'trust these roots INSTEAD of AMD’s: for devnets only')
+    .option('--tdx-roots <file>', 'trust these roots INSTEAD of Intel’s: for devnets only')
+    .option(...JSON_OPTION)
+    .option('--explain', 'show each check’s full inputs and the source of its rule', false)
+    .addHelpText(
+      'after',
+      help(
+        'Works offline: the AMD and Intel roots are embedded. Evidence and initdata are recognised by content.',
+        'Evidence is the Attestation Agent’s JSON in any of its forms (Azure included), the JSON of a /secrets request, a 1184-byte SNP report with --certificate, or a TDX quote. On Azure, --report-data requires the nonce derived from these bytes.',
+        'A TDX quote needs DCAP collateral, in the evidence or from --collateral. An event log must replay to the RTMRs. CRLs in SNP evidence are applied. With --crl, one of the files must be a current CRL for the report’s certificate.',
+        'With --config the operator’s reference values, collateral and roots apply. A request (the body of POST /secrets) gets every check that needs no chain; bare evidence is checked for authenticity and an allowed platform. Exit code 1 if any file is refused.',
+        '$ eigenx-tee verify evidence.json',
+        '$ eigenx-tee verify evidence.json initdata.toml      the report must also anchor the initdata',
+        '$ eigenx-tee verify report.bin --certificate vcek.der --certificate ask.pem --at 2026-05-01',
+        '$ eigenx-tee verify evidence.json --crl crl/ --explain',
+        '$ eigenx-tee verify quote.bin --collateral collateral/ --at 2026-05-01',
+        '$ eigenx-tee verify quote.bin --collateral collateral/ --event-log ccel.bin',
+        '$ eigenx-tee verify --config operator.toml kept/*.json      what would this operator say?',
+        `$ eigenx-tee verify evidence.json --json | jq '.checks[] | select(.result == "failed")'`,
+      ),
+    )
+    .action(async (files, { config, ...options }) => {
+      const input = { files, ...options }
+      if (config === undefined) exit(await (await import('../verify.ts')).verifyFiles(io, input))
+      else
+        exit(await (await import('../verify-config.ts')).verifyAsOperator(io, { ...input, config }))
+    })
+}

@@ -1,0 +1,89 @@
+/** `kms serve`, `status`, `init`, `doctor` and `deploy-log`. @module */
+import { type Command, Option } from '@commander-js/extra-typings'
+import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
+import { print } from '../../../sdk/node/terminal.ts'
+import { CONFIG, show } from './shared.ts'
+
+export function addOperatorCommands(kms: Command): void {
+  kms
+    .command('serve')
+    .description('run an operator until SIGTERM or Ctrl-C')
+    .requiredOption(...CONFIG)
+    .addHelpText(
+      'after',
+      help(
+        'Logs one JSON line per event on standard output: "listening" once requests are served, and "audit" for each decision (with every check at log level debug). SIGTERM drains requests in progress and exits 0.',
+        '$ eigenx-tee kms serve --config /etc/eigenx/operator.toml',
+      ),
+    )
+    .action(async ({ config }) => show((await import('../serve.ts')).serve(config)))
+
+  kms
+    .command('status')
+    .description('check whether a running operator can serve keys; exit code 1 if not')
+    .option('--config <file>', 'operator.toml of a local operator')
+    .option('--url <url>', 'base URL of any operator')
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        '$ eigenx-tee kms status --url https://operator-3.example',
+        '$ eigenx-tee kms status --config operator.toml --json | jq .finality',
+      ),
+    )
+    .action(async (options) => show((await import('../status-actions.ts')).showStatus(options)))
+
+  kms
+    .command('init')
+    .description('generate a signing key, a store key and operator.toml')
+    .argument('<folder>', 'created if missing; no file is overwritten')
+    .addOption(
+      new Option('--curve <name>', 'curve of the operator set in its key registrar')
+        .choices(['ecdsa', 'bn254'] as const)
+        .default('ecdsa' as const),
+    )
+    .option(
+      '--network <name>',
+      'mainnet, sepolia, or the operator.toml of a member of the set to join',
+      'mainnet',
+    )
+    .addHelpText(
+      'after',
+      help(
+        'Key files get mode 600. The signing key is secp256k1, or BN254 with --curve bn254, in which case a separate secp256k1 key pays for transactions. "kms register" registers the signing key. Back up these keys: the store cannot be opened without them.',
+        '$ eigenx-tee kms init ./operator --network sepolia && $EDITOR ./operator/operator.toml',
+        '$ eigenx-tee kms init ./operator --curve bn254',
+      ),
+    )
+    .action(async (folder, options) =>
+      show((await import('../init.ts')).initFolder(folder, options)),
+    )
+
+  kms
+    .command('doctor')
+    .description('check every setup step; exit code 1 until this operator has a key share')
+    .requiredOption(...CONFIG)
+    .addHelpText(
+      'after',
+      help(
+        'Checks RPC providers, the EpochLog, ETH for gas, the process, registration and the key share, and names the next step with its cost or duration. Changes nothing.',
+        '$ eigenx-tee kms doctor --config operator.toml',
+      ),
+    )
+    .action(async ({ config }) =>
+      show((await import('../doctor-actions.ts')).showWay(config, print)),
+    )
+
+  kms
+    .command('deploy-log')
+    .description('deploy the EpochLog contract on a chain that has none')
+    .requiredOption(...CONFIG)
+    .addHelpText(
+      'after',
+      help(
+        'The operator’s account pays. One EpochLog serves all operator sets of a chain. It has no owner, and the same address on every chain.',
+        '$ eigenx-tee kms deploy-log --config operator.toml',
+      ),
+    )
+    .action(async ({ config }) => show((await import('../doctor-actions.ts')).deployLog(config)))
+}
