@@ -9,16 +9,19 @@
  * otherwise.
  * @module
  */
-import { parse as parseToml } from 'smol-toml'
+import { parse as parseToml, TomlError } from 'smol-toml'
 import * as z from 'zod'
 import { carrierOf, METHODS, platformOf } from '../../certs/platforms.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
-import { isAgentUrl, isLoopbackUrl, isSecureUrl } from '../../sdk/loopback.ts'
+import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { isAgentUrl } from '../../sdk/loopback.ts'
+import { upgradeDeprecatedKeys } from './deprecated.ts'
+import { findEndpointProblem, withLiteralLoopback } from './endpoints.ts'
+import { findTomlLine } from './toml-line.ts'
 
 const MAX_CONFIG_BYTES = 64 * 1024
 
-export type EigenxConfig = ReturnType<typeof parseEigenxToml>
+export type EigenxConfig = ReturnType<typeof readConfig>
 
 /** The address that a lone Go development server reports. */
 const SINGLE_OPERATOR_DEFAULT: Address = '0x0000000000000000000000000000000000000001'
@@ -33,6 +36,11 @@ const httpUrl = z
   .string()
   .max(2048)
   .refine((text) => parseHttpUrl(text) !== undefined, 'expected an http or https URL')
+  .transform(withLiteralLoopback)
+// Error messages name bootstrap servers, so their URLs must not carry credentials.
+const baseUrl = httpUrl
+  .refine((text) => !/[?#@\s]/.test(text), 'expected a URL without credentials, query or fragment')
+  .transform((text) => text.replace(/\/+$/, ''))
 const agentUrl = z
   .string()
   .max(2048)
@@ -40,6 +48,7 @@ const agentUrl = z
     isAgentUrl,
     'the Attestation Agent is reached over loopback, or unix:// and an absolute path',
   )
+  .transform(withLiteralLoopback)
 const publicKey = z
   .string()
   .regex(/^(0x)?[0-9a-fA-F]{192}$/, 'expected 192 hex digits')
@@ -57,19 +66,22 @@ const OPERATOR_KEYS = {
   master_public_key: publicKey.optional(),
 }
 
-const DocumentSchema = z.strictObject({
+export const DocumentSchema = z.strictObject({
   version: z.literal(1).optional(),
   test: z.boolean().default(false),
   app_id: appId.optional(),
+  mnemonic: z.enum(['derived', 'imported']).optional(),
   chain: z
     .strictObject({
       chain_id: chainId,
-      rpc_urls: z.array(httpUrl).min(1).max(16),
+      rpc_urls: z.array(httpUrl).min(1).max(16).optional(),
       /** Default: the smallest majority of the providers. */
       quorum: z.int().min(1).max(16).optional(),
     })
     .optional(),
-  operators: z.strictObject(OPERATOR_KEYS).optional(),
+  operators: z
+    .strictObject({ ...OPERATOR_KEYS, bootstrap_urls: z.array(baseUrl).min(1).max(16).optional() })
+    .optional(),
   attestation: z
     .strictObject({
       method: z.enum(['auto', ...Object.values(METHODS)]).default('auto'),
@@ -93,12 +105,41 @@ type Document = z.infer<typeof DocumentSchema>
 
 /**
  * Pure and total.
- * @throws EigenxError CONFIG_INVALID naming the field; its value is never quoted.
+ * @throws EigenxError CONFIG_INVALID naming the field and its line; its value is never quoted.
  */
-export function parseEigenxToml(text: string) {
+export function parseEigenxToml(text: string): EigenxConfig {
+  return parseConfig(text, 'refuse')
+}
+
+/**
+ * For reading an existing release: endpoints that a pod no longer accepts become a warning.
+ * @throws as {@link parseEigenxToml}
+ */
+export function parseStoredEigenxToml(text: string): EigenxConfig {
+  return parseConfig(text, 'warn')
+}
+
+function parseConfig(text: string, weakEndpoints: 'refuse' | 'warn'): EigenxConfig {
   if (text.length > MAX_CONFIG_BYTES)
     throw invalid('eigenx.toml', `is larger than ${MAX_CONFIG_BYTES} bytes`)
-  const document = parseDocument(text)
+  const { document, warnings } = parseDocument(text)
+  try {
+    const config = readConfig(document)
+    checkBootstrap(config)
+    checkTrust(config)
+    const found = config.isTest ? undefined : findEndpointProblem(config)
+    if (found?.isFatal && weakEndpoints === 'refuse') throw invalid(found.path, found.problem)
+    if (found !== undefined) warnings.push(`${found.path} ${found.problem}`)
+    return { ...config, warnings: [...config.warnings, ...warnings] }
+  } catch (error) {
+    if (!isEigenxError(error, 'CONFIG_INVALID')) throw error
+    const { shortMessage, details, hint } = error
+    const message = `${shortMessage}${lineOf(text, details.path.split('.'))}`
+    throw configInvalid(details.path, message, { hint })
+  }
+}
+
+function readConfig(document: Document) {
   const { app_id, stack_id, attestation } = document
   refuseBeside(document, 'operators', Object.keys(OPERATOR_KEYS))
   refuseBeside(document, 'chain', ['chain_id', 'rpc_url'])
@@ -108,13 +149,16 @@ export function parseEigenxToml(text: string) {
     throw invalid('app_id', 'is missing: `eigenx-tee release app-id` prints it')
   if (attestation.source === 'configfs-tsm' && attestation.aa_url !== undefined)
     throw invalid('attestation.aa_url', 'is not used where attestation.source is "configfs-tsm"')
-  const config = {
+  return {
     /** Exactly as written: the key belongs to this spelling. */
     appId: app,
     /** The app is a Go operator set's "stack": its release is not on chain. */
     isStack: stack_id !== undefined,
     /** Nothing of value hangs on this pod: a single provider and plain http are enough for it. */
     isTest: document.test,
+    /** Where the wallet must come from; `undefined`: a sealed MNEMONIC if there is one. */
+    mnemonic: document.mnemonic,
+    /** With `bootstrapUrls` there are no providers, and the quorum is 0. */
     chain: readChain(document),
     operators: { ...readOperators(document), single: readSingle(document) },
     attestation: {
@@ -133,8 +177,6 @@ export function parseEigenxToml(text: string) {
     /** What the author of the document should know; for the log. */
     warnings: listIgnored(document),
   }
-  checkTrust(config)
-  return config
 }
 
 function listIgnored(document: Document): string[] {
@@ -155,23 +197,38 @@ function refuseBeside(document: Document, place: keyof Document, keys: readonly 
   if (twin !== undefined) throw invalid(twin, `has no place beside ${place}`)
 }
 
-function parseDocument(text: string): Document {
-  let raw: unknown
+function parseDocument(text: string): { document: Document; warnings: string[] } {
+  const { document, warnings } = upgradeDeprecatedKeys(parseSyntax(text))
+  const parsed = DocumentSchema.safeParse(document)
+  if (parsed.success) return { document: parsed.data, warnings }
+  const { issues } = parsed.error
+  // A misspelt key also makes the intended one missing.
+  const unknown = issues.find((issue) => issue.code === 'unrecognized_keys')
+  const issue = unknown ?? issues[0]
+  const path = issue?.path.map(String) ?? []
+  const line = lineOf(text, [...path, ...(unknown?.keys.slice(0, 1) ?? [])])
+  throw invalid(path.join('.') || 'eigenx.toml', `${issue?.message ?? 'is invalid'}${line}`)
+}
+
+function parseSyntax(text: string): Record<string, unknown> {
   try {
-    raw = parseToml(text)
-  } catch (cause) {
-    throw invalid('eigenx.toml', 'is not TOML', cause)
+    return parseToml(text)
+  } catch (error) {
+    // The parser's own message quotes the document, which may hold an API key.
+    const place = error instanceof TomlError ? ` (line ${error.line}, column ${error.column})` : ''
+    throw invalid('eigenx.toml', `is not TOML${place}`)
   }
-  const parsed = DocumentSchema.safeParse(raw)
-  if (parsed.success) return parsed.data
-  const issue = parsed.error.issues[0]
-  const path = issue?.path.map(String).join('.') ?? ''
-  throw invalid(path === '' ? 'eigenx.toml' : path, issue?.message ?? 'does not fit its schema')
+}
+
+function lineOf(text: string, path: readonly string[]): string {
+  const line = findTomlLine(text, path)
+  return line === undefined ? '' : ` (line ${line})`
 }
 
 function readOperators(document: Document) {
   const keys = document.operators ?? document
   if (keys.avs_address === undefined) throw invalid('operators.avs_address', 'is missing')
+  const bootstrapUrls = document.operators?.bootstrap_urls
   return {
     avs: keys.avs_address,
     operatorSetId: keys.operator_set_id ?? 0,
@@ -184,6 +241,8 @@ function readOperators(document: Document) {
     appController: keys.app_controller,
     /** 192 lower-case hex digits. */
     masterPublicKey: keys.master_public_key,
+    /** Servers of `/v2/view`, in place of RPC providers. */
+    bootstrapUrls: bootstrapUrls && [...new Set(bootstrapUrls)],
   }
 }
 
@@ -194,6 +253,10 @@ function readChain({ chain, rpc_url, chain_id }: Document) {
     return { chainId: chain_id ?? 1, rpcUrls: [rpc_url], quorum: 1 }
   }
   const { rpc_urls: rpcUrls } = chain
+  if (rpcUrls === undefined) {
+    if (chain.quorum !== undefined) throw invalid('chain.quorum', 'needs chain.rpc_urls')
+    return { chainId: chain.chain_id, rpcUrls: [], quorum: 0 }
+  }
   if (new Set(rpcUrls).size !== rpcUrls.length)
     throw invalid('chain.rpc_urls', 'names one provider twice')
   const quorum = chain.quorum ?? Math.floor(rpcUrls.length / 2) + 1
@@ -214,15 +277,29 @@ function readSingle(document: Document) {
   return { url: document.kms_url, address: document.operator_address ?? SINGLE_OPERATOR_DEFAULT }
 }
 
+function checkBootstrap({ chain, operators, isStack }: EigenxConfig): void {
+  if (operators.bootstrapUrls === undefined) return
+  const refuse = (problem: string): EigenxError => invalid('operators.bootstrap_urls', problem)
+  if (operators.masterPublicKey === undefined)
+    throw refuse('needs operators.master_public_key: bootstrap servers are not trusted')
+  if (chain === undefined) throw invalid('chain.chain_id', 'is missing')
+  if (chain.rpcUrls.length > 0)
+    throw refuse('excludes chain.rpc_urls: give commands --rpc-url or EIGENX_RPC_URLS instead')
+  if (operators.single !== undefined) throw refuse('excludes kms_url')
+  if (isStack) throw refuse('excludes stack_id')
+}
+
 /**
  * Whoever chooses the master public key owns the app's key, and whoever chooses the environment
  * owns what the app does with it: neither is left to the network, nor to a single provider.
  */
 function checkTrust(config: EigenxConfig): void {
   const { chain, operators, attestation } = config
-  if (operators.single === undefined && chain === undefined)
-    throw invalid('chain.rpc_urls', 'is missing')
-  if (operators.single === undefined)
+  const isBootstrapped = operators.bootstrapUrls !== undefined
+  const readsOperatorSet = !isBootstrapped && operators.single === undefined
+  if (chain === undefined ? readsOperatorSet : chain.rpcUrls.length === 0 && !isBootstrapped)
+    throw invalid('chain.rpc_urls', 'is missing: set it, or operators.bootstrap_urls')
+  if (readsOperatorSet)
     for (const [path, value] of [
       ['operators.allocation_manager', operators.allocationManager],
       ['operators.key_registrar', operators.keyRegistrar],
@@ -243,16 +320,6 @@ function checkTrust(config: EigenxConfig): void {
     throw invalid('attestation.report_data', 'must be "v2" on Azure: no vTPM has room for "v1"')
   if (!pinned && operators.epochLog === undefined)
     throw invalid('operators.epoch_log', 'or operators.master_public_key is needed')
-  if (config.isTest) return
-  if (operators.single !== undefined && !isSecureUrl(operators.single.url))
-    throw invalid('kms_url', 'must be https, except for a test (`test = true`)')
-  if (chain?.rpcUrls.every(isSecureUrl) === false)
-    throw invalid('chain.rpc_urls', 'must be https, except for a test (`test = true`)')
-  if (chain?.rpcUrls.length === 1 && !chain.rpcUrls.every(isLoopbackUrl))
-    throw invalid(
-      'chain.rpc_urls',
-      'must name at least two providers, better three, except for a test (`test = true`)',
-    )
 }
 
 function parseHttpUrl(text: string): URL | undefined {
@@ -261,10 +328,9 @@ function parseHttpUrl(text: string): URL | undefined {
   return url.hostname === '' ? undefined : url
 }
 
-function invalid(path: string, problem: string, cause?: unknown): EigenxError<'CONFIG_INVALID'> {
+function invalid(path: string, problem: string): EigenxError<'CONFIG_INVALID'> {
   const place = path === 'eigenx.toml' ? path : `eigenx.toml: ${path}`
   return configInvalid(path, `${place} ${problem}`, {
     hint: 'The file is the "eigenx.toml" entry of the [data] table in the pod\'s initdata.',
-    cause,
   })
 }

@@ -6,6 +6,8 @@
  * @module
  */
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { MAX_INITDATA_DECODED } from '../../policy/types.ts'
 import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { readFileBounded } from '../../sdk/node/files.ts'
@@ -16,6 +18,8 @@ export const INITDATA_PATHS: readonly string[] = [
   '/run/confidential-containers/initdata',
 ]
 const DOCUMENT_NAME = 'initdata.toml'
+/** The CDH starts right after the initdata is written, and needs the broker at once. */
+const POLL_MS = 25
 
 export type FoundInitdata = { path: string; bytes: Uint8Array }
 
@@ -23,9 +27,30 @@ export type FoundInitdata = { path: string; bytes: Uint8Array }
 export async function findInitdata(
   paths: readonly string[] = INITDATA_PATHS,
 ): Promise<readonly FoundInitdata[]> {
-  const found = (await Promise.all(paths.map(readIfThere))).filter((file) => file !== undefined)
+  const found = await readAll(paths)
   if (found.length === 0) throw initdataUnusable(`there is no initdata at ${paths.join(' or ')}`)
   return found
+}
+
+/**
+ * Waits without a time limit. On Kata the agent writes the initdata after the helper has started,
+ * and not atomically: a document counts once two reads in a row agree.
+ * @throws EigenxError CONFIG_INVALID, INPUT_TOO_LARGE
+ */
+export async function waitForInitdata(
+  paths: readonly string[] = INITDATA_PATHS,
+): Promise<readonly FoundInitdata[]> {
+  let previous: readonly FoundInitdata[] = []
+  for (;;) {
+    const found = (await readAll(paths)).filter(({ bytes }) => bytes.length > 0)
+    if (found.length > 0 && isDeepStrictEqual(found, previous)) return found
+    previous = found
+    await sleep(POLL_MS)
+  }
+}
+
+async function readAll(paths: readonly string[]): Promise<FoundInitdata[]> {
+  return (await Promise.all(paths.map(readIfThere))).filter((file) => file !== undefined)
 }
 
 /**

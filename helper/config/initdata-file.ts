@@ -5,9 +5,11 @@
  * and the attestation report holds the digest of what it read.
  * @module
  */
+import { createHash } from 'node:crypto'
 import { encodeInitdata, MAX_INITDATA_ENCODED, parseInitdata } from '../../policy/initdata/parse.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
+import { EigenxError } from '../../sdk/errors.ts'
 import { type EigenxConfig, parseEigenxToml } from './eigenx-toml.ts'
 import { type FoundInitdata, findInitdata, initdataUnusable } from './find-initdata.ts'
 
@@ -50,6 +52,24 @@ export function configIn(initdata: Initdata, path: string): EigenxConfig {
   if (toml !== undefined) return parseEigenxToml(toml)
   throw initdataUnusable(
     `the initdata at ${path} has no "${CONFIG_NAME}" entry in its [data] table`,
+  )
+}
+
+/**
+ * The host writes a sidecar's copy of the initdata, but the agent policy pins the sidecar's command.
+ * @param sha256 - Of eigenx.toml, in hex, from that command.
+ * @throws EigenxError INITDATA_MISMATCH
+ */
+export function demandPinnedConfig({ initdata, path }: PodConfig, sha256: string): void {
+  const actual = createHash('sha256')
+    .update(initdata.data[CONFIG_NAME] ?? '')
+    .digest('hex')
+  if (actual === sha256.toLowerCase()) return
+  throw new EigenxError(
+    'INITDATA_MISMATCH',
+    `the ${CONFIG_NAME} in ${path} is not the one that --config-sha256 pins`,
+    { anchor: 'command' },
+    { hint: 'Deploy the manifest that `release prepare` wrote, with its annotation unchanged.' },
   )
 }
 

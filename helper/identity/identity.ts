@@ -26,7 +26,7 @@ import {
 } from '../../certs/platforms.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
-import type { Address, BlockRef } from '../../sdk/chain/types.ts'
+import type { Address } from '../../sdk/chain/types.ts'
 import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import {
   configInvalid,
@@ -138,7 +138,7 @@ export async function obtainAppKey(
 const hashTexts = ({ encryptedEnv, publicEnv }: ReleaseTexts) =>
   bytesToHex(sha256(utf8ToBytes(`${encryptedEnv}\n${publicEnv}`)))
 
-type Attested = { evidence: Evidence; version: 1 | 2; freshness: BlockRef | undefined }
+type Attested = { evidence: Evidence; version: 1 | 2; freshness: QuorumView['freshness'] }
 export type AttestInput = {
   config: EigenxConfig
   initdata: Initdata

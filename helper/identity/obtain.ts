@@ -11,15 +11,16 @@ import { startMcl } from '../../sdk/crypto/mcl.ts'
 import { SESSION_LABEL } from '../../sdk/wire/delegation.ts'
 import { parseRsaPublicKeyPem } from '../../sdk/wire/rsa-oaep.ts'
 import type { PodConfig } from '../config/initdata-file.ts'
+import { withBootstrapViews } from '../quorum/bootstrap.ts'
 import { createQuorumViewer, type LogMemory } from '../quorum/read-chain.ts'
-import type { QuorumMemory } from '../quorum/types.ts'
+import type { QuorumMemory, QuorumView } from '../quorum/types.ts'
 import { anchoredEvidence } from './anchored.ts'
 import { type AppIdentity, findPlatform, makeRequest, obtainAppKey } from './identity.ts'
 import { createRequestKey, type RequestKey } from './request-key.ts'
 
 export type ObtainOptions = {
   signal?: AbortSignal
-  /** A key that is being made already. It serves one attempt. @default a new one */
+  /** A key that is being made already. @default a new one */
   key?: Promise<RequestKey>
   /** What earlier attempts of this process read of the log, and got from operators. */
   memory?: LogMemory & QuorumMemory
@@ -35,19 +36,26 @@ export async function obtainIdentity(
 ): Promise<AppIdentity> {
   const { config, initdata } = pod
   await startMcl()
-  return await obtainAppKey(
-    {
-      exchange: requestBytes,
-      evidence: anchoredEvidence(createEvidenceSource(config.attestation), initdata),
-      viewQuorum: createQuorumViewer(config, { signal, memory }),
-      createKey: () => key ?? createRequestKey(),
-    },
-    {
-      config,
-      initdata,
-      ...(signal === undefined ? {} : { signal }),
-      ...(memory === undefined ? {} : { memory }),
-    },
+  let requestKey = key
+  const round = (viewQuorum: () => Promise<QuorumView>): Promise<AppIdentity> =>
+    obtainAppKey(
+      {
+        exchange: requestBytes,
+        evidence: anchoredEvidence(createEvidenceSource(config.attestation), initdata),
+        viewQuorum,
+        createKey: () => (requestKey ??= createRequestKey()),
+      },
+      {
+        config,
+        initdata,
+        ...(signal === undefined ? {} : { signal }),
+        ...(memory === undefined ? {} : { memory }),
+      },
+    )
+  if (config.operators.bootstrapUrls === undefined)
+    return await round(createQuorumViewer(config, { signal, memory }))
+  return await withBootstrapViews({ exchange: requestBytes, signal }, config, (view) =>
+    round(async () => view),
   )
 }
 

@@ -3,11 +3,11 @@
  * with a partial key that fits the operator's share.
  * @module
  */
-import { equalBytes, lowerHex } from '../../sdk/bytes.ts'
+import { equalBytes, lowerHex, tryJson } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { verifyPartial } from '../../sdk/crypto/recombine.ts'
 import type { OperatorRefusal } from '../../sdk/errors.ts'
-import { readReceipt } from '../../sdk/node/receipt.ts'
+import { AuditRecord, readReceipt } from '../../sdk/node/receipt.ts'
 import { hashAnswer, parseSecretsResponse, type WrappedPartial } from '../../sdk/wire/secrets.ts'
 import { protocolRefusal } from './refusals.ts'
 import type {
@@ -42,16 +42,22 @@ export function judgeAnswer(
   const { partial, answerHash } = wrapped
   if (answerHash !== undefined && !equalBytes(answerHash, hashAnswer(request.stackId, answer)))
     return refuse('sent an answer that was changed on its way')
-  if (answerHash === undefined && request.environment === undefined)
+  // What an operator proves wins over the RPC providers' word, and is of this pod's own release.
+  const { encryptedEnv, publicEnv } = answer
+  const environment = answerHash === undefined ? request.environment : { encryptedEnv, publicEnv }
+  if (environment === undefined)
     return refuse(
-      'does not prove what it says of the release: name operators.app_controller in eigenx.toml',
+      'does not prove what it says of the release: for Go operators eigenx.toml needs chain.rpc_urls and operators.app_controller, and no epoch_log',
     )
-  const record = readReceipt(request.domain, asked, answer.receipt)
+  const record =
+    request.bootstrapServer === undefined
+      ? readReceipt(request.domain, asked, answer.receipt)
+      : AuditRecord.safeParse(tryJson(answer.receipt?.record ?? '')).data
   return {
     operator,
     partial,
     version: answer.version,
-    environment: { encryptedEnv: answer.encryptedEnv, publicEnv: answer.publicEnv },
+    environment,
     marks: answerHash === undefined ? [] : (answer.marks ?? []).filter(isMark).slice(0, MAX_MARKS),
     // A receipt of another grant is none.
     receipts: record?.recipient === request.recipient ? [`${operator}#${record.place}`] : [],
@@ -59,10 +65,9 @@ export function judgeAnswer(
 }
 
 /** Which version of the key that stands today is the partial key for? {@link checkAlone} makes sure. */
-export function judgePartial(request: QuorumRequest, { version, ...proven }: Proven): Outcome {
+export function judgePartial(request: QuorumRequest, { version, ...grant }: Proven): Outcome {
   const { appId, tables } = request
-  const { operator, partial } = proven
-  const grant = { ...proven, environment: request.environment ?? proven.environment }
+  const { operator, partial } = grant
   if (tables.length === 0) return { grant: { ...grant, table: undefined } }
   const named = tables.filter((table) => version === undefined || table.version === version)
   const [first, ...others] = named

@@ -2,7 +2,8 @@
  * What the chain says about the operators, as one start of a pod needs it: who they are today, and
  * which outputs of their epochs stand.
  *
- * A start reads the log from its first post, up to `LOG_LIMITS` posts and bytes. What was final
+ * With bootstrap servers (`bootstrap.ts`) or a pinned master public key (`pinned.ts`) the log is not
+ * needed. Any other start reads the log from its first post, up to `LOG_LIMITS` posts and bytes. What was final
  * then is kept for the attempts that follow, which read on from there. `past-sets.ts` tells by whom
  * entries are judged.
  *
@@ -24,12 +25,15 @@ import {
 } from '../../sdk/chain/operators.ts'
 import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
 import type { BlockRef, OperatorSet } from '../../sdk/chain/types.ts'
+import { requestBytes } from '../../sdk/client/node-http.ts'
 import { configInvalid, EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import type { LogEvents } from '../../sdk/protocol/log.ts'
 import type { CertifiedOutput, Domain, LogPosition } from '../../sdk/protocol/types.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'
+import { withBootstrapViews } from './bootstrap.ts'
 import { type KnownSets, resolveByPastSets } from './past-sets.ts'
+import { addPublicShares } from './pinned.ts'
 import type { QuorumView, ReleaseTexts } from './types.ts'
 import { composeSingleView, composeView } from './view.ts'
 
@@ -54,12 +58,24 @@ export function createQuorumViewer(
   return async () => {
     const { chain } = config
     if (chain === undefined) return composeSingleView(config, undefined)
+    if (chain.rpcUrls.length === 0) {
+      if (delegation !== undefined)
+        throw configInvalid(
+          'chain.rpc_urls',
+          'delegated decryption reads the EpochLog: eigenx.toml needs chain.rpc_urls in place of operators.bootstrap_urls',
+        )
+      return await withBootstrapViews(
+        { exchange: requestBytes, signal },
+        config,
+        async (view) => view,
+      )
+    }
     const reader = createChainReader({ ...chain })
     const close = (): void => reader.close()
     signal?.addEventListener('abort', close, { once: true })
     try {
       const [view, environment] = await Promise.all([
-        readView(reader, config, memory, delegation),
+        readView(reader, config, memory, { delegation, signal }),
         readEnvironment(reader, config),
       ])
       return { ...view, environment }
@@ -75,9 +91,9 @@ export function createQuorumViewer(
  */
 async function readEnvironment(
   reader: ChainReader,
-  { appId, isStack, operators: { appController } }: EigenxConfig,
+  { appId, isStack, operators: { appController, epochLog } }: EigenxConfig,
 ): Promise<ReleaseTexts | undefined> {
-  if (isStack || appController === undefined) return undefined
+  if (isStack || appController === undefined || epochLog !== undefined) return undefined
   const { appAddress, readAppDecision } = await import('../../sdk/chain/release.ts')
   const { release } = await readAppDecision(reader, { appController }, appAddress(appId), {
     serveStopped: true,
@@ -89,7 +105,7 @@ async function readView(
   reader: ChainReader,
   config: EigenxConfig,
   memory: LogMemory,
-  delegation: Domain['delegation'],
+  { delegation, signal }: ViewOptions,
 ): Promise<QuorumView> {
   const freshness = await reader.pinnedBlock()
   const { single, allocationManager, keyRegistrar, avs, operatorSetId, epochLog } = config.operators
@@ -108,6 +124,11 @@ async function readView(
     avs,
     operatorSetId,
     ...(delegation && { delegation }),
+  }
+  if (delegation === undefined && config.operators.masterPublicKey !== undefined) {
+    const registered = composeView({ config, set, log: undefined, freshness })
+    const view = await addPublicShares({ exchange: requestBytes, signal }, config, registered)
+    if (view !== undefined) return { ...view, domain }
   }
   const log = await readOutputs(reader, domain, contracts, set, memory)
   return { ...composeView({ config, set, log, freshness, delegation }), domain }
@@ -174,7 +195,7 @@ function explainLimit(error: unknown): never {
   if (!isEigenxError(error, 'INPUT_TOO_LARGE')) throw error
   const { code, shortMessage: message, stage, details } = error
   throw new EigenxError(code, message, details, {
-    hint: 'An eigenx.toml with operators.master_public_key and without operators.epoch_log needs no log.',
+    hint: 'An eigenx.toml with operators.master_public_key needs no log.',
     stage,
   })
 }

@@ -50,9 +50,13 @@ export type QuorumView = {
    */
   attestationTime: number
   /** A recent block, where there is a chain. */
-  freshness: BlockRef | undefined
+  freshness: BlockRef | Pick<BlockRef, 'hash'> | undefined
+  /** The source of this view, if it is not the chain. Receipt signatures are then unverified. */
+  bootstrapServer?: string
+  /** How long a round may wait for busy operators. @default 360000 */
+  maxRoundMs?: number
   /**
-   * Where the helper knows it without the operators. Otherwise they tell it, and have to prove it.
+   * From the chain. It counts only for operators that do not authenticate their response.
    */
   environment?: ReleaseTexts | undefined
 }
@@ -80,8 +84,14 @@ export type QuorumRequest = Omit<QuorumView, 'attestationTime' | 'freshness'> & 
   memory?: QuorumMemory
 }
 
-/** By operator. The good partial keys are secret. */
-export type QuorumMemory = { grants: Map<Address, Proven>; turns: Map<Address, Turn> }
+/**
+ * Partial keys (secret) by operator, and queue tickets by URL. Both count only for the URL that gave
+ * them, so that a false view cannot spoil a later round with the real operators.
+ */
+export type QuorumMemory = {
+  grants: Map<Address, Proven & { url: string }>
+  turns: Map<string, Turn>
+}
 
 /** A busy operator's place in line, `dueMs` by `performance.now()`. */
 export type Turn = { dueMs: number; ticket: string | undefined; refusal: OperatorRefusal }

@@ -11,10 +11,10 @@
 import { equalBytes, parseHex } from '../../sdk/bytes.ts'
 import type { BlockRef, OperatorSet } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
-import { type Group, groupOf } from '../../sdk/crypto/group.ts'
+import { blsGroup, type Group, groupOf } from '../../sdk/crypto/group.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { versionAt } from '../../sdk/protocol/log.ts'
-import { publicSharesOf, verifyOutput } from '../../sdk/protocol/output.ts'
+import { parseCertifiedBody, publicSharesOf, verifyOutput } from '../../sdk/protocol/output.ts'
 import type { CertifiedOutput, Domain, Output } from '../../sdk/protocol/types.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'
 import type { KeyTable, QuorumView } from './types.ts'
@@ -120,6 +120,23 @@ export function composeSingleView(
     attestationTime: 0,
     freshness,
   }
+}
+
+/**
+ * The public shares of an output from an untrusted source. Its certificate is not checked.
+ * @param body - As `/v2/output` serves it.
+ * @throws EigenxError KEY_MISMATCH, CANDIDATE_INVALID, CERTIFICATE_INVALID
+ */
+export function openPinnedOutput(
+  config: EigenxConfig,
+  body: Uint8Array,
+): { table: KeyTable; masterPublicKey: Uint8Array } {
+  const { output } = parseCertifiedBody(body)
+  const pin = pinOf(config)
+  if (pin === undefined || !equalBytes(pin, output.mpk))
+    throw keyMismatch('the output has another master public key than the one pinned')
+  verifyOutput(blsGroup, output)
+  return { table: tableOf(output), masterPublicKey: pin }
 }
 
 function tableOf(output: Output): KeyTable {

@@ -15,7 +15,8 @@ import { brokerPort } from '../../policy/judge/guest-files.ts'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { createBrokerApp, type HubRefusal } from '../broker/app.ts'
-import { readPodConfig } from '../config/initdata-file.ts'
+import { findInitdata, waitForInitdata } from '../config/find-initdata.ts'
+import { demandPinnedConfig, parsePod } from '../config/initdata-file.ts'
 import type { Attester } from '../identity/attest.ts'
 import { createIdentityHolder, type HolderState } from '../identity/holder.ts'
 import { createRequestKey } from '../identity/request-key.ts'
@@ -50,6 +51,10 @@ export type HelperOptions = {
    * `anchored.ts`.
    */
   initdataPaths?: readonly string[] | undefined
+  /** Wait until the initdata exists, instead of failing. */
+  waitForInitdata?: boolean | undefined
+  /** Refuse an initdata whose eigenx.toml has another SHA-256 (hex). */
+  configSha256?: string | undefined
   version: string
   log: HelperLog
 }
@@ -67,7 +72,10 @@ export type RunningHelper = {
  */
 export async function startHelper(options: HelperOptions): Promise<RunningHelper> {
   const { log, version, socketPath = HELPER_SOCKET, socketMode = 0o600 } = options
-  const pod = await readPodConfig(options.initdataPaths)
+  if (options.waitForInitdata) log('info', 'waiting-for-initdata')
+  const find = options.waitForInitdata ? waitForInitdata : findInitdata
+  const pod = parsePod(await find(options.initdataPaths))
+  if (options.configSha256 !== undefined) demandPinnedConfig(pod, options.configSha256)
   for (const warning of pod.config.warnings) log('warn', 'config-warning', { warning })
   const memory = createQuorumMemory()
   const holder = createIdentityHolder({

@@ -1,6 +1,6 @@
 import { fc, test as property } from '@fast-check/vitest'
 import { describe, expect, test } from 'vitest'
-import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { parseEigenxToml, parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 
 const APP = '0x1111111111111111111111111111111111111111'
@@ -299,4 +299,98 @@ describe('what would let somebody else choose the key is refused', () => {
 
 property.prop([fc.string({ maxLength: 400 })])('any text is read or refused', (text) => {
   expect(pathOfRefusal(text)).not.toBe('accepted')
+})
+
+type Change = (document: ReturnType<typeof fullDocument>) => void
+
+describe('bootstrap_urls', () => {
+  const bootstrapped = (change: Change = () => {}): string =>
+    changed((d) => {
+      d.chain = { chain_id: 1 }
+      d.operators = {
+        avs_address: APP,
+        master_public_key: MPK,
+        bootstrap_urls: ['https://a.example/'],
+      }
+      change(d)
+    })
+
+  test('replace RPC providers and contract addresses', () => {
+    expect(parseEigenxToml(bootstrapped())).toMatchObject({
+      chain: { chainId: 1, rpcUrls: [] },
+      operators: { bootstrapUrls: ['https://a.example'] },
+    })
+  })
+
+  test.each<[string, Change]>([
+    ['without a pin', (d) => delete d.operators.master_public_key],
+    ['beside rpc_urls', (d) => (d.chain.rpc_urls = ['https://a.example', 'https://b.example'])],
+    ['beside kms_url', (d) => (d.top.kms_url = 'https://a.example')],
+    ['beside stack_id', (d) => (d.top = { stack_id: APP })],
+    ['over plain http', (d) => (d.operators.bootstrap_urls = ['http://a.example'])],
+    ['with credentials', (d) => (d.operators.bootstrap_urls = ['https://u:p@a.example'])],
+    ['when empty', (d) => (d.operators.bootstrap_urls = [])],
+    ['beyond 16', (d) => (d.operators.bootstrap_urls = Array(17).fill('https://a.example'))],
+  ])('are refused %s', (_, change) => {
+    expect(pathOfRefusal(bootstrapped(change))).toMatch(/^operators\.bootstrap_urls/)
+  })
+})
+
+test.each(['localhost', 'LOCALHOST', '%6cocalhost'])('the name %s is never resolved', (host) => {
+  const text = changed((d) => {
+    d.attestation.aa_url = `http://${host}:8006`
+    d.chain.rpc_urls = [`http://${host}:8545`]
+  })
+  expect(parseEigenxToml(text)).toEqual(parseEigenxToml(toml(fullDocument())))
+})
+
+test('URLs of one host are refused where that provider would choose the key or the environment', () => {
+  const oneHost = (change: Change): string =>
+    changed((d) => {
+      d.chain.rpc_urls = ['https://a.example/1', 'https://A.example.:444/2', 'https://b.example']
+      d.chain.quorum = 2
+      d.operators.master_public_key = MPK
+      change(d)
+    })
+  expect(pathOfRefusal(oneHost((d) => delete d.operators.master_public_key))).toBe('chain.rpc_urls')
+  const goOperators = oneHost((d) => {
+    delete d.operators.epoch_log
+    d.operators.app_controller = APP
+  })
+  expect(pathOfRefusal(goOperators)).toBe('chain.rpc_urls')
+  expect(parseEigenxToml(oneHost(() => {})).warnings).toEqual([expect.stringContaining('one host')])
+})
+
+describe('deprecated spellings', () => {
+  test('give the same configuration, with warnings', () => {
+    const text = changed((d) => {
+      d.chain = { chain_id: 31337, rpc_url: 'http://127.0.0.1:8545' }
+      d.top.epoch_log = d.operators.epoch_log
+      delete d.operators.epoch_log
+    })
+    expect(parseEigenxToml(text)).toEqual({
+      ...parseEigenxToml(toml(fullDocument())),
+      warnings: [expect.stringContaining('rpc_urls'), expect.stringContaining('epoch_log')],
+    })
+  })
+
+  test.each(['https://a.example', 'http://a.example'])(
+    'the single provider %s still parses in a stored release, and the upgrade step is named',
+    (rpc_url) => {
+      const text = changed((d) => (d.chain = { chain_id: 1, rpc_url }))
+      expect(() => parseEigenxToml(text)).toThrow('operators.bootstrap_urls')
+      expect(parseStoredEigenxToml(text).warnings.join()).toContain('operators.bootstrap_urls')
+    },
+  )
+})
+
+test.each([
+  ['quorum = 1', 'quorum = ', 6],
+  ['quorum = 1', '# quorum = 1\nquorum = 2', 7],
+  ['chain_id', 'chainid', 4],
+  ['["http', '["ftp', 5],
+  ['avs_address', '# avs_address', 7],
+])('the error after replacing %j with %j names line %i', (before, after, line) => {
+  const text = toml(fullDocument()).replace(before, after)
+  expect(() => parseEigenxToml(text)).toThrow(new RegExp(`\\(line ${line}\\b`))
 })

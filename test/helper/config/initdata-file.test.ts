@@ -1,8 +1,16 @@
+import { createHash } from 'node:crypto'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { readPodConfig } from '../../../helper/config/initdata-file.ts'
+import { waitForInitdata } from '../../../helper/config/find-initdata.ts'
+import {
+  demandPinnedConfig,
+  parsePod,
+  readPodConfig,
+} from '../../../helper/config/initdata-file.ts'
+import { startHelper } from '../../../helper/socket/serve.ts'
 import { encodeInitdata, MAX_INITDATA_ENCODED } from '../../../policy/initdata/parse.ts'
 import { MAX_INITDATA_DECODED } from '../../../policy/types.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
@@ -97,4 +105,28 @@ test.each<[string, () => Promise<unknown>, string]>([
 ])('%s is refused', async (_, lay, code) => {
   await lay()
   await expect(read()).rejects.toMatchObject({ code })
+})
+
+test('waiting for the initdata outlasts a missing folder and a file that is still empty', async () => {
+  const waiting = waitForInitdata([peer, kata])
+  const path = await asKata('')
+  expect(await Promise.race([waiting, sleep(80, 'waiting')])).toBe('waiting')
+  await writeFile(path, TOML)
+  expect(parsePod(await waiting)).toMatchObject({ path, config: { appId: APP_ID } })
+})
+
+test('a sidecar does not start with another eigenx.toml than its command pins', async () => {
+  const configSha256 = createHash('sha256').update(CONFIG).digest('hex')
+  await writeFile(peer, TOML)
+  demandPinnedConfig(await read(), configSha256)
+  await writeFile(peer, initdataToml(CONFIG.replace(':1"', ':2"')))
+  const options = {
+    initdataPaths: [peer],
+    socketPath: join(base, 's'),
+    version: '0',
+    log: () => {},
+  }
+  await expect(startHelper({ ...options, configSha256 })).rejects.toMatchObject({
+    code: 'INITDATA_MISMATCH',
+  })
 })
