@@ -6,7 +6,7 @@
  * @module
  */
 import { once } from 'node:events'
-import { type Command, InvalidArgumentError } from '@commander-js/extra-typings'
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings'
 import { readEnvironment } from '../sdk/client/node-http.ts'
 import { EigenxError } from '../sdk/errors.ts'
 import { help, JSON_OPTION } from '../sdk/node/commands.ts'
@@ -30,6 +30,12 @@ export function registerHelperCommands(program: Command): void {
       parsePort,
     )
     .option(...INITDATA)
+    .option('--wait-for-initdata', 'wait until the initdata exists (Kata’s agent writes it late)')
+    .addOption(
+      new Option('--config-sha256 <hex>', 'refuse an eigenx.toml with another SHA-256').env(
+        'EIGENX_CONFIG_SHA256',
+      ),
+    )
     .addHelpText(
       'after',
       help(
