@@ -3,7 +3,7 @@
  * operator's part of it, running: load, step, store, perform, again and again.
  *
  * `rules` decides, `arithmetic` computes, `memory` keeps, `receive` takes in what peers and chain
- * say, `act` carries out, `import` takes over an older set's key.
+ * say, `act` carries out, `import` takes over an older set's key, `recovery` resumes from backups.
  *
  * After every stored step, and at every tick, the driver asks the state machine what is due and
  * starts what is not under way yet. There is nothing else to resume: a restart loads the state and
@@ -14,6 +14,8 @@
  * @module
  */
 import { isEigenxError } from '../../sdk/errors.ts'
+import { lastWinner } from '../../sdk/protocol/log.ts'
+import { operatorsByAddress } from '../../sdk/protocol/terms.ts'
 import { asEigenxError } from '../errors.ts'
 import type { Lease } from '../store/store.ts'
 import { shareOf } from './act/deal.ts'
@@ -34,9 +36,12 @@ import {
 import { MAX_BLOB_BYTES, type PeerHandler } from './ports.ts'
 import { createPendingResolver, readLog } from './receive/log.ts'
 import { receiveMessage } from './receive/messages.ts'
+import { isRecovering, negotiate, recoveryStatus } from './recovery/negotiate.ts'
+import { readRequest } from './recovery/request.ts'
+import { offeredTable } from './recovery/state.ts'
 import { due, type NodeEffect } from './rules/epoch.ts'
 import { keptSince } from './rules/retention.ts'
-import { type EpochOptions, isSettled } from './rules/state.ts'
+import { type EpochOptions, isSettled, type View } from './rules/state.ts'
 import { type EpochStatus, epochStatus } from './rules/status.ts'
 
 export type EpochNode = {
@@ -80,6 +85,7 @@ export async function openEpochNode(deps: EpochDeps, options: EpochOptions): Pro
     await loadOperatorSets(deps.store),
   )
   await loadShares(cache)
+  cache.recovery.request = await readRequest(deps.store)
   const outbox = createOutbox(cache)
   const runner = createRunner(cache, outbox)
   running.runner = runner
@@ -89,7 +95,7 @@ export async function openEpochNode(deps: EpochDeps, options: EpochOptions): Pro
     handler: {
       receive: (message) => receiveMessage(cache, message),
       blob: async (hash) => {
-        const bytes = await deps.store.blob(hash)
+        const bytes = offeredTable(cache.recovery, hash) ?? (await deps.store.blob(hash))
         return bytes !== undefined && bytes.length <= MAX_BLOB_BYTES ? bytes : undefined
       },
       encryptionKey: async () => cache.keys.recordBytes,
@@ -100,7 +106,7 @@ export async function openEpochNode(deps: EpochDeps, options: EpochOptions): Pro
         await readLog(cache, heads)
       } finally {
         // Also without the chain: turns come, and what is over is erased.
-        await runtime.apply([{ type: 'tick', view: runtime.view() }])
+        await runtime.apply([{ type: 'tick', view: viewOf(cache) }])
         trimCache(cache)
       }
       await maintain(cache, done).catch((error: unknown) => {
@@ -112,7 +118,7 @@ export async function openEpochNode(deps: EpochDeps, options: EpochOptions): Pro
     nudge: runner.nudge,
     idle: runner.idle,
     keyRing: () => keyRingOf(cache),
-    status: () => epochStatus(runtime.state(), runtime.view(), options, deps.clock()),
+    status: () => statusOf(cache),
     remembered: () => {
       const { sets, peerKeys, questions, begun, opened, shares, taken, contexts, court } = cache
       const caches = [sets, peerKeys, questions, begun, opened, shares, taken, contexts]
@@ -121,6 +127,22 @@ export async function openEpochNode(deps: EpochDeps, options: EpochOptions): Pro
     },
     failure: runtime.failure,
     close: runner.close,
+  }
+}
+
+function viewOf({ runtime, recovery }: EpochCache): View {
+  return { ...runtime.view(), recovery: recovery.plan }
+}
+
+function statusOf(cache: EpochCache): EpochStatus {
+  const { state, view, self, deps } = cache.runtime
+  const { pending, operators: set } = view()
+  const latest = lastWinner(pending) ?? lastWinner(state().log)
+  return {
+    ...epochStatus(state(), view(), self.options, deps.clock()),
+    latest: latest && { epoch: latest.output.epoch, shareHeld: cache.shares.has(latest.hash) },
+    registered: set && operatorsByAddress(set.operators).has(self.operator),
+    recovery: recoveryStatus(cache),
   }
 }
 
@@ -199,7 +221,7 @@ function createRunner(cache: EpochCache, outbox: Outbox): Runner {
   }
 
   const startAll = async (): Promise<void> => {
-    const effects = due(self, runtime.state(), runtime.view(), deps.clock())
+    const effects = due(self, runtime.state(), viewOf(cache), deps.clock())
     const works = effects
       .filter((effect): effect is WorkEffect => !isSend(effect))
       .map((effect): Task => {
@@ -207,6 +229,10 @@ function createRunner(cache: EpochCache, outbox: Outbox): Runner {
         const rest = restAfter(effect, self.options)
         return { key, lane: key, rest, work: () => perform(cache, effect) }
       })
+    if (isRecovering(cache)) {
+      const rest = Math.max(RETRY_MS, self.options.patienceMs / 4)
+      works.push({ key: 'recovery', lane: 'recovery', rest, work: () => negotiate(cache) })
+    }
     for (const task of works) start(task)
     const deliveries = await outbox.open(effects.filter(isSend))
     for (const { key, lane, run } of deliveries) start({ key, lane, rest: 0, work: run })

@@ -24,7 +24,7 @@ import type { Hash32 } from '../../sdk/chain/types.ts'
  * output's hash, the share of an older operator set's key (`imported-share`) under epoch 0 and an
  * empty id, an `operator-set` under epoch 0 and its block's hash, and the end of the `audit-log`
  * under epoch 0 and an empty id: both public, but not for others to change. A `used-token` is filed
- * under the second in which it expires and its hash.
+ * under the second in which it expires and its hash, a `recovery` request under epoch 0.
  */
 export type SecretName = {
   kind:
@@ -35,6 +35,7 @@ export type SecretName = {
     | 'operator-set'
     | 'audit-log'
     | 'used-token'
+    | 'recovery'
   epoch: number
   id: string
 }

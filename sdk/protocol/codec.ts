@@ -24,6 +24,8 @@ const KINDS = {
   leave: 10,
   auditHead: 11,
   sealedPartial: 12,
+  recoveryOffer: 16,
+  shareTable: 17,
 } as const
 
 export type MessageKind = keyof typeof KINDS

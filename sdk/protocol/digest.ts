@@ -34,6 +34,7 @@ export const STRUCTS = {
   AuditHead:
     'AuditHead(address operator,uint64 records,bytes32 hash,bytes32 receiptKey,uint64 signedAt)',
   Grants: 'Grants(address app,address operator,uint64 askedAt)',
+  RecoveryOffer: 'RecoveryOffer(address operator,bytes32 after,bytes32 tables,uint64 expiresAt)',
 } as const
 
 const STATEMENT_PREFIX = Uint8Array.of(0x19, 0x01)

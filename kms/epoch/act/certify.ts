@@ -75,6 +75,8 @@ export async function proposeCandidate(
   const { runtime } = cache
   const { deps, self } = runtime
   const { context } = await contextOf(cache, attempt)
+  // The set may have been larger, and its threshold higher, in the epoch that is recovered from.
+  if (dealings.length < (context.recoverFrom?.threshold ?? 0)) return false
   const hashes = dealings.map(({ hash }) => hash)
   const bodies = await Promise.all(hashes.map((hash) => storedBlob(cache, hash)))
   const opened = goodOnly(await judge(cache, context, hashes, bodies))

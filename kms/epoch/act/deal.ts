@@ -22,6 +22,7 @@ import type { SecretName } from '../../store/store.ts'
 import { type DealInput, makeDealing, SEED_BYTES } from '../arithmetic/make-dealing.ts'
 import { applyTo, type EpochCache } from '../memory/cache.ts'
 import { learnEncryptionKeys } from '../receive/peer-keys.ts'
+import { offeredShare, planAfter, recoverySeed } from '../recovery/state.ts'
 import { type Attempt, admissionOf, comingMembers } from '../rules/state.ts'
 
 export async function proposeTerms(
@@ -105,18 +106,9 @@ export async function deal(cache: EpochCache, attempt: Attempt): Promise<boolean
   const { runtime } = cache
   const { deps, self } = runtime
   const { terms } = attempt
-  const imported = runtime.imported?.root === terms.prev ? runtime.imported : undefined
-  const currentShare = isGenesis(terms)
-    ? undefined
-    : (imported?.share ?? (await shareOf(cache, terms.prev)))
-  const input: DealInput = {
-    domain: deps.domain,
-    terms,
-    dealer: self.operator,
-    seed: await dealerSeed(cache, terms.epoch),
-    ...(currentShare === undefined ? {} : { currentShare }),
-    imported: imported !== undefined,
-  }
+  const secrets = await secretsToDeal(cache, terms)
+  if (secrets === undefined) return false
+  const input: DealInput = { domain: deps.domain, terms, dealer: self.operator, ...secrets }
   const { unsigned, opened } = await makeDealing(input, deps.pause)
   const signature = await deps.signer.sign(dealingStatement(deps.domain, unsigned))
   const bytes = encodeDealing({ ...unsigned, signature })
@@ -125,6 +117,25 @@ export async function deal(cache: EpochCache, attempt: Attempt): Promise<boolean
   const { attemptId } = attempt
   cache.opened.set(dealing.hash, { attemptId, verdict: { verdict: 'good', opened } })
   return applyTo(cache, attempt, { type: 'dealing', dealing }, { type: 'putBlob', bytes })
+}
+
+/** @returns `undefined` in a recovery from an epoch of which this operator has no backup. */
+async function secretsToDeal(
+  cache: EpochCache,
+  terms: Terms,
+): Promise<Pick<DealInput, 'seed' | 'currentShare' | 'imported'> | undefined> {
+  const { imported, deps } = cache.runtime
+  const seed = (): Promise<Uint8Array> => dealerSeed(cache, terms.epoch)
+  if (isGenesis(terms)) return { seed: await seed() }
+  if (imported?.root === terms.prev)
+    return { currentShare: imported.share, imported: true, seed: await seed() }
+  const plan = planAfter(cache.recovery, terms.prev)
+  if (plan === undefined)
+    return { currentShare: await shareOf(cache, terms.prev), seed: await seed() }
+  const offered = offeredShare(cache.recovery, plan.tableHash)
+  if (offered === undefined) return undefined
+  const currentShare = groupOf(deps.domain).parseScalar(offered.share)
+  return { currentShare, seed: recoverySeed(await seed(), plan) }
 }
 
 async function dealerSeed(cache: EpochCache, epoch: number): Promise<Uint8Array> {

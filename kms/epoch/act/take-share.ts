@@ -42,6 +42,10 @@ export async function judge(
 ): Promise<readonly DealingVerdict[]> {
   const { attemptId } = context
   const isKnown = (hash: Hash32) => cache.opened.get(hash)?.attemptId === attemptId
+  // A node that missed a recovery plan refused constant terms for which the certificate now vouches.
+  if (context.certified)
+    for (const hash of hashes)
+      if (cache.opened.get(hash)?.verdict.verdict === 'bad') cache.opened.delete(hash)
   const own = hashes.flatMap((hash, i) => {
     const body = bodies[i]
     const dealing = isKnown(hash) || body === undefined ? undefined : dealingIn(body)

@@ -35,6 +35,7 @@ import { candidateInvalid } from '../../../sdk/protocol/output.ts'
 import { diffieHellman, verifyKnowledge } from '../../../sdk/protocol/ristretto.ts'
 import { attemptIdOf, importRoot, isGenesis } from '../../../sdk/protocol/terms.ts'
 import type { Domain, Output, Terms } from '../../../sdk/protocol/types.ts'
+import type { ShareTable } from '../recovery/messages.ts'
 
 /** What checking needs to know about an attempt. */
 export type AttemptContext = {
@@ -43,6 +44,8 @@ export type AttemptContext = {
   attemptId: Hash32
   /** The output that `terms.prev` names; absent in the first epoch. */
   previous: Output | undefined
+  /** In a recovery, the earlier epoch whose shares are dealt instead of those of `previous`. */
+  recoverFrom?: ShareTable | undefined
   /** Signing keys of those who may deal, by lower-case address. */
   dealers: ReadonlyMap<Address, OperatorInfo>
   self: Address
@@ -122,7 +125,7 @@ async function checkBody(
     return bad('no proof of the ephemeral key')
   const points = await parsePoints(work, dealing.commitment)
   if (points === undefined) return bad('a commitment is no valid point')
-  if (!certified && !constantFits(work.domain, previous, dealing, points))
+  if (!certified && !constantFits(work.domain, context.recoverFrom ?? previous, dealing, points))
     return bad('wrong constant term')
   await work.pause()
   const index = terms.members.findIndex((member) => member.address === self)
@@ -163,7 +166,7 @@ async function parsePoints(
 
 function constantFits(
   domain: Domain,
-  previous: Output | undefined,
+  previous: ShareTable | undefined,
   dealing: Dealing,
   points: readonly Point[],
 ): boolean {

@@ -24,6 +24,7 @@ import type { Output } from '../../../sdk/protocol/types.ts'
 import type { Write } from '../../store/store.ts'
 import type { AttemptContext, DealingVerdict, OpenedDealing } from '../arithmetic/check-dealings.ts'
 import { createCourt } from '../arithmetic/judge-complaints.ts'
+import { createRecoveryState, planAfter } from '../recovery/state.ts'
 import type { AttemptEvent } from '../rules/attempt.ts'
 import type { Attempt, Millis } from '../rules/state.ts'
 import { bodyUnavailable, type Runtime } from './commit.ts'
@@ -104,6 +105,7 @@ export function createCache(
     taken: new Map<Hash32, Hash32>(),
     contexts: new Map<Hash32, { context: AttemptContext; members: readonly OperatorInfo[] }>(),
     court: createCourt(runtime.deps),
+    recovery: createRecoveryState(),
     /** As `MembershipPort.at`. */
     operatorsAt: async (block: BlockRef): Promise<OperatorSet | undefined> => {
       const known = sets.get(block.hash)
@@ -209,6 +211,7 @@ export async function contextOf(
     terms,
     attemptId: attempt.attemptId,
     previous,
+    recoverFrom: planAfter(cache.recovery, terms.prev)?.table,
     dealers: operatorsByAddress(dealers),
     self: runtime.self.operator,
     decryptionKey: decryptionKeyFor(cache, terms),

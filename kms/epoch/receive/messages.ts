@@ -27,6 +27,7 @@ import { candidateEvent } from '../act/certify.ts'
 import { complaintEvent } from '../act/take-share.ts'
 import { attemptBy, contextOf, type EpochCache } from '../memory/cache.ts'
 import type { PushResult } from '../ports.ts'
+import { receiveOffer } from '../recovery/negotiate.ts'
 import type { AttemptEvent } from '../rules/attempt.ts'
 import type { NodeEvent } from '../rules/epoch.ts'
 import type { Attempt } from '../rules/state.ts'
@@ -65,6 +66,7 @@ const RECEIVERS: Partial<
   signature: receiveSignature,
   leave: receiveLeave,
   auditHead: receiveAuditHead,
+  recoveryOffer: receiveOffer,
 }
 
 async function apply(cache: EpochCache, event: NodeEvent, ...writes: Write[]): Promise<PushResult> {

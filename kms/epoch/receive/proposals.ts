@@ -154,7 +154,8 @@ function isFresh(cache: EpochCache, terms: Terms): boolean {
  * is ahead, or that wants the others to work and pay, must not cause one epoch after the other. The
  * node judges by the log and the chain's clock, and allows for some difference between clocks.
  */
-function isEarly({ runtime }: EpochCache, terms: Terms): boolean {
+function isEarly({ runtime, recovery }: EpochCache, terms: Terms): boolean {
+  if (recovery.plan?.after === terms.prev) return false
   const { log, finalTime } = runtime.state()
   const last = lastWinner(log)?.output
   const seconds = Math.max(finalTime, runtime.view().latestTime)

@@ -177,6 +177,7 @@ function isDue(self: Self, state: NodeState, view: View, now: Millis): boolean {
   const age = now / 1000 - last.output.activateAt
   if (!isSettled(last, state) || age < 0) return false
   return (
+    view.recovery?.after === last.hash ||
     (reshareSeconds > 0 && age >= reshareSeconds) ||
     membershipChanged(coming, view, state.log.changes, last.output, state.finalTime)
   )
@@ -356,7 +357,11 @@ function dueProposal(
   const { opened } = state
   if (opened === undefined || opened.epoch !== next.epoch || opened.prev !== next.prev)
     return undefined
-  if (!isDue(self, state, view, now) || lacksShare(self, state)) return undefined
+  const recovery = view.recovery?.after === next.prev ? view.recovery : undefined
+  if (!isDue(self, state, view, now)) return undefined
+  if (recovery === undefined && lacksShare(self, state)) return undefined
+  // A recovery restarts the back-off, after the others have had time to select the same plan.
+  const begun = Math.max(opened.at, recovery ? recovery.since + self.options.patienceMs : 0)
   const coming = comingMembers(self.options, state.log, view)
   const turn = turnOf(coming, self.operator, next.epoch)
   if (turn === undefined) return undefined
@@ -369,9 +374,9 @@ function dueProposal(
   const busyUntil = state.attempts.map(({ openedAt, ...attempt }) =>
     isUnderWay(attempt, now)
       ? now + 1
-      : openedAt + Math.min(longest, Math.max(attemptMs, openedAt - opened.at)),
+      : openedAt + Math.min(longest, Math.max(attemptMs, openedAt - begun)),
   )
-  const from = Math.max(opened.at, ...busyUntil)
+  const from = Math.max(begun, ...busyUntil)
   return now >= from + turn * slotMs ? { type: 'proposeTerms', ...next } : undefined
 }
 

@@ -44,6 +44,8 @@ export type View = {
   leaves: readonly Leave[]
   /** Newest known encryption keys, this node's own among them. */
   keys: ReadonlyMap<Address, Uint8Array>
+  /** Set once enough members have agreed to follow the output `after` with a recovery. */
+  recovery?: { after: Hash32; since: Millis } | undefined
 }
 
 export const EMPTY_VIEW: View = {

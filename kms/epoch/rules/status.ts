@@ -5,6 +5,7 @@
  */
 import type { Address } from '../../../sdk/chain/types.ts'
 import { lastWinner } from '../../../sdk/protocol/log.ts'
+import type { RecoveryStatus } from '../recovery/state.ts'
 import {
   admissionOf,
   candidatesOf,
@@ -20,7 +21,13 @@ export const PHASES = ['idle', 'opening', 'dealing', 'certifying', 'posting', 's
 
 type Phase = (typeof PHASES)[number]
 
-export type EpochStatus = ReturnType<typeof epochStatus>
+export type EpochStatus = ReturnType<typeof epochStatus> & {
+  /** The latest output in the log, which may not be final or active yet. */
+  latest?: { epoch: number; shareHeld: boolean } | undefined
+  /** Whether this operator is in the on-chain operator set; absent until that has been read. */
+  registered?: boolean | undefined
+  recovery?: RecoveryStatus | undefined
+}
 
 /** Attempts that may fail before an epoch counts as stalled. */
 const STALLED_SESSIONS = 5

@@ -37,7 +37,14 @@ export function assertTranscripts(
     const previous = isOrigin(output) ? undefined : previousOf(output)
     const dealings = dealingsOf(world, output)
     if (dealings === undefined || (previous === undefined && !isOrigin(output))) return true
-    if (previous !== undefined) assertSources(output, dealings, previous, fail)
+    const backedUp = witness.destroyed
+      .get(output.prev)
+      ?.find(({ publicShares }) =>
+        publicShares.some((share) =>
+          equalBytes(share, dealings[0]?.commitment[0] ?? new Uint8Array()),
+        ),
+      )
+    if (previous !== undefined) assertSources(output, dealings, backedUp ?? previous, fail)
     assertTable(output, dealings, fail)
     witness.compared += 1
     return false
@@ -97,7 +104,7 @@ function assertTable(output: Output, dealings: readonly Dealing[], fail: Fail): 
  */
 export function assertObtainable(world: World, fail: Fail): void {
   const newest = world.witness.history.at(-1)
-  if (newest === undefined) return
+  if (newest === undefined || world.witness.destroyed.has(newest.hash)) return
   const { members, dealings, epoch, threshold } = newest.output
   const asked = world.nodes.filter(({ identity }) =>
     members.some(({ address }) => address === identity.info.address),

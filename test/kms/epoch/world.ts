@@ -102,6 +102,8 @@ export type Witness = {
    */
   violations: string[]
   looks: number
+  /** Outputs whose shares a test destroyed, and the earlier ones that their successor may deal. */
+  destroyed: Map<Hash32, readonly Output[]>
 }
 
 export function createWitness(): Witness {
@@ -119,6 +121,7 @@ export function createWitness(): Witness {
     dealt: new Set(),
     violations: [],
     looks: 0,
+    destroyed: new Map(),
   }
 }
 
