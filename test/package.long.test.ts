@@ -25,7 +25,7 @@ const MAX_SDK_BYTES = 2_000_000
 let project = ''
 beforeAll(async () => {
   project = await mkdtemp(join(tmpdir(), 'eigenx-tee-package-'))
-  await run(process.execPath, ['--import', 'tsx', 'helper/sim/build.ts'], { cwd: ROOT })
+  await run(process.execPath, ['--import', 'tsx', 'scripts/build.ts'], { cwd: ROOT })
   const { stdout } = await run('npm', ['pack', '--pack-destination', project], {
     cwd: join(ROOT, 'dist/eigenx-tee-sdk'),
   })

@@ -17,10 +17,10 @@ import {
 } from 'node:fs'
 import { extname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import manifest from '../../package.json' with { type: 'json' }
-import { bundleCli, bundleGuest, bundleSdk } from './bundle.ts'
+import { bundleCli, bundleGuest, bundleSdk } from '../helper/sim/bundle.ts'
+import manifest from '../package.json' with { type: 'json' }
 
-const root = fileURLToPath(new URL('../..', import.meta.url))
+const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
 const cli = join(dist, 'helper/cli')
 const GUEST_FILE = 'helper/deploy/rootfs/usr/local/lib/eigenx-tee/helper.mjs'
@@ -35,8 +35,6 @@ if (process.argv[2] !== 'cli') {
   for (const name of readdirSync(dist, { encoding: 'utf8', recursive: true }))
     if (name.endsWith('.d.ts')) closeTypes(join(dist, name))
   putCommonJsTypes(dist)
-  // The bundle takes the place of the compiled modules of the program.
-  rmSync(cli, { recursive: true, force: true })
   for (const deploy of ['helper/deploy', 'kms/deploy', 'kms/telemetry/console.html'])
     cpSync(join(root, deploy), join(dist, deploy), { recursive: true, verbatimSymlinks: true })
   await bundleGuest(join(dist, GUEST_FILE))

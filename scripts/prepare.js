@@ -1,0 +1,13 @@
+/**
+ * npm's `prepare` hook, the only one that runs for an install from a git URL. npm also runs it after
+ * `npm ci` and when a project links this checkout, so it keeps a build that exists. Plain JavaScript,
+ * because `npm ci --omit=dev` runs it without the compiler.
+ */
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+
+const isBuilt = existsSync('dist/eigenx-tee-sdk/package.json')
+if (!isBuilt && existsSync('node_modules/tsx')) {
+  const build = ['--import', 'tsx', 'scripts/build.ts']
+  process.exitCode = spawnSync(process.execPath, build, { stdio: 'inherit' }).status ?? 1
+}
