@@ -11,6 +11,8 @@ import { EigenxError, isEigenxError } from '../errors.ts'
 import { MAX_OPERATORS } from '../protocol/codec.ts'
 import { allocationManagerAbi, keyRegistrarAbi, registrarAbi } from './abi/operator-set.ts'
 import { contractAt } from './contract.ts'
+import { batchCalls } from './multicall.ts'
+import { isOutage } from './quorum.ts'
 import type { ChainReader } from './reader.ts'
 import type { Address, BlockRef, OperatorInfo, OperatorSet } from './types.ts'
 
@@ -38,13 +40,14 @@ export async function readOperatorSet(
   const block = at ?? (await reader.pinnedBlock())
   const { avs, operatorSetId } = contracts
   const set = { avs, id: operatorSetId }
-  const askManager = contractAt(reader, {
+  const batch = batchCalls(reader, block)
+  const askManager = contractAt(batch, {
     contract: 'AllocationManager',
     address: contracts.allocationManager,
     abi: allocationManagerAbi,
     block,
   })
-  const askKeys = contractAt(reader, {
+  const askKeys = contractAt(batch, {
     contract: 'KeyRegistrar',
     address: contracts.keyRegistrar,
     abi: keyRegistrarAbi,
@@ -56,18 +59,22 @@ export async function readOperatorSet(
     askKeys('getOperatorSetCurveType', [set]),
   ])
   const addresses = sortMembers(members)
-  const askRegistrar = contractAt(reader, {
+  const askRegistrar = contractAt(batch, {
     contract: 'AVS registrar',
     address: registrar,
     abi: registrarAbi,
     block,
   })
   const readOperator = async (address: Address): Promise<OperatorInfo | undefined> => {
-    const [socket, signingKey] = await Promise.all([
+    // The key is requested in the same batch. A failure counts only if a key is registered.
+    const key = readSigningKey(askKeys, set, curve, address)
+    const [socket, isRegistered] = await Promise.all([
       askRegistrar('getOperatorSocket', [address]),
-      readSigningKey(askKeys, set, curve, address),
+      askKeys('isRegistered', [set, address]),
+      key.catch(() => undefined),
     ])
-    return signingKey && { address, socket: parseSocket(socket) ?? '', signingKey }
+    if (!isRegistered) return undefined
+    return { address, socket: parseSocket(socket) ?? '', signingKey: await key }
   }
   const found = await Promise.all(addresses.map(readOperator))
   const operators = found.filter((operator) => operator !== undefined)
@@ -104,7 +111,7 @@ export async function readOperatorSetAt(
     // What the providers agree on at a block's hash is the same for all and for ever: no set.
     if (isEigenxError(error, 'CONTRACT_UNEXPECTED')) return undefined
     if (isEigenxError(error, 'OPERATOR_SET_INVALID')) return undefined
-    throw isEigenxError(error, 'CHAIN_UNAVAILABLE')
+    throw isEigenxError(error, 'CHAIN_UNAVAILABLE') && !isOutage(error)
       ? new EigenxError(
           'CHAIN_UNAVAILABLE',
           `The operator set at block ${number} cannot be read`,
@@ -149,8 +156,7 @@ async function readSigningKey(
   set: { avs: Address; id: number },
   curve: number,
   operator: Address,
-): Promise<OperatorInfo['signingKey'] | undefined> {
-  if (!(await ask('isRegistered', [set, operator]))) return undefined
+): Promise<OperatorInfo['signingKey']> {
   if (curve === ECDSA) {
     const address = lowerHex(await ask('getECDSAAddress', [set, operator]))
     if (/^0x0{40}$/.test(address))

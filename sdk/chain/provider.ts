@@ -5,9 +5,13 @@
  * call ends in an answer or in a fault, which is one of a closed list.
  * @module
  */
-import { tryJson } from '../bytes.ts'
+import { type Hex, tryJson } from '../bytes.ts'
 import { requestBytes } from '../client/node-http.ts'
 import { isEigenxError } from '../errors.ts'
+import { createBackoff } from './backoff.ts'
+
+/** HTTP 429, or a JSON-RPC error that says the same. */
+export const RATE_LIMITED = 'rate limited: status 429'
 
 /** Why a provider gave no answer. Safe to log and to count. */
 export type Fault =
@@ -15,7 +19,8 @@ export type Fault =
   | 'unreachable'
   | 'too-large'
   | `serves chain ${bigint} instead of ${number}`
-  /** Of HTTP: 401 for a wrong key in the URL, 429 above what its plan allows. */
+  | typeof RATE_LIMITED
+  /** Of HTTP, such as 401 for a wrong key in the URL. */
   | `status ${number}`
   | 'refused'
   /** It has no such block, or not yet. */
@@ -30,8 +35,8 @@ export type Refusal = 'known' | 'nonce-too-low' | 'underpriced' | 'no-funds'
 export type Answer<T> =
   | { kind: 'value'; value: T }
   /** The EVM ran the call and reverted: an answer about the chain, not a fault. */
-  | { kind: 'revert' }
-  | { kind: 'fault'; fault: Fault; refusal?: Refusal }
+  | { kind: 'revert'; data?: Hex }
+  | { kind: 'fault'; fault: Fault; refusal?: Refusal; retryAfterSeconds?: number | undefined }
 
 /**
  * Questions for the newest blocks never wait behind other reads, which a provider may leave
@@ -77,11 +82,13 @@ export function createProvider(config: ProviderConfig): Provider {
     head: createGate(MAX_HEADS),
     read: createGate(config.maxConcurrent),
   }
-  const send = createSender(config)
+  const send = withBackoff(createSender(config))
   let chainChecked: Promise<Answer<unknown>> | undefined
 
   async function checkChain(): Promise<Answer<unknown>> {
-    const answer = await withinTime(config.timeoutMs, [], (end) => send('eth_chainId', [], end))
+    const answer = await withinTime(config.timeoutMs, [], (end, deadline) =>
+      send('eth_chainId', [], end, deadline),
+    )
     if (answer.kind === 'fault') return answer
     const chainId = answer.kind === 'value' ? parseQuantity(answer.value) : undefined
     if (chainId === undefined) return { kind: 'fault', fault: 'malformed' }
@@ -89,7 +96,7 @@ export function createProvider(config: ProviderConfig): Provider {
     return { kind: 'fault', fault: `serves chain ${chainId} instead of ${config.chainId}` }
   }
 
-  const ask: Send = async (method, params, end) => {
+  const ask: Send = async (method, params, end, deadline) => {
     chainChecked ??= checkChain()
     const check = await chainChecked
     if (check.kind !== 'value') {
@@ -97,13 +104,13 @@ export function createProvider(config: ProviderConfig): Provider {
       chainChecked = undefined
       return check
     }
-    let answer = await send(method, params, end)
+    let answer = await send(method, params, end, deadline)
     for (const delay of RETRY_DELAYS_MS) {
       if (end.aborted || answer.kind !== 'fault' || !isWorthRetrying(answer)) break
       const isLast = answer.fault !== 'lacks the block'
       await pause(delay, end)
       if (end.aborted) break
-      answer = await send(method, params, end)
+      answer = await send(method, params, end, deadline)
       if (isLast) break
     }
     return answer
@@ -111,11 +118,11 @@ export function createProvider(config: ProviderConfig): Provider {
 
   return {
     request: (method, params, signals = [], lane = 'read') =>
-      withinTime(config.timeoutMs, signals, async (end) => {
+      withinTime(config.timeoutMs, signals, async (end, deadline) => {
         const gate = gates[lane]
         if (!(await gate.enter(end))) return { kind: 'fault', fault: 'busy' }
         try {
-          return await ask(method, params, end)
+          return await ask(method, params, end, deadline)
         } finally {
           gate.leave()
         }
@@ -130,7 +137,7 @@ export function createProvider(config: ProviderConfig): Provider {
 function withinTime(
   timeoutMs: number,
   signals: readonly AbortSignal[],
-  work: (end: AbortSignal) => Promise<Answer<unknown>>,
+  work: (end: AbortSignal, deadline: number) => Promise<Answer<unknown>>,
 ): Promise<Answer<unknown>> {
   const end = new AbortController()
   return new Promise((resolve) => {
@@ -141,7 +148,7 @@ function withinTime(
     if (signals.some((signal) => signal.aborted)) return cut('cancelled')
     const timer = setTimeout(() => cut('timeout'), timeoutMs)
     const unlink = signals.map((signal) => onAbort(signal, () => cut('cancelled')))
-    void work(end.signal).then((answer) => {
+    void work(end.signal, performance.now() + timeoutMs).then((answer) => {
       clearTimeout(timer)
       for (const remove of unlink) remove()
       resolve(answer)
@@ -159,7 +166,29 @@ type Send = (
   method: string,
   params: readonly unknown[],
   end: AbortSignal,
+  /** When `end` fires at the latest, in `performance.now()` milliseconds. */
+  deadline: number,
 ) => Promise<Answer<unknown>>
+
+/** Retries a rate-limited request while its deadline allows, and then reports the rate limit. */
+function withBackoff(send: Send): Send {
+  const backoff = createBackoff(() => performance.now(), Math.random)
+  return async (method, params, end, deadline) => {
+    while (!end.aborted) {
+      const waitMs = backoff.remainingMs()
+      if (waitMs > 0) {
+        if (performance.now() + waitMs >= deadline) break
+        await pause(waitMs, end)
+        continue
+      }
+      const answer = await send(method, params, end, deadline)
+      if (answer.kind !== 'fault') backoff.succeeded()
+      if (answer.kind !== 'fault' || answer.fault !== RATE_LIMITED) return answer
+      backoff.limited(answer.retryAfterSeconds)
+    }
+    return { kind: 'fault', fault: RATE_LIMITED }
+  }
+}
 
 function createSender({ url, timeoutMs, maxResponseBytes: maxBytes }: ProviderConfig): Send {
   const headers = { 'content-type': 'application/json' }
@@ -170,6 +199,8 @@ function createSender({ url, timeoutMs, maxResponseBytes: maxBytes }: ProviderCo
     try {
       const answer = await requestBytes({ ...to, peer: 'the chain provider', body, signal })
       const said = readEnvelope(tryJson(answer.body))
+      if (answer.status === 429 || (said.kind === 'fault' && said.fault === RATE_LIMITED))
+        return { kind: 'fault', fault: RATE_LIMITED, retryAfterSeconds: answer.retryAfter }
       const isRefusal =
         said.kind === 'revert' || (said.kind === 'fault' && said.fault === 'refused')
       // Some nodes refuse a call with a status of HTTP, too. Redirects are not followed: they lead to
@@ -226,12 +257,25 @@ const REVERTS =
 /** "header for hash not found", "unknown block", "block range extends beyond current head block". */
 const LACKS = /\b(header|block)\b.* not found|unknown block|beyond .*\bhead\b/i
 
+/** The code -32005 does not tell: providers also use it for a block range that is too long. */
+const RATE_LIMITS = /rate.?limit|too many requests|request (rate|limit)|per second/i
+
+/** A selector and up to 1 KiB of arguments. Older Nethermind puts a word before it. */
+const REVERT_DATA = /^(?:Reverted )?0x((?:[0-9a-f]{2}){4,1028})$/
+
+function readRevert(error: object): Answer<never> {
+  const text = 'data' in error && typeof error.data === 'string' ? error.data : ''
+  const digits = REVERT_DATA.exec(text)?.[1]
+  return digits === undefined ? { kind: 'revert' } : { kind: 'revert', data: `0x${digits}` }
+}
+
 function readRpcError(error: unknown): Answer<unknown> {
   if (typeof error !== 'object' || error === null) return { kind: 'fault', fault: 'refused' }
   const code = 'code' in error ? error.code : undefined
   const message = 'message' in error && typeof error.message === 'string' ? error.message : ''
   const text = message.slice(0, 200)
-  if (code === 3 || REVERTS.test(text)) return { kind: 'revert' }
+  if (code === 3 || REVERTS.test(text)) return readRevert(error)
+  if (code === 429 || RATE_LIMITS.test(text)) return { kind: 'fault', fault: RATE_LIMITED }
   if (LACKS.test(text)) return { kind: 'fault', fault: 'lacks the block' }
   const refusal = REFUSALS.find(([pattern]) => pattern.test(text))?.[1]
   return { kind: 'fault', fault: 'refused', ...(refusal === undefined ? {} : { refusal }) }
@@ -258,11 +302,12 @@ function isWorthRetrying({ fault, refusal }: { fault: Fault; refusal?: Refusal }
 
 function pause(milliseconds: number, end: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, milliseconds)
     const stop = () => {
       clearTimeout(timer)
+      end.removeEventListener('abort', stop)
       resolve()
     }
+    const timer = setTimeout(stop, milliseconds)
     end.addEventListener('abort', stop, { once: true })
   })
 }

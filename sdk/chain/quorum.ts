@@ -6,7 +6,7 @@
  * @module
  */
 import { EigenxError } from '../errors.ts'
-import type { Answer, Fault } from './provider.ts'
+import { type Answer, type Fault, RATE_LIMITED } from './provider.ts'
 
 /** What k providers said. `absent`: they do not have the thing asked for (a JSON-RPC null). */
 export type Agreed<T> = { kind: 'value'; value: T } | { kind: 'absent' } | { kind: 'revert' }
@@ -122,10 +122,23 @@ export function unavailable(
   for (const fault of faults) counts.set(fault, (counts.get(fault) ?? 0) + 1)
   const reasons = [...counts].sort().map(([fault, count]) => `${count} ${fault}`)
   const why = reasons.length === 0 ? '' : ` (${reasons.join(', ')})`
-  return new EigenxError(
+  const hint = counts.has(RATE_LIMITED)
+    ? 'An RPC provider is rate limiting. Raise its request limit, or use an API key that fewer clients share.'
+    : 'Check that the configured providers are up, in sync and serve the configured chain.'
+  const error = new EigenxError(
     'CHAIN_UNAVAILABLE',
     `Too few chain providers answered about ${what}: ${got} of ${needed}${why}`,
     { needed, got },
-    { hint: 'Check that the configured providers are up, in sync and serve the configured chain.' },
+    { hint },
   )
+  if (faults.length > 0 && faults.every((fault) => OUTAGES.includes(fault))) outages.add(error)
+  return error
+}
+
+const OUTAGES: readonly Fault[] = [RATE_LIMITED, 'unreachable', 'busy', 'cancelled']
+const outages = new WeakSet<Error>()
+
+/** Whether a request failed regardless of its content, so that a smaller one would fail too. */
+export function isOutage(error: unknown): boolean {
+  return error instanceof Error && outages.has(error)
 }

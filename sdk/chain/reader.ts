@@ -13,7 +13,14 @@ import { numberToHex } from 'viem'
 import type { Hex } from '../bytes.ts'
 import { configInvalid } from '../errors.ts'
 import { LruMap } from '../lru.ts'
-import { type Answer, createProvider, type Fault, type Lane, type Provider } from './provider.ts'
+import {
+  type Answer,
+  createProvider,
+  type Fault,
+  type Lane,
+  type Provider,
+  RATE_LIMITED,
+} from './provider.ts'
 import { type Agreed, askQuorum, type ProviderAlarm, unavailable } from './quorum.ts'
 import type { Address, BlockRef, Hash32 } from './types.ts'
 import {
@@ -100,8 +107,8 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
     const answers = providers.map((provider) => askOne(provider, question, closing.signal))
     return askQuorum({ what, quorum, answers, canonical, onAlarm })
   }
-  // Providers whose last head request timed out: still asked, but not waited for while the others
-  // suffice.
+  // Providers whose last head request timed out or was rate limited: still asked, but not waited
+  // for while the others suffice.
   const slow = new Set<number>()
   const heads = async (tag: Finality) => {
     const params = [tag, false]
@@ -112,7 +119,8 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
         { method: 'eth_getBlockByNumber', params, parse: parseHeader, lane: 'head' },
         closing.signal,
       )
-      if (answer.kind === 'fault' && answer.fault === 'timeout') slow.add(index)
+      if (answer.kind === 'fault' && ['timeout', RATE_LIMITED].includes(answer.fault))
+        slow.add(index)
       // Another fault is no sign that it answers again.
       else if (answer.kind === 'value') slow.delete(index)
       settled[index] = answer
@@ -183,7 +191,7 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
         parse: parseCallResult,
         canonical: (result) => result,
       })
-      if (answer.kind === 'value' && answer.value.length <= MAX_KNOWN_CHARS)
+      if (answer.kind === 'value' && Math.max(data.length, answer.value.length) <= MAX_KNOWN_CHARS)
         knownResults.set(key, answer.value)
       // Null is no answer to eth_call; askOne has refused it as malformed.
       return answer.kind === 'value' ? answer : { kind: 'revert' }

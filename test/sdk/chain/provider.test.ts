@@ -80,7 +80,7 @@ it.each([
   ['anvil about wrong code', { code: -32003, message: 'EVM error StackUnderflow' }],
 ])('a call that the chain ends is an answer, in the words of %s', async (_node, error) => {
   const provider = await startStalled({ error })
-  expect(await provider.request('eth_call', [])).toEqual({ kind: 'revert' })
+  expect(await provider.request('eth_call', [])).toMatchObject({ kind: 'revert' })
 })
 
 it('an error that is null is none, and one about the node is no answer', async () => {
