@@ -36,6 +36,8 @@ type Name =
 /** What this file asks of mcl's C interface (`mcl/include/mcl/bn.h`): numbers and addresses. */
 type Mcl = Record<Name, (...values: number[]) => number> & { wasmMemory: WebAssembly.Memory }
 
+/** `MCL_BN_SNARK1`, Ethereum's alt_bn128. mcl's own `BN254` is a different curve. */
+const BN_SNARK1 = 4
 const BLS12_381 = 5
 const SECP256K1 = 102
 /** `MCLBN_COMPILED_TIME_VAR`: six words for a coordinate and four for a scalar. */
@@ -88,6 +90,11 @@ export async function createSecp256k1(): Promise<EngineGroup> {
   // Of this curve mcl reads x from its lowest byte on.
   const parse = ([head = 0, ...x]: Uint8Array) => G1.parse(Uint8Array.of(head, ...x.reverse()))
   return { ...G1, parse }
+}
+
+/** The pairing of BN254, in an instance of its own. The caller validates the points. */
+export async function createBn254Pairing(): Promise<CurveEngine['pairingProduct']> {
+  return createEngine(await load(BN_SNARK1)).pairingProduct
 }
 
 /** The engine alone: {@link startMcl} also checks it and puts it to work. */

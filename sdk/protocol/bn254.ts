@@ -14,7 +14,8 @@
  */
 import { bn254 } from '@noble/curves/bn254.js'
 import { concatBytes, fromUintBE, type Hex, parseHex, toHex, uintBE } from '../bytes.ts'
-import type { Rng } from '../crypto/bls.ts'
+import type { CurveEngine, Rng } from '../crypto/bls.ts'
+import { LruMap } from '../lru.ts'
 
 const G1 = bn254.G1.Point
 const G2 = bn254.G2.Point
@@ -92,11 +93,27 @@ export function verifyBn254(
   const point = parseG1(signature)
   const publicKey = parseG2Key(key.g2)
   if (point === undefined || publicKey === undefined) return false
-  const product = bn254.pairingBatch([
+  return isProductOne([
     { g1: point.negate(), g2: G2.BASE },
     { g1: hashToPoint(digest), g2: publicKey },
   ])
-  return Fp12.eql(product, Fp12.ONE)
+}
+
+let fastPairing: CurveEngine['pairingProduct'] | undefined
+
+/** Replaces the pairing of @noble/curves, which still validates every point; see `bn254-mcl.ts`. */
+export function setBn254Pairing(pairing: CurveEngine['pairingProduct'] | undefined): void {
+  fastPairing = pairing
+}
+
+function isProductOne(pairs: { g1: G1Point; g2: G2Point }[]): boolean {
+  if (fastPairing === undefined) return Fp12.eql(bn254.pairingBatch(pairs), Fp12.ONE)
+  const coordinates = pairs.map(({ g1, g2 }) => {
+    const [p, q] = [g1.toAffine(), g2.toAffine()]
+    return { g1: [p.x, p.y], g2: [q.x.c0, q.x.c1, q.y.c0, q.y.c1] }
+  })
+  const [first, ...rest] = fastPairing(coordinates)
+  return first === 1n && rest.every((value) => value === 0n)
 }
 
 /**
@@ -107,11 +124,10 @@ export function isConsistentKey({ g1, g2 }: Bn254PublicKey): boolean {
   const small = parseG1(parseHex(g1, SIGNATURE_BYTES) ?? new Uint8Array(0))
   const large = parseG2Key(g2)
   if (small === undefined || large === undefined) return false
-  const product = bn254.pairingBatch([
+  return isProductOne([
     { g1: small.negate(), g2: G2.BASE },
     { g1: G1.BASE, g2: large },
   ])
-  return Fp12.eql(product, Fp12.ONE)
 }
 
 function mustParse(privateKey: Uint8Array): bigint {
@@ -130,12 +146,19 @@ function parseG1(bytes: Uint8Array): G1Point | undefined {
   return validPoint(() => G1.fromAffine({ x: wordAt(bytes, 0), y: wordAt(bytes, 1) }))
 }
 
+/** The subgroup check of a key costs more than a pairing in mcl. */
+const validKeys = new LruMap<Hex, G2Point>(256)
+
 function parseG2Key(hex: Hex): G2Point | undefined {
+  const known = validKeys.get(hex)
+  if (known !== undefined) return known
   const bytes = parseHex(hex, G2_KEY_BYTES)
   if (bytes === undefined) return undefined
   const x = { c0: wordAt(bytes, 1), c1: wordAt(bytes, 0) }
   const y = { c0: wordAt(bytes, 3), c1: wordAt(bytes, 2) }
-  return validPoint(() => G2.fromAffine({ x, y }))
+  const key = validPoint(() => G2.fromAffine({ x, y }))
+  if (key !== undefined) validKeys.set(hex, key)
+  return key
 }
 
 const wordAt = (bytes: Uint8Array, index: number): bigint =>

@@ -1,7 +1,7 @@
 import { bn254 } from '@noble/curves/bn254.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { concatBytes, fromUintBE, toHex, uintBE, utf8ToBytes } from '../../../sdk/bytes.ts'
 import {
   bn254PublicKey,
@@ -12,6 +12,7 @@ import {
   signBn254,
   verifyBn254,
 } from '../../../sdk/protocol/bn254.ts'
+import { startBn254 } from '../../../sdk/protocol/bn254-mcl.ts'
 import { isSignedBy, statementDigest } from '../../../sdk/protocol/digest.ts'
 import vectors from '../../vectors/protocol/vectors_gnark.json' with { type: 'json' }
 
@@ -81,7 +82,8 @@ describe('hashing to G1', () => {
   })
 })
 
-describe('a BN254 signature', () => {
+describe.each(['@noble/curves', 'mcl'])('a BN254 signature, verified by %s', (engine) => {
+  if (engine === 'mcl') beforeAll(startBn254)
   const signature = signBn254(key, digest)
   const publicKey = bn254PublicKey(key)
 
