@@ -1,6 +1,5 @@
 /** Exchanges recovery offers with peers and keeps the node's plan up to date. @module */
 import { equalBytes } from '../../../sdk/bytes.ts'
-import type { Address } from '../../../sdk/chain/types.ts'
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
 import { lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
 import { operatorsByAddress } from '../../../sdk/protocol/terms.ts'
