@@ -2,6 +2,7 @@
  * What an operator says about each guest image on its lists, whatever the platform.
  * @module
  */
+import * as z from 'zod'
 import { date, flag } from './appraisal.ts'
 
 /**
@@ -11,6 +12,8 @@ import { date, flag } from './appraisal.ts'
 export const imageFields = {
   enforcesInitdata: flag(false),
   bindsInitdata: flag(false),
+  /** @deprecated Ignored: it claimed less than `enforcesInitdata`, so it cannot imply it. */
+  coversImage: z.boolean().optional(),
   from: date.optional(),
   until: date.optional(),
 }

@@ -2,6 +2,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { loadKmsConfig } from '../config/load.ts'
 import { describeConfig } from '../config/operator-toml.ts'
+import { deprecatedSettings } from '../deprecated/settings.ts'
 import { startOperator } from '../node.ts'
 import { createLog, errorFields } from '../telemetry/log.ts'
 
@@ -21,6 +22,7 @@ export async function serve(file: string): Promise<void> {
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve(signal))
   })
   log.info({ event: 'starting', config: describeConfig(config) }, 'operator starting')
+  for (const message of deprecatedSettings(config)) log.warn({ event: 'deprecated' }, message)
   // During the start it means nothing: the file has just been read.
   let reload = (): unknown => undefined
   process.on('SIGHUP', () => reload())

@@ -11,6 +11,7 @@ import { type EigenxError, requestInvalid, storeCorrupt } from '../../sdk/errors
 import { domainSeparator } from '../../sdk/protocol/digest.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import { bytes, writeJson } from '../epoch/memory/json-fields.ts'
+import { isBackupV1, openBackupV1 } from '../upgrade/backup-v1.ts'
 
 export const MAX_BACKUP_BYTES = 4 * 1024 * 1024
 /** Encryption keys, and shares, of one threshold key. */
@@ -60,7 +61,7 @@ export async function encryptBackup(backup: Backup, key: EncryptTo): Promise<Uin
 /** @throws EigenxError REQUEST_INVALID */
 export async function decryptBackup(file: Uint8Array, key: DecryptWith): Promise<Backup> {
   if (file.length > MAX_BACKUP_BYTES) throw unusableBackup('the file is not a backup')
-  const json = tryJson(await decrypt(file, key))
+  const json = tryJson(await (isBackupV1(file) ? openBackupV1 : decrypt)(file, key))
   const parsed = Backup.safeParse(json)
   if (parsed.success) return parsed.data
   const version = Versioned.safeParse(json).data?.version

@@ -21,7 +21,7 @@ import type { Lease } from '../store/store.ts'
 import { shareOf } from './act/deal.ts'
 import { effectKey, isSend, perform, type WorkEffect } from './act/perform.ts'
 import { createOutbox, type Outbox } from './act/send.ts'
-import { FORGET_IMPORTED_SHARE } from './import/share.ts'
+import { forgetImportedShares } from './import/share.ts'
 import type { KeyRing } from './key-versions.ts'
 import { AttemptOver, createCache, type EpochCache, trimCache } from './memory/cache.ts'
 import { type EpochDeps, loadRuntime } from './memory/commit.ts'
@@ -291,9 +291,9 @@ async function maintain(
   }
   const retired = retiredKeys(cache.keys, state, pending)
   if (retired.length > 0) cache.keys = await eraseEncryptionKeys(deps, cache.keys, retired)
-  const settled = state.log.winners.some((winner) => isSettled(winner, state))
+  const settled = state.log.winners.find((winner) => isSettled(winner, state))
   if (settled && runtime.imported !== undefined && !done.forgotten) {
-    await deps.store.commit([FORGET_IMPORTED_SHARE])
+    await forgetImportedShares(deps, runtime.imported, settled.output.mpk)
     done.forgotten = true
   }
   if (state.log.nextEpoch === done.sweptFor) return

@@ -101,7 +101,8 @@ export async function openReplica(
       await lead()
       view = (await readView()) ?? view
     } catch (error) {
-      if (isEigenxError(error, 'STORE_CORRUPT')) failure = error
+      if (isEigenxError(error, 'STORE_CORRUPT') || isEigenxError(error, 'STORE_TOO_NEW'))
+        failure = error
       throw error
     }
   }

@@ -7,6 +7,7 @@ import { hostname } from 'node:os'
 import { randomBytes } from '@noble/hashes/utils.js'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { readSecretFile } from '../custody/key-file.ts'
+import { migrated } from '../upgrade/migrate.ts'
 import { readStoreKey } from './key-file.ts'
 import type { StoreOwner } from './seal.ts'
 import type { SharedStore, Store } from './store.ts'
@@ -17,7 +18,7 @@ export type OpenStore = { store: Store; shared?: SharedStore }
 
 /**
  * The store of one key: that of a platform's lies beside the first.
- * @throws EigenxError CONFIG_INVALID, STORE_CORRUPT, STORE_UNAVAILABLE
+ * @throws EigenxError CONFIG_INVALID, STORE_CORRUPT, STORE_TOO_NEW, STORE_UNAVAILABLE
  */
 export async function openStore(
   { store: { path, url = '', passwordFile, keyFile } }: Pick<KmsConfig, 'store'>,
@@ -28,10 +29,12 @@ export async function openStore(
     const { openLibsqlStore } = await import('./libsql.ts')
     const { chainId, contract } = whose.domain.delegation ?? {}
     const own = contract === undefined ? path : `${path}.${chainId}-${contract}`
-    return { store: await openLibsqlStore({ ...owner, path: own }) }
+    return {
+      store: await migrated(await openLibsqlStore({ ...owner, path: own }), whose.operator, own),
+    }
   }
   const password = passwordFile && (await readSecretFile(passwordFile, PASSWORD)).trim()
   const { openPostgresStore } = await import('./postgres.ts')
   const shared = await openPostgresStore({ ...owner, url, password, name: hostname() })
-  return { store: shared, shared }
+  return { store: await migrated(shared, whose.operator), shared }
 }

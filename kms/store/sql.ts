@@ -14,6 +14,7 @@ import type { Hash32 } from '../../sdk/chain/types.ts'
 import { EigenxError, isEigenxError, storeCorrupt } from '../../sdk/errors.ts'
 import { blobHash } from '../../sdk/protocol/dealing.ts'
 import { domainSeparator } from '../../sdk/protocol/digest.ts'
+import { KEEP_STORE_HINT } from '../upgrade/versions.ts'
 import type { Sealer, StoreOwner } from './seal.ts'
 import { MAX_LISTED, type SecretName, type Store, type Write } from './store.ts'
 
@@ -239,7 +240,7 @@ export function corrupt(
   cause?: unknown,
 ): EigenxError<'STORE_CORRUPT'> {
   return storeCorrupt(record, message, {
-    hint: 'Check the key file and the path; restore a backup of this operator, or rejoin with an empty store.',
+    hint: KEEP_STORE_HINT,
     cause,
   })
 }

@@ -19,6 +19,7 @@ import { isEigenxError, storeCorrupt } from '../../../sdk/errors.ts'
 import { importRoot } from '../../../sdk/protocol/terms.ts'
 import type { SecretName, Store, Write } from '../../store/store.ts'
 import { msmInPieces, type OpenedDealing, type Work } from '../arithmetic/check-dealings.ts'
+import type { EpochReport } from '../ports.ts'
 
 export type ImportedShare = {
   /** This operator's share of the old set's key: secret. */
@@ -40,8 +41,6 @@ export function importedShareWrite(group: Group, share: bigint, mpk: Uint8Array)
   const value = concatBytes(group.serializeScalar(share), mpk)
   return { type: 'putSecret', name: NAME, value }
 }
-
-export const FORGET_IMPORTED_SHARE: Write = { type: 'eraseSecret', name: NAME }
 
 /** @throws STORE_CORRUPT, STORE_UNAVAILABLE */
 export async function readImportedShare(
@@ -128,4 +127,21 @@ async function keyRootOf(
   const xs = opened.map(({ dealer }) => group.operatorX(dealer))
   const sum = await msmInPieces(work, constants, sharingOver(group).lagrangeAtZero(xs))
   return importRoot(group.serializePoint(sum))
+}
+
+/**
+ * Erases the imported share, and those that a migration retained, once the log has their key.
+ * @param mpk - Of a settled winner. Shares of another key may be its last ones, and are kept.
+ */
+export async function forgetImportedShares(
+  { store, report }: { store: Store; report: (report: EpochReport) => void },
+  imported: ImportedShare,
+  mpk: Uint8Array,
+): Promise<void> {
+  if (imported.root !== importRoot(mpk)) {
+    const event = 'the log has a different master key than the imported share, which is kept'
+    return report({ level: 'error', event })
+  }
+  const names = await store.secretNames(NAME.kind)
+  await store.commit(names.map((name) => ({ type: 'eraseSecret', name })))
 }

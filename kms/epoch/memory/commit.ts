@@ -14,6 +14,7 @@ import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
 import { NO_OUTPUT } from '../../../sdk/protocol/terms.ts'
 import type { Domain } from '../../../sdk/protocol/types.ts'
 import type { Store, Write } from '../../store/store.ts'
+import { createGenesisGuard, type Origin } from '../../upgrade/genesis-guard.ts'
 import { type ImportedShare, readImportedShare } from '../import/share.ts'
 import type {
   Clock,
@@ -92,6 +93,15 @@ export async function loadRuntime(
   let state =
     head === undefined ? EMPTY_STATE : await parseHead(head, (hash) => deps.store.blob(hash))
   const imported = await readImportedShare(groupOf(deps.domain), deps.store)
+  const origin: Origin = { root: imported?.root ?? NO_OUTPUT, imported }
+  const guardGenesis = createGenesisGuard(deps, origin)
+  // The guard stores nothing, so a log without any epoch is read from its start again.
+  if (state.log.nextEpoch === 0) state = { ...state, through: EMPTY_STATE.through }
+  const read: EpochLogPort['read'] = async (...range) => {
+    const snapshot = await deps.log.read(...range)
+    if (state.log.winners.length === 0) await guardGenesis(snapshot.entries)
+    return snapshot
+  }
   let view = EMPTY_VIEW
   let failure: unknown
   let draining = false
@@ -99,7 +109,9 @@ export async function loadRuntime(
   const self: Self = {
     operator: deps.signer.operator,
     options,
-    root: imported?.root ?? NO_OUTPUT,
+    get root() {
+      return origin.root
+    },
   }
 
   const commitBatch = async (batch: readonly Waiting[]): Promise<void> => {
@@ -155,9 +167,11 @@ export async function loadRuntime(
   }
 
   return {
-    deps,
+    deps: { ...deps, log: { ...deps.log, read } },
     self,
-    imported,
+    get imported() {
+      return origin.imported
+    },
     state: () => state,
     view: () => view,
     look: (next) => {

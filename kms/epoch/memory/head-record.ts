@@ -12,6 +12,7 @@ import { type EigenxError, isEigenxError, storeCorrupt } from '../../../sdk/erro
 import type { LogState, Winner } from '../../../sdk/protocol/log.ts'
 import { parseCertifiedBody } from '../../../sdk/protocol/output.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
+import { KEEP_STORE_HINT, readStoreVersion, STORE_VERSION } from '../../upgrade/versions.ts'
 import {
   address,
   block,
@@ -23,8 +24,6 @@ import {
   orNull,
   writeJson,
 } from './json-fields.ts'
-
-const VERSION = 6
 
 const listOf = <T>(item: z.ZodType<T>) => z.array(item).readonly()
 /** Milliseconds since 1970. */
@@ -150,7 +149,7 @@ export type NodeState = z.output<typeof state> & {
 }
 
 const head = state.extend({
-  version: z.literal(VERSION),
+  version: z.literal(STORE_VERSION),
   nextEpoch: count,
   convictions: byAddress(z.strictObject({ epoch: count, at: count })),
   // Not in heads of the first builds.
@@ -175,19 +174,23 @@ export function encodeHead({ log, ...state }: NodeState): Uint8Array {
     at,
     tenures,
   }))
-  return writeJson({ version: VERSION, ...log, winners, ...state }, written)
+  return writeJson({ version: STORE_VERSION, ...log, winners, ...state }, written)
 }
 
 /**
  * @param blob - Reads a body by its hash.
- * @throws STORE_CORRUPT
+ * @throws STORE_CORRUPT, STORE_TOO_NEW
  */
 export async function parseHead(
   stored: Uint8Array,
   blob: (hash: Hash32) => Promise<Uint8Array | undefined>,
 ): Promise<NodeState> {
   const parsed = head.safeParse(tryJson(stored))
-  if (!parsed.success) throw corrupt('head')
+  if (!parsed.success) {
+    // A newer version is refused by name.
+    readStoreVersion(stored)
+    throw corrupt('head')
+  }
   const { version: _version, nextEpoch, convictions, changes, winners, ...rest } = parsed.data
   const standing: Winner[] = []
   for (const winner of winners) {
@@ -209,7 +212,7 @@ function parseStored(body: Uint8Array): ReturnType<typeof parseCertifiedBody> {
 
 function corrupt(record: string, cause?: unknown): EigenxError<'STORE_CORRUPT'> {
   return storeCorrupt(record, 'A stored record is not what this program wrote.', {
-    hint: 'Restore a backup made by this operator, or start with an empty store and rejoin.',
+    hint: KEEP_STORE_HINT,
     cause,
   })
 }

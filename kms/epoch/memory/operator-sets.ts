@@ -11,6 +11,7 @@ import { tryJson } from '../../../sdk/bytes.ts'
 import type { Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
 import { storeCorrupt } from '../../../sdk/errors.ts'
 import type { SecretName, Store, Write } from '../../store/store.ts'
+import { KEEP_STORE_HINT } from '../../upgrade/versions.ts'
 import type { NodeState } from '../rules/state.ts'
 import { address, block, count, hex, writeJson } from './json-fields.ts'
 
@@ -40,7 +41,7 @@ export async function loadOperatorSets(store: Store): Promise<Map<Hash32, Operat
     const set = bytes && Stored.safeParse(tryJson(bytes)).data
     if (set === undefined || set.block.hash !== name.id)
       throw storeCorrupt(KIND, 'A stored operator set is not what this program wrote.', {
-        hint: 'Restore a backup made by this operator, or start with an empty store and rejoin.',
+        hint: KEEP_STORE_HINT,
       })
     sets.set(set.block.hash, set)
   }

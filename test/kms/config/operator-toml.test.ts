@@ -551,8 +551,8 @@ describe('the method eigenx-tdx in operator.toml', () => {
       'measurements.0.enforces_initdata',
     ],
     [
-      'the older statement, which said less than its successor',
-      entry(`mrtd = "${DIGEST}", rtmr1 = "${DIGEST}", rtmr2 = "${DIGEST}", covers_image = true`),
+      'a deprecated covers_image that is no boolean',
+      entry(`mrtd = "${DIGEST}", rtmr1 = "${DIGEST}", rtmr2 = "${DIGEST}", covers_image = 1`),
       'measurements.0.covers_image',
     ],
     ['a fifth register', entry(`mrtd = "${DIGEST}", rtmr4 = "${DIGEST}"`), 'measurements.0.rtmr4'],
