@@ -13,6 +13,7 @@ import { PROTOCOL_TARGETS } from './targets-protocol.ts'
 import { SNP_TARGETS } from './targets-snp.ts'
 import { TDX_TARGETS } from './targets-tdx.ts'
 import { TOKEN_TARGETS } from './targets-token.ts'
+import { UPGRADE_TARGETS } from './targets-upgrade.ts'
 import { VTPM_TARGETS } from './targets-vtpm.ts'
 import { WIRE_TARGETS } from './targets-wire.ts'
 
@@ -29,4 +30,5 @@ export const TARGETS: readonly Target[] = [
   ...POLICY_TARGETS,
   ...WIRE_TARGETS,
   ...HELPER_TARGETS,
+  ...UPGRADE_TARGETS,
 ]

@@ -1,0 +1,171 @@
+/**
+ * Records the stored formats of a release: `npx tsx test/tools/releases/record.ts CHECKOUT NAME`.
+ *
+ * CHECKOUT is a built checkout of the release. Its own code runs a devnet through a reshare and
+ * writes every file; formats that the release lacks are skipped. Recorded fixtures never change.
+ * @module
+ */
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { gunzipSync } from 'node:zlib'
+import { DEMO_POD } from '../../../helper/sim/app.ts'
+import { askAnvil, type Devnet } from '../../../helper/sim/devnet.ts'
+import type { SecretName, Store, Write } from '../../../kms/store/store.ts'
+import { bytesToHex } from '../../../sdk/bytes.ts'
+import { readLogEntries } from '../../../sdk/chain/epoch-log.ts'
+import { createChainReader } from '../../../sdk/chain/reader.ts'
+import type { Client } from '../../../sdk/index.ts'
+import { epochSetId } from '../../../sdk/protocol/digest.ts'
+import { startPostgres } from '../../kit/postgres.ts'
+import { pack, serialize } from './archive.ts'
+
+const [checkout = '', name = ''] = process.argv.slice(2)
+const target = fileURLToPath(new URL(`../../fixtures/releases/${name}`, import.meta.url))
+if (existsSync(target)) throw new Error('usage: record.ts CHECKOUT NAME, with a new NAME')
+const has = (path: string): boolean => existsSync(resolve(checkout, path))
+const load = (path: string) => import(resolve(checkout, path))
+
+const devnet: Devnet = await (await load('helper/sim/devnet.ts')).startDevnet({
+  platform: true,
+  config: { epoch: { post_seconds: 12, reshare_seconds: 25, grace_seconds: 600, poll_ms: 1500 } },
+})
+const { folder, contracts, operators, app } = devnet
+const write = (path: string, content: string | Uint8Array): void =>
+  writeFileSync(join(folder, path), content, { mode: 0o600 })
+const cli = (line: string): string =>
+  execFileSync(
+    process.execPath,
+    [resolve(checkout, 'dist/helper/cli/main.js'), ...line.split(' ')],
+    {
+      cwd: folder,
+      env: { HOME: folder },
+      encoding: 'utf8',
+    },
+  )
+
+try {
+  // Two boots, so that the audit log has a hash chain.
+  await recordPod()
+  const keys = await recordPod()
+  await recordOperators()
+  await recordChain()
+  recordDeveloperFiles()
+  if (has('kms/store/postgres.ts')) await recordPostgres()
+  mkdirSync(target)
+  const masterPublicKey = bytesToHex(devnet.genesis.masterPublicKey)
+  const expected = { masterPublicKey, appId: app.appId, ...keys }
+  writeFileSync(join(target, 'expected.json'), `${JSON.stringify(expected, null, 2)}\n`)
+  const isData = (path: string): boolean => !/^(chain\.json|old-states|pod-)/.test(path)
+  writeFileSync(join(target, 'files.json.br'), pack(folder, isData))
+  writeFileSync(
+    join(target, 'chain.json.br'),
+    pack(folder, (path) => path === 'chain.json'),
+  )
+} finally {
+  await devnet.stop()
+}
+
+/** The keys that a pod gets, and what it stores with them. */
+async function recordPod(): Promise<Record<string, string>> {
+  const pod = await devnet.machine.boot({ initdata: app.initdata })
+  const client: Client = (await load('sdk/index.ts')).createClient({ endpoint: pod.socketPath })
+  const keys = {
+    mnemonic: await client.getMnemonic(),
+    storageKey: bytesToHex(await client.getStorageKey('fixture')),
+    ed25519: bytesToHex((await client.getKey('fixture', { algorithm: 'ed25519' })).privateKey),
+  }
+  if (has('sdk/storage.ts')) {
+    const storage = await (await load('sdk/storage.ts')).openStorage(client, { name: 'fixture' })
+    await storage.folder(join(folder, 'storage')).set('report.csv', 'a stored file')
+    const map = new Map<string, string>()
+    await storage.map(map).set('session', 'a stored value')
+    write('storage-map.json', JSON.stringify([...map]))
+  }
+  write('published-initdata.toml', app.initdata.toml)
+  await pod.stop()
+  return keys
+}
+
+/** Stores after a reshare, a process log, and a backup of each kind. */
+async function recordOperators(): Promise<void> {
+  const health = has('kms/http/app.ts') ? '/health/ready' : '/health'
+  for (const { url } of operators)
+    while (!((await (await fetch(`${url}${health}`)).json()).epoch >= 1)) await sleep(500)
+  await Promise.all(operators.map((operator) => operator.stop()))
+  await askAnvil(devnet.chain.url, [['evm_setIntervalMining', [0]]])
+  write('operator-1/output.log', operators[0]?.program().lines().join('\n') ?? '')
+  write('passphrase', 'the passphrase of a fixture\n')
+  write('backup-key.hex', randomBytes(32).toString('hex'))
+  const byKey = '--key-file backup-key.hex'
+  const ways = [byKey, byKey, '--custodians 3 --threshold 2', '--passphrase-file passphrase']
+  for (const [index, way] of ways.entries()) {
+    const own = `operator-${index + 1}`
+    cli(`kms backup --config ${own}/operator.toml --out ${own}/backup ${way}`)
+  }
+}
+
+/** The log's entries, and the chain as the simulator saves it. */
+async function recordChain(): Promise<void> {
+  const { rpcUrl, chainId, epochLog } = contracts
+  const reader = createChainReader({ rpcUrls: [rpcUrl], quorum: 1, chainId, finality: 'latest' })
+  const { entries } = await readLogEntries(reader, { epochLog, set: epochSetId(contracts) }, 0n)
+  reader.close()
+  write('log-entries.json', serialize(entries))
+  if (devnet.save !== undefined) return devnet.save()
+  const [state] = await askAnvil(rpcUrl, [['anvil_dumpState', [false]]])
+  write('chain.json', gunzipSync(Buffer.from(String(state).slice(2), 'hex')))
+  const agentPort = Number(new URL(devnet.machine.agent.url).port)
+  write('devnet.json', JSON.stringify({ contracts, agentPort, operators }))
+}
+
+/** A ciphertext, and a release folder with its secrets. */
+function recordDeveloperFiles(): void {
+  write('eigenx.toml', app.initdata.data['eigenx.toml'] ?? '')
+  write('pod.yaml', DEMO_POD)
+  write('plaintext', 'a secret value')
+  write('mpk.hex', bytesToHex(devnet.genesis.masterPublicKey))
+  cli(`encrypt plaintext --app ${app.appId} --master-public-key mpk.hex --out ciphertext`)
+  if (/^ +secrets /m.test(cli('--help'))) {
+    const [reference] = /sealed\.[\w.-]+/.exec(cli('secrets set TOKEN plaintext')) ?? []
+    write('pod.yaml', `${DEMO_POD}        - { name: TOKEN, value: ${reference} }\n`)
+    cli('secrets set APP_ONLY plaintext --app-only')
+    cli('secrets set default/file/one plaintext')
+  }
+  write('image.json', '{"config":{}}')
+  const image = `--image-config ${/image: (.+)/.exec(DEMO_POD)?.[1]}=image.json`
+  cli(`release prepare pod.yaml --config eigenx.toml --out release ${image}`)
+}
+
+/** The SQL statements with which the release puts operator 1's records into PostgreSQL. */
+async function recordPostgres(): Promise<void> {
+  const { prototype } = createRequire(resolve(checkout, 'package.json'))('pg').Client
+  const { query } = prototype
+  const statements: unknown[][] = []
+  prototype.query = function (...given: unknown[]): unknown {
+    statements.push(given)
+    return query.apply(this, given)
+  }
+  const server = await startPostgres()
+  const { openStore } = await load('kms/store/open.ts')
+  const owner = { operator: operators[0]?.address, domain: contracts }
+  const keyFile = join(folder, 'operator-1/store-key.hex')
+  const path = join(folder, 'operator-1/store.db')
+  const store: Store = (await openStore({ store: { path, keyFile } }, owner)).store
+  const writes: Write[] = [{ type: 'setHead', head: (await store.head()) ?? new Uint8Array() }]
+  const kinds: SecretName['kind'][] = ['encryption-key', 'share', 'operator-set', 'audit-log']
+  for (const name of (await Promise.all(kinds.map((kind) => store.secretNames(kind)))).flat())
+    writes.push({ type: 'putSecret', name, value: (await store.secret(name)) ?? new Uint8Array() })
+  for (const hash of await store.blobHashes())
+    writes.push({ type: 'putBlob', bytes: (await store.blob(hash)) ?? new Uint8Array() })
+  const database = { url: server.url(), passwordFile: server.passwordFile, keyFile }
+  const { shared } = await openStore({ store: database }, owner)
+  await shared.in((await shared.lead(0)).term).commit(writes)
+  await Promise.all([shared.close(), store.close()])
+  await server.stop()
+  write('postgres-statements.json', serialize(statements))
+}

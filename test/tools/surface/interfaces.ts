@@ -1,0 +1,84 @@
+/**
+ * The public surface beside the exports, one fact a line: bins, commands, flags, routes, settings,
+ * metrics and error codes.
+ * @module
+ */
+import { readFileSync } from 'node:fs'
+import type { CommandUnknownOpts } from '@commander-js/extra-typings'
+import * as z from 'zod'
+import type { Io } from '../../../helper/cli/io.ts'
+import { createProgram } from '../../../helper/cli/program.ts'
+import { DocumentSchema } from '../../../helper/config/eigenx-toml.ts'
+import { ConfigSchema } from '../../../kms/config/schema.ts'
+import metrics from '../../../kms/telemetry/metrics.json' with { type: 'json' }
+import manifest from '../../../package.json' with { type: 'json' }
+import { ERRORS } from '../../../sdk/errors.ts'
+
+const SERVERS = { kms: 'kms/http', helper: 'helper/socket', delegation: 'helper/delegation' }
+
+export function interfaceLines(): string[] {
+  return [
+    ...Object.keys(manifest.bin).map((name) => `bin ${name}`),
+    ...commandLines(
+      createProgram({} as Io, () => undefined),
+      'command',
+    ),
+    ...Object.entries(SERVERS).flatMap(([server, folder]) => routeLines(server, folder)),
+    ...settingLines('operator.toml', ConfigSchema),
+    ...settingLines('eigenx.toml', DocumentSchema),
+    ...Object.entries(metrics).flatMap(([kind, rows]) =>
+      Object.entries<string[]>(rows).flatMap(([name, [, ...labels]]) => [
+        `metric ${name} in ${kind}`,
+        ...labels.map((label) => `metric ${name}{${label}}`),
+      ]),
+    ),
+    ...Object.entries(ERRORS).map(([code, [, status]]) => `error ${code} ${status}`),
+  ]
+}
+
+function commandLines(command: CommandUnknownOpts, parent: string): string[] {
+  const path = `${parent} ${command.name()}`
+  const flags = command.options.flatMap((option) => [
+    ...[option.long, option.short]
+      .flatMap((flag) => flag ?? [])
+      .map((flag) => `${flag}${option.required ? ' VALUE' : ''}`),
+    ...(option.mandatory ? [] : [`${option.long} is optional`]),
+    ...(option.argChoices ?? []).map((choice) => `${option.long}=${choice}`),
+  ])
+  const positional = command.registeredArguments
+  const counts = [
+    ...positional.flatMap(({ required }, at) => (required ? [] : at)),
+    positional.length,
+  ]
+  return [
+    ...[...flags, ...counts.map((count) => `takes ${count}`)].map((fact) => `${path} ${fact}`),
+    ...command.commands.flatMap((child) => commandLines(child, path)),
+  ]
+}
+
+/** Other tests hold each OpenAPI file against its server. */
+function routeLines(server: string, folder: string): string[] {
+  const file = new URL(`../../../${folder}/openapi.json`, import.meta.url)
+  return Object.entries<object>(JSON.parse(readFileSync(file, 'utf8')).paths).flatMap(
+    ([path, methods]) => Object.keys(methods).map((method) => `route ${server} ${path} ${method}`),
+  )
+}
+
+function settingLines(file: string, schema: z.ZodType): string[] {
+  const visit = (path: string, part: unknown): string[] => {
+    const node: z.core.JSONSchema.JSONSchema = Object(part)
+    return [
+      ...(node.enum ?? [node.type ?? []].flat()).map((value) => `${path}: ${value}`),
+      ...[...(node.anyOf ?? []), ...(node.oneOf ?? [])].flatMap((one) => visit(path, one)),
+      ...(node.items === undefined ? [] : visit(`${path}[]`, node.items)),
+      ...Object.entries(node.properties ?? {}).flatMap(([name, child]) => {
+        const key = `${path}.${name.replace(/(?<=.)[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)}`
+        return [
+          ...visit(key, child),
+          ...(node.required?.includes(name) ? [] : [`${key} is optional`]),
+        ]
+      }),
+    ]
+  }
+  return visit(`setting ${file} `, z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }))
+}

@@ -1,0 +1,185 @@
+/** Every format that a release stored opens today, with the same keys. */
+import { text } from 'node:stream/consumers'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import type { AppIdentity } from '../../helper/identity/identity.ts'
+import { createKeyring, type Keyring } from '../../helper/keys/keyring.ts'
+import { checkLog, readLogLine } from '../../kms/audit/check.ts'
+import { loadKmsConfig } from '../../kms/config/load.ts'
+import { restoreBackup } from '../../kms/custody/backup.ts'
+import { combineCustodianParts } from '../../kms/custody/custodians.ts'
+import { readImportedShare } from '../../kms/epoch/import/share.ts'
+import { encodeHead, type NodeState, parseHead } from '../../kms/epoch/memory/head-record.ts'
+import { loadOperatorSets } from '../../kms/epoch/memory/operator-sets.ts'
+import type { Store } from '../../kms/store/store.ts'
+import { judgePolicy, parseInitdata, releaseDemand } from '../../policy/index.ts'
+import { bytesToHex, parseUtf8, tryJson } from '../../sdk/bytes.ts'
+import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
+import { CURVE_ORDER, partialSign } from '../../sdk/crypto/bls.ts'
+import { blsGroup } from '../../sdk/crypto/group.ts'
+import { decryptWithAppKey } from '../../sdk/crypto/ibe.ts'
+import { secp256k1Group } from '../../sdk/crypto/secp256k1.ts'
+import { sharingOver } from '../../sdk/crypto/shamir.ts'
+import { applyEvent, EMPTY_LOG } from '../../sdk/protocol/log.ts'
+import { openStorage } from '../../sdk/storage.ts'
+import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
+import { type Fixture, openFixture, RELEASES } from '../kit/releases.ts'
+
+const fromHex = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex.trim(), 'hex'))
+
+async function stateOf(store: Store): Promise<NodeState> {
+  return parseHead((await store.head()) ?? new Uint8Array(), store.blob)
+}
+
+/** The imported share of a migrated store, else the share of epoch 1. */
+async function shareIn(store: Store): Promise<bigint> {
+  const imported = await readImportedShare(blsGroup, store)
+  const name = (await store.secretNames('share')).find(({ epoch }) => epoch === 1)
+  const bytes = name && (await store.secret(name))
+  return imported?.share ?? blsGroup.parseScalar(bytes ?? new Uint8Array())
+}
+
+describe.each(RELEASES)('data of %s', (release) => {
+  let fixture: Fixture
+  let shares: bigint[]
+  let secret: bigint
+  let keyring: Keyring
+  const decrypt = (ciphertext: Uint8Array): string | undefined => {
+    const { appId } = fixture.expected
+    return parseUtf8(decryptWithAppKey({ appId, appKey: partialSign(secret, appId), ciphertext }))
+  }
+  beforeAll(async () => {
+    fixture = openFixture(release)
+    shares = await Promise.all([1, 2, 3, 4].map((number) => fixture.withStore(number, shareIn)))
+    const xs = fixture.operators.map(({ address }) => blsGroup.operatorX(address))
+    const weights = sharingOver(blsGroup).lagrangeAtZero(xs)
+    secret = shares.reduce((sum, share, i) => sum + share * (weights[i] ?? 0n), 0n) % CURVE_ORDER
+    const { appId, masterPublicKey } = fixture.expected
+    const identity: Partial<AppIdentity> = {
+      appId,
+      appKey: partialSign(secret, appId),
+      masterPublicKey: fromHex(masterPublicKey),
+      environment: new Map(),
+    }
+    keyring = createKeyring(identity as AppIdentity, { make: () => Promise.reject() })
+  })
+  afterAll(() => fixture.remove())
+
+  test('the stores hold shares of the same master key', () => {
+    expect(bytesToHex(blsGroup.publicShareOf(secret))).toBe(fixture.expected.masterPublicKey)
+  })
+
+  test('derived keys are the same', async () => {
+    const pair = await keyring.key({ path: 'fixture', algorithm: 'ed25519', scope: 'app' })
+    expect(fixture.expected).toMatchObject({
+      mnemonic: keyring.mnemonic({ scope: 'app' }).mnemonic,
+      storageKey: keyring.storageKey({ name: 'fixture' }).key,
+      ed25519: pair.privateKey,
+    })
+  })
+
+  test('a ciphertext decrypts', () => {
+    const file = fixture.read('ciphertext')
+    expect(decrypt(release === '6951a60' ? fromHex(`${file}`) : file)).toBe('a secret value')
+  })
+
+  test.each([
+    ['a key file', 1],
+    ['custodians', 3],
+  ])('a backup made with %s restores', async (_how, number) => {
+    const part = (index: number): string => `${fixture.read(`operator-3/backup.part${index}`)}`
+    const key =
+      number === 1
+        ? fromHex(`${fixture.read('backup-key.hex')}`)
+        : combineCustodianParts([part(1), part(3)])
+    const store = openMemoryStore(createMemoryMedium())
+    const file = fixture.read(`operator-${number}/backup`)
+    const { chainId, platform: contract } = fixture.contracts
+    const domain = { ...fixture.domain, delegation: { chainId, contract } }
+    const platforms = contract ? [{ domain, store: openMemoryStore(createMemoryMedium()) }] : []
+    await restoreBackup(store, fixture.owner(number), { how: 'key', key }, file, platforms)
+    expect(await shareIn(store)).toBe(shares[number - 1])
+    const keysOf = async (from: Store): Promise<unknown> =>
+      Promise.all((await from.secretNames('encryption-key')).map(from.secret))
+    expect(await keysOf(store)).toEqual(await fixture.withStore(number, keysOf))
+  })
+
+  test('both TOML files parse, and covers_image does not imply enforces_initdata', async () => {
+    const { attestation } = await loadKmsConfig(fixture.path('operator-1/operator.toml'))
+    expect(attestation.measurements).toMatchObject([{ enforcesInitdata: release !== '6951a60' }])
+    expect(parseEigenxToml(`${fixture.read('eigenx.toml')}`).appId).toBe(fixture.expected.appId)
+  })
+
+  test('a prepared release is accepted, unless its rule set was withdrawn', () => {
+    const initdata = parseInitdata(fixture.read('release/initdata.toml'))
+    const pins = JSON.parse(`${fixture.read('release/release.json')}`)
+    const containerPolicy = { ...EMPTY_POLICY, ...pins.containerPolicy }
+    const facts = { app: fixture.expected.appId, registry: '', ...pins, containerPolicy }
+    const { findings } = judgePolicy({
+      initdata,
+      demand: releaseDemand(facts),
+      allowDigestOnly: false,
+    })
+    const refusals = findings.filter(({ severity }) => severity === 'refuse')
+    if (release === '6951a60') expect(JSON.stringify(refusals)).toMatch(/RULES_WITHDRAWN.*prepare/i)
+    else expect(refusals).toEqual([])
+  })
+
+  // 6951a60 had none of the following formats; migration.test.ts reads its head and log.
+  if (release === '6951a60') return
+
+  test('the head record is written back as it was, so that the release still reads it', () =>
+    fixture.withStore(1, async (store) => {
+      const written = encodeHead(await stateOf(store))
+      expect(tryJson(written)).toEqual(tryJson((await store.head()) ?? ''))
+    }))
+
+  test('the log entries give the same winners', () =>
+    fixture.withStore(1, async (store) => {
+      const stored = [...(await loadOperatorSets(store))]
+      const sets = new Map(stored.map(([hash, set]) => [hash, { ...set, ...set.block }]))
+      const log = fixture.entries.reduce(
+        (state, entry) => applyEvent(fixture.domain, state, { at: entry, entry }, sets),
+        EMPTY_LOG,
+      )
+      expect(log.winners).toHaveLength(2)
+      expect(log).toEqual((await stateOf(store)).log)
+    }))
+
+  test('the store of a delegation key holds its share', async () => {
+    const { chainId, platform: contract } = fixture.contracts
+    const check = async (store: Store): Promise<void> => {
+      const [winner] = (await stateOf(store)).log.winners
+      const bytes = await store.secret({ kind: 'share', epoch: 0, id: winner?.hash ?? '' })
+      const share = secp256k1Group.parseScalar(bytes ?? new Uint8Array())
+      expect(winner?.output.publicShares).toContainEqual(secp256k1Group.publicShareOf(share))
+    }
+    await fixture.withStore(1, check, { ...fixture.domain, delegation: { chainId, contract } })
+  })
+
+  test('the audit log verifies', () => {
+    const lines = `${fixture.read('operator-1/output.log')}`.split('\n')
+    const records = lines.flatMap((line) => readLogLine(line) ?? [])
+    const check = checkLog(fixture.owner(1).operator)
+    for (const record of records) check.add(record)
+    expect(records.length).toBeGreaterThan(1)
+    expect(check.end(new Map())).toMatchObject({ first: 1, last: records.length, problems: [] })
+  })
+
+  test('the encrypted environment of a release decrypts', () => {
+    const sealed = fromHex(`${fixture.read('release/encryptedEnv.hex')}`.replace('0x', ''))
+    expect(tryJson(decrypt(sealed) ?? '')).toMatchObject({ APP_ONLY: 'a secret value' })
+  })
+
+  test('SDK storage opens', async () => {
+    const getStorageKey = async (name = ''): Promise<Uint8Array> =>
+      fromHex(keyring.storageKey({ name }).key)
+    const storage = await openStorage({ getStorageKey }, { name: 'fixture' })
+    const folder = storage.folder(fixture.path('storage'))
+    const file = await folder.get('report.csv')
+    expect(await folder.names()).toEqual(['report.csv'])
+    expect(file && (await text(file))).toBe('a stored file')
+    const map = new Map<string, string>(JSON.parse(`${fixture.read('storage-map.json')}`))
+    expect(await storage.map(map).get('session')).toBe('a stored value')
+  })
+})
