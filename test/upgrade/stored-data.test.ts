@@ -13,7 +13,7 @@ import { encodeHead, type NodeState, parseHead } from '../../kms/epoch/memory/he
 import { loadOperatorSets } from '../../kms/epoch/memory/operator-sets.ts'
 import type { Store } from '../../kms/store/store.ts'
 import { judgePolicy, parseInitdata, releaseDemand } from '../../policy/index.ts'
-import { bytesToHex, parseUtf8, tryJson } from '../../sdk/bytes.ts'
+import { bytesToHex, parseHex, parseUtf8, tryJson } from '../../sdk/bytes.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { CURVE_ORDER, partialSign } from '../../sdk/crypto/bls.ts'
 import { blsGroup } from '../../sdk/crypto/group.ts'
@@ -25,7 +25,7 @@ import { openStorage } from '../../sdk/storage.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
 import { type Fixture, openFixture, RELEASES } from '../kit/releases.ts'
 
-const fromHex = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex.trim(), 'hex'))
+const fromHex = (hex: string): Uint8Array => parseHex(hex.trim()) ?? expect.unreachable()
 
 async function stateOf(store: Store): Promise<NodeState> {
   return parseHead((await store.head()) ?? new Uint8Array(), store.blob)
@@ -80,7 +80,7 @@ describe.each(RELEASES)('data of %s', (release) => {
 
   test('a ciphertext decrypts', () => {
     const file = fixture.read('ciphertext')
-    expect(decrypt(release === '6951a60' ? fromHex(`${file}`) : file)).toBe('a secret value')
+    expect(decrypt(fromHex(`${file}`))).toBe('a secret value')
   })
 
   test.each([
@@ -167,7 +167,7 @@ describe.each(RELEASES)('data of %s', (release) => {
   })
 
   test('the encrypted environment of a release decrypts', () => {
-    const sealed = fromHex(`${fixture.read('release/encryptedEnv.hex')}`.replace('0x', ''))
+    const sealed = fromHex(`${fixture.read('release/encryptedEnv.hex')}`)
     expect(tryJson(decrypt(sealed) ?? '')).toMatchObject({ APP_ONLY: 'a secret value' })
   })
 
