@@ -9,7 +9,8 @@ import type { ChainReader } from '../sdk/chain/reader.ts'
 import { ADMISSION, DEVNET_ADMISSION } from '../sdk/protocol/admission.ts'
 import { parseEncryptionKey } from '../sdk/protocol/terms.ts'
 import type { EvidenceDeps } from './authorize/types.ts'
-import { createEpochLogPort } from './chain/epoch-log-port.ts'
+import { createCheckpointPort, createEpochLogPort } from './chain/epoch-log-port.ts'
+import type { Pace } from './chain/pace.ts'
 import type { Poster } from './chain/poster.ts'
 import type { KmsConfig, PlatformConfig } from './config/operator-toml.ts'
 import { domainOf } from './config/to-policy.ts'
@@ -33,6 +34,7 @@ export type KeyDeps = Pick<EpochDeps, 'membership' | 'signer' | 'pause'> & {
   log: Log
   metrics: Metrics | undefined
   reader: ChainReader
+  pace?: Pace
   poster: Poster
   /** As it is configured now. */
   verifier: () => EvidenceDeps
@@ -80,7 +82,8 @@ export async function openKey(
     domain,
     proofs: evidence,
     store,
-    log: watch(createEpochLogPort({ reader, poster, ...domain })),
+    log: watch(createEpochLogPort({ reader, poster, pace: deps.pace, ...domain })),
+    checkpoints: createCheckpointPort(reader, domain, transport.fetchCheckpoint),
     membership,
     peers,
     signer,

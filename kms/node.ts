@@ -10,10 +10,12 @@ import { type ChainReader, createChainReader } from '../sdk/chain/reader.ts'
 import type { Address } from '../sdk/chain/types.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
 import { startSecp256k1 } from '../sdk/crypto/secp256k1-mcl.ts'
+import { startBn254 } from '../sdk/protocol/bn254-mcl.ts'
 import { openAuditBook } from './audit/book.ts'
 import { createChainQuestions } from './authorize/chain.ts'
 import { createMembershipPort } from './chain/epoch-log-port.ts'
 import { moneyOf } from './chain/money.ts'
+import { createPace } from './chain/pace.ts'
 import { createPoster, type Poster } from './chain/poster.ts'
 import { readAnchors } from './collateral/anchors.ts'
 import { startRefresher } from './collateral/refresh.ts'
@@ -26,6 +28,7 @@ import { readOperatorKeys } from './custody/signer.ts'
 import { runEpochNode } from './epoch/driver.ts'
 import { createForeground } from './epoch/foreground.ts'
 import type { EpochLogPort } from './epoch/ports.ts'
+import { CATCHING_UP } from './epoch/receive/log.ts'
 import { asEigenxError } from './errors.ts'
 import { createKmsApp, type KmsApp } from './http/app.ts'
 import { listen } from './http/server.ts'
@@ -37,10 +40,10 @@ import { type NodeStatus, reportStatus } from './telemetry/report.ts'
 import { createThreads } from './threads/threads.ts'
 import { startTokenService } from './tokens/start.ts'
 
-/** Between two looks at the account. */
-const MONEY_MS = 60_000
+/** Polls between two reads of the account's balance: ten minutes by default. */
+export const BALANCE_POLLS = 100
 /** Between two looks at whether the audit log has to be signed, or shown to another operator. */
-const VOUCH_MS = 60_000
+export const VOUCH_MS = 60_000
 
 export type RunningOperator = {
   /** Where it listens. */
@@ -74,6 +77,7 @@ export async function startOperator(
   const { log, now = () => Date.now() } = options
   const { address } = config.operator
   await startMcl()
+  if (config.operator.signingCurve === 'bn254') await startBn254()
   const { signer, account } = await readOperatorKeys(config.operator)
   const anchors = await readAnchors(config.development)
   const closers: (() => unknown)[] = []
@@ -87,7 +91,8 @@ export async function startOperator(
     closers.push(() => reader.close())
     const poster = createPoster({ ...config.chain, account })
     closers.push(() => poster.close())
-    const membership = createMembershipPort(reader, config.contracts)
+    const pace = createPace(reader, { ...config.epoch, ...config.chain, now })
+    const membership = createMembershipPort(pace.reader, config.contracts)
     const status: NodeStatus = { startedAtMs: now(), accepting: true }
     const seen = createSeenLists((list) => threads.tell(list))
     const threadsOf = (config: KmsConfig) => createThreads({ config, reader, seen, log, now })
@@ -123,6 +128,7 @@ export async function startOperator(
       log,
       metrics,
       reader,
+      pace,
       poster,
       membership,
       signer,
@@ -315,23 +321,26 @@ function watched(
 ): EpochLogPort {
   let seenAtMs = 0
   const lookAtMoney = async () => {
-    if (now() - seenAtMs < MONEY_MS) return
+    if (now() - seenAtMs < BALANCE_POLLS * epoch.pollMs) return
     const wallet = await poster.readMoney()
     status.money = (members) => moneyOf(wallet, epoch, members)
     seenAtMs = now()
   }
   return {
     ...port,
-    read: async (fromBlock) => {
+    read: async (fromBlock, mode) => {
       try {
-        const snapshot = await port.read(fromBlock)
+        const snapshot = await port.read(fromBlock, mode)
         status.chain = {
           finalizedBlock: snapshot.finalized.number,
           finalizedAtSeconds: snapshot.finalized.timestamp,
           newestAtSeconds: snapshot.latest.timestamp,
           seenAtMs: now(),
         }
-        status.chainFailure = undefined
+        status.chainFailure = snapshot.partial && {
+          reason: CATCHING_UP,
+          sinceMs: status.chainFailure?.sinceMs ?? now(),
+        }
         // Nothing waits for it; the next look tries again.
         void lookAtMoney().catch(() => undefined)
         return snapshot

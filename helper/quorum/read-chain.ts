@@ -3,45 +3,27 @@
  * which outputs of their epochs stand.
  *
  * With bootstrap servers (`bootstrap.ts`) or a pinned master public key (`pinned.ts`) the log is not
- * needed. Any other start reads the log from its first post, up to `LOG_LIMITS` posts and bytes. What was final
- * then is kept for the attempts that follow, which read on from there. `past-sets.ts` tells by whom
- * entries are judged.
+ * needed. Any other start follows it with `sdk/chain/follow-log.ts`.
  *
  * No clock judges how old the view is, as operators do: a pod's clock is set by its host. An old
  * view cannot bring a pod to another key than that of its master public key, nor to shares that
  * have been erased since; it can only have operators refuse.
  * @module
  */
-import {
-  type EpochLogSource,
-  LOG_LIMITS,
-  type LogLimits,
-  readLogEntries,
-} from '../../sdk/chain/epoch-log.ts'
-import {
-  type OperatorContracts,
-  readOperatorSet,
-  readOperatorSetAt,
-} from '../../sdk/chain/operators.ts'
+import { followLog, type LogMemory } from '../../sdk/chain/follow-log.ts'
+import { type OperatorContracts, readOperatorSet } from '../../sdk/chain/operators.ts'
 import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
-import type { BlockRef, OperatorSet } from '../../sdk/chain/types.ts'
+import type { OperatorSet } from '../../sdk/chain/types.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
-import { configInvalid, EigenxError, isEigenxError } from '../../sdk/errors.ts'
-import { epochSetId } from '../../sdk/protocol/digest.ts'
-import type { LogEvents } from '../../sdk/protocol/log.ts'
-import type { CertifiedOutput, Domain, LogPosition } from '../../sdk/protocol/types.ts'
+import { configInvalid } from '../../sdk/errors.ts'
+import type { CertifiedOutput, Domain } from '../../sdk/protocol/types.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'
 import { withBootstrapViews } from './bootstrap.ts'
-import { type KnownSets, resolveByPastSets } from './past-sets.ts'
 import { addPublicShares } from './pinned.ts'
 import type { QuorumView, ReleaseTexts } from './types.ts'
 import { composeSingleView, composeView } from './view.ts'
 
-/**
- * What attempts of one process with one configuration know of the log: its final posts up to a
- * block.
- */
-export type LogMemory = { known?: { events: LogEvents; through: BlockRef }; sets?: KnownSets }
+export type { LogMemory }
 
 export type ViewOptions = {
   signal?: AbortSignal | undefined
@@ -142,60 +124,7 @@ async function readOutputs(
   today: OperatorSet,
   memory: LogMemory,
 ): Promise<{ outputs: readonly CertifiedOutput[]; now: number }> {
-  const source = { epochLog: domain.epochLog, set: epochSetId(domain) }
-  const { events, finalized, latest } = await readFinalEvents(reader, source, memory)
-  memory.sets ??= new Map()
-  const ask = (block: BlockRef) => readOperatorSetAt(reader, contracts, block)
-  const state = await resolveByPastSets({ domain, events, today, known: memory.sets, ask })
-  const outputs = state.winners.filter(({ output }) => output.vetoBy < finalized.timestamp)
+  const { log, finalized, latest } = await followLog({ reader, domain, contracts, today, memory })
+  const outputs = log.winners.filter(({ output }) => output.vetoBy < finalized.timestamp)
   return { outputs, now: latest.timestamp }
-}
-
-/** All final posts, and the two ends of the chain they were read at. */
-async function readFinalEvents(
-  reader: ChainReader,
-  source: EpochLogSource,
-  memory: LogMemory,
-): Promise<{ events: LogEvents; finalized: BlockRef; latest: BlockRef }> {
-  const known = await standing(reader, memory)
-  const from = known === undefined ? 0n : known.through.number + 1n
-  const limits = remaining(known?.events)
-  const snapshot = await readLogEntries(reader, source, from, limits).catch(explainLimit)
-  const { finalized, latest } = snapshot
-  const isFinal = (at: LogPosition): boolean => at.block.number <= finalized.number
-  const events = {
-    entries: [...(known?.events.entries ?? []), ...snapshot.entries.filter(isFinal)],
-    complaints: [...(known?.events.complaints ?? []), ...snapshot.complaints.filter(isFinal)],
-  }
-  // Providers that fell behind take nothing back.
-  if (known === undefined || finalized.number > known.through.number)
-    memory.known = { events, through: finalized }
-  return { events, finalized, latest }
-}
-
-/**
- * What is remembered, if it belongs to this chain still: a devnet may take what it called final
- * back.
- */
-async function standing(reader: ChainReader, { known }: LogMemory): Promise<LogMemory['known']> {
-  if (known === undefined) return undefined
-  const block = await reader.blockByNumber(known.through.number)
-  return block?.hash === known.through.hash ? known : undefined
-}
-
-function remaining(events: LogEvents | undefined): LogLimits {
-  const posts = [...(events?.entries ?? []), ...(events?.complaints ?? [])]
-  return {
-    posts: LOG_LIMITS.posts - posts.length,
-    bytes: LOG_LIMITS.bytes - posts.reduce((sum, { body }) => sum + body.length, 0),
-  }
-}
-
-function explainLimit(error: unknown): never {
-  if (!isEigenxError(error, 'INPUT_TOO_LARGE')) throw error
-  const { code, shortMessage: message, stage, details } = error
-  throw new EigenxError(code, message, details, {
-    hint: 'An eigenx.toml with operators.master_public_key needs no log.',
-    stage,
-  })
 }

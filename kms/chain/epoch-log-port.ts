@@ -6,6 +6,7 @@ import { encodeFunctionData } from 'viem'
 import { compareBytes, toHex } from '../../sdk/bytes.ts'
 import { epochLogAbi } from '../../sdk/chain/abi/epoch-log.ts'
 import { readLogEntries } from '../../sdk/chain/epoch-log.ts'
+import { createLogStream, type LogSlice } from '../../sdk/chain/log-stream.ts'
 import {
   type OperatorContracts,
   readOperatorSet,
@@ -14,17 +15,20 @@ import {
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import type { Hash32, OperatorSet } from '../../sdk/chain/types.ts'
 import { LruMap } from '../../sdk/lru.ts'
+import { CHECKPOINT_LAG_SECONDS } from '../../sdk/protocol/checkpoint-quorum.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import type { Domain, LogSnapshot } from '../../sdk/protocol/types.ts'
-import type { EpochLogPort, MembershipPort } from '../epoch/ports.ts'
+import type { CheckpointPort, EpochLogPort, MembershipPort } from '../epoch/ports.ts'
+import type { Pace } from './pace.ts'
 import type { Poster } from './poster.ts'
 
-export type EpochLogPortInput = Omit<Domain, 'chainId'> & { reader: ChainReader; poster: Poster }
+export type EpochLogPortInput = Omit<Domain, 'chainId'> & {
+  reader: ChainReader
+  poster: Poster
+  pace?: Pace | undefined
+}
 
-/**
- * For one look, which is long only for an operator that comes new: it has the memory of a server,
- * and must not be kept out by noise.
- */
+/** For unfiltered reads. Following the log has no limit. */
 const LIMITS = { posts: 1_000_000, bytes: 1024 * 1024 * 1024 }
 /**
  * How far back an equal post is looked for before one is sent: an hour and more on every chain in
@@ -33,29 +37,41 @@ const LIMITS = { posts: 1_000_000, bytes: 1024 * 1024 * 1024 }
 const LOOK_BACK_BLOCKS = 5000n
 
 export function createEpochLogPort(input: EpochLogPortInput): EpochLogPort {
-  const { reader, poster, epochLog } = input
+  const { reader, poster, epochLog, pace } = input
   const set = epochSetId(input)
   const read = (fromBlock: bigint) => readLogEntries(reader, { epochLog, set }, fromBlock, LIMITS)
+  const stream = createLogStream({ epochLog, set })
+  const step = (fromBlock: bigint): Promise<LogSlice> =>
+    stream.read(pace?.reader ?? reader, fromBlock)
+  const follow = pace?.follow({ epochLog, set }, step) ?? step
+  // The node knows all posts before this block, so old junk does not delay a new post.
+  let evaluatedBefore = 0n
   /** After a crash or a lost answer the post may be there already, by us or by another operator. */
-  const isPosted = async (matches: (snapshot: LogSnapshot) => boolean) => {
+  const isPosted = async (floor: bigint, matches: (snapshot: LogSnapshot) => boolean) => {
     const { number } = await reader.latestBlock()
-    return matches(await read(number > LOOK_BACK_BLOCKS ? number - LOOK_BACK_BLOCKS : 0n))
+    const start = number - LOOK_BACK_BLOCKS
+    return matches(await read(start > floor ? start : floor))
   }
   const postOnce = async (
     what: string,
     data: `0x${string}`,
     matches: (snapshot: LogSnapshot) => boolean,
   ) => {
-    if (await isPosted(matches)) return
+    const floor = evaluatedBefore
+    if (await isPosted(floor, matches)) return
     try {
       await poster.send({ to: epochLog, data }, what)
     } catch (error) {
-      if (!(await isPosted(matches))) throw error
+      if (!(await isPosted(floor, matches))) throw error
     }
   }
 
   return {
-    read,
+    read: (fromBlock, mode) => {
+      if (mode === undefined) return read(fromBlock)
+      evaluatedBefore = fromBlock
+      return follow(fromBlock, mode === 'urgent')
+    },
     post: ({ epoch, prev, outputHash, body }) =>
       postOnce(
         `the output of epoch ${epoch}`,
@@ -86,6 +102,20 @@ export function createEpochLogPort(input: EpochLogPortInput): EpochLogPort {
             (complaint) => complaint.epoch === epoch && compareBytes(complaint.body, body) === 0,
           ),
       ),
+  }
+}
+
+export function createCheckpointPort(
+  reader: ChainReader,
+  domain: Domain,
+  fetch: CheckpointPort['fetch'],
+): CheckpointPort {
+  const stream = createLogStream({ epochLog: domain.epochLog, set: epochSetId(domain) })
+  return {
+    lagSeconds: CHECKPOINT_LAG_SECONDS,
+    scan: (final, cursor) => stream.scan(reader, final, cursor),
+    blockAt: reader.blockByNumber,
+    fetch,
   }
 }
 

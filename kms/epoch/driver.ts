@@ -21,6 +21,7 @@ import type { Lease } from '../store/store.ts'
 import { shareOf } from './act/deal.ts'
 import { effectKey, isSend, perform, type WorkEffect } from './act/perform.ts'
 import { createOutbox, type Outbox } from './act/send.ts'
+import { createEndorser } from './checkpoints.ts'
 import { forgetImportedShares } from './import/share.ts'
 import type { KeyRing } from './key-versions.ts'
 import { AttemptOver, createCache, type EpochCache, trimCache } from './memory/cache.ts'
@@ -98,6 +99,7 @@ export async function openEpochNode(deps: EpochDeps, options: EpochOptions): Pro
         const bytes = offeredTable(cache.recovery, hash) ?? (await deps.store.blob(hash))
         return bytes !== undefined && bytes.length <= MAX_BLOB_BYTES ? bytes : undefined
       },
+      checkpoint: createEndorser(cache),
       encryptionKey: async () => cache.keys.recordBytes,
     },
     tick: async () => {

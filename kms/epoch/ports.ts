@@ -9,23 +9,39 @@
  *   that mines only on transactions never gets there; development chains need a block interval.
  * @module
  */
+
+import type { ScanCursor } from '../../sdk/chain/log-pages.ts'
+import type { LogSlice, ScannedPage } from '../../sdk/chain/log-stream.ts'
 import type { Address, BlockRef, Hash32, OperatorInfo, OperatorSet } from '../../sdk/chain/types.ts'
 import type { EncryptionKeyRecord } from '../../sdk/protocol/terms.ts'
-import type { LogSnapshot } from '../../sdk/protocol/types.ts'
 
 /** Unix milliseconds. */
 export type Clock = () => number
 
 /** The append-only log contract. Rejections mean "not now": the driver tries again. */
 export type EpochLogPort = {
-  /** Everything the log of this operator set holds from `fromBlock` (inclusive) to the head. */
-  read(fromBlock: bigint): Promise<LogSnapshot>
+  /**
+   * Everything the log of this operator set holds from `fromBlock` (inclusive) to the head.
+   * @param mode - Given by the follower. Junk is then omitted, a long backlog comes in partial
+   * slices, and an `idle` read may notice a post one block late.
+   */
+  read(fromBlock: bigint, mode?: 'idle' | 'urgent'): Promise<LogSlice>
   /**
    * Posts a certified body. Called again after a crash or a reorg: an equal entry already in the
    * log is success. Resolves when the transaction is in a block.
    */
   post(entry: { epoch: number; prev: Hash32; outputHash: Hash32; body: Uint8Array }): Promise<void>
   complain(complaint: { epoch: number; body: Uint8Array }): Promise<void>
+}
+
+/** What a node needs to start from its peers' checkpoint. */
+export type CheckpointPort = {
+  /** A node that is further behind the final block than this asks for one. */
+  lagSeconds: number
+  /** Reads the log forwards from its first post. */
+  scan(final: BlockRef, cursor: ScanCursor | undefined): Promise<ScannedPage | undefined>
+  blockAt(number: bigint): Promise<BlockRef | undefined>
+  fetch(peer: OperatorInfo): Promise<Uint8Array | undefined>
 }
 
 /** The operator set as the chain knows it. Rejects when the chain cannot be asked. */
@@ -81,6 +97,8 @@ export type PeerHandler = {
   /** How long another process of this operator has worked on what was received here. */
   elsewhereMs?(): number
   blob(hash: Hash32): Promise<Uint8Array | undefined>
+  /** This operator's endorsement of its final log; `undefined` without an active share. */
+  checkpoint?(): Promise<Uint8Array | undefined>
   /** `undefined` until the node has started. */
   encryptionKey(): Promise<Uint8Array | undefined>
 }

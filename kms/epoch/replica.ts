@@ -136,6 +136,7 @@ export async function openReplica(
       },
       elsewhereMs: () => elsewhereMs,
       blob: (hash) => current().handler.blob(hash),
+      checkpoint: async () => current().handler.checkpoint?.(),
       encryptionKey: () => current().handler.encryptionKey(),
     },
     tick: async () => {

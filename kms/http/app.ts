@@ -42,6 +42,7 @@ import { pubkeyHandler } from './pubkey.ts'
 import { MAX_SECRETS_BODY, type SecretsDeps, secretsHandler } from './secrets.ts'
 import {
   blobHandler,
+  checkpointHandler,
   encryptionKeyHandler,
   evidenceHandler,
   infoHandler,
@@ -164,6 +165,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
   app.all('/v2/info', guardRoute(read, OWN_GET, infoHandler(v2)))
   app.all('/v2/output', guardRoute(read, OWN_GET, ofKey(allKeys, outputHandler)))
   app.all(`${PEER_PATHS.blob}/:hash`, guardRoute(read, OWN_GET, ofKey(allKeys, blobHandler)))
+  app.all(PEER_PATHS.checkpoint, guardRoute(read, OWN_GET, ofKey(allKeys, checkpointHandler)))
   app.all(PEER_PATHS.encryptionKey, guardRoute(peer, OWN_GET, ofKey(allKeys, encryptionKeyHandler)))
   app.all(
     `${PEER_PATHS.evidence}/:operator`,

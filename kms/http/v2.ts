@@ -101,6 +101,14 @@ export function blobHandler(deps: Pick<KeyRoutes, 'peers'>): RouteHandler {
   }
 }
 
+export function checkpointHandler(deps: Pick<KeyRoutes, 'peers'>): RouteHandler {
+  return async (c) => {
+    const endorsement = await deps.peers()?.checkpoint?.()
+    if (endorsement === undefined) return plain(c, 404, 'no share of an active output')
+    return binary(c.get('requestId'), endorsement, {})
+  }
+}
+
 export function encryptionKeyHandler(deps: Pick<KeyRoutes, 'peers'>): RouteHandler {
   return async (c) => {
     const record = await deps.peers()?.encryptionKey()

@@ -11,6 +11,7 @@ import * as z from 'zod'
 import { tryJson } from '../../sdk/bytes.ts'
 import type { Address, OperatorInfo } from '../../sdk/chain/types.ts'
 import { type HttpAnswer, requestBytes } from '../../sdk/client/node-http.ts'
+import { CHECKPOINT_PATH, MAX_CHECKPOINT_BYTES } from '../../sdk/protocol/checkpoint.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import { MAX_ATTESTATION_BYTES } from '../../sdk/wire/limits.ts'
@@ -21,6 +22,7 @@ export const PEER_PATHS = {
   encryptionKey: '/v2/peer/encryption-key',
   evidence: '/v2/peer/evidence',
   blob: '/v2/blob',
+  checkpoint: CHECKPOINT_PATH,
 } as const
 
 const MAX_RECORD_BYTES = 4096
@@ -40,6 +42,7 @@ export type PeerTransportOptions = {
 }
 
 export type PeerTransport = PeerPort & {
+  fetchCheckpoint(peer: OperatorInfo): Promise<Uint8Array | undefined>
   /** What the peer has of an operator's machine, its own or another's (`evidence.ts`). */
   fetchEvidence(peer: OperatorInfo, operator: Address): Promise<Uint8Array | undefined>
 }
@@ -86,6 +89,7 @@ export function createPeerTransport(options: PeerTransportOptions): PeerTranspor
       readPushAnswer(await call(peer, PEER_PATHS.messages, MAX_RECORD_BYTES, message)),
     fetchBlob: (peer, hash) => get(peer, `${PEER_PATHS.blob}/${hash}`, MAX_BLOB_BYTES),
     fetchEncryptionKey: (peer) => get(peer, PEER_PATHS.encryptionKey, MAX_RECORD_BYTES),
+    fetchCheckpoint: (peer) => get(peer, PEER_PATHS.checkpoint, MAX_CHECKPOINT_BYTES),
     fetchEvidence: (peer, operator) =>
       get(peer, `${PEER_PATHS.evidence}/${operator}`, MAX_SHOWN_BYTES),
   }

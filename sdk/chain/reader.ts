@@ -74,6 +74,8 @@ export type ChainReader = {
     block: Pick<BlockRef, 'hash'>
     gas?: bigint | undefined
   }): Promise<{ kind: 'value'; value: Hex } | { kind: 'revert' }>
+  /** `eth_call` at each provider's own newest block. For detecting changes, never for decisions. */
+  peek?(call: { to: Address; data: Hex }): Promise<Hex | undefined>
   /** In chain order. An answer that does not fit the filter counts as malformed. */
   logs(filter: LogFilter): Promise<ChainLog[]>
   /** Cancels what is under way. */
@@ -195,6 +197,18 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
         knownResults.set(key, answer.value)
       // Null is no answer to eth_call; askOne has refused it as malformed.
       return answer.kind === 'value' ? answer : { kind: 'revert' }
+    },
+    peek: async (call) => {
+      const request = { method: 'eth_call', params: [call, 'latest'], parse: parseCallResult }
+      const answer = await askQuorum({
+        what: `a call to ${call.to}`,
+        quorum,
+        answers: providers.map((provider) => askOne(provider, request, closing.signal)),
+        canonical: (result) => result,
+        // Honest providers differ while a block propagates.
+        onAlarm: () => undefined,
+      })
+      return answer.kind === 'value' ? answer.value : undefined
     },
     logs: async (filter) => {
       const answer = await ask({

@@ -24,6 +24,7 @@ const KINDS = {
   leave: 10,
   auditHead: 11,
   sealedPartial: 12,
+  checkpoint: 13,
   recoveryOffer: 16,
   shareTable: 17,
 } as const
@@ -42,6 +43,11 @@ export const MAX_OPERATORS = 128
 /** @returns What the bytes claim to be, without looking further. */
 export function messageKind(bytes: Uint8Array): MessageKind | undefined {
   return bytes[0] === VERSION ? KIND_OF.get(bytes[1] ?? 0) : undefined
+}
+
+/** Whether the bytes claim to be a certified output in another version of this codec. */
+export function isCertifiedInOtherVersion(bytes: Uint8Array): boolean {
+  return bytes[0] !== VERSION && bytes[1] === KINDS.certified
 }
 
 /** @param what - The message should be this, of an operator. */

@@ -17,6 +17,7 @@ import type { Store, Write } from '../../store/store.ts'
 import { createGenesisGuard, type Origin } from '../../upgrade/genesis-guard.ts'
 import { type ImportedShare, readImportedShare } from '../import/share.ts'
 import type {
+  CheckpointPort,
   Clock,
   EpochLogPort,
   EpochReport,
@@ -40,6 +41,8 @@ export type EpochDeps = {
   domain: Domain
   store: Store
   log: EpochLogPort
+  /** Absent: the node always replays the log. */
+  checkpoints?: CheckpointPort | undefined
   membership: MembershipPort
   peers: PeerPort
   signer: SignerPort

@@ -2,12 +2,12 @@
  * Bringing the final log and the view of its head up to date: the only place where a node learns
  * what the chain says.
  *
- * However far a node is behind, this is one step: what became final since the last look is resolved
- * in order, some entries at a time so that others get a turn, and stored as one fact.
+ * A node that is far behind starts from its peers' checkpoint. Without one it replays the log, a
+ * slice at each poll, and takes part in no epoch before it has reached the head.
  * @module
  */
 import type { Address, BlockRef, Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
-import { isEigenxError } from '../../../sdk/errors.ts'
+import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
 import { sortByAddress } from '../../../sdk/protocol/codec.ts'
 import { isLeaveOf } from '../../../sdk/protocol/leave.ts'
 import {
@@ -18,8 +18,11 @@ import {
   lastWinner,
   type OperatorSets,
 } from '../../../sdk/protocol/log.ts'
+import { lacksState, type OriginSearch } from '../../../sdk/protocol/origin.ts'
+import { isForged } from '../../../sdk/protocol/signers.ts'
 import { operatorsByAddress } from '../../../sdk/protocol/terms.ts'
 import type { Leave, LogEntry, LogSnapshot } from '../../../sdk/protocol/types.ts'
+import { fetchCheckpoint } from '../checkpoints.ts'
 import type { EpochCache } from '../memory/cache.ts'
 import type { Runtime } from '../memory/commit.ts'
 import { afterWrites, operatorSetWrites } from '../memory/operator-sets.ts'
@@ -28,22 +31,33 @@ import { withoutOld } from '../rules/retention.ts'
 /** Posts that are judged without a pause: an entry costs some certificate signatures. */
 const POSTS_AT_ONCE = 4
 
-type Events = Pick<LogSnapshot, 'entries' | 'complaints'>
+type Events = Pick<LogSnapshot, 'entries' | 'complaints'> & { today: OperatorSet }
+
+export const CATCHING_UP =
+  'Catching up with the EpochLog: no checkpoint is available, so it is replayed'
 
 export type PendingResolver = {
+  /** Whether the last poll left entries unevaluated. */
+  isBehind: boolean
+  origin: OriginSearch
   resolve(cache: EpochCache, start: LogState, events: Events): Promise<LogState>
 }
 
 export async function readLog(cache: EpochCache, heads: PendingResolver): Promise<void> {
   const { runtime } = cache
   const { deps } = runtime
+  await skipToCheckpoint(cache, heads)
   const { log, through } = runtime.state()
   const from = through < 0n ? deps.fromBlock : through + 1n
-  const [snapshot, operators] = await Promise.all([deps.log.read(from), deps.membership.current()])
+  const [snapshot, operators] = await Promise.all([
+    deps.log.read(from, isUrgent(runtime) ? 'urgent' : 'idle'),
+    deps.membership.current(),
+  ])
   const isFinal = ({ block }: Pick<LogEntry, 'block'>) => block.number <= snapshot.finalized.number
   // A provider that fell behind would take final entries back: keep what we have.
   if (snapshot.finalized.number < through) return
   cache.final = snapshot.finalized.number
+  heads.isBehind = true
   const finalTime = snapshot.finalized.timestamp
   const events = {
     entries: snapshot.entries.filter(isFinal),
@@ -52,7 +66,7 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   const progress: { log: LogState; block?: BlockRef } = { log }
   let final: LogState
   try {
-    final = await resolve(cache, log, events, new Map(), (part, block) => {
+    final = await resolve(cache, log, { ...events, today: operators }, new Map(), (part, block) => {
       progress.log = withoutOld(runtime.self.options, part, finalTime, deps.clock())
       progress.block = block
       return progress.log
@@ -63,8 +77,13 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
     if (progress.block !== undefined) await follow(cache, progress.log, progress.block)
     throw error
   }
+  if (snapshot.partial !== undefined) {
+    if (snapshot.partial.through !== undefined) await follow(cache, final, snapshot.partial.through)
+    throw new EigenxError('CHAIN_UNAVAILABLE', CATCHING_UP, { needed: 1, got: 0 })
+  }
   const [pending] = await Promise.allSettled([
     heads.resolve(cache, final, {
+      today: operators,
       entries: snapshot.entries.filter((entry) => !isFinal(entry)),
       complaints: snapshot.complaints.filter((complaint) => !isFinal(complaint)),
     }),
@@ -82,6 +101,43 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   await follow(cache, final, snapshot.finalized)
   // An entry that is not final and cannot be judged yet holds up nothing that is.
   if (pending.status === 'rejected') throw pending.reason
+  heads.isBehind = false
+}
+
+/** Whether this node may have to post an entry or a complaint, depending on what others post. */
+function isUrgent({ state, view }: Runtime): boolean {
+  const { attempts, complaints } = state()
+  return (
+    complaints.length > 0 || attempts.some(({ terms }) => terms.epoch >= view().pending.nextEpoch)
+  )
+}
+
+async function skipToCheckpoint(cache: EpochCache, heads: PendingResolver): Promise<void> {
+  const { deps, state } = cache.runtime
+  const { checkpoints } = deps
+  const { log, through, finalTime } = state()
+  if (checkpoints === undefined) return
+  const isDue = (seconds: number): boolean =>
+    heads.isBehind || seconds - finalTime > checkpoints.lagSeconds
+  // The clock only saves a request; the chain decides. The read that follows reports a failure.
+  if (!isDue(deps.clock() / 1000)) return
+  const today = await deps.membership.current().catch(() => undefined)
+  if (today === undefined || !isDue(today.block.timestamp)) return
+  const checkpoint = await fetchCheckpoint(cache, today, heads.origin)
+  if (checkpoint === undefined) return
+  for (const set of checkpoint.sets)
+    if (set.block.number <= today.block.number) cache.sets.set(set.block.hash, set)
+  if (checkpoint.through.number <= through || checkpoint.log.nextEpoch < log.nextEpoch) return
+  // Known predecessors stay, so that their shares serve for the rest of the grace period.
+  const [active] = checkpoint.log.winners
+  const kept = log.winners.findIndex(({ hash }) => hash === active?.output.prev) + 1
+  const winners = [...log.winners.slice(0, kept), ...checkpoint.log.winners]
+  await follow(cache, { ...checkpoint.log, winners }, checkpoint.through)
+  const detail = {
+    block: Number(checkpoint.through.number),
+    originVerified: checkpoint.isOriginVerified,
+  }
+  deps.report({ level: 'info', event: 'checkpoint adopted', detail })
 }
 
 /** Stores the final log up to a block. */
@@ -135,14 +191,16 @@ export function createPendingResolver(): PendingResolver {
   let known: { start: LogState; events: string; result: LogState } | undefined
   const answers: Answers = new Map()
   return {
-    resolve: async (cache, start, { entries, complaints }) => {
+    isBehind: false,
+    origin: {},
+    resolve: async (cache, start, { entries, complaints, today }) => {
       const events = [...entries, ...complaints]
         .map(({ block, logIndex }) => `${block.hash}/${logIndex}`)
         .join()
       if (known?.start === start && known.events === events) return known.result
       const askers = new Set(entries.map(({ block }) => block.hash))
       for (const [block, { asker }] of answers) if (!askers.has(asker)) answers.delete(block)
-      const result = await resolve(cache, start, { entries, complaints }, answers)
+      const result = await resolve(cache, start, { entries, complaints, today }, answers)
       known = { start, events, result }
       return result
     },
@@ -162,10 +220,11 @@ async function resolve(
 ): Promise<LogState> {
   const { deps } = cache.runtime
   const ordered = inOrder(events)
+  const lookup: Lookup = { answers, today: events.today, failures: new Map() }
   let state = start
   for (const [i, event] of ordered.entries()) {
     const sets =
-      event.entry === undefined ? NO_SETS : await setFor(cache, state, event.entry, answers)
+      event.entry === undefined ? NO_SETS : await setFor(cache, state, event.entry, lookup)
     state = applyEvent(deps.domain, state, event, sets)
     const { block } = event.at
     if (ordered[i + 1]?.at.block.number !== block.number) state = covered(state, block)
@@ -173,6 +232,9 @@ async function resolve(
   }
   return state
 }
+
+/** `failures`: blocks whose state could not be read in this pass, by name. */
+type Lookup = { answers: Answers; today: OperatorSet; failures: Map<string, unknown> }
 
 const NO_SETS: OperatorSets = new Map()
 
@@ -185,34 +247,44 @@ async function setFor(
   cache: EpochCache,
   state: LogState,
   entry: LogEntry,
-  answers: Answers,
+  { answers, today, failures }: Lookup,
 ): Promise<OperatorSets> {
   const block = decidingBlock(cache.runtime.deps.domain, state, entry)
   if (block === undefined) return NO_SETS
   const name = `${block.hash}/${block.number}/${block.timestamp}`
   const known = answers.get(name)
-  const set = known === undefined ? await askFor(cache, entry, block) : known.set
+  let set = known?.set
+  try {
+    if (failures.has(name)) throw failures.get(name)
+    if (known === undefined) set = await cache.operatorsAt(block)
+  } catch (error) {
+    failures.set(name, error)
+    const previous = lastWinner(state)?.output
+    const before = previous && cache.sets.get(previous.configBlock.hash)
+    const { domain } = cache.runtime.deps
+    if (before && lacksState(error) && isForged(domain, entry, previous, [before, today]))
+      return NO_SETS
+    reportUnreadable(cache, entry, block, error)
+    throw error
+  }
   answers.set(name, { set, asker: entry.block.hash })
   if (set === undefined) return NO_SETS
   const { hash, number, timestamp } = set.block
   return new Map([[hash, { number, timestamp, operators: set.operators }]])
 }
 
-/** @throws CHAIN_UNAVAILABLE, CHAIN_DISAGREES */
-function askFor(
+function reportUnreadable(
   cache: EpochCache,
   entry: LogEntry,
   block: BlockRef,
-): Promise<OperatorSet | undefined> {
-  return cache.operatorsAt(block).catch((error: unknown) => {
-    const code = isEigenxError(error) ? error.code : 'INTERNAL'
-    cache.runtime.deps.report({
-      level: 'warn',
-      event: 'an entry of the log cannot be judged: the operator set of its block cannot be read',
-      epoch: entry.epoch,
-      detail: { code, block: Number(block.number), ...hintOf(error) },
-    })
-    throw error
+  error: unknown,
+): void {
+  const code = isEigenxError(error) ? error.code : 'INTERNAL'
+  cache.runtime.deps.report({
+    level: 'warn',
+    event: 'an entry of the log cannot be judged: the operator set of its block cannot be read',
+    epoch: entry.epoch,
+    detail: { code, block: Number(block.number), ...hintOf(error) },
   })
 }
 

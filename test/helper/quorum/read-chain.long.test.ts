@@ -20,6 +20,7 @@ import { randomScalar } from '../../../sdk/crypto/bls.ts'
 import { DEVNET_ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { sortByAddress } from '../../../sdk/protocol/codec.ts'
 import { epochSetId, signStatement } from '../../../sdk/protocol/digest.ts'
+import { EMPTY_LOG } from '../../../sdk/protocol/log.ts'
 import { outputStatement } from '../../../sdk/protocol/messages.ts'
 import { encodeCertifiedBody, outputHash } from '../../../sdk/protocol/output.ts'
 import { attemptIdOf, NO_OUTPUT } from '../../../sdk/protocol/terms.ts'
@@ -280,7 +281,7 @@ describe('later attempts of one process', () => {
     try {
       const attempt = () => look({ url: proxy.url, memory })
       await attempt()
-      expect(memory.known?.events.entries).toHaveLength(1)
+      expect(memory.known?.log.winners).toHaveLength(1)
       expect(readFrom(proxy.calls.splice(0))).toHaveLength(1)
       expect((await attempt()).attestationTime).toBe(first.output.activateAt)
       expect(readFrom(proxy.calls.splice(0))).toEqual([])
@@ -303,37 +304,10 @@ describe('later attempts of one process', () => {
     const { output } = await post({ members })
     await passTime()
     const through = { ...(await headBlock()), hash: `0x${'ee'.repeat(32)}` as const }
-    const memory: LogMemory = { known: { events: { entries: [], complaints: [] }, through } }
+    const memory: LogMemory = { known: { log: EMPTY_LOG, through } }
     expect((await look({ memory })).attestationTime).toBe(output.activateAt)
-    expect(memory.known?.events.entries).toHaveLength(1)
+    expect(memory.known?.log.winners).toHaveLength(1)
   })
-})
-
-test('a log of more posts than a start takes is refused before it is read, with a way out', async () => {
-  await register(operators.slice(0, 3))
-  await post({ members: operators.slice(0, 3) })
-  await passTime()
-  const heads = encodeFunctionData({
-    abi: epochLogAbi,
-    functionName: 'heads',
-    args: [epochSetId(domain)],
-  })
-  const proxy = await startRpcProxy(anvil.url, ({ params: [call] }, result) => {
-    const isHeads =
-      typeof call === 'object' && call !== null && 'data' in call && call.data === heads
-    if (!isHeads || typeof result !== 'string') return undefined
-    return { result: `${result.slice(0, -64)}${(65_537).toString(16).padStart(64, '0')}` }
-  })
-  try {
-    await expect(look({ url: proxy.url })).rejects.toMatchObject({
-      code: 'INPUT_TOO_LARGE',
-      details: { field: 'epoch log, posts', limit: 65_536 },
-      hint: expect.stringContaining('master_public_key'),
-    })
-    expect(proxy.calls.filter(({ method }) => method === 'eth_getLogs')).toEqual([])
-  } finally {
-    await proxy.stop()
-  }
 })
 
 describe('what anybody may write into the log changes nothing', () => {

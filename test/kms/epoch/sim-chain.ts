@@ -61,6 +61,7 @@ export type SimChain = {
   first: BlockRef
   /** The set of the next block on; earlier blocks keep theirs. */
   members: OperatorInfo[]
+  blockAt(number: bigint): BlockRef
   membersAt(block: bigint): OperatorInfo[]
   entries(): readonly LogEntry[]
   /** Those that say that they are this output. */
@@ -187,6 +188,7 @@ export function createChain(
       sets.push({ from, members: next })
     },
     membersAt: (block) => sets.findLast(({ from }) => from <= block)?.members ?? [],
+    blockAt: (number) => ref(at(Number(number))),
     head: () => tip().hash,
     now: () => tip().timestamp,
     finalTime: () => at(final).timestamp,

@@ -16,6 +16,7 @@ import { attemptIdOf, parseProposal } from '../../../sdk/protocol/terms.ts'
 import { openMemoryStore } from '../../kit/memory-store.ts'
 import { emptyPromise, noteStored } from './promises.ts'
 import { DOMAIN } from './sim-chain.ts'
+import { checkpointsOf } from './sim-checkpoints.ts'
 import { clockOf, later, type Moment, type SimNode, type World } from './world.ts'
 
 /** What a node waits for a peer that does not answer. */
@@ -104,6 +105,7 @@ export function depsOf(world: World, sim: SimNode): EpochDeps {
         await chain.log.complain(complaint)
       },
     },
+    checkpoints: world.checkpoints && checkpointsOf(world, sim),
     membership: chain.membership,
     peers: peersOf(world, sim, alive),
     signer: sim.identity.signer,

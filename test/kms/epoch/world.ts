@@ -140,6 +140,8 @@ export type World = {
   partition: (from: Address, to: Address) => boolean
   /** What members show of their machines; absent: nobody asks. */
   proofs?: (sim: SimNode) => ProofPort
+  /** How peers answer requests for a checkpoint; absent: nodes always replay the log. */
+  checkpoints?: 'honest' | 'withheld' | 'stale' | 'forged'
   options: EpochOptions
   reports: (EpochReport & { node: Address })[]
   /** Who has ever lied: nobody else may be convicted. */

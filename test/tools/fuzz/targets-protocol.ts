@@ -8,6 +8,11 @@ import { parseHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { publicShareOf } from '../../../sdk/crypto/bls.ts'
 import { canonicalJson } from '../../../sdk/json.ts'
 import { encodeAuditHead, parseAuditHead } from '../../../sdk/protocol/audit.ts'
+import {
+  type Endorsement,
+  encodeEndorsement,
+  parseEndorsement,
+} from '../../../sdk/protocol/checkpoint.ts'
 import { encodeComplaint, parseComplaint } from '../../../sdk/protocol/complaint.ts'
 import { encodeDealing, parseDealing } from '../../../sdk/protocol/dealing.ts'
 import { signStatement } from '../../../sdk/protocol/digest.ts'
@@ -37,6 +42,7 @@ import {
   parseEncryptionKey,
   parseProposal,
 } from '../../../sdk/protocol/terms.ts'
+import { AGED_DOMAIN, blockAt, blockOfEpoch, createAgedLog } from '../../kit/aged-log.ts'
 import {
   certify,
   DOMAIN,
@@ -108,7 +114,21 @@ const auditRecord = {
 }
 const inLog = JSON.stringify({ event: 'audit', record: auditRecord })
 
+const endorsement = (): Endorsement => ({
+  operator: first.address,
+  through: 7n,
+  proof: filled(64, 1),
+  checkpoint: {
+    log: createAgedLog().stateAt(blockOfEpoch(1)),
+    sets: [{ ...AGED_DOMAIN, block: blockAt(1), operators: INFOS }],
+  },
+})
+
 export const PROTOCOL_TARGETS: readonly Target[] = [
+  {
+    ...message('checkpoint', [], encodeEndorsement, parseEndorsement),
+    seeds: () => [encodeEndorsement(endorsement())],
+  },
   message('audit-head', [auditHead], encodeAuditHead, parseAuditHead),
   {
     name: 'audit-log-line',

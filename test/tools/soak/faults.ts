@@ -5,7 +5,7 @@ import { LEAVE_SECONDS } from '../../kms/epoch/lies-keys.ts'
 import { HEALTHY_RPC } from '../../kms/epoch/sim-chain.ts'
 import { clockOf, type SimNode, type World } from '../../kms/epoch/world.ts'
 import type { Ledger } from './ledger.ts'
-import type { ChaosKind, Fault, FaultKind } from './plan.ts'
+import type { ChaosKind, CheckpointKind, Fault, FaultKind } from './plan.ts'
 
 export type Undo = () => void | Promise<void>
 
@@ -64,8 +64,22 @@ function withRpc(sim: SimNode, rpc: SimNode['rpc']): Undo {
   }
 }
 
+const checkpointsAre =
+  (answer: NonNullable<World['checkpoints']>) =>
+  (world: World): Undo => {
+    world.checkpoints = answer
+    return () => {
+      world.checkpoints = 'honest'
+    }
+  }
+
 /** What befalls the network, the chain or everybody. */
-const ON_ALL: Partial<Record<ChaosKind, (world: World, fault: Fault, ledger: Ledger) => Undo>> = {
+const ON_ALL: Partial<
+  Record<ChaosKind | CheckpointKind, (world: World, fault: Fault, ledger: Ledger) => Undo>
+> = {
+  'checkpoints withheld': checkpointsAre('withheld'),
+  'checkpoints stale': checkpointsAre('stale'),
+  'checkpoints forged': checkpointsAre('forged'),
   'messages lost': (world, { amount, mode }) => {
     world.loss = (mode === 'lies' ? 0.15 : 0.6) * (amount / 1000)
     return () => {

@@ -106,6 +106,7 @@ function birth(plan: Plan, isDetailed: boolean): Life {
       attemptMs: 20_000,
     },
   })
+  world.checkpoints = 'honest'
   const ledger = createLedger(world)
   const told = new Map<string, number>()
   for (const sim of world.nodes.slice(0, plan.n)) ledger.registered.add(sim)

@@ -54,11 +54,18 @@ export const MEMBER_KINDS = [
   'replacement',
   'new socket',
 ] as const
+/** What a node meets that asks for a checkpoint. They accompany losses and membership changes. */
+export const CHECKPOINT_KINDS = [
+  'checkpoints withheld',
+  'checkpoints stale',
+  'checkpoints forged',
+] as const
 
+export type CheckpointKind = (typeof CHECKPOINT_KINDS)[number]
 export type ChaosKind = (typeof CHAOS_KINDS)[number]
 export type LossKind = (typeof LOSS_KINDS)[number]
 export type MemberKind = (typeof MEMBER_KINDS)[number]
-export type FaultKind = ChaosKind | LossKind | MemberKind | LieName
+export type FaultKind = ChaosKind | LossKind | MemberKind | LieName | CheckpointKind
 
 export type Fault = {
   slot: number
@@ -133,8 +140,15 @@ export function planOf(seed: number, slots: number): Plan {
     depth: pick([1, 2, 2, 5]),
     graceSeconds: pick([10, 40]),
     keyRotationSeconds: pick([0, 0, 200]),
-    faults,
+    faults: faults.flatMap(withCheckpointFault),
   }
+}
+
+/** Half of the nodes that have to catch up get no honest checkpoint. */
+function withCheckpointFault(fault: Fault): Fault[] {
+  const kind = CHECKPOINT_KINDS[(fault.who + fault.amount) % (2 * CHECKPOINT_KINDS.length)]
+  if (kind === undefined || !(isLoss(fault) || isMemberChange(fault))) return [fault]
+  return [fault, { ...fault, kind, span: fault.span + 6 }]
 }
 
 export function isLoss(fault: Fault): fault is Fault & { kind: LossKind } {

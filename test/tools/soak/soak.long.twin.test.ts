@@ -6,7 +6,7 @@ import { allActive, bootAll, createWorld, nodeAt, runUntil } from '../../kms/epo
 import type { SimNode } from '../../kms/epoch/world.ts'
 import { createLedger } from './ledger.ts'
 import { type LifeReport, live } from './life.ts'
-import { type Fault, type Plan, planOf } from './plan.ts'
+import { CHECKPOINT_KINDS, type Fault, type Plan, planOf } from './plan.ts'
 import { shrink } from './shrink.ts'
 import { createSummary, tellFailure } from './summary.ts'
 import { surplusOf } from './tidy.ts'
@@ -39,6 +39,8 @@ describe('a soak', () => {
     expect(new Set(reports.map(({ plan }) => plan.n))).toEqual(new Set([1, 2, 3, 4, 7]))
     const kinds = new Set(reports.flatMap(({ faults }) => [...faults.keys()]))
     expect(kinds.size).toBeGreaterThan(30)
+    for (const kind of CHECKPOINT_KINDS) expect(kinds).toContain(kind)
+    expect(reports.some(({ told }) => told.has('checkpoint adopted'))).toBe(true)
   })
 
   it('scenario 47: keeps disks and memories as small at the end as after a few epochs', () => {

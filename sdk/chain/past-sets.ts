@@ -10,17 +10,17 @@
  * So a set that never changed costs one look into the past, and a year of epochs some dozen.
  * @module
  */
-import type { BlockRef, OperatorSet } from '../../sdk/chain/types.ts'
+
 import {
   applyEvent,
   claimsOf,
   decidingBlock,
-  EMPTY_LOG,
   inOrder,
   type LogEvents,
   type LogState,
-} from '../../sdk/protocol/log.ts'
-import type { Domain } from '../../sdk/protocol/types.ts'
+} from '../protocol/log.ts'
+import type { Domain } from '../protocol/types.ts'
+import type { BlockRef, OperatorSet } from './types.ts'
 
 /**
  * By all that names a block: who posts may put a wrong time beside a right hash. `undefined`: the
@@ -30,6 +30,8 @@ export type KnownSets = Map<string, OperatorSet | undefined>
 
 export type PastSetsInput = {
   domain: Domain
+  /** The state before `events`. */
+  start: LogState
   events: LogEvents
   today: OperatorSet
   /** What was read before; grows. */
@@ -42,9 +44,11 @@ export type PastSetsInput = {
 export async function resolveByPastSets(input: PastSetsInput): Promise<LogState> {
   const { domain, events } = input
   const blocks = claimsOf(domain, events.entries).map(({ output }) => output.configBlock)
-  let state = EMPTY_LOG
+  let state = input.start
   for (const event of inOrder(events)) {
     const block = event.entry && decidingBlock(domain, state, event.entry)
+    // Verifying a certificate takes milliseconds: a long replay must not block other requests.
+    if (block !== undefined) await new Promise((resolve) => setTimeout(resolve))
     const judgeBy = (set: OperatorSet | undefined): LogState => {
       const { operators } = set ?? {}
       return applyEvent(
@@ -70,7 +74,8 @@ async function read(
   return known.get(name)
 }
 
-const nameOf = ({ hash, number, timestamp }: BlockRef) => `${hash}/${number}/${timestamp}`
+export const nameOf = ({ hash, number, timestamp }: BlockRef): string =>
+  `${hash}/${number}/${timestamp}`
 
 /**
  * The set that is the same before and after a block. Halves what lies between until there is one.

@@ -1,0 +1,215 @@
+/**
+ * Reads single pages of the EpochLog. Each post names the block of the post before it, so an answer
+ * that omits a block is detected.
+ * @module
+ */
+import { decodeEventLog, hexToBytes } from 'viem'
+import { type Hex, lowerHex } from '../bytes.ts'
+import { EigenxError, isEigenxError } from '../errors.ts'
+import type { LogEvents } from '../protocol/log.ts'
+import type { LogComplaint, LogEntry } from '../protocol/types.ts'
+import { COMPLAINT_POSTED_TOPIC, ENTRY_POSTED_TOPIC, epochLogAbi } from './abi/epoch-log.ts'
+import { mapBounded } from './bounded.ts'
+import { contractAt } from './contract.ts'
+import { isOutage } from './quorum.ts'
+import type { ChainReader } from './reader.ts'
+import type { Address, BlockRef, Hash32 } from './types.ts'
+import type { ChainLog } from './wire.ts'
+
+export type EpochLogSource = {
+  epochLog: Address
+  /** `epochSetId(...)` of the domain */
+  set: Hash32
+}
+
+export type Post = {
+  log: Pick<ChainLog, 'blockNumber' | 'blockHash' | 'logIndex'>
+  /** Kept once fetched, so that a failed read does not fetch it again. */
+  header?: BlockRef | undefined
+  previousBlock: bigint
+  /** Absent for a number that no epoch can have. */
+  epoch: number | undefined
+  poster: Address
+  body: Uint8Array
+} & ({ kind: 'entry'; prev: Hash32; outputHash: Hash32 } | { kind: 'complaint' })
+
+/** The `eth_getLogs` range that the providers currently accept. */
+export type Span = { blocks: bigint; successes: number }
+export type LogAccess = { reader: ChainReader; source: EpochLogSource; span: Span }
+export type LogHead = { firstBlock: bigint; lastBlock: bigint; count: bigint }
+
+const MAX_SPAN = 1000n
+/** Pages after which a longer range is tried again: the junk that shortened it may be over. */
+const WIDEN_AFTER = 32
+const MAX_TRIES = 3
+
+export const createSpan = (): Span => ({ blocks: MAX_SPAN, successes: 0 })
+
+export const bytesOf = (posts: readonly Post[]): number =>
+  posts.reduce((sum, { body }) => sum + body.length, 0)
+
+export async function readLogHead(
+  { reader, source }: Omit<LogAccess, 'span'>,
+  block: Pick<BlockRef, 'hash'>,
+): Promise<LogHead> {
+  const place = { contract: 'EpochLog', address: source.epochLog, abi: epochLogAbi, block }
+  const [firstBlock, lastBlock, count] = await contractAt(reader, place)('heads', [source.set])
+  return { firstBlock, lastBlock, count }
+}
+
+/** Reads a page that ends at `toBlock`, which must hold a post, and starts at `floor` or later. */
+export function readPageBefore(access: LogAccess, floor: bigint, toBlock: bigint): Promise<Post[]> {
+  return withinSpan(access.span, async (blocks) => {
+    const start = toBlock - blocks + 1n
+    const posts = await readPosts(access, start < floor ? floor : start, toBlock)
+    checkLinks(posts, toBlock)
+    return posts
+  })
+}
+
+/** Where a forward scan stands: the next block to read, and the block of the last post seen. */
+export type ScanCursor = { next: bigint; lastPost: bigint }
+
+/** Reads the page at the cursor. No block before its last post is missing. */
+export function readPageAfter(
+  access: LogAccess,
+  { next, lastPost }: ScanCursor,
+  ceiling: bigint,
+): Promise<{ posts: Post[]; cursor: ScanCursor }> {
+  return withinSpan(access.span, async (blocks) => {
+    const end = next + blocks > ceiling ? ceiling : next + blocks - 1n
+    const posts = await readPosts(access, next, end)
+    const newest = posts.at(-1)?.log.blockNumber
+    if (newest !== undefined) {
+      checkLinks(posts, newest)
+      if (posts[0]?.previousBlock !== lastPost) throw gap()
+    }
+    return { posts, cursor: { next: end + 1n, lastPost: newest ?? lastPost } }
+  })
+}
+
+async function withinSpan<T>(span: Span, read: (blocks: bigint) => Promise<T>): Promise<T> {
+  const mayWiden = span.successes >= WIDEN_AFTER && span.blocks < MAX_SPAN
+  for (let blocks = mayWiden ? span.blocks * 10n : span.blocks; ; blocks /= 10n) {
+    try {
+      const page = await read(blocks)
+      span.successes = mayWiden || blocks !== span.blocks ? 0 : span.successes + 1
+      span.blocks = blocks
+      return page
+    } catch (error) {
+      if (!isEigenxError(error, 'CHAIN_UNAVAILABLE') || isOutage(error) || blocks === 1n)
+        throw error
+    }
+  }
+}
+
+/** The tip may move to another fork during a read. */
+export async function retryOnReorg<T>(read: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await read()
+    } catch (error) {
+      if (!isEigenxError(error, 'CHAIN_DISAGREES') || attempt >= MAX_TRIES) throw error
+    }
+  }
+}
+
+export async function isCanonical(reader: ChainReader, block: BlockRef): Promise<boolean> {
+  return (await reader.blockByNumber(block.number))?.hash === block.hash
+}
+
+/** Pages are read by number: they are on the fork of a block only if it is still canonical. */
+export async function demandCanonical(reader: ChainReader, block: BlockRef): Promise<void> {
+  if (!(await isCanonical(reader, block))) throw gap()
+}
+
+/** Adds block headers, at one request per block. */
+export async function toEvents(reader: ChainReader, posts: readonly Post[]): Promise<LogEvents> {
+  const asked = new Map<Hash32, Promise<BlockRef | undefined>>()
+  await mapBounded(posts, async (post) => {
+    if (post.header !== undefined) return
+    const { blockHash } = post.log
+    if (!asked.has(blockHash)) asked.set(blockHash, reader.blockByHash(blockHash))
+    post.header = await asked.get(blockHash)
+  })
+  const entries: LogEntry[] = []
+  const complaints: LogComplaint[] = []
+  for (const post of posts) {
+    const { epoch, poster, body, header: block } = post
+    if (block?.number !== post.log.blockNumber) throw gap()
+    if (epoch === undefined) continue
+    const event = { block, logIndex: post.log.logIndex, epoch, poster, body }
+    if (post.kind === 'complaint') complaints.push(event)
+    else entries.push({ ...event, prev: post.prev, outputHash: post.outputHash })
+  }
+  return { entries, complaints }
+}
+
+/**
+ * The newest post must lie in the block where the walk expects it, and each must name the block
+ * before it.
+ */
+function checkLinks(posts: readonly Post[], newestBlock: bigint): void {
+  let expected = newestBlock
+  for (const post of [...posts].reverse()) {
+    if (post.log.blockNumber !== expected) throw gap()
+    expected = post.previousBlock
+  }
+  const oldest = posts[0]
+  // A post before the oldest one in the same block would have been in this answer.
+  if (oldest === undefined || expected >= oldest.log.blockNumber) throw gap()
+}
+
+async function readPosts(
+  { reader, source }: LogAccess,
+  fromBlock: bigint,
+  toBlock: bigint,
+): Promise<Post[]> {
+  const logs = await reader.logs({
+    address: source.epochLog,
+    topics: [[ENTRY_POSTED_TOPIC, COMPLAINT_POSTED_TOPIC], source.set],
+    in: { fromBlock, toBlock },
+  })
+  return logs.map(parsePost)
+}
+
+/** The contract encodes its events well; what does not decode is not from our contract. */
+function parsePost(log: ChainLog): Post {
+  const [topic0 = '0x', ...rest] = log.topics
+  const place = { blockNumber: log.blockNumber, blockHash: log.blockHash, logIndex: log.logIndex }
+  try {
+    const { eventName, args } = decodeEventLog({
+      abi: epochLogAbi,
+      data: log.data,
+      topics: [topic0, ...rest],
+      strict: true,
+    })
+    if (eventName === 'ComplaintPosted') return { kind: 'complaint', log: place, ...common(args) }
+    const { prev, outputHash } = args
+    return { kind: 'entry', log: place, ...common(args), prev, outputHash }
+  } catch {
+    throw new EigenxError(
+      'CONTRACT_UNEXPECTED',
+      'EpochLog emitted an event that does not fit its ABI',
+      { contract: 'EpochLog', call: 'events' },
+    )
+  }
+}
+
+function common(args: { epoch: bigint; poster: Address; previousBlock: bigint; body: Hex }) {
+  const isEpoch = args.epoch <= BigInt(Number.MAX_SAFE_INTEGER)
+  return {
+    epoch: isEpoch ? Number(args.epoch) : undefined,
+    poster: lowerHex(args.poster),
+    previousBlock: args.previousBlock,
+    body: hexToBytes(args.body),
+  }
+}
+
+export function gap(): EigenxError<'CHAIN_DISAGREES'> {
+  return new EigenxError(
+    'CHAIN_DISAGREES',
+    'The epoch log as answered has gaps, or the chain moved while it was read',
+    { what: 'the epoch log' },
+  )
+}

@@ -1,0 +1,57 @@
+/** How a simulated node obtains checkpoints, and how its peers misbehave there. */
+import type { CheckpointPort } from '../../../kms/epoch/ports.ts'
+import { encodeEndorsement, endorse, parseEndorsement } from '../../../sdk/protocol/checkpoint.ts'
+import type { LogPosition } from '../../../sdk/protocol/types.ts'
+import { ringOf, type SimNode, type World } from './world.ts'
+
+const firstAnswers = new WeakMap<SimNode, Uint8Array>()
+
+export function checkpointsOf(world: World, sim: SimNode): CheckpointPort {
+  const { chain } = world
+  return {
+    // Less than an epoch, so that short outages lead to checkpoints too.
+    lagSeconds: 10,
+    blockAt: async (number) => chain.blockAt(number),
+    scan: async (final, cursor) => {
+      const from = cursor?.next ?? 0n
+      if (from > final.number) return undefined
+      const isInPage = ({ block }: LogPosition): boolean =>
+        from <= block.number && block.number <= final.number
+      return {
+        events: {
+          entries: chain.entries().filter(isInPage),
+          complaints: chain.complaints().filter(isInPage),
+        },
+        cursor: { next: final.number + 1n, lastPost: 0n },
+      }
+    },
+    fetch: async ({ address }) => {
+      const peer = world.nodes.find(({ identity }) => identity.info.address === address)
+      if (peer === undefined || peer.hangs || world.partition(sim.identity.info.address, address))
+        return undefined
+      const answer = await peer.node?.handler.checkpoint?.()
+      if (answer === undefined || world.checkpoints === 'withheld') return undefined
+      if (!firstAnswers.has(peer)) firstAnswers.set(peer, answer)
+      if (world.checkpoints === 'stale') return firstAnswers.get(peer)
+      return world.checkpoints === 'forged' ? forge(world, peer, answer) : answer
+    },
+  }
+}
+
+/**
+ * A checkpoint that would make its reader ignore all further epochs. t - 1 members endorse it with
+ * their real shares, and the network puts it into the answers of the others.
+ */
+function forge({ domain }: World, peer: SimNode, answer: Uint8Array): Uint8Array {
+  const honest = parseEndorsement(answer)
+  const { log, sets } = honest.checkpoint
+  const forged = { ...honest, checkpoint: { sets, log: { ...log, nextEpoch: 1_000_000 } } }
+  const [active] = log.winners
+  const share = active && ringOf(peer).shares.get(active.hash)
+  const colluders = active?.output.members.slice(0, active.output.threshold - 1) ?? []
+  const colludes =
+    share !== undefined && colluders.some(({ address }) => address === honest.operator)
+  return encodeEndorsement(
+    colludes ? endorse(domain, forged, share, (length) => new Uint8Array(length).fill(1)) : forged,
+  )
+}
