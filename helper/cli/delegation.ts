@@ -19,16 +19,20 @@ import { epochSetId } from '../../sdk/protocol/digest.ts'
 import { parseCertifiedBody } from '../../sdk/protocol/output.ts'
 import { isEncryptionKeyOf, parseEncryptionKey } from '../../sdk/protocol/terms.ts'
 import type { Domain, Member } from '../../sdk/protocol/types.ts'
-import { readPodConfig } from '../config/initdata-file.ts'
 import { startManager } from '../delegation/serve.ts'
 import { createQuorumViewer } from '../quorum/read-chain.ts'
 import type { AskedOperator } from '../quorum/types.ts'
-import { readSender, type SignerOptions } from './app-chain.ts'
+import {
+  type ChainOptions,
+  readChainConfig,
+  readSender,
+  type SignerOptions,
+} from '../release/app-chain.ts'
 import { type ExitCode, type Io, readTextInput, UsageError } from './io.ts'
 
 type Platform = NonNullable<Domain['delegation']>
 /** Release of the manager, name of the platform, and providers of its chain. */
-type KeyOptions = { folder: string; platform: string; rpc: string[] }
+type KeyOptions = ChainOptions & { folder: string; platform: string; rpc: string[] }
 export type PublishKeyOptions = SignerOptions & Pick<KeyOptions, 'rpc'>
 
 const OUTPUT = { timeoutMs: 10_000, maxBytes: 256 * 1024 }
@@ -51,13 +55,13 @@ export async function serve(io: Io, names: readonly string[], port: number): Pro
   return 0
 }
 
-type SplitOptions = Pick<KeyOptions, 'folder' | 'platform'> & { out: string }
+type SplitOptions = Pick<KeyOptions, 'folder' | 'platform' | 'rpcUrl'> & { out: string }
 
 export async function split(io: Io, options: SplitOptions): Promise<ExitCode> {
   const platform = parsePlatform(options.platform)
-  const { config } = await readPodConfig([options.folder])
+  const config = await readChainConfig(options.folder, options)
   const { allocationManager, keyRegistrar, epochLog, avs, operatorSetId } = config.operators
-  if (!config.chain || !allocationManager || !keyRegistrar || !epochLog)
+  if (!allocationManager || !keyRegistrar || !epochLog)
     throw new UsageError('these operators have no log of their keys')
   const { chainId } = config.chain
   const domain: Domain = { chainId, epochLog, avs, operatorSetId, delegation: platform }
@@ -132,9 +136,9 @@ export async function check(io: Io, options: KeyOptions): Promise<ExitCode> {
   return needed.every(([isSo]) => isSo) ? 0 : 1
 }
 
-async function openPlatform({ folder, platform: name, rpc }: KeyOptions) {
+async function openPlatform({ folder, platform: name, rpc, ...options }: KeyOptions) {
   const platform = parsePlatform(name)
-  const { config } = await readPodConfig([folder])
+  const config = await readChainConfig(folder, options)
   const view = await createQuorumViewer(config, { delegation: platform })()
   const { domain, operators, threshold, masterPublicKey, tables } = view
   if (domain === undefined) throw new UsageError('these operators have no log of their keys')

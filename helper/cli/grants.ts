@@ -16,11 +16,15 @@ import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { grantsStatement } from '../../sdk/protocol/audit.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
-import { readPodConfig } from '../config/initdata-file.ts'
 import { createQuorumViewer } from '../quorum/read-chain.ts'
 import { explainFailure, explainRefusal, protocolRefusal } from '../quorum/refusals.ts'
 import type { AskedOperator } from '../quorum/types.ts'
-import { readKey, type SignerOptions } from './app-chain.ts'
+import {
+  type ChainOptions,
+  readChainConfig,
+  readKey,
+  type SignerOptions,
+} from '../release/app-chain.ts'
 import form from './grants-question.json' with { type: 'json' }
 import {
   type ExitCode,
@@ -38,18 +42,19 @@ const SIGNED = { field: 'a question and its signature', maxBytes: 8192 }
 const Asked = z.object({ message: z.object({ askedAt: z.number() }) })
 const Answer = z.object({ receipts: z.array(Receipt).max(1000) })
 
-export type GrantsOptions = SignerOptions & {
-  json: boolean
-  /** A folder: the owners of a contract sign files there, and take their time. */
-  questions?: string
-}
+export type GrantsOptions = ChainOptions &
+  SignerOptions & {
+    json: boolean
+    /** A folder: the owners of a contract sign files there, and take their time. */
+    questions?: string
+  }
 
 export async function showGrants(
   io: Io,
   folder: string,
   options: GrantsOptions,
 ): Promise<ExitCode> {
-  const { config } = await readPodConfig([folder])
+  const config = await readChainConfig(folder, options)
   const { domain, operators, threshold } = await createQuorumViewer(config)()
   if (domain === undefined) throw new UsageError('these operators keep no receipts')
   const app = appAddress(config.appId)

@@ -21,15 +21,21 @@ const io: Io = {
   // before.
   writeFile: writePrivateFile,
   makeFolder: async (path) => void (await mkdir(path, { recursive: true })),
-  readImage: async (reference) => (await import('./registry.ts')).readImage(reference),
+  withLock: async (path, work) => (await import('../release/lock.ts')).withLock(path, work),
+  readImage: async (reference) => (await import('../release/registry.ts')).readImage(reference),
   color: process.stdout.isTTY === true && !noColor,
   now: () => new Date(),
   interrupted: () =>
     new Promise((resolve) => {
-      process.once('SIGINT', () => resolve())
-      process.once('SIGTERM', () => resolve())
-      // The terminal was closed.
-      process.once('SIGHUP', () => resolve())
+      // SIGHUP: the terminal was closed.
+      for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+        const listener = (): void => {
+          resolve()
+          // Not `once`: the lock library's listener kills the process if it finds itself alone.
+          setImmediate(() => process.off(signal, listener))
+        }
+        process.on(signal, listener)
+      }
     }),
 }
 

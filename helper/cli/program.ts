@@ -39,7 +39,10 @@ export async function run(argv: readonly string[], io: Io): Promise<ExitCode> {
     await createProgram(io, keepCode).parseAsync([...argv], { from: 'user' })
     return exitCode
   } catch (error) {
-    return explainFailure(error, { err: (text) => io.err(printableLines(text)) })
+    const code = explainFailure(error, { err: (text) => io.err(printableLines(text)) })
+    const wantsJson = ['release', 'secrets'].includes(argv[0] ?? '') && argv.includes('--json')
+    if (wantsJson && code !== 0) io.out(JSON.stringify({ error: errorJson(error, code) }, null, 2))
+    return code
   }
 }
 
@@ -71,6 +74,12 @@ export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Comma
   registerKmsCommands(program)
   registerHelperCommands(program)
   return program
+}
+
+function errorJson(error: unknown, exitCode: ExitCode): object {
+  if (isEigenxError(error)) return error.toJSON()
+  if (exitCode === 2 && error instanceof Error) return { code: 'USAGE', message: error.message }
+  return { code: 'INTERNAL', message: 'unexpected failure; see standard error' }
 }
 
 function explainFailure(error: unknown, io: Pick<Io, 'err'>): ExitCode {

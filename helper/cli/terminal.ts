@@ -1,31 +1,8 @@
-/**
- * Colours and layout of what a person reads; with colours off, the same text without them.
- * @module
- */
-import type { Finding } from '../../policy/types.ts'
-import { printable } from '../../sdk/node/printable.ts'
-
-const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const
-
-export type Style = keyof typeof CODES
-
-export type Paint = (style: Style, text: string) => string
-
-/** ANSI SGR sequences (ECMA-48), or none. */
-export function createPaint(color: boolean): Paint {
-  return (style, text) => (color ? `\u001b[${CODES[style]}m${text}\u001b[0m` : text)
-}
-
-/** Two lines for each. */
-export function describeFindings(findings: readonly Finding[], paint: Paint): string[] {
-  return findings.flatMap(({ severity, code, path, message }) => {
-    const style = severity === 'refuse' ? 'red' : severity === 'warn' ? 'yellow' : 'dim'
-    const what = `${paint(style, severity.padEnd(6))} ${code}  ${printable(path)}`
-    return [what, `       ${printable(message)}`]
-  })
-}
-
-/** Keeps both ends of a long hex text, which is what people compare. */
-export function shorten(text: string, keep = 10): string {
-  return text.length <= 2 * keep + 1 ? text : `${text.slice(0, keep)}…${text.slice(-keep)}`
-}
+/** Terminal layout, which commands share with the simulator. @module */
+export {
+  createPaint,
+  describeFindings,
+  type Paint,
+  type Style,
+  shorten,
+} from '../release/terminal.ts'

@@ -10,11 +10,13 @@ import { getBlock, readContract } from 'viem/actions'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
 import type { Initdata } from '../../policy/types.ts'
-import { bytesToHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
+import { bytesToHex, toBase64, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { encryptForApp } from '../../sdk/crypto/ibe.ts'
 import { EigenxError } from '../../sdk/errors.ts'
-import { sealVariable } from '../cli/secrets.ts'
+import { entryOf } from '../release/secrets/entries.ts'
+import { newVaultKey } from '../release/secrets/keys.ts'
+import { signReference, verificationEntry } from '../release/secrets/references.ts'
 import {
   contracts as compiled,
   createApp,
@@ -69,12 +71,11 @@ export async function publishApp(input: PublishInput): Promise<PublishedApp> {
   const { contracts, masterPublicKey } = input
   const { salt, appId } = await chooseApp(contracts)
   const { name, value } = DEMO_SECRET
-  const { values, references } = await sealVariable(name, value)
-  const variables = Object.keys(references).map(
-    (variable) => `        - { name: ${variable}, value: ${references[variable]} }\n`,
-  )
+  const key = newVaultKey()
+  const values = { [entryOf(name, 'kbs')]: toBase64(utf8ToBytes(value)), ...verificationEntry(key) }
+  const reference = await signReference(key, name, 'kbs')
   const prepared = prepareRelease({
-    podYaml: `${DEMO_POD}${variables.join('')}`,
+    podYaml: `${DEMO_POD}        - { name: ${name}, value: ${reference} }\n`,
     files: { 'eigenx.toml': describeConfig(input, appId) },
   })
   const release = {

@@ -13,7 +13,7 @@ import { answerPage } from '../../kms/http/page.ts'
 import { equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
-import { type ExitCode, type Io, UsageError } from '../cli/io.ts'
+import { type ExitCode, type Io, UsageError } from '../release/io.ts'
 import { answers, asHttpServer, listenOnSocket, prepareSocket } from '../socket/serve.ts'
 
 const SOCKET = 'sim.sock'

@@ -18,14 +18,15 @@ import { parsePod } from '../../policy/prepare/pod.ts'
 import type { PreparedRelease } from '../../policy/prepare/prepare.ts'
 import { bytesToHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import type { Io } from '../cli/io.ts'
-import { readIfThere, UsageError, writeOutput } from '../cli/io.ts'
-import { printAppId, publishFolder } from '../cli/publish.ts'
-import { preparePod } from '../cli/release.ts'
-import { replaceSecrets } from '../cli/secrets.ts'
 import { parseEigenxToml } from '../config/eigenx-toml.ts'
+import { withAppChain } from '../release/app-chain.ts'
+import { nextAppId } from '../release/app-id.ts'
+import { type Io, readIfThere, UsageError, writeOutput } from '../release/io.ts'
+import { preparePod } from '../release/prepare.ts'
+import { type PublishOptions, publishFolder } from '../release/publish.ts'
+import { type NewSecret, setSecrets } from '../release/secrets/edit.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from './app.ts'
-import { appCall, contracts as compiled, devKey, send } from './contracts/deploy.ts'
+import { appCall, contracts as compiled, devAddress, devKey, send } from './contracts/deploy.ts'
 
 type PodManifest = {
   yaml: string
@@ -90,7 +91,7 @@ export async function releasePod(
   folder: string,
   input: PublishInput,
   source: PodSource,
-): Promise<PublishedApp> {
+): Promise<PublishedApp & { flags: readonly string[] }> {
   const { yaml: _, secrets, ...which } = source
   const config = join(folder, 'eigenx.toml')
   const release = join(folder, 'release')
@@ -99,24 +100,52 @@ export async function releasePod(
   const { signal, contracts } = input
   const { appController } = contracts
   await writeOutput(io, keyFile, `${devKey(1).slice(2)}\n`)
-  const appId = (await knownApp(io, config, input)) ?? (await nextApp(io, config, input, keyFile))
+  const appId = (await knownApp(io, config, input)) ?? (await nextApp(input))
   await writeOutput(io, config, describeConfig(input, appId))
   const sealed = sealedNames(source)
-  const references = await replaceSecrets(io, { config, release, key }, secrets, sealed)
-  const simulated = simulatePod(source, references)
-  const prepared = await prepareOffline(io, { ...which, config, key, out: release }, simulated)
-  const platform = new AbortController()
-  void confirmUpgrades(input, appId, platform.signal)
-  try {
-    const options = { appController, keyFile, keepPrevious: 24 }
-    const interrupted = async () => void (signal.aborted || (await once(signal, 'abort')))
-    if ((await publishFolder({ ...io, interrupted }, release, options)) !== 0)
-      throw new UsageError('the release is not served')
-  } finally {
-    platform.abort()
-  }
+  const wanted = Object.entries(secrets).map(
+    ([name, value]): NewSecret => ({
+      name,
+      value: utf8ToBytes(value),
+      delivery: sealed.includes(name) ? 'kbs' : 'app-only',
+    }),
+  )
+  const listed = await setSecrets(io, { config, release, key }, wanted, { replace: true })
+  const references = Object.fromEntries(listed.map(({ name, reference = '' }) => [name, reference]))
+  const options = { ...which, config, key, out: release, changeWallet: true }
+  const prepared = await prepareOffline(io, options, simulatePod(source, references))
+  const confirming = new AbortController()
+  void confirmUpgrades(input, appId, confirming.signal)
+  const interrupted = async () => void (signal.aborted || (await once(signal, 'abort')))
+  const chain = { appController, keyFile, rpcUrl: [contracts.rpcUrl] }
+  const flags = await publishAnyway({ ...io, interrupted }, release, chain).finally(() =>
+    confirming.abort(),
+  )
   const initdata = parseInitdata(utf8ToBytes(prepared.initdataToml))
-  return { appId, imageDigest: prepared.imageDigest, prepared, initdata }
+  return { appId, imageDigest: prepared.imageDigest, prepared, initdata, flags }
+}
+
+/** On a devnet the developer's files decide. @returns The flags that `release upgrade` would need. */
+async function publishAnyway(
+  io: Io,
+  folder: string,
+  options: PublishOptions,
+): Promise<readonly string[]> {
+  const first = await publishFolder(io, folder, options)
+  const names = first.changes?.flatMap(({ name }) => name ?? []) ?? []
+  const approvals = {
+    removeSecret: names,
+    weakenPin: names,
+    changeWallet: true,
+    replaceSecrets: true,
+    allowStale: true,
+  }
+  const { status } =
+    first.status === 'refused'
+      ? await publishFolder(io, folder, { ...options, ...approvals })
+      : first
+  if (status !== 'served') throw new UsageError('the release is not served')
+  return first.missingFlags ?? []
 }
 
 /** The app of this folder, unless its secrets are for another master key. */
@@ -127,15 +156,12 @@ async function knownApp(io: Io, path: string, { masterPublicKey }: PublishInput)
   return operators.masterPublicKey === bytesToHex(masterPublicKey) ? (appId as Address) : undefined
 }
 
-async function nextApp(io: Io, config: string, input: PublishInput, keyFile: string) {
-  await writeOutput(io, config, describeConfig(input, `0x${'0'.repeat(40)}`))
-  let line = ''
-  const { appController } = input.contracts
-  const out = (text: string) => {
-    line = text
-  }
-  await printAppId({ ...io, out }, { config, keyFile, appController })
-  return (/"(.*)"/.exec(line)?.[1] ?? '') as Address
+function nextApp(input: PublishInput): Promise<Address> {
+  const { appController, rpcUrl } = input.contracts
+  const config = parseEigenxToml(describeConfig(input, `0x${'0'.repeat(40)}`))
+  return withAppChain(config, { appController, rpcUrl: [rpcUrl] }, (chain) =>
+    nextAppId(chain, devAddress(1)),
+  )
 }
 
 /** @throws UsageError; EigenxError CONFIG_INVALID with the line of the manifest */

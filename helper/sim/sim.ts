@@ -3,14 +3,11 @@
  * for the next run.
  * @module
  */
-import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import { parseEnv } from 'node:util'
 import type { Tee } from '../../certs/platforms.ts'
-import { MAX_INITDATA_ENCODED } from '../../policy/initdata/parse.ts'
 import { equalBytes, tryJson } from '../../sdk/bytes.ts'
 import { createClient } from '../../sdk/client/client.ts'
-import { MAX_IBE_PLAINTEXT_BYTES } from '../../sdk/crypto/ibe.ts'
 import { isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import {
   type ExitCode,
@@ -20,8 +17,10 @@ import {
   systemReason,
   UsageError,
   writeOutput,
-} from '../cli/io.ts'
-import { DEMO_POD, DEMO_SECRET, type PublishedApp, type PublishInput } from './app.ts'
+} from '../release/io.ts'
+import { MANIFEST } from '../release/prepare.ts'
+import { ENV_FILE, parseEnvFile } from '../release/secrets/env-file.ts'
+import { DEMO_POD, DEMO_SECRET, type PublishInput } from './app.ts'
 import { describeFailure, openControl, openPage, type SimCommands } from './control.ts'
 import { askAnvil, type Devnet, type DevnetProgress, startDevnet } from './devnet.ts'
 import { waitForGenesis } from './genesis.ts'
@@ -35,6 +34,7 @@ import {
   releasePod,
   simulatePod,
 } from './pod-release.ts'
+import { shellExports, shellWord } from './shell.ts'
 import { interruptSignal } from './story.ts'
 
 export type SimOptions = {
@@ -49,8 +49,8 @@ export type SimOptions = {
   state: string
 }
 
-const MANIFEST = { field: 'a pod’s YAML', maxBytes: MAX_INITDATA_ENCODED }
-const SECRETS = { field: 'a file of secrets', maxBytes: MAX_IBE_PLAINTEXT_BYTES }
+/** Also marks a folder as the simulator's own. */
+const GITIGNORE = '# Keys of a devnet.\n*\n'
 const CHOSEN = 'files.json'
 const FILES = { field: CHOSEN, maxBytes: 64 * 1024 }
 /** 100 ether, in wei. */
@@ -114,10 +114,11 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     interruption.signal.throwIfAborted()
     progress.stop()
     const { commands, view, started, socketPath } = simulator
+    const variables = { EIGENX_SIMULATOR_ENDPOINT: socketPath, ETH_RPC_URL: devnet.chain.url }
     const controls = { commands, view: async () => ({ ...(await view()), secrets }) }
     page = await openPage(controls)
     const environment = join(folder, 'env')
-    await writeOutput(io, environment, describeEnvironment(socketPath, devnet.chain.url))
+    await writeOutput(io, environment, shellExports(variables))
     for (const line of [...started, ...describeUse(folder, socketPath, page.url)]) io.out(line)
     await devnet.save()
     control.serve(controls)
@@ -141,8 +142,8 @@ async function openFolder(folder: string, name: string): Promise<void> {
     if (error.code !== 'EEXIST') throw error
   })
   const found = await readdir(folder)
-  if (found.length === 0) await writeFile(join(folder, '.gitignore'), '# Keys of a devnet.\n*\n')
-  else if (!found.includes('.gitignore'))
+  if (found.length === 0) await writeFile(join(folder, '.gitignore'), GITIGNORE)
+  else if ((await readFile(join(folder, '.gitignore'), 'utf8').catch(() => '')) !== GITIGNORE)
     throw new UsageError(`${name} holds other files: name a new folder with --state`)
 }
 
@@ -161,25 +162,15 @@ async function chooseFiles(io: Io, folder: string, options: SimOptions): Promise
 /** Refuses a pod that cannot be released, before anything is started for it. */
 async function readSource(io: Io, { pod, workload, secrets: path }: Files): Promise<PodSource> {
   const secrets =
-    path === undefined ? {} : parseSecrets(await readTextInput(io, path, SECRETS), path)
+    path === undefined ? {} : parseEnvFile(await readTextInput(io, path, ENV_FILE), path, io.err)
   if (pod === undefined) return { ...DEMO, secrets: { ...DEMO.secrets, ...secrets } }
   const yaml = await readTextInput(io, pod, MANIFEST)
   const some = Object.fromEntries(Object.keys(secrets).map((name) => [name, name]))
   const which = workload === undefined ? {} : { workload }
-  await prepareOffline(io, which, simulatePod({ yaml, ...which }, some))
+  // The project's own release folder and settings play no part on a devnet.
+  const readFile = () => Promise.reject(Object.assign(new Error('not read'), { code: 'ENOENT' }))
+  await prepareOffline({ ...io, readFile }, which, simulatePod({ yaml, ...which }, some))
   return { yaml, secrets, ...which }
-}
-
-/** A quoted value may have several lines, and must end. */
-const ASSIGNMENT =
-  /^[ \t]*(?:export[ \t]+)?[A-Za-z_]\w*[ \t]*=(?:[ \t]*(?:"[^"]*"|'[^']*'|`[^`]*`)|(?![ \t]*["'`]).*)/gm
-
-/** What is no assignment, Node's parser would leave out in silence. @throws UsageError */
-export function parseSecrets(text: string, path: string): PodSource['secrets'] {
-  const others = text.replace(ASSIGNMENT, (found) => found.replace(/[^\n]/g, ''))
-  const index = others.split('\n').findIndex((line) => /^\s*[^\s#]/.test(line))
-  if (index >= 0) throw new UsageError(`${path}, line ${index + 1}: expected NAME=value`)
-  return parseEnv(text) as PodSource['secrets']
 }
 
 /** One line for each thing that is there, and for each that is waited for long. */
@@ -213,7 +204,7 @@ function tellProgress(io: Io) {
 async function createSimulator(
   devnet: Devnet,
   socketPath: string,
-  release: (input: PublishInput) => Promise<PublishedApp>,
+  release: (input: PublishInput) => ReturnType<typeof releasePod>,
   signal: AbortSignal,
 ) {
   const { contracts, chain, genesis, machine, operators } = devnet
@@ -227,7 +218,8 @@ async function createSimulator(
     `operator ${operators.findIndex((one) => one.address === address.toLowerCase()) + 1 || address}`
   const explain = (refusals: readonly OperatorRefusal[]) =>
     refusals.map(({ operator, code, message }) => `  ${nameOf(operator)}: ${code}, ${message}`)
-  const boot = async () => {
+  /** @throws UsageError with the whole report, if the pod gets no key */
+  const boot = async (...report: string[]) => {
     await pod?.stop()
     pod = await machine.boot({ initdata: app.initdata, socketPath })
     try {
@@ -235,6 +227,7 @@ async function createSimulator(
       answer = { quorum, refusals }
       for (const { value } of app.prepared.sealed) await openSealed(pod.brokerUrl, value)
       return [
+        ...report,
         `The pod has its key, from ${quorum.map(nameOf).join(' and ')}.`,
         ...explain(refusals),
       ]
@@ -242,7 +235,9 @@ async function createSimulator(
       const refusals = isEigenxError(error, 'QUORUM_NOT_REACHED') ? error.details.refusals : []
       const reason = isEigenxError(error) ? error.shortMessage : describeFailure(error)
       answer = { quorum: [], refusals, reason }
-      return [`The pod has no key. ${reason}`, ...explain(refusals)]
+      throw new UsageError(
+        [...report, `The pod has no key. ${reason}`, ...explain(refusals)].join('\n'),
+      )
     }
   }
   const fund = async (given: string) => {
@@ -283,13 +278,16 @@ async function createSimulator(
       const { masterPublicKey } = genesis
       await pace('upgrade')
       const input = { contracts, masterPublicKey, agentUrl: machine.agent.url, signal }
-      app = await release(input).finally(() => pace('rest'))
+      const { flags, ...published } = await release(input).finally(() => pace('rest'))
+      app = published
       await devnet.save()
       const isSame = equalBytes(before, app.initdata.toml)
-      const what = isSame ? 'Its pods may do what they did.' : 'Its pods may do something else.'
-      return [`The release is on chain. ${what}`, ...(await boot())]
+      return boot(
+        `The release is on chain. Initdata ${isSame ? 'unchanged' : 'changed'}.`,
+        ...(flags.length === 0 ? [] : [`"release upgrade" would need: ${flags.join(' ')}`]),
+      )
     },
-    'restart-pod': boot,
+    'restart-pod': () => boot(),
     'kill-operator': async (given) => {
       const operator = choose(given, true)
       await operator.crash()
@@ -347,15 +345,14 @@ async function createSimulator(
       }),
     }
   }
-  const started = await boot()
+  const started = await boot().catch((error: unknown) => {
+    if (!(error instanceof UsageError)) throw error
+    return [error.message]
+  })
   const funded = await fund('').catch(() => [])
   await pace('rest')
   return { commands, view, socketPath, started: [...started, ...funded] }
 }
-
-/** For shells, and for `node --env-file`. */
-const describeEnvironment = (socketPath: string, chainUrl: string) =>
-  `export EIGENX_SIMULATOR_ENDPOINT='${socketPath}'\nexport ETH_RPC_URL='${chainUrl}'\n`
 
 function describeUse(folder: string, socketPath: string, page: string): string[] {
   return [
@@ -364,10 +361,10 @@ function describeUse(folder: string, socketPath: string, page: string): string[]
     `  ${page}`,
     '',
     'For your app, which has installed eigenx-tee-sdk, in another terminal:',
-    `  . ${folder}/env`,
+    `  . ${shellWord(join(folder, 'env'))}`,
     '',
     'From a shell:',
-    `  curl --unix-socket ${socketPath} -H 'eigenx-request: true' -d '' http://pod/GetAddresses`,
+    `  curl --unix-socket ${shellWord(socketPath)} -H 'eigenx-request: true' -d '' http://pod/GetAddresses`,
     '',
     `This is a devnet. Whoever reads ${folder} has its keys; they stay for the next run.`,
     'Ctrl-C stops everything.',

@@ -5,8 +5,8 @@
  */
 
 import { layoutColumns } from '../../sdk/node/terminal.ts'
-import type { Io } from '../cli/io.ts'
-import { createPaint, type Paint } from '../cli/terminal.ts'
+import type { Io } from '../release/io.ts'
+import { createPaint, type Paint } from '../release/terminal.ts'
 
 export type Story = {
   paint: Paint

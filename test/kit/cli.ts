@@ -43,6 +43,7 @@ export async function runCli(
       result.files.set(path, content)
     },
     makeFolder: async () => demandWritable(),
+    withLock: (_path, work) => work(),
     readImage: async ({ digest = `sha256:${'ee'.repeat(32)}` }) =>
       world.noRegistry === true ? undefined : { digest, config: {} },
     color: false,

@@ -2,6 +2,7 @@
 import type { Command } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
 import { between, type Context } from './context.ts'
+import { RPC_URL } from './release.ts'
 import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
 
 const TENANT = 'the tenant’s chain id and contract, as in 421614:0x…'
@@ -25,6 +26,7 @@ export function addDelegationCommands(program: Command, { io, exit }: Context): 
         'release folder of the delegation manager, which names the operator set',
       )
       .argument('<platform>', TENANT)
+      .option(...RPC_URL)
 
   delegation
     .command('serve')
@@ -56,8 +58,8 @@ export function addDelegationCommands(program: Command, { io, exit }: Context): 
         '$ eigenx-tee delegation split release/ 421614:0x… --out split.json < ecc_key',
       ),
     )
-    .action(async (folder, platform, { out }) =>
-      exit(await (await handlers()).split(io, { folder, platform, out })),
+    .action(async (folder, platform, options) =>
+      exit(await (await handlers()).split(io, { folder, platform, ...options })),
     )
 
   command('publish', 'set the operators’ public key in the tenant’s contract, as its owner')

@@ -3,12 +3,32 @@ import type { Command } from '@commander-js/extra-typings'
 import { MAX_WINDOW_SECONDS } from '../../../sdk/chain/previous-release.ts'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import { between, type Context } from './context.ts'
+import { SECRETS_KEY_OPTION } from './secrets.ts'
 import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
 
 const FOLDER = ['[folder]', 'output of "release prepare"', 'release'] as const
 const APP_CONTROLLER = [
   '--app-controller <address>',
   'contract that holds the releases (default: operators.app_controller in eigenx.toml)',
+] as const
+
+const collect = (value: string, earlier: string[] | undefined): string[] => [
+  ...(earlier ?? []),
+  value,
+]
+export const RPC_URL = [
+  '--rpc-url <url>',
+  'RPC provider of the app’s chain; repeatable, a majority must agree (default: $EIGENX_RPC_URLS, else chain.rpc_urls)',
+  collect,
+] as const
+const CHANGE_WALLET = [
+  '--change-wallet',
+  'accept another spelling of app_id, master public key or mnemonic, and so other keys',
+] as const
+const DRAFT_CONFIG = [
+  '--config <file>',
+  'eigenx.toml, with or without an app_id',
+  'eigenx.toml',
 ] as const
 
 const publishing = () => import('../publish.ts')
@@ -37,11 +57,13 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       'add this helper image (with digest) as a sidecar, for guest images without the helper',
     )
     .option('--out <folder>', 'write pod.yaml, policy.rego, initdata.toml and release.json there')
+    .option(...SECRETS_KEY_OPTION)
+    .option(...CHANGE_WALLET)
     .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
-        'The pins go into the release’s publicEnv, where operators read them. Deploy the generated manifest: it carries the initdata annotation.',
+        'Further pins and public variables come from eigenx.release.toml beside eigenx.toml. Deploy the generated manifest: it carries the initdata annotation. Without --out, standard output is that manifest alone.',
         '$ eigenx-tee release prepare pod.yaml --config eigenx.toml --out release/',
       ),
     )
@@ -57,7 +79,9 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     .option(...WEB3SIGNER)
     .option(...WEB3SIGNER_KEY)
     .option('--from <address>', 'the Safe or other wallet that will register the app')
-    .option('--config <file>', 'eigenx.toml, with or without an app_id', 'eigenx.toml')
+    .option(...DRAFT_CONFIG)
+    .option(...RPC_URL)
+    .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
@@ -67,52 +91,112 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     )
     .action(async (options) => exit(await (await publishing()).printAppId(io, options)))
 
+  release
+    .command('master-key')
+    .description('print the master public key that the EpochLog certifies, for eigenx.toml')
+    .option(...DRAFT_CONFIG)
+    .option(...RPC_URL)
+    .option(...JSON_OPTION)
+    .addHelpText('after', help('$ eigenx-tee release master-key --rpc-url https://…'))
+    .action(async (options) => exit(await (await publishing()).printMasterKey(io, options)))
+
   const transacting = (name: string, description: string, text: string) =>
     release
       .command(name)
       .description(description)
       .argument(...FOLDER)
       .option(...APP_CONTROLLER)
+      .option(...RPC_URL)
       .option(...KEY_FILE)
       .option(...WEB3SIGNER)
       .option(...WEB3SIGNER_KEY)
       .option(...FROM)
+      .option(
+        '--timeout <seconds>',
+        'after sending, wait at most this long, then exit with code 1 (default: no limit)',
+        between('--timeout', 'seconds,', 0, 30 * 86_400),
+      )
+      .option(...JSON_OPTION)
+      .addHelpText(
+        'after',
+        help(text, `$ eigenx-tee release ${name} release/ --app-controller 0x… --key-file key.hex`),
+      )
+  const planning = (...declaration: Parameters<typeof transacting>) =>
+    transacting(...declaration)
       .option(
         '--keep-previous <hours>',
         'how long pods of the previous release may still start, 0 to 168',
         between('--keep-previous', 'hours,', 0, MAX_WINDOW_SECONDS / 3600),
         24,
       )
-      .addHelpText(
-        'after',
-        help(text, `$ eigenx-tee release ${name} release/ --app-controller 0x… --key-file key.hex`),
+      .option('--dry-run', 'print the plan and send nothing; needs no key')
+      .option('--remove-secret <name>', 'accept that this secret is removed; repeatable', collect)
+      .option(
+        '--weaken-pin <name>',
+        'accept that this pin is removed or weakened; repeatable',
+        collect,
       )
+      .option('--replace-secrets', 'accept secrets that cannot be compared with those on chain')
+      .option(...CHANGE_WALLET)
+  // The default must not shorten the window of a release that is already published.
+  const chosenWindow = (command: Pick<Command, 'getOptionValueSource'>, hours: number) => ({
+    keepPrevious: command.getOptionValueSource('keepPrevious') === 'default' ? undefined : hours,
+  })
 
   for (const [name, description] of [
     ['publish', 'publish the prepared release on chain, creating the app if needed'],
     ['upgrade', 'publish a new release of an existing app'],
   ] as const)
-    transacting(
+    planning(
       name,
       description,
-      'Sends the missing transactions and waits until operators serve the release. The first release is active once final; the AppController admin may have to confirm later ones. Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
-    ).action(async (folder, options) =>
-      exit(await (await publishing()).publishFolder(io, folder, options)),
+      'Prints what changes on chain, sends the missing transactions and waits until operators serve the release. The first release is active once final; later ones may need confirmation. Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
     )
+      .option('--allow-stale', 'accept a folder that is older than the release on chain')
+      .option(
+        '--confirm-app-id <id>',
+        'the spelling in use, if the release on chain does not record it',
+      )
+      .action(async (folder, options, command) => {
+        const chosen = { ...options, ...chosenWindow(command, options.keepPrevious) }
+        exit(await (await publishing()).changeApp(io, 'publish', folder, chosen))
+      })
 
-  transacting(
+  planning(
     'rollback',
-    'make the previous release current again',
-    'Republishes it, with its secrets, as an upgrade. The folder only identifies the app.',
-  ).action(async (folder, options) =>
-    exit(await (await publishing()).rollBack(io, folder, options)),
+    'withdraw a pending upgrade, or make the previous release current again',
+    'Republishes that release, with its secrets, as an upgrade. The folder only identifies the app.',
   )
+    .option('--to <id>', 'the release to return to; required if it was left without a window')
+    .action(async (folder, options, command) => {
+      const chosen = { ...options, ...chosenWindow(command, options.keepPrevious) }
+      exit(await (await publishing()).changeApp(io, 'rollback', folder, chosen))
+    })
+
+  for (const [name, description, text] of [
+    [
+      'stop',
+      'make operators refuse all pods of the app',
+      'Takes effect with the next block. Running pods keep their keys.',
+    ],
+    [
+      'start',
+      'let a stopped app get its key again',
+      'Takes effect once final. The app keeps its wallet.',
+    ],
+  ] as const)
+    transacting(name, description, text).action(async (folder, options) =>
+      exit(await (await publishing()).changeApp(io, name, folder, options)),
+    )
 
   release
     .command('status')
     .description('show the current and pending releases, and whether pods get their key')
     .argument(...FOLDER)
     .option(...APP_CONTROLLER)
+    .option(...RPC_URL)
+    .option('--check', 'exit with code 1 unless operators serve this folder’s release')
+    .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
@@ -121,13 +205,14 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       ),
     )
     .action(async (folder, options) =>
-      exit(await (await import('../release-status.ts')).showStatus(io, folder, options)),
+      exit(await (await publishing()).showStatus(io, folder, options)),
     )
 
   release
     .command('grants')
     .description('list who received your app’s key, when and under which release')
     .argument(...FOLDER)
+    .option(...RPC_URL)
     .option(...KEY_FILE)
     .option(...WEB3SIGNER)
     .option(...WEB3SIGNER_KEY)
@@ -151,10 +236,17 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
   release
     .command('diff')
     .description('show how an upgrade changes what the pod may do')
-    .argument('<before>', 'initdata of the older release')
-    .argument('<after>', 'initdata of the newer release')
-    .addHelpText('after', help('$ eigenx-tee release diff old/initdata.toml release/initdata.toml'))
-    .action(async (before, after) =>
-      exit(await (await import('../release-diff.ts')).diffReleases(io, before, after)),
+    .argument('<before>', 'folder or initdata of the older release')
+    .argument('<after>', 'folder or initdata of the newer release')
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'Between two folders, pins and secret names are compared too.',
+        '$ eigenx-tee release diff old/ release/',
+      ),
+    )
+    .action(async (before, after, { json }) =>
+      exit(await (await import('../release.ts')).printDiff(io, before, after, json)),
     )
 }

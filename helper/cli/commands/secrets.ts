@@ -1,46 +1,106 @@
 /** `secrets`. @module */
-import type { Command } from '@commander-js/extra-typings'
-import { help } from '../../../sdk/node/commands.ts'
+import { type Command, Option } from '@commander-js/extra-typings'
+import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import type { Context } from './context.ts'
+
+export const SECRETS_KEY_OPTION = [
+  '--key <file>',
+  'your secrets key or age identity (default: $EIGENX_SECRETS_KEY, else ~/.config/eigenx-tee/secrets-key.json)',
+] as const
 
 const handlers = () => import('../secrets.ts')
 
-export function addSecretsCommands(program: Command, { io, exit }: Context): void {
+export function addSecretsCommands(program: Command, { io }: Context): void {
   const secrets = program
     .command('secrets')
     .description('manage the sealed secrets of an app’s next release')
-  const command = (name: string, description: string) =>
+  const command = (name: string, description: string, ...text: string[]) =>
     secrets
       .command(name)
       .description(description)
       .option('--config <file>', 'the pod’s eigenx.toml', 'eigenx.toml')
       .option('--release <folder>', 'release folder', 'release')
-      .option(
-        '--key <file>',
-        'your key to the stored secrets (default: ~/.config/eigenx-tee/secrets-key.json)',
+      .option(...SECRETS_KEY_OPTION)
+      .addHelpText('after', help(...text))
+  const setting = (...declaration: Parameters<typeof command>) =>
+    command(...declaration)
+      .option('--app-only', 'serve it only through the SDK; kept when the value changes')
+      .option('--no-app-only', 'make an app-only secret a container variable')
+      .addOption(
+        new Option(
+          '--provider <name>',
+          'CDH provider that opens the reference; eigenx needs the CDH plugin',
+        ).choices(['kbs', 'eigenx'] as const),
       )
+      .option('--allow-empty', 'accept an empty value')
+      .option(...JSON_OPTION)
 
-  command('set', 'add or replace a secret')
+  setting(
+    'set',
+    'add or replace a secret',
+    'Prints the sealed reference for the pod manifest, which stays the same when the value changes. A variable loses a byte order mark and, if it is a single line, its line end.',
+    '$ printf %s "$DB_PASSWORD" | eigenx-tee secrets set DB_PASSWORD',
+  )
     .argument('<name>', 'a variable name, or REPOSITORY/TYPE/TAG of a CDH resource')
     .argument('[file]', 'file with the value; - is standard input', '-')
-    .option('--app-only', 'serve it only through the SDK, not to the CDH', false)
-    .addHelpText(
-      'after',
-      help(
-        'Prints the sealed reference for the pod manifest, which stays the same when the value changes. The agent policy covers it, so run "release prepare" afterwards.',
-        '$ printf %s "$DB_PASSWORD" | eigenx-tee secrets set DB_PASSWORD',
-      ),
-    )
-    .action(async (name, file, { appOnly, ...files }) =>
-      exit(await (await handlers()).setSecret(io, files, { name, file, appOnly })),
-    )
+    .option('--raw', 'store a variable byte for byte')
+    .action(async (name, file, options) => (await handlers()).setSecret(io, name, file, options))
 
-  command('list', 'list secret names and their sealed references')
-    .addHelpText('after', help('$ eigenx-tee secrets list'))
-    .action(async (files) => exit(await (await handlers()).listSecrets(io, files)))
+  setting(
+    'import',
+    'add or replace all variables of a .env file',
+    'Values are read as dotenv reads them. If any line is invalid, nothing is imported.',
+    '$ eigenx-tee secrets import .env --app-only',
+  )
+    .argument('<file>', '.env file; - is standard input')
+    .action(async (file, options) => (await handlers()).importSecrets(io, file, options))
 
-  command('rm', 'remove a secret')
+  command('list', 'list secret names and their sealed references', '$ eigenx-tee secrets list')
+    .option(...JSON_OPTION)
+    .action(async (options) => (await handlers()).listSecrets(io, options))
+
+  command(
+    'rm',
+    'remove a secret',
+    'If it is published, the next upgrade needs --remove-secret with its name.',
+    '$ eigenx-tee secrets rm DB_PASSWORD',
+  )
     .argument('<name>')
-    .addHelpText('after', help('$ eigenx-tee secrets rm DB_PASSWORD'))
-    .action(async (name, files) => exit(await (await handlers()).removeSecret(io, files, name)))
+    .action(async (name, files) => (await handlers()).removeSecret(io, files, name))
+
+  command(
+    'reseal',
+    'encrypt the secrets to the app_id and master public key now in eigenx.toml',
+    '$ eigenx-tee secrets reseal',
+  ).action(async (files) => (await handlers()).reseal(io, files))
+
+  secrets
+    .command('public-key')
+    .description('print your age recipient, creating a secrets key if you have none')
+    .option(...SECRETS_KEY_OPTION)
+    .addHelpText('after', help('$ eigenx-tee secrets public-key --key ci-key.json'))
+    .action(async ({ key }) => (await handlers()).printPublicKey(io, key))
+
+  command(
+    'recipients',
+    'list the keys that can read and change the secrets',
+    '$ eigenx-tee secrets recipients',
+  ).action(async (files) => (await handlers()).listRecipients(io, files))
+
+  command(
+    'add-recipient',
+    'let a teammate or CI job read and change the secrets',
+    '$ eigenx-tee secrets add-recipient age1…',
+  )
+    .argument('<recipient>', 'output of their "secrets public-key", or another age recipient')
+    .action(async (recipient, files) => (await handlers()).addRecipient(io, files, recipient))
+
+  command(
+    'remove-recipient',
+    'exclude a recipient from future versions of the secrets',
+    'Their key still opens earlier versions of secrets.jwe, so rotate the values.',
+    '$ eigenx-tee secrets remove-recipient age1…',
+  )
+    .argument('<recipient>')
+    .action(async (recipient, files) => (await handlers()).removeRecipient(io, files, recipient))
 }

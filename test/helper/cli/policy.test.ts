@@ -135,9 +135,9 @@ test('a helper without a digest is refused by its own option, not by a line of t
 
 test('a pod whose image nobody tells anything about is refused, with the way out', async () => {
   const argv = ['release', 'prepare', 'pod.yaml', '--config', 'eigenx.toml']
-  const { code, out } = await runCli(argv, files, { noRegistry: true })
-  expect(code).toBe(1)
-  expect(out.join('\n')).toContain('--image-config')
+  const { code, out, err } = await runCli(argv, files, { noRegistry: true })
+  expect([code, out]).toEqual([1, []])
+  expect(err.join('\n')).toContain('--image-config')
 })
 
 test('the configuration of an image fills in what the pod does not say', async () => {

@@ -82,7 +82,7 @@ test.each([
   ['a set of roots', 256 * 1024, ['verify', 'small', '--snp-roots', 'big']],
   ['a policy or initdata', 4 * MIB, ['policy', 'explain', 'big']],
   ['a policy or initdata', 4 * MIB, ['policy', 'explain', '-']],
-  ['a pod’s YAML or initdata', MIB, ['release', 'prepare', 'big']],
+  ['a pod’s YAML or initdata', 8 * MIB, ['release', 'prepare', 'big']],
   ['eigenx.toml', 64 * 1024, ['release', 'prepare', 'pod', '--config', 'big']],
   ['a file of initdata', MIB, ['release', 'prepare', 'pod', '--aa', 'big']],
   [

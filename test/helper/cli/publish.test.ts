@@ -124,7 +124,7 @@ describe('a release', () => {
     await coordinateApp(devnet, appOf(app), 'confirmUpgrade')
     const upgraded = await upgrading
     expect(upgraded.code).toBe(0)
-    expect(upgraded.err[0]).toContain('The platform has to confirm it')
+    expect(upgraded.err[1]).toContain('The platform has to confirm it')
     expect(upgraded.out.join('\n')).toMatch(/Those of the release before get it until \d{4}-/)
     expect(await served(app)).toEqual(['b', 'a'])
 
@@ -179,7 +179,7 @@ describe('refused before anything is sent:', () => {
   it.each<[string, (files: Files) => Promise<Files>, string[], RegExp]>([
     ['an app that the account cannot register', async (f) => f, [], /app-id/],
     ['release.json of another shape', change('release/release.json', () => '{}'), [], /as it was/],
-    ['secrets that are no hex', change('release/encryptedEnv.hex', () => 'xyz'), [], /as it was/],
+    ['secrets that are no hex', change('release/encryptedEnv.hex', () => 'xyz'), [], /not hex/],
     [
       'a pin that is a typing error',
       change('release/release.json', (text) => text.replace('EIGENX_TEE_', 'eigenx_tee_')),

@@ -8,7 +8,7 @@ import { createServer, type Server } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { readImage } from '../../../helper/cli/registry.ts'
+import { readImage } from '../../../helper/release/registry.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'registry-'))
 const blobs = new Map<string, Buffer>()

@@ -2,8 +2,8 @@ import { createPublicKey, verify } from 'node:crypto'
 import { describe, expect, it, test } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { findResource } from '../../../helper/broker/resources.ts'
-import { SECRETS_KEY } from '../../../helper/cli/secrets.ts'
 import { type Environment, openEnvironment } from '../../../helper/identity/environment.ts'
+import { SECRETS_KEY } from '../../../helper/release/secrets/keys.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { brokerPort } from '../../../policy/judge/guest-files.ts'
 import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
@@ -48,14 +48,14 @@ test('the master public key of the configuration is the one of these tests', () 
 
 test('a secret is sealed to the app, and its line stays when the value changes', async () => {
   const { run, environment, files } = workplace()
-  const first = await run(['set', 'DB_PASSWORD'], 'old\n')
+  const first = await run(['set', 'DB_PASSWORD'], 'old password\n')
   expect([first.code, first.said]).toEqual([0, expect.stringContaining('made home/key.json')])
-  const second = await run(['set', 'DB_PASSWORD'], 'new')
+  const second = await run(['set', 'DB_PASSWORD'], 'new password')
   expect(second.text).toBe(first.text)
-  expect(served(environment(), 'DB_PASSWORD')).toBe('new')
+  expect(served(environment(), 'DB_PASSWORD')).toBe('new password')
   expect((await run(['list'])).text).toBe(first.text)
   const written = Object.entries(files).filter(([path]) => path.startsWith('release/'))
-  expect(JSON.stringify(written)).not.toMatch(/new|b2xk|bmV3/)
+  expect(JSON.stringify(written)).not.toMatch(/password|b2xkIHBh|bmV3IHBh/)
 })
 
 test('the key in the release verifies the line, as the hub does', async () => {
@@ -104,8 +104,9 @@ test('a secret for the app alone is out of reach of the hub, also where it was n
 
 test('an imported mnemonic has no line: no container gets it from the hub', async () => {
   const { run, environment } = workplace()
-  expect((await run(['set', 'MNEMONIC'], 'test test')).text).toMatch(/^# MNEMONIC/)
-  expect(environment().get('MNEMONIC')?.value).toBe('test test')
+  const words = `${'test '.repeat(11)}junk`
+  expect((await run(['set', 'MNEMONIC'], words)).text).toMatch(/^# MNEMONIC/)
+  expect(environment().get('MNEMONIC')?.value).toBe(words)
   expect(() => served(environment(), 'MNEMONIC')).toThrow(/no secret/)
 })
 
@@ -161,11 +162,11 @@ describe('release prepare with a sealed variable', () => {
     expect(out.join()).not.toContain('SEALED_VALUE_UNKNOWN')
   })
 
-  it('warns where the developer’s key is elsewhere', async () => {
+  it('checks the reference without a key', async () => {
     const { files, prepare } = await withLine()
     delete files[SECRETS_KEY]
     const { code, out } = await prepare()
-    expect([code, out.join()]).toEqual([0, expect.stringContaining('SEALED_VALUE_UNKNOWN')])
+    expect([code, out.join()]).toEqual([0, expect.not.stringContaining('SEALED_VALUE_UNKNOWN')])
   })
 })
 
@@ -175,7 +176,7 @@ describe('refused with one line', () => {
     ['a path that leaves its place', ['set', '../a/b'], {}, /expected a variable/],
     ['no configuration', ['set', 'A'], {}, /eigenx.toml/],
     ['a configuration without the key', ['set', 'A'], { 'eigenx.toml': 'x = 1' }, /eigenx|CONFIG/],
-    ['a key of others', ['list'], { 'home/key.json': '{}' }, /no key that this command made/],
+    ['a key of others', ['public-key'], { 'home/key.json': '{}' }, /secrets key file/],
   ]
   it.each(CASES)('%s', async (_, argv, files, reason) => {
     const { code, said, files: written } = await workplace(files).run(argv, 'x')
@@ -187,8 +188,11 @@ describe('refused with one line', () => {
     const { run, files } = workplace()
     await run(['set', 'A'], '1')
     delete files['home/key.json']
-    for (const argv of [['list'], ['set', 'A']])
-      expect((await run(argv)).said).toContain('does not open it')
+    for (const argv of [
+      ['rm', 'A'],
+      ['set', 'A'],
+    ])
+      expect((await run(argv, 'x')).said).toContain('does not open it')
     expect(files['home/key.json']).toBeUndefined()
   })
 })

@@ -1,5 +1,4 @@
 /** `release status`: which release is current, which one waits for whom, and what pods experience. @module */
-import { isDeepStrictEqual } from 'node:util'
 import {
   type AppReleases,
   type ReleaseContent,
@@ -13,11 +12,12 @@ import {
 } from '../../sdk/chain/previous-release.ts'
 import { readAppDecision } from '../../sdk/chain/release.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
-import type { AppDecision, Release } from '../../sdk/chain/types.ts'
+import type { Address, AppDecision, Release } from '../../sdk/chain/types.ts'
 import { type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { type AppChain, type ChainOptions, withAppChain } from './app-chain.ts'
-import type { ExitCode, Io } from './io.ts'
-import { readReleaseFolder } from './release-folder.ts'
+import { readReleaseFolder } from './folder.ts'
+import type { Io } from './io.ts'
+import { isSame } from './release-info.ts'
 
 export type ReleaseView = {
   releases: AppReleases
@@ -25,22 +25,32 @@ export type ReleaseView = {
   served: AppDecision | EigenxError
 }
 
-export async function showStatus(io: Io, folder: string, options: ChainOptions): Promise<ExitCode> {
+type FolderStatus = {
+  app: Address
+  view: ReleaseView
+  place: 'current' | 'pending' | 'not on chain'
+  /** Whether operators serve the folder's release. */
+  isServed: boolean
+  waitsFor: string
+}
+
+export async function readStatus(
+  io: Io,
+  folder: string,
+  options: ChainOptions,
+): Promise<FolderStatus> {
   const { config, content } = await readReleaseFolder(io, folder)
-  return withAppChain<ExitCode>(config, options, async (chain) => {
+  return withAppChain<FolderStatus>(config, options, async (chain) => {
     const view = await readView(chain)
-    const { current, pending, status, abi } = view.releases
-    const own = publishable(content, abi)
-    const place = isSame(current, own)
-      ? 'current'
-      : isSame(pending, own)
-        ? 'pending'
-        : 'not on chain'
-    io.out(`App ${chain.app} is ${status}. The release in ${folder} is ${place}.`)
-    if (pending !== undefined)
-      io.out(`Release ${nameOf(pending)} is pending. ${await describeWait(chain, view.releases)}`)
-    for (const line of describeView(view)) io.out(line)
-    return 'release' in view.served ? 0 : 1
+    const { releases, served } = view
+    const places = ['current', 'pending'] as const
+    return {
+      app: chain.app,
+      view,
+      place: places.find((place) => isSame(releases[place], content)) ?? 'not on chain',
+      isServed: 'release' in served && isSame(served.release, content),
+      waitsFor: await describeWait(chain, releases),
+    }
   })
 }
 
@@ -96,12 +106,6 @@ export function publishable(release: ReleaseContent, abi: Release['abi']): Relea
   const { [PREVIOUS_RELEASE]: _, ...publicEnv } = release.publicEnv
   const containerPolicy = abi === 'v1.4' ? EMPTY_POLICY : release.containerPolicy
   return { imageDigest, registry, encryptedEnv, publicEnv, containerPolicy }
-}
-
-/** Do both say the same, whatever they keep valid? */
-export function isSame(a: ReleaseContent | undefined, b: ReleaseContent | undefined): boolean {
-  if (a === undefined || b === undefined) return false
-  return isDeepStrictEqual(publishable(a, 'v1.5'), publishable(b, 'v1.5'))
 }
 
 export function nameOf({ rmsReleaseId, block, imageDigest }: Release): string {

@@ -22,6 +22,7 @@ import { readEnvironment } from '../../sdk/client/node-http.ts'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { collectBounded } from '../../sdk/node/files.ts'
+import { parseImageConfig } from './registry/image-config.ts'
 
 export type RegistryImage = {
   /** What the reference stands for now: `sha256:<hex>`. */
@@ -51,17 +52,7 @@ const Manifest = z.looseObject({
   config: descriptor,
   layers: z.array(descriptor.extend({ mediaType: z.string().optional() })).max(512),
 })
-const list = z.array(z.string()).nullish()
 const text = z.string().nullish()
-const Settings = z.looseObject({
-  Entrypoint: list,
-  Cmd: list,
-  Env: list,
-  WorkingDir: text,
-  User: text,
-  Volumes: z.record(z.string(), z.unknown()).nullish(),
-})
-const Config = z.looseObject({ config: Settings.nullish() })
 
 /**
  * Also fetches layers, for /etc/passwd, /etc/group and what lies in the image's volumes, unless the
@@ -84,7 +75,10 @@ export async function readImage(reference: ImageReference): Promise<RegistryImag
     const manifest = Manifest.parse(
       own === undefined ? top.value : (await registry.json(`manifests/${own.digest}`)).value,
     )
-    const config = toImageConfig((await registry.json(`blobs/${manifest.config.digest}`)).value)
+    const config = parseImageConfig(
+      (await registry.json(`blobs/${manifest.config.digest}`)).value,
+      reference.path,
+    )
     if (reference.digest === undefined) return { digest: top.digest, config }
     // What nobody can look into counts as filled: the guest would refuse the host's copies.
     if (manifest.layers.some(({ mediaType }) => mediaType?.endsWith('+encrypted')))
@@ -104,20 +98,6 @@ export async function readImage(reference: ImageReference): Promise<RegistryImag
     if (error instanceof DOMException && error.name === 'TimeoutError') return undefined
     if (error instanceof z.ZodError) throw refused(reference, 'its description is malformed')
     throw error
-  }
-}
-
-/** @param document - An image configuration, or its `config` object alone. @throws ZodError */
-export function toImageConfig(document: unknown): ImageConfig {
-  const { config } = Config.parse(document)
-  const { Entrypoint, Cmd, Env, WorkingDir, User, Volumes } = config ?? Settings.parse(document)
-  return {
-    entrypoint: Entrypoint ?? [],
-    cmd: Cmd ?? [],
-    env: Env ?? [],
-    workingDir: WorkingDir ?? '',
-    user: User ?? '',
-    volumes: Object.keys(Volumes ?? {}),
   }
 }
 

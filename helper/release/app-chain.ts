@@ -3,15 +3,18 @@ import { privateKeyToAccount } from 'viem/accounts'
 import type { PosterConfig } from '../../kms/chain/poster.ts'
 import { readKeyFile } from '../../kms/custody/key-file.ts'
 import { createWeb3Signer, type Web3Signer } from '../../kms/custody/web3signer.ts'
+import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { lowerHex, parseHex, toHex } from '../../sdk/bytes.ts'
 import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { readEnvironment } from '../../sdk/client/node-http.ts'
+import { isSecureUrl } from '../../sdk/loopback.ts'
 import { signStatement } from '../../sdk/protocol/digest.ts'
-import type { EigenxConfig } from '../config/eigenx-toml.ts'
+import { type EigenxConfig, parseStoredEigenxToml } from '../config/eigenx-toml.ts'
+import { findInitdata } from '../config/find-initdata.ts'
 import { UsageError } from './io.ts'
 
-export type ChainOptions = { appController?: string }
+export type ChainOptions = { appController?: string; rpcUrl?: readonly string[] }
 
 export type SignerOptions = {
   keyFile?: string
@@ -20,6 +23,8 @@ export type SignerOptions = {
   /** Address of another wallet: it sends what is printed. */
   from?: string
 }
+
+type ChainConfig = EigenxConfig & { chain: NonNullable<EigenxConfig['chain']> }
 
 export type AppChain = {
   reader: ChainReader
@@ -31,12 +36,45 @@ export type AppChain = {
 /** As the tools of EigenCompute name it. */
 const KEY_VARIABLE = 'ECLOUD_PRIVATE_KEY'
 
+const RPC_VARIABLE = 'EIGENX_RPC_URLS'
+const MAX_PROVIDERS = 16
+
+/**
+ * The configuration with the RPC providers of this machine: `--rpc-url`, else `EIGENX_RPC_URLS`, else
+ * the pod's. A majority must agree. Errors quote no URL, which may hold an API key.
+ * @throws UsageError
+ */
+export function withProviders(config: EigenxConfig, { rpcUrl }: ChainOptions): ChainConfig {
+  const { chain } = config
+  if (chain === undefined) throw new UsageError('eigenx.toml names no chain')
+  const rpcUrls = [...new Set(rpcUrl ?? readEnvironment(RPC_VARIABLE)?.match(/[^\s,]+/g))]
+  if (rpcUrls.length === 0 && chain.rpcUrls.length > 0) return { ...config, chain }
+  if (rpcUrls.length === 0)
+    throw new UsageError(`no RPC provider: pass --rpc-url or set ${RPC_VARIABLE}`)
+  if (
+    rpcUrls.length > MAX_PROVIDERS ||
+    !rpcUrls.every((url) => URL.canParse(url) && (config.isTest || isSecureUrl(url)))
+  )
+    throw new UsageError(
+      `${rpcUrl ? '--rpc-url' : RPC_VARIABLE}: expected up to ${MAX_PROVIDERS} https URLs (http on loopback)`,
+    )
+  return { ...config, chain: { ...chain, rpcUrls, quorum: Math.floor(rpcUrls.length / 2) + 1 } }
+}
+
+/** @param path - A release folder or an initdata file. */
+export async function readChainConfig(path: string, options: ChainOptions): Promise<ChainConfig> {
+  const [found] = await findInitdata([path])
+  const toml = found && parseInitdata(found.bytes).data['eigenx.toml']
+  if (toml === undefined) throw new UsageError(`the initdata in ${path} has no eigenx.toml`)
+  return withProviders(parseStoredEigenxToml(toml), options)
+}
+
 export async function withAppChain<T>(
-  { appId, chain, operators }: EigenxConfig,
+  config: EigenxConfig,
   options: ChainOptions,
   work: (chain: AppChain) => Promise<T>,
 ): Promise<T> {
-  if (chain === undefined) throw new UsageError('eigenx.toml names no chain')
+  const { appId, chain, operators } = withProviders(config, options)
   const appController = parseAddress(
     '--app-controller',
     options.appController ?? operators.appController,

@@ -1,0 +1,96 @@
+/**
+ * `release diff`: what an upgrade changes in what the pod may do. Every value of the two documents
+ * is compared, not only those that `policy explain` sums up: a line that is missing here is no
+ * change.
+ * @module
+ */
+import { basename, dirname, join } from 'node:path'
+import { MAX_INITDATA_ENCODED, parseInitdata } from '../../policy/initdata/parse.ts'
+import { isJsonArray, isJsonObject, type JsonValue } from '../../policy/json.ts'
+import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { splitPolicy } from '../../policy/read/rego.ts'
+import { findRuleSet } from '../../policy/rule-sets/known.ts'
+import { readReleaseJson } from './folder.ts'
+import { type Io, listInput, readInput } from './io.ts'
+import { pinItems } from './pins.ts'
+import { fingerprint } from './release-info.ts'
+import { readSecrets } from './secrets/store.ts'
+
+const DOCUMENT = { field: 'an initdata document', maxBytes: MAX_INITDATA_ENCODED }
+
+export type DiffLine = { sign: '-' | '+'; path: string; value: string }
+
+/** Of initdata files or release folders. Between two folders, pins and secrets count too. */
+export async function diffReleases(io: Io, before: string, after: string): Promise<DiffLine[]> {
+  const sides = [await readSide(io, before), await readSide(io, after)]
+  const areFolders = sides.every(({ release }) => release !== undefined)
+  const [old, next] = sides.map(
+    ({ initdata, release = [] }) => new Set([...initdata, ...(areFolders ? release : [])]),
+  )
+  const only = (
+    sign: DiffLine['sign'],
+    own = new Set<string>(),
+    other = new Set<string>(),
+  ): DiffLine[] =>
+    [...own]
+      .filter((line) => !other.has(line))
+      .map((line) => {
+        const end = line.indexOf('  ')
+        return { sign, path: line.slice(0, end), value: line.slice(end + 2) }
+      })
+  // The sort is stable, so the old value stays before the new one.
+  return [...only('-', old, next), ...only('+', next, old)].sort((a, b) =>
+    a.path < b.path ? -1 : a.path > b.path ? 1 : 0,
+  )
+}
+
+async function readSide(
+  io: Io,
+  path: string,
+): Promise<{ initdata: ReadonlySet<string>; release?: string[] }> {
+  const isFolder = path !== '-' && (await listInput(io, path)) !== undefined
+  const file = isFolder ? join(path, 'initdata.toml') : path
+  const initdata = await readLines(io, file)
+  const json = basename(file) === 'initdata.toml' && (await readReleaseJson(io, dirname(file)))
+  if (!json) return { initdata }
+  const { listing, encryptedEnv } = await readSecrets(io, dirname(file))
+  // A single initdata hash says nothing that the other lines do not.
+  const env = Object.entries(json.publicEnv).filter(
+    ([name, value]) => name !== PIN_KEYS.initdata || pinItems(value).length > 1,
+  )
+  const release = [
+    ...env.map(([name, value]) => `publicEnv.${name}  ${value}`),
+    ...Object.entries(listing?.summary.entries ?? {}).map(
+      ([entry, version]) => `secrets.${entry}  version ${version}`,
+    ),
+    ...(encryptedEnv === '' ? [] : [`secrets  ciphertext ${fingerprint(encryptedEnv)}`]),
+  ]
+  return { initdata, release }
+}
+
+/** Each begins with its place in the document, and two spaces. */
+async function readLines(io: Io, file: string): Promise<ReadonlySet<string>> {
+  const { data } = parseInitdata(await readInput(io, file, DOCUMENT))
+  return new Set(
+    Object.entries(data).flatMap(([name, text]) => {
+      const policy = name === 'policy.rego' ? splitPolicy(text) : undefined
+      if (policy?.data.ok !== true)
+        return text.split('\n').flatMap((line) => (line.trim() === '' ? [] : [`${name}  ${line}`]))
+      const rules = findRuleSet(policy.rulesSha256)
+      const known = rules === undefined ? 'unknown' : `${rules.name} ${rules.version}`
+      return [`rules  ${known} (${policy.rulesSha256})`, ...flatten(policy.data.value, 'policy')]
+    }),
+  )
+}
+
+/** Of a command the order counts; items of other lists stand alone. */
+function flatten(value: JsonValue, path: string): string[] {
+  if (isJsonObject(value))
+    return Object.entries(value).flatMap(([key, item]) => flatten(item, `${path}.${key}`))
+  if (!isJsonArray(value) || value.length === 0 || /\.args$/i.test(path))
+    return [`${path}  ${JSON.stringify(value)}`]
+  return value.flatMap((item, index) => {
+    if (!isJsonObject(item)) return flatten(item, `${path}[]`)
+    return flatten(item, `${path}[${typeof item.name === 'string' ? item.name : index}]`)
+  })
+}

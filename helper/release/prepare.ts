@@ -1,0 +1,168 @@
+/**
+ * `release prepare`: derives a release folder from its sources, which are the manifest, eigenx.toml,
+ * the release settings and secrets.jwe. The same sources give the same files, without a key.
+ * @module
+ */
+import { finding, makeFinding } from '../../policy/findings.ts'
+import { releaseDemand } from '../../policy/judge/release.ts'
+import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
+import type { Finding } from '../../policy/types.ts'
+import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
+import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
+import { isLoopbackUrl } from '../../sdk/loopback.ts'
+import { type EigenxConfig, parseEigenxToml } from '../config/eigenx-toml.ts'
+import { type ReleaseJson, readEigenxToml } from './folder.ts'
+import { type ImageOptions, readImages } from './images.ts'
+import { type Io, readTextInput } from './io.ts'
+import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
+import { readDeveloperKey } from './secrets/keys.ts'
+import { checkUsable, opensReference } from './secrets/listing.ts'
+import { readSecrets, type StoredSecrets } from './secrets/store.ts'
+import { readSettings, settingsPath } from './settings.ts'
+
+const DEFAULT_FOLDER = 'release'
+const GUEST_FILE = { field: 'a file of initdata', maxBytes: 1024 * 1024 }
+export const MANIFEST = { field: 'a pod’s YAML or initdata', maxBytes: 8 * 1024 * 1024 }
+
+export type PrepareOptions = ImageOptions & {
+  config?: string
+  aa?: string
+  cdh?: string
+  appContainer?: string
+  allowLogs?: boolean
+  /** Opens a vault that has no index. */
+  key?: string
+  changeWallet?: boolean
+  out?: string
+}
+
+export type Preparation = {
+  prepared: PreparedRelease
+  release: ReleaseJson
+  findings: readonly Finding[]
+  isRefused: boolean
+}
+
+/** Writes `options.out`, unless a finding refuses the pod. @throws UsageError, EigenxError */
+export async function preparePod(
+  io: Io,
+  options: PrepareOptions,
+  podYaml: string,
+): Promise<Preparation> {
+  const { out, workload, appContainer, allowLogs, withHelper } = options
+  const files = await readGuestFiles(io, options)
+  const toml = files['eigenx.toml']
+  const config = toml === undefined ? undefined : parseEigenxToml(toml)
+  const path = settingsPath(options.config)
+  const settings = { path, env: await readSettings(io, path) }
+  const secrets = await readSecrets(io, out ?? DEFAULT_FOLDER, options.key)
+  const earlier = out === undefined ? {} : await readEarlierOutput(io, out)
+  if (config && earlier.config)
+    checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
+  const prepared = prepareRelease({
+    podYaml,
+    files,
+    ...(await readImages(io, podYaml, options)),
+    ...(workload !== undefined && { workload }),
+    ...(appContainer !== undefined && { appContainer }),
+    ...(allowLogs !== undefined && { allowLogs }),
+    ...(withHelper !== undefined && { helperImage: withHelper }),
+  })
+  if (config && (out !== undefined || prepared.sealed.length > 0))
+    checkUsable(out ?? DEFAULT_FOLDER, secrets, config)
+  const { release, findings: aboutEnv } = composeRelease(prepared, settings, earlier, config?.appId)
+  checkPins(release, path)
+  const findings = [
+    ...prepared.findings,
+    ...judgeConfig(config),
+    ...aboutEnv,
+    ...(await judgeSealed(io, options, secrets, prepared)),
+  ]
+  const isRefused = findings.some(({ severity }) => severity === 'refuse')
+  if (out !== undefined && !isRefused) await writeRelease(io, out, prepared, release)
+  return { prepared, release, findings, isRefused }
+}
+
+async function readGuestFiles(
+  io: Io,
+  { config, aa, cdh }: PrepareOptions,
+): Promise<Record<string, string>> {
+  return {
+    ...(config !== undefined && { 'eigenx.toml': await readEigenxToml(io, config) }),
+    ...(aa !== undefined && { 'aa.toml': await readTextInput(io, aa, GUEST_FILE) }),
+    ...(cdh !== undefined && { 'cdh.toml': await readTextInput(io, cdh, GUEST_FILE) }),
+  }
+}
+
+function checkPins(release: ReleaseJson, path: string): void {
+  try {
+    releaseDemand({ ...release, app: '', containerPolicy: EMPTY_POLICY })
+  } catch (error) {
+    if (!isEigenxError(error, 'RELEASE_INVALID')) throw error
+    throw configInvalid(path, `Invalid pin in ${path} or release.json: ${error.details.reason}`)
+  }
+}
+
+function judgeConfig(config: EigenxConfig | undefined): Finding[] {
+  const warning = (code: string, field: string, message: string): Finding =>
+    makeFinding('warn', code, `eigenx.toml${field}`, message)
+  if (config === undefined)
+    return [
+      warning(
+        'CONFIG_MISSING',
+        '',
+        'Without --config the pod gets no key, and this folder cannot be published.',
+      ),
+    ]
+  const { appId, chain, operators } = config
+  const findings = config.warnings.map((message) => warning('CONFIG_WARNING', '', message))
+  if (operators.epochLog === undefined && operators.bootstrapUrls === undefined)
+    findings.push(finding('PIN_NOT_READ', 'eigenx.toml#operators.epoch_log'))
+  if (appId !== appId.toLowerCase())
+    findings.push(
+      warning(
+        'APP_ID_SPELLING',
+        '#app_id',
+        'Keys depend on the exact spelling. Keep the capitals if the app was published with them; otherwise use lower case.',
+      ),
+    )
+  if (chain?.rpcUrls.every(isLoopbackUrl) === false)
+    findings.push(
+      warning(
+        'RPC_URLS_PUBLIC',
+        '#chain.rpc_urls',
+        'The host and every operator can read these URLs, API keys included. Use operators.bootstrap_urls instead, and give commands --rpc-url or EIGENX_RPC_URLS.',
+      ),
+    )
+  if (operators.masterPublicKey === undefined)
+    findings.push(
+      warning(
+        'MASTER_KEY_NOT_PINNED',
+        '#operators.master_public_key',
+        'Without this pin every pod start reads the EpochLog. "release master-key" prints the line.',
+      ),
+    )
+  return findings
+}
+
+async function judgeSealed(
+  io: Io,
+  { out = DEFAULT_FOLDER, key }: PrepareOptions,
+  secrets: StoredSecrets,
+  { sealed }: PreparedRelease,
+): Promise<Finding[]> {
+  if (sealed.length === 0) return []
+  // A job without a key may add the ciphertext later. `publish` checks again.
+  const isDeferred = secrets.encryptedEnv === '' && (await readDeveloperKey(io, key)) === undefined
+  const findings: Finding[] = []
+  for (const { path, value } of sealed) {
+    const opens = await opensReference(secrets, value)
+    if (opens === true) continue
+    const isUnknown = (opens === undefined || isDeferred) && value.split('.').length === 4
+    const message = isUnknown
+      ? `Not checked: the secrets in ${out} are missing, or cannot be listed without their key (--key).`
+      : `No secret in ${out} opens this value. Set it, and use the reference that "secrets list" prints.`
+    findings.push(makeFinding(isUnknown ? 'warn' : 'refuse', 'SEALED_VALUE_UNKNOWN', path, message))
+  }
+  return findings
+}

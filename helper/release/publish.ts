@@ -1,0 +1,187 @@
+/**
+ * `release publish`, `upgrade`, `rollback`, `start` and `stop`. Each compares the chain with what is
+ * wanted, sends what is missing and waits for the effect, so it can be repeated after an
+ * interruption.
+ * @module
+ */
+import { carryOut, isOpen, printSteps, type Step } from '../../kms/chain/steps.ts'
+import { type AppReleases, readAppReleases, readNamed } from '../../sdk/chain/app-releases.ts'
+import type { Address } from '../../sdk/chain/types.ts'
+import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import {
+  type AppChain,
+  type ChainOptions,
+  readSender,
+  type SignerOptions,
+  withAppChain,
+} from './app-chain.ts'
+import { type ReleaseFolder, readFolderConfig, readPublishableFolder } from './folder.ts'
+import { type Io, UsageError } from './io.ts'
+import { checkMasterKey } from './master-key.ts'
+import {
+  type Approvals,
+  type Change,
+  compareReleases,
+  incomparable,
+  missingFlags,
+  type Plan,
+  planUpgrade,
+} from './plan.ts'
+import { isSame, parseReleaseInfo } from './release-info.ts'
+import { chooseRollback } from './rollback.ts'
+import { readSecrets } from './secrets/store.ts'
+import { nameOf } from './status.ts'
+import { checkFits, releaseSteps, statusStep } from './transactions.ts'
+import { releaseServed, statusReached, type WaitResult, waitFor } from './wait.ts'
+
+export type SendOptions = ChainOptions &
+  SignerOptions & {
+    /** Seconds to wait after sending. */
+    timeout?: number
+  }
+
+export type PublishOptions = SendOptions &
+  Approvals & {
+    /** Hours. */
+    keepPrevious?: number | undefined
+    dryRun?: boolean
+    /** Called before anything is sent. */
+    onPlan?: (changes: readonly Change[]) => void
+  }
+
+export type Outcome = Omit<WaitResult, 'status'> & {
+  status: WaitResult['status'] | 'planned' | 'refused' | 'unsigned'
+  app: Address
+  changes?: readonly Change[]
+  missingFlags?: readonly string[]
+  /** With `from`: the transactions for the Safe Transaction Builder. */
+  batch?: unknown
+}
+
+export async function publishFolder(
+  io: Io,
+  path: string,
+  options: PublishOptions,
+): Promise<Outcome> {
+  const folder = await readPublishableFolder(io, path)
+  return withAppChain(folder.config, options, async (chain) => {
+    const releases = await readLiveApp(chain)
+    const plan = planAgainst(releases, folder)
+    const isNewKey = plan.changes.some(({ subject }) => subject === 'wallet')
+    if (isNewKey && !(await checkMasterKey(folder.config, options)))
+      io.err('note: master_public_key could not be checked against an EpochLog')
+    return apply(io, chain, releases, plan, options)
+  })
+}
+
+/** Publishes an earlier release again, with its secrets. */
+export async function rollBack(
+  io: Io,
+  path: string,
+  options: PublishOptions & { to?: string },
+): Promise<Outcome> {
+  const { config } = await readFolderConfig(io, path)
+  // The folder's secrets only add detail to the plan: damaged ones must not block a rollback.
+  const secrets = await readSecrets(io, path).catch(() => undefined)
+  return withAppChain(config, options, async (chain) => {
+    const releases = await readLiveApp(chain)
+    const content = await chooseRollback(
+      releases,
+      (one) => readNamed(chain.reader, chain, one),
+      options.to,
+    )
+    io.err(`Back to release ${nameOf(content)}. Deploy its pod.yaml, and revert your sources.`)
+    const changes = isSame(releases.pending, content)
+      ? []
+      : compareReleases(releases.current ?? content, content, secrets?.index?.base)
+    return apply(io, chain, releases, { content, changes }, options)
+  })
+}
+
+export async function setAppStatus(
+  io: Io,
+  path: string,
+  wanted: 'STARTED' | 'STOPPED',
+  options: SendOptions,
+): Promise<Outcome> {
+  const { config } = await readFolderConfig(io, path)
+  return withAppChain(config, options, async (chain) => {
+    const releases = await readLiveApp(chain)
+    if (releases.status === 'NONE')
+      throw new UsageError(`there is no app ${chain.app}: run "release publish"`)
+    const unsigned = await send(io, chain, releases, options, async (now) => [
+      statusStep(chain, now, wanted),
+    ])
+    const result =
+      unsigned ?? (await waitFor(io, chain, statusReached(chain, wanted), options.timeout))
+    return { app: chain.app, ...result }
+  })
+}
+
+async function readLiveApp(chain: AppChain): Promise<AppReleases> {
+  const releases = await readAppReleases(chain.reader, chain, chain.app)
+  if (releases.status === 'TERMINATED') throw new UsageError(`the app ${chain.app} is terminated`)
+  return releases
+}
+
+function planAgainst({ status, current, pending }: AppReleases, folder: ReleaseFolder): Plan {
+  const head = pending ?? current
+  const { content, changes } = planUpgrade(head, folder)
+  // The app has a release that cannot be read, and so secrets that nobody can list.
+  if (head === undefined && status !== 'NONE' && status !== 'CREATED')
+    return { content, changes: [...changes, incomparable(true)] }
+  if (!pending || !current || parseReleaseInfo(pending) || isSame(pending, content))
+    return { content, changes }
+  // Another tool published the pending release, so nobody has approved what it loses.
+  const losses = planUpgrade(current, folder).changes.filter(
+    ({ requires }) => requires !== undefined && !changes.some((one) => one.requires === requires),
+  )
+  return { content, changes: [...changes, ...losses] }
+}
+
+async function apply(
+  io: Io,
+  chain: AppChain,
+  releases: AppReleases,
+  { content, changes }: Plan,
+  options: PublishOptions,
+): Promise<Outcome> {
+  checkFits(content)
+  options.onPlan?.(changes)
+  const planned = { app: chain.app, changes, missingFlags: missingFlags(changes, options) }
+  if (planned.missingFlags.length > 0) return { status: 'refused', ...planned }
+  if (options.dryRun === true) return { status: 'planned', ...planned }
+  const unsigned = await send(io, chain, releases, options, (now, sender) =>
+    releaseSteps(chain, now, { sender, content, keepHours: options.keepPrevious }),
+  )
+  const result =
+    unsigned ?? (await waitFor(io, chain, releaseServed(chain, content), options.timeout))
+  return { ...result, ...planned }
+}
+
+/** @returns The transactions instead, if another wallet has to send them. */
+async function send(
+  io: Io,
+  chain: AppChain,
+  releases: AppReleases,
+  options: SignerOptions,
+  stepsFor: (releases: AppReleases, sender: Address) => Promise<Step[]>,
+): Promise<{ status: 'unsigned'; batch: unknown } | undefined> {
+  const { sender, account } = await readSender(options)
+  const steps = await stepsFor(releases, sender)
+  if (account === undefined) {
+    const json: string[] = []
+    const wallet = { chainId: chain.reader.chainId, address: sender }
+    printSteps(steps, wallet, steps.some(isOpen) ? (text) => json.push(text) : io.out)
+    return json.length === 0 ? undefined : { status: 'unsigned', batch: JSON.parse(json.join('')) }
+  }
+  const replan = async (): Promise<Step[]> => stepsFor(await readLiveApp(chain), sender)
+  await carryOut({ ...chain.providers, account }, { steps, replan, print: io.out }).catch(
+    (error: unknown) => {
+      if (!isEigenxError(error, 'CHAIN_WRITE_FAILED')) throw error
+      const hint = `Check that ${sender} has ETH for gas and permission for this app. Creating an app may also need quota (maxActiveApps), which the AppController admin grants.`
+      throw new EigenxError(error.code, error.shortMessage, error.details, { hint, cause: error })
+    },
+  )
+  return undefined
+}

@@ -1,0 +1,183 @@
+/** Changes to the secrets of a release folder. Each happens whole or not at all. @module */
+import { isDeepStrictEqual } from 'node:util'
+import { parseStoredEigenxToml } from '../../config/eigenx-toml.ts'
+import { readEigenxToml } from '../folder.ts'
+import { type Io, UsageError } from '../io.ts'
+import {
+  checkName,
+  type Delivery,
+  encodeValue,
+  entryOf,
+  isMnemonicName,
+  isVariableName,
+} from './entries.ts'
+import { ensureDeveloperKey, newVaultKey, type VaultKey, wrapVaultKey } from './keys.ts'
+import { checkTarget, type ListedSecret, listEntries, referenceKey } from './listing.ts'
+import { signReference } from './references.ts'
+import { readSecrets, unlockSecrets, withFolderLock, writeSecrets } from './store.ts'
+import { nextIndex, type VaultContent, type VaultIndex } from './vault.ts'
+
+/** Of the 128 KiB that nodes accept in a transaction, this leaves 4 for the rest of a release. */
+export const MAX_SECRETS_BYTES = 124 * 1024
+const MAX_RECIPIENTS = 64
+
+export type SecretsFiles = {
+  /** eigenx.toml, which names the app and the master public key. */
+  config: string
+  /** The release folder. */
+  release: string
+  key?: string | undefined
+}
+
+export type NewSecret = {
+  name: string
+  value: Uint8Array
+  /** Default: as before, and `kbs` for a new variable. */
+  delivery?: Exclude<Delivery, 'resource'> | undefined
+}
+
+type Draft = VaultContent & { key: VaultKey; recipients: Set<string>; ownRecipient: string }
+
+/**
+ * @param options.replace - Remove all other secrets, and seal to the configured app in any case.
+ * @returns The secrets that were set.
+ * @throws UsageError
+ */
+export async function setSecrets(
+  io: Io,
+  files: SecretsFiles,
+  secrets: readonly NewSecret[],
+  { replace = false } = {},
+): Promise<ListedSecret[]> {
+  for (const { name } of secrets) checkName(name)
+  const written: Record<string, string> = {}
+  const index = await editVault(io, files, replace, async (draft) => {
+    const before = listEntries(draft.values, draft.references)
+    const deliveries = new Map(before.map(({ name, delivery }) => [name, delivery]))
+    if (replace) draft.values = {}
+    for (const secret of secrets) {
+      const { name, value } = secret
+      const delivery = chooseDelivery(secret, deliveries.get(name))
+      dropValue(draft, name)
+      written[entryOf(name, delivery)] = encodeValue(name, delivery, value)
+      if (delivery === 'app-only') delete draft.references[referenceKey(name, 'eigenx')]
+      else if (
+        delivery !== 'resource' &&
+        !Object.hasOwn(draft.references, referenceKey(name, delivery))
+      )
+        draft.references[referenceKey(name, delivery)] = await signReference(
+          draft.key,
+          name,
+          delivery,
+        )
+    }
+    Object.assign(draft.values, written)
+  })
+  return listEntries(written, index.references)
+}
+
+/** Its reference stays, so a manifest remains valid if the secret is set again. */
+export async function removeSecret(io: Io, files: SecretsFiles, name: string): Promise<void> {
+  await editVault(io, files, false, (draft) => {
+    if (!dropValue(draft, name)) throw new UsageError(`there is no secret ${name}`)
+  })
+}
+
+/** Seals the same values to the app and master public key that eigenx.toml names now. */
+export function resealSecrets(io: Io, files: SecretsFiles): Promise<VaultIndex> {
+  return editVault(io, files, true, () => {})
+}
+
+export async function addRecipient(io: Io, files: SecretsFiles, recipient: string): Promise<void> {
+  await editVault(io, files, false, ({ recipients, ownRecipient }) => {
+    if (recipients.add(ownRecipient).add(recipient).size > MAX_RECIPIENTS)
+      throw new UsageError(`secrets can have at most ${MAX_RECIPIENTS} recipients`)
+  })
+}
+
+export async function removeRecipient(
+  io: Io,
+  files: SecretsFiles,
+  recipient: string,
+): Promise<void> {
+  await editVault(io, files, false, ({ recipients, ownRecipient }) => {
+    // Only the key in use is known to exist.
+    if (recipient === ownRecipient)
+      throw new UsageError('this is your own key: another recipient has to remove it')
+    if (!recipients.delete(recipient))
+      throw new UsageError('no such recipient: "secrets recipients" lists them')
+  })
+}
+
+function chooseDelivery({ name, delivery }: NewSecret, before: Delivery | undefined): Delivery {
+  const fixed = isMnemonicName(name) ? 'app-only' : isVariableName(name) ? undefined : 'resource'
+  if (fixed === undefined) return delivery ?? before ?? 'kbs'
+  if (fixed === 'app-only' && (delivery ?? fixed) !== fixed)
+    throw new UsageError(`${name} is never served to the CDH: read it through the SDK`)
+  if (fixed === 'resource' && (delivery ?? 'kbs') !== 'kbs')
+    throw new UsageError(
+      `${name} is a CDH resource: --app-only and --provider need a variable name`,
+    )
+  return fixed
+}
+
+function dropValue({ values }: Draft, name: string): boolean {
+  const found = [name, entryOf(name, 'kbs')].filter((entry) => Object.hasOwn(values, entry))
+  for (const entry of found) delete values[entry]
+  return found.length > 0
+}
+
+async function editVault(
+  io: Io,
+  files: SecretsFiles,
+  mayRetarget: boolean,
+  edit: (draft: Draft) => void | Promise<void>,
+): Promise<VaultIndex> {
+  const config = parseStoredEigenxToml(await readEigenxToml(io, files.config))
+  const { masterPublicKey } = config.operators
+  if (masterPublicKey === undefined)
+    throw new UsageError(
+      `${files.config}: operators.master_public_key is missing. It is required to encrypt secrets (192 hex digits).`,
+    )
+  const folder = files.release
+  return withFolderLock(io, folder, async () => {
+    const stored = await readSecrets(io, folder, files.key)
+    const opened = await unlockSecrets(io, folder, stored, files.key)
+    if (!mayRetarget) checkTarget(folder, stored, config)
+    const { own, recipient } = await ensureDeveloperKey(io, files.key)
+    const empty = { content: { values: {}, references: {} }, index: undefined }
+    const before = opened ?? { ...empty, key: own ?? newVaultKey() }
+    const team = before.index?.team?.recipients ?? []
+    const recipients = new Set(own === undefined ? [...team, recipient] : team)
+    let { key } = before
+    const draft = { ...structuredClone(before.content), key, recipients, ownRecipient: recipient }
+    await edit(draft)
+    const content = { values: draft.values, references: draft.references }
+    const target = { appId: config.appId, masterPublicKey }
+    const base = stored.index === undefined ? stored.listing?.summary : undefined
+    const index = nextIndex(before, { content, target, now: io.now().getTime() }, base)
+    checkSize(index, stored.encryptedEnv.length / 2)
+    if (!isDeepStrictEqual([...recipients], team)) {
+      // A personal storage key opens other projects too, and a removed recipient knows the old one.
+      key = { ...key, storage: newVaultKey().storage }
+      index.team = {
+        recipients: [...recipients],
+        wrappedKey: await wrapVaultKey(key, [...recipients]),
+      }
+    }
+    if (!isDeepStrictEqual(index, before.index))
+      await writeSecrets(io, folder, { key, content, index })
+    return index
+  })
+}
+
+/** A vault that is too large already can still shrink. */
+function checkSize({ ciphertext, summary }: VaultIndex, bytesBefore: number): void {
+  const sealed = Buffer.byteLength(ciphertext, 'base64')
+  // The summary is published as JSON within JSON.
+  const total = sealed + JSON.stringify(JSON.stringify(summary)).length
+  if (total > MAX_SECRETS_BYTES && sealed > bytesBefore)
+    throw new UsageError(
+      `The secrets would take ${total} bytes on chain (base64 adds a third, except with --app-only); one transaction holds ${MAX_SECRETS_BYTES}. Store large files elsewhere and seal their key.`,
+    )
+}

@@ -1,0 +1,52 @@
+/**
+ * `eigenx.release.toml`: the pins and public variables of a release. They are not in eigenx.toml,
+ * because that goes into the initdata, where helpers refuse unknown keys.
+ * @module
+ */
+import { parse as parseToml, TomlError } from 'smol-toml'
+import * as z from 'zod'
+import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { configInvalid } from '../../sdk/errors.ts'
+import { type Io, readIfThere } from './io.ts'
+import { isPin, pinName } from './pins.ts'
+import { RELEASE_INFO } from './release-info.ts'
+
+const FILE = { field: 'release settings', maxBytes: 64 * 1024 }
+const PINS: readonly string[] = Object.values(PIN_KEYS).filter((pin) => pin !== PIN_KEYS.previous)
+
+const Settings = z.strictObject({
+  pins: z.record(z.string(), z.union([z.string(), z.boolean(), z.array(z.string())])).default({}),
+  public_env: z.record(z.string().min(1).max(512), z.string()).default({}),
+})
+
+/** Beside the configuration: `staging.toml` has `staging.release.toml`. */
+export const settingsPath = (config = '-'): string =>
+  `${config === '-' ? 'eigenx' : config.replace(/\.toml$/, '')}.release.toml`
+
+export async function readSettings(io: Io, path: string): Promise<Record<string, string>> {
+  return parseSettings((await readIfThere(io, path, FILE)) ?? '', path)
+}
+
+/** @returns Entries of publicEnv. @throws EigenxError CONFIG_INVALID */
+export function parseSettings(text: string, path: string): Record<string, string> {
+  const refusal = (cause: string): Error => configInvalid(path, `${path}: ${cause}`)
+  let document: unknown
+  try {
+    document = parseToml(text)
+  } catch (error) {
+    throw refusal(`invalid TOML${error instanceof TomlError ? ` on line ${error.line}` : ''}`)
+  }
+  const { data, error } = Settings.safeParse(document)
+  if (data === undefined)
+    throw refusal(`${error.issues[0]?.path.join('.')} ${error.issues[0]?.message}`.trim())
+  const env = { ...data.public_env }
+  const reserved = Object.keys(env).find((name) => isPin(name) || name === RELEASE_INFO)
+  if (reserved !== undefined) throw refusal(`public_env.${reserved} is reserved; pins go in [pins]`)
+  for (const [name, value] of Object.entries(data.pins)) {
+    const pin = pinName(name)
+    if (!PINS.includes(pin)) throw refusal(`pins.${name} is not a pin`)
+    if (pin in env) throw refusal(`pins.${name} is set twice`)
+    env[pin] = [value].flat().join(',')
+  }
+  return env
+}

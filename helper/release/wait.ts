@@ -1,0 +1,81 @@
+/** Waits until operators serve a release. @module */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
+import { isEigenxError } from '../../sdk/errors.ts'
+import type { AppChain } from './app-chain.ts'
+import { type Io, UsageError } from './io.ts'
+import { isSame } from './release-info.ts'
+import { describeWait, publishable, type ReleaseView, readView } from './status.ts'
+
+const FIRST_PAUSE_MS = 250
+const LONGEST_PAUSE_MS = 12_000
+/** For this long, some nodes of a provider may lack the block with the transaction. */
+const CATCH_UP_MS = 12_000
+
+export type WaitResult = {
+  status: 'served' | 'not-served' | 'stopped' | 'timeout' | 'interrupted'
+  view?: ReleaseView
+}
+
+/** Returns the result, or a sentence on what is still awaited. */
+type Check = (view: ReleaseView, isEarly: boolean) => Promise<WaitResult | string>
+
+/** Polls the chain, and reports each thing that it waits for once. */
+export async function waitFor(
+  io: Io,
+  chain: AppChain,
+  check: Check,
+  timeoutSeconds = Number.POSITIVE_INFINITY,
+): Promise<WaitResult> {
+  const interruption = new AbortController()
+  const { signal } = interruption
+  void io.interrupted().then(() => interruption.abort())
+  const startedAt = performance.now()
+  let told = ''
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
+    const isEarly = performance.now() - startedAt < CATCH_UP_MS
+    const seen = await readView(chain)
+      .then((view) => check(view, isEarly))
+      .catch((error: unknown) => {
+        // Within the minutes that this takes, providers may fail, and be at different heights.
+        if (isEigenxError(error, 'CHAIN_UNAVAILABLE')) return error.shortMessage
+        if (isEigenxError(error, 'CHAIN_DISAGREES')) return error.shortMessage
+        throw error
+      })
+    if (typeof seen !== 'string') return seen
+    if (seen !== told) io.err(`${seen} Ctrl-C only stops waiting.`)
+    told = seen
+    const leftMs = startedAt + 1000 * timeoutSeconds - performance.now()
+    if (leftMs <= 0) return { status: 'timeout' }
+    await sleep(Math.min(pauseMs, leftMs), undefined, { signal }).catch(() => undefined)
+    if (signal.aborted) return { status: 'interrupted' }
+  }
+}
+
+export function releaseServed(chain: AppChain, release: ReleaseContent): Check {
+  return async (view, isEarly) => {
+    const { pending, current, status, abi } = view.releases
+    const content = publishable(release, abi)
+    if (!isSame(pending ?? current, content)) {
+      if (isEarly) return 'Not all RPC providers have the release yet.'
+      throw new UsageError('another release has been published meanwhile')
+    }
+    const isServed = 'release' in view.served && isSame(view.served.release, content)
+    if (pending === undefined && (isServed || status !== 'STARTED'))
+      return { status: isServed ? 'served' : 'not-served', view }
+    return describeWait(chain, view.releases)
+  }
+}
+
+/** Operators refuse a stopped app at once, and serve a started one from finality on. */
+export function statusReached(chain: AppChain, wanted: 'STARTED' | 'STOPPED'): Check {
+  return async (view) => {
+    const { status, current, pending } = view.releases
+    if (status !== wanted) return `The app is still ${status}.`
+    if (wanted === 'STOPPED') return { status: 'stopped', view }
+    if ('release' in view.served) return { status: 'served', view }
+    return (current ?? pending)
+      ? describeWait(chain, view.releases)
+      : { status: 'not-served', view }
+  }
+}
