@@ -154,7 +154,9 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
       ['GET', 'HEAD'].includes(c.req.raw.method) ? plain(c, 200, 'live') : refuseMethod(c, 'GET'),
     ),
   )
-  app.all('/health/ready', guardRoute(read, OWN_GET, healthHandler({ status: deps.status })))
+  // `/health` is the deprecated name.
+  for (const path of ['/health/ready', '/health'])
+    app.all(path, guardRoute(read, OWN_GET, healthHandler({ status: deps.status })))
   app.all(
     '/openapi.json',
     guardRoute(read, OWN_GET, async (c) => {
