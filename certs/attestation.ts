@@ -5,8 +5,10 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import * as z from 'zod'
-import { verifyKeyProof } from '../sdk/browser.ts'
+import { type VerifyKeyProofInput, verifyKeyProof } from '../sdk/browser.ts'
 import { parseHex, utf8ToBytes } from '../sdk/bytes.ts'
+import type { EnvironmentClaim } from '../sdk/client/types.ts'
+import { environmentStatement } from '../sdk/crypto/environment-claim.ts'
 import { EigenxError } from '../sdk/errors.ts'
 import { MAX_ATTESTATION_BYTES } from '../sdk/wire/limits.ts'
 import type { AzureClaims } from './azure/types.ts'
@@ -50,6 +52,11 @@ export type AttestedData = {
    * Who says so, beside the app: `launch` and `image` only for images that `policy` lists.
    */
   vouchedBy: BoundInitdata['vouchedBy']
+  /**
+   * Absent if the helper is too old to state it, or if it was removed in transit. So test for
+   * `environment?.mnemonic === 'derived'`.
+   */
+  environment?: EnvironmentClaim
   /** The processor, its firmware, and the measurement of the guest. */
   claims: Claims | AzureClaims
 }
@@ -65,6 +72,13 @@ const schema = z.object({
   evidence: z.string().max(MAX_ATTESTATION_BYTES),
   initdata: z.object({ algorithm: z.string().max(16), digest: hex('{32,64}') }),
   signature: hex('{96}'),
+  environment: z
+    .object({
+      sha256: z.string().max(64),
+      mnemonic: z.enum(['derived', 'imported']),
+      signature: hex('{96}'),
+    })
+    .optional(),
 })
 
 /**
@@ -80,10 +94,18 @@ const schema = z.object({
 export function verifyAttestation(input: VerifyAttestationInput): AttestedData {
   const { appId, trust = trustVendors(), policy = DEFAULT_EVIDENCE_POLICY } = input
   const { nowSeconds = Math.floor(Date.now() / 1000) } = input
-  const { data, evidence, initdata, signature } = readAs(schema, input.attestation, 'attestation')
+  const { data, evidence, initdata, signature, environment } = readAs(
+    schema,
+    input.attestation,
+    'attestation',
+  )
   const bytes = utf8ToBytes(evidence)
-  const proof = { kind: 'evidence', key: sha256(bytes), signature }
-  if (!verifyKeyProof({ appId, masterPublicKey: input.masterPublicKey, proof }))
+  const proofs: VerifyKeyProofInput['proof'][] = [
+    { kind: 'evidence', key: sha256(bytes), signature },
+  ]
+  if (environment !== undefined)
+    proofs.push({ ...environmentStatement(bytes, environment), signature: environment.signature })
+  if (!proofs.every((proof) => verifyKeyProof({ ...input, proof })))
     throw new EigenxError(
       'APP_ID_MISMATCH',
       'this app of these operators did not make the attestation',
@@ -93,5 +115,6 @@ export function verifyAttestation(input: VerifyAttestationInput): AttestedData {
   compareReportData(claims, reportDataV4({ appId, initdata, data }), 4)
   appraiseEvidence(claims, policy, nowSeconds)
   const { vouchedBy } = bindEvidence(claims, initdata, policy)
-  return { data, initdata, vouchedBy, claims }
+  const claim = environment && { sha256: environment.sha256, mnemonic: environment.mnemonic }
+  return { data, initdata, vouchedBy, claims, ...(claim && { environment: claim }) }
 }

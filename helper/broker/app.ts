@@ -23,6 +23,7 @@ import { parseAnyBase64, parseUtf8, toBase64Url, tryJson, utf8ToBytes } from '..
 import { isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { within } from '../../sdk/within.ts'
+import { CDH_WAIT_MS } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import { encryptForHub, importHubKey } from './jwe.ts'
 import { findResource } from './resources.ts'
@@ -30,7 +31,7 @@ import { findResource } from './resources.ts'
 export type BrokerDeps = {
   /** Waits while the operators are asked. */
   identity: () => Promise<Pick<AppIdentity, 'appId' | 'environment'>>
-  /** Milliseconds for the identity: the hub gives up after 50 s. @default 30000 */
+  /** Milliseconds for the identity: the hub gives up after 50 s. @default 46000 */
   patienceMs?: number
   onRefusal: (refusal: HubRefusal) => void
 }
@@ -136,11 +137,11 @@ async function answerResource(c: Context, deps: BrokerDeps): Promise<Response> {
   }
   try {
     const { appId, environment } = await within(deps.identity(), {
-      afterMs: deps.patienceMs ?? 30_000,
+      afterMs: deps.patienceMs ?? CDH_WAIT_MS + 1000,
       what: 'the app key',
       message: 'the operators have not answered yet',
       stage: 'quorum',
-      hint: '`eigenx-tee helper doctor` tells what is missing.',
+      hint: '`client.doctor()` in the app, or `eigenx-tee helper doctor`, tells what is missing.',
     })
     return c.json(encryptForHub(hubKey, findResource(environment, appId, path)))
   } catch (error) {

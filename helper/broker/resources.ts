@@ -11,6 +11,7 @@
 import { parseAnyBase64 } from '../../sdk/bytes.ts'
 import { EigenxError, inputTooLarge } from '../../sdk/errors.ts'
 import type { Environment } from '../identity/environment.ts'
+import { isMnemonicName } from '../identity/mnemonic-secret.ts'
 
 const ENTRY = /^[^/]+\/[^/]+\/[^/]+$/
 /** Before the names of variables that containers get. */
@@ -30,6 +31,8 @@ export function findResource(environment: Environment, appId: string, path: stri
     ? path.slice('resource/'.length)
     : path.replace(/^eigenx\//, VARIABLES)
   if (!ENTRY.test(name)) throw unknown(path, 'a hub asks for kbs:///REPOSITORY/TYPE/TAG')
+  if (isMnemonicName(name))
+    throw unknown(name, 'the CDH never gets the mnemonic: call getMnemonic()')
   const value = environment.get(name)?.value
   if (value === undefined)
     throw unknown(name, 'put it into the next release with `eigenx-tee secrets set`')

@@ -71,6 +71,7 @@ export const DocumentSchema = z.strictObject({
   test: z.boolean().default(false),
   app_id: appId.optional(),
   mnemonic: z.enum(['derived', 'imported']).optional(),
+  allow_socket_get: z.boolean().optional(),
   chain: z
     .strictObject({
       chain_id: chainId,
@@ -158,6 +159,8 @@ function readConfig(document: Document) {
     isTest: document.test,
     /** Where the wallet must come from; `undefined`: a sealed MNEMONIC if there is one. */
     mnemonic: document.mnemonic,
+    /** `false` turns the deprecated request forms of the Unix socket off. */
+    allowSocketGet: document.allow_socket_get,
     /** With `bootstrapUrls` there are no providers, and the quorum is 0. */
     chain: readChain(document),
     operators: { ...readOperators(document), single: readSingle(document) },

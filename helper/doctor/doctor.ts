@@ -16,6 +16,7 @@ import { opensEvidenceRoute } from '../../policy/read/evidence-route.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import type { PodConfig } from '../config/initdata-file.ts'
+import { trustedSource } from '../identity/anchored.ts'
 import type { QuorumView } from '../quorum/types.ts'
 import { type Authorities, judgeEvidence } from './evidence.ts'
 import { type DoctorFinding, type DoctorState, failureOf } from './finding.ts'
@@ -54,11 +55,13 @@ export async function diagnose(deps: DoctorDeps): Promise<readonly DoctorFinding
     collect(findings, source, deps.rng),
     attempt(findings, 'operators', viewQuorum).then((view) => {
       if (view === undefined) return
-      const { operators, threshold, masterPublicKey } = view
+      const { operators, threshold, masterPublicKey, bootstrapServer } = view
+      const source =
+        bootstrapServer === undefined ? '' : `; view of bootstrap server ${bootstrapServer}`
       findings.push({
         subject: 'operators',
         state: operators.length >= threshold ? 'ok' : 'bad',
-        text: `${operators.length} operators with an address, ${threshold} must answer; master public key ${bytesToHex(masterPublicKey)}`,
+        text: `${operators.length} operators with an address, ${threshold} must answer; master public key ${bytesToHex(masterPublicKey)}${source}`,
       })
     }),
   ])
@@ -95,7 +98,7 @@ function describePod({ path, copies, initdata, config }: PodConfig): DoctorFindi
     {
       subject: 'source',
       state: 'ok',
-      text: `evidence comes from ${describeSource(config.attestation)}`,
+      text: `evidence comes from ${describeSource(trustedSource(config))}`,
     },
     ...config.warnings.map((text): DoctorFinding => ({ subject: 'initdata', state: 'warn', text })),
   ]

@@ -1,22 +1,10 @@
 /** What `helper doctor` finds. @module */
+
+import type { DoctorFinding } from '../../sdk/client/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 
-/**
- * `bad`: no key can be had like this. `warn`: it depends on what operators and the release allow.
- */
-export type DoctorState = 'ok' | 'warn' | 'bad'
-
-export type DoctorFinding = {
-  /**
-   * What was looked at: `initdata`, `app`, `source`, `agent`, `method`, `evidence`, `vtpm`,
-   * `appraisal`, `binding`, `operators`, `helper`, `grant`, `hub`, `variable`.
-   */
-  subject: string
-  state: DoctorState
-  /** One sentence. */
-  text: string
-  hint?: string
-}
+export type { DoctorFinding }
+export type DoctorState = DoctorFinding['state']
 
 /** @throws What is no refusal: a bug is not a finding. */
 export function failureOf(subject: string, error: unknown): DoctorFinding {

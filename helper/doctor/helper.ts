@@ -1,14 +1,26 @@
 /** What `helper doctor` learns from the helper that runs, and from the variables around it. @module */
 import { tryJson } from '../../sdk/bytes.ts'
-import { stillSealed } from '../../sdk/client/client.ts'
+import { findSealedVariables } from '../../sdk/client/client.ts'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
 import type { HttpExchange } from '../../sdk/client/node-http.ts'
-import { healthAnswer } from '../socket/schemas.ts'
-import { type DoctorFinding, failureOf } from './finding.ts'
-import texts from './marks.json' with { type: 'json' }
+import { type HealthAnswer, healthAnswer } from '../socket/schemas.ts'
+import type { DoctorFinding } from './finding.ts'
 
 /** What the app's owner can do about a mark of the grant; no other comes with hardware evidence. */
-const REMEDIES: ReadonlyMap<string, string> = new Map(Object.entries(texts))
+const REMEDIES: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    'self-asserted-initdata':
+      'operators have only the guest’s word for the initdata; boot an image that they list with enforces_initdata',
+    'unvouched-image':
+      'operators do not vouch for the guest image; have the measurement listed of one that "eigenx-tee image check" passes',
+    'tcb-grace': 'the platform is out of date and will be refused soon; update its firmware',
+    'report-data-v1': 'the evidence is not bound to a fresh block; boot a newer guest image',
+    'digest-only':
+      'whoever boots the pod can choose its command; pin EIGENX_TEE_INITDATA_SHA384 in the release',
+    'previous-release':
+      'the pod is of the release before, which gets no key once its window is over; deploy the current one',
+  }),
+)
 
 /**
  * Where no helper answers there is nothing to tell: the command itself works without one.
@@ -18,8 +30,6 @@ export async function examineHelper(
   exchange: HttpExchange,
   variables: Readonly<Record<string, string | undefined>>,
 ): Promise<DoctorFinding[]> {
-  const sealed = Object.keys(variables).filter((name) => variables[name]?.startsWith('sealed.'))
-  const findings = sealed.map((name) => failureOf('variable', stillSealed(name)))
   const answer = await exchange({
     method: 'GET',
     url: 'http://localhost/health',
@@ -29,17 +39,23 @@ export async function examineHelper(
     peer: 'helper',
   }).catch(() => undefined)
   const { data } = healthAnswer.safeParse(tryJson(answer?.body ?? ''))
-  if (data === undefined) return findings
-  const { status, code, message, marks = [], hubRefusals } = data
+  return [...findSealedVariables(variables), ...(data === undefined ? [] : describeHealth(data))]
+}
+
+export function describeHealth(health: HealthAnswer): DoctorFinding[] {
+  const { status, code, message, refusals = [], marks = [], hubRefusals } = health
+  const findings: DoctorFinding[] = []
   findings.push(
     status === 'ready'
       ? { subject: 'helper', state: 'ok', text: 'it runs, and has the app’s key' }
       : {
           subject: 'helper',
-          state: 'warn',
+          state: status === 'retrying' ? 'bad' : 'warn',
           text: `it is ${status}: ${code ?? ''} ${message ?? ''}`,
         },
   )
+  for (const { operator, code, message } of refusals)
+    findings.push({ subject: 'refusal', state: 'warn', text: `${operator}: ${code}: ${message}` })
   for (const mark of marks) {
     const text = `the grant is marked ${mark}: ${REMEDIES.get(mark) ?? 'ask the operators why'}`
     findings.push({ subject: 'grant', state: 'warn', text })

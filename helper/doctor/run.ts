@@ -4,12 +4,15 @@ import { randomBytes } from '@noble/hashes/utils.js'
 import { createEvidenceSource } from '../../certs/agent/source.ts'
 import { REST_SERVER_FILES } from '../../policy/read/evidence-route.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
+import type { DoctorReport } from '../../sdk/client/types.ts'
 import { printable } from '../../sdk/node/printable.ts'
-import { readPodConfig } from '../config/initdata-file.ts'
+import { type PodConfig, readPodConfig } from '../config/initdata-file.ts'
+import { trustedSource } from '../identity/anchored.ts'
 import { createQuorumViewer } from '../quorum/read-chain.ts'
+import type { HealthAnswer } from '../socket/schemas.ts'
 import { diagnose, isHealthy } from './doctor.ts'
 import type { DoctorFinding } from './finding.ts'
-import { examineHelper } from './helper.ts'
+import { describeHealth, examineHelper } from './helper.ts'
 
 export async function runDoctor(options: {
   initdata?: readonly string[]
@@ -17,10 +20,31 @@ export async function runDoctor(options: {
 }): Promise<{ text: string; healthy: boolean }> {
   // biome-ignore lint/style/noProcessEnv: it looks for variables that were not opened
   const running = await examineHelper(requestBytes, process.env)
-  const pod = await diagnose({
-    readPod: () => readPodConfig(options.initdata),
+  const pod = await diagnosePod(() => readPodConfig(options.initdata))
+  const findings = [...pod, ...running]
+  const healthy = isHealthy(findings)
+  return {
+    text: options.json
+      ? JSON.stringify({ healthy, findings }, null, 2)
+      : findings.flatMap(formatFinding).join('\n'),
+    healthy,
+  }
+}
+
+/** For the `Doctor` route of the running helper. */
+export async function reportOnHelper(
+  pod: PodConfig,
+  health: () => HealthAnswer,
+): Promise<DoctorReport> {
+  const findings = [...(await diagnosePod(async () => pod)), ...describeHealth(health())]
+  return { healthy: isHealthy(findings), findings }
+}
+
+function diagnosePod(readPod: () => Promise<PodConfig>): Promise<readonly DoctorFinding[]> {
+  return diagnose({
+    readPod,
     connect: ({ config }) => ({
-      evidence: createEvidenceSource(config.attestation),
+      evidence: createEvidenceSource(trustedSource(config)),
       viewQuorum: createQuorumViewer(config),
     }),
     readRestServer: async () => {
@@ -30,14 +54,6 @@ export async function runDoctor(options: {
     rng: randomBytes,
     now: () => Date.now(),
   })
-  const findings = [...pod, ...running]
-  const healthy = isHealthy(findings)
-  return {
-    text: options.json
-      ? JSON.stringify({ healthy, findings }, null, 2)
-      : findings.flatMap(formatFinding).join('\n'),
-    healthy,
-  }
 }
 
 /** File names and errors may quote what the host wrote: no control characters reach a terminal. */

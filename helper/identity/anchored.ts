@@ -9,19 +9,33 @@
  * @module
  */
 
+import { existsSync } from 'node:fs'
 import { readSignedFields, type SignedFields } from '../../certs/agent/evidence.ts'
 import type { EvidenceSource } from '../../certs/agent/rest.ts'
+import { AGENT_SOCKET } from '../../certs/agent/socket.ts'
 import { azureInitdataRegister } from '../../certs/azure/binding.ts'
 import { fitDigest } from '../../certs/binding/anchor.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { equalBytes, isZero } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import type { EigenxConfig } from '../config/eigenx-toml.ts'
 
 const ANCHOR_NAMES = {
   HOST_DATA: 'host_data',
   MRCONFIGID: 'mr_config_id',
   'PCR 8': 'pcr8',
 } as const
+
+/**
+ * An unverified initdata must not choose the agent that verifies it: wherever the guest's own
+ * Attestation Agent has its socket, `aa_url` is ignored.
+ */
+export function trustedSource(
+  { attestation }: Pick<EigenxConfig, 'attestation'>,
+  exists: (path: string) => boolean = existsSync,
+): EigenxConfig['attestation'] {
+  return exists(AGENT_SOCKET) ? { ...attestation, aaUrl: undefined } : attestation
+}
 
 /**
  * @returns The same source; `collect` also throws INITDATA_MISMATCH when the evidence names another

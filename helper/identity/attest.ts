@@ -14,11 +14,12 @@ import { reportDataV4 } from '../../certs/binding/report-data.ts'
 import { carrierOf } from '../../certs/platforms.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import type { Attestation } from '../../sdk/client/types.ts'
+import { environmentStatement } from '../../sdk/crypto/environment-claim.ts'
 import { signKeyProof } from '../../sdk/crypto/key-proof.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import type { PodConfig } from '../config/initdata-file.ts'
-import { originOf } from '../keys/keyring.ts'
-import { anchoredEvidence } from './anchored.ts'
+import { mnemonicSourceOf, originOf } from '../keys/keyring.ts'
+import { anchoredEvidence, trustedSource } from './anchored.ts'
 import { type AppIdentity, findPlatform } from './identity.ts'
 
 /** @throws EigenxError of the agent; OVERLOADED */
@@ -29,7 +30,7 @@ const MAX_WAITING = 16
 
 export function createAttester(
   { config, initdata }: PodConfig,
-  source: EvidenceSource = createEvidenceSource(config.attestation),
+  source: EvidenceSource = createEvidenceSource(trustedSource(config)),
 ): Attester {
   const { algorithm, digest } = initdata
   const { method } = config.attestation
@@ -51,11 +52,14 @@ export function createAttester(
         ),
       )
       const signature = signKeyProof({ appKey, appId, kind: 'evidence', key: sha256(evidence) })
+      const claim = { sha256: identity.environmentSha256, mnemonic: mnemonicSourceOf(identity) }
+      const claimed = signKeyProof({ appKey, appId, ...environmentStatement(evidence, claim) })
       return {
         data: bytesToHex(data),
         evidence: new TextDecoder().decode(evidence),
         initdata: { algorithm, digest: bytesToHex(digest) },
         signature: bytesToHex(signature),
+        environment: { ...claim, signature: bytesToHex(claimed) },
         origin: originOf(identity),
       }
     } finally {

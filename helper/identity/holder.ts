@@ -1,25 +1,44 @@
 /**
- * Keeps the identity of a running helper. The helper obtains it once. While that fails (operators
- * are down, the release is not confirmed), it tries again with growing pauses, and every request of
- * the app waits for the attempt in flight.
+ * Keeps the identity of a running helper. While it cannot be obtained (the network is late,
+ * operators are down, the release is not confirmed), the holder retries with backoff. Requests wait
+ * through transient failures, because the CDH asks only once for each sealed value.
  *
- * An app may have it obtained anew, to learn what a newer release says. The key stays the same, and
- * whatever goes wrong then takes nothing from the app.
+ * A refresh fetches the environment of a newer release. It never changes the app key or the
+ * mnemonic, and a failed one takes nothing from the app.
  * @module
  */
-import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { equalBytes } from '../../sdk/bytes.ts'
+import { EigenxError, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
+import { isTransient } from '../quorum/transient.ts'
 import type { AppIdentity } from './identity.ts'
+import { keepMnemonic } from './mnemonic-secret.ts'
+
+/** The CDH and kata-agent give up after 50 s. */
+export const CDH_WAIT_MS = 45_000
+/** A request that has waited this long gets the next failure, even a transient one. */
+const RETRY_WINDOW_MS = 55_000
+/** Caps the backoff while a request is waiting. */
+const WAITING_PAUSE_MS = 3000
 
 export type HolderState =
   | { status: 'starting'; attempts: number }
-  | { status: 'retrying'; attempts: number; code: string; message: string }
+  | {
+      status: 'retrying'
+      attempts: number
+      code: string
+      message: string
+      refusals?: readonly OperatorRefusal[]
+    }
   | { status: 'ready'; attempts: number; marks: AppIdentity['marks'] }
 
 export type IdentityHolder = {
-  /** Waits for the attempt in flight; between attempts it fails at once with the last reason. */
-  get(): Promise<AppIdentity>
   /**
-   * Asks the operators once more, together with whoever else does, and ten seconds apart at least.
+   * Waits through transient failures. Any other failure is thrown at once, until the next attempt.
+   * @param waitMs - After this long the last failure is thrown, if there is one. Default: 55 s.
+   */
+  get(waitMs?: number): Promise<AppIdentity>
+  /**
+   * Asks the operators again. Concurrent calls share one round, and rounds are ten seconds apart.
    * @throws the reason why they refused; the identity stays as it was.
    */
   refresh(): Promise<AppIdentity>
@@ -33,76 +52,107 @@ export type HolderOptions = {
   onAttempt?: (state: HolderState) => void
   firstPauseMs?: number
   longestPauseMs?: number
-  /** For so long an identity is too young to be refreshed. @default 10000 */
+  /** Minimum age of an identity before it is refreshed. @default 10000 */
   freshMs?: number
+}
+
+type Waiter = {
+  retryUntilMs: number
+  resolve: (identity: AppIdentity) => void
+  reject: (reason: unknown) => void
 }
 
 export function createIdentityHolder(options: HolderOptions): IdentityHolder {
   const { obtain, onAttempt, firstPauseMs = 1000, longestPauseMs = 30_000 } = options
   const { freshMs = 10_000 } = options
   const stopped = new AbortController()
+  const waiters = new Set<Waiter>()
   let state: HolderState = { status: 'starting', attempts: 0 }
   let identity: AppIdentity | undefined
-  let timer: NodeJS.Timeout | undefined
+  let failure: { reason: unknown; atMs: number; jitter: number } | undefined
+  /** Set between two attempts. */
+  let pause: NodeJS.Timeout | undefined
   let askedAtMs = 0
   let refreshing: Promise<AppIdentity> | undefined
-  let current = attempt()
 
-  function attempt(): Promise<AppIdentity> {
+  function attempt(): void {
+    pause = undefined
     askedAtMs = performance.now()
-    const running = obtain(stopped.signal).then(accept, reject)
-    // get() hands the reason on. Without a caller it must not end the process.
-    running.catch(() => undefined)
-    return running
+    obtain(stopped.signal).then(accept, fail)
   }
 
-  function accept(found: AppIdentity): AppIdentity {
+  function accept(found: AppIdentity): void {
     if (stopped.signal.aborted) {
-      found.appKey.fill(0)
-      throw stoppedError()
+      wipe(found)
+      return
     }
     identity = found
     state = { status: 'ready', attempts: state.attempts + 1, marks: found.marks }
     onAttempt?.(state)
-    return found
+    for (const waiter of waiters) waiter.resolve(found)
   }
 
-  function reject(reason: unknown): never {
-    const attempts = state.attempts + 1
-    state = {
-      status: 'retrying',
-      attempts,
-      code: isEigenxError(reason) ? reason.code : 'INTERNAL',
-      message: isEigenxError(reason) ? reason.shortMessage : 'unexpected failure',
-    }
+  function fail(reason: unknown): void {
+    if (stopped.signal.aborted) return
+    // Pods that fail together must not come back together.
+    failure = { reason, atMs: performance.now(), jitter: 0.5 + Math.random() / 2 }
+    state = describeFailure(reason, state.attempts + 1)
     onAttempt?.(state)
-    if (!stopped.signal.aborted) {
-      const longest = Math.min(longestPauseMs, firstPauseMs * 2 ** Math.min(attempts - 1, 16))
-      // Pods that fail together must not come back together.
-      const pauseMs = longest * (0.5 + Math.random() / 2)
-      timer = setTimeout(() => {
-        current = attempt()
-      }, pauseMs)
+    for (const waiter of waiters) {
+      if (isTransient(reason) && failure.atMs < waiter.retryUntilMs) continue
+      waiters.delete(waiter)
+      waiter.reject(reason)
     }
-    throw reason
+    scheduleAttempt()
+  }
+
+  function scheduleAttempt(): void {
+    if (failure === undefined) return
+    const backoffMs = Math.min(longestPauseMs, firstPauseMs * 2 ** (state.attempts - 1))
+    const pauseMs = waiters.size > 0 ? Math.min(backoffMs, WAITING_PAUSE_MS) : backoffMs
+    const dueMs = failure.atMs + pauseMs * failure.jitter
+    clearTimeout(pause)
+    pause = setTimeout(attempt, Math.max(0, dueMs - performance.now()))
+  }
+
+  async function get(waitMs = RETRY_WINDOW_MS): Promise<AppIdentity> {
+    if (stopped.signal.aborted) throw stoppedError()
+    if (identity !== undefined) return identity
+    if (pause !== undefined && !isTransient(failure?.reason)) throw failure?.reason
+    let leave = (): void => {}
+    return await new Promise<AppIdentity>((resolve, reject) => {
+      const retryUntilMs = performance.now() + Math.min(waitMs, RETRY_WINDOW_MS)
+      const waiter = { retryUntilMs, resolve, reject }
+      const deadline = setTimeout(() => failure && reject(failure.reason), waitMs)
+      leave = () => {
+        clearTimeout(deadline)
+        waiters.delete(waiter)
+      }
+      waiters.add(waiter)
+      if (pause !== undefined) scheduleAttempt()
+    }).finally(() => leave())
   }
 
   async function replace(known: AppIdentity): Promise<AppIdentity> {
     askedAtMs = performance.now()
     const found = await obtain(stopped.signal)
-    found.appKey.fill(0)
+    const isSameKey = equalBytes(found.appKey, known.appKey)
+    wipe(found)
     if (stopped.signal.aborted) throw stoppedError()
-    // The same key: a request that is being answered may still read it where it lies.
-    identity = { ...found, appKey: known.appKey }
-    current = Promise.resolve(identity)
+    if (!isSameKey)
+      throw new EigenxError('KEY_MISMATCH', 'the refresh gave another app key and is ignored', {})
+    const environment = keepMnemonic(known.environment, found.environment)
+    // The same buffer: a request that is being answered may still read it.
+    identity = { ...found, appKey: known.appKey, environment }
     state = { status: 'ready', attempts: state.attempts + 1, marks: found.marks }
     return identity
   }
 
+  attempt()
   return {
-    get: () => current,
+    get,
     refresh: async () => {
-      const known = await current
+      const known = await get()
       if (refreshing === undefined && performance.now() - askedAtMs < freshMs) return known
       refreshing ??= replace(known).finally(() => {
         refreshing = undefined
@@ -112,9 +162,24 @@ export function createIdentityHolder(options: HolderOptions): IdentityHolder {
     state: () => state,
     stop: () => {
       stopped.abort()
-      clearTimeout(timer)
-      identity?.appKey.fill(0)
+      clearTimeout(pause)
+      if (identity !== undefined) wipe(identity)
+      for (const waiter of waiters) waiter.reject(stoppedError())
     },
+  }
+}
+
+function wipe({ appKey }: AppIdentity): void {
+  appKey.fill(0)
+}
+
+function describeFailure(reason: unknown, attempts: number): HolderState {
+  return {
+    status: 'retrying',
+    attempts,
+    code: isEigenxError(reason) ? reason.code : 'INTERNAL',
+    message: isEigenxError(reason) ? reason.shortMessage : 'unexpected failure',
+    ...(isEigenxError(reason, 'QUORUM_NOT_REACHED') ? { refusals: reason.details.refusals } : {}),
   }
 }
 

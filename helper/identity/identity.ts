@@ -64,6 +64,8 @@ export type AppIdentity = {
   environment: Environment
   /** SHA-256 (hex) of its two texts, which are public: it tells that values have changed. */
   environmentSha256: string
+  /** The source of the wallet that eigenx.toml demands, if any. */
+  requiredMnemonic?: EigenxConfig['mnemonic']
   threshold: number
   operators: number
   /** Undefined where the operators publish no certified outputs. */
@@ -122,6 +124,7 @@ export async function obtainAppKey(
       ...answer.environment,
     }),
     environmentSha256: hashTexts(answer.environment),
+    requiredMnemonic: config.mnemonic,
     threshold: answer.threshold,
     operators: view.operators.length,
     epoch: answer.table?.epoch,

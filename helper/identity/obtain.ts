@@ -14,7 +14,7 @@ import type { PodConfig } from '../config/initdata-file.ts'
 import { withBootstrapViews } from '../quorum/bootstrap.ts'
 import { createQuorumViewer, type LogMemory } from '../quorum/read-chain.ts'
 import type { QuorumMemory, QuorumView } from '../quorum/types.ts'
-import { anchoredEvidence } from './anchored.ts'
+import { anchoredEvidence, trustedSource } from './anchored.ts'
 import { type AppIdentity, findPlatform, makeRequest, obtainAppKey } from './identity.ts'
 import { createRequestKey, type RequestKey } from './request-key.ts'
 
@@ -41,7 +41,7 @@ export async function obtainIdentity(
     obtainAppKey(
       {
         exchange: requestBytes,
-        evidence: anchoredEvidence(createEvidenceSource(config.attestation), initdata),
+        evidence: anchoredEvidence(createEvidenceSource(trustedSource(config)), initdata),
         viewQuorum,
         createKey: () => (requestKey ??= createRequestKey()),
       },
@@ -71,7 +71,7 @@ export async function requestSession(
   memory?: ObtainOptions['memory'],
 ): Promise<string> {
   const { spkiDer: publicSpki } = parseRsaPublicKeyPem(publicPem)
-  const evidence = anchoredEvidence(createEvidenceSource(config.attestation), initdata)
+  const evidence = anchoredEvidence(createEvidenceSource(trustedSource(config)), initdata)
   const [view, platform] = await Promise.all([
     createQuorumViewer(config, { memory })(),
     findPlatform(evidence, config.attestation),

@@ -9,7 +9,7 @@
  * and is ignored.
  * @module
  */
-import { createECDH, createPrivateKey, createPublicKey } from 'node:crypto'
+import { createECDH, createHmac, createPrivateKey, createPublicKey } from 'node:crypto'
 import { bytesToHex, parseHex, toBase64Url } from '../../sdk/bytes.ts'
 import { isRsaAlgorithm, proofKindOf, RSA_BITS } from '../../sdk/client/algorithms.ts'
 import type {
@@ -31,11 +31,9 @@ import { acmeAccountKey, storageKey, tlsKey } from '../../sdk/crypto/tls-keys.ts
 import { evmAccount, solanaAccount } from '../../sdk/crypto/wallets.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
 import type { AppIdentity } from '../identity/identity.ts'
+import { MNEMONIC_SECRET } from '../identity/mnemonic-secret.ts'
 import type { EndpointRequest } from '../socket/schemas.ts'
 import type { RsaKeys } from './rsa-keys.ts'
-
-/** Name of the sealed secret that replaces the derived mnemonic. */
-const MNEMONIC_SECRET = 'MNEMONIC'
 
 /** Of the addresses that `addresses` lists. */
 const WALLET_PATHS = {
@@ -46,6 +44,8 @@ const WALLET_PATHS = {
 const MAX_REMEMBERED_ADDRESSES = 1000
 
 export type Keyring = {
+  /** Changes with the mnemonic and reveals nothing about it. */
+  walletId(): string
   mnemonic(request: EndpointRequest<'GetMnemonic'>): MnemonicAnswer
   addresses(request: EndpointRequest<'GetAddresses'>): AddressesAnswer
   key(request: EndpointRequest<'GetKey'>): Promise<KeyAnswer>
@@ -71,6 +71,10 @@ export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>)
     return kind === 'evm' ? parseHex(evm(Number(index)).address) : solana(Number(index)).publicKey
   }
   return {
+    walletId: () =>
+      createHmac('sha256', identity.appKey)
+        .update(`eigenx-tee/wallet-id/v1 ${inForce().mnemonic}`)
+        .digest('hex'),
     mnemonic: ({ words, scope }) => {
       if (scope !== 'app') return { ...derive(identity, words ?? 24, scope), origin }
       const found = inForce()
@@ -109,7 +113,7 @@ export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>)
         : (await pairOf({ path, algorithm, scope })).publicKey
       if (key === undefined) throw invalidRequest('algorithm', 'such a key has no public half')
       const { appKey, appId } = identity
-      const kind = proofKindOf({ path, algorithm })
+      const kind = proofKindOf({ path, algorithm }, mnemonicSourceOf(identity))
       const signature = signKeyProof({ appKey, appId, kind, key })
       return { kind, key: bytesToHex(key), signature: bytesToHex(signature), origin }
     },
@@ -169,7 +173,20 @@ function rsaPair(
 
 type Found = Omit<MnemonicAnswer, 'origin'>
 
+export function mnemonicSourceOf({ environment }: AppIdentity): MnemonicAnswer['source'] {
+  return environment.get(MNEMONIC_SECRET)?.sealed ? 'imported' : 'derived'
+}
+
+function demandRequiredSource(identity: AppIdentity): void {
+  const { appId, requiredMnemonic } = identity
+  if (requiredMnemonic === undefined || requiredMnemonic === mnemonicSourceOf(identity)) return
+  const reason = `eigenx.toml says mnemonic = "${requiredMnemonic}", but the release has ${requiredMnemonic === 'derived' ? 'a' : 'no'} sealed MNEMONIC`
+  const hint = 'Publish a release in which the two agree, then restart the pod.'
+  throw new EigenxError('RELEASE_INVALID', reason, { appId, reason }, { hint })
+}
+
 function mnemonicInForce(identity: AppIdentity): Found {
+  demandRequiredSource(identity)
   const imported = identity.environment.get(MNEMONIC_SECRET)
   if (imported === undefined || !imported.sealed) return derive(identity, 24, 'app')
   const mnemonic = imported.value.trim().split(/\s+/).join(' ')

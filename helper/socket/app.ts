@@ -8,7 +8,7 @@
  * app that fetches URLs for its visitors reaches it, too: some HTTP clients even take the path of a
  * socket in a URL. So keys are given only for a POST with a header of our own, which no URL can
  * say. A web page could say both under a name that leads to loopback: there, other names in `Host`
- * are refused.
+ * are refused. `deprecated.ts` has the exception for older clients of the Unix socket.
  * @module
  */
 import { randomUUID } from 'node:crypto'
@@ -17,7 +17,7 @@ import { bodyLimit } from 'hono/body-limit'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import { bytesToHex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
-import type { InfoAnswer, VersionAnswer } from '../../sdk/client/types.ts'
+import type { DoctorReport, InfoAnswer, VersionAnswer } from '../../sdk/client/types.ts'
 import { EigenxError, inputTooLarge, isEigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import type { HubRefusal } from '../broker/app.ts'
@@ -26,6 +26,7 @@ import type { IdentityHolder } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import { createKeyring, type Keyring, originOf } from '../keys/keyring.ts'
 import type { RsaKeys } from '../keys/rsa-keys.ts'
+import { addDeprecatedRoutes } from './deprecated.ts'
 import openApi from './openapi.json' with { type: 'json' }
 import { type Endpoint, type EndpointRequest, requests } from './schemas.ts'
 import statuses from './statuses.json' with { type: 'json' }
@@ -36,6 +37,9 @@ export type HelperAppDeps = {
   attest: Attester
   /** See `requestSession` of `identity/obtain.ts`. */
   requestSession: (publicPem: Uint8Array) => Promise<string>
+  doctor: () => Promise<DoctorReport>
+  /** Serve the deprecated request forms on the Unix socket. @default true */
+  allowSocketGet?: boolean | undefined
   /** Of the package. */
   version: string
   carrier: 'socket' | 'loopback'
@@ -76,9 +80,10 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
       },
     }),
   )
+  if (deps.carrier === 'socket' && deps.allowSocketGet !== false) addDeprecatedRoutes(app)
   const route = <E extends Endpoint>(
     name: E,
-    answer: (request: EndpointRequest<E>) => Promise<object>,
+    answer: (request: EndpointRequest<E>, c: Context) => Promise<object>,
   ): void => {
     app.post(`/${name}`, async (c) => {
       if (c.req.header(REQUEST_HEADER) !== 'true')
@@ -88,27 +93,52 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
           { method: 'header' },
           { hint: 'It keeps whoever can only make an app fetch a URL from its keys.' },
         )
-      return c.json(await answer(parseRequest(name, await readBody(c))))
+      return c.json(await answer(parseRequest(name, await readBody(c)), c))
     })
     app.all(`/${name}`, (c) => {
       c.header('allow', 'POST')
       return answerProblem(c, requestInvalid(`/${name}`, 'an endpoint takes POST'), 405, deps)
     })
   }
-  route('GetMnemonic', async (request) => (await ready()).keyring.mnemonic(request))
-  route('GetAddresses', async (request) => (await ready()).keyring.addresses(request))
-  route('GetKey', async (request) => (await ready()).keyring.key(request))
-  route('ProveKey', async (request) => (await ready()).keyring.proof(request))
-  route('Attest', async ({ data }) =>
-    deps.attest((await ready()).identity, parseHex(data) ?? new Uint8Array()),
+  /** A route that needs the app key. Responses that depend on the mnemonic identify the wallet. */
+  const keyRoute = <E extends Endpoint>(
+    name: E,
+    answer: (keys: Ready, request: EndpointRequest<E>) => object | Promise<object>,
+    usesWallet: (request: EndpointRequest<E>) => boolean = () => false,
+  ): void =>
+    route(name, async (request, c) => {
+      const keys = await ready(preferredWaitMs(c))
+      const body = await answer(keys, request)
+      return usesWallet(request) ? { ...body, walletId: keys.keyring.walletId() } : body
+    })
+  const always = (): boolean => true
+  keyRoute(
+    'GetMnemonic',
+    ({ keyring }, request) => keyring.mnemonic(request),
+    ({ scope }) => scope === 'app',
   )
+  keyRoute('GetAddresses', ({ keyring }, request) => keyring.addresses(request), always)
+  keyRoute('GetKey', ({ keyring }, request) => keyring.key(request))
+  keyRoute(
+    'ProveKey',
+    ({ keyring }, request) => keyring.proof(request),
+    ({ algorithm }) => algorithm === 'evm' || algorithm === 'solana',
+  )
+  keyRoute('Attest', ({ identity }, { data }) =>
+    deps.attest(identity, parseHex(data) ?? new Uint8Array()),
+  )
+  keyRoute('GetTlsKey', ({ keyring }, request) => keyring.tlsKey(request), always)
+  keyRoute(
+    'GetStorageKey',
+    ({ keyring }, request) => keyring.storageKey(request),
+    ({ name }) => name === undefined,
+  )
+  keyRoute('GetSecret', ({ keyring }, request) => keyring.secret(request))
+  keyRoute('Info', ({ identity }) => describe(identity, deps.version))
   route('RequestSession', async ({ publicKey }) => ({
     request: await deps.requestSession(utf8ToBytes(publicKey)),
   }))
-  route('GetTlsKey', async (request) => (await ready()).keyring.tlsKey(request))
-  route('GetStorageKey', async (request) => (await ready()).keyring.storageKey(request))
-  route('GetSecret', async (request) => (await ready()).keyring.secret(request))
-  route('Info', async () => describe((await ready()).identity, deps.version))
+  route('Doctor', deps.doctor)
   route('Refresh', async () => describe(await deps.identity.refresh(), deps.version))
   route('Version', async () => version)
   app.get('/openapi.json', (c) =>
@@ -132,6 +162,12 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
   return app
 }
 
+/** From `Prefer: wait=SECONDS` (RFC 7240). */
+function preferredWaitMs(c: Context): number | undefined {
+  const seconds = /\bwait=(\d{1,6})\b/.exec(c.req.header('prefer') ?? '')?.[1]
+  return seconds === undefined ? undefined : 1000 * Number(seconds)
+}
+
 /** An empty body asks for the defaults; anything else must be one JSON object. */
 async function readBody(c: Context): Promise<unknown> {
   const text = await c.req.text()
@@ -150,10 +186,13 @@ function parseRequest(name: Endpoint, value: unknown): unknown {
 }
 
 /** Derivations are remembered for one identity; a new identity starts afresh. */
-function rememberKeyring({ identity: holder, rsa }: HelperAppDeps): () => Promise<Ready> {
+function rememberKeyring({
+  identity: holder,
+  rsa,
+}: HelperAppDeps): (waitMs: number | undefined) => Promise<Ready> {
   let current: Ready | undefined
-  return async () => {
-    const identity = await holder.get()
+  return async (waitMs) => {
+    const identity = await holder.get(waitMs)
     if (current?.identity !== identity)
       current = { identity, keyring: createKeyring(identity, rsa) }
     return current

@@ -61,6 +61,7 @@ export const requests = {
   GetSecret: z.strictObject({ name: z.string().min(1).max(512).optional() }),
   Info: z.strictObject({}),
   Refresh: z.strictObject({}),
+  Doctor: z.strictObject({}),
   Version: z.strictObject({}),
 } as const
 
@@ -72,6 +73,11 @@ export const healthAnswer = z.strictObject({
   attempts: z.int(),
   code: z.string().optional(),
   message: z.string().optional(),
-  marks: z.array(z.string()).optional(),
+  refusals: z
+    .array(z.strictObject({ operator: z.string(), code: z.string(), message: z.string() }))
+    .readonly()
+    .optional(),
+  marks: z.array(z.string()).readonly().optional(),
   hubRefusals: z.array(z.strictObject({ path: z.string(), reason: z.string() })),
 })
+export type HealthAnswer = z.infer<typeof healthAnswer>

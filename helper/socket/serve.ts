@@ -13,13 +13,14 @@ import { createAdaptorServer } from '@hono/node-server'
 import type { Hono } from 'hono'
 import { brokerPort } from '../../policy/judge/guest-files.ts'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
+import type { DoctorReport } from '../../sdk/client/types.ts'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { createBrokerApp, type HubRefusal } from '../broker/app.ts'
 import { findInitdata, waitForInitdata } from '../config/find-initdata.ts'
 import { demandPinnedConfig, parsePod } from '../config/initdata-file.ts'
+import { createAttempts } from '../identity/attempts.ts'
 import type { Attester } from '../identity/attest.ts'
-import { createIdentityHolder, type HolderState } from '../identity/holder.ts'
-import { createRequestKey } from '../identity/request-key.ts'
+import { CDH_WAIT_MS, createIdentityHolder, type HolderState } from '../identity/holder.ts'
 import { createRsaKeys } from '../keys/rsa-keys.ts'
 import { createQuorumMemory } from '../quorum/ask.ts'
 import { createHelperApp, type HelperAppDeps } from './app.ts'
@@ -78,15 +79,10 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   if (options.configSha256 !== undefined) demandPinnedConfig(pod, options.configSha256)
   for (const warning of pod.config.warnings) log('warn', 'config-warning', { warning })
   const memory = createQuorumMemory()
+  const obtain = createAttempts(pod, memory)
   const holder = createIdentityHolder({
     obtain: async (signal) => {
-      // A worker thread makes the key while this one loads what reads the chain.
-      const key = createRequestKey()
-      // `obtainIdentity` hands a failure on. Until it awaits the key, the failure must not end the
-      // process.
-      key.catch(() => undefined)
-      const { obtainIdentity } = await import('../identity/obtain.ts')
-      const identity = await obtainIdentity(pod, { signal, key, memory })
+      const identity = await obtain(signal)
       log('info', 'granted', { receipts: identity.receipts.join(' ') })
       return identity
     },
@@ -106,11 +102,23 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   }
   const logRequest: HelperAppDeps['log'] = (event, fields) => log('info', event, fields)
   const hubRefusals: HubRefusal[] = []
+  // Concurrent requests share one diagnosis: it asks the Attestation Agent and the network.
+  let diagnosis: Promise<DoctorReport> | undefined
+  const doctor = (): Promise<DoctorReport> => {
+    diagnosis ??= import('../doctor/run.ts')
+      .then(({ reportOnHelper }) => reportOnHelper(pod, () => ({ ...holder.state(), hubRefusals })))
+      .finally(() => {
+        diagnosis = undefined
+      })
+    return diagnosis
+  }
   const createApp = (carrier: HelperAppDeps['carrier']) =>
     createHelperApp({
       identity: holder,
       rsa,
       attest,
+      doctor,
+      allowSocketGet: pod.config.allowSocketGet,
       requestSession: async (publicPem) => {
         const { requestSession } = await import('../identity/obtain.ts')
         return await requestSession(pod, publicPem, memory)
@@ -134,7 +142,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
         hubRefusals.splice(KEPT_REFUSALS)
         log('info', 'resource-refused', refusal)
       }
-      const broker = createBrokerApp({ identity: holder.get, onRefusal })
+      const broker = createBrokerApp({ identity: () => holder.get(CDH_WAIT_MS), onRefusal })
       log('info', 'listening', { kbs: await listenOnLoopback(addServer(broker), kbs) })
     }
     await listenOnSocket(addServer(createApp('socket')), socketPath, socketMode)

@@ -7,7 +7,7 @@
  * Whatever else stdin names (operators, chain, app) is ignored: initdata decides, because initdata
  * is attested and stdin is not. The guest opens every variable that begins with `sealed.`, also one
  * that the host or a visitor wrote. So no name gives the app key, as the Go helper's reserved one
- * does.
+ * does, and none gives the mnemonic.
  * @module
  */
 import { createHash } from 'node:crypto'
@@ -15,6 +15,7 @@ import { tryJson } from '../../sdk/bytes.ts'
 import { isRecord } from '../../sdk/client/problem.ts'
 import { EigenxError, inputTooLarge, requestInvalid } from '../../sdk/errors.ts'
 import type { FoundInitdata } from '../config/find-initdata.ts'
+import { isMnemonicName } from '../identity/mnemonic-secret.ts'
 import { type OpenedEnvironment, openEnvCache } from './cache.ts'
 
 export const MAX_UNSEAL_BYTES = 64 * 1024
@@ -81,6 +82,13 @@ export async function unseal(deps: UnsealDeps, input: Uint8Array): Promise<strin
   const request = parseUnsealRequest(input)
   if (request.ignored.length > 0)
     deps.warn(`stdin's ${request.ignored.join(', ')} ignored: initdata decides`)
+  if (isMnemonicName(request.key))
+    throw new EigenxError(
+      'SECRET_NOT_FOUND',
+      'the mnemonic is never served to the CDH',
+      { name: request.key },
+      { hint: 'The app reads it with getMnemonic().' },
+    )
   const { appId, values } = await readEnvironment(deps, await deps.findInitdata())
   if (request.appId !== undefined && request.appId !== appId)
     deps.warn("stdin's app id ignored: it is not the one in initdata")
@@ -98,11 +106,15 @@ async function readEnvironment(
     (await cache.locked(async () => {
       const known = await cache.read()
       if (known !== undefined) return known
-      const environment = await obtain(found)
+      const environment = withoutMnemonic(await obtain(found))
       await cache.write(environment)
       return environment
     }))
   )
+}
+
+function withoutMnemonic({ appId, values }: OpenedEnvironment): OpenedEnvironment {
+  return { appId, values: new Map([...values].filter(([name]) => !isMnemonicName(name))) }
 }
 
 /**

@@ -11,6 +11,7 @@ import type {
   Attestation,
   DerivedAddress,
   DerivedKey,
+  DoctorFinding,
   InfoAnswer,
   KeyOrigin,
   KeyProof,
@@ -81,8 +82,30 @@ export function parseAttestation(value: unknown): Attestation {
     evidence: text(object, 'evidence'),
     initdata: { algorithm: text(initdata, 'algorithm'), digest: text(initdata, 'digest') },
     signature: text(object, 'signature'),
+    ...(object.environment === undefined ? {} : { environment: parseClaim(object.environment) }),
     origin: parseOrigin(object.origin),
   }
+}
+
+function parseClaim(value: unknown): NonNullable<Attestation['environment']> {
+  const object = record(value)
+  const { mnemonic } = object
+  if (mnemonic !== 'derived' && mnemonic !== 'imported') throw unexpected('mnemonic')
+  return { sha256: text(object, 'sha256'), mnemonic, signature: text(object, 'signature') }
+}
+
+export function parseFindings(value: unknown): DoctorFinding[] {
+  return list(record(value), 'findings').map((entry) => {
+    const finding = record(entry)
+    const { state } = finding
+    if (state !== 'ok' && state !== 'warn' && state !== 'bad') throw unexpected('state')
+    return {
+      subject: text(finding, 'subject'),
+      state,
+      text: text(finding, 'text'),
+      ...(finding.hint === undefined ? {} : { hint: text(finding, 'hint') }),
+    }
+  })
 }
 
 export function parseTlsKey(value: unknown): TlsKeyAnswer {

@@ -11,6 +11,7 @@ import { isRsaAlgorithm, type KeyAlgorithm, proofKindOf } from './algorithms.ts'
 import {
   parseAddresses,
   parseAttestation,
+  parseFindings,
   parseInfo,
   parseKey,
   parseKeyProof,
@@ -20,6 +21,7 @@ import {
   parseTlsKey,
   parseVersion,
 } from './answers.ts'
+import { createContinuityCheck } from './continuity.ts'
 import { readEnvironment } from './node-http.ts'
 import { parseProblem, unexpected } from './problem.ts'
 import { createHelperTransport } from './transport.ts'
@@ -27,6 +29,8 @@ import type {
   AddressesAnswer,
   Attestation,
   DerivedKey,
+  DoctorFinding,
+  DoctorReport,
   InfoAnswer,
   KeyProof,
   KeyScope,
@@ -44,7 +48,8 @@ export type ClientOptions = {
    */
   endpoint?: string | undefined
   /**
-   * For each request, in milliseconds. The first may wait for attestation.
+   * For each request, in milliseconds. The first waits for attestation, and for up to 55 s
+   * through transient failures.
    * @default 60000, for RSA keys 600000
    */
   timeoutMs?: number | undefined
@@ -113,6 +118,11 @@ export type Client = {
   env(name: string): string | undefined
   info(): Promise<InfoAnswer>
   /**
+   * The findings of `helper doctor`, and this process's variables that are still sealed. It also
+   * works while the helper has no key.
+   */
+  doctor(): Promise<DoctorReport>
+  /**
    * Has the helper ask the operators anew, at most every ten seconds: then secrets are those of the
    * newest release, and keys are the same as ever. @throws the operators' refusal; the app keeps
    * what it has.
@@ -120,7 +130,7 @@ export type Client = {
   refresh(): Promise<InfoAnswer>
   /**
    * Calls `listener` when a newer release has other values, sealed or public. Until it can ask, it
-   * tries again.
+   * tries again. If the listener throws or rejects, the error is logged and watching continues.
    * @param everyMs - How often it looks, on average. @default 300000
    * @returns Ends it.
    */
@@ -145,10 +155,15 @@ const REFRESH_MS = 300_000
 export function createClient(options: ClientOptions = {}): Client {
   const transport = options.transport ?? createHelperTransport(options.endpoint)
   const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+  const demandContinuity = createContinuityCheck()
   const ask = async (name: string, request: object, limitMs = timeoutMs): Promise<unknown> => {
     const body = JSON.stringify(request)
     const { signal } = options
-    return readAnswer(await transport({ path: `/${name}`, body, timeoutMs: limitMs, signal }))
+    const answer = readAnswer(
+      await transport({ path: `/${name}`, body, timeoutMs: limitMs, signal }),
+    )
+    demandContinuity(answer)
+    return answer
   }
   const limitFor = ({ algorithm = '' }: { algorithm?: string | undefined }) =>
     isRsaAlgorithm(algorithm) ? (options.timeoutMs ?? RSA_TIMEOUT_MS) : timeoutMs
@@ -179,7 +194,8 @@ export function createClient(options: ClientOptions = {}): Client {
     proveKey: async (path, request = {}) => {
       const proof = parseKeyProof(await ask('ProveKey', { path, ...request }, limitFor(request)))
       const { algorithm = 'secp256k1' } = request
-      if (proof.kind !== proofKindOf({ path, algorithm })) throw unexpected('another kind of key')
+      const kinds = [proofKindOf({ path, algorithm }), proofKindOf({ path, algorithm }, 'imported')]
+      if (!kinds.includes(proof.kind)) throw unexpected('another kind of key')
       return proof
     },
     attest: async (said) => {
@@ -208,6 +224,12 @@ export function createClient(options: ClientOptions = {}): Client {
       return value
     },
     info,
+    doctor: async () => {
+      // biome-ignore lint/style/noProcessEnv: it looks for variables that were not unsealed
+      const sealed = findSealedVariables(globalThis.process?.env ?? {})
+      const findings = [...parseFindings(await ask('Doctor', {})), ...sealed]
+      return { healthy: findings.every(({ state }) => state !== 'bad'), findings }
+    },
     refresh,
     onChange: (listener, everyMs = REFRESH_MS) => watch({ info, refresh }, listener, everyMs),
     version: async () => parseVersion(await ask('Version', {})),
@@ -225,7 +247,7 @@ function watch(
     const found = await (known ? refresh() : info()).catch(() => undefined)
     if (isOver) return
     const next = found?.environmentSha256 ?? known
-    if (known && next !== known) listener()
+    if (known && next !== known) void notify(listener)
     known = next
     // Pods that started together must not ask together. No app stays alive for this alone.
     if (!isOver) setTimeout(look, everyMs * (0.5 + Math.random())).unref?.()
@@ -236,6 +258,15 @@ function watch(
   }
 }
 
+async function notify(listener: () => unknown): Promise<void> {
+  try {
+    await listener()
+  } catch (error) {
+    // biome-ignore lint/suspicious/noConsole: there is no caller to throw to
+    console.error('eigenx-tee: an onChange listener failed:', error)
+  }
+}
+
 function readAnswer({ status, body }: TransportAnswer): unknown {
   if (status !== 200) throw parseProblem(status, body)
   const value = tryJson(body)
@@ -243,13 +274,26 @@ function readAnswer({ status, body }: TransportAnswer): unknown {
   return value
 }
 
-export function stillSealed(name: string): EigenxError<'SEALED_VALUE'> {
+export function findSealedVariables(
+  variables: Readonly<Record<string, string | undefined>>,
+): DoctorFinding[] {
+  return Object.keys(variables)
+    .filter((name) => variables[name]?.startsWith('sealed.'))
+    .map((name) => ({
+      subject: 'variable',
+      state: 'bad',
+      text: `SEALED_VALUE: ${stillSealed(name).shortMessage}`,
+      hint: 'The CDH did not unseal it before the container started: see the hub findings.',
+    }))
+}
+
+function stillSealed(name: string): EigenxError<'SEALED_VALUE'> {
   return new EigenxError(
     'SEALED_VALUE',
     `the environment variable ${name} is still sealed`,
     { name },
     {
-      hint: 'The guest’s hub did not open it before the container started. `eigenx-tee helper doctor` in the guest tells why.',
+      hint: 'The CDH did not unseal it before the container started. `client.doctor()` tells why.',
     },
   )
 }

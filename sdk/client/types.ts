@@ -8,7 +8,7 @@
 
 import type { KeyAlgorithm } from './algorithms.ts'
 
-/** Which pods get the same key: all of the app, those of one release, or one instance. */
+/** A namespace for derived keys. It is no access control: every pod of the app can use any scope. */
 export type KeyScope = 'app' | `release:${string}` | `instance:${string}`
 
 /** Where a key comes from: public facts, to be shown or compared, not a signature. */
@@ -66,8 +66,32 @@ export type Attestation = {
   initdata: { algorithm: string; digest: string }
   /** By the app's key over the evidence, 96 bytes in hex. */
   signature: string
+  /** With its own signature by the app key. Older helpers omit it. */
+  environment?: EnvironmentClaim & { signature: string }
   origin: KeyOrigin
 }
+
+export type EnvironmentClaim = {
+  /** As `environmentSha256` of `info()`. */
+  sha256: string
+  /** `imported`: the wallet is a sealed MNEMONIC, which somebody outside the TEE knows. */
+  mnemonic: 'derived' | 'imported'
+}
+
+export type DoctorFinding = {
+  /**
+   * What was checked: `initdata`, `app`, `source`, `agent`, `method`, `evidence`, `vtpm`,
+   * `appraisal`, `binding`, `operators`, `helper`, `refusal`, `grant`, `hub` or `variable`.
+   */
+  subject: string
+  /** `bad` needs a fix. `warn` depends on what the operators and the release allow. */
+  state: 'ok' | 'warn' | 'bad'
+  text: string
+  hint?: string
+}
+
+/** It holds no secrets. `healthy` means that no finding is `bad`. */
+export type DoctorReport = { healthy: boolean; findings: readonly DoctorFinding[] }
 
 export type TlsKeyAnswer = {
   kind: 'tls' | 'acme-account'
@@ -129,7 +153,10 @@ export type DerivedKey = {
  * `eigenx-tee-sdk/browser` and the contract KeyProof check it.
  */
 export type KeyProof = {
-  /** `evm` and `solana` for an address, else the algorithm of the key. */
+  /**
+   * `evm` or `solana` for an address of a derived mnemonic, `evm-imported` or `solana-imported` for
+   * one of an imported mnemonic, else the algorithm of the key.
+   */
   kind: string
   /** The address, 20 or 32 bytes, or the public key as in `DerivedKey`. */
   key: Uint8Array

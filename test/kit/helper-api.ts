@@ -4,6 +4,7 @@
  * @module
  */
 import * as z from 'zod'
+import { GET_ENDPOINTS } from '../../helper/socket/deprecated.ts'
 import { type Endpoint, healthAnswer, requests } from '../../helper/socket/schemas.ts'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 
@@ -22,6 +23,9 @@ const origin = z.strictObject({
   keyVersion: z.int().optional(),
 })
 const derivedAddress = z.strictObject({ index: z.int(), path: z.string(), address: z.string() })
+const walletId = hex(32)
+  .optional()
+  .describe('Identifies the mnemonic, where the response depends on it')
 const answerScope = z.string()
 const info = z.strictObject({
   version: z.string(),
@@ -41,11 +45,13 @@ export const answers = {
     mnemonic: z.string(),
     words: z.literal([12, 15, 18, 21, 24]),
     source: z.enum(['derived', 'imported']),
+    walletId,
     origin,
   }),
   GetAddresses: z.strictObject({
     evm: z.array(derivedAddress),
     solana: z.array(derivedAddress),
+    walletId,
     origin,
   }),
   GetKey: z.union([
@@ -67,7 +73,13 @@ export const answers = {
     }),
   ]),
   ProveKey: z.strictObject({
-    kind: z.enum([...provable.exclude(['raw']).options, 'tls-peer']),
+    kind: z.enum([
+      ...provable.exclude(['raw']).options,
+      'tls-peer',
+      'evm-imported',
+      'solana-imported',
+    ]),
+    walletId,
     key: bytesHex,
     signature: hex(96),
     origin,
@@ -76,6 +88,13 @@ export const answers = {
     data: bytesHex,
     evidence: z.string().describe('JSON, as operators take it'),
     initdata: z.strictObject({ algorithm: z.string(), digest: bytesHex }),
+    environment: z
+      .strictObject({
+        sha256: hex(32),
+        mnemonic: z.enum(['derived', 'imported']),
+        signature: hex(96),
+      })
+      .optional(),
     signature: hex(96),
     origin,
   }),
@@ -88,15 +107,27 @@ export const answers = {
     version: z.int().optional(),
     privateKey: z.string(),
     publicKey: z.string(),
+    walletId,
     origin,
   }),
-  GetStorageKey: z.strictObject({ name: z.string().optional(), key: hex(32), origin }),
+  GetStorageKey: z.strictObject({ name: z.string().optional(), key: hex(32), walletId, origin }),
   GetSecret: z.union([
     z.strictObject({ name: z.string(), value: z.string(), sealed: z.boolean() }),
     z.strictObject({ names: z.array(z.string()) }),
   ]),
   Info: info,
   Refresh: info,
+  Doctor: z.strictObject({
+    healthy: z.boolean(),
+    findings: z.array(
+      z.strictObject({
+        subject: z.string(),
+        state: z.enum(['ok', 'warn', 'bad']),
+        text: z.string(),
+        hint: z.string().optional(),
+      }),
+    ),
+  }),
   Version: z.strictObject({ name: z.string(), version: z.string(), api: z.int() }),
 } as const satisfies Record<Endpoint, z.ZodType>
 
@@ -116,6 +147,7 @@ const summaries: Readonly<Record<Endpoint, string>> = {
   Info: 'Who vouches for this pod: app, operators, key version, initdata.',
   Refresh:
     'As Info, after the helper has asked the operators anew: the environment is that of the newest release.',
+  Doctor: 'The findings of helper doctor. It also works while the helper has no key.',
   Version: 'Version of the helper and of this API.',
 }
 
@@ -181,7 +213,19 @@ function describe(name: Endpoint): Json {
       content: { 'application/problem+json': { schema: PROBLEM } },
     },
   }
+  const get = {
+    deprecated: true,
+    summary: 'As POST, with the request fields in the query. On the Unix socket only.',
+    parameters: Object.entries(request.properties ?? {}).map(([name, schema]) => ({
+      name,
+      in: 'query',
+      required: request.required?.includes(name) ?? false,
+      schema,
+    })),
+    responses: { default: { description: 'As for POST' } },
+  }
   return {
+    ...(GET_ENDPOINTS.includes(name) ? { get } : {}),
     post: {
       operationId: name,
       summary: summaries[name],

@@ -1,6 +1,7 @@
 import { fc, test as property } from '@fast-check/vitest'
 import { describe, expect, test } from 'vitest'
 import { parseEigenxToml, parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { trustedSource } from '../../../helper/identity/anchored.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 
 const APP = '0x1111111111111111111111111111111111111111'
@@ -393,4 +394,10 @@ test.each([
 ])('the error after replacing %j with %j names line %i', (before, after, line) => {
   const text = toml(fullDocument()).replace(before, after)
   expect(() => parseEigenxToml(text)).toThrow(new RegExp(`\\(line ${line}\\b`))
+})
+
+test('aa_url cannot replace the guest’s own Attestation Agent', () => {
+  const config = parseEigenxToml(toml(fullDocument()))
+  expect(trustedSource(config, () => true).aaUrl).toBeUndefined()
+  expect(trustedSource(config, () => false).aaUrl).toBe('http://127.0.0.1:8006')
 })

@@ -179,3 +179,20 @@ test.each([1, 2] as const)(
     expect(await answer.json()).toMatchObject({ code: 'REPORT_DATA_MISMATCH' })
   },
 )
+
+test('an attestation states the source of the mnemonic, and nobody can change the statement', async () => {
+  const environment = new Map([['MNEMONIC', { value: 'words', sealed: true }]])
+  const imported = await createAttester(pod, sources.snp)(
+    { ...identity, environment, environmentSha256: 'ab' },
+    utf8ToBytes('another nonce'),
+  )
+  expect(read(said.snp).environment?.mnemonic).toBe('derived')
+  expect(read(imported).environment).toEqual({ sha256: 'ab', mnemonic: 'imported' })
+  expect(read({ ...imported, environment: undefined }).environment).toBeUndefined()
+  for (const forged of [
+    { ...imported.environment, mnemonic: 'derived' },
+    { ...imported.environment, sha256: 'cd' },
+    said.snp?.environment,
+  ])
+    expect(() => read({ ...imported, environment: forged })).toThrow('did not make the attestation')
+})

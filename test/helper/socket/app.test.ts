@@ -46,9 +46,9 @@ describe('requests', () => {
   })
 
   test.each(['socket', 'loopback'] as const)(
-    'of somebody who only chooses a URL get no key from the %s',
+    'of somebody who only chooses a URL get no key from the %s (the socket with allow_socket_get = false)',
     async (carrier) => {
-      const { app } = makeApp({ carrier })
+      const { app } = makeApp({ carrier, allowSocketGet: carrier !== 'socket' })
       const headers = { host: 'localhost' }
       expect(await refusal(await app.request('/GetMnemonic', { headers }))).toMatchObject({
         status: 405,
@@ -63,6 +63,20 @@ describe('requests', () => {
     },
   )
 
+  test('in the deprecated forms get the same response on the socket', async () => {
+    const { app } = makeApp()
+    const expected = await (await app.request('/GetAddresses', post('{"count":2}'))).json()
+    expect(await (await app.request('/GetAddresses?count=2')).json()).toEqual(expected)
+    const headerless = { method: 'POST', body: '{"count":"2"}' }
+    expect(await (await app.request('/GetAddresses', headerless)).json()).toEqual(expected)
+    expect(await (await app.request('/GetKey?path=7')).json()).toMatchObject({ path: '7' })
+    for (const query of ['count=1&count=2', 'count=1e1', 'other=1'])
+      expect(await refusal(await app.request(`/GetAddresses?${query}`))).toMatchObject({
+        status: 400,
+      })
+    expect((await app.request('/Attest?data=00')).status).toBe(405)
+  })
+
   test('every endpoint answers in its stated form', async () => {
     const { app } = makeApp()
     const paths = {
@@ -76,6 +90,7 @@ describe('requests', () => {
       GetSecret: { name: 'DB' },
       Info: {},
       Refresh: {},
+      Doctor: {},
       Version: {},
     } as const
     for (const [name, request] of Object.entries(paths)) {
@@ -269,7 +284,7 @@ test('openapi.json is what the schemas say, and names every endpoint', async () 
   const { app } = makeApp()
   const document = await (await app.request('/openapi.json')).json()
   expect(document.openapi).toBe('3.1.0')
-  expect(Object.keys(document.paths)).toHaveLength(13)
+  expect(Object.keys(document.paths)).toHaveLength(14)
   expect(Object.keys(document.paths['/health'].get.responses)).toEqual(['200', '503'])
   expect(
     document.paths['/GetTlsKey'].post.requestBody.content['application/json'].schema.properties

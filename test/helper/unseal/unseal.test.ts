@@ -214,3 +214,19 @@ describe('the cache', () => {
     await expect(open()).rejects.toMatchObject({ code: 'CONFIG_INVALID' })
   })
 })
+
+test('the mnemonic is neither served to the CDH nor cached', async () => {
+  const values = new Map(Object.entries({ MNEMONIC: 'secret words', DB: 'password' }))
+  const deps = {
+    findInitdata: async () => [],
+    obtain: async () => ({ appId: APP_ID, values }),
+    cacheDir: folder,
+    warn: () => {},
+  }
+  expect(await unseal(deps, utf8ToBytes('{"key":"DB"}'))).toBe('password')
+  expect(await readFile(join(folder, CACHE), 'utf8')).not.toContain('secret words')
+  for (const cacheDir of [folder, undefined])
+    await expect(
+      unseal({ ...deps, cacheDir }, utf8ToBytes('{"key":"MNEMONIC"}')),
+    ).rejects.toMatchObject({ code: 'SECRET_NOT_FOUND' })
+})

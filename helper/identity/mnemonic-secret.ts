@@ -1,0 +1,17 @@
+/** The sealed secret that replaces an app's derived mnemonic. @module */
+import type { Environment } from './environment.ts'
+
+export const MNEMONIC_SECRET = 'MNEMONIC'
+
+/** Such an entry is for the app alone: the CDH answers every container, and the host's variables. */
+export function isMnemonicName(name: string): boolean {
+  return /^(eigenx\/env\/)?MNEMONIC$/.test(name)
+}
+
+/** The newer environment with the mnemonic of the running one: a refresh never changes a wallet. */
+export function keepMnemonic(running: Environment, newer: Environment): Environment {
+  return new Map([
+    ...[...newer].filter(([name]) => !isMnemonicName(name)),
+    ...[...running].filter(([name]) => isMnemonicName(name)),
+  ])
+}
