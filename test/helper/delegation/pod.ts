@@ -67,6 +67,7 @@ export function helperOf(input: PodInput): Transport {
     version: '1',
     carrier: 'socket',
     hubRefusals: [],
+    doctor: async () => ({ healthy: true, findings: [] }),
     log: () => undefined,
   })
   return async ({ path, body }) => {

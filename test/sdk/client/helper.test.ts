@@ -19,6 +19,7 @@ const client = clientOf(
 
 const METHODS = {
   getMnemonic: () => client.getMnemonic({ words: 12, scope: 'release:7' }),
+  doctor: () => client.doctor(),
   getMnemonicInfo: () => client.getMnemonicInfo(),
   getAddresses: () => client.getAddresses({ count: 2, start: 1 }),
   getKey: () => client.getKey('a', { algorithm: 'rsa-2048', scope: 'instance:7' }),
