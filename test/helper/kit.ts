@@ -209,7 +209,12 @@ export function makeHelper(identity: AppIdentity, deps: Partial<HelperAppDeps> =
       evidence: '{}',
       initdata: { algorithm: 'sha384', digest: '00'.repeat(48) },
       signature: '00'.repeat(96),
-      origin: { appId, masterPublicKey: bytesToHex(identity.masterPublicKey), threshold: 2, operators: 3 },
+      origin: {
+        appId,
+        masterPublicKey: bytesToHex(identity.masterPublicKey),
+        threshold: 2,
+        operators: 3,
+      },
     }),
     requestSession: async (publicPem) => `{"rsa_pubkey_tmp":${publicPem.length}}`,
     doctor: async () => ({ healthy: true, findings: [] }),
