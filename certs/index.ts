@@ -43,6 +43,8 @@ export {
   reportDataV1,
   reportDataV2,
 } from './binding/report-data.ts'
+// biome-ignore lint/performance/noReExportAll: the deprecated names are listed apart
+export * from './deprecated/verify.ts'
 export type {
   Check,
   Claims,

@@ -216,6 +216,15 @@ export type ErrorExtras = {
   stage?: Stage
 }
 
+type ErrorArguments<C extends ErrorCode> = [C, string, ErrorDetails[C], (ErrorExtras | undefined)?]
+
+/** @deprecated The single argument of the old constructor. */
+export type EigenxErrorInput<C extends ErrorCode> = ErrorExtras & {
+  code: C
+  message: string
+  details: ErrorDetails[C]
+}
+
 /** The JSON form: what goes on the wire, into the audit log and out of `--json`. */
 export type EigenxErrorJson = {
   code: ErrorCode
@@ -237,15 +246,20 @@ export type EigenxErrorJson = {
  */
 export class EigenxError<C extends ErrorCode = ErrorCode> extends Error {
   override readonly name = 'EigenxError'
-  readonly code: C
-  readonly shortMessage: string
-  readonly stage: Stage
-  readonly details: ErrorDetails[C]
-  readonly hint: string | undefined
-  readonly requestId: string | undefined
+  declare readonly code: C
+  declare readonly shortMessage: string
+  declare readonly stage: Stage
+  declare readonly details: ErrorDetails[C]
+  declare readonly hint: string | undefined
+  declare readonly requestId: string | undefined
 
   /** @param message - What happened, one sentence, no secrets. */
-  constructor(code: C, message: string, details: ErrorDetails[C], extras: ErrorExtras = {}) {
+  constructor(code: C, message: string, details: ErrorDetails[C], extras?: ErrorExtras)
+  /** @deprecated Pass the code, message and details as arguments. */
+  constructor(input: EigenxErrorInput<C>)
+  constructor(...given: ErrorArguments<C> | [EigenxErrorInput<C>]) {
+    const [code, message, details, extras = {}]: ErrorArguments<C> =
+      given.length === 1 ? [given[0].code, given[0].message, given[0].details, given[0]] : given
     super(message, extras.cause === undefined ? undefined : { cause: extras.cause })
     this.code = code
     this.shortMessage = message
@@ -253,6 +267,11 @@ export class EigenxError<C extends ErrorCode = ErrorCode> extends Error {
     this.details = details
     this.hint = extras.hint
     this.requestId = extras.requestId
+  }
+
+  /** @deprecated Pass `requestId` to the constructor. */
+  withRequestId(requestId: string): EigenxError<C> {
+    return new EigenxError({ ...this, message: this.shortMessage, cause: this.cause, requestId })
   }
 
   /** The cause is left out on purpose: it may quote an RPC URL or a peer's body. */

@@ -31,6 +31,7 @@ export type {
 } from './client/types.ts'
 export {
   EigenxError,
+  type EigenxErrorInput,
   type EigenxErrorJson,
   type ErrorCode,
   type ErrorDetails,

@@ -8,7 +8,7 @@
  * from 1: 1 to 4 are RTMR0 to 3, 0 is MRTD. The log ends with the buffer, with 0xff or with zeros.
  * @module
  */
-import { isZero, parseUtf8 } from '../../sdk/bytes.ts'
+import { equalBytes, isZero, parseUtf8 } from '../../sdk/bytes.ts'
 import { type ByteReader, createByteReader } from '../evidence/byte-reader.ts'
 import { malformed, tooLarge } from '../evidence/checks.ts'
 import {
@@ -17,6 +17,7 @@ import {
   EVENT_LOG_LIMIT,
   type LogEvent,
   type RtmrIndex,
+  sha384,
 } from './event-log.ts'
 
 const EV_NO_ACTION = 3
@@ -35,6 +36,11 @@ const DATA_LIMIT = 256 * 1024
 
 /** @throws EVIDENCE_MALFORMED with the offset, INPUT_TOO_LARGE */
 export function parseCcel(bytes: Uint8Array): LogEvent[] {
+  return readCcel(bytes).events
+}
+
+/** As `parseCcel`, with the offset at which the padding starts. */
+export function readCcel(bytes: Uint8Array): { events: LogEvent[]; end: number } {
   if (bytes.length > EVENT_LOG_LIMIT) throw tooLarge('event_log', EVENT_LOG_LIMIT)
   const read = createByteReader(bytes, () => bad('end', bytes.length))
   const header = readHeader(read)
@@ -46,7 +52,7 @@ export function parseCcel(bytes: Uint8Array): LogEvent[] {
     if (record.event !== undefined) events.push(record.event)
     at = record.end
   }
-  return events
+  return { events, end: at }
 }
 
 /** The rest is padding: of one kind, up to the end. */
@@ -104,7 +110,9 @@ function readRecord(
   const digest = digests.get(SHA384)
   // What has no digest of ours did not extend a register.
   if (digest === undefined) throw bad('digest algorithm', start)
-  return { event: { register: registerOf(index), digest }, end }
+  const content = read.field(at + 4, size)
+  const measured = equalBytes(sha384(content), digest) && { content }
+  return { event: { register: registerOf(index), type, digest, ...measured }, end }
 }
 
 function registerOf(index: number): RtmrIndex | 'mrtd' {

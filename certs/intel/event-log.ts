@@ -26,6 +26,10 @@ export type LogEvent = {
   register: RtmrIndex | 'mrtd'
   /** 48 bytes: what was extended. */
   digest: Uint8Array
+  /** The TCG event type. It is not measured. */
+  type?: number
+  /** The event's data, where `digest` is its hash. */
+  content?: Uint8Array
 }
 
 export type Rtmrs = TdxClaims['rtmrs']

@@ -97,7 +97,7 @@ describe('a CCEL', () => {
       [0x0c, 48],
     ]
     expect(parseCcel(concatBytes(header(both), events))).toEqual([
-      { register: 0, digest: sha384() },
+      { register: 0, type: 6, digest: sha384(), content: new Uint8Array() },
     ])
     expect(refusalOf(() => parseCcel(concatBytes(header(), events)))).toMatchObject(malformedLog)
   })
