@@ -14,6 +14,7 @@ import { addReleaseCommands } from './commands/release.ts'
 import { addSecretsCommands } from './commands/secrets.ts'
 import { addSimCommands } from './commands/sim.ts'
 import { addVerifyCommand } from './commands/verify.ts'
+import { addDeprecatedCommands } from './deprecated/commands.ts'
 import type { ExitCode, Io } from './io.ts'
 import { VERSION } from './version.ts'
 
@@ -73,6 +74,7 @@ export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Comma
   addDelegationCommands(program, context)
   registerKmsCommands(program)
   registerHelperCommands(program)
+  addDeprecatedCommands(program, context)
   return program
 }
 

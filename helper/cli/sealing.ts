@@ -34,7 +34,7 @@ export async function encryptFile(
  * The key belongs to the id's very text, so it is used as it is written: another case is another
  * key.
  */
-function parseAppId(io: Io, text: string): string {
+export function parseAppId(io: Io, text: string): string {
   if (!/^0x[0-9a-f]{40}$/i.test(text)) throw new UsageError('--app: expected 0x and 40 hex digits')
   if (text !== text.toLowerCase())
     io.err(

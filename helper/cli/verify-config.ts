@@ -27,7 +27,7 @@ import { type ExitCode, type Io, readInput, UsageError } from './io.ts'
 import { isEvidence, parseDate } from './verify.ts'
 
 /** A request with the largest evidence and initdata. */
-const KEPT = { field: 'a kept request', maxBytes: 4 * 1024 * 1024 }
+export const KEPT = { field: 'a kept request', maxBytes: 4 * 1024 * 1024 }
 
 type AsOperatorInput = {
   files: readonly string[]
@@ -67,7 +67,7 @@ export async function verifyAsOperator(io: Io, input: AsOperatorInput): Promise<
   return verdicts.some(({ verdict }) => verdict === 'refused') ? 1 : 0
 }
 
-function judgeKept(
+export function judgeKept(
   deps: EvidenceDeps,
   { file, bytes }: { file: string; bytes: Uint8Array },
   nowSeconds: number,
@@ -97,7 +97,7 @@ function factsOf({ binding, marks, checks }: DecisionTrail) {
   return { ...(binding === undefined ? {} : { binding }), marks, checks }
 }
 
-function why({ refusal, checks, binding, marks }: OperatorVerdict): string {
+export function why({ refusal, checks, binding, marks }: OperatorVerdict): string {
   if (refusal === undefined)
     return [...(binding === undefined ? [] : [`bound by ${binding}`]), ...marks].join(', ')
   const failed = checks.find(({ result }) => result === 'failed')
@@ -108,7 +108,7 @@ const disabled = (method: string) =>
   new EigenxError('METHOD_DISABLED', 'the attestation method is not enabled', { method })
 
 /** As a running operator has them, with its folders and lists as of `nowSeconds`. */
-async function evidenceDeps(file: string, nowSeconds: number): Promise<EvidenceDeps> {
+export async function evidenceDeps(file: string, nowSeconds: number): Promise<EvidenceDeps> {
   const config = await loadKmsConfig(file)
   const anchors = await readAnchors(config.development)
   const log = createLog({ level: 'silent' })

@@ -64,13 +64,26 @@ const DOCUMENT = { field: 'evidence or initdata', maxBytes: MAX_INITDATA_ENCODED
 const REPORT_DATA_BYTES = 64
 
 export async function verifyFiles(io: Io, input: VerifyInput): Promise<ExitCode> {
+  const { verification } = await runVerification(io, input)
+  if (input.json) io.out(JSON.stringify(verification, null, 2))
+  else printVerification(io, verification, input.explain)
+  return verification.accepted ? 0 : 1
+}
+
+/** The claims of genuine evidence. */
+type Opened = { claims?: Claims | AzureClaims | undefined }
+
+export async function runVerification(
+  io: Io,
+  input: VerifyInput,
+): Promise<Opened & { verification: Verification; hasEvidence: boolean }> {
   const at = parseDate(input.at, io)
   const wanted = parseReportData(input.reportData)
   const certificates = await readCertificates(io, input.certificate ?? [])
   const { evidence, initdata } = await readFiles(io, input.files, certificates)
   demandFitting(input, evidence?.tee)
   const nowSeconds = Math.floor(at.getTime() / 1000)
-  const result = verifyAll({
+  const { claims, ...result } = verifyAll({
     evidence,
     initdata,
     wanted,
@@ -78,9 +91,7 @@ export async function verifyFiles(io: Io, input: VerifyInput): Promise<ExitCode>
   })
   const trust = trustOf(PROCESSORS[evidence?.tee ?? 'snp'], input)
   const verification: Verification = { ...result, at: at.toISOString(), trust }
-  if (input.json) io.out(JSON.stringify(verification, null, 2))
-  else printVerification(io, verification, input.explain)
-  return verification.accepted ? 0 : 1
+  return { verification, claims, hasEvidence: evidence !== undefined }
 }
 
 /** Whom and what evidence is verified with. */
@@ -158,13 +169,14 @@ type Verifiable = Verifier & {
 }
 
 /** Checks run until one fails; what was learnt before it stays in the answer. */
-function verifyAll(input: Verifiable): Omit<Verification, 'at' | 'trust'> {
+function verifyAll(input: Verifiable): Opened & Omit<Verification, 'at' | 'trust'> {
   const { policy } = input
   const checks: Check[] = []
-  const found: Pick<Verification, 'evidence' | 'initdata' | 'binding'> = {}
+  const found: Opened & Pick<Verification, 'evidence' | 'initdata' | 'binding'> = {}
   try {
     const claims = input.evidence === undefined ? undefined : open(input.evidence, input, checks)
     if (claims !== undefined) {
+      found.claims = claims
       found.evidence = summarise(claims)
       appraiseEvidence(claims, policy, input.nowSeconds, checks)
       if (input.wanted !== undefined) demandReportData(claims, input.wanted, checks)

@@ -47,6 +47,8 @@ export type SimOptions = {
   /** A file of `NAME=value` lines. */
   secrets?: string
   state: string
+  /** @deprecated The socket is `eigenx.sock` in the state folder. */
+  socket?: string
 }
 
 /** Also marks a folder as the simulator's own. */
@@ -107,7 +109,7 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     })
     const simulator = await createSimulator(
       devnet,
-      join(folder, 'eigenx.sock'),
+      resolve(options.socket ?? join(folder, 'eigenx.sock')),
       async (input) => publish(input, await readSource(io, files)),
       interruption.signal,
     )

@@ -43,6 +43,7 @@ export async function listenForMetrics(input: MetricsListenerInput): Promise<Lis
         method,
         ageSeconds: source.ageSeconds(),
       })),
+    usedTokens: tokens?.countUsed,
     expiries: input.expiries,
     remembered: () => countRemembered(input.anchors),
   })

@@ -23,6 +23,8 @@ export type MetricsSources = {
   newestActivation: () => number | undefined
   /** Keys of token issuers: age of the last good look, where there was one. */
   jwksAges: () => readonly { method: string; ageSeconds: number | undefined }[]
+  /** Absent where no token method is enabled. */
+  usedTokens?: (() => Promise<number | undefined>) | undefined
   /** What trust rests on and when it runs out, Unix seconds. */
   expiries: () => readonly Expiry[]
   /** Certificates, chains and collateral that need no second verification, by kind. */
@@ -84,7 +86,8 @@ export function createMetrics() {
     collateralUpdated: (vendor: string, result: string) =>
       events.collateral.inc({ vendor, result }),
     /** The text format, with the sources read now. */
-    render: (sources: MetricsSources) => Registry.merge([registry, readState(sources)]).metrics(),
+    render: async (sources: MetricsSources) =>
+      Registry.merge([registry, readState(sources, await sources.usedTokens?.())]).metrics(),
     contentType: registry.contentType,
   }
 }
@@ -118,9 +121,9 @@ function createEvents(registry: Registry) {
 }
 
 /** What the sources say now, in gauges made for one answer. */
-function readState(sources: MetricsSources): Registry {
+function readState(sources: MetricsSources, usedTokens: Value): Registry {
   const registry = new Registry()
-  for (const [name, values] of Object.entries(valuesOf(sources))) {
+  for (const [name, values] of Object.entries(valuesOf(sources, usedTokens))) {
     const gauge = new Gauge(described(name, table.gauges[name as GaugeName], registry))
     // What is not known is absent, not zero: an alarm on a value must not fire for it.
     const series: Series[] = Array.isArray(values) ? values : [[values]]
@@ -136,7 +139,7 @@ type Value = number | null | undefined
 type Series = [value: Value, labels?: Record<string, string>]
 
 /** A value for each gauge, or those of its series with their labels. */
-function valuesOf(sources: MetricsSources): Record<GaugeName, Value | Series[]> {
+function valuesOf(sources: MetricsSources, usedTokens: Value): Record<GaugeName, Value | Series[]> {
   const report = sources.report()
   const { finality, protocol, money } = report
   const attempt = protocol !== null && protocol.dealingsNeeded > 0 ? protocol : undefined
@@ -175,6 +178,7 @@ function valuesOf(sources: MetricsSources): Record<GaugeName, Value | Series[]> 
     chain_finalized_block: finality?.block,
     chain_finality_lag_seconds: finality?.lagSeconds,
     chain_last_read_age_seconds: finality?.seenSecondsAgo,
+    used_tokens: usedTokens,
     jwks_age_seconds: sources.jwksAges().map(({ method, ageSeconds }) => [ageSeconds, { method }]),
     remembered_entries: sources.remembered().map(({ kind, entries }) => [entries, { kind }]),
     trust_expiry_timestamp_seconds: expiries.map(({ kind, name, expiresAt }) => [

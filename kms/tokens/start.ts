@@ -14,6 +14,8 @@ import { createTokenUses } from './uses.ts'
 export type TokenService = {
   deps: TokenDeps
   sources: ReadonlyMap<TokenProvider, JwksSource>
+  /** `undefined` while the store cannot be read. */
+  countUsed: () => Promise<number | undefined>
   stop: () => Promise<void>
 }
 
@@ -58,6 +60,8 @@ export function startTokenService(input: TokenServiceInput): TokenService | unde
       keys: (provider) => sources.get(provider)?.keys() ?? [],
       missed: (provider) => sources.get(provider)?.missed(),
     },
+    countUsed: async () =>
+      (await input.store.secretNames('used-token').catch(() => undefined))?.length,
     stop: async () => {
       for (const source of sources.values()) await source.stop()
     },

@@ -35,6 +35,7 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     .option('--secrets <file>', '.env file with secrets for the app and for sealed variables')
     .option('--state <folder>', 'keeps chain, operators and keys between runs', '.eigenx-sim')
     .option('--operators <n>', 'number of operators of a new devnet, 2 to 10', operatorCount, 3)
+    .addOption(new Option('--socket <path>', 'deprecated: path of the helper socket').hideHelp())
     .addOption(teeOption())
     .addHelpText(
       'after',

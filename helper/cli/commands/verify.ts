@@ -40,6 +40,7 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
     .option('--snp-roots <file>', 'trust these roots INSTEAD of AMD’s: for devnets only')
     .option('--tdx-roots <file>', 'trust these roots INSTEAD of Intel’s: for devnets only')
     .option(...JSON_OPTION)
+    .addOption(new Option('--eat', 'deprecated').conflicts(['json', 'config']).hideHelp())
     .option('--explain', 'show each check’s full inputs and the source of its rule', false)
     .addHelpText(
       'after',
@@ -58,9 +59,11 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
         `$ eigenx-tee verify evidence.json --json | jq '.checks[] | select(.result == "failed")'`,
       ),
     )
-    .action(async (files, { config, ...options }) => {
+    .action(async (files, { config, eat, ...options }) => {
       const input = { files, ...options }
-      if (config === undefined) exit(await (await import('../verify.ts')).verifyFiles(io, input))
+      if (eat) exit(await (await import('../deprecated/eat.ts')).printEat(io, input))
+      else if (config === undefined)
+        exit(await (await import('../verify.ts')).verifyFiles(io, input))
       else
         exit(await (await import('../verify-config.ts')).verifyAsOperator(io, { ...input, config }))
     })

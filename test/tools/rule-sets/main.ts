@@ -13,7 +13,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { splitPolicy } from '../../../policy/read/rego.ts'
 import { findRuleSet, RULE_SETS } from '../../../policy/rule-sets/known.ts'
-import { misuse } from '../../kit/flags.ts'
 import {
   blankReview,
   failed,
@@ -23,7 +22,8 @@ import {
   readFacts,
   renderTable,
   rowOf,
-} from './review.ts'
+} from '../../../policy/rule-sets/review.ts'
+import { misuse } from '../../kit/flags.ts'
 
 const POLICY = new URL('../../../policy/', import.meta.url)
 

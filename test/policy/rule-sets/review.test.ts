@@ -1,7 +1,6 @@
 /** What a maintainer's review of a rule set leads to. */
 import { describe, expect, it } from 'vitest'
 import { hashRules } from '../../../policy/read/rego.ts'
-import { refusalOf } from '../../kit/errors.ts'
 import {
   blankReview,
   QUESTION_IDS,
@@ -9,7 +8,8 @@ import {
   type RuleReview,
   readFacts,
   rowOf,
-} from './review.ts'
+} from '../../../policy/rule-sets/review.ts'
+import { refusalOf } from '../../kit/errors.ts'
 
 const RULES = `package agent_policy
 
