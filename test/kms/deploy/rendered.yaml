@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   # Nodes can be drained: the other operators serve meanwhile. An operator that serves nobody does
   # not hold a node up either.
@@ -26,7 +26,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 data:
   operator.toml: |
     [operator]
@@ -65,7 +65,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     grafana_dashboard: "1"
 data:
   eigenx-tee-operator.json: |
@@ -92,7 +92,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   selector:
     app.kubernetes.io/name: eigenx-tee-operator
@@ -109,7 +109,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   replicas: 1
   serviceName: operator
@@ -124,7 +124,7 @@ spec:
       labels:
         app.kubernetes.io/name: eigenx-tee-operator
         app.kubernetes.io/instance: operator
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
       annotations:
         # A changed configuration restarts the pod.
         checksum/config: 6d4db60f5a17d7f1a994741d91d80afec71a734aa6765436dc62f899cd1330f2
@@ -199,7 +199,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   tls:
     - { hosts: [operator.example], secretName: eigenx-tee-tls }
@@ -219,7 +219,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   # Rules for Prometheus, by themselves or through the chart. docs/how-to/solve-operator-problems.md
   # tells what to do about each. The job of the operators must be called eigenx-tee-operator.
@@ -336,7 +336,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
 spec:
   # The job is called eigenx-tee-operator, as in alerts.yaml.
   jobLabel: app.kubernetes.io/name
