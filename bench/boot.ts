@@ -1,0 +1,83 @@
+/**
+ * Boot to mnemonic of the built helper with a pinned master public key, by the age and size of the
+ * operator set. Provider, operators and Attestation Agent are stand-ins.
+ * @module
+ */
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { prepareCliEntry } from '../helper/sim/bundle.ts'
+import { createCleanup } from '../helper/sim/cleanup.ts'
+import { startProgram } from '../helper/sim/program.ts'
+import { createClient } from '../sdk/client/client.ts'
+import { startMcl } from '../sdk/crypto/mcl.ts'
+import { initdataToml } from '../test/helper/kit.ts'
+import { createAgedLog, EPOCHS_A_YEAR } from '../test/kit/aged-log.ts'
+import { type PodNetwork, startPodNetwork } from '../test/kit/pod-network.ts'
+import type { Row } from './row.ts'
+
+const LATENCY_MS = 80
+/** The fastest boot counts: the search for an RSA key takes a random time. */
+const BOOTS = 7
+
+type Place = { cliPath: string; folder: string }
+type Networks = Record<'young' | 'old' | 'large', PodNetwork>
+
+export async function bootRows(): Promise<Row[]> {
+  await startMcl()
+  const cleanup = createCleanup()
+  const start = async (n: number, epoch: number): Promise<PodNetwork> => {
+    const network = await startPodNetwork(createAgedLog({ n }), epoch, LATENCY_MS)
+    cleanup.add(network.stop)
+    return network
+  }
+  try {
+    const folder = await mkdtemp(join(tmpdir(), 'eigenx-boot-'))
+    cleanup.add(() => rm(folder, { recursive: true, force: true }))
+    const place = { cliPath: await prepareCliEntry(cleanup), folder }
+    const networks = {
+      young: await start(4, 0),
+      old: await start(4, 5 * EPOCHS_A_YEAR),
+      large: await start(64, 5 * EPOCHS_A_YEAR),
+    }
+    return [...(await measure(place, networks, 'bootstrap_urls')), ...(await measure(place, networks, 'rpc_urls'))]
+  } finally {
+    await cleanup.run()
+  }
+}
+
+async function measure(place: Place, networks: Networks, mode: 'bootstrap_urls' | 'rpc_urls'): Promise<Row[]> {
+  const usesRpc = mode === 'rpc_urls'
+  const seconds = { young: Infinity, old: Infinity, large: Infinity }
+  for (let i = 0; i < BOOTS; i++)
+    for (const name of ['young', 'old', 'large'] as const) {
+      const { reset, toml, url } = networks[name]
+      reset()
+      seconds[name] = Math.min(seconds[name], await boot(place, toml(usesRpc ? undefined : [url])))
+    }
+  const { rpcMethods, rpcRoundTrips } = networks.large.seen
+  const rows: Row[] = [
+    { name: 'n=4 on day one', value: seconds.young, unit: 's', note: `${LATENCY_MS} ms a request, best of ${BOOTS}` },
+    { name: 'five years against day one', value: seconds.old / seconds.young, unit: 'times', budget: 1.2 },
+    { name: 'n=64 against n=4', value: seconds.large / seconds.old, unit: 'times', budget: 2 },
+    { name: 'RPC calls, n=64 at five years', value: rpcMethods.length, unit: 'calls', budget: usesRpc ? 8 : 0 },
+    { name: 'RPC round trips', value: rpcRoundTrips, unit: 'round trips', budget: usesRpc ? 4 : 0 },
+  ]
+  return rows.map((row) => ({ ...row, name: `boot to mnemonic with ${mode}: ${row.name}` }))
+}
+
+/** @returns Seconds from the start of the process to the mnemonic. */
+async function boot({ cliPath, folder }: Place, toml: string): Promise<number> {
+  const [initdata, socket] = [join(folder, 'initdata'), join(folder, 'socket')]
+  await writeFile(initdata, initdataToml(toml))
+  const startedMs = performance.now()
+  const args = [cliPath, 'helper', 'serve', '--initdata', initdata, '--socket', socket]
+  const helper = startProgram({ name: 'helper', command: process.execPath, args })
+  try {
+    await helper.waitFor((line) => line.includes('"socket"') || undefined, 30_000)
+    await createClient({ endpoint: socket }).getMnemonic()
+    return (performance.now() - startedMs) / 1000
+  } finally {
+    await helper.stop()
+  }
+}
