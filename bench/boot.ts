@@ -40,13 +40,20 @@ export async function bootRows(): Promise<Row[]> {
       old: await start(4, 5 * EPOCHS_A_YEAR),
       large: await start(64, 5 * EPOCHS_A_YEAR),
     }
-    return [...(await measure(place, networks, 'bootstrap_urls')), ...(await measure(place, networks, 'rpc_urls'))]
+    return [
+      ...(await measure(place, networks, 'bootstrap_urls')),
+      ...(await measure(place, networks, 'rpc_urls')),
+    ]
   } finally {
     await cleanup.run()
   }
 }
 
-async function measure(place: Place, networks: Networks, mode: 'bootstrap_urls' | 'rpc_urls'): Promise<Row[]> {
+async function measure(
+  place: Place,
+  networks: Networks,
+  mode: 'bootstrap_urls' | 'rpc_urls',
+): Promise<Row[]> {
   const usesRpc = mode === 'rpc_urls'
   const seconds = { young: Infinity, old: Infinity, large: Infinity }
   for (let i = 0; i < BOOTS; i++)
@@ -57,10 +64,25 @@ async function measure(place: Place, networks: Networks, mode: 'bootstrap_urls' 
     }
   const { rpcMethods, rpcRoundTrips } = networks.large.seen
   const rows: Row[] = [
-    { name: 'n=4 on day one', value: seconds.young, unit: 's', note: `${LATENCY_MS} ms a request, best of ${BOOTS}` },
-    { name: 'five years against day one', value: seconds.old / seconds.young, unit: 'times', budget: 1.2 },
+    {
+      name: 'n=4 on day one',
+      value: seconds.young,
+      unit: 's',
+      note: `${LATENCY_MS} ms a request, best of ${BOOTS}`,
+    },
+    {
+      name: 'five years against day one',
+      value: seconds.old / seconds.young,
+      unit: 'times',
+      budget: 1.2,
+    },
     { name: 'n=64 against n=4', value: seconds.large / seconds.old, unit: 'times', budget: 2 },
-    { name: 'RPC calls, n=64 at five years', value: rpcMethods.length, unit: 'calls', budget: usesRpc ? 8 : 0 },
+    {
+      name: 'RPC calls, n=64 at five years',
+      value: rpcMethods.length,
+      unit: 'calls',
+      budget: usesRpc ? 8 : 0,
+    },
     { name: 'RPC round trips', value: rpcRoundTrips, unit: 'round trips', budget: usesRpc ? 4 : 0 },
   ]
   return rows.map((row) => ({ ...row, name: `boot to mnemonic with ${mode}: ${row.name}` }))

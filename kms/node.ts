@@ -36,7 +36,7 @@ import { type KeyDeps, openKey } from './key.ts'
 import { listenForMetrics } from './telemetry/listen.ts'
 import { errorFields, type Log } from './telemetry/log.ts'
 import type { Metrics } from './telemetry/metrics.ts'
-import { type NodeStatus, reportStatus } from './telemetry/report.ts'
+import { type NodeStatus, reportStatus, troubleOf } from './telemetry/report.ts'
 import { createThreads } from './threads/threads.ts'
 import { startTokenService } from './tokens/start.ts'
 
@@ -224,6 +224,10 @@ export async function startOperator(
         log,
         now,
         status: statusNow,
+        operatorSet: () =>
+          troubleOf(status, config.chain.maxLagSeconds, now()) === undefined
+            ? membership.lastRead()
+            : undefined,
         peers,
         evidence,
         platforms,

@@ -123,7 +123,8 @@ export function createCheckpointPort(
 export function createMembershipPort(
   reader: ChainReader,
   contracts: OperatorContracts,
-): MembershipPort {
+): MembershipPort & { lastRead(): OperatorSet | undefined } {
+  let last: OperatorSet | undefined
   const known = new LruMap<Hash32, Promise<OperatorSet>>(2)
   return {
     current: async () => {
@@ -131,8 +132,10 @@ export function createMembershipPort(
       const set = known.get(block.hash) ?? readOperatorSet(reader, contracts, block)
       known.set(block.hash, set)
       set.catch(() => known.delete(block.hash))
-      return set
+      last = await set
+      return last
     },
+    lastRead: () => last,
     at: (block) => readOperatorSetAt(reader, contracts, block),
   }
 }

@@ -7,6 +7,7 @@ import { cors } from 'hono/cors'
 import { getPath } from 'hono/utils/url'
 import type { Address } from '../../sdk/chain/types.ts'
 import { DELEGATE_PATH, SESSION_PATH } from '../../sdk/wire/delegation.ts'
+import { VIEW_PATH } from '../../sdk/wire/view.ts'
 import type { AuditBook } from '../audit/book.ts'
 import { createDelegations, type PlatformKey } from '../authorize/delegation.ts'
 import type { DecisionDeps } from '../authorize/types.ts'
@@ -52,6 +53,7 @@ import {
   outputHandler,
   type V2Deps,
 } from './v2.ts'
+import { type ViewDeps, viewHandler } from './view.ts'
 
 export type KmsAppDeps = {
   operator: Address
@@ -64,6 +66,7 @@ export type KmsAppDeps = {
   status: () => StatusReport
   /** Absent until the epoch driver has started. */
   peers: () => PeerHandler | undefined
+  operatorSet?: ViewDeps['operatorSet']
   evidence?: V2Deps['evidence']
   /** Their keys, of which this operator has shares. */
   platforms?: readonly (PlatformKey & KeyRoutes)[]
@@ -165,6 +168,10 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     }),
   )
   app.all('/v2/info', guardRoute(read, OWN_GET, infoHandler(v2)))
+  app.all(
+    VIEW_PATH,
+    guardRoute(read, OWN_GET, viewHandler({ keys, operatorSet: deps.operatorSet })),
+  )
   app.all('/v2/output', guardRoute(read, OWN_GET, ofKey(allKeys, outputHandler)))
   app.all(`${PEER_PATHS.blob}/:hash`, guardRoute(read, OWN_GET, ofKey(allKeys, blobHandler)))
   app.all(PEER_PATHS.checkpoint, guardRoute(read, OWN_GET, ofKey(allKeys, checkpointHandler)))

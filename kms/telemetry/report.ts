@@ -199,7 +199,7 @@ function reportKey({ keys, epoch }: KeyFacts, nowMs: number): KeyReport {
 }
 
 /** Why the chain lets nobody have a key now: every grant asks it. */
-function troubleOf(
+export function troubleOf(
   { chain, chainFailure }: NodeStatus,
   maxLagSeconds: number,
   nowMs: number,

@@ -33,15 +33,27 @@ export type PodNetwork = {
 }
 
 /** @param delayMs - Latency of every request. */
-export async function startPodNetwork(log: AgedLog, epoch: number, delayMs = 0): Promise<PodNetwork> {
+export async function startPodNetwork(
+  log: AgedLog,
+  epoch: number,
+  delayMs = 0,
+): Promise<PodNetwork> {
   const chain = await startAgedChain(log, blockOfEpoch(epoch) + 170)
   const provider = chain.url
   const agent = await startAttestationAgent({ getEvidence: evidenceJson })
-  const { body: output, output: { activateAt: version } } = log.winner(epoch)
+  const {
+    body: output,
+    output: { activateAt: version },
+  } = log.winner(epoch)
   const freshnessBlock = blockAt(chain.final()).hash
-  const partials = new Map(log.members.map(({ address, share }) => [`${address}`, partialSign(share, APP_ID)]))
+  const partials = new Map(
+    log.members.map(({ address, share }) => [`${address}`, partialSign(share, APP_ID)]),
+  )
 
-  const refuse = (status: number, code: string): Reply => ({ status, body: JSON.stringify({ code }) })
+  const refuse = (status: number, code: string): Reply => ({
+    status,
+    body: JSON.stringify({ code }),
+  })
   const reply = (path: string, body: Uint8Array): Reply => {
     if (path.endsWith('/v2/view')) return { body: encodeView(network.view) }
     if (path.endsWith('/v2/output')) return { body: output }
@@ -52,7 +64,10 @@ export async function startPodNetwork(log: AgedLog, epoch: number, delayMs = 0):
     if (![0, version].includes(request.attestationTime)) return refuse(404, 'KEY_VERSION_NOT_FOUND')
     const answer = { encryptedEnv: '', publicEnv: '{"A":"genuine"}', version }
     const recipient = parseRsaPublicKeyPem(request.rsaPubkeyTmp)
-    const encryptedPartialSig = wrapPartial(recipient, { partial, answerHash: hashAnswer('', answer) })
+    const encryptedPartialSig = wrapPartial(recipient, {
+      partial,
+      answerHash: hashAnswer('', answer),
+    })
     return { body: encodeSecretsResponse({ ...answer, encryptedPartialSig }) }
   }
   const relay = async (body: string): Promise<Reply> => {
@@ -60,7 +75,10 @@ export async function startPodNetwork(log: AgedLog, epoch: number, delayMs = 0):
     // A call that arrives after a response has left may depend on it.
     const roundTrip = seen.rpcRoundTrips + 1
     seen.rpcMethods.push(JSON.parse(body).method)
-    const [response] = await Promise.all([fetch(provider, { method: 'POST', body }), sleep(delayMs)])
+    const [response] = await Promise.all([
+      fetch(provider, { method: 'POST', body }),
+      sleep(delayMs),
+    ])
     seen.rpcRoundTrips = Math.max(seen.rpcRoundTrips, roundTrip)
     return { body: await response.text() }
   }

@@ -1,8 +1,8 @@
 /** A pod with a pinned master public key, against bootstrap servers and operators that misbehave. */
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createEvidenceSource } from '../../../certs/agent/source.ts'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { type AppIdentity, obtainAppKey } from '../../../helper/identity/identity.ts'
-import { createEvidenceSource } from '../../../certs/agent/source.ts'
 import { obtainIdentity } from '../../../helper/identity/obtain.ts'
 import { createRequestKey } from '../../../helper/identity/request-key.ts'
 import { createQuorumMemory } from '../../../helper/quorum/ask.ts'
@@ -46,8 +46,11 @@ function bootVia(...servers: string[]): Promise<AppIdentity> {
   return boot(network.toml(servers.map((name) => `${network.url}/${name}`)))
 }
 
-const count = (suffix: string): number => network.seen.paths.filter((path) => path.endsWith(suffix)).length
-const viewWith = (change: Partial<OperatorView>): Reply => ({ body: encodeView({ ...network.view, ...change }) })
+const count = (suffix: string): number =>
+  network.seen.paths.filter((path) => path.endsWith(suffix)).length
+const viewWith = (change: Partial<OperatorView>): Reply => ({
+  body: encodeView({ ...network.view, ...change }),
+})
 const viewVia = (urlOf: (address: string) => string): Reply =>
   viewWith({ operators: log.members.map(({ address }) => ({ address, url: urlOf(address) })) })
 const forge = ({ body }: Reply): Reply => ({ body: String(body).replace('genuine', 'forged') })
@@ -63,21 +66,46 @@ describe('with bootstrap servers', () => {
   test.each<[string, Reply, string]>([
     ['is too old', { status: 404, body: '' }, 'OPERATOR_PROTOCOL'],
     ['is down', { status: 502, body: '' }, 'INTERNAL'],
-    ['redirects', { status: 302, headers: { location: '/good/v2/view' }, body: '' }, 'OPERATOR_PROTOCOL'],
+    [
+      'redirects',
+      { status: 302, headers: { location: '/good/v2/view' }, body: '' },
+      'OPERATOR_PROTOCOL',
+    ],
     ['sends no JSON', { body: '<html>' }, 'OPERATOR_SET_INVALID'],
     ['sends too much', { body: ' '.repeat(MAX_VIEW_BYTES + 1) }, 'INPUT_TOO_LARGE'],
     ['has another master public key', viewWith({ output: otherKey }), 'KEY_MISMATCH'],
-    ['reorders the public shares', viewWith({ output: log.winner(EPOCH, { publicShares: reordered }).body }), 'CANDIDATE_INVALID'],
-    ['invents a committee of one', viewWith({ output: oneMember }), 'does not fit its public share'],
+    [
+      'reorders the public shares',
+      viewWith({ output: log.winner(EPOCH, { publicShares: reordered }).body }),
+      'CANDIDATE_INVALID',
+    ],
+    [
+      'invents a committee of one',
+      viewWith({ output: oneMember }),
+      'does not fit its public share',
+    ],
     ['invents a block', viewWith({ freshnessBlock: `0x${'ab'.repeat(32)}` }), 'EVIDENCE_STALE'],
     ['has an expired output', viewWith({ output: log.winner(1).body }), 'KEY_VERSION_NOT_FOUND'],
-    ['leads all URLs to one operator', viewVia(() => network.view.operators[0]?.url ?? ''), '1 of 3 needed'],
-    ['alters every environment', viewVia((address) => `${network.url}/forge/${address}`), 'changed on its way'],
-    ['stalls with Retry-After', viewVia((address) => `${network.url}/stall/${address}`), 'OVERLOADED'],
+    [
+      'leads all URLs to one operator',
+      viewVia(() => network.view.operators[0]?.url ?? ''),
+      '1 of 3 needed',
+    ],
+    [
+      'alters every environment',
+      viewVia((address) => `${network.url}/forge/${address}`),
+      'changed on its way',
+    ],
+    [
+      'stalls with Retry-After',
+      viewVia((address) => `${network.url}/stall/${address}`),
+      'OVERLOADED',
+    ],
   ])('a server that %s is named, and the next one is used', async (_, view, reason) => {
     network.tamper = (path, honest) => {
       if (path.startsWith('/bad')) return view
-      if (path.startsWith('/stall')) return { status: 503, headers: { 'retry-after': '100' }, body: '' }
+      if (path.startsWith('/stall'))
+        return { status: 503, headers: { 'retry-after': '100' }, body: '' }
       return path.startsWith('/forge') ? forge(honest) : honest
     }
     const refusal = await bootVia('bad1', 'bad2').then(() => 'granted', JSON.stringify)
@@ -96,26 +124,40 @@ describe('with bootstrap servers', () => {
       signals.push(request.signal)
       return requestBytes({ ...request, timeoutMs: 3_600_000 })
     }
-    const view = await withBootstrapViews({ exchange, random: () => 0, hedgeMs: 5 }, config, async (view) => view)
+    const view = await withBootstrapViews(
+      { exchange, random: () => 0, hedgeMs: 5 },
+      config,
+      async (view) => view,
+    )
     expect([view.bootstrapServer, signals[0]?.aborted]).toEqual([network.url, true])
   })
 
   test('one altered response is replaced by those of the other operators', async () => {
-    network.tamper = (path, honest) => (path === `/${log.members[0]?.address}/secrets` ? forge(honest) : honest)
+    network.tamper = (path, honest) =>
+      path === `/${log.members[0]?.address}/secrets` ? forge(honest) : honest
     expect(await bootVia('a')).toMatchObject(GENUINE)
   })
 
   test('a refused pod asks each operator once, however many servers agree', async () => {
-    network.tamper = (path, honest) => (path.endsWith('/secrets') ? { status: 403, body: '' } : honest)
+    network.tamper = (path, honest) =>
+      path.endsWith('/secrets') ? { status: 403, body: '' } : honest
     await expect(bootVia('a', 'b', 'c')).rejects.toThrow('EVIDENCE_NOT_ALLOWED (4)')
     expect(count('/secrets')).toBe(4)
   })
 
-  test.each(['http://a.example', 'https://127.0.0.1:8006', 'https://localhost', 'file:///a'])('a remote server cannot send the helper to %s', async (url) => {
-    const exchange: HttpExchange = async () => ({ status: 200, body: utf8ToBytes(String(viewVia(() => url).body)) })
-    const config = parseEigenxToml(network.toml(['https://kms.example']))
-    await expect(withBootstrapViews({ exchange }, config, async () => 'asked')).rejects.toThrow('OPERATOR_SET_INVALID')
-  })
+  test.each(['http://a.example', 'https://127.0.0.1:8006', 'https://localhost', 'file:///a'])(
+    'a remote server cannot send the helper to %s',
+    async (url) => {
+      const exchange: HttpExchange = async () => ({
+        status: 200,
+        body: utf8ToBytes(String(viewVia(() => url).body)),
+      })
+      const config = parseEigenxToml(network.toml(['https://kms.example']))
+      await expect(withBootstrapViews({ exchange }, config, async () => 'asked')).rejects.toThrow(
+        'OPERATOR_SET_INVALID',
+      )
+    },
+  )
 })
 
 describe('with RPC providers', () => {
@@ -127,29 +169,46 @@ describe('with RPC providers', () => {
     expect(await boot(network.toml())).toMatchObject({ ...GENUINE, epoch: EPOCH })
     expect(await boot(aged.toml())).toMatchObject({ ...GENUINE, epoch: 5 * EPOCHS_A_YEAR })
     expect(aged.seen.rpcMethods).toEqual(network.seen.rpcMethods)
-    expect(aged.seen.rpcMethods).toEqual(['eth_chainId', 'eth_getBlockByNumber', 'eth_call', 'eth_call'])
+    expect(aged.seen.rpcMethods).toEqual([
+      'eth_chainId',
+      'eth_getBlockByNumber',
+      'eth_call',
+      'eth_call',
+    ])
   })
 
-  test.each([oneMember, otherKey, Uint8Array.of(1)])('one operator’s false output is outvoted (%#)', async (body) => {
-    network.tamper = (path, honest) => (path === `/${log.members[0]?.address}/v2/output` ? { body } : honest)
-    expect(await boot(network.toml())).toMatchObject({ ...GENUINE, threshold: 3 })
-    expect(network.seen.rpcMethods).not.toContain('eth_getLogs')
-  })
+  test.each([oneMember, otherKey, Uint8Array.of(1)])(
+    'one operator’s false output is outvoted (%#)',
+    async (body) => {
+      network.tamper = (path, honest) =>
+        path === `/${log.members[0]?.address}/v2/output` ? { body } : honest
+      expect(await boot(network.toml())).toMatchObject({ ...GENUINE, threshold: 3 })
+      expect(network.seen.rpcMethods).not.toContain('eth_getLogs')
+    },
+  )
 
   test('one operator cannot lower the threshold while the others are cut off', async () => {
     const registered = await createQuorumViewer(config)()
-    network.tamper = (path) => ({ status: path.includes(`${log.members[0]?.address}`) ? 200 : 502, body: oneMember })
+    network.tamper = (path) => ({
+      status: path.includes(`${log.members[0]?.address}`) ? 200 : 502,
+      body: oneMember,
+    })
     expect(await addPublicShares({ exchange: requestBytes }, config, registered)).toBeUndefined()
   })
 
   test('the environment that operators prove wins over the one from the providers', async () => {
-    const environment = { encryptedEnv: '', publicEnv: '{"A":"of the provider, or of a newer release"}' }
+    const environment = {
+      encryptedEnv: '',
+      publicEnv: '{"A":"of the provider, or of a newer release"}',
+    }
     const deps = {
       exchange: requestBytes,
       evidence: createEvidenceSource(config.attestation),
       viewQuorum: async () => ({ ...(await createQuorumViewer(config)()), environment }),
       createKey: () => key,
     }
-    expect(await obtainAppKey(deps, { config, initdata: makeInitdata(network.toml()) })).toMatchObject(GENUINE)
+    expect(
+      await obtainAppKey(deps, { config, initdata: makeInitdata(network.toml()) }),
+    ).toMatchObject(GENUINE)
   })
 })
