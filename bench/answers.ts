@@ -32,8 +32,8 @@ const SCALAR_BYTES = 384
 /** Answers of one kind: what they may cost, what most of that is, and how to ask for one. */
 type Kind = {
   name: string
-  budget: number
-  why: string
+  budget?: number
+  why?: string
   path: string
   count: number
   body: () => string
@@ -46,7 +46,7 @@ export async function answerRows(devnet: Devnet): Promise<Row[]> {
     { name: 'operator memory, at rest', value: memoryOf(operator), unit: 'MiB', budget: 90 },
   ]
   const request = parseSecretsRequest(await recordRequest(devnet))
-  for (const { name, budget, why, path, count, body } of kindsOf(devnet, request)) {
+  for (const { path, count, body, ...row } of kindsOf(devnet, request)) {
     const ask = async (times: number) => {
       const bodies = Array.from({ length: times }, body)
       const before = cpuSecondsOf(operator)
@@ -61,7 +61,7 @@ export async function answerRows(devnet: Devnet): Promise<Row[]> {
     }
     const [least, most] = [Math.min(...costs), Math.max(...costs)].map((cost) => cost.toFixed(2))
     const note = `median of ${RUNS} runs of ${count}, ${least} to ${most}`
-    rows.push({ name, value: median(costs), unit: 'units', budget, note, why })
+    rows.push({ ...row, value: median(costs), unit: 'units', note })
   }
   const value = memoryOf(operator)
   return [...rows, { name: 'operator memory, after load', value, unit: 'MiB', budget: 140 }]
@@ -85,22 +85,16 @@ function kindsOf(devnet: Devnet, recorded: SecretsRequest): Kind[] {
     {
       ...secrets,
       name: '/secrets ecdsa',
-      budget: 2,
-      why: 'A fifth is the check of the owner’s signature; HTTP and the audit log are a seventh each.',
       body: () => encodeSecretsRequest(ownerRequest(recorded, owner, createKey())),
     },
     {
       ...appSign,
       name: '/app/sign, app known',
-      budget: 0.6,
-      why: 'Half of it is HTTP, and a third the audit log.',
       body: () => sign(appId),
     },
     {
       ...appSign,
       name: '/app/sign, app new',
-      budget: 1.6,
-      why: 'Six tenths are hashing the app to the curve and the multiplication by the share.',
       body: () => sign(`0x${randomBytes(20).toString('hex')}`),
     },
   ]

@@ -12,6 +12,8 @@ import { decryptWithAppKey, encryptForApp } from '../sdk/crypto/ibe.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
 import { recombine } from '../sdk/crypto/recombine.ts'
 import { sharingOver } from '../sdk/crypto/shamir.ts'
+import { bn254PublicKey, signBn254, verifyBn254 } from '../sdk/protocol/bn254.ts'
+import { startBn254 } from '../sdk/protocol/bn254-mcl.ts'
 import { measureUnits, type Row } from './row.ts'
 
 const { evaluatePolynomial, randomPolynomial } = sharingOver(blsGroup)
@@ -22,7 +24,18 @@ const PAYLOAD_BYTES = 1024
 export async function cryptoRows(): Promise<Row[]> {
   // Operators and helpers compute with it, browsers do not.
   await startMcl()
-  return [...[4, 30].flatMap(recombineRows), ...ibeRows(), ...partialRows()]
+  return [...[4, 30].flatMap(recombineRows), ...ibeRows(), ...partialRows(), await bn254Row()]
+}
+
+async function bn254Row(): Promise<Row> {
+  const secret = new Uint8Array(32).fill(2)
+  const digest = new Uint8Array(32).fill(3)
+  const [key, signature] = [bn254PublicKey(secret), signBn254(secret, digest)]
+  const verify = (): boolean => verifyBn254(key, digest, signature)
+  const without = measureUnits(verify, { runs: 5, warmups: 3 })
+  await startBn254()
+  const note = `${without.toFixed(0)} without mcl`
+  return { name: 'BN254 signature verification', value: measureUnits(verify), unit: 'units', note }
 }
 
 function partialRows(): Row[] {

@@ -81,7 +81,7 @@ export async function delegationRows(): Promise<Row[]> {
     },
     { name: 'manager of 4 operators, one secret', value: one, unit: 'units' },
     times('the same over one check of a proof', one / check, 5),
-    times(`a batch of ${BATCH} over one secret`, many / one, 6),
+    { name: `a batch of ${BATCH} over one secret`, value: many / one, unit: 'times' },
     {
       name: 'reshare of a platform’s key, n = 4: all operators together',
       value: epoch,

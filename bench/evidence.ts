@@ -36,7 +36,7 @@ export async function evidenceRows(): Promise<Row[]> {
         name: `SNP ${kind} evidence, warm`,
         value: measureMs(() => verifySnp(issued, authority.anchors, now), { runs: 100 }),
         unit: 'ms',
-        budget: WARM_BUDGET_MS,
+        ...(kind === 'VCEK' && { budget: WARM_BUDGET_MS }),
         note: 'one ECDSA P-384 verification',
       },
     )

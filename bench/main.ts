@@ -14,6 +14,7 @@ import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
 import { herdModelRows, herdRows } from './herd.ts'
+import { logRows } from './log.ts'
 import { overloadRows } from './overload.ts'
 import { measureUnit, type Row } from './row.ts'
 import { startRows } from './start.ts'
@@ -30,6 +31,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   tdx: tdxRows,
   'herd-model': herdModelRows,
   epoch: epochRows,
+  log: logRows,
   start: inDevnet(FOUR, startRows),
   herd: inDevnet(FOUR, herdRows),
   overload: inDevnet(FOUR, overloadRows),

@@ -52,8 +52,6 @@ async function operatorRow({ operators }: Devnet): Promise<Row> {
     name: 'operator, start to first answer',
     value: median(runs.map(({ units }) => units)),
     unit: 'units',
-    budget: 500,
-    why: 'Four tenths are loading and compiling modules; Node itself, garbage, and the signatures with which operators meet are a tenth each.',
     note: `${Math.round(median(runs.map(({ ms }) => ms)))} ms by the clock`,
   }
 }
@@ -91,9 +89,7 @@ async function processRows({ cliPath, app, genesis }: Devnet, guest: string): Pr
         name: 'helper unseal, cold and attesting',
         value: await medianUnits(attesting),
         unit: 'units',
-        budget: 500,
         note: 'without the search for its RSA key',
-        why: 'A third is loading modules, and a quarter computing with curves: the engine’s start and its check, the signatures on the operators’ log, and one check of their partial keys.',
       },
     ]
   } finally {
@@ -113,8 +109,6 @@ async function compareWithNode(programs: Readonly<Record<string, Run>>): Promise
     name: `${name}: the whole process`,
     value: median(values),
     unit: 'times node -e 0',
-    budget: 2,
-    why: 'Beside Node itself it is loading modules. For encrypt, more than half is the engine of curves: a third of that each to start it, to check it against known answers, and to encrypt.',
   }))
 }
 

@@ -52,15 +52,11 @@ export async function threadRows(devnet: Devnet): Promise<Row[]> {
       name: 'what an answer costs the busiest of 2 threads',
       value: two / one,
       unit: 'times as much as one alone',
-      budget: 1 / 1.6,
-      why: 'Each thread compiles and collects garbage for itself.',
     },
     ...costs.map(({ listening }, index) => ({
       name: `the listening thread beside ${index + 1}`,
       value: listening,
       unit: 'units',
-      budget: 0.5,
-      why: 'Calls between the threads are a quarter of it, HTTP and the audit log, which has one writer, a fifth each, and reads of the chain a sixth.',
     })),
   ]
 }

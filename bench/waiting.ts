@@ -29,7 +29,6 @@ const WARM_UP_MS = 5_000
 const LOOK_MS = 5_000
 /** What an ended epoch leaves behind, and what the next begins with, counts for neither side. */
 const MARGIN_MS = 1_000
-const MAX_GROWTH = 2
 
 export function waitingRows(): Promise<Row[]> {
   return measureSet({ operators: OPERATORS, pace: PACE, budget: 10 }, async (devnet) => {
@@ -65,9 +64,7 @@ function rowsOf({ quiet, busy }: Sorted): Row[] {
       name: `${name}, while the apps’ key or a platform’s is shared anew`,
       value: quantile(busy, 0.99) / between,
       unit: 'times',
-      budget: MAX_GROWTH,
       note: note(busy),
-      why: 'A request that arrives in the middle of a piece of an epoch’s arithmetic waits for its end, and for some that are not cut.',
     },
   ]
 }

@@ -1,0 +1,100 @@
+/**
+ * RPC calls of those who follow the EpochLog, counted by a provider on loopback that plays five
+ * years of Ethereum. The followers are the production code; the clock is simulated.
+ * @module
+ */
+import { BALANCE_POLLS, VOUCH_MS } from '../kms/node.ts'
+import { startMcl } from '../sdk/crypto/mcl.ts'
+import { NO_OUTPUT } from '../sdk/protocol/terms.ts'
+import { type AgedChain, startAgedChain } from '../test/kit/aged-chain.ts'
+import { followAsClient, openFollower, POLL_MS } from '../test/kit/aged-follower.ts'
+import { blockOfEpoch, createAgedLog, EPOCHS_A_YEAR, epochAt } from '../test/kit/aged-log.ts'
+import type { Row } from './row.ts'
+
+const FIVE_YEARS = 5 * EPOCHS_A_YEAR
+const DAY_MS = 86_400_000
+/** Two epochs, after one finality step in which the operator learns the chain's rhythm. */
+const IDLE_POLLS = { warmup: 64, counted: 740 }
+
+type Scenario = Partial<AgedChain> & { epoch?: number; n?: number }
+
+export async function logRows(): Promise<Row[]> {
+  await startMcl()
+  const pruned = { isArchive: false }
+  const body = new Uint8Array(65_536)
+  const junk = Array.from({ length: 1024 }, (_, i) => ({
+    block: blockOfEpoch(10) + 1 + (i >> 5),
+    epoch: 11,
+    hash: NO_OUTPUT,
+    body,
+  }))
+  const calls = async (name: string, scenario: Scenario, follow: typeof join): Promise<Row> => ({
+    name,
+    value: await measure(scenario, follow),
+    unit: 'RPC calls',
+    budget: 500,
+  })
+  return [
+    await calls('joining operator, first day, no archive node', { ...pruned, epoch: 10 }, join),
+    await calls('joining operator, five years, no archive node', pruned, join),
+    await calls(
+      'joining operator, five years, n = 64, no Multicall3',
+      { ...pruned, n: 64, hasMulticall: false },
+      join,
+    ),
+    await calls('unpinned pod, five years', {}, boot),
+    await calls('unpinned pod after 64 MiB of junk', { epoch: 10, junk }, boot),
+    await calls(
+      'operator that replays 64 MiB of junk',
+      { epoch: 10, junk, endorsing: undefined },
+      join,
+    ),
+    {
+      name: 'idle operator, per RPC provider',
+      value: await measure(pruned, idle),
+      unit: 'RPC calls a day',
+      budget: 15_000,
+      note: 'scaled from two epochs, without its own transactions',
+    },
+  ]
+}
+
+async function measure(
+  { epoch = FIVE_YEARS, n = 4, ...settings }: Scenario,
+  follow: (chain: AgedChain) => Promise<number>,
+): Promise<number> {
+  const chain = await startAgedChain(createAgedLog({ n }), blockOfEpoch(epoch) + 170)
+  return follow(Object.assign(chain, settings)).finally(chain.stop)
+}
+
+/** @returns The calls so far. @throws Error unless the follower has reached the newest epoch. */
+function callsToReach(chain: AgedChain, epoch: number | undefined): number {
+  if (epoch !== epochAt(chain.latest()))
+    throw new Error('the follower did not reach the newest epoch')
+  return chain.calls
+}
+
+async function join(chain: AgedChain): Promise<number> {
+  const { node } = await openFollower(chain)
+  await node.tick()
+  return callsToReach(chain, node.status().latest?.epoch)
+}
+
+async function boot(chain: AgedChain): Promise<number> {
+  return callsToReach(chain, (await followAsClient(chain)).log.winners.at(-1)?.output.epoch)
+}
+
+async function idle(chain: AgedChain): Promise<number> {
+  const { node, membership, poster } = await openFollower(chain)
+  for (let poll = -IDLE_POLLS.warmup; poll < IDLE_POLLS.counted; poll++) {
+    if (poll === 0) chain.calls = 0
+    await node.tick()
+    // The two other periodic readers of `kms serve`: the audit log and the balance check.
+    if (poll % (VOUCH_MS / POLL_MS) === 0) await membership.current()
+    if (poll % BALANCE_POLLS === 0) await poster.readMoney()
+    chain.now += POLL_MS
+  }
+  return (
+    (callsToReach(chain, node.status().latest?.epoch) * DAY_MS) / (IDLE_POLLS.counted * POLL_MS)
+  )
+}
