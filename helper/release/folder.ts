@@ -33,6 +33,13 @@ const ReleaseJson = z.strictObject({
 })
 export type ReleaseJson = z.infer<typeof ReleaseJson>
 
+/** As commit 6951a60 wrote it. Its containerPolicy repeats what the initdata pin covers. */
+const FirstReleaseJson = ReleaseJson.pick({ imageDigest: true, publicEnv: true })
+  .extend({ containerPolicy: z.strictObject({ args: z.unknown(), env: z.unknown() }) })
+  .transform(
+    ({ imageDigest, publicEnv }): ReleaseJson => ({ imageDigest, registry: '', publicEnv }),
+  )
+
 export type ReleaseFolder = {
   config: EigenxConfig
   content: ReleaseContent
@@ -55,7 +62,7 @@ export async function readEigenxToml(io: Io, path: string): Promise<string> {
 export async function readReleaseJson(io: Io, folder: string): Promise<ReleaseJson | undefined> {
   const path = join(folder, 'release.json')
   const text = await readIfThere(io, path, RELEASE_FILE)
-  const { data } = ReleaseJson.safeParse(tryJson(text ?? ''))
+  const { data } = ReleaseJson.or(FirstReleaseJson).safeParse(tryJson(text ?? ''))
   if (text === undefined || data !== undefined) return data
   throw new UsageError(`${path} is not as it was written: repair it, since it may hold pins`)
 }

@@ -16,7 +16,7 @@ export type OutputV1 = TermsV1 & Omit<Output, keyof Terms>
 export type CertifiedV1 = Certificate & { output: OutputV1 }
 
 /** The second byte of a certified output, in every codec version. */
-export const CERTIFIED_KIND = 8
+const CERTIFIED_KIND = 8
 
 const { address, hash, signature, u64 } = field
 const point = field.bytes(96)

@@ -10,21 +10,10 @@
 import { lowerHex } from '../../sdk/bytes.ts'
 import type { Address, OperatorSet } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
-import { messageKind } from '../../sdk/protocol/codec.ts'
 import { MAX_CONFIG_AGE_SECONDS } from '../../sdk/protocol/log.ts'
 import type { Domain, LogEntry } from '../../sdk/protocol/types.ts'
 import type { MembershipPort } from '../epoch/ports.ts'
-import {
-  CERTIFIED_KIND,
-  type OutputV1,
-  outputHashV1,
-  parseCertifiedV1,
-  signersV1,
-} from './codec-v1.ts'
-
-export function isOfOtherCodec({ body }: LogEntry): boolean {
-  return body[0] !== 0 && body[1] === CERTIFIED_KIND && messageKind(body) === undefined
-}
+import { type OutputV1, outputHashV1, parseCertifiedV1, signersV1 } from './codec-v1.ts'
 
 /**
  * @param current - The operator set now. Its keys usually suffice, so no archive node is needed.
@@ -54,9 +43,12 @@ export async function certifiedOutputV1(
   return then !== undefined && vouches(then) ? output : undefined
 }
 
+/** @param entry - A certified output of another codec version than this release's. */
 export function isNewerEntryOfOperator({ operators }: OperatorSet, entry: LogEntry): boolean {
   const accounts = operators.flatMap(({ address, signingKey }): Address[] =>
     signingKey.curve === 'ecdsa' ? [address, signingKey.address] : [address],
   )
-  return entry.body[0] !== 1 && accounts.some((one) => lowerHex(one) === lowerHex(entry.poster))
+  return (
+    (entry.body[0] ?? 0) > 1 && accounts.some((one) => lowerHex(one) === lowerHex(entry.poster))
+  )
 }

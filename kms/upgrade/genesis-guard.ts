@@ -8,11 +8,12 @@
  */
 import type { Hash32 } from '../../sdk/chain/types.ts'
 import { blsGroup } from '../../sdk/crypto/group.ts'
+import { isCertifiedInOtherVersion } from '../../sdk/protocol/codec.ts'
 import { importRoot } from '../../sdk/protocol/terms.ts'
 import type { LogEntry } from '../../sdk/protocol/types.ts'
 import { type ImportedShare, importedShareWrite } from '../epoch/import/share.ts'
 import type { EpochDeps } from '../epoch/memory/commit.ts'
-import { certifiedOutputV1, isNewerEntryOfOperator, isOfOtherCodec } from './existing-key.ts'
+import { certifiedOutputV1, isNewerEntryOfOperator } from './existing-key.ts'
 import { matchShareV1, retainedShareName } from './shares-v1.ts'
 
 /** What the first epoch must follow, and this operator's share of it. */
@@ -37,7 +38,9 @@ export function createGenesisGuard(
   }
   return async (entries) => {
     // The sort is stable: of two entries of one epoch, the first in the log won.
-    const others = entries.filter(isOfOtherCodec).sort((a, b) => b.epoch - a.epoch)
+    const others = entries
+      .filter(({ body }) => isCertifiedInOtherVersion(body))
+      .sort((a, b) => b.epoch - a.epoch)
     if (others.length === 0) return
     const current = await deps.membership.current()
     const retained = new Set((await deps.store.secretNames('imported-share')).map(({ id }) => id))
