@@ -1,0 +1,107 @@
+/** A rolling upgrade from 30861f9, which is built from git history with its own dependencies. */
+import { execFile } from 'node:child_process'
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { prepareCliEntry } from '../../helper/sim/bundle.ts'
+import { createCleanup } from '../../helper/sim/cleanup.ts'
+import type { Initdata } from '../../policy/index.ts'
+import { type Fixture, openFixture } from '../kit/releases.ts'
+import { type RecordedSet, resumeSet } from './recorded-set.ts'
+
+const RELEASE = '30861f9'
+const TIMEOUT_MS = 400_000
+
+/** Needs a clone with history. @returns The path of the release's program. */
+async function buildRelease(cwd: string): Promise<string> {
+  const run = promisify(execFile)
+  const root = fileURLToPath(new URL('../..', import.meta.url))
+  mkdirSync(cwd)
+  await run('git', ['archive', '--output', join(cwd, 'source.tar'), RELEASE], { cwd: root })
+  await run('tar', ['-xf', 'source.tar'], { cwd })
+  await run('npm', ['ci', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit'], {
+    cwd,
+  })
+  await run(process.execPath, ['--import', 'tsx', 'helper/sim/build.ts', 'cli'], { cwd })
+  return join(cwd, 'dist/helper/cli/main.js')
+}
+
+const cleanup = createCleanup()
+let fixture: Fixture
+let set: RecordedSet
+let previous: string
+let current: string
+let initdata: Initdata
+beforeAll(async () => {
+  fixture = openFixture(RELEASE, true)
+  cleanup.add(async () => fixture.remove())
+  ;[previous, current] = await Promise.all([
+    buildRelease(fixture.path('checkout')),
+    prepareCliEntry(cleanup),
+  ])
+  set = await resumeSet(fixture, cleanup)
+  initdata = await set.release(previous)
+}, TIMEOUT_MS)
+afterAll(() => cleanup.run())
+
+async function expectBothHelpersServed(): Promise<void> {
+  for (const helper of [previous, current])
+    expect(await set.mnemonic(helper, initdata)).toBe(fixture.expected.mnemonic)
+}
+
+const RESHARING = { epoch: { reshare_seconds: 10 } }
+
+test(
+  'old operators serve old and new helpers',
+  async () => {
+    await Promise.all(set.operators.map((operator) => operator.start(previous, RESHARING)))
+    await set.converge()
+    await expectBothHelpersServed()
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'two old and two new operators reshare, and serve both helpers',
+  async () => {
+    // The threshold is three, so every output and every key needs both releases.
+    for (const operator of set.operators.slice(0, 2)) await operator.start(current, RESHARING)
+    const before = (await set.converge()).epoch ?? 0
+    // The next epoch may have been certified before the upgrade.
+    await set.converge(({ epoch }) => expect(epoch).toBeGreaterThan(before + 1))
+    await expectBothHelpersServed()
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'new operators serve both helpers',
+  async () => {
+    for (const operator of set.operators.slice(2)) await operator.start(current)
+    await set.converge()
+    await expectBothHelpersServed()
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'a release folder of the old version is prepared again, and the app keeps its mnemonic',
+  async () => {
+    expect(await set.mnemonic(current, await set.release(current))).toBe(fixture.expected.mnemonic)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'an operator rolls back on the store that the new release wrote',
+  async () => {
+    await set.operators[0].start(previous)
+    expect(await set.converge()).toMatchObject({
+      shareHeld: true,
+      platforms: [{ shareHeld: true }],
+    })
+  },
+  TIMEOUT_MS,
+)
