@@ -1,22 +1,24 @@
 /**
  * Where the epoch log is. The contract has neither owner nor settings, and holds the logs of many
- * operator sets. It is deployed through the proxy that is on every chain, so its address follows
+ * operator sets. It is deployed through the proxy that most chains have, so its address follows
  * from its code: whoever deploys it first does so for all.
  *
  * Source: EIP-1014 (CREATE2); the deterministic deployment proxy,
  * https://github.com/Arachnid/deterministic-deployment-proxy.
  * @module
  */
-import { getCreate2Address } from 'viem'
+import { getCreate2Address, toFunctionSelector } from 'viem'
 import { type Hex, lowerHex } from '../../sdk/bytes.ts'
 import { epochLogAbi } from '../../sdk/chain/abi/epoch-log.ts'
 import { contractAt } from '../../sdk/chain/contract.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import type { Address } from '../../sdk/chain/types.ts'
+import { EigenxError } from '../../sdk/errors.ts'
 import compiled from '../contracts/artifacts.json' with { type: 'json' }
 import type { Transaction } from './poster.ts'
 
 const PROXY: Address = '0x4e59b44847b379578588920ca78fbf26c0b4956c'
+const ARB_SYS: Address = '0x0000000000000000000000000000000000000064'
 const SALT: Hex = `0x${'00'.repeat(32)}`
 const bytecode = compiled.EpochLog.bytecode as Hex
 
@@ -32,4 +34,47 @@ export async function demandEpochLog(
   const block = await reader.latestBlock()
   const ask = contractAt(reader, { contract: 'EpochLog', address, abi: epochLogAbi, block })
   await ask('heads', [SALT])
+}
+
+/**
+ * The EpochLog links its posts by `block.number`. On Arbitrum that is the parent chain's number,
+ * under which JSON-RPC finds no post.
+ * @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED on a chain that has the ArbSys precompile
+ */
+export async function demandSupportedChain(
+  reader: Pick<ChainReader, 'call' | 'latestBlock'>,
+): Promise<void> {
+  const block = await reader.latestBlock()
+  const answer = await reader.call({
+    to: ARB_SYS,
+    data: toFunctionSelector('arbBlockNumber()'),
+    block,
+  })
+  if (answer.kind === 'revert' || answer.value === '0x') return
+  throw new EigenxError(
+    'CONTRACT_UNEXPECTED',
+    'The EpochLog does not work on Arbitrum chains: block.number differs from the block number in JSON-RPC.',
+    { contract: 'EpochLog', call: 'block.number' },
+    { hint: 'Use another chain in [chain]. A [[delegation]] contract may still be on Arbitrum.' },
+  )
+}
+
+/**
+ * Simulates the deployment, because a transaction to an address without code succeeds.
+ * @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED
+ */
+export async function demandDeploymentProxy(
+  reader: Pick<ChainReader, 'call' | 'latestBlock'>,
+): Promise<void> {
+  const answer = await reader.call({ ...deployment, block: await reader.latestBlock() })
+  // The transaction itself reports a revert.
+  if (answer.kind === 'revert' || answer.value === EPOCH_LOG) return
+  throw new EigenxError(
+    'CONTRACT_UNEXPECTED',
+    `This chain has no deterministic deployment proxy at ${PROXY}.`,
+    { contract: 'deployment proxy', call: 'CREATE2' },
+    {
+      hint: 'Deploy it first (https://github.com/Arachnid/deterministic-deployment-proxy), or deploy EpochLog.sol yourself and set contracts.epoch_log.',
+    },
+  )
 }

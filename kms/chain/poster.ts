@@ -20,8 +20,10 @@ import {
   createProvider,
   type Provider,
   parseQuantity,
+  RATE_LIMITED,
   type Refusal,
 } from '../../sdk/chain/provider.ts'
+import { describeRevert } from '../../sdk/chain/revert.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { type Answers, askAll, isDecided, type Rule } from './ask.ts'
@@ -220,12 +222,21 @@ async function estimateGas(
   const answers = await askAll(context, 'eth_estimateGas', [call], exactNumbersOf(context))
   if (answers.filter((answer) => answer.kind === 'revert').length >= context.quorum) {
     if (context.now() >= caughtUpAt || context.signal.aborted)
-      throw failed(what, 'the contract refuses it')
+      throw failed(what, `the contract refuses it${reasonOf(context, answers)}`)
     await sleep(context.pollMs, undefined, { signal: context.signal }).catch(() => undefined)
     return estimateGas(context, call, what, caughtUpAt)
   }
   if (countRefusals(answers, 'no-funds') >= context.quorum) throw failed(what, cannotPay(context))
   return mustBe(honestOf(context, answers), context, answers, what)
+}
+
+/** The revert reason, where more providers give it than may lie. */
+function reasonOf({ providers, quorum }: Context, answers: Answers): string {
+  const given = answers.flatMap((answer) => (answer?.kind === 'revert' ? (answer.data ?? []) : []))
+  const data = given.find(
+    (one) => given.filter((other) => other === one).length > providers.length - quorum,
+  )
+  return data === undefined ? '' : `: ${describeRevert(data)}`
 }
 
 async function readFees(context: Context, what: string): Promise<Fees> {
@@ -400,9 +411,12 @@ function mustBe(
   what: string,
 ): bigint {
   if (median !== undefined) return median
+  const isLimited = answers.some(
+    (answer) => answer.kind === 'fault' && answer.fault === RATE_LIMITED,
+  )
   throw new EigenxError(
     'CHAIN_UNAVAILABLE',
-    `Too few chain providers answered while ${what} was prepared`,
+    `Too few chain providers answered while ${what} was prepared${isLimited ? ` (${RATE_LIMITED})` : ''}`,
     { needed: quorum, got: quantitiesOf(answers).length },
   )
 }

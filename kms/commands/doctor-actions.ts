@@ -1,8 +1,15 @@
 /** What `kms doctor` and `kms deploy-log` do. Loaded only when one of them runs. @module */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
-import { demandEpochLog, deployment, EPOCH_LOG } from '../chain/log-contract.ts'
+import {
+  demandDeploymentProxy,
+  demandEpochLog,
+  demandSupportedChain,
+  deployment,
+  EPOCH_LOG,
+} from '../chain/log-contract.ts'
 import { describeMoney, ether, isLow, moneyOf } from '../chain/money.ts'
 import { createPoster } from '../chain/poster.ts'
 import { loadKmsConfig } from '../config/load.ts'
@@ -36,6 +43,10 @@ async function checkWay(deps: OrderDeps, config: KmsConfig, keys: OperatorKeys):
     deps.reader.latestBlock(),
   )
   if (!chain.done) return [chain]
+  const supported = await attempt('the chain can host the epoch log', () =>
+    demandSupportedChain(deps.reader),
+  )
+  if (!supported.done) return [chain, supported]
   const log = await attempt(`the epoch log is at ${epochLog}`, () =>
     demandEpochLog(deps.reader, epochLog),
   )
@@ -96,8 +107,10 @@ export async function deployLog(configFile: string): Promise<string> {
   const config = await loadKmsConfig(configFile)
   const { account } = await readOperatorKeys(config.operator)
   return withChain(config, async ({ reader }) => {
+    await demandSupportedChain(reader)
     const isThere = async () => (await attempt('', () => demandEpochLog(reader, EPOCH_LOG))).done
     if (await isThere()) return `The epoch log of this chain is at ${EPOCH_LOG} already.`
+    await demandDeploymentProxy(reader)
     const poster = createPoster({ ...config.chain, account })
     try {
       await poster.send(deployment, 'the epoch log')
@@ -107,6 +120,9 @@ export async function deployLog(configFile: string): Promise<string> {
     } finally {
       poster.close()
     }
+    // A load-balanced provider may show the receipt some seconds before the new state.
+    for (let seconds = 0; seconds < 12 && !(await isThere()); seconds++) await sleep(1000)
+    await demandEpochLog(reader, EPOCH_LOG)
     return `The epoch log of this chain is at ${EPOCH_LOG}.`
   })
 }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { randomBytes } from '@noble/hashes/utils.js'
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { encodeSnpRoots } from '../../certs/amd/anchors.ts'
 import { encodeTdxRoots } from '../../certs/intel/anchors.ts'
 import { encodeTdxCollateral } from '../../certs/intel/collateral-bundle.ts'
@@ -27,10 +27,12 @@ import { showStatus } from '../../kms/commands/status-actions.ts'
 import { loadKmsConfig } from '../../kms/config/load.ts'
 import { parseSplitKey } from '../../kms/epoch/import/split-key.ts'
 import { type RunningOperator, startOperator } from '../../kms/node.ts'
-import { keyQuery } from '../../kms/peer/transport.ts'
+import { createPeerTransport, keyQuery } from '../../kms/peer/transport.ts'
 import { createStoreKey } from '../../kms/store/key-file.ts'
 import { createLog } from '../../kms/telemetry/log.ts'
 import { bytesToHex, type Hex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
+import { followLog } from '../../sdk/chain/follow-log.ts'
+import { readOperatorSet } from '../../sdk/chain/operators.ts'
 import { createChainReader } from '../../sdk/chain/reader.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
@@ -42,6 +44,7 @@ import {
   decryptDelegated,
   encryptForKey,
 } from '../../sdk/delegation.ts'
+import { collectCheckpoint } from '../../sdk/protocol/checkpoint-quorum.ts'
 import { parseCertifiedBody } from '../../sdk/protocol/output.ts'
 import type { Output } from '../../sdk/protocol/types.ts'
 import {
@@ -483,6 +486,41 @@ describe('four operators', () => {
     }
     manager.stop()
     expect(await askAll(N)).toHaveLength(N)
+  })
+
+  it('endorse checkpoints of both keys that equal a replay of the log', async () => {
+    await platformKey()
+    const { chainId, epochLog, avs, operatorSetId, platform: contract } = devnet
+    const apps = { chainId, epochLog, avs, operatorSetId }
+    const reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId })
+    for (const domain of [apps, { ...apps, delegation: { chainId, contract } }]) {
+      const compare = async (): Promise<void> => {
+        const today = await readOperatorSet(reader, devnet)
+        const offline = {
+          ...today,
+          operators: today.operators.map((one) => ({ ...one, socket: '' })),
+        }
+        const { log } = await followLog({
+          reader,
+          domain,
+          contracts: devnet,
+          today: offline,
+          memory: {},
+        })
+        const checkpoint = await collectCheckpoint({
+          domain,
+          peers: today.operators,
+          fetch: createPeerTransport({ timeoutMs: 10_000, domain }).fetchCheckpoint,
+          isTrusted: ({ hash }) => log.winners.some((winner) => winner.hash === hash),
+          final: today.block,
+          blockAt: reader.blockByNumber,
+        })
+        expect(checkpoint?.log).toEqual({ ...log, winners: log.winners.slice(-1) })
+      }
+      // Operators reach a final block at different moments.
+      await vi.waitFor(compare, { timeout: 30_000, interval: 500 })
+    }
+    reader.close()
   })
 
   it('have their key put into the platform’s contract, and are held against it', async () => {

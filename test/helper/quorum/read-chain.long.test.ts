@@ -1,3 +1,6 @@
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { encodeFunctionData } from 'viem'
 import { privateKeyToAccount } from 'viem/accounts'
@@ -44,14 +47,20 @@ const operators: readonly Operator[] = [4, 5, 6, 7]
   .sort((a, b) => compareBytes(parseHex(a.address) ?? a.key, parseHex(b.address) ?? b.key))
 const secret = randomScalar()
 
+/** Operators that serve no usable output or checkpoint, so the log decides, also with a pin. */
+const unhelpful = createServer((_, response) => response.end('nothing'))
+let operatorsUrl: string
 let anvil: Anvil
 let devnet: Devnet
 let domain: Domain
 
 beforeAll(async () => {
   anvil = await startAnvil()
+  await once(unhelpful.listen(0, '127.0.0.1'), 'listening')
+  operatorsUrl = `http://127.0.0.1:${(unhelpful.address() as AddressInfo).port}`
 })
 afterAll(async () => {
+  unhelpful.close()
   await anvil.stop()
 })
 /** Contracts of its own for each test. */
@@ -70,7 +79,7 @@ async function register(members: readonly Operator[]): Promise<void> {
     devnet,
     members.map(({ address }, i) => ({
       address,
-      socket: `http://127.0.0.1:${9000 + i}`,
+      socket: `${operatorsUrl}/${i}`,
       signingKey: { curve: 'ecdsa', address },
     })),
   )
@@ -193,7 +202,7 @@ describe('the view of the operators', () => {
     expect(bytesToHex(view.masterPublicKey)).toBe(bytesToHex(cluster.masterPublicKey))
     expect(view.attestationTime).toBe(output.activateAt)
     expect(view.operators).toMatchObject(
-      members.map(({ address }, i) => ({ address, url: `http://127.0.0.1:${9000 + i}` })),
+      members.map(({ address }, i) => ({ address, url: `${operatorsUrl}/${i}` })),
     )
     expect(view.tables).toHaveLength(1)
     expect(view.tables[0]).toMatchObject({ version: output.activateAt, epoch: 0, threshold: 2 })

@@ -287,7 +287,7 @@ describe('scenario 37: a transaction is not sent', () => {
     const nonce = await nonceOf(7)
     await expect(port.post(entryOf(1, 65_537))).rejects.toMatchObject({
       code: 'CHAIN_WRITE_FAILED',
-      message: expect.stringMatching(/contract refuses/),
+      message: expect.stringMatching(/contract refuses it: BodyTooLarge/),
     })
     expect(await nonceOf(7)).toBe(nonce)
   })

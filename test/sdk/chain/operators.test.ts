@@ -1,8 +1,10 @@
 import { bn254 } from '@noble/curves/bn254.js'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { type Devnet, deployDevnet, devAddress } from '../../../helper/sim/contracts/deploy.ts'
 import { createMembershipPort } from '../../../kms/chain/epoch-log-port.ts'
+import { multicall3Bytecode } from '../../../node_modules/viem/constants/contracts.ts'
 import { type Hex, toHex, uintBE } from '../../../sdk/bytes.ts'
+import { MULTICALL3 } from '../../../sdk/chain/multicall.ts'
 import { parseSocket, readOperatorSet } from '../../../sdk/chain/operators.ts'
 import { type ChainReader, createChainReader } from '../../../sdk/chain/reader.ts'
 import type { OperatorInfo } from '../../../sdk/chain/types.ts'
@@ -78,6 +80,18 @@ describe('an operator set', () => {
       expect(set.block).toEqual(await reader.pinnedBlock())
     },
   )
+
+  it('is the same through the real Multicall3, in two calls', async () => {
+    const devnet = await deployWith([2, 3, 4, 5].map((index) => ecdsaOperator(index)))
+    const { operators } = await readOperatorSet(reader, devnet)
+    const code = await callNode(anvil.url, 'eth_call', [{ data: multicall3Bytecode }, 'latest'])
+    await callNode(anvil.url, 'anvil_setCode', [MULTICALL3, code])
+    await mineBlocks(anvil.url, 1)
+    await finalise(anvil.url)
+    const call = vi.fn(reader.call)
+    expect((await readOperatorSet({ ...reader, call }, devnet)).operators).toEqual(operators)
+    expect(call).toHaveBeenCalledTimes(2)
+  })
 
   it('is that of the block that was asked for', async () => {
     const [first, second, third] = [ecdsaOperator(2), ecdsaOperator(3), ecdsaOperator(4)]
