@@ -45,6 +45,8 @@ export type PublishInput = {
   masterPublicKey: Uint8Array
   /** Where the pod finds its Attestation Agent. */
   agentUrl: string
+  /** Without them, the pod reads the chain. */
+  bootstrapUrls?: readonly string[] | undefined
   /** Ends the waiting. */
   signal: AbortSignal
 }
@@ -115,13 +117,13 @@ spec:
 `
 
 export function describeConfig(
-  { contracts, masterPublicKey, agentUrl }: PublishInput,
+  { contracts, masterPublicKey, agentUrl, bootstrapUrls }: PublishInput,
   appId: Address,
 ): string {
   return stringifyToml({
     version: 1,
     app_id: appId,
-    chain: { chain_id: contracts.chainId, rpc_urls: [contracts.rpcUrl], quorum: 1 },
+    chain: { chain_id: contracts.chainId, ...(bootstrapUrls === undefined && { rpc_urls: [contracts.rpcUrl], quorum: 1 }) },
     operators: {
       avs_address: contracts.avs,
       operator_set_id: contracts.operatorSetId,
@@ -129,6 +131,7 @@ export function describeConfig(
       key_registrar: contracts.keyRegistrar,
       epoch_log: contracts.epochLog,
       master_public_key: bytesToHex(masterPublicKey),
+      bootstrap_urls: bootstrapUrls,
     },
     attestation: { method: 'auto', report_data: 'v2', aa_url: agentUrl },
   })

@@ -47,6 +47,8 @@ export type DevnetOptions = {
   config?: ConfigOverrides
   /** Operators share the key of a platform's data, too. @default false */
   platform?: boolean
+  /** The app's eigenx.toml has bootstrap_urls in place of rpc_urls. @default false */
+  bootstrap?: boolean
   /** Where it lives, with what an earlier one saved there. @default a temporary folder */
   folder?: string
   /** Puts the app on chain. @default the demonstration's */
@@ -141,8 +143,9 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
 
   const machine = await startMachine({ vendor, cliPath: cli, folder, cleanup, port: agentPort })
   const agentUrl = machine.agent.url
+  const bootstrapUrls = options.bootstrap ? operators.map(({ url }) => url) : undefined
   const publish = (masterPublicKey: Uint8Array) =>
-    (options.publish ?? publishApp)({ contracts, masterPublicKey, agentUrl, signal })
+    (options.publish ?? publishApp)({ contracts, masterPublicKey, agentUrl, bootstrapUrls, signal })
   const [genesis, early] = await settleAll(
     [
       waitForGenesis(operators, undefined, signal).then((result) => {

@@ -55,7 +55,7 @@ export async function openPlatform({ contracts, operators }: Devnet, signal?: Ab
     platformCall(contracts, 'setKmsPublicKey', [publicKey]),
   ])
   await waitForFinality(rpcUrl)
-  return { chainId, contract, gateway, publicKey, output }
+  return { chainId, contract, gateway, publicKey, output, rpcUrl }
 }
 
 const DATA = 'what one reader may know'
@@ -74,7 +74,8 @@ export async function startReader(platform: Platform, socketPath: string) {
       port: 0,
       helper: createHelperTransport(socketPath),
       exchange,
-      viewer: createQuorumViewer,
+      // A manager follows the platform's EpochLog, also beside a pod that has no RPC provider.
+      viewer: (config, options) => createQuorumViewer({ ...config, chain: { chainId, rpcUrls: [platform.rpcUrl], quorum: 1 } }, options),
       log: () => undefined,
     }),
     createDelegationKey({ sealed: true }),

@@ -18,7 +18,7 @@ const cleanup = createCleanup()
 let devnet: Devnet
 let before: Seen
 beforeAll(async () => {
-  devnet = await startDevnet({ operators: 3 })
+  devnet = await startDevnet({ operators: 3, bootstrap: true })
   cleanup.add(devnet.stop)
   before = await bootPod()
 }, 120_000)
@@ -41,7 +41,7 @@ function kms(command: string, folder: string, ...rest: string[]): Promise<Run> {
 type Seen = { mnemonic: string; secret: string; operators: number; threshold: number }
 
 /**
- * A new pod finds the operators on chain, obtains the key, and opens what was sealed for the app at
+ * A new pod finds the operators through /v2/view, obtains the key, and opens what was sealed for the app at
  * the start.
  */
 async function bootPod(): Promise<Seen> {
@@ -86,6 +86,9 @@ test('an operator comes from nothing to its share by what kms doctor says', asyn
   expect(registered.text.match(/^sent/gm)).toHaveLength(3)
   expect(registered.code).toBe(0)
 
+  // During the reshare.
+  expect((await bootPod()).mnemonic).toBe(before.mnemonic)
+
   let joined = await kms('doctor', folder)
   for (let tries = 0; joined.code !== 0 && tries < 60; tries++) {
     await after(500)
@@ -101,7 +104,8 @@ test('an operator leaves: it is dealt out, then deregisters, and is not missed',
   const early = await kms('deregister', leaver.folder)
   expect(early).toMatchObject({ code: 1, text: expect.stringMatching(/may not deregister yet/) })
 
-  const left = await kms('leave', leaver.folder, '--hours', '1')
+  const [left, during] = await Promise.all([kms('leave', leaver.folder, '--hours', '1'), bootPod()])
+  expect(during.mnemonic).toBe(before.mnemonic)
   expect(left).toMatchObject({ code: 0, text: expect.stringMatching(/without this operator/) })
   const [, next] = devnet.operators
   const second = await kms('leave', next?.folder ?? '', '--hours', '1')

@@ -35,6 +35,7 @@ import {
 const CREATOR: Address = `0x${'c7'.repeat(20)}`
 
 export type WorldOptions = {
+  operatorSet?: Parameters<typeof createKmsApp>[0]['operatorSet']
   /** Sections of operator.toml beside the minimal ones. */
   toml?: string
   chain?: Partial<ChainQuestions>
@@ -119,6 +120,7 @@ export async function makeWorld(options: WorldOptions = {}): Promise<World> {
   const now = options.now ?? (() => TEST_TIME * 1000)
   const log = createLog({ level: 'debug', destination: { write: (line) => void lines.push(line) } })
   const app = createKmsApp({
+    operatorSet: options.operatorSet,
     operator,
     config,
     audit: await openBook({ operator, log, clock: now, ...options.audit }),

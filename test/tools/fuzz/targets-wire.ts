@@ -12,6 +12,7 @@ import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import { parseGnarkScalar } from '../../../sdk/wire/gnark-fr.ts'
 import { decodeGoBase64 } from '../../../sdk/wire/go-base64.ts'
 import * as wire from '../../../sdk/wire/secrets.ts'
+import { encodeView, parseView } from '../../../sdk/wire/view.ts'
 import { encodeGnarkScalar, formatGnarkScalar } from '../../kit/gnark.ts'
 import { JSON_TOKENS, stable, type Target, textOf, textual } from './kit.ts'
 
@@ -56,6 +57,7 @@ const body = <T>(
 })
 
 export const WIRE_TARGETS: readonly Target[] = [
+  { ...body('view', { freshnessBlock: `0x${'0f'.repeat(32)}`, output: PEM, operators: [{ address: `0x${'12'.repeat(20)}`, url: 'https://a.example' }] }, encodeView, parseView), name: 'operator-view' },
   textual(
     'exported-share',
     [
