@@ -7,6 +7,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { answerRows } from './answers.ts'
+import { bootRows } from './boot.ts'
 import { cryptoRows } from './crypto.ts'
 import { delegationRows } from './delegation.ts'
 import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
@@ -31,6 +32,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   tdx: tdxRows,
   'herd-model': herdModelRows,
   epoch: epochRows,
+  boot: bootRows,
   log: logRows,
   start: inDevnet(FOUR, startRows),
   herd: inDevnet(FOUR, herdRows),

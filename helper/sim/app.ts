@@ -123,7 +123,10 @@ export function describeConfig(
   return stringifyToml({
     version: 1,
     app_id: appId,
-    chain: { chain_id: contracts.chainId, ...(bootstrapUrls === undefined && { rpc_urls: [contracts.rpcUrl], quorum: 1 }) },
+    chain: {
+      chain_id: contracts.chainId,
+      ...(bootstrapUrls === undefined && { rpc_urls: [contracts.rpcUrl], quorum: 1 }),
+    },
     operators: {
       avs_address: contracts.avs,
       operator_set_id: contracts.operatorSetId,

@@ -75,7 +75,11 @@ export async function startReader(platform: Platform, socketPath: string) {
       helper: createHelperTransport(socketPath),
       exchange,
       // A manager follows the platform's EpochLog, also beside a pod that has no RPC provider.
-      viewer: (config, options) => createQuorumViewer({ ...config, chain: { chainId, rpcUrls: [platform.rpcUrl], quorum: 1 } }, options),
+      viewer: (config, options) =>
+        createQuorumViewer(
+          { ...config, chain: { chainId, rpcUrls: [platform.rpcUrl], quorum: 1 } },
+          options,
+        ),
       log: () => undefined,
     }),
     createDelegationKey({ sealed: true }),

@@ -117,7 +117,11 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     interruption.signal.throwIfAborted()
     progress.stop()
     const { commands, view, started, socketPath } = simulator
-    const variables = { EIGENX_SIMULATOR_ENDPOINT: socketPath, ETH_RPC_URL: devnet.chain.url, EIGENX_RPC_URLS: devnet.chain.url }
+    const variables = {
+      EIGENX_SIMULATOR_ENDPOINT: socketPath,
+      ETH_RPC_URL: devnet.chain.url,
+      EIGENX_RPC_URLS: devnet.chain.url,
+    }
     const controls = { commands, view: async () => ({ ...(await view()), secrets }) }
     page = await openPage(controls)
     const environment = join(folder, 'env')
@@ -216,7 +220,7 @@ async function createSimulator(
   let reader: Reader | undefined
   let answer: object = { quorum: [], refusals: [] }
   // A new client each time: an upgrade may change the wallet. An outage is shown at once.
-  const connect = () => createClient({ endpoint: socketPath, signal, retry: false })
+  const connect = () => createClient({ endpoint: socketPath, signal })
   // Who reads how to run an operator has one of their own join.
   const nameOf = (address: string) =>
     `operator ${operators.findIndex((one) => one.address === address.toLowerCase()) + 1 || address}`
@@ -245,7 +249,8 @@ async function createSimulator(
     }
   }
   const fund = async (given: string) => {
-    const address = given === '' ? (await connect().getAddresses({ count: 1 })).evm[0]?.address : given
+    const address =
+      given === '' ? (await connect().getAddresses({ count: 1 })).evm[0]?.address : given
     if (!/^0x[0-9a-fA-F]{40}$/.test(address ?? ''))
       throw new UsageError('expected an address, 0x and 40 hex digits')
     await askAnvil(chain.url, [['anvil_setBalance', [address, MONEY]]])
@@ -282,7 +287,13 @@ async function createSimulator(
       const { masterPublicKey } = genesis
       await pace('upgrade')
       const bootstrapUrls = operators.map(({ url }) => url)
-      const input = { contracts, masterPublicKey, bootstrapUrls, agentUrl: machine.agent.url, signal }
+      const input = {
+        contracts,
+        masterPublicKey,
+        bootstrapUrls,
+        agentUrl: machine.agent.url,
+        signal,
+      }
       const { flags, ...published } = await release(input).finally(() => pace('rest'))
       app = published
       await devnet.save()
@@ -327,7 +338,9 @@ async function createSimulator(
     },
   }
   const view = async () => {
-    const found = await connect().getAddresses({ count: 3 }).catch(() => ({ evm: [] }))
+    const found = await connect()
+      .getAddresses({ count: 3 })
+      .catch(() => ({ evm: [] }))
     const addresses = found.evm.map(({ address }) => address)
     const balances = await askAnvil(
       chain.url,

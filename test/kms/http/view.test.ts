@@ -16,7 +16,10 @@ test('/v2/view lists the members from the last poll, and makes no RPC call', asy
   const membership = createMembershipPort(reader, AGED_CONTRACTS)
   const keys = { ...keyServiceOf(), inForce: () => active }
   const { app } = await makeWorld({ anchors: new Map(), keys, operatorSet: membership.lastRead })
-  expect(await (await app.request('/v2/view')).json()).toMatchObject({ status: 503, code: 'CHAIN_UNAVAILABLE' })
+  expect(await (await app.request('/v2/view')).json()).toMatchObject({
+    status: 503,
+    code: 'CHAIN_UNAVAILABLE',
+  })
 
   await membership.current()
   const { calls } = chain
@@ -24,12 +27,18 @@ test('/v2/view lists the members from the last poll, and makes no RPC call', asy
   expect(parseView(new Uint8Array(await (await app.request('/v2/view')).arrayBuffer()))).toEqual({
     freshnessBlock: blockAt(chain.final()).hash,
     output: active.body,
-    operators: active.output.members.map(({ address }) => ({ address, url: `${chain.url}/${address}` })),
+    operators: active.output.members.map(({ address }) => ({
+      address,
+      url: `${chain.url}/${address}`,
+    })),
   })
   expect(chain.calls).toBe(calls)
 })
 
 test('/v2/view is unavailable before the first key', async () => {
   const { app } = await makeWorld({ anchors: new Map(), keys: keyServiceOf() })
-  expect(await (await app.request('/v2/view')).json()).toMatchObject({ status: 503, code: 'KEY_NOT_READY' })
+  expect(await (await app.request('/v2/view')).json()).toMatchObject({
+    status: 503,
+    code: 'KEY_NOT_READY',
+  })
 })

@@ -57,7 +57,19 @@ const body = <T>(
 })
 
 export const WIRE_TARGETS: readonly Target[] = [
-  { ...body('view', { freshnessBlock: `0x${'0f'.repeat(32)}`, output: PEM, operators: [{ address: `0x${'12'.repeat(20)}`, url: 'https://a.example' }] }, encodeView, parseView), name: 'operator-view' },
+  {
+    ...body(
+      'view',
+      {
+        freshnessBlock: `0x${'0f'.repeat(32)}`,
+        output: PEM,
+        operators: [{ address: `0x${'12'.repeat(20)}`, url: 'https://a.example' }],
+      },
+      encodeView,
+      parseView,
+    ),
+    name: 'operator-view',
+  },
   textual(
     'exported-share',
     [
