@@ -69,13 +69,15 @@ export function createPace(direct: ChainReader, settings: PaceSettings): Pace {
     let last: { slice: LogSlice; readAt: number; probedAt: number } | undefined
     const reuse = async (fromBlock: bigint): Promise<LogSlice | undefined> => {
       if (last === undefined || !isSteady() || !isWithin(last.readAt, maxAgeMs)) return undefined
-      const { slice, probedAt } = last
+      // A replica's leader and view share this port, and either may replace `last` meanwhile.
+      const previous = last
+      const { slice, probedAt } = previous
       const { head } = slice
       if (head === undefined || fromBlock < slice.fromBlock) return undefined
       if (slice.latest.number - head.lastBlock < SHALLOW_BLOCKS) return undefined
       if ((await pinnedBlock()).hash !== slice.finalized.hash) return undefined
       if (!isWithin(probedAt, probeMs)) {
-        last.probedAt = now()
+        previous.probedAt = now()
         if (!(await isUnchanged(direct, source, head))) return undefined
       }
       const isWanted = ({ block }: { block: BlockRef }): boolean => block.number >= fromBlock

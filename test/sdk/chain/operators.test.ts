@@ -1,8 +1,8 @@
+import { createRequire } from 'node:module'
 import { bn254 } from '@noble/curves/bn254.js'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type Devnet, deployDevnet, devAddress } from '../../../helper/sim/contracts/deploy.ts'
 import { createMembershipPort } from '../../../kms/chain/epoch-log-port.ts'
-import { multicall3Bytecode } from '../../../node_modules/viem/constants/contracts.ts'
 import { type Hex, toHex, uintBE } from '../../../sdk/bytes.ts'
 import { MULTICALL3 } from '../../../sdk/chain/multicall.ts'
 import { parseSocket, readOperatorSet } from '../../../sdk/chain/operators.ts'
@@ -84,6 +84,12 @@ describe('an operator set', () => {
   it('is the same through the real Multicall3, in two calls', async () => {
     const devnet = await deployWith([2, 3, 4, 5].map((index) => ecdsaOperator(index)))
     const { operators } = await readOperatorSet(reader, devnet)
+    // viem ships the creation code, but does not export it.
+    const viem = createRequire(import.meta.url).resolve('viem')
+    const { multicall3Bytecode } = createRequire(viem)('./constants/contracts.js')
+    onTestFinished(
+      async () => void (await callNode(anvil.url, 'anvil_setCode', [MULTICALL3, '0x'])),
+    )
     const code = await callNode(anvil.url, 'eth_call', [{ data: multicall3Bytecode }, 'latest'])
     await callNode(anvil.url, 'anvil_setCode', [MULTICALL3, code])
     await mineBlocks(anvil.url, 1)
