@@ -1,8 +1,9 @@
 /** `image`. @module */
-import type { Command } from '@commander-js/extra-typings'
+import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
-import { printable } from '../../../sdk/node/printable.ts'
 import type { Context } from './context.ts'
+
+const ANCHORS = ['host_data', 'mr_config_id', 'pcr8'] as const
 
 export function addImageCommands(program: Command, { io, exit }: Context): void {
   const image = program
@@ -11,9 +12,15 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
 
   image
     .command('add-helper')
-    .description('install the helper into a guest image as a systemd service')
+    .description('install the helper into a Kata or podVM image, and harden the image')
     .argument('<rootfs>', 'folder with the image’s root file system')
     .option('--node <file>', 'Node.js binary for the guest, if the image has none')
+    .addOption(
+      new Option(
+        '--anchor <anchor>',
+        'podVM: the initdata anchor to enforce; by default the one that the image is set up for, pcr8 in a stock image',
+      ).choices([...ANCHORS, 'none'] as const),
+    )
     .addHelpText(
       'after',
       help(
@@ -21,28 +28,26 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
         '$ eigenx-tee image add-helper ./rootfs --node ./node-v26/bin/node',
       ),
     )
-    .action(async (rootfs, { node }) => {
-      const added = await (await import('../add-helper.ts')).addHelper(rootfs, node)
-      for (const { path, bytes } of Object.values(added))
-        io.out(`${path}  ${(bytes / 1e6).toFixed(1)} MB`)
-    })
+    .action(async (rootfs, options) =>
+      exit(await (await import('../add-helper.ts')).addHelper(io, rootfs, options)),
+    )
 
   image
     .command('check')
-    .description('check that an image denies everything until valid initdata is applied')
+    .description('check which initdata anchors an image enforces, and that its helper will start')
     .argument('<rootfs>', 'folder or tar archive with the image’s root file system')
+    .addOption(
+      new Option('--anchor <anchor>', 'fail unless this anchor is enforced').choices(ANCHORS),
+    )
+    .option('--extension <rootfs>', 'Kata: folder or tar archive of the CoCo extension disk')
     .addHelpText(
       'after',
       help(
-        'Exit code 0: operators may list its measurement with enforces_initdata = true. That also depends on the kernel command line, which is not in the image: see docs/how-to/build-a-guest-image.md.',
-        '$ eigenx-tee image check ./rootfs',
+        'Exit code 0: operators may list its measurement with enforces_initdata = true for the anchors shown as enforced. That also depends on the kernel command line, which is not in the image: see docs/how-to/build-a-guest-image.md.',
+        '$ eigenx-tee image check ./rootfs --anchor host_data',
       ),
     )
-    .action(async (rootfs) => {
-      const findings = await (await import('../check-image.ts')).checkImage(rootfs)
-      for (const { code, path, message } of findings)
-        io.out(`${code}  ${printable(path)}\n  ${printable(message)}`)
-      if (findings.length > 0) exit(1)
-      else io.out('Nothing runs in this image before valid initdata is applied.')
-    })
+    .action(async (rootfs, options) =>
+      exit(await (await import('../check-image.ts')).runImageCheck(io, rootfs, options)),
+    )
 }

@@ -4,7 +4,10 @@
  */
 import { readSnpFirmware } from '../../../certs/launch/snp.ts'
 import { tdxBootRegisters, tdxMrTd } from '../../../certs/launch/tdx.ts'
+import { parseElf } from '../../../helper/image/elf.ts'
+import { parseUnit } from '../../../helper/image/systemd.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
+import { makeElf } from '../../helper/image/kit.ts'
 import { u32 } from './issued.ts'
 import { type Target, total } from './kit.ts'
 
@@ -33,6 +36,27 @@ export const LAUNCH_TARGETS: readonly Target[] = [
       total(
         (kernel: Uint8Array) => tdxBootRegisters({ kernel, commandLine: '' }),
         ({ rtmr1 }) => rtmr1.length === 48,
+      ),
+    cost: 1,
+  },
+  {
+    name: 'image-elf',
+    seeds: () => [Uint8Array.from(makeElf({ needs: 'libc.so.6' }))],
+    dictionary: NUMBERS,
+    prepare: () => total(parseElf, ({ libraries }) => libraries.size <= 512),
+    cost: 1,
+  },
+  {
+    name: 'image-unit',
+    seeds: () => [new TextEncoder().encode('[Service]\nExecStart=a \\\n# b\n c\n')],
+    dictionary: ['[', '=', '\\\n', '#'],
+    prepare: () =>
+      total(
+        (bytes: Uint8Array) => {
+          const assignments = parseUnit(new TextDecoder().decode(bytes))
+          return assignments.length > 0 ? assignments : undefined
+        },
+        (assignments) => assignments.every(({ value }) => !value.includes('\n')),
       ),
     cost: 1,
   },

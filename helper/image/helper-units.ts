@@ -1,0 +1,75 @@
+/**
+ * The systemd units that run the helper.
+ * @module
+ */
+import { AA_UNIT, AGENT_UNIT, CDH_UNIT, type Layout, PROVISION_UNIT } from './layout.ts'
+
+export const HELPER_PROGRAM = '/usr/local/lib/eigenx-tee/helper.mjs'
+export const HELPER_UNIT = 'eigenx-helper.service'
+export const HELPER_PORT_UNIT = 'eigenx-helper.socket'
+
+const SERVICE = `Type=exec
+Restart=always
+RestartSec=1
+RuntimeDirectory=eigenx
+RuntimeDirectoryMode=0700
+LimitCORE=0
+NoNewPrivileges=yes
+ProtectSystem=strict
+ProtectHome=yes
+PrivateTmp=yes`
+
+const kataService = (command: string): string => `\
+# kata-agent writes the initdata and configures the network, so the helper starts beside it.
+[Unit]
+Description=eigenx-tee helper
+
+[Service]
+ExecStart=${command} --wait-for-initdata
+${SERVICE}
+
+[Install]
+WantedBy=kata-containers.target
+`
+
+const podVmService = (command: string): string => `\
+# The CDH fetches some secrets as it starts, so it waits until the helper listens.
+[Unit]
+Description=eigenx-tee helper
+After=${PROVISION_UNIT} ${AA_UNIT}
+Before=${CDH_UNIT} ${AGENT_UNIT}
+
+[Service]
+ExecStart=${command}
+ExecStartPost=/bin/sh -c 'until [ -S /run/eigenx/eigenx.sock ]; do kill -0 "$$MAINPID" || exit; sleep 0.1; done'
+TimeoutStartSec=30
+${SERVICE}
+
+[Install]
+WantedBy=multi-user.target
+`
+
+const PODVM_PORT = `\
+# A peer pod's containers have a network namespace of their own. The helper's port must be in it.
+[Unit]
+Description=eigenx-tee helper port in the pod network
+DefaultDependencies=no
+BindsTo=netns@podns.service
+After=netns@podns.service
+Conflicts=shutdown.target
+Before=shutdown.target
+
+[Socket]
+ListenStream=127.0.0.1:8010
+NetworkNamespacePath=/run/netns/podns
+
+[Install]
+WantedBy=multi-user.target
+`
+
+/** @returns Unit files by name. */
+export function helperUnits(layout: Layout, node: string): Record<string, string> {
+  const command = `${node} ${HELPER_PROGRAM} serve --port 8010`
+  if (layout === 'kata') return { [HELPER_UNIT]: kataService(command) }
+  return { [HELPER_UNIT]: podVmService(command), [HELPER_PORT_UNIT]: PODVM_PORT }
+}

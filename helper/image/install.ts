@@ -1,0 +1,125 @@
+/**
+ * Installs the helper into an unpacked guest image and hardens the image. Inputs are validated before
+ * the first write, and a second run gives the same files.
+ * @module
+ */
+import { posix } from 'node:path'
+import { DENY_ALL, deniesEverything, readDefaultPolicy } from './agent-config.ts'
+import { checkRootfs, type ImageReport } from './check.ts'
+import { HELPER_PORT_UNIT, HELPER_PROGRAM, HELPER_UNIT, helperUnits } from './helper-units.ts'
+import {
+  BOOT_TARGET,
+  detectLayout,
+  findAgent,
+  findSystemd,
+  hasProgram,
+  type Layout,
+  REST_UNIT,
+} from './layout.ts'
+import { findNode, inspectNode, NODE_PATH } from './node-runtime.ts'
+import {
+  type AnchorChoice,
+  DROP_IN,
+  defaultAnchor,
+  podVmDropIns,
+  RESOURCES_ONLY,
+} from './podvm-drop-ins.ts'
+import { invalidImage, type Rootfs } from './rootfs.ts'
+import { UNIT_FOLDER } from './systemd.ts'
+
+const NODE_HINT =
+  'Pass a Linux binary of Node.js 20.19 or newer for the guest’s architecture and C library with --node.'
+const ANCHOR_TOOLS: Record<AnchorChoice, readonly string[]> = {
+  host_data: ['base64', 'gzip'],
+  mr_config_id: ['base64', 'gzip'],
+  pcr8: ['tpm2_pcrextend'],
+  none: [],
+}
+
+export type InstallOptions = {
+  /** The helper as a single-file bundle. */
+  program: Uint8Array
+  /** A Node.js binary. @default the image's own */
+  node?: Buffer | undefined
+  anchor?: AnchorChoice | undefined
+}
+
+export type Installed = {
+  /** Paths in the image: the helper and Node.js. */
+  programs: readonly string[]
+  changes: readonly string[]
+  warnings: readonly string[]
+  /** Absent for an image without kata-agent. */
+  report: ImageReport | undefined
+}
+
+/** @throws EigenxError CONFIG_INVALID if the image cannot run the helper */
+export function installHelper(root: Rootfs, options: InstallOptions): Installed {
+  if (findSystemd(root) === undefined)
+    throw invalidImage(
+      'the image has no systemd',
+      'If kata-agent is its init process, use `release prepare --with-helper` to run the helper as a container of the pod.',
+    )
+  const layout = detectLayout(root)
+  if (layout !== 'podvm' && options.anchor === 'pcr8')
+    throw invalidImage('only a podVM image can anchor initdata in PCR 8', 'Omit --anchor.')
+  const node = chooseNode(root, options.node)
+  const anchor = layout === 'podvm' ? (options.anchor ?? defaultAnchor(root)) : 'none'
+  const dropIns = layout === 'podvm' ? podVmDropIns(root, anchor) : { [REST_UNIT]: RESOURCES_ONLY }
+  const warnings = ANCHOR_TOOLS[anchor]
+    .filter((tool) => !hasProgram(root, tool))
+    .map((tool) => `Install ${tool} in the image: without it the guest powers off at boot.`)
+  if (!node.isInspected) warnings.push(`${node.path} is not an ELF binary and was not checked.`)
+  if (layout === undefined)
+    warnings.push(
+      'This is neither a Kata nor a podVM image. Run this command again after adding the agents.',
+    )
+
+  const changes = denyByDefault(root)
+  if (options.node !== undefined) root.write(node.path, options.node, 0o755)
+  root.write(HELPER_PROGRAM, options.program)
+  changes.push(...enableHelper(root, layout ?? 'podvm', node.path))
+  for (const [unit, text] of layout === 'kata' ? [] : Object.entries(dropIns)) {
+    root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
+    changes.push(`Added a drop-in to ${unit}`)
+  }
+  if (anchor === 'pcr8') changes.push('The guest now needs a vTPM to boot (see --anchor)')
+  const report = findAgent(root) === undefined ? undefined : checkRootfs(root)
+  return { programs: [HELPER_PROGRAM, node.path], changes, warnings, report }
+}
+
+function chooseNode(root: Rootfs, given?: Buffer): { path: string; isInspected: boolean } {
+  const path = given ? NODE_PATH : (findNode(root) ?? NODE_PATH)
+  const binary = given ?? root.bytes(path)
+  if (binary === undefined) throw invalidImage('the image has no Node.js', NODE_HINT)
+  const problems = inspectNode(root, given ? path : root.resolve(path), binary)
+  if (given && problems === undefined)
+    throw invalidImage('--node is not a complete 64-bit Linux executable', NODE_HINT)
+  if (problems?.length)
+    throw invalidImage(
+      problems.join('; '),
+      'Install missing libraries in the image (Debian and Ubuntu: libatomic1, libstdc++6), or pass another build with --node.',
+    )
+  return { path, isInspected: problems !== undefined }
+}
+
+function denyByDefault(root: Rootfs): string[] {
+  const { path, text } = readDefaultPolicy(root)
+  if (text === undefined || deniesEverything(text)) return []
+  root.write(`${path}.orig`, text)
+  root.write(path, `# Denies every request until initdata provides a policy.\n${DENY_ALL}\n`)
+  return [`Replaced ${path} with a deny-all policy (original: ${posix.basename(path)}.orig)`]
+}
+
+function enableHelper(root: Rootfs, layout: Layout, node: string): string[] {
+  // Earlier releases installed the podVM units into every image.
+  for (const name of [HELPER_UNIT, HELPER_PORT_UNIT]) {
+    root.remove(`${UNIT_FOLDER}/${name}`)
+    root.remove(`${UNIT_FOLDER}/${BOOT_TARGET.podvm}.wants/${name}`)
+  }
+  return Object.entries(helperUnits(layout, node)).map(([name, text]) => {
+    root.write(`${UNIT_FOLDER}/${name}`, text)
+    root.link(`${UNIT_FOLDER}/${BOOT_TARGET[layout]}.wants/${name}`, `../${name}`)
+    return `Enabled ${name} in ${BOOT_TARGET[layout]}`
+  })
+}

@@ -1,0 +1,78 @@
+/**
+ * Drop-ins that make a podVM fail closed. The image's own unit files stay unchanged.
+ * @module
+ */
+import { type Anchor, extendsPcr8, INITDATA_OPTION, WAIT_FOR_AA } from './anchors.ts'
+import { AA_UNIT, AGENT_UNIT, CDH_UNIT, PROVISION_UNIT, REST_UNIT } from './layout.ts'
+import { invalidImage, type Rootfs } from './rootfs.ts'
+import { readUnit, type Unit } from './systemd.ts'
+
+export const DROP_IN = 'eigenx-helper.conf'
+export type AnchorChoice = Anchor | 'none'
+
+export const RESOURCES_ONLY = `\
+# With the attestation routes open, an SSRF bug in the app yields a report bound to an attacker's key.
+[Service]
+ExecStart=
+ExecStart=/usr/local/bin/api-server-rest --features resource
+`
+const POWER_OFF = '[Unit]\nFailureAction=poweroff\n'
+const NEEDS_INITDATA = `[Unit]\nRequires=${PROVISION_UNIT}\nAfter=${PROVISION_UNIT}\n`
+const EXTEND_PCR_8 = `/bin/sh -c 'tpm2_pcrextend 8:sha256=$$(head -c64 /run/peerpod/initdata.digest)'`
+const DECODED_INITDATA = '/run/eigenx-initdata.toml'
+
+const CREDENTIALS = 'CDH_DEFAULT_IMAGE_AUTHENTICATED_REGISTRY_CREDENTIALS'
+const REGISTRY_CREDENTIALS = `\
+# This variable selects the host's imagePullSecrets and overrides cdh.toml. If cdh.toml names
+# credentials, the variable gets the one value that UnsetEnvironment removes.
+[Service]
+ExecStartPre=/bin/sh -c 'case "$$(cat /run/peerpod/cdh.toml)" in *authenticated_registry_credentials_uri*) echo ${CREDENTIALS}=unset;; esac > /run/eigenx-cdh.env'
+EnvironmentFile=-/run/eigenx-cdh.env
+UnsetEnvironment=${CREDENTIALS}=unset
+`
+
+/** The anchor that the image is set up for, by its builder or by an earlier `add-helper`. */
+export function defaultAnchor(root: Rootfs): AnchorChoice {
+  const provision = readUnit(root, PROVISION_UNIT)
+  const [chosen] = provision.values('X-Eigenx.Anchor')
+  if (chosen === 'none' || chosen === 'mr_config_id') return chosen
+  if (INITDATA_OPTION.test(readUnit(root, AA_UNIT).values('Service.ExecStart').join(' ')))
+    return 'host_data'
+  return provision.values('Service.ExecStartPost').some(extendsPcr8) ? 'pcr8' : 'none'
+}
+
+/** @returns Drop-ins by the name of their unit. */
+export function podVmDropIns(root: Rootfs, anchor: AnchorChoice): Record<string, string> {
+  const original = (name: string): Unit => readUnit(root, name, DROP_IN)
+  const compares = anchor === 'host_data' || anchor === 'mr_config_id'
+  const gate = NEEDS_INITDATA + (compares ? `[Service]\nExecStartPre=${WAIT_FOR_AA}\n` : '')
+  const extend = anchor === 'pcr8' ? requirePcr8(original(PROVISION_UNIT)) : ''
+  return {
+    [PROVISION_UNIT]: `${POWER_OFF}${extend}[X-Eigenx]\nAnchor=${anchor}\n`,
+    [AA_UNIT]: NEEDS_INITDATA + (compares ? POWER_OFF + compareInitdata(original(AA_UNIT)) : ''),
+    [CDH_UNIT]: gate + REGISTRY_CREDENTIALS,
+    [AGENT_UNIT]: gate,
+    [REST_UNIT]: RESOURCES_ONLY,
+  }
+}
+
+function requirePcr8(provision: Unit): string {
+  const others = provision.values('Service.ExecStartPost').filter((one) => !extendsPcr8(one))
+  const lines = ['', EXTEND_PCR_8, ...others].map((command) => `ExecStartPost=${command}\n`)
+  return `[Service]\n${lines.join('')}`
+}
+
+function compareInitdata(aa: Unit): string {
+  const [command = ''] = aa.values('Service.ExecStart')
+  if (INITDATA_OPTION.test(command)) return ''
+  if (!/^\S*attestation-agent(\s|$)/.test(command))
+    throw invalidImage(
+      `${AA_UNIT} does not run attestation-agent directly`,
+      'Pass the decoded initdata with --initdata-toml in its ExecStart, then run this command again.',
+    )
+  return `[Service]
+ExecStartPre=/bin/sh -c 'base64 -d /run/peerpod/initdata | gzip -d > ${DECODED_INITDATA}'
+ExecStart=
+ExecStart=${command} --initdata-toml ${DECODED_INITDATA}
+`
+}
