@@ -98,9 +98,14 @@ export class Rootfs {
   }
 
   #lstat(resolved: string): fs.Stats | undefined {
-    return attempt('read', resolved, () =>
-      fs.lstatSync(join(this.#folder, resolved), { throwIfNoEntry: false }),
-    )
+    return attempt('read', resolved, () => {
+      try {
+        return fs.lstatSync(join(this.#folder, resolved), { throwIfNoEntry: false })
+      } catch (error) {
+        if (Object(error).code === 'ENOTDIR') return undefined
+        throw error
+      }
+    })
   }
 }
 

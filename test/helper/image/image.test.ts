@@ -117,6 +117,7 @@ describe('add-helper', () => {
   })
 
   test('installs a Node.js whose libraries are in the image', () => {
+    writeFiles(image, { '/lib64/ld-linux-x86-64.so.2': makeElf() })
     install({ ...STOCK_KATA, [LIBRARY]: makeElf() }, { node })
     expect(root.bytes(`${BIN}/node`)).toEqual(node)
     expect(check({ [LIBRARY]: undefined }).problems.join()).toContain('libatomic')
