@@ -3,7 +3,7 @@
  * @module
  */
 import { existsSync } from 'node:fs'
-import { requestBytes } from '../../sdk/client/node-http.ts'
+import { requestDirect } from '../../sdk/client/node-http.ts'
 import { createAaClient, type EvidenceSource } from './rest.ts'
 import { AGENT_SOCKET, createTtrpcSource } from './socket.ts'
 import { createTsmFolder, TSM_FOLDER } from './tsm-folder.ts'
@@ -27,7 +27,7 @@ export function createEvidenceSource(choice: SourceChoice): EvidenceSource {
   const url = agentUrl(choice)
   return url.startsWith(UNIX)
     ? createTtrpcSource({ socketPath: url.slice(UNIX.length) })
-    : createAaClient({ exchange: requestBytes }, { url })
+    : createAaClient({ exchange: requestDirect }, { url })
 }
 
 /** For people. */

@@ -1,11 +1,12 @@
 /**
  * Gets one document of a vendor over HTTP, bounded in size and time, without redirects or
- * credentials.
+ * credentials. Transient failures are retried.
  *
  * Its errors never quote the answer.
  * @module
  */
-import { type HttpAnswer, requestBytes } from '../../sdk/client/node-http.ts'
+import type { HttpAnswer } from '../../sdk/client/node-http.ts'
+import { requestWithRetry } from '../../sdk/client/retry.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 
 export type DownloadOptions = {
@@ -29,9 +30,13 @@ export async function download(
   options: DownloadOptions,
 ): Promise<HttpAnswer> {
   const request = { method: 'GET', url, maxBytes, peer: 'the service', ...options } as const
-  const answer = await requestBytes(request).catch((error: unknown) => {
+  const answer = await requestWithRetry(request).catch((error: unknown) => {
     if (isEigenxError(error, 'INPUT_TOO_LARGE')) throw new DownloadError('too large')
-    throw new DownloadError(isEigenxError(error, 'TIMEOUT') ? 'timeout' : 'unreachable')
+    if (isEigenxError(error, 'TIMEOUT')) throw new DownloadError('timeout')
+    if (!isEigenxError(error)) throw error
+    throw new DownloadError(
+      error.shortMessage.replace('the service cannot be reached', 'unreachable'),
+    )
   })
   if (answer.status !== 200) throw new DownloadError(`status ${answer.status}`)
   return answer

@@ -8,6 +8,7 @@
  */
 
 import type { SnpListName } from '../../certs/amd/crl-names.ts'
+import { decodeBinaryText } from '../../certs/evidence/binary-text.ts'
 import {
   type SignedText,
   splitSignedResponse,
@@ -26,6 +27,8 @@ export type Services = Pick<
 >
 
 const JSON_LIMIT = 128 * 1024
+/** Hex doubles the size. */
+const CRL_TEXT_LIMIT = 2 * CRL_LIMIT + 2
 const CHAIN_LENGTH = 3
 
 /** @throws DownloadError; EVIDENCE_MALFORMED when an answer has another form than the API says. */
@@ -44,14 +47,18 @@ export async function fetchTdxCollateral(
       options,
     ),
     download(`${base}/tdx/certification/v4/qe/identity?${update}`, JSON_LIMIT, options),
-    download(`${base}/sgx/certification/v4/pckcrl?ca=platform&encoding=der`, CRL_LIMIT, options),
-    download(intelRootCrlUrl, CRL_LIMIT, options),
+    download(
+      `${base}/sgx/certification/v4/pckcrl?ca=platform&encoding=der`,
+      CRL_TEXT_LIMIT,
+      options,
+    ),
+    download(intelRootCrlUrl, CRL_TEXT_LIMIT, options),
   ])
   return {
     tcbInfo: readSigned(tcbInfo, 'tcbInfo', 'TCB-Info-Issuer-Chain'),
     qeIdentity: readSigned(qeIdentity, 'enclaveIdentity', 'SGX-Enclave-Identity-Issuer-Chain'),
-    rootCrl: rootCrl.body,
-    pckCrl: pckCrl.body,
+    rootCrl: readCrl(rootCrl),
+    pckCrl: readCrl(pckCrl),
     pckCrlIssuerChain: readChain(pckCrl, 'SGX-PCK-CRL-Issuer-Chain'),
   }
 }
@@ -63,7 +70,14 @@ export async function fetchSnpList(
   options: DownloadOptions,
 ): Promise<Uint8Array> {
   const url = `${amdUrl.replace(/\/+$/, '')}/${kind.toLowerCase()}/v1/${product}/crl`
-  return (await download(url, CRL_LIMIT, options)).body
+  return readCrl(await download(url, CRL_LIMIT, options))
+}
+
+/** Intel's PCS sends DER. A PCCS sends hex, and older ones PEM whatever was requested. */
+function readCrl({ body }: HttpAnswer): Uint8Array {
+  const text = parseUtf8(body) ?? ''
+  const pem = /^\s*-----BEGIN X509 CRL-----([^-]+)-----END X509 CRL-----\s*$/.exec(text)?.[1]
+  return decodeBinaryText(pem ?? text) ?? body
 }
 
 function readSigned(

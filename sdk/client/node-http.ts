@@ -1,14 +1,23 @@
 /**
  * One HTTP exchange over TCP, TLS or a Unix socket, with a limit on total time and answer size, and
- * without redirects.
+ * without redirects. It follows the proxy variables (`proxy.ts`); `retry.ts` adds retries.
  *
  * The functions here take Node's modules from the running process and import none. So a browser
  * bundle of the SDK contains no Node built-in. Outside Node they refuse with a clear error.
  * @module
  */
-import { concatBytes, utf8ToBytes } from '../bytes.ts'
+import { concatBytes } from '../bytes.ts'
 import { EigenxError, inputTooLarge, isEigenxError } from '../errors.ts'
 import { TICKET_HEADER } from '../wire/limits.ts'
+import { isRetryableStatus, parseRetryAfter } from './backoff.ts'
+import {
+  type ClientRequest,
+  openDirect,
+  openViaProxy,
+  ProxyRefusal,
+  type Route,
+} from './connection.ts'
+import { proxyFor } from './proxy.ts'
 
 export type HttpRequest = {
   method: 'GET' | 'POST'
@@ -26,6 +35,11 @@ export type HttpRequest = {
   /** Share a few connections with other calls of this process, and keep them for the next ones. */
   keepAlive?: boolean
   signal?: AbortSignal | undefined
+  /**
+   * Streams the body of a 200 response instead of buffering it, still within `maxBytes`. Called
+   * anew for each attempt. Its own errors are passed on unchanged.
+   */
+  consume?: (body: AsyncIterable<Uint8Array>) => Promise<void>
 }
 
 export type HttpAnswer = {
@@ -60,7 +74,7 @@ export function hasFolder(path: string): boolean {
   return node?.getBuiltinModule('node:fs').existsSync(folder) === true
 }
 
-function loadHttp(peer: string, secure: boolean) {
+function demandProcess(peer: string): NodeJS.Process {
   const node = findProcess()
   if (node === undefined)
     throw new EigenxError(
@@ -71,31 +85,98 @@ function loadHttp(peer: string, secure: boolean) {
         hint: 'The helper is reached from Node 20.19 or newer; in browsers pass your own transport.',
       },
     )
-  return secure ? node.getBuiltinModule('node:https') : node.getBuiltinModule('node:http')
+  return node
 }
 
-/** A helper takes 256 connections, from all containers of its pod together. */
-const SHARED_CONNECTIONS = 32
-type Http = ReturnType<typeof loadHttp>
-type Agent = InstanceType<Http['Agent']>
-const agents = new Map<Http, Agent>()
+type Incoming = InstanceType<typeof import('node:http').IncomingMessage>
 
-function sharedAgent(http: Http): Agent {
-  const agent =
-    agents.get(http) ?? new http.Agent({ keepAlive: true, maxSockets: SHARED_CONNECTIONS })
-  agents.set(http, agent)
-  return agent
-}
+/** Socket errors after which the same request may well succeed. */
+const TRANSIENT_CODES: readonly string[] = ['ECONNRESET', 'EPIPE', 'EAI_AGAIN']
 
 /**
  * A 3xx answer is returned as it is and never followed: the address was pinned for a reason.
- * @throws EigenxError AGENT_UNREACHABLE, TIMEOUT, INPUT_TOO_LARGE
+ * @throws EigenxError AGENT_UNREACHABLE, TIMEOUT, INPUT_TOO_LARGE; CONFIG_INVALID for a malformed
+ *   proxy variable
  */
 export async function requestBytes(request: HttpRequest): Promise<HttpAnswer> {
-  const body = typeof request.body === 'string' ? utf8ToBytes(request.body) : request.body
+  const answer = await exchangeOutside(request)
+  const header = (name: string): string => answer.headers?.[name]?.toString() ?? ''
+  const retryAfter = parseRetryAfter(
+    header('retry-after'),
+    Date.parse(header('date')) || Date.now(),
+  )
+  const ticket = header(TICKET_HEADER)
+  return {
+    ...answer,
+    ...(retryAfter === undefined ? {} : { retryAfter }),
+    ...(/^[\w.-]{1,64}$/.test(ticket) ? { ticket } : {}),
+  }
+}
+
+/**
+ * For the helper and the Attestation Agent, whose responses must never pass through a proxy.
+ * @throws EigenxError AGENT_UNREACHABLE, TIMEOUT, INPUT_TOO_LARGE
+ */
+export function requestDirect(request: HttpRequest): Promise<HttpAnswer> {
+  return exchange(request, openDirect)
+}
+
+/** Whether a failure of `requestBytes` is worth a retry: a reset, a truncated body, a busy proxy. */
+export function isTransientFailure({ code, cause }: EigenxError): boolean {
+  if (code !== 'AGENT_UNREACHABLE') return false
+  if (cause instanceof ProxyRefusal) return isRetryableStatus(cause.status)
+  return TRANSIENT_CODES.includes(codeOf(cause))
+}
+
+/** Adds what the SDK's root entry does without: proxies, streamed bodies and named causes. */
+async function exchangeOutside(request: HttpRequest): Promise<HttpAnswer> {
+  const { peer, consume } = request
+  const node = demandProcess(peer)
+  const state: {
+    proxy?: URL | undefined
+    tunnel?: ClientRequest
+    responded?: true
+    consumed?: Promise<void>
+  } = {}
+  const open = (route: Route): ClientRequest => {
+    if (route.socketPath === undefined) state.proxy = proxyFor(route.url, node.env)
+    if (state.proxy === undefined) return openDirect(route)
+    return openViaProxy(state.proxy, route, (tunnel) => Object.assign(state, { tunnel }))
+  }
+  const body = consume && new (node.getBuiltinModule('node:stream').PassThrough)()
+  const divert = (incoming: Incoming): boolean => {
+    state.responded = true
+    if (incoming.statusCode !== 200 || !consume || !body) return false
+    state.consumed = consume(incoming.pipe(body.on('error', () => undefined)))
+    state.consumed.catch((error: Error) => incoming.destroy(error))
+    return true
+  }
+  try {
+    return await exchange(request, open, divert)
+  } catch (error) {
+    state.tunnel?.destroy()
+    if (!isEigenxError(error)) throw error
+    const { cause } = error
+    const reason = state.responded
+      ? 'sent a truncated response'
+      : `cannot be reached${explain(cause, state.proxy)}`
+    const named = cause === undefined ? error : unreachable(request, `${peer} ${reason}`, cause)
+    body?.destroy(named)
+    throw named
+  } finally {
+    // The consumer ends before any retry begins, and its own error takes precedence.
+    await state.consumed
+  }
+}
+
+/** @param divert - Returns true where it takes the body, which is then counted but not buffered. */
+async function exchange(
+  request: HttpRequest,
+  open: (route: Route) => ClientRequest,
+  divert?: (incoming: Incoming) => boolean,
+): Promise<HttpAnswer> {
   const answer = new Promise<HttpAnswer>((resolve, reject) => {
-    const url = new URL(request.url)
-    const http = loadHttp(request.peer, !request.socketPath && url.protocol === 'https:')
+    const node = demandProcess(request.peer)
     const end = (): void => {
       clearTimeout(timer)
       request.signal?.removeEventListener('abort', onAbort)
@@ -105,59 +186,55 @@ export async function requestBytes(request: HttpRequest): Promise<HttpAnswer> {
       reject(error)
       outgoing.destroy()
     }
-    const outgoing = http.request(
-      url,
-      {
-        method: request.method,
-        headers: {
-          ...request.headers,
-          ...(body === undefined ? {} : { 'content-length': String(body.length) }),
-        },
-        agent: request.keepAlive === true && sharedAgent(http),
-        ...(request.socketPath === undefined
-          ? {}
-          : { socketPath: request.socketPath, protocol: 'http:', hostname: 'localhost' }),
-      },
-      (incoming) => {
-        const chunks: Uint8Array[] = []
-        let size = 0
-        incoming.on('data', (chunk: Uint8Array) => {
-          size += chunk.length
-          if (size > request.maxBytes) settle(tooLarge(request))
-          else chunks.push(chunk)
+    const outgoing = open({ ...request, url: new URL(request.url) })
+    outgoing.on('response', (incoming) => {
+      const isDiverted = divert?.(incoming)
+      const chunks: Uint8Array[] = []
+      let size = 0
+      incoming.on('data', (chunk: Uint8Array) => {
+        size += chunk.length
+        if (size > request.maxBytes) settle(tooLarge(request))
+        else if (!isDiverted) chunks.push(chunk)
+      })
+      incoming.on('error', settle)
+      incoming.on('end', () => {
+        end()
+        resolve({
+          status: incoming.statusCode ?? 0,
+          headers: incoming.headers,
+          body: concatBytes(...chunks),
         })
-        incoming.on('error', settle)
-        incoming.on('end', () => {
-          end()
-          const retryAfter = incoming.headers['retry-after'] ?? ''
-          const ticket = incoming.headers[TICKET_HEADER]?.toString() ?? ''
-          resolve({
-            status: incoming.statusCode ?? 0,
-            ...(/^\d{1,5}$/.test(retryAfter) ? { retryAfter: Number(retryAfter) } : {}),
-            ...(/^[\w.-]{1,64}$/.test(ticket) ? { ticket } : {}),
-            headers: incoming.headers,
-            body: concatBytes(...chunks),
-          })
-        })
-      },
-    )
+      })
+    })
     const onAbort = (): void =>
       settle(unreachable(request, `the caller gave up asking ${request.peer}`))
     const timer = setTimeout(() => settle(timedOut(request)), request.timeoutMs)
     if (request.signal !== undefined) {
       // One signal ends all calls of an app, and Node would warn of a leak from the eleventh on.
-      findProcess()?.getBuiltinModule('node:events').setMaxListeners(0, request.signal)
+      node.getBuiltinModule('node:events').setMaxListeners(0, request.signal)
       request.signal.addEventListener('abort', onAbort, { once: true })
     }
     outgoing.on('error', settle)
     if (request.signal?.aborted === true) onAbort()
-    else outgoing.end(body)
+    // Node sets Content-Length for a body that is passed to `end` whole.
+    else outgoing.end(request.body)
   })
   return await answer.catch((cause: unknown) => {
     if (isEigenxError(cause)) throw cause
     throw unreachable(request, `${request.peer} cannot be reached`, cause)
   })
 }
+
+/** Names the causes that a user would not guess. Never a URL: it may hold credentials. */
+function explain(cause: unknown, proxy: URL | undefined): string {
+  if (cause instanceof ProxyRefusal) return `: ${cause.message}`
+  const code = codeOf(cause)
+  if (/CERT|SIGNATURE/.test(code)) return `: TLS certificate verification failed (${code})`
+  return proxy === undefined ? '' : ` through the proxy (${code})`
+}
+
+const codeOf = (cause: unknown): string =>
+  cause instanceof Error && 'code' in cause ? String(cause.code) : 'unknown'
 
 /** @param cause - Where there is one, asking again may help. */
 function unreachable({ peer }: HttpRequest, message: string, cause?: unknown): EigenxError {

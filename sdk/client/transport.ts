@@ -12,7 +12,7 @@ import {
   REQUEST_HEADER,
   SIMULATOR_ENDPOINT,
 } from './endpoint.ts'
-import { hasFolder, readEnvironment, requestBytes } from './node-http.ts'
+import { hasFolder, readEnvironment, requestDirect } from './node-http.ts'
 import type { Transport, TransportAnswer, TransportRequest } from './types.ts'
 
 /** A release's environment may be large; keys are not. */
@@ -73,7 +73,7 @@ function findEndpoint(option: string | undefined): Endpoint {
 async function send(place: Endpoint, request: TransportRequest): Promise<TransportAnswer> {
   const { path, ...rest } = request
   const { name, url, ...socket } = place
-  const answer = await requestBytes({
+  const answer = await requestDirect({
     ...rest,
     ...socket,
     method: 'POST',

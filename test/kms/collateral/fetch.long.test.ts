@@ -132,6 +132,18 @@ describe('kms collateral fetch', () => {
     ])
   })
 
+  it('accepts the hex root CRL of a PCCS, and retries a 429', async () => {
+    const collateral = vendors.platforms.get(FMSPC.toUpperCase())
+    let requests = 0
+    vendors.lies.set(ROOT_CRL_PATH, (_, response) =>
+      requests++ === 0
+        ? response.writeHead(429, { 'retry-after': '0' }).end()
+        : response.end(Buffer.from(collateral?.rootCrl ?? []).toString('hex')),
+    )
+    expect(await fetched()).toEqual([written(BUNDLE), written(LIST)])
+    expect(parseTdxCollateral(String(await held(BUNDLE)))).toEqual(collateral)
+  })
+
   it('leaves alone what is the same', async () => {
     await fetched()
     expect((await fetched()).map(({ result }) => result)).toEqual(['unchanged', 'unchanged'])

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { expect, test } from 'vitest'
 import { requestBytes } from '../../../sdk/client/node-http.ts'
 
-test('a Retry-After counts only as whole seconds of a sane length, a ticket only as a short word', async () => {
+test('a Retry-After counts only as a date or whole seconds of a sane length, a ticket only as a short word', async () => {
   const server = createServer((request, response) => {
     const told = decodeURIComponent(request.url?.slice(1) ?? '')
     response.writeHead(503, { 'retry-after': told, 'eigenx-ticket': told }).end()
@@ -17,7 +17,7 @@ test('a Retry-After counts only as whole seconds of a sane length, a ticket only
   }
   try {
     expect(await ask('30')).toMatchObject({ retryAfter: 30, ticket: '30' })
-    for (const lie of ['-30', '1e9', '0.001', '9'.repeat(400), 'Fri, 18 Dec 2026 02:00:00 GMT', ''])
+    for (const lie of ['-30', '1e9', '0.001', '9'.repeat(400), 'Fri, soon', ''])
       expect((await ask(lie)).retryAfter).toBeUndefined()
     for (const lie of ['9'.repeat(65), 'two words', 'a,b', ''])
       expect((await ask(lie)).ticket).toBeUndefined()
