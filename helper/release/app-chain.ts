@@ -1,4 +1,5 @@
 /** Where an app is on chain, and the account that acts for it, from options of the command line. @module */
+import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { privateKeyToAccount } from 'viem/accounts'
 import type { PosterConfig } from '../../kms/chain/poster.ts'
 import { readKeyFile } from '../../kms/custody/key-file.ts'
@@ -115,11 +116,15 @@ export async function readKey({
   }
   const key =
     keyFile === undefined
-      ? parseHex(readEnvironment(KEY_VARIABLE) ?? '', 32)
+      ? parseHex(readEnvironment(KEY_VARIABLE)?.trim() ?? '', 32)
       : await readKeyFile(keyFile, { what: 'the key that signs', field: '--key-file' })
   if (key === undefined)
     throw new UsageError(
       `name the account that signs: --key-file, --web3signer, or a key of 64 hex digits in ${KEY_VARIABLE}`,
+    )
+  if (!secp256k1.utils.isValidSecretKey(key))
+    throw new UsageError(
+      `${keyFile ?? KEY_VARIABLE}: not a valid secp256k1 private key; is it a placeholder?`,
     )
   return {
     account: privateKeyToAccount(toHex(key)),

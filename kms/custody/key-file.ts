@@ -5,12 +5,14 @@
  */
 import { stat } from 'node:fs/promises'
 import { parseHex } from '../../sdk/bytes.ts'
+import { readEnvironment } from '../../sdk/client/node-http.ts'
 import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { readFileBounded } from '../../sdk/node/files.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 
 const KEY_BYTES = 32
-const MAX_KEY_FILE_BYTES = 1024
+const MAX_KEY_FILE_BYTES = 4096
+const PASSWORD_VARIABLE = 'EIGENX_KEYSTORE_PASSWORD'
 
 /** What a file is for, as refusals say it, and the setting or option that names it. */
 export type SecretFile = {
@@ -28,9 +30,11 @@ export async function readKeyFile(path: string, kind: KeyFile): Promise<Uint8Arr
   const file = {
     ...kind,
     maxBytes: MAX_KEY_FILE_BYTES,
-    hint: 'The file holds 64 hex digits and has mode 600, or 440 with a group of this process.',
+    hint: 'The file holds 64 hex digits or a Web3 keystore, and has mode 600, or 440 with a group of this process.',
   }
-  const key = parseHex((await readSecretFile(path, file)).trim(), KEY_BYTES)
+  const text = (await readSecretFile(path, file)).trim()
+  if (text.startsWith('{')) return readKeystore(text, path, file)
+  const key = parseHex(text, KEY_BYTES)
   if (key === undefined) throw invalid(file, `${path} holds no key of 64 hex digits`)
   return key
 }
@@ -55,6 +59,27 @@ export async function readSecretFile(path: string, file: SecretFile): Promise<st
   const limit = { field: file.what, maxBytes: file.maxBytes }
   const bytes = await readFileBounded(path, limit).catch(refuse)
   return file.verbatim ? new TextDecoder().decode(bytes) : decodeText(bytes, path)
+}
+
+async function readKeystore(text: string, path: string, file: SecretFile): Promise<Uint8Array> {
+  const { openKeystore, parseKeystore } = await import('./keystore.ts')
+  const keystore = parseKeystore(text)
+  if (keystore === undefined)
+    throw invalid(
+      file,
+      `${path} is not a version 3 Web3 keystore, or its key derivation costs too much`,
+    )
+  const field = `${PASSWORD_VARIABLE}_FILE`
+  const passwordFile = readEnvironment(field)
+  const kind = { what: 'the keystore password', field, maxBytes: MAX_KEY_FILE_BYTES }
+  const password = passwordFile
+    ? (await readSecretFile(passwordFile, kind)).replace(/\n$/, '')
+    : readEnvironment(PASSWORD_VARIABLE)
+  if (password === undefined)
+    throw invalid(file, `${path} is a keystore: set ${PASSWORD_VARIABLE} or ${field}`)
+  const key = openKeystore(keystore, password)
+  if (key === undefined) throw invalid(file, `the password does not open ${path}`)
+  return key
 }
 
 function invalid(

@@ -2,7 +2,7 @@
 
 export const KEY_FILE = [
   '--key-file <file>',
-  'private key of the account, mode 600 (default: $ECLOUD_PRIVATE_KEY)',
+  'private key of the account as hex or Web3 keystore, mode 600 (default: $ECLOUD_PRIVATE_KEY)',
 ] as const
 export const WEB3SIGNER = ['--web3signer <url>', 'sign with this Web3Signer'] as const
 export const WEB3SIGNER_KEY = [

@@ -137,7 +137,7 @@ describe('a key file', () => {
     ['without a key', 'hello', 0o600, /no key/],
     ['with a short key', 'ab'.repeat(31), 0o600, /no key/],
     ['empty', '', 0o600, /no key/],
-    ['too large', 'ab'.repeat(600), 0o600, /more than 1024 bytes/],
+    ['too large', 'ab'.repeat(2100), 0o600, /more than 4096 bytes/],
   ])('is refused when %s, by its own name and setting, and never quoted', async (...row) => {
     const [, text, mode, message] = row
     const file = join(folder, 'key')

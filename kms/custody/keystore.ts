@@ -1,0 +1,55 @@
+/** Web3 keystores (Secret Storage version 3), as geth, Foundry and ethers write them. @module */
+import * as Keystore from 'ox/Keystore'
+import * as z from 'zod'
+import { tryJson } from '../../sdk/bytes.ts'
+
+/** n·r·p, twice that of geth's default. */
+const MAX_SCRYPT_COST = 2 ** 22
+const MAX_PBKDF2_ROUNDS = 2 ** 21
+
+const hex = (bytes: string): z.ZodString =>
+  z.string().regex(new RegExp(`^(?:[0-9a-f]{2}){${bytes}}$`, 'i'))
+const count = z.int().min(1)
+const Derivation = z.object({ dklen: z.literal(32), salt: hex('1,128') })
+const Cipher = z.object({
+  cipher: z.literal('aes-128-ctr'),
+  cipherparams: z.object({ iv: hex('16') }),
+  ciphertext: hex('32'),
+  mac: hex('32'),
+})
+const Crypto = z.union([
+  Cipher.extend({
+    kdf: z.literal('scrypt'),
+    kdfparams: Derivation.extend({ n: count, r: count, p: count }).refine(
+      ({ n, r, p }) => n * r * p <= MAX_SCRYPT_COST,
+    ),
+  }),
+  Cipher.extend({
+    kdf: z.literal('pbkdf2'),
+    kdfparams: Derivation.extend({
+      c: count.max(MAX_PBKDF2_ROUNDS),
+      prf: z.literal('hmac-sha256'),
+    }),
+  }),
+])
+/** ethers writes `Crypto`. */
+const File = z.object({ crypto: Crypto.optional(), Crypto: Crypto.optional() })
+
+/** @returns `undefined` for anything else, or for a key derivation above the limits. */
+export function parseKeystore(text: string): Keystore.Keystore | undefined {
+  const { data } = File.safeParse(tryJson(text))
+  const crypto = data?.crypto ?? data?.Crypto
+  return crypto && { crypto, id: '', version: 3 }
+}
+
+/** @returns `undefined` for a wrong password. */
+export function openKeystore(
+  keystore: Keystore.Keystore,
+  password: string,
+): Uint8Array | undefined {
+  try {
+    return Keystore.decrypt(keystore, Keystore.toKey(keystore, { password }), { as: 'Bytes' })
+  } catch {
+    return undefined
+  }
+}
