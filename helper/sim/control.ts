@@ -36,6 +36,8 @@ export type SimControls = {
   commands: SimCommands
   /** What the page shows. */
   view: () => Promise<object>
+  /** A container's variables, secrets included. Served on the socket only, never to the page. */
+  environment?: (container: string) => Promise<Record<string, string>>
 }
 
 /** @throws UsageError where a simulator runs already; EigenxError CONFIG_INVALID */
@@ -47,7 +49,9 @@ export async function openControl(folder: string) {
   let controls: SimControls | undefined
   const starting = new Hono()
   starting.all('*', (c) => c.text('the simulator is still starting', 503))
-  const server = serverOf((request) => (controls ? createApi(controls) : starting).fetch(request))
+  const server = serverOf((request) =>
+    (controls ? createSocketApi(controls) : starting).fetch(request),
+  )
   await listenOnSocket(server, path, 0o600)
   const close = () =>
     new Promise<void>((done) => {
@@ -64,6 +68,15 @@ export async function openControl(folder: string) {
 
 const serverOf = (fetch: Hono['fetch']) =>
   asHttpServer(createAdaptorServer({ fetch, overrideGlobalObjects: false }))
+
+function createSocketApi(controls: SimControls): Hono {
+  return new Hono()
+    .onError((error, c) => c.text(describeFailure(error), 400))
+    .post('/environment', async (c) =>
+      c.json((await controls.environment?.(await c.req.text())) ?? {}),
+    )
+    .route('/', createApi(controls))
+}
 
 function createApi({ commands, view }: SimControls): Hono {
   const app = new Hono()
@@ -127,6 +140,18 @@ export async function commandSimulator(
   name: SimCommand,
   argument = '',
 ): Promise<ExitCode> {
+  const { isOk, text } = await askSimulator(state, name, argument)
+  if (isOk) io.out(text)
+  else io.err(text)
+  return isOk ? 0 : 1
+}
+
+/** @throws UsageError if no simulator runs */
+export async function askSimulator(
+  state: string,
+  name: SimCommand | 'environment',
+  argument: string,
+): Promise<{ isOk: boolean; text: string }> {
   const answer = await requestBytes({
     method: 'POST',
     url: `http://localhost/${name}`,
@@ -139,8 +164,5 @@ export async function commandSimulator(
     if (!isEigenxError(error, 'AGENT_UNREACHABLE')) throw error
     throw new UsageError(`no simulator runs in ${state}: start it with "eigenx-tee sim"`)
   })
-  const text = new TextDecoder().decode(answer.body)
-  if (answer.status === 200) io.out(text)
-  else io.err(text)
-  return answer.status === 200 ? 0 : 1
+  return { isOk: answer.status === 200, text: new TextDecoder().decode(answer.body) }
 }

@@ -25,6 +25,7 @@ import { type Io, readIfThere, UsageError, writeOutput } from '../release/io.ts'
 import { preparePod } from '../release/prepare.ts'
 import { type PublishOptions, publishFolder } from '../release/publish.ts'
 import { type NewSecret, setSecrets } from '../release/secrets/edit.ts'
+import { secretNamedBy } from '../release/secrets/references.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from './app.ts'
 import { appCall, contracts as compiled, devAddress, devKey, send } from './contracts/deploy.ts'
 
@@ -40,6 +41,7 @@ export type PodSource = PodManifest & {
 }
 
 const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
+const SEALED = /\bsealed\.[\w.-]+/g
 const CONFIRM_MS = 500
 const ANNOTATION = { name: 'eigenx-tee/simulated', value: 'true' }
 
@@ -48,12 +50,14 @@ export function simulatePod(
   { yaml, workload }: PodManifest,
   references: Readonly<Record<string, string>>,
 ): string {
-  const { pod, write } = parsePod(yaml, workload)
+  const known = new Map(Object.entries(references))
+  const filled = yaml.replace(SEALED, (value) => known.get(secretNamedBy(value)) ?? value)
+  const { pod, write } = parsePod(filled, workload)
   const simulate = <C extends (typeof pod.containers)[number]>(container: C): C => ({
     ...container,
     image: withDigest(container.image),
     env: container.env?.map((variable) =>
-      isSealed(variable)
+      isSealed(variable) && !known.has(secretNamedBy(variable.value ?? ''))
         ? { ...variable, value: references[variable.name] ?? missing(variable.name) }
         : variable,
     ),
@@ -66,9 +70,10 @@ export function simulatePod(
 /** Names of the variables that a container of the pod gets from the hub. */
 function sealedNames({ yaml, workload }: PodManifest): string[] {
   const { containers, initContainers = [] } = parsePod(yaml, workload).pod
-  return [...containers, ...initContainers].flatMap(({ env = [] }) =>
+  const variables = [...containers, ...initContainers].flatMap(({ env = [] }) =>
     env.filter(isSealed).map(({ name }) => name),
   )
+  return [...variables, ...(yaml.match(SEALED) ?? []).map(secretNamedBy)]
 }
 
 const isSealed = ({ value }: { value?: string | undefined }) =>

@@ -34,6 +34,7 @@ import {
   releasePod,
   simulatePod,
 } from './pod-release.ts'
+import { containerEnvironment } from './run.ts'
 import { shellExports, shellWord } from './shell.ts'
 import { interruptSignal } from './story.ts'
 
@@ -126,9 +127,13 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     page = await openPage(controls)
     const environment = join(folder, 'env')
     await writeOutput(io, environment, shellExports(variables))
-    for (const line of [...started, ...describeUse(folder, socketPath, page.url)]) io.out(line)
     await devnet.save()
-    control.serve(controls)
+    control.serve({
+      ...controls,
+      environment: async (name) => ({ ...(await simulator.environment(name)), ...variables }),
+    })
+    // Last, since scripts send commands as soon as they read this.
+    for (const line of [...started, ...describeUse(folder, socketPath, page.url)]) io.out(line)
     await interruption.happened
     await devnet.save()
   } catch (error) {
@@ -369,7 +374,9 @@ async function createSimulator(
   })
   const funded = await fund('').catch(() => [])
   await pace('rest')
-  return { commands, view, socketPath, started: [...started, ...funded] }
+  const environment = (container: string) =>
+    containerEnvironment(app.prepared.policyRego, container, pod?.brokerUrl ?? '')
+  return { commands, view, environment, socketPath, started: [...started, ...funded] }
 }
 
 function describeUse(folder: string, socketPath: string, page: string): string[] {

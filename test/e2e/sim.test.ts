@@ -7,6 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { DEMO_SECRET } from '../../helper/sim/app.ts'
 import { createClient } from '../../sdk/index.ts'
 import { type Child, isRunning, namedProcesses, startChild } from '../kit/child.ts'
+import { runCli } from '../kit/cli.ts'
 
 let child: Child
 let folder: string
@@ -59,6 +60,16 @@ test('the SDK finds it by its endpoint: the mnemonic stays, and secrets for the 
   expect(mnemonic.split(' ')).toHaveLength(24)
   expect(await createClient({ endpoint: socketPath }).getMnemonic()).toBe(mnemonic)
   expect(await client.getSecret(DEMO_SECRET.name)).toBe(DEMO_SECRET.value)
+})
+
+test('sim run passes plain and sealed variables, and returns the exit code', async () => {
+  const script = 'test -S "$EIGENX_SIMULATOR_ENDPOINT" -a "$NETWORK $API_TOKEN" = "$0" && exit 7'
+  const run = (...rest: string[]) => runCli(['sim', 'run', '--state', state, ...rest])
+  const { code, err } = await run('--', 'sh', '-c', script, 'devnet the hub opens this')
+  expect([code, err]).toEqual([7, []])
+  expect((await run('--container', 'x', 'true')).err).toEqual([
+    'no such container; the pod has wallet',
+  ])
 })
 
 test('Ctrl-C stops everything: no process is left, and only the folder that was named', async () => {

@@ -1,6 +1,7 @@
 /** `demo` and `sim`. @module */
 import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
+import type { ExitCode } from '../io.ts'
 import { between, type Context } from './context.ts'
 
 const operatorCount = between('--operators', 'a number', 2, 10)
@@ -47,6 +48,22 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       ),
     )
     .action(async (options) => exit(await (await import('../../sim/sim.ts')).runSim(io, options)))
+
+  sim
+    .command('run')
+    .description('run a command with a container’s environment variables, sealed ones opened')
+    .argument('<command...>', 'the command and its arguments, after --')
+    .option('--container <name>', 'which container (default: the first)')
+    .option('--state <folder>', 'state folder of the running simulator', '.eigenx-sim')
+    .addHelpText(
+      'after',
+      help('Exits with the command’s exit code.', '$ eigenx-tee sim run -- node app.js'),
+    )
+    .action(async (command, { container }) => {
+      const { runWithPod } = await import('../../sim/run.ts')
+      // The one exit code that is not our own.
+      exit((await runWithPod(sim.opts().state, command, container)) as ExitCode)
+    })
 
   type Control = Parameters<typeof import('../../sim/control.ts').commandSimulator>[2]
   const control = (name: Control, description: string, ...text: string[]) => {

@@ -61,6 +61,13 @@ export async function resolveReference(
   return /^kbs:\/\/\/([^/]+\/[^/]+\/[^/]+)$/.exec(uri)?.[1]
 }
 
+/** The secret that a reference or a placeholder `sealed.NAME` names. Verifies nothing. */
+export function secretNamedBy(value: string): string {
+  const [, placeholder = '', payload = ''] = value.split('.')
+  const { data } = Payload.safeParse(tryJson(Buffer.from(payload, 'base64url')))
+  return data?.name.split('/').at(-1) ?? placeholder
+}
+
 /** The references in an agent policy. */
 export const findReferences = (policy: string): string[] =>
   policy.match(/(?<=["=])sealed\.eyJ[\w-]+\.[\w-]+\.[\w-]+(?=")/g) ?? []

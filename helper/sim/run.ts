@@ -1,0 +1,70 @@
+/** `sim run`: a local command with the environment of one of the simulated pod's containers. @module */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { constants } from 'node:os'
+import * as z from 'zod'
+import { splitPolicy } from '../../policy/read/rego.ts'
+import { systemReason, UsageError } from '../release/io.ts'
+import { askSimulator } from './control.ts'
+import { openSealed } from './hub.ts'
+
+/** A container's values of these would be wrong on this machine. */
+const LOCAL: readonly string[] = ['PATH', 'HOME']
+
+const PolicyData = z.object({
+  containers: z.array(z.object({ name: z.string(), env: z.array(z.string()) })),
+})
+
+/**
+ * The variables that the agent policy fixes, with sealed values opened as the CDH opens them.
+ * @param container - Empty for the first.
+ */
+export async function containerEnvironment(
+  policyRego: string,
+  container: string,
+  brokerUrl: string,
+): Promise<Record<string, string>> {
+  const data = splitPolicy(policyRego)?.data
+  const { containers } = PolicyData.parse(data?.ok === true && data.value)
+  const found = containers.find(({ name }) => container === '' || name === container)
+  if (found === undefined)
+    throw new UsageError(
+      `no such container; the pod has ${containers.map(({ name }) => name).join(', ')}`,
+    )
+  const variables: Record<string, string> = {}
+  for (const entry of found.env) {
+    const [, name = '', value = ''] = /^([^=]*)=(.*)$/s.exec(entry) ?? []
+    if (!LOCAL.includes(name))
+      variables[name] = value.startsWith('sealed.') ? await openSealed(brokerUrl, value) : value
+  }
+  return variables
+}
+
+/** @returns The command's exit status, as a shell reports it. @throws UsageError */
+export async function runWithPod(
+  state: string,
+  [program = '', ...args]: readonly string[],
+  container = '',
+): Promise<number> {
+  const { isOk, text } = await askSimulator(state, 'environment', container)
+  if (!isOk) throw new UsageError(text)
+  const child = spawn(program, args, {
+    stdio: 'inherit',
+    // biome-ignore lint/style/noProcessEnv: the command inherits the caller's environment
+    env: { ...process.env, ...JSON.parse(text) },
+  })
+  const forward = (signal: NodeJS.Signals): void => {
+    // A terminal sends Ctrl-C to the command itself, and a second one would cut its shutdown short.
+    if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
+  }
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+  for (const signal of signals) process.on(signal, forward)
+  try {
+    await once(child, 'exit')
+    return child.exitCode ?? 128 + constants.signals[child.signalCode ?? 'SIGKILL']
+  } catch (cause) {
+    throw new UsageError(`cannot run ${program}: ${systemReason(cause)}`)
+  } finally {
+    for (const signal of signals) process.off(signal, forward)
+  }
+}
