@@ -151,10 +151,17 @@ async function judgeSealed(
   secrets: StoredSecrets,
   { sealed }: PreparedRelease,
 ): Promise<Finding[]> {
-  if (sealed.length === 0) return []
   // A job without a key may add the ciphertext later. `publish` checks again.
-  const isDeferred = secrets.encryptedEnv === '' && (await readDeveloperKey(io, key)) === undefined
+  const isDeferred =
+    sealed.length > 0 &&
+    secrets.encryptedEnv === '' &&
+    (await readDeveloperKey(io, key)) === undefined
   const findings: Finding[] = []
+  if (secrets.jwe !== undefined && secrets.listing === undefined) {
+    const message =
+      'This older format cannot be listed without its key, so registry credentials in it are not used. Pass --key, or run "secrets reseal" once.'
+    findings.push(makeFinding('warn', 'SECRETS_NOT_LISTED', 'secrets.jwe', message))
+  }
   for (const { path, value } of sealed) {
     const opens = await opensReference(secrets, value)
     if (opens === true) continue

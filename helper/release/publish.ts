@@ -91,9 +91,13 @@ export async function rollBack(
       options.to,
     )
     io.err(`Back to release ${nameOf(content)}. Deploy its pod.yaml, and revert your sources.`)
-    const changes = isSame(releases.pending, content)
-      ? []
-      : compareReleases(releases.current ?? content, content, secrets?.index?.base)
+    const { current = content, pending } = releases
+    const base = secrets?.index?.base
+    // Withdrawing a release that no pod has used loses nothing, and neither does resuming.
+    const isHarmless = pending && (isSame(current, content) || isSame(pending, content))
+    const changes = isHarmless
+      ? compareReleases(pending, content, base).map(({ requires: _, ...change }) => change)
+      : compareReleases(current, content, base)
     return apply(io, chain, releases, { content, changes }, options)
   })
 }
