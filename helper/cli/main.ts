@@ -22,7 +22,8 @@ const io: Io = {
   writeFile: writePrivateFile,
   makeFolder: async (path) => void (await mkdir(path, { recursive: true })),
   withLock: async (path, work) => (await import('../release/lock.ts')).withLock(path, work),
-  readImage: async (reference) => (await import('../release/registry.ts')).readImage(reference),
+  readImage: async (reference) =>
+    (await import('../release/registry/image.ts')).readImage(reference, io.err),
   color: process.stdout.isTTY === true && !noColor,
   now: () => new Date(),
   interrupted: () =>

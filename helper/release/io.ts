@@ -7,7 +7,7 @@ import { getSystemErrorMap } from 'node:util'
 import { isEigenxError } from '../../sdk/errors.ts'
 import type { ReadLimit } from '../../sdk/node/files.ts'
 import { decodeText } from '../../sdk/node/text.ts'
-import type { readImage } from './registry.ts'
+import type { readImage } from './registry/image.ts'
 
 export type Io = {
   /** Results: what a script reads. */
@@ -25,7 +25,7 @@ export type Io = {
   makeFolder: (path: string) => Promise<void>
   /** Runs `work` while no other command holds the lock for `path`. */
   withLock: <T>(path: string, work: () => Promise<T>) => Promise<T>
-  /** What a registry says about an image: `readImage` in registry.ts. */
+  /** What a registry says about an image: `readImage` in registry/image.ts. */
   readImage: typeof readImage
   /** Whether `out` is a terminal that wants colours. */
   color: boolean

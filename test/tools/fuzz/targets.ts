@@ -10,6 +10,7 @@ import { KEPT_TARGETS } from './targets-kept.ts'
 import { LAUNCH_TARGETS } from './targets-launch.ts'
 import { POLICY_TARGETS } from './targets-policy.ts'
 import { PROTOCOL_TARGETS } from './targets-protocol.ts'
+import { RELEASE_TARGETS } from './targets-release.ts'
 import { SNP_TARGETS } from './targets-snp.ts'
 import { TDX_TARGETS } from './targets-tdx.ts'
 import { TOKEN_TARGETS } from './targets-token.ts'
@@ -30,5 +31,6 @@ export const TARGETS: readonly Target[] = [
   ...POLICY_TARGETS,
   ...WIRE_TARGETS,
   ...HELPER_TARGETS,
+  ...RELEASE_TARGETS,
   ...UPGRADE_TARGETS,
 ]

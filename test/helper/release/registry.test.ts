@@ -3,12 +3,16 @@
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer, type Server } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { readImage } from '../../../helper/release/registry.ts'
+import { buffer } from 'node:stream/consumers'
+import tar from 'tar-stream'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { readImage } from '../../../helper/release/registry/image.ts'
+import { parseImageConfig } from '../../../helper/release/registry/image-config.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'registry-'))
 const blobs = new Map<string, Buffer>()
@@ -20,6 +24,11 @@ let realm = ''
 let scope: string | undefined
 /** How many answers each token still gets. */
 const tokens = new Map<string, number>()
+/** Responds in the registry's place if it returns something. */
+let intercept: ((request: IncomingMessage, response: ServerResponse) => unknown) | undefined
+afterEach(() => {
+  intercept = undefined
+})
 
 function keep(content: Buffer | object): string {
   const bytes = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify(content))
@@ -40,6 +49,7 @@ function layer(files: Readonly<Record<string, string>>): { digest: string } {
 
 beforeAll(async () => {
   server = createServer((request, response) => {
+    if (intercept?.(request, response)) return
     const url = new URL(request.url ?? '', `http://${domain}`)
     const { authorization } = request.headers
     if (url.pathname === '/garbage') {
@@ -70,7 +80,10 @@ beforeAll(async () => {
   domain = `127.0.0.1:${typeof address === 'object' ? address?.port : ''}`
   realm = `http://${domain}/token`
   const auth = Buffer.from('me:s3:cret').toString('base64')
-  writeFileSync(join(folder, 'config.json'), JSON.stringify({ auths: { [domain]: { auth } } }))
+  writeFileSync(
+    join(folder, 'config.json'),
+    JSON.stringify({ auths: { [`https://${domain}/v1/`]: { auth } } }),
+  )
   vi.stubEnv('DOCKER_CONFIG', folder)
 })
 
@@ -126,7 +139,7 @@ describe('an image in a registry', () => {
     expect(found?.config).not.toHaveProperty('passwd')
     scope = undefined
     const unreadable = { domain, path: 'acme/app', digest: image([noise]) }
-    await expect(readImage(unreadable)).rejects.toThrow('tar cannot read')
+    await expect(readImage(unreadable)).rejects.toThrow('not a tar archive')
   })
 
   it('tells the digest that a tag stands for, without its layers', async () => {
@@ -152,21 +165,109 @@ describe('an image in a registry', () => {
     for (realm of ['http://tokens.example/', 'ftp://127.0.0.1/', 'nowhere', ''])
       await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toThrow('without TLS')
     realm = `http://${domain}/garbage`
-    expect(await readImage({ domain, path: 'acme/app', digest })).toBeUndefined()
+    await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toThrow('no token')
     realm = honest
   })
 
   it('is refused where its description has no end', async () => {
     const digest = keep(Buffer.alloc(4 * 1024 * 1024 + 1, 0x20))
-    await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toThrow('is larger than')
+    await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toMatchObject({
+      code: 'INPUT_TOO_LARGE',
+    })
   })
 
-  it('is unknown where nobody listens, or the account does not count', async () => {
+  it('names a missing login, and is unknown where nobody listens', async () => {
     const digest = image([])
     vi.stubEnv('DOCKER_CONFIG', join(folder, 'none'))
-    expect(await readImage({ domain, path: 'acme/app', digest })).toBeUndefined()
+    await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toThrow('HTTP 401')
     vi.stubEnv('DOCKER_CONFIG', folder)
     const reference = { domain: '127.0.0.1:1', path: 'a', digest: `sha256:${'00'.repeat(32)}` }
     expect(await readImage(reference)).toBeUndefined()
+  })
+})
+
+/** `-> x` is a symbolic link and `=> x` a hard link. */
+async function linkedLayer(files: Readonly<Record<string, string>>): Promise<{ digest: string }> {
+  const archive = tar.pack()
+  for (const [name, content] of Object.entries(files)) {
+    const [, arrow, linkname] = /^([-=])> (.*)/.exec(content) ?? []
+    if (arrow) archive.entry({ name, linkname, type: arrow === '-' ? 'symlink' : 'link' })
+    else archive.entry({ name }, content)
+  }
+  archive.finalize()
+  return { digest: keep(await buffer(archive)) }
+}
+
+const passwdOf = async (...layers: { digest: string }[]) =>
+  (await readImage({ domain, path: 'acme/app', digest: image(layers) }))?.config.passwd
+
+it.each<[string, Record<string, string>[], string]>([
+  ['a link into a lower layer', [{ 'nix/p': 'users' }, { 'etc/passwd': '-> /nix/p' }], 'users'],
+  ['a linked directory', [{ etc: '-> a/b', 'a/b/passwd': '-> ../p', 'a/p': 'users' }], 'users'],
+  ['a hard link', [{ p: 'users', 'etc/passwd': '=> p' }, { p: 'later' }], 'users'],
+  ['an opaque directory', [{ 'etc/passwd': 'users' }, { 'etc/.wh..wh..opq': '' }], ''],
+  ['a removed directory', [{ 'etc/passwd': 'users' }, { '.wh.etc': '' }, { 'etc/a': '' }], ''],
+])('reads /etc/passwd through %s', async (_, layers, passwd) => {
+  expect(await passwdOf(...(await Promise.all(layers.map(linkedLayer))))).toBe(passwd)
+})
+
+it('refuses a link that loops', async () => {
+  await expect(passwdOf(await linkedLayer({ 'etc/passwd': '-> passwd' }))).rejects.toThrow('loops')
+})
+
+it('reads a zstd layer of two frames from the zstd program and a skippable frame', async () => {
+  const frames =
+    'KLUv/QRYNQIA5AJldGMvcGFzc3dkADAwMDA2NDQwMDAwMDA1AAAwMDc3MzcAIDAAdXN0YXIAMHVzCAAQoIB4Q2oASA5EAIMGOFYuYxPwAmmV3kYotS/9BFhdAAAgZXJzAAEA94UHRKlj8k9QKk0YAgAAAHh4'
+  expect(await passwdOf({ digest: keep(Buffer.from(frames, 'base64')) })).toBe('users')
+})
+
+it('retries a truncated layer and a 429, and names a rate limit that lasts', async () => {
+  const own = await linkedLayer({ 'etc/passwd': 'users' })
+  const troubles: ((response: ServerResponse) => unknown)[] = [
+    (response) =>
+      response.writeHead(200, { 'content-length': 999 }).write('x', () => response.destroy()),
+    (response) => response.writeHead(429).end(),
+  ]
+  intercept = ({ url }, response) => url?.endsWith(own.digest) && troubles.shift()?.(response)
+  expect([await passwdOf(own), troubles]).toEqual(['users', []])
+  intercept = (_, response) => response.writeHead(429, { 'retry-after': '3600' }).end()
+  await expect(passwdOf(own)).rejects.toThrow('HTTP 429')
+})
+
+it('answers a Basic challenge, and keeps the login from the storage that it is redirected to', async () => {
+  const logins = new Set<unknown>()
+  const storage = createServer(({ url = '', headers }, response) => {
+    logins.add(headers.authorization)
+    response.end(blobs.get(url.split('/').at(-1) ?? ''))
+  }).listen(0, '127.0.0.1')
+  await once(storage, 'listening')
+  intercept = ({ url, headers }, response) =>
+    headers.authorization === `Basic ${btoa('me:s3:cret')}`
+      ? response
+          .writeHead(307, { location: `http://127.0.0.1:${Object(storage.address()).port}${url}` })
+          .end()
+      : response.writeHead(401, { 'www-authenticate': 'Basic realm="r"' }).end()
+  const passwd = await passwdOf(await linkedLayer({ 'etc/passwd': 'users' })).finally(() =>
+    storage.close(),
+  )
+  expect([passwd, [...logins]]).toEqual(['users', [undefined]])
+})
+
+describe('an image configuration', () => {
+  const config = { Entrypoint: ['/entry'] }
+  it.each([[{ config }], [config], [{ Config: config }], [[{ Id: 'x', Config: config }]]])(
+    'is read from %j',
+    (json) => {
+      expect(parseImageConfig(json, 'file').entrypoint).toEqual(['/entry'])
+    },
+  )
+
+  it.each([
+    [{ Name: 'app', Env: [] }, 'not the JSON'],
+    [{ config: { digest: 'sha256:0' }, layers: [] }, 'not the JSON'],
+    [{ config, architecture: 'arm64' }, 'linux/arm64'],
+    [{ Config: config, Os: 'windows' }, 'windows/amd64'],
+  ])('is not read from %j', (json, cause) => {
+    expect(() => parseImageConfig(json, 'file')).toThrow(cause)
   })
 })

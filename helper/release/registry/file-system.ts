@@ -1,0 +1,89 @@
+/**
+ * An image's root file system as its layers add up to it, with links and whiteouts (OCI image
+ * specification 1.1, layer.md). Layers are read from the top, and only as far as needed.
+ * @module
+ */
+import { posix } from 'node:path'
+import { type Layer, type LayerEntry, LayerError } from './layer.ts'
+
+/** As Linux. */
+const MAX_LINKS = 40
+/** Kept at the first scan of a layer; any other file costs a second one. */
+const USUAL_FILES = ['/etc/passwd', '/etc/group']
+
+type Scan = (wanted: readonly string[]) => Promise<Layer>
+type Found = { path: string; entry: LayerEntry; scan: Scan }
+
+export type FileSystem = {
+  /** Empty if there is no such file. */
+  read(path: string): Promise<string>
+  /** Whether any layer puts something into the directory. */
+  hasFilesIn(path: string): Promise<boolean>
+}
+
+/** @param scans - One for each layer, lowest first. */
+export function openFileSystem(scans: readonly Scan[]): FileSystem {
+  const topDown = scans.toReversed()
+  const layers = new Map<Scan, Layer>()
+  const load = async (scan: Scan): Promise<Layer> => {
+    const layer = layers.get(scan) ?? (await scan(USUAL_FILES))
+    layers.set(scan, layer)
+    return layer
+  }
+  /** Follows hard links, whose target is the file as it was in their own layer. */
+  const lookUp = async (path: string, from = 0, links = 0): Promise<Found | undefined> => {
+    if (links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
+    for (const scan of topDown.slice(from)) {
+      const layer = await load(scan)
+      const entry = layer.get(path)
+      if (entry?.type === 'link')
+        return lookUp(posix.resolve('/', entry.target), topDown.indexOf(scan), links + 1)
+      if (entry !== undefined) return { path, entry, scan }
+      if (hidesLower(layer, path)) break
+    }
+    return undefined
+  }
+  const resolve = async (path: string): Promise<string> => {
+    const rest = path.split('/')
+    let [resolved, links] = ['/', 0]
+    for (let name = rest.shift(); name !== undefined; name = rest.shift()) {
+      const next = posix.resolve(resolved, name)
+      const entry = (await lookUp(next))?.entry
+      if (entry?.type !== 'symlink') resolved = next
+      else {
+        if (++links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
+        if (entry.target.startsWith('/')) resolved = '/'
+        rest.unshift(...entry.target.split('/'))
+      }
+    }
+    return resolved
+  }
+  return {
+    read: async (path) => {
+      const found = await lookUp(await resolve(path))
+      if (found?.entry.type !== 'file') return ''
+      const entry =
+        'content' in found.entry ? found.entry : (await found.scan([found.path])).get(found.path)
+      return (entry?.type === 'file' && entry.content) || ''
+    },
+    hasFilesIn: async (path) => {
+      const prefix = `${await resolve(path)}/`
+      for (const scan of topDown)
+        for (const name of (await load(scan)).keys())
+          if (name.startsWith(prefix) && !posix.basename(name).startsWith('.wh.')) return true
+      return false
+    },
+  }
+}
+
+/** Whether the layer removes the path or a directory above it, or makes one opaque. */
+function hidesLower(layer: Layer, path: string): boolean {
+  if (path === '/') return false
+  const { dir, base } = posix.parse(path)
+  const isWhiteout = [`.wh.${base}`, '.wh..wh..opq'].some((name) =>
+    layer.has(posix.join(dir, name)),
+  )
+  return (
+    isWhiteout || (layer.get(dir)?.type ?? 'directory') !== 'directory' || hidesLower(layer, dir)
+  )
+}

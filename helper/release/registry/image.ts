@@ -1,0 +1,102 @@
+/**
+ * What decides how an image runs, read from its registry: its configuration, users and groups.
+ * Source: OCI image specification 1.1.
+ * @module
+ */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import * as z from 'zod'
+import type { ImageReference } from '../../../policy/image.ts'
+import type { ImageConfig } from '../../../policy/prepare/container.ts'
+import { isEigenxError } from '../../../sdk/errors.ts'
+import { openRegistry, type Registry } from './client.ts'
+import { openFileSystem } from './file-system.ts'
+import { parseImageConfig } from './image-config.ts'
+import { LayerError, scanLayer } from './layer.ts'
+
+export type RegistryImage = {
+  /** What the reference resolves to now: `sha256:<hex>`. */
+  digest: string
+  config: ImageConfig
+}
+
+const descriptor = z.looseObject({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) })
+const platform = z.looseObject({ os: z.string(), architecture: z.string() })
+const Index = z.looseObject({
+  manifests: z.array(descriptor.extend({ platform: platform.optional() })),
+})
+const Manifest = z.looseObject({
+  config: descriptor,
+  layers: z.array(descriptor.extend({ mediaType: z.string().optional() })).max(512),
+})
+
+/**
+ * Reads layers only for a reference with a digest.
+ * @param warn - Told why a registry is unreachable.
+ * @returns `undefined` if it is, so that the rest of a manifest can be checked offline.
+ * @throws EigenxError CONFIG_INVALID with what the registry did
+ */
+export async function readImage(
+  reference: ImageReference,
+  warn: (message: string) => void = () => {},
+): Promise<RegistryImage | undefined> {
+  const registry = openRegistry(reference)
+  try {
+    const { digest, value } = await registry.json(
+      `manifests/${reference.digest ?? reference.tag ?? 'latest'}`,
+    )
+    const manifest = Manifest.parse(await chooseManifest(registry, value))
+    const blob = await registry.json(`blobs/${manifest.config.digest}`)
+    const config = parseImageConfig(blob.value, registry.name)
+    if (reference.digest === undefined) return { digest, config }
+    const { volumes = [] } = config
+    // Volumes that cannot be inspected count as filled: the guest would refuse the host's copies.
+    const files = manifest.layers.some(({ mediaType }) => mediaType?.endsWith('+encrypted'))
+      ? { filledVolumes: volumes, isEncrypted: true }
+      : await readFiles(registry, manifest.layers, volumes)
+    return { digest, config: { ...config, ...files } }
+  } catch (error) {
+    if (error instanceof LayerError) throw registry.refusal(error.message)
+    if (error instanceof z.ZodError) throw registry.refusal('its manifest is malformed')
+    if (!isEigenxError(error, 'AGENT_UNREACHABLE') && !isEigenxError(error, 'TIMEOUT')) throw error
+    if (registry.hasResponded()) throw registry.refusal(error.shortMessage)
+    warn(error.shortMessage)
+    return undefined
+  }
+}
+
+async function chooseManifest(registry: Registry, top: unknown): Promise<unknown> {
+  const manifests = Index.safeParse(top).data?.manifests
+  if (manifests === undefined) return top
+  const own = manifests.find(
+    (one) => one.platform?.os === 'linux' && one.platform.architecture === 'amd64',
+  )
+  if (own === undefined) throw registry.refusal('it has no image for linux/amd64')
+  return (await registry.json(`manifests/${own.digest}`)).value
+}
+
+async function readFiles(
+  registry: Registry,
+  layers: readonly { digest: string }[],
+  volumes: readonly string[],
+): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes'>> {
+  const folder = await mkdtemp(join(tmpdir(), 'eigenx-layer-'))
+  const file = join(folder, 'layer')
+  let saved = ''
+  const root = openFileSystem(
+    layers.map(({ digest }) => async (wanted) => {
+      if (saved !== digest) await registry.save(digest, file)
+      saved = digest
+      return scanLayer(file, wanted)
+    }),
+  )
+  try {
+    const [passwd, group] = [await root.read('/etc/passwd'), await root.read('/etc/group')]
+    const filledVolumes: string[] = []
+    for (const volume of volumes) if (await root.hasFilesIn(volume)) filledVolumes.push(volume)
+    return { passwd, group, filledVolumes }
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}

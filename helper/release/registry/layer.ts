@@ -1,0 +1,76 @@
+/** Lists an image layer: a tar archive, plain or compressed with gzip or zstd. @module */
+import { createReadStream } from 'node:fs'
+import { posix } from 'node:path'
+import { buffer, text } from 'node:stream/consumers'
+import { pipeline } from 'node:stream/promises'
+import { createGunzip } from 'node:zlib'
+import { Decompress } from 'fzstd'
+import tar from 'tar-stream'
+
+const MAX_ENTRIES = 2_000_000
+const MAX_FILE_BYTES = 4 * 1024 * 1024
+/** Four bytes of zstd can expand to 128 KiB, so this bounds the output of one step to 32 MiB. */
+const ZSTD_STEP_BYTES = 1024
+/** A data frame, or a skippable one as in zstd:chunked. */
+const ZSTD_MAGIC = /^(?:28b52ffd|5.2a4d18)/
+
+export type LayerEntry =
+  | { type: 'directory' }
+  | { type: 'symlink' | 'link'; target: string }
+  | { type: 'file'; content?: string }
+
+/** By absolute path, with the directories that are only implied. */
+export type Layer = ReadonlyMap<string, LayerEntry>
+
+export class LayerError extends Error {
+  override readonly name = 'LayerError'
+}
+
+/** @param wanted - Paths of the files whose content is kept. @throws LayerError */
+export async function scanLayer(file: string, wanted: readonly string[]): Promise<Layer> {
+  // Media types can be wrong, so the content decides.
+  const magic = (await buffer(createReadStream(file, { end: 3 }))).toString('hex')
+  const [source, archive] = [createReadStream(file), tar.extract({ allowUnknownFormat: true })]
+  const feeding = magic.startsWith('1f8b')
+    ? pipeline(source, createGunzip(), archive)
+    : ZSTD_MAGIC.test(magic)
+      ? pipeline(source, decompressZstd, archive)
+      : pipeline(source, archive)
+  const [listed, fed] = await Promise.allSettled([list(archive, wanted), feeding])
+  if (listed.status === 'fulfilled' && fed.status === 'fulfilled') return listed.value
+  if (listed.status === 'rejected' && listed.reason instanceof LayerError) throw listed.reason
+  throw new LayerError('a layer is not a tar archive, plain or compressed with gzip or zstd')
+}
+
+async function list(archive: tar.Extract, wanted: readonly string[]): Promise<Layer> {
+  const entries = new Map<string, LayerEntry>([['/', { type: 'directory' }]])
+  for await (const entry of archive) {
+    const { name, type, linkname, size = 0 } = entry.header
+    const path = posix.resolve('/', name)
+    if (type === 'directory') entries.set(path, { type })
+    else if (type === 'symlink' || type === 'link')
+      entries.set(path, { type, target: linkname ?? '' })
+    else if (!wanted.includes(path)) entries.set(path, { type: 'file' })
+    else if (size <= MAX_FILE_BYTES) entries.set(path, { type: 'file', content: await text(entry) })
+    else throw new LayerError(`${path} has more than ${MAX_FILE_BYTES} bytes`)
+    entry.resume()
+    for (let up = posix.dirname(path); !entries.has(up); up = posix.dirname(up))
+      entries.set(up, { type: 'directory' })
+    if (entries.size > MAX_ENTRIES)
+      throw new LayerError(`a layer has more than ${MAX_ENTRIES} files`)
+  }
+  return entries
+}
+
+/** Node 20 has no zstd. */
+async function* decompressZstd(source: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  const blocks: Buffer[] = []
+  const decoder = new Decompress((block) => block.length > 0 && blocks.push(Buffer.from(block)))
+  for await (const chunk of source)
+    for (let at = 0; at < chunk.length; at += ZSTD_STEP_BYTES) {
+      decoder.push(chunk.subarray(at, at + ZSTD_STEP_BYTES))
+      yield* blocks.splice(0)
+    }
+  decoder.push(new Uint8Array(), true)
+  yield* blocks
+}

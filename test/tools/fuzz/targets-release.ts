@@ -1,0 +1,57 @@
+import { parseImageConfig } from '../../../helper/release/registry/image-config.ts'
+import { parseReleaseInfo, RELEASE_INFO } from '../../../helper/release/release-info.ts'
+import { parseEnvFile } from '../../../helper/release/secrets/env-file.ts'
+import { parseVaultIndex } from '../../../helper/release/secrets/vault.ts'
+import { parseSettings } from '../../../helper/release/settings.ts'
+import { parseKeystore } from '../../../kms/custody/keystore.ts'
+import { toBase64Url, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { JSON_TOKENS, json, ofText, type Target, total } from './kit.ts'
+
+const target = (name: string, seed: string | object, parse: (text: string) => unknown): Target => ({
+  name,
+  seeds: () => [typeof seed === 'string' ? utf8ToBytes(seed) : json(seed)],
+  dictionary: [...JSON_TOKENS, "'", '`', '#', '=', '\n'],
+  prepare: () => total(ofText(parse)),
+  cost: 1,
+})
+
+const summary = { revision: 'aa', updatedAt: 1, entries: { A: '0' }, mnemonic: 'bb' }
+const index = {
+  version: 1,
+  target: { appId: '0x12', masterPublicKey: 'aa' },
+  ciphertext: 'AAAA',
+  summary,
+  references: {},
+  verificationKey: { kty: 'EC', crv: 'P-256', x: 'AA', y: 'AA' },
+  createdAt: 1,
+  history: ['cc'],
+}
+const crypto = {
+  cipher: 'aes-128-ctr',
+  cipherparams: { iv: '01'.repeat(16) },
+  ciphertext: '02'.repeat(32),
+  mac: '03'.repeat(32),
+  kdf: 'scrypt',
+  kdfparams: { dklen: 32, salt: '04', n: 16, r: 8, p: 1 },
+}
+
+export const RELEASE_TARGETS: readonly Target[] = [
+  target('env-file', `# a\nexport A=1 # b\nB="x\\"\ny"\nC='z'\n`, (text) =>
+    parseEnvFile(text, '.env'),
+  ),
+  target('release-settings', '[pins]\nmethods = ["gcp"]\n[public_env]\nA = "1"\n', (text) =>
+    parseSettings(text, 'file'),
+  ),
+  target(
+    'release-info',
+    { key: { appId: '0x12', operators: 'a' }, images: [], secrets: summary, superseded: [] },
+    (text) => parseReleaseInfo({ publicEnv: { [RELEASE_INFO]: text }, encryptedEnv: '' }),
+  ),
+  target('vault-index', { eigenx: index }, (text) =>
+    parseVaultIndex(`${toBase64Url(utf8ToBytes(text))}..AA.AA.${'A'.repeat(22)}`, 'file'),
+  ),
+  target('image-config', { os: 'linux', config: { Cmd: ['a'], Volumes: { '/a': {} } } }, (text) =>
+    parseImageConfig(tryJson(text), 'file'),
+  ),
+  target('keystore', { crypto }, parseKeystore),
+]
