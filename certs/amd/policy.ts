@@ -26,7 +26,7 @@ import {
 import { imageFields, isWindow, WINDOW_ORDER } from '../evidence/images.ts'
 import type { Check, SnpClaims, SnpGuestPolicy, SnpTcb } from '../evidence/types.ts'
 import { describeVersion, versionAtMost, versionOf } from './firmware.ts'
-import { byProduct, PRODUCTS, SNP_TCB_COMPONENTS, tcbFields } from './tcb-floor.ts'
+import { byProduct, PRODUCTS, SNP_TCB_COMPONENTS, TCB_HINT, tcbFields } from './tcb-floor.ts'
 
 /** Bits of PLATFORM_INFO by name; newer firmware alone writes the last two. */
 const PLATFORM_INFO = {
@@ -53,6 +53,8 @@ const HARDENING = {
   page_swap_disabled: 'pageSwapDisabled',
 } as const satisfies Record<string, keyof SnpGuestPolicy>
 const hardening = Object.keys(HARDENING) as (keyof typeof HARDENING)[]
+
+const minimumTcbOption = { minimumTcb: byProduct(z.strictObject(tcbFields)) }
 
 const rule = rulesFrom<SnpClaims>()
 const guestRule = rulesFrom<SnpClaims>('AMD 56860, guest POLICY')
@@ -150,13 +152,14 @@ export const SNP_RULES = [
     inputs: { policy: `${major}.${minor}`, minimum: `${minimum.major}.${minimum.minor}` },
     message: 'the guest may run on firmware of an older ABI than the operator allows',
   })),
-  rule('snp.policy.minimum-tcb', {
-    minimumTcb: byProduct(z.strictObject(tcbFields)),
-  }).judge(({ minimumTcb }, { product, tcb }) => compareTcb(tcb.reported, minimumTcb[product])),
+  rule('snp.policy.minimum-tcb', minimumTcbOption).judge(({ minimumTcb }, { product, tcb }) =>
+    compareTcb(tcb.reported, minimumTcb[product]),
+  ),
   rule('snp.policy.minimum-launch-tcb', {
     minimumLaunchTcb: byProduct(z.strictObject(tcbFields)),
-  }).judge(({ minimumLaunchTcb }, { product, tcb }) =>
-    compareTcb(tcb.launch, minimumLaunchTcb[product]),
+    ...minimumTcbOption,
+  }).judge(({ minimumLaunchTcb, minimumTcb }, { product, tcb }) =>
+    compareTcb(tcb.launch, minimumLaunchTcb[product] ?? minimumTcb[product]),
   ),
   rule('snp.policy.guest-svn', {
     minimumGuestSvn: count(0, 0xffff_ffff).default(0),
@@ -277,7 +280,7 @@ function compareTcb(tcb: SnpTcb, minimum: SnpTcb | undefined): readonly Finding[
       inputs: { component, reported, required },
       level: { component, required, reported },
       message: `the platform's ${component} level ${reported} is below ${required}`,
-      hint: 'The host needs a firmware update, and a certificate for the new level.',
+      hint: TCB_HINT,
     }
   })
 }

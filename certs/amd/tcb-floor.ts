@@ -82,14 +82,14 @@ export function judgeTcbFloor(
  * @throws TCB_TOO_OLD once the grace has ended.
  */
 export function appraiseTcbFloor(
-  claims: { product: SnpProduct; tcb: { reported: SnpTcb } },
+  claims: { product: SnpProduct; tcb: { reported: SnpTcb; launch?: SnpTcb } },
   floors: readonly SnpTcbFloor[],
   nowSeconds: number,
   trace: Check[] = [],
 ): FloorVerdict {
   const log: CheckLog = createCheckLog(trace)
   const { product } = claims
-  const verdict = judgeTcbFloor({ product, tcb: claims.tcb.reported }, floors, nowSeconds)
+  const verdict = judgeTcbFloor({ product, tcb: effectiveTcb(claims.tcb) }, floors, nowSeconds)
   if (verdict.status !== 'ok') {
     const { status, component, required, reported, until } = verdict
     const refusal = () =>
@@ -97,12 +97,34 @@ export function appraiseTcbFloor(
         'TCB_TOO_OLD',
         `the platform's ${component} level ${reported} is below ${required}`,
         { component, required, reported },
-        { hint: 'The host needs a firmware update, and a certificate for the new level.' },
+        { hint: TCB_HINT },
       )
     log.expect(RULE, status === 'grace', { ...verdict, until: describeTime(until) }, refusal)
   } else if (floors.some((floor) => floor.product === product)) log.demand(RULE, true, verdict)
   else log.skip(RULE, { floor: 'none' })
   return verdict
+}
+
+export const TCB_HINT =
+  'Update the host firmware, then restart the pod: its TCB at launch counts too.'
+
+/**
+ * The lower of REPORTED_TCB and LAUNCH_TCB in each component. A guest that ran on vulnerable
+ * firmware may already be compromised, and a live update does not undo that.
+ */
+export function effectiveTcb({
+  reported,
+  launch = reported,
+}: {
+  reported: SnpTcb
+  launch?: SnpTcb
+}): SnpTcb {
+  const lowest = { ...reported }
+  for (const component of SNP_TCB_COMPONENTS) {
+    const level = reported[component]
+    if (level !== undefined) lowest[component] = Math.min(level, launch[component] ?? 0)
+  }
+  return lowest
 }
 
 function findShortfall(tcb: SnpTcb, floor: SnpTcbFloor): FloorShortfall | undefined {

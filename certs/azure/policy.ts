@@ -31,6 +31,12 @@ import { isUserDataOf } from './vtpm.ts'
 /** Software in the guest can reset 16 and 23 at any time; 17 to 22 serve another way to start. */
 const PCRS = [0, 1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 13, 14, 15] as const
 
+/**
+ * systemd-stub measures system extensions from the host-writable EFI partition here. For an image
+ * that enforces initdata it must be zero unless the entry lists it.
+ */
+const SYSEXT_PCR = 13
+
 const register = hexBytes(32).optional()
 const registers = Object.fromEntries(PCRS.map((index) => [`pcr${index}`, register])) as {
   [K in `pcr${(typeof PCRS)[number]}`]: typeof register
@@ -151,11 +157,15 @@ export function isKnownParavisor(claims: AzureGuest, policy: Paravisors): boolea
 
 /** The registers that an entry names, with their values of 32 bytes. */
 export function registersOf(
-  entry: Partial<Record<keyof typeof registers, Uint8Array | undefined>>,
+  entry: Partial<Record<keyof typeof registers, Uint8Array | undefined>> & {
+    enforcesInitdata?: boolean
+  },
 ): ReadonlyMap<number, Uint8Array> {
   return new Map(
     PCRS.flatMap((index): [number, Uint8Array][] => {
-      const value = entry[`pcr${index}`]
+      const value =
+        entry[`pcr${index}`] ??
+        (index === SYSEXT_PCR && entry.enforcesInitdata ? new Uint8Array(32) : undefined)
       return value === undefined ? [] : [[index, value]]
     }),
   )

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { SNP_TCB_COMPONENTS } from '../../certs/amd/tcb-floor.ts'
+import { SNP_TCB_COMPONENTS, TCB_HINT } from '../../certs/amd/tcb-floor.ts'
 import type { ReleaseDemand } from '../../policy/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { type DecisionTrail, note } from './trail.ts'
@@ -96,7 +96,7 @@ function demandSnpTcb(
         `the platform's ${component} level ${reported} is below the release's ${required}`,
         { component, required, reported },
         {
-          hint: 'The host needs a firmware update, and a certificate for the new level.',
+          hint: TCB_HINT,
           stage: 'release',
         },
       )

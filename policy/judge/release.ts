@@ -111,7 +111,7 @@ const parseName = (item: string) => (/^[a-z][a-z0-9-]{0,31}$/.test(item) ? item 
 const parseMachine = (item: string) => {
   const name = item.toLowerCase()
   const isHex = /^[0-9a-f]*$/.test(name)
-  const isKnown = isHex ? [32, 128].includes(name.length) : /^[a-z][a-z0-9 ._-]{0,63}$/.test(name)
+  const isKnown = isHex ? [32, 128].includes(name.length) : /^[a-z][a-z0-9 ._=-]{0,63}$/.test(name)
   return isKnown ? name : undefined
 }
 const parseStatus = (item: string) => (/^[A-Za-z]{1,64}$/.test(item) ? item : undefined)
