@@ -35,6 +35,8 @@ export type VerifyAttestationInput = {
   masterPublicKey: Uint8Array | string
   /** What the pod sent, as parsed JSON. */
   attestation: unknown
+  /** The VCEK (DER), where SNP evidence carries none: see `missingVceks` and `vcekUrl`. */
+  certificates?: readonly Uint8Array[]
   /** TDX needs Intel's collateral: `trustVendors({ findCollateral })`. @default trustVendors() */
   trust?: EvidenceTrust
   /** List your guest images here to learn more than the app's word. @default an operator's */
@@ -111,7 +113,12 @@ export function verifyAttestation(input: VerifyAttestationInput): AttestedData {
       'this app of these operators did not make the attestation',
       { appId },
     )
-  const claims = verifyEvidence(recogniseEvidence(bytes).parse(), trust, policy, nowSeconds)
+  const claims = verifyEvidence(
+    recogniseEvidence(bytes, input.certificates).parse(),
+    trust,
+    policy,
+    nowSeconds,
+  )
   compareReportData(claims, reportDataV4({ appId, initdata, data }), 4)
   appraiseEvidence(claims, policy, nowSeconds)
   const { vouchedBy } = bindEvidence(claims, initdata, policy)

@@ -33,6 +33,7 @@ export {
   type SnpCrlNumbers,
   type SnpRevocationMemory,
 } from './amd/crl.ts'
+export { missingVceks, type VcekId, vcekUrl } from './amd/vcek.ts'
 export { type AttestedData, type VerifyAttestationInput, verifyAttestation } from './attestation.ts'
 export { azureNonce } from './azure/binding.ts'
 export type { AzureClaims } from './azure/types.ts'

@@ -136,6 +136,8 @@ function parseSnp(report: Uint8Array, auxblob: Uint8Array): Evidence {
   const { signingKey } = parseSnpReport(report)
   const { vcek, vlek } = parseSnpCertTable(auxblob)
   const leaf = signingKey === 'VLEK' ? vlek : vcek
+  // Most hosts pass no certificates. Operators can look up a VCEK, but not a VLEK.
+  if (leaf === undefined && signingKey === 'VCEK') return { tee: 'snp', report, certificates: [] }
   if (leaf === undefined)
     throw broken(`the host gives no certificate of the ${signingKey} that signed the report`, {
       hint: 'The owner of the machine has to put it into the certificate table of its SNP guests.',

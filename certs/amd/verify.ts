@@ -73,7 +73,7 @@ export function verifySnp(
   checkTcbOrder(tcb, log)
   checkFirmwareOrder(report.firmware, log)
   return {
-    claims: readClaims(report, { named, tcb, verified }),
+    claims: readClaims(report, named, verified),
     checks: log.checks,
   }
 }
@@ -301,24 +301,35 @@ export function describeTcb(tcb: SnpTcb): string {
   return `${fmc}bl${tcb.bootloader}.tee${tcb.tee}.snp${tcb.snp}.uc${tcb.microcode}`
 }
 
-function readClaims(
-  report: SnpReport,
-  found: { named: NamedLeaf; tcb: SnpTcbs; verified: VerifiedLeaf },
-): SnpClaims {
-  const { named, tcb, verified } = found
+/** What a VCEK-signed report says of itself. Good for refusing early, never for granting. */
+export function readUnverifiedClaims(report: Uint8Array, product: SnpProduct): SnpClaims {
+  const leaf = { sha256: '', notBefore: 0, notAfter: 0, serial: '', issuerSerial: '' }
+  return { ...readReportClaims(parseSnpReport(report), product), signer: 'VCEK', leaf }
+}
+
+function readClaims(report: SnpReport, named: NamedLeaf, verified: VerifiedLeaf): SnpClaims {
   const { product, kind: signer, sha256 } = named
   const { cspId, notBefore, notAfter } = verified.leaf
-  const { version, signingKey, maskChipKey, packedTcbs, signed, signature, ...facts } = report
   const { leaf: serial, intermediate: issuerSerial } = verified.serials
+  return {
+    ...readReportClaims(report, product),
+    signer,
+    ...(cspId === undefined ? {} : { cspId }),
+    leaf: { sha256, notBefore, notAfter, serial, issuerSerial },
+  }
+}
+
+function readReportClaims(
+  report: SnpReport,
+  product: SnpProduct,
+): Omit<SnpClaims, 'signer' | 'leaf'> {
+  const { version, signingKey, maskChipKey, packedTcbs, signed, signature, ...facts } = report
   return {
     tee: 'snp',
     product,
     reportVersion: version,
-    signer,
-    ...(cspId === undefined ? {} : { cspId }),
-    tcb,
+    tcb: readTcbs(report, product),
     ...facts,
-    leaf: { sha256, notBefore, notAfter, serial, issuerSerial },
     advisories: adviseSnp({ product, reportVersion: version, platformInfo: facts.platformInfo }),
   }
 }

@@ -5,15 +5,18 @@
  * release is judged; of evidence alone, whether it is genuine and its platform is served.
  * @module
  */
+
 import type { Check } from '../../certs/evidence/types.ts'
 import { recogniseEvidence } from '../../certs/kinds.ts'
 import { METHODS, platformOf } from '../../certs/platforms.ts'
-import { judgePod, openEvidence } from '../../kms/authorize/pod.ts'
+import { evidenceOf, judgePod, openEvidence } from '../../kms/authorize/pod.ts'
 import { type DecisionTrail, startTrail } from '../../kms/authorize/trail.ts'
 import type { EvidenceDeps } from '../../kms/authorize/types.ts'
+import { completeEvidence } from '../../kms/authorize/vcek.ts'
 import { settingsAt } from '../../kms/authorize/windows.ts'
 import { readAnchors } from '../../kms/collateral/anchors.ts'
 import { startSnpService, startTdxService } from '../../kms/collateral/start.ts'
+import { createVcekService } from '../../kms/collateral/vceks.ts'
 import { loadKmsConfig } from '../../kms/config/load.ts'
 import { decisionSettings } from '../../kms/config/to-policy.ts'
 import { asEigenxError } from '../../kms/errors.ts'
@@ -55,7 +58,7 @@ export async function verifyAsOperator(io: Io, input: AsOperatorInput): Promise<
   for (const file of input.files) {
     const bytes = await readInput(io, file, KEPT)
     if (!isEvidence(bytes)) throw new UsageError(`${file}: neither evidence nor a request`)
-    verdicts.push(judgeKept(deps, { file, bytes }, nowSeconds))
+    verdicts.push(await judgeKept(deps, { file, bytes }, nowSeconds))
   }
   if (input.json) io.out(JSON.stringify(verdicts, null, 2))
   else
@@ -67,11 +70,11 @@ export async function verifyAsOperator(io: Io, input: AsOperatorInput): Promise<
   return verdicts.some(({ verdict }) => verdict === 'refused') ? 1 : 0
 }
 
-export function judgeKept(
+export async function judgeKept(
   deps: EvidenceDeps,
   { file, bytes }: { file: string; bytes: Uint8Array },
   nowSeconds: number,
-): OperatorVerdict {
+): Promise<OperatorVerdict> {
   const trail = startTrail()
   const known = { file, method: '' }
   try {
@@ -84,8 +87,10 @@ export function judgeKept(
     if (tee === undefined) return { ...known, verdict: 'skipped', ...factsOf(trail) }
     if (!deps.settings.methods.some((method) => method === known.method))
       throw disabled(known.method)
-    if (request === undefined) openEvidence(deps, kept, trail, nowSeconds)
-    else judgePod(deps, tee, request, trail, nowSeconds)
+    const sent = request === undefined ? kept : evidenceOf(tee, request)
+    const evidence = await completeEvidence(deps, sent, trail, nowSeconds)
+    if (request === undefined) openEvidence(deps, evidence, trail, nowSeconds)
+    else judgePod(deps, tee, request, trail, nowSeconds, evidence)
     return { ...known, verdict: 'accepted', ...factsOf(trail) }
   } catch (thrown) {
     const refusal = asEigenxError(thrown).toJSON()
@@ -115,7 +120,9 @@ export async function evidenceDeps(file: string, nowSeconds: number): Promise<Ev
   const input = { config, anchors, log, now: () => 1000 * nowSeconds }
   const [snp, tdx] = await Promise.all([startSnpService(input), startTdxService(input)])
   await Promise.all([snp.stop(), tdx?.stop()])
+  const offline = { ...config, attestation: { ...config.attestation, fetchVceks: false } }
   return {
+    findVcek: createVcekService({ ...input, config: () => offline, anchors: anchors.snp }).find,
     settings: settingsAt(decisionSettings(config), nowSeconds),
     anchors: anchors.snp,
     revocation: snp.deps,

@@ -9,7 +9,8 @@
  */
 
 import { AMD_ANCHORS, type SnpTrustAnchors } from '../../certs/amd/anchors.ts'
-import { describeTcb } from '../../certs/amd/verify.ts'
+import { missingVceks, type VcekId, vcekUrl } from '../../certs/amd/vcek.ts'
+import { describeTcb, readUnverifiedClaims } from '../../certs/amd/verify.ts'
 import { INITDATA_PCR } from '../../certs/binding/anchor.ts'
 import type { SnpClaims } from '../../certs/evidence/types.ts'
 import { INTEL_ANCHORS, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
@@ -45,13 +46,18 @@ export function judgeEvidence(
   authorities = VENDORS,
 ): DoctorFinding[] {
   let claims: PodClaims
+  let missing: VcekId | undefined
   try {
-    claims = verifyInPod(evidence, authorities, nowSeconds)
+    if (evidence.tee === 'snp') missing = missingVceks(evidence, authorities.snp)[0]
+    claims =
+      evidence.tee === 'snp' && missing !== undefined
+        ? readUnverifiedClaims(evidence.report, missing.product)
+        : verifyInPod(evidence, authorities, nowSeconds)
   } catch (error) {
     return [failureOf('evidence', error)]
   }
   return [
-    ...('hardware' in claims ? describeVm(claims) : describeGuest(claims)),
+    ...('hardware' in claims ? describeVm(claims) : describeGuest(claims, missing)),
     examine('appraisal', () => {
       appraiseEvidence(claims, DEFAULT_EVIDENCE_POLICY, nowSeconds)
       return { state: 'ok', text: APPRAISED[claims.tee] }
@@ -72,7 +78,12 @@ const APPRAISED: Readonly<Record<Evidence['tee'], string>> = {
   'az-tdx-vtpm': VM_APPRAISED,
 }
 
-function describeGuest(claims: SnpClaims | TdClaims): DoctorFinding[] {
+function describeGuest(claims: SnpClaims | TdClaims, missing?: VcekId): DoctorFinding[] {
+  if (claims.tee === 'snp' && missing !== undefined) {
+    const text = `not verified in the pod, since the host provides no VCEK: ${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
+    const hint = `Operators fetch or import it: ${vcekUrl(missing)}`
+    return [{ subject: 'evidence', state: 'warn', text, hint }, ...describeLimits(claims)]
+  }
   if (claims.tee === 'snp') {
     const text = `genuine ${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
     return [{ subject: 'evidence', state: 'ok', text }, ...describeLimits(claims)]

@@ -6,6 +6,7 @@
  * @module
  */
 
+import { p384 } from '@noble/curves/nist.js'
 import { fitDigest } from '../../certs/binding/anchor.ts'
 import 'reflect-metadata'
 import { KeyObject } from 'node:crypto'
@@ -20,12 +21,11 @@ import { IA5String, Integer } from 'asn1js'
 import { parseAaSnpEvidence } from '../../certs/amd/agent-json.ts'
 import type { SnpTrustAnchors } from '../../certs/amd/anchors.ts'
 import { SIGNATURE_HALF, SIGNED_SIZE } from '../../certs/amd/report.ts'
-import { bytesToHex } from '../../sdk/bytes.ts'
+import { bytesToHex, toBase64Url } from '../../sdk/bytes.ts'
 import authorityKey from './amd-authority.json' with { type: 'json' }
 import {
   DAY_SECONDS,
   makeCertificate,
-  makeKeys,
   type Processor,
   signRaw,
   YEAR_SECONDS,
@@ -66,9 +66,38 @@ async function readAuthority(): Promise<CryptoKeyPair> {
   return { privateKey, publicKey }
 }
 
+/** As on hardware, one chip at one TCB always has the same key, so a stored VCEK stays valid. */
+async function deriveChipKey(): Promise<CryptoKeyPair> {
+  const secret = new Uint8Array(
+    await crypto.subtle.digest('SHA-384', Uint8Array.from(healthy.chip_id)),
+  )
+  const point = p384.getPublicKey(secret, false)
+  const jwk = {
+    kty: 'EC',
+    crv: 'P-384',
+    x: toBase64Url(point.subarray(1, 49)),
+    y: toBase64Url(point.subarray(49)),
+  }
+  const load = (key: JsonWebKey, usage: KeyUsage): Promise<CryptoKey> =>
+    crypto.subtle.importKey('jwk', key, { name: 'ECDSA', namedCurve: 'P-384' }, true, [usage])
+  return {
+    privateKey: await load({ ...jwk, d: toBase64Url(secret) }, 'sign'),
+    publicKey: await load(jwk, 'verify'),
+  }
+}
+
+/** Where operators get the VCEK. With `kds` the evidence has none, as under Kata on bare metal. */
+export type VcekSource = 'evidence' | 'kds'
+
+export type Amd = Processor & {
+  anchors: SnpTrustAnchors
+  /** What its KDS serves, by path and query. */
+  vceks: ReadonlyMap<string, Uint8Array>
+}
+
 /** @param now - Unix seconds; certificates begin a day earlier. */
-export async function createAmd(now: number): Promise<Processor & { anchors: SnpTrustAnchors }> {
-  const [authority, chip] = await Promise.all([readAuthority(), makeKeys('P-384')])
+export async function createAmd(now: number, source: VcekSource = 'evidence'): Promise<Amd> {
+  const [authority, chip] = await Promise.all([readAuthority(), deriveChipKey()])
   const certify = (
     subject: string,
     issuer: string,
@@ -104,7 +133,10 @@ export async function createAmd(now: number): Promise<Processor & { anchors: Snp
       amdExtension('4', Uint8Array.from(healthy.chip_id)),
     ]),
   ])
+  const hwid = bytesToHex(Uint8Array.from(healthy.chip_id))
+  const levels = `blSPL=${TCB.bootloader}&teeSPL=${TCB.tee}&snpSPL=${TCB.snp}&ucodeSPL=${TCB.microcode}`
   return {
+    vceks: new Map([[`/vcek/v1/Milan/${hwid}?${levels}`, vcek]]),
     anchors: new Map([['Milan', [{ ark, ask, asvk }]]]),
     attest: ({ digest, debug }, reportData) => {
       const report = {
@@ -116,7 +148,7 @@ export async function createAmd(now: number): Promise<Processor & { anchors: Snp
       const answer = (signature: ReportSignature) =>
         JSON.stringify({
           attestation_report: { ...report, signature },
-          cert_chain: [{ cert_type: 'VCEK', data: [...vcek] }],
+          cert_chain: source === 'kds' ? null : [{ cert_type: 'VCEK', data: [...vcek] }],
         })
       // The agent names the report's fields; the firmware signs the bytes that they stand for.
       const unsigned = answer({ r: repeat(0, SIGNATURE_HALF), s: repeat(0, SIGNATURE_HALF) })

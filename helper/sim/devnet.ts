@@ -7,6 +7,7 @@
  * goes on with. Several devnets can run side by side.
  * @module
  */
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,6 +15,7 @@ import { gunzipSync } from 'node:zlib'
 import type { Tee } from '../../certs/platforms.ts'
 import { equalBytes, tryJson } from '../../sdk/bytes.ts'
 import { readFileBounded, replacePrivateFile } from '../../sdk/node/files.ts'
+import type { VcekSource } from './amd.ts'
 import { type Anvil, startAnvil } from './anvil.ts'
 import { type PublishedApp, type PublishInput, publishApp } from './app.ts'
 import { prepareCliEntry } from './bundle.ts'
@@ -26,6 +28,7 @@ import {
   send,
 } from './contracts/deploy.ts'
 import { foreseeKey, type Genesis, waitForGenesis } from './genesis.ts'
+import { startKds } from './kds.ts'
 import { type Machine, startMachine } from './machine.ts'
 import {
   type ConfigOverrides,
@@ -41,6 +44,8 @@ import { createVendor, type Vendor } from './vendor.ts'
 export type DevnetOptions = {
   /** The simulated processor. @default 'snp' */
   tee?: Tee | undefined
+  /** With `kds`, SNP evidence has no VCEK and operators fetch it. @default 'evidence' */
+  vcek?: VcekSource | undefined
   /** @default 4 */
   operators?: number | undefined
   /** Merged over every operator's operator.toml, section by section. */
@@ -120,17 +125,19 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
   const saved = await readSaved(folder)
   const [vendor, cli, { chain, contracts, planned, agentPort }] = await settleAll(
     [
-      createVendor(options.tee ?? 'snp'),
+      createVendor(options.tee ?? 'snp', options.vcek),
       prepareCliEntry(cleanup),
       prepareChain({ folder, saved, operators: options.operators ?? 4, cleanup, report }),
     ],
     cleanup.run,
   )
+  const kds = await startKds(vendor.vceks ?? new Map())
+  cleanup.add(kds.stop)
   const environment = {
     cliPath: cli,
     contracts,
     operatorCount: planned.length,
-    trust: await vendor.equip(folder),
+    trust: { ...(await vendor.equip(folder)), collateral: { amd_url: kds.url } },
     overrides: options.config ?? {},
     platform: options.platform ?? false,
     cleanup,

@@ -12,7 +12,7 @@ import { encodeTdxRoots } from '../../certs/intel/anchors.ts'
 import { encodeTdxCollateral } from '../../certs/intel/collateral-bundle.ts'
 import { METHODS, TEE_NAMES, type Tee } from '../../certs/platforms.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
-import { createAmd, SIMULATED_MEASUREMENT } from './amd.ts'
+import { type Amd, createAmd, SIMULATED_MEASUREMENT, type VcekSource } from './amd.ts'
 import { SIM_BOOT_RTMRS } from './boot-log.ts'
 import type { Processor } from './certificates.ts'
 import { createIntel, SIM_MRTD, SIM_PCK } from './intel.ts'
@@ -20,6 +20,7 @@ import type { ConfigOverrides } from './operators.ts'
 
 export type Vendor = Processor & {
   tee: Tee
+  vceks?: Amd['vceks']
   /** For people. */
   processor: string
   /**
@@ -29,17 +30,18 @@ export type Vendor = Processor & {
   equip: (folder: string) => Promise<ConfigOverrides>
 }
 
-export function createVendor(tee: Tee): Promise<Vendor> {
+export function createVendor(tee: Tee, vcek?: VcekSource): Promise<Vendor> {
   const now = Math.floor(Date.now() / 1000)
-  return tee === 'snp' ? amdVendor(now) : intelVendor(now)
+  return tee === 'snp' ? amdVendor(now, vcek) : intelVendor(now)
 }
 
-async function amdVendor(now: number): Promise<Vendor> {
-  const amd = await createAmd(now)
+async function amdVendor(now: number, vcek?: VcekSource): Promise<Vendor> {
+  const amd = await createAmd(now, vcek)
   return {
     tee: 'snp',
     processor: `${TEE_NAMES.snp}, Milan`,
     attest: amd.attest,
+    vceks: amd.vceks,
     equip: async (folder) => {
       const roots = join(folder, 'snp-roots.json')
       await writeFile(roots, encodeSnpRoots(amd.anchors))

@@ -3,7 +3,7 @@
  *
  * One ordered pipeline; whatever it throws is the refusal, and the trail holds every check up to
  * there. Cheap checks stand before expensive ones, the chain is asked only about good evidence,
- * and the share is touched last. I/O happens in `deps.chain` alone.
+ * and the share is touched last. I/O happens in `deps.chain` and `deps.findVcek` alone.
  *
  *   fields -> app id -> method -> evidence -> appraisal -> initdata -> RSA key -> REPORT_DATA ->
  *   binding -> freshness -> app state and release -> policy -> registry -> key version -> sign ->
@@ -42,7 +42,7 @@ import type { Step } from '../http/go-answers.ts'
 import { demandAppraisal, demandMarks } from './appraisal.ts'
 import { demandFields, ECDSA_METHOD } from './fields.ts'
 import { judgeOwner } from './owner.ts'
-import { judgePod } from './pod.ts'
+import { evidenceOf, judgePod } from './pod.ts'
 import {
   decisionFor,
   demandAllowed,
@@ -62,6 +62,7 @@ import {
 import { judgeTokenContainer } from './token-release.ts'
 import { type DecisionTrail, type GrantFacts, type Mark, note, startTrail } from './trail.ts'
 import type { DecisionDeps, ReleaseEnv } from './types.ts'
+import { completeEvidence } from './vcek.ts'
 import { settingsAt } from './windows.ts'
 
 /**
@@ -269,7 +270,8 @@ async function judgeAttested(
 ): Promise<ReleaseEnv> {
   const platform = platformOf(request.attestationMethod)
   if (platform === undefined) throw new RangeError('an enabled method that nobody judges')
-  const pod = judgePod(deps, platform, request, trail, nowSeconds)
+  const evidence = await completeEvidence(deps, evidenceOf(platform, request), trail, nowSeconds)
+  const pod = judgePod(deps, platform, request, trail, nowSeconds, evidence)
   trail.leave = await deps.shares?.([`app ${request.appId}`, `machine ${pod.machine}`])
   trail.machine = pod.machine
 

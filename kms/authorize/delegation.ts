@@ -142,14 +142,14 @@ export function createDelegations({ operator, platforms, decision, now }: Delega
      * the evidence.
      * @throws EigenxError
      */
-    openSession: async (request: SecretsRequest) => {
+    openSession: async (request: SecretsRequest, caller = '') => {
       const { appId, extraData } = request
       if (toHex(extraData) !== toHex(utf8ToBytes(SESSION_LABEL)))
         throw requestInvalid('extra_data', `The evidence must be made for ${SESSION_LABEL}.`)
       const [app, own] = [...sessions].find(([manager]) => manager === appId) ?? []
       if (own === undefined || app === undefined)
         throw new EigenxError('METHOD_DISABLED', 'This app is no manager here.', { method: 'app' })
-      const trail = await authorizePod(decision, request, Math.floor(now() / 1000))
+      const trail = await authorizePod({ ...decision, caller }, request, Math.floor(now() / 1000))
       const { recipient, release, marks } = trail
       if (marks.includes('self-asserted-initdata') || recipient === undefined || !release)
         throw new EigenxError(

@@ -1,11 +1,12 @@
 /**
  * What the evidence of an operator proves to the others: that a guest on a genuine machine named
- * the operator's encryption key. No I/O.
+ * the operator's encryption key.
  *
  * It is judged as a pod's. Only the launch is another: which software operators run, each set
  * decides for itself (`epoch.attested`).
  * @module
  */
+
 import { type ReportDataV3, reportDataV3 } from '../../certs/binding/report-data.ts'
 import type { KeptEvidence } from '../../certs/kinds.ts'
 import { METHODS, TEE_NAMES } from '../../certs/platforms.ts'
@@ -14,6 +15,7 @@ import { demandMethod } from './decide.ts'
 import { factsOf, openEvidence } from './pod.ts'
 import { startTrail } from './trail.ts'
 import type { EvidenceDeps } from './types.ts'
+import { completeEvidence } from './vcek.ts'
 
 export type OperatorMachine = {
   /** As people know it: `AMD SEV-SNP`. */
@@ -27,17 +29,22 @@ export type OperatorMachine = {
  * @throws EigenxError METHOD_DISABLED, METHOD_NOT_READY, EVIDENCE_*, TCB_TOO_OLD,
  *   REPORT_DATA_MISMATCH
  */
-export function judgeOperator(
+export async function judgeOperator(
   deps: EvidenceDeps,
   claimed: ReportDataV3,
   evidence: KeptEvidence,
   nowSeconds: number,
-): OperatorMachine {
+): Promise<OperatorMachine> {
   const { settings } = deps
   demandMethod(deps, METHODS[evidence.tee])
   const trail = startTrail()
-  const verifier = { ...deps, settings: { ...settings, ...settings.operators } }
-  const claims = openEvidence(verifier, evidence, trail, nowSeconds)
+  const verifier = {
+    ...deps,
+    caller: claimed.operator,
+    settings: { ...settings, ...settings.operators },
+  }
+  const complete = await completeEvidence(verifier, evidence, trail, nowSeconds)
+  const claims = openEvidence(verifier, complete, trail, nowSeconds)
   compareReportData(claims, reportDataV3(settings.domain, claimed), 3, trail.checks)
   return { platform: TEE_NAMES[claims.tee], measurement: factsOf(claims).measurement }
 }

@@ -6,7 +6,7 @@
  * the initdata, does REPORT_DATA name this request, and who vouches for the initdata.
  * @module
  */
-import { createHash } from 'node:crypto'
+import { effectiveTcb } from '../../certs/amd/tcb-floor.ts'
 import type { AzureClaims } from '../../certs/azure/types.ts'
 import { reportDataV1, reportDataV2 } from '../../certs/binding/report-data.ts'
 import type { Claims } from '../../certs/evidence/types.ts'
@@ -18,19 +18,16 @@ import {
   compareReportData,
   verifyEvidence,
 } from '../../certs/verify.ts'
-import { parseInitdata } from '../../policy/initdata/parse.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
-import { LruMap } from '../../sdk/lru.ts'
 import type { SecretsRequest } from '../../sdk/wire/secrets.ts'
+import { createInitdataCache } from './initdata-cache.ts'
 import { demandRsaKey } from './rsa.ts'
 import { type DecisionTrail, note } from './trail.ts'
 import type { EvidenceDeps, PlatformFacts, PodJudgement } from './types.ts'
 
-/** Documents that are remembered, and how large each may be. Most have less than 100 KB. */
-const MAX_DOCUMENTS = 32
-const MAX_DOCUMENT_BYTES = 256 * 1024
+const readInitdata = createInitdataCache()
 
 /**
  * @param nowSeconds - Unix seconds, for certificates, collateral and days of grace.
@@ -42,8 +39,8 @@ export function judgePod(
   request: SecretsRequest,
   trail: DecisionTrail,
   nowSeconds: number,
+  kept: KeptEvidence = evidenceOf(tee, request),
 ): PodJudgement {
-  const kept = { tee, parse: () => parseWireEvidence(tee, request.attestation) }
   const claims = openEvidence(deps, kept, trail, nowSeconds)
 
   trail.step = 'initdata'
@@ -59,14 +56,8 @@ export function judgePod(
   return { initdata, vouchedBy: bound.vouchedBy, ...factsOf(claims) }
 }
 
-const documents = new LruMap<string, Initdata>(MAX_DOCUMENTS)
-
-/** Pods of one release come with the same bytes. @throws EigenxError INITDATA_INVALID */
-function readInitdata(received: Uint8Array): Initdata {
-  const name = createHash('sha256').update(received).digest('hex')
-  const initdata = documents.get(name) ?? parseInitdata(received)
-  if (initdata.toml.length <= MAX_DOCUMENT_BYTES) documents.set(name, initdata)
-  return initdata
+export function evidenceOf(tee: Platform, { attestation }: SecretsRequest): KeptEvidence {
+  return { tee, parse: () => parseWireEvidence(tee, attestation) }
 }
 
 /** Genuine, and of a platform and a guest that this operator serves. @throws as `judgePod` */
@@ -177,7 +168,7 @@ export function factsOf(claims: Claims | AzureClaims): Omit<PlatformFacts, 'meth
     }
   const { product, tcb, signer, chipId, cspId } = hardware
   const machine = signer === 'VCEK' ? bytesToHex(chipId) : cspId?.toLowerCase()
-  return { measurement, machine, tcbStatus: 'none', snpTcb: { product, tcb: tcb.reported } }
+  return { measurement, machine, tcbStatus: 'none', snpTcb: { product, tcb: effectiveTcb(tcb) } }
 }
 
 const notReady = (method: string) =>

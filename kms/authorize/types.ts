@@ -3,6 +3,7 @@
  * files of this folder need not know each other.
  * @module
  */
+import type { Vcek, VcekId } from '../../certs/amd/vcek.ts'
 import type { BoundInitdata } from '../../certs/binding/launch.ts'
 import type { SnpProduct, SnpTcb } from '../../certs/evidence/types.ts'
 import type { TokenProvider } from '../../certs/tokens/claims.ts'
@@ -35,7 +36,20 @@ export type ChainQuestions = {
  * enabled.
  */
 export type EvidenceDeps = Omit<EvidenceTrust, 'tdx'> &
-  Partial<Pick<EvidenceTrust, 'tdx'>> & { settings: DecisionSettings }
+  Partial<Pick<EvidenceTrust, 'tdx'>> & {
+    settings: DecisionSettings
+    findVcek?: FindVcek
+    /** Who is charged for a KDS fetch: the client's address, or a peer operator's. */
+    caller?: string
+  }
+
+export type VcekLookup = { vcek: Vcek } | { reason: string; isTemporary: boolean }
+/** @param ids - Candidates, read from the unverified report. */
+export type FindVcek = (
+  ids: readonly VcekId[],
+  report: Uint8Array,
+  caller: string,
+) => Promise<VcekLookup>
 
 /**
  * What the methods `gcp` and `intel` need besides the request; there where one of them is enabled.
@@ -78,7 +92,7 @@ export type PlatformFacts = {
    * show.
    */
   tcbStatus: string | 'none' | 'unknown'
-  /** Of SEV-SNP platforms: what the report says. */
+  /** Of SEV-SNP platforms: the lower of REPORTED_TCB and LAUNCH_TCB. */
   snpTcb: { product: SnpProduct; tcb: SnpTcb } | undefined
 }
 

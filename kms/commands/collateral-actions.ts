@@ -1,9 +1,12 @@
 /** What `kms collateral` does. Loaded only when one of its commands runs. @module */
+
 import { EigenxError } from '../../sdk/errors.ts'
 import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { readAnchors } from '../collateral/anchors.ts'
 import { type Holding, needsAttention, readInventory } from '../collateral/inventory.ts'
 import { type Updated, updateCollateral } from '../collateral/update.ts'
+import { vcekFolderOf } from '../collateral/vcek-folder.ts'
+import { importVceks } from '../collateral/vcek-import.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { usage } from '../errors.ts'
@@ -36,6 +39,24 @@ export async function fetchCollateral(
     failed.map(({ file }) => file),
     'could not be fetched',
   )
+}
+
+/** @throws EigenxError COLLATERAL_UNAVAILABLE when a file is refused; the others are imported. */
+export async function importCollateral(
+  paths: readonly string[],
+  options: CollateralOptions,
+  nowSeconds = unixNow(),
+): Promise<string> {
+  const config = await loadKmsConfig(options.config)
+  const folder = vcekFolderOf(config)
+  if (folder === undefined) throw usage('Set attestation.vcek_dir: PostgreSQL has no default.')
+  const { snp: anchors } = await readAnchors(config.development)
+  const results = await importVceks(paths, { folder, anchors, nowSeconds })
+  if (results.length === 0) throw usage('The files hold only AMD’s CA certificates, and no VCEK.')
+  const rows = results.map((one) => [one.source, one.result, 'file' in one ? one.file : one.reason])
+  const text = options.json ? JSON.stringify(results, null, 2) : layoutColumns(rows).join('\n')
+  const failed = results.filter(({ result }) => result === 'failed').map(({ source }) => source)
+  return endWith(text, failed, 'could not be imported')
 }
 
 export async function listCollateral(

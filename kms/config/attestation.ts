@@ -71,6 +71,8 @@ export const attestationSection = z
     freshnessSeconds: count(10, 86_400).default(600),
     ...snpOptions,
     tcbFloors: snpTcbFloors,
+    vcekDir: path.optional().meta(FIXED),
+    fetchVceks: flag(true),
     crlDir: path.optional().meta(FIXED),
     crlRefreshSeconds: count(10, 86_400).default(300).meta(FIXED),
     requireCrl: flag(false),

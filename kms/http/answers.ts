@@ -10,7 +10,7 @@ import type { Context } from 'hono'
 import type { Check } from '../../certs/evidence/types.ts'
 import { finding } from '../../policy/findings.ts'
 import type { Finding } from '../../policy/types.ts'
-import { type EigenxError, ERRORS, isEigenxError } from '../../sdk/errors.ts'
+import { type EigenxError, ERRORS } from '../../sdk/errors.ts'
 import type { PlainAnswer } from './go-answers.ts'
 
 /** Findings of one answer, and characters of each text in them. */
@@ -147,7 +147,7 @@ export function refuse(c: Asked, error: EigenxError): Answer {
 }
 
 function retryAfter(error: EigenxError): Record<string, string> {
-  return isEigenxError(error, 'RATE_LIMITED') || isEigenxError(error, 'OVERLOADED')
+  return 'retryAfterSeconds' in error.details
     ? { 'retry-after': String(error.details.retryAfterSeconds) }
     : {}
 }

@@ -91,6 +91,6 @@ export function delegateHandler(deps: DelegateDeps): RouteHandler<Asked> {
 export function sessionHandler({
   delegations,
 }: Pick<DelegateDeps, 'delegations'>): RouteHandler<Asked> {
-  return async (c, { body }) =>
-    json(c, JSON.stringify(await delegations.openSession(parseSecretsRequest(body))))
+  return async (c, { body, caller }) =>
+    json(c, JSON.stringify(await delegations.openSession(parseSecretsRequest(body), caller)))
 }

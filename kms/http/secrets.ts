@@ -116,7 +116,7 @@ export async function answerRequest(
     return deps.record(compactDecision(record), steps.splice(0), detailsOf(record))
   }
   const decision = await authorizeSecrets(
-    deps.decision,
+    { ...deps.decision, caller: received.caller },
     request,
     Math.floor(deps.now() / 1000),
     (step) => {

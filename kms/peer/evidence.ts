@@ -151,7 +151,7 @@ async function judge(
   const freshnessBlock = toHex(shown.subarray(0, HASH_BYTES))
   const evidence = recogniseEvidence(shown.subarray(HASH_BYTES))
   const claimed = { ...key, freshnessBlock }
-  const { platform, measurement } = judgeOperator(verifier(), claimed, evidence, now() / 1000)
+  const { platform, measurement } = await judgeOperator(verifier(), claimed, evidence, now() / 1000)
   const { timestamp } = await checkFreshness(reader, freshnessBlock, MAX_AGE_SECONDS)
   return {
     shows: measurement === undefined ? platform : `${platform}, launched as ${measurement}`,

@@ -6,10 +6,12 @@
  * where one of them ends, the listening thread answers itself: nobody has to ask again.
  * @module
  */
+
 import { availableParallelism, totalmem } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import { shareBlocks } from '../authorize/chain.ts'
+import type { FindVcek } from '../authorize/types.ts'
 import type { SeenList, SeenLists } from '../collateral/seen-lists.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import type { Answer, Asked } from '../http/answers.ts'
@@ -63,6 +65,7 @@ export type Lent = Omit<ChainReader, 'chainId' | 'finality' | 'close'> &
   Pick<SecretsDeps, 'record' | 'turnedAway'> &
   SecretsDeps['decision']['keys'] & {
     log: (level: 'info' | 'error', fields: object, text: string) => void
+    findVcek: FindVcek
     see: (list: SeenList) => void
     /** As `Shares`, until the request at this place has its answer. @throws OVERLOADED */
     enter: (place: number, holders: readonly string[]) => Promise<void>
@@ -129,6 +132,8 @@ export function createThreads(input: ThreadsInput) {
     const lent: Lent = {
       ...reader,
       sign: (...asked) => deps.decision.keys.sign(...asked),
+      findVcek: async (...asked) =>
+        deps.decision.findVcek?.(...asked) ?? { reason: 'no VCEK source', isTemporary: false },
       record: deps.record,
       turnedAway: deps.turnedAway,
       log: (level, fields, text) => deps.log[level](fields, text),

@@ -8,7 +8,7 @@ const handlers = () => import('../collateral-actions.ts')
 export function addCollateralCommands(kms: Command): void {
   const collateral = kms
     .command('collateral')
-    .description('manage Intel’s DCAP collateral and AMD’s CRLs')
+    .description('manage Intel’s DCAP collateral and AMD’s CRLs and VCEKs')
   const command = (name: string, description: string) =>
     collateral
       .command(name)
@@ -26,6 +26,17 @@ export function addCollateralCommands(kms: Command): void {
       ),
     )
     .action(async (options) => show((await handlers()).fetchCollateral(options)))
+
+  command('import', 'verify and store VCEKs for SEV-SNP hosts that pass none to their guests')
+    .argument('<paths...>', 'VCEK certificates (DER or PEM), or folders of them')
+    .addHelpText(
+      'after',
+      help(
+        'Works offline. Each certificate is verified up to the embedded AMD roots and stored in attestation.vcek_dir, where a running operator finds it at once. Exit code 1 if any file is refused; the others are still imported.',
+        '$ eigenx-tee kms collateral import --config operator.toml vcek.pem',
+      ),
+    )
+    .action(async (paths, options) => show((await handlers()).importCollateral(paths, options)))
 
   command('list', 'list stored collateral with its dates and numbers')
     .addHelpText(

@@ -188,9 +188,6 @@ describe('the source', () => {
     ['firmware that fails', { fail: { on: 'outblob', code: 'EIO' } }, 'AGENT_PROTOCOL'],
     ['a host that stays silent', { fail: { on: 'outblob', code: 'ETIMEDOUT' } }, 'AGENT_PROTOCOL'],
     ['no report', { edit: edited('outblob', () => undefined) }, 'AGENT_PROTOCOL'],
-    ['no table', { edit: edited('auxblob', () => undefined) }, 'AGENT_PROTOCOL'],
-    ['an empty table', { edit: edited('auxblob', () => new Uint8Array(4096)) }, 'AGENT_PROTOCOL'],
-    ['the leaf of another key', { answer: snp(() => amd, VLEK) }, 'AGENT_PROTOCOL'],
     ['a table cut short', { edit: edited('auxblob', (v) => v.subarray(0, 50)) }, 'AGENT_PROTOCOL'],
     ['a report cut short', { edit: edited('outblob', (v) => v.subarray(1)) }, 'AGENT_PROTOCOL'],
     ['garbage', { edit: edited('outblob', () => RAW) }, 'AGENT_PROTOCOL'],
@@ -327,4 +324,13 @@ describe('the folder', () => {
         code: 'AGENT_UNREACHABLE',
       })
   })
+})
+
+test.each([
+  ['no table', { edit: edited('auxblob', () => undefined) }],
+  ['an empty table', { edit: edited('auxblob', () => new Uint8Array(4096)) }],
+  ['only a VLEK', { answer: snp(() => amd, VLEK) }],
+])('a VCEK-signed report with %s is passed on without a certificate', async (_, host) => {
+  const { reports } = kernelOf({ answer: milan, ...host })
+  expect(await createTsmSource(reports).collect(RAW)).toMatchObject({ certificates: [] })
 })

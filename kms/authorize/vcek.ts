@@ -1,0 +1,73 @@
+/** Completes SEV-SNP evidence that carries no VCEK, before it is verified like any other. @module */
+import { appraiseSnp, type SnpPolicy } from '../../certs/amd/policy.ts'
+import { missingVceks, type VcekId, vcekFileName, vcekUrl } from '../../certs/amd/vcek.ts'
+import { readUnverifiedClaims } from '../../certs/amd/verify.ts'
+import type { KeptEvidence } from '../../certs/kinds.ts'
+import { EigenxError } from '../../sdk/errors.ts'
+import { type DecisionTrail, note } from './trail.ts'
+import type { EvidenceDeps, VcekLookup } from './types.ts'
+
+const RETRY_AFTER_SECONDS = 2
+
+/**
+ * @throws EigenxError COLLATERAL_UNAVAILABLE; EVIDENCE_MALFORMED, INPUT_TOO_LARGE;
+ *   EVIDENCE_NOT_ALLOWED or TCB_TOO_OLD for a report that would be refused even if genuine
+ */
+export async function completeEvidence(
+  { anchors, settings, findVcek, caller = '' }: EvidenceDeps,
+  kept: KeptEvidence,
+  trail: DecisionTrail,
+  nowSeconds: number,
+): Promise<KeptEvidence> {
+  if (kept.tee !== 'snp' || findVcek === undefined) return kept
+  trail.step = 'evidence'
+  const evidence = kept.parse()
+  const missing = evidence.tee === 'snp' ? missingVceks(evidence, anchors) : []
+  if (evidence.tee !== 'snp' || missing.length === 0) return { ...kept, parse: () => evidence }
+
+  const ids = admissible(missing, evidence.report, settings.snp)
+  const found = asOf(await findVcek(ids, evidence.report, caller), nowSeconds)
+  const url = ids.map((id) => vcekUrl(id)).join(' ')
+  note(
+    trail,
+    'snp.vcek-lookup',
+    'vcek' in found ? 'passed' : 'failed',
+    { url },
+    'VCEK folder or AMD KDS',
+  )
+  if ('vcek' in found)
+    return { ...kept, parse: () => ({ ...evidence, certificates: [found.vcek.der] }) }
+  throw new EigenxError(
+    'COLLATERAL_UNAVAILABLE',
+    `no VCEK for this chip and TCB: ${found.reason}`,
+    {
+      files: ids.map(vcekFileName).join(' '),
+      ...(found.isTemporary && { retryAfterSeconds: RETRY_AFTER_SECONDS }),
+    },
+    {
+      hint: 'The operator needs access to the AMD KDS (attestation.fetch_vceks), or must add the VCEK with `eigenx-tee kms collateral import`.',
+    },
+  )
+}
+
+/** No fetch is spent on a chip, image or TCB that the operator does not serve. */
+function admissible(ids: readonly VcekId[], report: Uint8Array, policy: SnpPolicy): VcekId[] {
+  let refusal: unknown
+  const admitted = ids.filter(({ product }) => {
+    try {
+      appraiseSnp(readUnverifiedClaims(report, product), policy)
+      return true
+    } catch (error) {
+      refusal = error
+      return false
+    }
+  })
+  if (admitted.length === 0) throw refusal
+  return admitted
+}
+
+/** A certificate issued for this very request can be younger than the request. */
+function asOf(found: VcekLookup, nowSeconds: number): VcekLookup {
+  const isEarly = 'vcek' in found && nowSeconds < found.vcek.notBefore
+  return isEarly ? { reason: 'its certificate is not valid yet', isTemporary: true } : found
+}

@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest'
+import { createInitdataCache } from '../../../kms/authorize/initdata-cache.ts'
+import { makeInitdata } from '../kit.ts'
+
+it('keeps the initdata of 40 apps that ask in turn', () => {
+  const read = createInitdataCache()
+  const apps = Array.from({ length: 40 }, (_, app) => makeInitdata(`# ${app}`.padEnd(40_000)))
+  expect(new Set([...apps, ...apps].map(read)).size).toBe(40)
+})
+
+it('evicts the least recently used initdata beyond its size, and skips oversized ones', () => {
+  const cache = createInitdataCache(256 * 1024)
+  const read = (policy: string) => cache(makeInitdata(policy))
+  const [idle, busy] = [read('idle'), read('busy')]
+  for (let app = 0; app < 70; app++) {
+    read(`${app}`)
+    expect(read('busy')).toBe(busy)
+  }
+  expect(read('idle')).not.toBe(idle)
+  expect(read('x'.repeat(9000))).not.toBe(read('x'.repeat(9000)))
+})
