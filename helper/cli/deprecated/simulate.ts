@@ -23,8 +23,8 @@ export async function simulatePolicy(io: Io, folder: string, options: Options): 
   for (const file of names.toSorted()) {
     if (await io.listFolder(join(folder, file)).catch(() => undefined)) continue
     const kept = { file, bytes: await readInput(io, join(folder, file), KEPT) }
-    const before = old && judgeKept(old, kept, now)
-    results.push({ kind: kindOf(kept.bytes), before, after: judgeKept(next, kept, now) })
+    const before = old && (await judgeKept(old, kept, now))
+    results.push({ kind: kindOf(kept.bytes), before, after: await judgeKept(next, kept, now) })
   }
   if (results.length === 0) throw new UsageError(`${folder} holds no files`)
   io.out(options.json ? JSON.stringify(results.map(toJson), null, 2) : toTable(results))

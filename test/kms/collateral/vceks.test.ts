@@ -92,7 +92,7 @@ describe('a report without a VCEK', () => {
     const { verify, kds, pauses } = await setUp()
     kds.lies.set(vcekUrl(id, ''), (_, response) =>
       kds.asked.length === 1
-        ? response.writeHead(429, { 'retry-after': 10 }).end()
+        ? response.writeHead(429, { 'retry-after': '10' }).end()
         : response.end(der),
     )
     await expect(verify()).rejects.toMatchObject({ details: { retryAfterSeconds: 2 } })
