@@ -69,8 +69,8 @@ export function pauseMs(retryAfterSeconds: number, random: number): number {
  */
 export async function askQuorum(deps: QuorumDeps, request: QuorumRequest): Promise<QuorumAnswer> {
   const { memory = createQuorumMemory() } = request
-  for (const [url, { dueMs }] of memory.turns)
-    if (dueMs + MAX_ROUND_MS < performance.now()) memory.turns.delete(url)
+  for (const [source, { dueMs }] of memory.turns)
+    if (dueMs + MAX_ROUND_MS < performance.now()) memory.turns.delete(source)
   const over = new AbortController()
   const signal =
     request.signal === undefined ? over.signal : AbortSignal.any([over.signal, request.signal])
@@ -155,15 +155,17 @@ async function askOperator(
 ): Promise<Outcome> {
   const { address, url } = operator
   const { grants, turns } = request.memory
+  // Only the chain vouches that a URL is this operator's.
+  const source = request.bootstrapServer === undefined ? address : url
   const untilMs = performance.now() + (request.maxRoundMs ?? MAX_ROUND_MS)
   if (!request.allowPlainHttp && !isSecureUrl(url))
     return { refusal: protocolRefusal(address, 'registered a plain http address: not asked') }
   try {
     const kept = grants.get(address)
-    const known = kept?.url === url ? judgePartial(request, kept) : undefined
+    const known = kept?.source === source ? judgePartial(request, kept) : undefined
     if (known !== undefined && 'grant' in known) return known
     for (;;) {
-      const turn = turns.get(url)
+      const turn = turns.get(source)
       if (turn !== undefined && !(await waitUntil(turn.dueMs, untilMs, ends)))
         return { refusal: turn.refusal }
       const answer = await deps.exchange({
@@ -180,21 +182,21 @@ async function askOperator(
         peer: `operator ${address}`,
         signal: ends.signal,
       })
-      turns.delete(url)
+      turns.delete(source)
       if (answer.status === 200) {
         const proven = judgeAnswer(deps, request, operator, answer.body)
         if ('refusal' in proven) return proven
         const outcome = judgePartial(request, proven)
         // Without public shares nobody will know which partial keys are good.
         const isKept = 'grant' in outcome && request.tables.length > 0
-        if (isKept && !ends.signal.aborted) grants.set(address, { ...proven, url })
+        if (isKept && !ends.signal.aborted) grants.set(address, { ...proven, source })
         return outcome
       }
       const refusal = explainRefusal(address, answer)
       const isBusy = answer.status === 429 || answer.status === 503
       if (!isBusy || answer.retryAfter === undefined) return { refusal }
       const dueMs = performance.now() + pauseMs(answer.retryAfter, Math.random())
-      turns.set(url, { dueMs, ticket: answer.ticket ?? turn?.ticket, refusal })
+      turns.set(source, { dueMs, ticket: answer.ticket ?? turn?.ticket, refusal })
     }
   } catch (error) {
     return { refusal: explainFailure(address, error) }

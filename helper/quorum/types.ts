@@ -85,11 +85,11 @@ export type QuorumRequest = Omit<QuorumView, 'attestationTime' | 'freshness'> & 
 }
 
 /**
- * Partial keys (secret) by operator, and queue tickets by URL. Both count only for the URL that gave
- * them, so that a false view cannot spoil a later round with the real operators.
+ * Partial keys (secret) by operator, and queue tickets by source. The source is the operator's
+ * address or, under a bootstrap view, its URL: a false view must not spoil a later round.
  */
 export type QuorumMemory = {
-  grants: Map<Address, Proven & { url: string }>
+  grants: Map<Address, Proven & { source: string }>
   turns: Map<string, Turn>
 }
 

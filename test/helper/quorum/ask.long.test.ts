@@ -253,7 +253,9 @@ describe('a round with honest operators', () => {
       const handlers = [0, 1, 2, 3].map((i) => honest(cluster, i, operator))
       const answer = await ask(cluster, { handlers, tables: [], environment: ON_CHAIN })
       expect(bytesToHex(answer.appKey)).toBe(bytesToHex(cluster.appKey))
-      expect(answer).toMatchObject({ table: undefined, environment: ON_CHAIN })
+      // The chain's environment counts only where operators do not prove theirs.
+      const environment = operator === GO ? ON_CHAIN : { encryptedEnv: '', publicEnv: '' }
+      expect(answer).toMatchObject({ table: undefined, environment })
     },
   )
 
