@@ -225,7 +225,7 @@ async function createSimulator(
   let reader: Reader | undefined
   let answer: object = { quorum: [], refusals: [] }
   // A new client each time: an upgrade may change the wallet. An outage is shown at once.
-  const connect = () => createClient({ endpoint: socketPath, signal })
+  const connect = () => createClient({ endpoint: socketPath, signal, retry: false })
   // Who reads how to run an operator has one of their own join.
   const nameOf = (address: string) =>
     `operator ${operators.findIndex((one) => one.address === address.toLowerCase()) + 1 || address}`

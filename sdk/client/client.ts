@@ -53,6 +53,8 @@ export type ClientOptions = {
    * @default 60000, for RSA keys 600000
    */
   timeoutMs?: number | undefined
+  /** `false`: get a transient failure as soon as it happens, instead of waiting. @default true */
+  retry?: boolean | undefined
   /** Ends every call of this client, with AGENT_UNREACHABLE. */
   signal?: AbortSignal | undefined
   /** Replaces the socket, e.g. in tests or browsers. */
@@ -158,9 +160,9 @@ export function createClient(options: ClientOptions = {}): Client {
   const demandContinuity = createContinuityCheck()
   const ask = async (name: string, request: object, limitMs = timeoutMs): Promise<unknown> => {
     const body = JSON.stringify(request)
-    const { signal } = options
+    const { signal, retry } = options
     const answer = readAnswer(
-      await transport({ path: `/${name}`, body, timeoutMs: limitMs, signal }),
+      await transport({ path: `/${name}`, body, timeoutMs: limitMs, signal, retry }),
     )
     demandContinuity(answer)
     return answer

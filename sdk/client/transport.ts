@@ -71,7 +71,7 @@ function findEndpoint(option: string | undefined): Endpoint {
 }
 
 async function send(place: Endpoint, request: TransportRequest): Promise<TransportAnswer> {
-  const { path, ...rest } = request
+  const { path, retry, ...rest } = request
   const { name, url, ...socket } = place
   const answer = await requestDirect({
     ...rest,
@@ -82,6 +82,8 @@ async function send(place: Endpoint, request: TransportRequest): Promise<Transpo
       accept: 'application/json, application/problem+json',
       'content-type': 'application/json',
       [REQUEST_HEADER]: 'true',
+      // RFC 7240. A helper that is still retrying then reports why, before this request times out.
+      prefer: `wait=${retry === false ? 0 : Math.floor((0.95 * request.timeoutMs) / 1000)}`,
     },
     maxBytes: MAX_ANSWER_BYTES,
     peer: `helper at ${name}`,

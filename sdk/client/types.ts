@@ -177,6 +177,8 @@ export type TransportRequest = {
   body: string
   /** In milliseconds. */
   timeoutMs: number
+  /** `false`: the helper should not wait through retries. */
+  retry?: boolean | undefined
   signal?: AbortSignal | undefined
 }
 

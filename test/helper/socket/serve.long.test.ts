@@ -190,6 +190,29 @@ describe('a running helper', () => {
     expect((await client.info()).quorum).toHaveLength(1)
   })
 
+  test('waits through an outage, unless the client has no time for it', async () => {
+    let isUp = false
+    const agent = await startAttestationAgent({ getEvidence: evidenceJson })
+    const grant = operatorHandler(cluster, cluster.addresses[0] ?? '0x')
+    const operator = await listen((request, response) =>
+      isUp ? grant(request, response) : response.destroy(),
+    )
+    running.push(agent, operator)
+    const initdata = join(folder, 'initdata')
+    await writeFile(
+      initdata,
+      initdataToml(singleOperatorToml({ kmsUrl: operator.url, aaUrl: agent.url, cluster })),
+    )
+    const { socketPath: endpoint } = await serve({ initdata })
+    const waiting = createClient({ endpoint }).getMnemonic()
+    for (const options of [{ retry: false }, { timeoutMs: 2000 }])
+      await expect(createClient({ endpoint, ...options }).getMnemonic()).rejects.toThrow(
+        'OPERATOR_UNREACHABLE',
+      )
+    isUp = true
+    expect(await waiting).toBe(deriveMnemonic(cluster.appKey))
+  })
+
   test('lets others in only as far as it is told', async () => {
     const helper = await serve({ socketMode: 0o660 })
     expect((await stat(helper.socketPath)).mode & 0o777).toBe(0o660)
