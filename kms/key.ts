@@ -14,6 +14,7 @@ import type { Pace } from './chain/pace.ts'
 import type { Poster } from './chain/poster.ts'
 import type { KmsConfig, PlatformConfig } from './config/operator-toml.ts'
 import { domainOf } from './config/to-policy.ts'
+import { startBackups } from './custody/auto-backup.ts'
 import { demandNoOtherOwner } from './custody/owner.ts'
 import { openEpochNode } from './epoch/driver.ts'
 import { createKeyService } from './epoch/key-versions.ts'
@@ -102,6 +103,15 @@ export async function openKey(
   evidence.show(signer.operator).catch((error: unknown) => {
     log.warn(errorFields(error), 'no evidence of this machine')
   })
+  const owner = { operator: signer.operator, domain }
+  const backups = await startBackups({
+    store,
+    owner,
+    settings: config.backup,
+    pollMs: config.epoch.pollMs,
+    log,
+  })
+  deps.closers.push(backups.stop)
   const keys = createKeyService({ keyRing: node.keyRing, clock: now })
   return {
     domain,
@@ -116,6 +126,7 @@ export async function openKey(
     peers: () => node.handler,
     evidence: evidence.show,
     machines: evidence.report,
+    backups: backups.facts,
   }
 }
 

@@ -21,6 +21,7 @@ import { readAnchors } from './collateral/anchors.ts'
 import { startRefresher } from './collateral/refresh.ts'
 import { createSeenLists } from './collateral/seen-lists.ts'
 import { startSnpService, startTdxService } from './collateral/start.ts'
+import { whyNobodyIsServed } from './config/guest-images.ts'
 import { type KmsConfig, majorityOf, type PlatformConfig } from './config/operator-toml.ts'
 import { reloadConfig } from './config/reload.ts'
 import { decisionSettings } from './config/to-policy.ts'
@@ -175,6 +176,8 @@ export async function startOperator(
           operator: address,
           chainId: config.chain.chainId,
           node: status,
+          backups: apps.backups,
+          refusesAll: whyNobodyIsServed(current, now() / 1000),
           keys,
           epoch: node.status(),
           platforms: platforms.map((platform) => ({

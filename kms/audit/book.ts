@@ -103,24 +103,29 @@ export async function openAuditBook(deps: AuditBookDeps) {
   let head: { bytes: Uint8Array; records: number; atMs: number } | undefined
   const waiting: Write[] = []
   let isSaving = false
+  let saved = end
 
   const save = async (): Promise<void> => {
     const writes = waiting.splice(0)
-    const value = utf8ToBytes(JSON.stringify(end))
+    const saving = end
+    const value = utf8ToBytes(JSON.stringify(saving))
     try {
       await store.commit([...writes, { type: 'putSecret', name: END, value }])
+      saved = saving
     } catch (error) {
       waiting.unshift(...writes)
       throw error
     }
   }
 
+  const isUnsaved = (): boolean => waiting.length > 0 || saved !== end
+
   const saveAll = async (): Promise<void> => {
     isSaving = true
     let isLate = false
-    while (waiting.length > 0) {
+    while (isUnsaved()) {
       await pause(isLate ? RETRY_MS : SAVE_MS, undefined, { ref: false })
-      isLate = await save().then(() => false, tellFailure)
+      if (isUnsaved()) isLate = await save().then(() => false, tellFailure)
     }
     isSaving = false
   }
@@ -138,7 +143,7 @@ export async function openAuditBook(deps: AuditBookDeps) {
     const said = { operator, records, hash, receiptKey, signedAt: Math.floor(atMs / 1000) }
     const signature = await signer.sign(auditHeadStatement(domain, said))
     const bytes = encodeAuditHead({ ...said, signature })
-    log.info({ event: 'audit-head', records, hash, head: toBase64(bytes) }, 'audit log signed')
+    audit.info({ event: 'audit-head', records, hash, head: toBase64(bytes) }, 'audit log signed')
     return { bytes, records, atMs }
   }
 
@@ -159,12 +164,12 @@ export async function openAuditBook(deps: AuditBookDeps) {
       { event: 'audit', record, ...more },
       `partial key ${decision.verdict}`,
     )
+    if (!isSaving) void saveAll()
     if (!isGrant || head === undefined || decision.route === 'delegate') return undefined
     const proof = concatBytes(sign(null, utf8ToBytes(text), privateKey), head.bytes)
     const bytes = utf8ToBytes(JSON.stringify({ record: text, proof: toBase64(proof) }))
     if (waiting.length < MAX_WAITING)
       waiting.push({ type: 'append', list: grantsList(decision.app), bytes })
-    if (!isSaving) void saveAll()
     return { record: text, proof }
   }
 

@@ -7,93 +7,151 @@
  * hashes anew, only what the operator signed and others kept can tell.
  * @module
  */
-import { tryJson } from '../../sdk/bytes.ts'
-import type { Address, Hash32 } from '../../sdk/chain/types.ts'
+import { parseAnyBase64, tryJson } from '../../sdk/bytes.ts'
+import type { Address } from '../../sdk/chain/types.ts'
+import { unlessRefused } from '../../sdk/errors.ts'
 import { canonicalJson } from '../../sdk/json.ts'
 import { AuditRecord, hashRecord } from '../../sdk/node/receipt.ts'
-import type { AuditHead } from '../../sdk/protocol/audit.ts'
+import { type AuditHead, parseAuditHead } from '../../sdk/protocol/audit.ts'
+import { attributeHeads, type Chain, type KeptHead, OWN_LOG } from './heads.ts'
+
+export { OWN_LOG }
+
+function unwrap(line: string): object | undefined {
+  // CRI runtimes and `kubectl logs --prefix` put words before the operator's line.
+  const value = tryJson(line.slice(line.indexOf('{')))
+  if (typeof value !== 'object' || value === null) return undefined
+  // Docker and journald put the line into a field.
+  const wrapped = 'log' in value ? value.log : 'MESSAGE' in value ? value.MESSAGE : undefined
+  return typeof wrapped === 'string' ? unwrap(wrapped) : value
+}
 
 /**
  * @param line - Of an operator's log, of a file of its runtime, or of `kms audit export`.
  * @returns Its audit record, if it has one.
  */
 export function readLogLine(line: string): AuditRecord | undefined {
-  // CRI runtimes and `kubectl logs --prefix` put words before the operator's line.
-  const value = tryJson(line.slice(line.indexOf('{')))
-  if (typeof value !== 'object' || value === null) return undefined
-  // Docker and journald put the line into a field.
-  const wrapped = 'log' in value ? value.log : 'MESSAGE' in value ? value.MESSAGE : undefined
-  if (typeof wrapped === 'string') return readLogLine(wrapped)
-  return AuditRecord.safeParse('record' in value ? value.record : value).data
+  const value = unwrap(line)
+  return value && AuditRecord.safeParse('record' in value ? value.record : value).data
+}
+
+/** The head in an `audit-head` line. Its signature is not verified. */
+export function readHeadLine(line: string): AuditHead | undefined {
+  const value = line.includes('audit-head') ? unwrap(line) : undefined
+  if (value === undefined || !('head' in value) || typeof value.head !== 'string') return undefined
+  const bytes = parseAnyBase64(value.head)
+  return bytes && unlessRefused(() => parseAuditHead(bytes))
 }
 
 /** Beyond it a log is not worth reading on. */
 const MAX_PROBLEMS = 100
 
-type ReplicaLog = {
-  hashes: Map<number, Hash32>
-  keys: Set<string | undefined>
+export type AuditResult = {
   first: number
   last: number
+  /** The highest record that a signed head covers. */
+  vouched: number
+  problems: readonly string[]
+  /** Heads of other replicas or stores, whose records are not in the input. */
+  unchecked?: readonly AuditHead[]
+}
+
+export type LogCheck = {
+  add(record: AuditRecord): void
+  /** @param kept - Heads with verified signatures, by who keeps them. */
+  end(kept: ReadonlyMap<string, readonly AuditHead[]>): AuditResult
 }
 
 /** @param operator - Whose records count; a collector may have those of others, too. */
-export function checkLog(operator: Address) {
-  const logs = new Map<string | undefined, ReplicaLog>()
+export function checkLog(operator: Address, hasReplicas = true): LogCheck {
+  const chains: Chain[] = []
   const problems: string[] = []
-  const tell = (problem: string) => {
-    if (problems.length < MAX_PROBLEMS) problems.push(problem)
+  const tell = (problem: string | undefined): void => {
+    if (problem !== undefined && problems.length < MAX_PROBLEMS) problems.push(problem)
   }
   return {
-    add: (record: AuditRecord): void => {
-      const { place, previous } = record
-      const hash = hashRecord(canonicalJson(record))
-      // Collectors deliver some lines twice.
-      const log = logs.get(record.replica) ?? {
-        hashes: new Map(),
-        keys: new Set(),
-        first: 0,
-        last: 0,
-      }
-      const { hashes, first, last } = log
-      if (record.operator !== operator || hashes.get(place) === hash) return
-      log.keys.add(record.receiptKey)
-      logs.set(record.replica, log)
-      const before = hashes.get(place - 1)
-      if (first === 0) log.first = place
-      else if (place < last && !hashes.has(place)) tell(`record ${place} is out of order`)
-      else if (before === undefined) tell(`${rangeOf(last + 1, place - 1)} missing`)
-      else if (before !== previous) tell(`record ${place - 1} was changed`)
-      // After a crash an operator goes on from the end that it had stored.
-      else if (place <= last) tell(`${rangeOf(place, last)} written anew after a crash`)
-      hashes.set(place, hash)
-      log.last = place
+    add: (record) => {
+      if (record.operator === operator) tell(append(chainOf(chains, record), record))
     },
-    /**
-     * @param kept - What the operator signed, by who keeps it.
-     * @returns `vouched`: up to this record the operator's signature vouches for the log.
-     */
-    end: (kept: ReadonlyMap<string, readonly AuditHead[]>) => {
-      let vouched = 0
-      const all = [...logs.values()]
+    end: (kept) => {
       const heads = [...kept].flatMap(([keeper, own]) => own.map((head) => ({ keeper, ...head })))
-      for (const { keeper, records, hash, receiptKey } of heads) {
-        // A head names the key of the receipts after it.
-        const log = all.length === 1 ? all[0] : all.find(({ keys }) => keys.has(receiptKey))
-        if (log === undefined) continue
-        const { hashes, last } = log
-        const found = hashes.get(records)
-        if (found === hash) vouched = Math.max(vouched, records)
-        else if (found !== undefined)
-          tell(`record ${records} is not the one that the operator signed for ${keeper}`)
-        else if (records > last)
-          tell(`${rangeOf(last + 1, records)} missing at the end: ${keeper} knows of more`)
+      const unchecked = new Set(heads.filter(({ records }) => records > 0))
+      let vouched = 0
+      for (const [chain, own] of attributeHeads(chains, heads, hasReplicas))
+        for (const head of own) {
+          unchecked.delete(head)
+          if (chain.hashes.get(head.records) === head.hash)
+            vouched = Math.max(vouched, head.records)
+          else tell(mismatch(chain, head))
+        }
+      if (chains.length === 0) tell(emptied(heads))
+      const first = chains.length === 0 ? 0 : Math.min(...chains.map((chain) => chain.first))
+      const last = Math.max(0, ...chains.map((chain) => chain.last))
+      return {
+        first,
+        last,
+        vouched,
+        problems,
+        ...(unchecked.size > 0 && { unchecked: [...unchecked] }),
       }
-      const first = Math.min(...all.map((log) => log.first))
-      const last = Math.max(0, ...all.map((log) => log.last))
-      return { first: Number.isFinite(first) ? first : 0, last, vouched, problems }
     },
   }
+}
+
+/** A new process that writes record 1 has a new store, and starts a new chain. */
+function chainOf(chains: Chain[], { replica, receiptKey, place, time }: AuditRecord): Chain {
+  const own = chains.filter((chain) => chain.replica === replica)
+  const known =
+    own.find(({ receiptKeys }) => receiptKeys.has(receiptKey)) ??
+    (place > 1 ? own.at(-1) : undefined)
+  if (known !== undefined) return known
+  const from = Math.floor(Date.parse(time) / 1000)
+  const chain: Chain = {
+    replica,
+    hashes: new Map(),
+    receiptKeys: new Set(),
+    first: place,
+    last: 0,
+    from,
+    until: from,
+  }
+  chains.push(chain)
+  return chain
+}
+
+/** @returns The finding, if the record does not continue the chain. */
+function append(chain: Chain, record: AuditRecord): string | undefined {
+  const { place, previous } = record
+  const { hashes, last } = chain
+  const hash = hashRecord(canonicalJson(record))
+  const [before, replaced] = [hashes.get(place - 1), hashes.get(place)]
+  // Collectors deliver some lines twice.
+  if (replaced === hash) return undefined
+  hashes.set(place, hash)
+  chain.receiptKeys.add(record.receiptKey)
+  chain.last = place
+  chain.until = Math.floor(Date.parse(record.time) / 1000)
+  if (last === 0) return undefined
+  if (place < last && replaced === undefined) return `record ${place} is out of order`
+  if (before === undefined) return `${rangeOf(last + 1, place - 1)} missing`
+  if (before !== previous) return `record ${place - 1} was changed`
+  // After a crash an operator goes on from the end that it had stored.
+  return place <= last ? `${rangeOf(place, last)} written anew after a crash` : undefined
+}
+
+function mismatch({ hashes, last }: Chain, { records, keeper }: KeptHead): string | undefined {
+  if (hashes.has(records))
+    return `record ${records} is not the one that the operator signed for ${keeper}`
+  if (records <= last) return undefined
+  return `${rangeOf(last + 1, records)} missing at the end: ${keeper} knows of more`
+}
+
+/** A log may be empty only if no record was signed for since the empty head with which it begins. */
+function emptied(heads: readonly KeptHead[]): string | undefined {
+  const start = heads.find(({ keeper }) => keeper === OWN_LOG)
+  const since = start?.records === 0 ? start.signedAt : 0
+  const head = heads.findLast(({ records, signedAt }) => records > 0 && signedAt >= since)
+  return head && `the log has no records, but ${head.keeper} has a signed head for ${head.records}`
 }
 
 function rangeOf(from: number, to: number): string {

@@ -3,15 +3,20 @@ import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 import * as z from 'zod'
 import { lowerHex, parseAnyBase64, tryJson } from '../../sdk/bytes.ts'
-import type { Address } from '../../sdk/chain/types.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { canonicalJson } from '../../sdk/json.ts'
-import type { AuditRecord } from '../../sdk/node/receipt.ts'
 import { print } from '../../sdk/node/terminal.ts'
 import { type AuditHead, isAuditHeadOf, parseAuditHead } from '../../sdk/protocol/audit.ts'
 import { operatorsByAddress } from '../../sdk/protocol/terms.ts'
-import { checkLog, readLogLine, toOtlp } from '../audit/check.ts'
+import {
+  type AuditResult,
+  checkLog,
+  OWN_LOG,
+  readHeadLine,
+  readLogLine,
+  toOtlp,
+} from '../audit/check.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import { usage } from '../errors.ts'
 import { withChain } from './with-chain.ts'
@@ -23,29 +28,46 @@ const Heads = z.object({ heads: z.array(z.string()) })
 export async function verifyLog(files: readonly string[], configFile: string): Promise<string> {
   const config = await loadKmsConfig(configFile)
   const operator = lowerHex(config.operator.address)
-  const check = checkLog(operator)
-  for await (const record of recordsOf(files)) check.add(record)
+  const check = checkLog(operator, config.store.url !== undefined)
+  const logged: AuditHead[] = []
+  for await (const line of linesOf(files)) {
+    const [record, head] = [readLogLine(line), readHeadLine(line)]
+    if (record !== undefined) check.add(record)
+    if (head !== undefined) logged.push(head)
+  }
   return withChain(config, async ({ membership, domain }) => {
     const others = new Map(operatorsByAddress((await membership.current()).operators))
     const self = others.get(operator)
     others.delete(operator)
-    const kept = new Map<Address, readonly AuditHead[]>()
+    const isSigned = (head: AuditHead): boolean =>
+      self !== undefined && isAuditHeadOf(domain, self, head)
+    const kept = new Map<string, readonly AuditHead[]>()
     for (const [keeper, { socket }] of others) {
       const url = `${socket}/v2/audit-heads/${operator}`
       const heads = await fetchHeads(url, config.limits.peerTimeoutMs).catch(() => undefined)
-      if (heads !== undefined)
-        kept.set(
-          keeper,
-          heads.filter((head) => self !== undefined && isAuditHeadOf(domain, self, head)),
-        )
+      if (heads !== undefined) kept.set(keeper, heads.filter(isSigned))
     }
-    const { first, last, vouched, problems } = check.end(kept)
     const asked = `${kept.size} of ${others.size} other operators answered`
-    if (problems.length === 0)
-      return `Records ${first} to ${last} are whole, and signed up to ${vouched}; ${asked}.`
+    const isWitnessed = self !== undefined && kept.size > 0
+    const result = check.end(kept.set(OWN_LOG, logged.filter(isSigned)))
+    const problems = [...result.problems]
+    if (result.last === 0 && !isWitnessed)
+      problems.push('the log has no records, and no peer can confirm that there were none')
+    if (problems.length === 0) return describeResult(result, asked)
     print(problems.join('\n'))
     throw new EigenxError('AUDIT_LOG_BROKEN', `The audit log is not whole; ${asked}.`, {})
   })
+}
+
+function describeResult({ first, last, vouched, unchecked }: AuditResult, asked: string): string {
+  const verdict =
+    last === 0
+      ? `The log has no records, and none have been signed for; ${asked}.`
+      : `Records ${first} to ${last} are whole, and signed up to ${vouched}; ${asked}.`
+  const newest = unchecked?.reduce((a, b) => (b.signedAt > a.signedAt ? b : a))
+  if (newest === undefined) return verdict
+  return `${verdict}
+Not checked: this operator also signed the log of another replica or store (${newest.records} records at ${new Date(1000 * newest.signedAt).toISOString()}). Verify those files too.`
 }
 
 async function fetchHeads(url: string, timeoutMs: number): Promise<readonly AuditHead[]> {
@@ -57,17 +79,16 @@ async function fetchHeads(url: string, timeoutMs: number): Promise<readonly Audi
 }
 
 export async function exportLog(files: readonly string[], otlp: boolean): Promise<void> {
-  for await (const record of recordsOf(files)) print((otlp ? toOtlp : canonicalJson)(record))
+  for await (const line of linesOf(files)) {
+    const record = readLogLine(line)
+    if (record !== undefined) print((otlp ? toOtlp : canonicalJson)(record))
+  }
 }
 
-async function* recordsOf(files: readonly string[]): AsyncGenerator<AuditRecord> {
+async function* linesOf(files: readonly string[]): AsyncGenerator<string> {
   for (const file of files)
     try {
-      const input = file === '-' ? process.stdin : createReadStream(file)
-      for await (const line of createInterface({ input })) {
-        const record = readLogLine(line)
-        if (record !== undefined) yield record
-      }
+      yield* createInterface({ input: file === '-' ? process.stdin : createReadStream(file) })
     } catch {
       throw usage(`${file} cannot be read.`)
     }

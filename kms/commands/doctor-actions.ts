@@ -18,6 +18,7 @@ import { type OperatorKeys, readOperatorKeys } from '../custody/signer.ts'
 import { checkJoin, REGISTER, type Step } from '../membership/membership.ts'
 import { readMembers } from '../membership/registration.ts'
 import { demandRunning, type OrderDeps } from '../membership/registration-order.ts'
+import { checkService } from './doctor-service.ts'
 import { withChain } from './with-chain.ts'
 
 /**
@@ -28,20 +29,22 @@ export async function showWay(configFile: string, print: (text: string) => void)
   const config = await loadKmsConfig(configFile)
   const keys = await readOperatorKeys(config.operator)
   const steps = await withChain(config, (deps) => checkWay(deps, config, keys))
-  const text = steps.map(({ done, text: step }) => `${done ? 'yes' : 'no '}  ${step}`).join('\n')
-  const open = steps.find(({ done }) => !done)
+  const text = steps
+    .map(
+      ({ done, optional, text: step }) => `${done ? 'yes ' : optional ? 'warn' : 'no  '} ${step}`,
+    )
+    .join('\n')
+  const open = steps.find(({ done, optional }) => !done && !optional)
   if (open === undefined) return text
   print(text)
   const hint = open.next.replace(/^eigenx-tee .*/, `$& --config ${configFile}`)
-  throw new EigenxError('KEY_NOT_READY', 'Not all is done yet. Next:', {}, { hint })
+  throw new EigenxError('KEY_NOT_READY', 'A check failed. Next:', {}, { hint })
 }
 
 /** Ends where nothing further can be known. */
 async function checkWay(deps: OrderDeps, config: KmsConfig, keys: OperatorKeys): Promise<Step[]> {
   const { epochLog } = config.contracts
-  const chain = await attempt('the chain providers answer and agree', () =>
-    deps.reader.latestBlock(),
-  )
+  const chain = await attempt('the RPC providers answer and agree', () => deps.reader.latestBlock())
   if (!chain.done) return [chain]
   const supported = await attempt('the chain can host the epoch log', () =>
     demandSupportedChain(deps.reader),
@@ -65,7 +68,8 @@ async function checkWay(deps: OrderDeps, config: KmsConfig, keys: OperatorKeys):
     if (step.next === REGISTER && members.includes(keys.signer.operator))
       step.next = 'Wait: the registration counts once its block is final.'
   const money = await checkMoney(config, keys, members.length)
-  return [chain, log, money, running, ...joining]
+  const { quorum, service } = await checkService(deps, config)
+  return [chain, log, money, running, ...quorum, ...joining, ...service]
 }
 
 async function attempt(text: string, work: () => Promise<unknown>): Promise<Step> {

@@ -90,7 +90,7 @@ function exists(path: string): EigenxError<'CONFIG_INVALID'> {
   return usage(`${path} exists already or cannot be written; nothing was overwritten.`)
 }
 
-type Sections = Readonly<Record<string, Readonly<Record<string, unknown>>>>
+type Sections = Readonly<Record<string, unknown>> & { chain: Readonly<Record<string, unknown>> }
 
 /**
  * The sections that the operators of a set have in common. Sources of `networks.json`: the READMEs
@@ -107,18 +107,41 @@ async function readShared(network: string): Promise<Sections> {
   }
   try {
     const text = await readTextFileBounded(network, FELLOW)
-    const { operator, listen, store, metrics, ...shared } = Document.parse(parseToml(text))
-    return { ...shared, epoch: { ...shared.epoch, genesis: false, members: [] } }
+    const { operator, listen, store, metrics, backup, delegation, ...shared } = Document.parse(
+      parseToml(text),
+    )
+    return {
+      ...shared,
+      epoch: { ...shared.epoch, genesis: false, members: [] },
+      ...(delegation && {
+        delegation: delegation.map((tenant) => ({ ...tenant, genesis: false })),
+      }),
+    }
   } catch {
     throw usage('--network takes mainnet, sepolia, or the operator.toml of a fellow operator.')
   }
 }
 
 const Section = z.record(z.string(), z.unknown())
-const Document = z.object({ chain: Section, contracts: Section }).catchall(Section)
+const Document = z
+  .object({
+    chain: Section,
+    contracts: Section,
+    epoch: Section.optional(),
+    delegation: z.array(Section).optional(),
+  })
+  .catchall(z.unknown())
+
+const GUEST_IMAGE = `
+# Every pod is refused until a guest image is listed: docs/how-to/allow-guest-images.md.
+# [[attestation.measurements]]
+# value = "<96 hex digits>"
+# enforces_initdata = true
+`
 
 function writeConfig(address: string, curve: Curve, shared: Sections): string {
-  const isLocal = shared.chain?.chain_id === DEVNET_CHAIN_ID
+  const isLocal = shared.chain.chain_id === DEVNET_CHAIN_ID
+  const common = stringifyToml(shared)
   return `# One operator. Fill in what is left open (…). Paths count from this file's folder;
 # docs/reference/operator-toml.md tells of every field.
 
@@ -138,11 +161,16 @@ trusted_proxies = ["127.0.0.1"]
 path = "operator.db"
 key_file = "store.key"
 
+# Back up every key share to an offline age key: docs/how-to/back-up-and-restore.md.
+# [backup]
+# path = "backups"
+# recipients = ["<public key from age-keygen>"]
+
 [metrics]                   # for Prometheus, and for you: http://127.0.0.1:9464 in a browser
 host = "127.0.0.1"
 port = 9464
 
 # What follows is the same for all operators of the set, but for the chain's providers: name several
 # of different companies, because more than half of them must agree on every answer.
-${stringifyToml(shared)}`
+${common}${common.includes('enforces_initdata = true') ? '' : GUEST_IMAGE}`
 }

@@ -19,11 +19,11 @@ export type StatusOptions = { config?: string; url?: string; json: boolean }
 export async function showStatus(input: StatusOptions): Promise<string> {
   const report = await fetchReport(await statusUrl(input))
   const text = input.json ? JSON.stringify(report, null, 2) : describeReport(report)
-  if (report.status === 'ready') return text
+  if (report.status === 'ready' && report.refusesAll === undefined) return text
   process.stdout.write(`${text}\n`)
   throw new EigenxError(
     'KEY_NOT_READY',
-    `The operator cannot serve keys: ${report.reasons.join('; ')}.`,
+    `The operator cannot serve keys: ${[...report.reasons, report.refusesAll ?? []].flat().join('; ')}.`,
     {},
   )
 }
@@ -66,36 +66,39 @@ function describeReport(report: StatusReport): string {
   const rows: Rows = [
     ['status', report.status === 'ready' ? 'ready' : `waiting: ${report.reasons.join('; ')}`],
     ['operator', `${report.operator} on chain ${report.chainId}`],
+    ['policy', report.refusesAll && `REFUSES EVERY POD: ${report.refusesAll}`],
+    ['database', describeOutage(report)],
     ['key', describeKey(report)],
+    ['backup', describeBackup(report)],
     [
       'chain',
       finality === null
         ? 'not read yet'
         : `final block ${finality.block}, ${finality.lagSeconds} s old, read ${finality.seenSecondsAgo} s ago`,
     ],
-    ['dealt by', report.dealers.join(' ')],
+    ['dealers', report.dealers.join(' ')],
     ...(protocol === null ? [['protocol', 'not started'] as const] : describeProtocol(protocol)),
     ...report.platforms.flatMap((platform) => [
       ['platform', `${platform.contract} on chain ${platform.chainId}`] as const,
       ['key', describeKey(platform)] as const,
+      ['backup', describeBackup(platform)] as const,
       ...(platform.protocol === null ? [] : describeProtocol(platform.protocol)),
     ]),
     ...report.expiring.map(
-      ({ kind, name, expiresAt }) =>
-        ['runs out', `${kind} ${name}: ${isoTime(expiresAt)}`] as const,
+      ({ kind, name, expiresAt }) => ['expires', `${kind} ${name}: ${isoTime(expiresAt)}`] as const,
     ),
     [
       'account',
-      money ? `${describeMoney(money)}${isLow(money) ? ': LOW, send it money' : ''}` : '',
+      money ? `${describeMoney(money)}${isLow(money) ? ': LOW, add ETH for gas' : ''}` : '',
     ],
     ...report.machines.map(
       ({ operator, shows, isRefused }) =>
         [
           'machine',
-          `${operator}: ${shows}${isRefused ? ': NOT DEALT TO, see epoch.attested' : ''}`,
+          `${operator}: ${shows}${isRefused ? ': ATTESTATION REJECTED, see epoch.attested' : ''}`,
         ] as const,
     ),
-    ['replica', replica?.isOurs ? 'leads the epochs' : replica && `follows ${replica.leader}`],
+    ['replica', replica?.isOurs ? 'leader' : replica && `follows ${replica.leader}`],
     ['uptime', `${report.uptimeSeconds} s`],
   ]
   return rows.flatMap(([name, text]) => (text ? `${name.padEnd(9)} ${text}` : [])).join('\n')
@@ -109,7 +112,7 @@ const describeKey = ({ keyVersion, ...key }: KeyReport): string =>
 function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows {
   const { phase, nextEpoch, openSeconds, nextEpochAt, nextActivation } = protocol
   const open = openSeconds === null ? '' : `, open for ${openSeconds} s`
-  const stalled = protocol.stalled ? ', STALLED: several attempts came to nothing' : ''
+  const stalled = protocol.stalled ? ', STALLED: several attempts failed' : ''
   const attempt = `${protocol.dealt.length} dealings of at least ${protocol.dealingsNeeded}, ${protocol.signatures} signatures of ${protocol.signaturesNeeded}`
   const missing = `${protocol.membersMissing} MISSING: no epoch before they are registered`
   const listed = (text: string, names: readonly string[]) =>
@@ -117,17 +120,54 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
   const due = nextEpochAt === null ? '' : `epoch due from ${isoTime(nextEpochAt)}`
   return [
     ['protocol', `epoch ${nextEpoch} ${phase}${open}${stalled}`],
+    [
+      'registry',
+      protocol.registered === false ? 'NOT REGISTERED: run `eigenx-tee kms register`' : '',
+    ],
+    ['recovery', describeRecovery(protocol)],
+    ...(protocol.recovery?.offers ?? []).map(
+      ({ operator, oldestEpoch, newestEpoch }) =>
+        ['offer', `${operator}: epochs ${oldestEpoch} to ${newestEpoch}`] as const,
+    ),
     ['attempt', protocol.dealingsNeeded > 0 ? attempt : ''],
     ['late', protocol.late.join(' ')],
     ['leaving', protocol.leaving.join(' ')],
     ['newcomers', protocol.newcomers.join(' ')],
     ['waiting', listed('until there are fewer newcomers: ', protocol.waiting)],
     ['members', protocol.membersMissing > 0 ? missing : ''],
-    ['strangers', listed('NO EPOCH with them, see epoch.members: ', protocol.unnamed)],
+    ['unlisted', listed('NO EPOCH with them, see epoch.members: ', protocol.unnamed)],
     nextActivation === null
       ? ['next', due]
       : ['next key', `active from ${isoTime(nextActivation)}`],
   ]
+}
+
+export function describeOutage({ databaseOutage: outage }: StatusReport): string {
+  if (outage === undefined) return ''
+  return `PostgreSQL UNAVAILABLE for ${outage.seconds} s (${outage.code}): shares in memory serve until the next epoch activates`
+}
+
+export function describeBackup({ backup }: KeyReport): string {
+  if (backup === undefined) return ''
+  const state = {
+    current: `current (epoch ${backup.epoch})`,
+    stale: `STALE (epoch ${backup.epoch}): recovery needs other members' backups of that epoch`,
+    unusable: `UNUSABLE (epoch ${backup.epoch}): too few members of that epoch remain`,
+    none: 'NONE',
+  }[backup.state]
+  if (backup.error !== null) return `${state}; automatic backups FAIL with ${backup.error}`
+  return backup.automatic ? state : `${state}; configure [backup] for automatic backups`
+}
+
+export function describeRecovery({ recovery, latest }: NonNullable<KeyReport['protocol']>): string {
+  if (recovery === undefined) return ''
+  const { fromEpoch, offers, offersNeeded } = recovery
+  if (fromEpoch !== null) return `resharing from the backups of epoch ${fromEpoch}`
+  if (offers.length === 0)
+    return latest === undefined
+      ? 'reading the epoch log'
+      : `waiting for epoch ${latest.epoch} to settle`
+  return `waiting for at least ${offersNeeded} offers with a common epoch; ${offers.length} members have run \`kms recover\``
 }
 
 const isoTime = (unixSeconds: number): string => {

@@ -2,7 +2,7 @@
  * What commands need beside a running operator: the chain, the other operators, and an end to both.
  * @module
  */
-import { createChainReader } from '../../sdk/chain/reader.ts'
+import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
 import type { OperatorInfo } from '../../sdk/chain/types.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { createMembershipPort } from '../chain/epoch-log-port.ts'
@@ -16,7 +16,7 @@ import { fetchReport } from './status-actions.ts'
 
 export async function withChain<T>(
   config: KmsConfig,
-  work: (deps: OrderDeps) => Promise<T>,
+  work: (deps: OrderDeps & { reader: ChainReader }) => Promise<T>,
 ): Promise<T> {
   const { rpcUrls, quorum, chainId, timeoutMs, finality } = config.chain
   const reader = createChainReader({ rpcUrls, quorum, chainId, timeoutMs, finality })

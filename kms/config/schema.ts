@@ -12,6 +12,7 @@ import { fmspcText } from '../../certs/intel/policy.ts'
 import { isAgentUrl } from '../../sdk/loopback.ts'
 import { MAX_OPERATORS } from '../../sdk/protocol/codec.ts'
 import { attestationSection } from './attestation.ts'
+import { backupSection } from './backup.ts'
 import {
   address,
   databaseUrl,
@@ -157,6 +158,7 @@ export const ConfigSchema = z.strictObject({
     passwordFile: path.optional(),
     keyFile: path,
   }),
+  backup: backupSection.optional(),
   epoch: epoch.prefault({}),
   delegation: listOf(delegation, 8),
   attestation: attestationSection,

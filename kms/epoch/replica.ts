@@ -36,6 +36,7 @@ export async function openReplica(
   let lease: Lease = { term: 0, leader: '', isOurs: false, changes: -1 }
   let leading: EpochNode | undefined
   let failure: unknown
+  let outage: Lease['outage']
   /** The commit that the view shows, and the last one that could not be read. */
   let [seen, unread] = [-1, -1]
 
@@ -59,14 +60,16 @@ export async function openReplica(
 
   const lead = async (): Promise<void> => {
     const failed = leading?.failure()
-    if (isEigenxError(failed, 'STORE_CORRUPT')) throw failed
-    if (failed !== undefined) await stopLeading()
+    const isCorrupt = isEigenxError(failed, 'STORE_CORRUPT')
+    if (failed !== undefined && !isCorrupt) await stopLeading()
     const { isOurs, term } = lease
     lease = await store.lead(isOurs ? term : 0)
     if (!lease.isOurs || lease.term !== term) {
       leading?.close()
       leading = undefined
     }
+    // Rows that a failover took back look corrupt too, but then the term has ended.
+    if (isCorrupt && leading !== undefined) throw failed
     if (!lease.isOurs) return
     if (leading === undefined) {
       leading = await openEpochNode({ ...deps, store: store.in(lease.term) }, options)
@@ -92,7 +95,8 @@ export async function openReplica(
 
   let view: EpochNode | undefined
   const current = (): EpochNode => {
-    const node = leading ?? view
+    // A leader whose commit failed no longer follows the chain; the view does.
+    const node = (leading?.failure() === undefined ? leading : undefined) ?? view
     if (node === undefined) throw new RangeError('not open yet')
     return node
   }
@@ -100,7 +104,15 @@ export async function openReplica(
     try {
       await lead()
       view = (await readView()) ?? view
+      if (outage !== undefined) report({ level: 'info', event: 'the database is available again' })
+      outage = undefined
     } catch (error) {
+      if (isEigenxError(error, 'STORE_UNAVAILABLE')) {
+        const detail = { reason: error.shortMessage }
+        if (outage === undefined)
+          report({ level: 'error', event: 'the database is unavailable', detail })
+        outage = { code: error.details.reason, sinceMs: outage?.sinceMs ?? clock() }
+      }
       if (isEigenxError(error, 'STORE_CORRUPT') || isEigenxError(error, 'STORE_TOO_NEW'))
         failure = error
       throw error
@@ -158,7 +170,7 @@ export async function openReplica(
     remembered: () => current().remembered(),
     failure: () => failure,
     close: () => leading?.close(),
-    lease: () => lease,
+    lease: () => ({ ...lease, outage }),
   }
 }
 

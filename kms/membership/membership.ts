@@ -40,7 +40,9 @@ export type MembershipDeps = {
 export type OwnReport = {
   outputHash: string | null
   shareHeld: boolean
+  epoch?: number | null
   protocol: {
+    latest?: { epoch: number; shareHeld: boolean } | undefined
     leaving: readonly string[]
     waiting: readonly string[]
     nextActivation: number | null
@@ -79,7 +81,13 @@ function readOutput(domain: Domain, body: Uint8Array): ToldOutput | undefined {
 }
 
 /** One step of the way to a share, and what to do where it is not done. */
-export type Step = { done: boolean; text: string; next: string }
+export type Step = {
+  done: boolean
+  text: string
+  next: string
+  /** A warning, not a failure. */
+  optional?: boolean
+}
 
 export const REGISTER = 'eigenx-tee kms register'
 
@@ -124,17 +132,17 @@ function checkShare(
   // An output names also the member that has lost its disk since: only the process knows what it
   // holds.
   const holds = report?.shareHeld === true && report.outputHash === inForce?.hash
-  const whose = delegation === undefined ? '' : ` of platform ${delegation.contract}`
+  const whose = delegation === undefined ? '' : ` of delegation key ${delegation.contract}`
   return [
     {
       done: dealtIn,
-      text: `dealt in: the output in force${whose} has a share for this operator`,
+      text: `member: the active epoch${whose} has a key share for this operator`,
       next: describeWait(report, operator, delegation === undefined ? 'epoch' : 'delegation'),
     },
     {
       done: dealtIn && holds,
       text: 'its running process holds that share',
-      next: 'Keep it running and reachable: if it cannot fetch what it missed, the next epoch deals it in.',
+      next: 'Keep it running and reachable: if it cannot fetch what it missed, the next reshare gives it a new share.',
     },
   ]
 }
@@ -146,12 +154,12 @@ function describeWait(
 ): string {
   const { waiting = [], nextActivation = null } = report?.protocol ?? {}
   if (report?.outputHash === null && nextActivation === null)
-    return `There is no key yet. Once all operators are registered, set ${section}.genesis = true in the operator.toml of each, and restart them: they make one within minutes.`
+    return `There is no key yet. Once all operators are registered, set ${section}.genesis = true in the operator.toml of each, and restart them: they run the DKG within minutes.`
   if (waiting.includes(operator))
     return 'Wait: the set has as many newcomers as it takes. One more comes for every two members that are older than seven days.'
   return nextActivation === null
-    ? 'Wait: the others deal this operator in with their next epoch. It is in force after the veto and finality windows of [epoch].'
-    : `Wait: the next key is in force from ${new Date(1000 * nextActivation).toISOString()}.`
+    ? 'Wait: the next reshare includes this operator. It activates after the veto and finality windows of [epoch].'
+    : `Wait: the next epoch is active from ${new Date(1000 * nextActivation).toISOString()}.`
 }
 
 async function ownReport(

@@ -5,15 +5,18 @@
  * - Every commit of the leader first writes its term into the lease. A constraint demands that this
  *   is the lease's own, so the database itself refuses whoever led before, in the same transaction.
  *   Only the database's clock says when a lease ends.
+ * - A failover to a lagging standby takes back commits, and maybe terms. So each commit is also a
+ *   compare-and-swap on the lease's counter, which starts at a random value in each term. A leader
+ *   that finds another value must begin a new term, and reloads its state.
  * - Each operator and operator set has a schema of its own, and a channel of the same name. There a
  *   commit tells that it was. A lost notice costs a moment: everybody looks every few seconds, too.
  * - What peers send to a process that does not lead goes through the table `mail`.
  * @module
  */
-import { randomUUID } from 'node:crypto'
-import pg from 'pg'
+import { randomInt, randomUUID } from 'node:crypto'
 import { toHex } from '../../sdk/bytes.ts'
 import { domainSeparator } from '../../sdk/protocol/digest.ts'
+import { createConnection, TIMEOUT_MS } from './postgres-connection.ts'
 import { createSealer, type StoreOwner } from './seal.ts'
 import {
   claim,
@@ -38,8 +41,6 @@ export type PostgresStoreInput = StoreOwner & {
 
 /** How long a leader that is gone keeps others waiting. */
 const LEASE = "clock_timestamp() + interval '10 seconds'"
-/** A network that is cut does not say so. */
-const TIMEOUT_MS = 5_000
 
 const SHARED_SCHEMA = `
   CREATE TABLE IF NOT EXISTS lease (
@@ -50,12 +51,15 @@ const SHARED_SCHEMA = `
   INSERT INTO lease VALUES (1, '', '-infinity', 0, 1, 1) ON CONFLICT DO NOTHING;
   CREATE UNLOGGED TABLE IF NOT EXISTS mail (id UUID PRIMARY KEY, bytes BYTEA NOT NULL);
 `
+const IS_RENEWAL = 'term = $1 AND changes = $3'
+/** $3: the counter as this process left it. $4: the highest term it has seen. $5: a new counter. */
 const LEAD = `
   WITH ours AS (
     UPDATE lease SET leader = $2, ends = ${LEASE},
-      term = CASE term WHEN $1 THEN term ELSE term + 1 END,
-      writer = CASE term WHEN $1 THEN term ELSE term + 1 END
-    WHERE term = $1 OR ends < clock_timestamp()
+      term = CASE WHEN ${IS_RENEWAL} THEN term ELSE GREATEST(term, $4) + 1 END,
+      writer = CASE WHEN ${IS_RENEWAL} THEN term ELSE GREATEST(term, $4) + 1 END,
+      changes = CASE WHEN ${IS_RENEWAL} THEN changes ELSE $5 END
+    WHERE (term = $1 AND leader = $2) OR ends < clock_timestamp()
     RETURNING term, leader, changes, TRUE AS ours
   )
   SELECT * FROM ours
@@ -82,17 +86,25 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
   })
   const run: Engine['all'] = (statement, parameters) =>
     query(STATEMENTS[statement].replaceAll('?', '$'), parameters)
+  /** The lease's commit counter as this process left it; -1 while it does not lead. */
+  let changes = -1
+  let isLeaderCommit = false
+  let highestTerm = 0
   const engineIn = (term: number): Engine => ({
     begin: async (writes) => {
       await begin()
-      if (writes.some(isForLeader))
+      isLeaderCommit = writes.some(isForLeader)
+      if (isLeaderCommit)
         await query(
-          `UPDATE lease SET writer = $1, changes = changes + 1, ends = ${LEASE}
-            RETURNING pg_notify('${schema}', '')`,
-          [term],
+          `UPDATE lease SET writer = CASE changes WHEN $2 THEN $1 ELSE 0 END,
+            changes = changes + 1, ends = ${LEASE} RETURNING pg_notify('${schema}', '')`,
+          [term, changes],
         )
     },
-    commit: () => end('COMMIT'),
+    commit: async () => {
+      await end('COMMIT')
+      if (isLeaderCommit) changes += 1
+    },
     rollback: () => end('ROLLBACK'),
     run,
     all: run,
@@ -127,11 +139,21 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
   return {
     ...storeIn(0),
     in: storeIn,
-    lead: async (term) => {
-      const lease = leaseOf((await inOrder(() => query(LEAD, [term, input.name])))[0])
-      led = lease.isOurs ? lease.term : 0
-      return lease
-    },
+    lead: (term) =>
+      inOrder(async () => {
+        const [row] = await query(LEAD, [
+          term,
+          input.name,
+          changes,
+          highestTerm,
+          randomInt(2 ** 30),
+        ])
+        const lease = leaseOf(row)
+        led = lease.isOurs ? lease.term : 0
+        changes = lease.isOurs ? lease.changes : -1
+        highestTerm = Math.max(highestTerm, lease.term)
+        return lease
+      }),
     resign,
     close: async () => {
       // Others need not wait for the lease to end. Without the database they have to.
@@ -170,74 +192,5 @@ function leaseOf(row: unknown): Lease {
     leader: String(column(row, 'leader')),
     isOurs: column(row, 'ours') === true,
     changes: Number(column(row, 'changes')),
-  }
-}
-
-/**
- * One connection, made anew where it was lost. A transaction never goes on in another than it began
- * in.
- */
-function createConnection(
-  { url, password }: PostgresStoreInput,
-  schema: string,
-  onNotice: (payload: string) => void,
-) {
-  let current: pg.Client | undefined
-  let transaction: pg.Client | undefined
-  let isClosed = false
-  const connect = async (): Promise<pg.Client> => {
-    if (isClosed) throw new Error('closed')
-    const client = new pg.Client({
-      connectionString: url,
-      application_name: 'eigenx-tee',
-      keepAlive: true,
-      connectionTimeoutMillis: TIMEOUT_MS,
-      query_timeout: TIMEOUT_MS,
-      // A process that stands still in a transaction must not keep the lease from others.
-      idle_in_transaction_session_timeout: TIMEOUT_MS,
-    })
-    if (password !== undefined) client.password = password
-    client.on('error', () => forget(client))
-    client.on('notification', ({ payload = '' }) => onNotice(payload))
-    await client.connect()
-    await client.query(`SET search_path TO ${schema}; LISTEN ${schema}`)
-    return client
-  }
-  const connected = async (): Promise<pg.Client> => {
-    current ??= await connect()
-    return current
-  }
-  const forget = (client: pg.Client) => {
-    if (client === current) current = undefined
-    // The server may be out of reach: nobody waits for the farewell.
-    client.end().catch(() => undefined)
-  }
-  const query = async (text: string, values?: readonly unknown[]): Promise<readonly unknown[]> => {
-    const client = transaction ?? (await connected())
-    try {
-      return (await client.query(text, values && [...values])).rows
-    } catch (error) {
-      // What the server refused has an end; after anything else nobody knows what it still does.
-      if (!(error instanceof pg.DatabaseError)) forget(client)
-      throw error
-    }
-  }
-  return {
-    query,
-    begin: async () => {
-      transaction = await connected()
-      await query('BEGIN')
-    },
-    end: async (how: 'COMMIT' | 'ROLLBACK') => {
-      try {
-        await query(how)
-      } finally {
-        transaction = undefined
-      }
-    },
-    close: async () => {
-      isClosed = true
-      await current?.end()
-    },
   }
 }

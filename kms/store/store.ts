@@ -74,8 +74,10 @@ export type Lease = {
   leader: string
   /** Whether that is this process. */
   isOurs: boolean
-  /** Grows with every commit of a leader. */
+  /** Changes with every commit of a leader. */
   changes: number
+  /** Set while the database cannot be used; the other fields are then as last seen. */
+  outage?: { code: string; sinceMs: number } | undefined
 }
 
 /**

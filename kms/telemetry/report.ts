@@ -8,8 +8,11 @@ import * as z from 'zod'
 import type { Address } from '../../sdk/chain/types.ts'
 import type { Money } from '../chain/money.ts'
 import type { PlatformConfig } from '../config/operator-toml.ts'
+import type { BackupFacts } from '../custody/auto-backup.ts'
+import { BACKUP_STATES, judgeBackup } from '../custody/backup-status.ts'
 import type { KeyService } from '../epoch/key-versions.ts'
 import { type EpochStatus, PHASES } from '../epoch/rules/status.ts'
+import type { Lease } from '../store/store.ts'
 
 const MAX_EXPIRING = 64
 /** Providers hiccup: only a chain that stays away for so long makes an operator unready. */
@@ -71,6 +74,17 @@ const Protocol = z.object({
   membersMissing: z.number(),
   /** Whom this operator does not deal to. */
   unnamed: z.array(operator).readonly(),
+  /** The latest output in the log, which may not be final or active yet. */
+  latest: z.object({ epoch: z.number(), shareHeld: z.boolean() }).optional(),
+  registered: z.boolean().optional(),
+  recovery: z
+    .object({
+      requested: z.boolean(),
+      offers: z.array(z.object({ operator, oldestEpoch: z.number(), newestEpoch: z.number() })),
+      offersNeeded: z.number(),
+      fromEpoch: z.number().nullable(),
+    })
+    .optional(),
 })
 
 /** How this operator stands with one key. */
@@ -87,6 +101,15 @@ const Key = z.object({
   /** Whose dealings made the shares in force. */
   dealers: z.array(operator).readonly(),
   protocol: Protocol.nullable(),
+  /** The newest backup, and the error code if automatic backups fail. */
+  backup: z
+    .object({
+      state: z.enum(BACKUP_STATES),
+      epoch: z.number().nullable(),
+      automatic: z.boolean(),
+      error: line.nullable(),
+    })
+    .optional(),
 })
 export type KeyReport = z.output<typeof Key>
 
@@ -120,6 +143,10 @@ export const StatusReport = z.object({
     .default([]),
   /** Who leads the epochs, where this operator runs as several processes. */
   replica: z.object({ leader: line, isOurs: z.boolean() }).nullable().default(null),
+  /** The operator serves from memory meanwhile, so it stays ready. */
+  databaseOutage: z.object({ code: line, seconds: z.number() }).optional(),
+  /** Why the configuration makes the operator refuse every pod. */
+  refusesAll: line.optional(),
   uptimeSeconds: z.number(),
 })
 export type StatusReport = z.output<typeof StatusReport>
@@ -130,7 +157,11 @@ type ProtocolReport = z.output<typeof Protocol>
  */
 export type Expiry = StatusReport['expiring'][number]
 
-type KeyFacts = { keys: Pick<KeyService, 'inForce' | 'active'>; epoch: EpochStatus | undefined }
+type KeyFacts = {
+  keys: Pick<KeyService, 'inForce' | 'active'>
+  epoch: EpochStatus | undefined
+  backups?: () => BackupFacts
+}
 
 /** @param nowMs - Unix milliseconds. */
 export function reportStatus(
@@ -143,7 +174,8 @@ export function reportStatus(
     maxLagSeconds?: number
     expiries?: readonly Expiry[]
     machines?: StatusReport['machines']
-    replica?: StatusReport['replica'] | undefined
+    replica?: Pick<Lease, 'leader' | 'isOurs' | 'outage'> | undefined
+    refusesAll?: string | undefined
     /** Days before its end from which something is told. */
     warnDays?: number
   },
@@ -151,10 +183,11 @@ export function reportStatus(
 ): StatusReport {
   const { node, platforms = [] } = facts
   const key = reportKey(facts, nowMs)
+  const outage = facts.replica?.outage
   const reasons: string[] = []
   if (!node.accepting) reasons.push('the operator is shutting down')
   if (key.keyVersion === null) reasons.push('no key version is active yet')
-  else if (!key.shareHeld) reasons.push('this operator holds no share of the key version in force')
+  else if (!key.shareHeld) reasons.push('this operator holds no share of the active key version')
   const chainTrouble = troubleOf(node, facts.maxLagSeconds ?? 0, nowMs)
   if (chainTrouble !== undefined) reasons.push(chainTrouble)
   return {
@@ -179,11 +212,17 @@ export function reportStatus(
     expiring: expiringOf(facts.expiries ?? [], facts.warnDays ?? 0, nowMs),
     money: node.money?.(key.participants ?? 1) ?? null,
     replica: facts.replica ? { leader: facts.replica.leader, isOurs: facts.replica.isOurs } : null,
+    databaseOutage: outage && {
+      code: outage.code,
+      seconds: Math.floor((nowMs - outage.sinceMs) / 1000),
+    },
+    refusesAll: facts.refusesAll,
     uptimeSeconds: Math.floor((nowMs - node.startedAtMs) / 1000),
   }
 }
 
-function reportKey({ keys, epoch }: KeyFacts, nowMs: number): KeyReport {
+function reportKey({ keys, epoch, backups }: KeyFacts, nowMs: number): KeyReport {
+  const backup = backups?.()
   const { output, hash } = keys.inForce() ?? {}
   return {
     keyVersion: output?.activateAt ?? null,
@@ -195,6 +234,12 @@ function reportKey({ keys, epoch }: KeyFacts, nowMs: number): KeyReport {
     members: output?.members.map(({ address }) => address) ?? [],
     dealers: output?.dealings.map(({ dealer }) => dealer) ?? [],
     protocol: epoch === undefined ? null : protocolOf(epoch, nowMs),
+    backup: backup && {
+      state: judgeBackup(backup.newest, output),
+      epoch: backup.newest?.epoch ?? null,
+      automatic: backup.automatic,
+      error: backup.error ?? null,
+    },
   }
 }
 

@@ -94,7 +94,7 @@ test('an operator comes from nothing to its share by what kms doctor says', asyn
     await after(500)
     joined = await kms('doctor', folder)
   }
-  expect(joined).toMatchObject({ code: 0, text: expect.stringMatching(/yes {2}dealt in/) })
+  expect(joined).toMatchObject({ code: 0, text: expect.stringMatching(/yes {2}member: /) })
   expect(await bootPod()).toEqual({ ...before, operators: 4, threshold: 3 })
 }, 180_000)
 

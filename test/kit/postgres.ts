@@ -4,7 +4,7 @@
  * @module
  */
 import { execFileSync, spawn } from 'node:child_process'
-import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir, userInfo } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -73,6 +73,19 @@ export async function startPostgres() {
     end,
     start: async () => {
       running = await start()
+    },
+    /** Restarts the server. @returns A failover to a standby that stopped replicating now. */
+    snapshot: async (): Promise<() => Promise<void>> => {
+      const copy = join(folder, 'standby')
+      await end('SIGINT')
+      execFileSync('cp', ['-a', data, copy])
+      running = await start()
+      return async () => {
+        await end('SIGQUIT')
+        rmSync(data, { recursive: true })
+        renameSync(copy, data)
+        running = await start()
+      }
     },
     stop: async () => {
       await end('SIGQUIT')

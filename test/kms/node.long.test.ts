@@ -614,9 +614,9 @@ describe('four operators', () => {
     await expect(showWay(config, (line) => void lines.push(line))).rejects.toMatchObject({
       hint: expect.stringContaining('public_url'),
     })
-    const shares = lines.join('').match(/^yes {2}dealt in: .*\nyes {2}its running process holds/gm)
+    const shares = lines.join('').match(/^yes {2}member: .*\nyes {2}its running process holds/gm)
     expect(shares).toHaveLength(2)
-    expect(shares?.[1]).toContain(`of platform ${devnet.platform}`)
+    expect(shares?.[1]).toContain(`of delegation key ${devnet.platform}`)
   })
 
   it('have logged no secret, no RPC URL and no peer body', async () => {

@@ -1,4 +1,4 @@
-/** `kms backup`, `restore` and `import`. @module */
+/** `kms backup`, `restore`, `recover` and `import`. @module */
 import type { Command } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
 import { CONFIG, show } from './shared.ts'
@@ -8,6 +8,11 @@ const PASSPHRASE_FILE = [
   'passphrase on the first line, mode 600',
 ] as const
 const KEY_FILE = ['--key-file <file>', 'key of 64 hex digits, mode 600'] as const
+
+const IDENTITY_FILE = [
+  '--identity-file <file>',
+  'age identity for automatic backups, mode 600',
+] as const
 
 const handlers = () => import('../membership-actions.ts')
 
@@ -24,7 +29,7 @@ export function addCustodyCommands(kms: Command): void {
     .addHelpText(
       'after',
       help(
-        'Give one of --passphrase-file, --key-file, or --custodians with --threshold. Stop the operator first. No file is overwritten. A backup goes stale when the encryption key rotates, so repeat it regularly.',
+        'Give one of --passphrase-file, --key-file, or --custodians with --threshold. Stop the operator first. No file is overwritten. A backup goes stale with the next reshare: use [backup] in operator.toml to back up every epoch of a running operator.',
         '$ eigenx-tee kms backup --config operator.toml --out operator.backup --passphrase-file passphrase.txt',
         '$ eigenx-tee kms backup --config operator.toml --out operator.backup --custodians 5 --threshold 3',
       ),
@@ -35,19 +40,40 @@ export function addCustodyCommands(kms: Command): void {
     .command('restore')
     .description('restore a backup into an empty store')
     .requiredOption(...CONFIG)
-    .requiredOption('--from <file>', 'backup file')
+    .requiredOption('--from <file>', 'backup file, or a folder of automatic backups')
+    .option(...IDENTITY_FILE)
     .option(...PASSPHRASE_FILE)
     .option(...KEY_FILE)
     .option('--part-file <file...>', 'custodians’ parts')
     .addHelpText(
       'after',
       help(
-        'The configuration must name the backup’s operator and set, and a new store. Each share is checked against its certified output. The operator fetches the rest from the chain and its peers when it starts.',
+        'The configuration must name the backup’s operator and set, and a new store. Each share is checked against its certified output. Exit code 1 if the backup lacks the latest epoch and too few peers hold it: see "kms recover".',
         '$ eigenx-tee kms restore --config operator.toml --from operator.backup --passphrase-file passphrase.txt',
         '$ eigenx-tee kms restore --config operator.toml --from operator.backup --part-file a.part b.part c.part',
       ),
     )
     .action(async (options) => show((await handlers()).restore(options)))
+
+  kms
+    .command('recover')
+    .description('recover the master key from backups, after too many shares were lost')
+    .requiredOption(...CONFIG)
+    .requiredOption('--from <path...>', 'backup files, or folders of automatic backups')
+    .option(...IDENTITY_FILE)
+    .option(...PASSPHRASE_FILE)
+    .option(...KEY_FILE)
+    .option('--part-file <file...>', 'custodians’ parts')
+    .option('--epoch <n>', 'offer only this epoch')
+    .option('--force', 'request recovery even if enough peers report a share', false)
+    .addHelpText(
+      'after',
+      help(
+        'Stop the operator, run this with its own backups, and start it. The store may be empty or in use. Once a threshold of members have done so, they reshare the same master key from their newest common epoch. Exit code 0 means that the request is stored; "kms doctor" tells when the key is back.',
+        '$ eigenx-tee kms recover --config operator.toml --from backups --identity-file identity.txt',
+      ),
+    )
+    .action(async (options) => show((await import('../restore-actions.ts')).recover(options)))
 
   kms
     .command('import')

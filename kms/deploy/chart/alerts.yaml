@@ -23,7 +23,21 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} holds no share of the key in force."
-          action: "Keep it running: the next epoch deals it in."
+          action: "`eigenx-tee kms doctor` tells whether a reshare provides one or the set needs recovery."
+      - alert: BackupStale
+        expr: eigenx_tee_backup_current == 0 and eigenx_tee_key_share_held == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has no backup of its active key share, or its backups fail."
+          action: "`eigenx-tee kms status` says why. Configure [backup], or repair backup.path."
+      - alert: DatabaseUnavailable
+        expr: eigenx_tee_database_up == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use PostgreSQL."
+          action: "Bring the database back before the next epoch activates. The log quotes its error."
       - alert: EpochStalled
         expr: eigenx_tee_protocol_stalled == 1
         for: 10m

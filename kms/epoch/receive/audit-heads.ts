@@ -31,8 +31,11 @@ export async function receiveAuditHead(cache: EpochCache, bytes: Uint8Array): Pr
   const isFlood =
     kept.length === MAX_LOGS &&
     head.signedAt < (kept[0]?.signedAt ?? 0) + MAX_LOGS * SPACING_SECONDS
-  // Whoever saw an older one may repeat it, and an empty log needs no witness.
-  if (head.signedAt <= newest || head.records === 0) return 'accepted'
+  // An empty head is kept only as proof that a new log began after the records of another.
+  const latest = kept.at(-1)
+  const isNewLog = latest !== undefined && latest.records > 0 && head.signedAt > latest.signedAt
+  // Whoever saw an older one may repeat it.
+  if (head.signedAt <= newest || (head.records === 0 && !isNewLog)) return 'accepted'
   const isAhead = head.signedAt > deps.clock() / 1000 + MAX_AHEAD_SECONDS
   if (isAhead || isFlood || head.signedAt < newest + SPACING_SECONDS) return 'later'
   await deps.store.commit([{ type: 'append', list, bytes }])

@@ -224,7 +224,7 @@ describe('kms status', () => {
     const money = { balance: 0.4, year: 6 }
     const report = { ...ready, dealers: [operator('01')], protocol, money }
     const text = await showStatus({ url: await answering(JSON.stringify(report)), json: false })
-    expect(text).toContain(`dealt by  ${operator('01')}`)
+    expect(text).toContain(`dealers   ${operator('01')}`)
     expect(text).toContain('version 1800000000, active since 2027-01-15T08:00:00.000Z (epoch 7,')
     expect(text).toContain('epoch 8 certifying, open for 45 s, STALLED')
     expect(text).toContain('2 dealings of at least 2, 1 signatures of 2')
@@ -233,8 +233,8 @@ describe('kms status', () => {
     expect(text).toContain(`newcomers ${operator('05')}`)
     expect(text).toMatch(new RegExp(`^waiting   .* ${operator('06')}$`, 'm'))
     expect(text).toMatch(/^members {3}1 MISSING/m)
-    expect(text).toMatch(new RegExp(`^strangers NO EPOCH .* ${operator('07')}$`, 'm'))
-    expect(text).toMatch(/^account {3}has 0.400 ETH; a year .* 6.00 ETH now: LOW, send it money$/m)
+    expect(text).toMatch(new RegExp(`^unlisted  NO EPOCH .* ${operator('07')}$`, 'm'))
+    expect(text).toMatch(/^account {3}has 0.400 ETH; a year .* 6.00 ETH now: LOW, add ETH for gas$/m)
     expect(text).toContain('epoch due from 2027-01-15T08:10:00.000Z')
     const next = { ...report, protocol: { ...protocol, nextActivation: 1_800_000_300 } }
     expect(await showStatus({ url: await answering(JSON.stringify(next)), json: false })).toContain(
@@ -306,6 +306,7 @@ describe('the command line', () => {
       'leave',
       'backup',
       'restore',
+      'recover',
       'import',
       'collateral',
     ])

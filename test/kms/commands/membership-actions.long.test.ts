@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import {
   appendFile,
   chmod,
@@ -8,10 +9,12 @@ import {
   stat,
   writeFile,
 } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { randomBytes } from '@noble/hashes/utils.js'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { initFolder } from '../../../kms/commands/init.ts'
 import { backup, importFile, restore } from '../../../kms/commands/membership-actions.ts'
 import { loadKmsConfig } from '../../../kms/config/load.ts'
@@ -27,6 +30,10 @@ import { publicShareOf } from '../../../sdk/crypto/bls.ts'
 import { blsGroup } from '../../../sdk/crypto/group.ts'
 import { ristrettoPublicKey, serializeRistrettoScalar } from '../../../sdk/protocol/ristretto.ts'
 
+const brokenRpc = createServer((_, response) => response.writeHead(404).end())
+await once(brokenRpc.listen(0, '127.0.0.1'), 'listening')
+afterAll(() => void brokenRpc.close())
+
 let folder: string
 let config: string
 const file = (name: string) => join(folder, name)
@@ -37,7 +44,12 @@ beforeEach(async () => {
   await initFolder(folder, { curve: 'ecdsa', network: 'sepolia' })
   config = file('operator.toml')
   const sample = await readFile(config, 'utf8')
-  await writeFile(config, sample.replaceAll('https://…', 'https://rpc.example'))
+  const { port } = brokenRpc.address() as AddressInfo
+  let provider = 0
+  await writeFile(
+    config,
+    sample.replaceAll('https://…', () => `http://127.0.0.1:${port}/${provider++}`),
+  )
 })
 afterEach(() => rm(folder, { recursive: true, force: true }))
 
@@ -76,7 +88,9 @@ describe('kms backup and restore', () => {
     await expect(backup({ ...options, out: file('b') })).rejects.toThrow(/exists already/)
     await expect(restore({ ...options, from: file('b') })).rejects.toThrow(/in use/)
     await loseDisk()
-    expect(await restore({ ...options, from: file('b') })).toContain('the encryption keys')
+    expect(await restore({ ...options, from: file('b') })).toMatch(
+      /the encryption keys.*NOT VERIFIED/,
+    )
     expect(await withStore((store) => store.secret(KEY))).toEqual(VALUE)
   })
 

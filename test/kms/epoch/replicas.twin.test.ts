@@ -107,7 +107,9 @@ it('a process that is cut off from the store answers no longer than its key is i
     true,
   )
   expect([undefined, activeHash(world, follower)]).toContain(activeHash(world, leader))
+  expect(leader.node?.lease?.().outage?.code).toBe('cut off')
   leader.hangs = false
   expect(await run(() => activeHash(world, leader) === activeHash(world, follower), 60)).toBe(true)
+  expect(leader.node?.lease?.().outage).toBeUndefined()
   assertOneKey(world)
 })

@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import { randomBytes } from '@noble/hashes/utils.js'
 import { afterAll, describe, expect, it } from 'vitest'
 import { openPostgresStore } from '../../../kms/store/postgres.ts'
@@ -95,6 +97,48 @@ describe('the PostgreSQL store', () => {
     await Promise.all([leader.close(), follower.close()])
   })
 
+  it('fences leaders after a failover that took back their commits or their term', async () => {
+    const [one, two] = [newOperator(), newOperator()]
+    const [leader, former, rival] = [
+      await open(one),
+      await open(two),
+      await open(two, { name: 'rival' }),
+    ]
+    const { term } = await leader.lead(0)
+    await leader.in(term).commit([setHead('replicated')])
+    const failOver = await server.snapshot()
+    await leader.in(term).commit([{ type: 'putBlob', bytes: body }])
+    const lostTerm = (await former.lead(0)).term
+    await failOver()
+
+    const fenced = { code: 'STORE_UNAVAILABLE', details: { reason: '23514' } }
+    await expect(leader.in(term).commit([setHead('names the blob')])).rejects.toMatchObject(fenced)
+    expect(await leader.lead(term)).toMatchObject({ term: term + 1, isOurs: true })
+    expect(await leader.head()).toEqual(utf8ToBytes('replicated'))
+    await leader.in(term + 1).commit([setHead('reloaded')])
+
+    expect(await rival.lead(0)).toMatchObject({ term: lostTerm, isOurs: true })
+    await expect(former.in(lostTerm).commit([setHead('stale')])).rejects.toMatchObject(fenced)
+    expect(await former.lead(lostTerm)).toMatchObject({ isOurs: false })
+    await rival.in(lostTerm).commit([setHead('rival')])
+    await Promise.all([leader.close(), former.close(), rival.close()])
+  })
+
+  it('sends only startup parameters that PgBouncer accepts', async () => {
+    let parameters: string[] = []
+    const pooler = createServer((socket) =>
+      socket.once('data', (startup: Buffer) => {
+        const fields = startup.subarray(8).toString().split('\0')
+        parameters = fields.filter((name, i) => i % 2 === 0 && name !== '')
+        socket.destroy()
+      }),
+    )
+    await once(pooler.listen(`${server.folder}/.s.PGSQL.6432`), 'listening')
+    await expect(open(newOperator(), { url: server.url(6432) })).rejects.toThrow(/PostgreSQL: /)
+    pooler.close()
+    expect(parameters.sort()).toEqual(['application_name', 'client_encoding', 'database', 'user'])
+  })
+
   it('refuses another key, and a wrong password without naming it', async () => {
     const operator = newOperator()
     await (await open(operator)).close()
@@ -103,6 +147,7 @@ describe('the PostgreSQL store', () => {
     })
     const thrown = await open(operator, { password: 'not-this-one' }).catch((error) => error)
     expect(thrown).toMatchObject({ code: 'STORE_UNAVAILABLE', details: { reason: '28P01' } })
+    expect(thrown.message).toContain('password authentication failed')
     expect(`${thrown.stack} ${thrown.cause?.stack}`).not.toContain('not-this-one')
   })
 })

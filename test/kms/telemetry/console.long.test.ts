@@ -33,19 +33,28 @@ describe.skipIf(chromium === undefined)('the page for people, in an installed Ch
     const text = await page.waitFor(/Serves keys/)
     for (const expected of [
       'Serves keys',
-      'Several attempts at an epoch came to nothing.',
+      'Several attempts at an epoch failed.',
       'Pods were refused for a fault that is not theirs.',
       'has 0.250 ETH, a year of epochs costs 6.00 ETH',
       'too little for another month',
       'epoch 7, 3 of 4',
-      `0x${'03'.repeat(20)} holds a share no missing no evidence`,
-      `0x${'02'.repeat(20)} holds a share no dealt AMD SEV-SNP`,
-      'Some operators are not dealt to',
+      `0x${'03'.repeat(20)} member no missing no evidence`,
+      `0x${'02'.repeat(20)} member no dealt AMD SEV-SNP`,
+      'Some operators get no share',
       'granted eigenx-snp 1,200',
       'refused CHAIN_DISAGREES eigenx-snp 1',
       'amd Milan ark',
     ])
       expect(text).toContain(expected)
+  })
+
+  test('tells an unregistered operator without a guest image what is missing', async () => {
+    const protocol = REPORT.protocol && { ...REPORT.protocol, registered: false }
+    report = { ...REPORT, shareHeld: false, protocol, refusesAll: 'no guest image is allowed' }
+    await page.visit(url)
+    const text = await page.waitFor(/Refuses every pod/)
+    expect(text).toMatch(/no guest image is allowed[\s\S]*eigenx-tee kms register/)
+    expect(text).not.toContain('next reshare')
   })
 
   test('tells what an operator waits for that knows nothing yet', async () => {

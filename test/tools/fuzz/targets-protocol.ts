@@ -4,6 +4,13 @@
  */
 
 import { readLogLine } from '../../../kms/audit/check.ts'
+import {
+  encodeOffer,
+  encodeShareTable,
+  parseOffer,
+  parseShareTable,
+  tableRefOf,
+} from '../../../kms/epoch/recovery/messages.ts'
 import { parseHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { publicShareOf } from '../../../sdk/crypto/bls.ts'
 import { canonicalJson } from '../../../sdk/json.ts'
@@ -124,7 +131,24 @@ const endorsement = (): Endorsement => ({
   },
 })
 
+const table = {
+  epoch: 3,
+  threshold: 1,
+  mpk: new Uint8Array(96),
+  members: [{ address: first.address }],
+  publicShares: [new Uint8Array(96)],
+}
+const offer = {
+  operator: first.address,
+  after: auditHead.hash,
+  tables: [tableRefOf(table)],
+  expiresAt: 1_800_000_000,
+  signature: auditHead.signature,
+}
+
 export const PROTOCOL_TARGETS: readonly Target[] = [
+  message('share-table', [table], encodeShareTable, parseShareTable),
+  message('recovery-offer', [offer], encodeOffer, parseOffer),
   {
     ...message('checkpoint', [], encodeEndorsement, parseEndorsement),
     seeds: () => [encodeEndorsement(endorsement())],

@@ -14,6 +14,7 @@ import { createLedger, type Ledger } from './ledger.ts'
 import { beginLoss, type Copies, copyOf } from './losses.ts'
 import { changeMembers, dismiss, isIn, register } from './membership.ts'
 import { type Fault, isLoss, isMemberChange, type Plan } from './plan.ts'
+import { beginDisaster } from './recovery.ts'
 import { surplusOf } from './tidy.ts'
 import { createTrace, type Trace } from './trace.ts'
 
@@ -209,6 +210,8 @@ async function beginDue(life: Life, waiting: Fault[], begun: number): Promise<vo
 }
 
 async function begin({ world, ledger, copies }: Life, fault: Fault): Promise<Undo | undefined> {
+  if (fault.kind === 'every disk lost')
+    return (await beginDisaster(world, ledger, copies)) ? () => undefined : undefined
   if (isLoss(fault)) return beginLoss(world, fault, ledger, copies)
   if (!isMemberChange(fault)) return beginFault(world, fault, ledger)
   return (await changeMembers(world, fault, ledger)) ? () => undefined : undefined

@@ -6,7 +6,7 @@
  * newest output: one epoch or more. What may happen together follows from what the protocol
  * promises:
  *
- *   calm    nothing, but members may come and go and disks may be lost
+ *   calm    nothing, but members may come and go and disks may be lost, even all of them
  *   chaos   any number of members at once: crashes, partitions, full disks, bad clocks, a chain that reorganises or stands still
  *   lies    up to n - t members lie, are away or have lost their shares, over a moderately bad network
  *
@@ -65,7 +65,13 @@ export type CheckpointKind = (typeof CHECKPOINT_KINDS)[number]
 export type ChaosKind = (typeof CHAOS_KINDS)[number]
 export type LossKind = (typeof LOSS_KINDS)[number]
 export type MemberKind = (typeof MEMBER_KINDS)[number]
-export type FaultKind = ChaosKind | LossKind | MemberKind | LieName | CheckpointKind
+export type FaultKind =
+  | ChaosKind
+  | LossKind
+  | MemberKind
+  | LieName
+  | CheckpointKind
+  | 'every disk lost'
 
 export type Fault = {
   slot: number
@@ -131,6 +137,8 @@ export function planOf(seed: number, slots: number): Plan {
         faults.push(make(dice.chance(0.7) ? pick(LIE_NAMES) : pick(CHAOS_KINDS)))
     if (dice.chance(0.15)) faults.push(make(pick(LOSS_KINDS)))
     if (dice.chance(0.15)) faults.push(make(pick(MEMBER_KINDS)))
+    if (slot % 7 !== 3 && slot > 3 && faults.at(-1)?.slot !== slot)
+      faults.push({ slot, kind: 'every disk lost', mode, after: 0, span: 1, who: 0, amount: 0 })
   }
   return {
     seed,

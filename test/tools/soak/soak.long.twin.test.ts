@@ -39,6 +39,7 @@ describe('a soak', () => {
     expect(new Set(reports.map(({ plan }) => plan.n))).toEqual(new Set([1, 2, 3, 4, 7]))
     const kinds = new Set(reports.flatMap(({ faults }) => [...faults.keys()]))
     expect(kinds.size).toBeGreaterThan(30)
+    expect(kinds).toContain('every disk lost')
     for (const kind of CHECKPOINT_KINDS) expect(kinds).toContain(kind)
     expect(reports.some(({ told }) => told.has('checkpoint adopted'))).toBe(true)
   })

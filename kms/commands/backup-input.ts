@@ -1,0 +1,105 @@
+import { readdir, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Address } from '../../sdk/chain/types.ts'
+import { type EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { readFileBounded } from '../../sdk/node/files.ts'
+import { type BackupKey, MAX_BACKUP_BYTES, type PlatformStore } from '../custody/backup.ts'
+import { type DecryptWith, decryptBackup } from '../custody/backup-file.ts'
+import { combineCustodianParts } from '../custody/custodians.ts'
+import { readKeyFile, readSecretFile } from '../custody/key-file.ts'
+import { type SavedKey, verifyBackup } from '../custody/restore.ts'
+import { usage } from '../errors.ts'
+
+const BACKUP = { field: 'a backup', maxBytes: MAX_BACKUP_BYTES }
+const PASSPHRASE = {
+  what: 'the passphrase',
+  field: '--passphrase-file',
+  maxBytes: 1024,
+  verbatim: true,
+}
+const PART = { what: "a custodian's part", field: '--part-file', maxBytes: 1024 }
+const IDENTITY = { what: 'the age identity', field: '--identity-file', maxBytes: 16_384 }
+const MAX_FILES = 20_000
+
+export type KeyOptions = { passphraseFile?: string; keyFile?: string }
+export type OpenOptions = KeyOptions & { partFile?: string[]; identityFile?: string }
+
+export async function readOpeningKey(options: OpenOptions): Promise<DecryptWith> {
+  const { passphraseFile, keyFile, identityFile, partFile = [] } = options
+  if (
+    [passphraseFile, keyFile, identityFile, partFile[0]].filter((one) => one !== undefined)
+      .length !== 1
+  )
+    throw usage('Give one of --identity-file, --passphrase-file, --key-file and --part-file.')
+  if (identityFile !== undefined) {
+    const lines = (await readSecretFile(identityFile, IDENTITY))
+      .split('\n')
+      .map((line) => line.trim())
+    const identities = lines.filter((line) => line.startsWith('AGE-SECRET-KEY-'))
+    if (identities.length === 0) throw usage(`${identityFile} has no AGE-SECRET-KEY line.`)
+    return { how: 'identities', identities }
+  }
+  const parts = await Promise.all(partFile.map((path) => readSecretFile(path, PART)))
+  return parts.length > 0 ? { how: 'key', key: combineCustodianParts(parts) } : readKey(options)
+}
+
+/**
+ * A damaged file does not stand in the way of the others.
+ * @param paths - Files, or folders whose `.age` files are read.
+ * @throws EigenxError of the first file, if none is usable
+ */
+export async function readBackups(
+  paths: readonly string[],
+  key: DecryptWith,
+  operator: Address,
+  stores: readonly PlatformStore[],
+): Promise<{ saved: SavedKey[]; skipped: string[] }> {
+  const files = (
+    await Promise.all(paths.map((path) => filesAt(path).catch((error) => unreadable(path, error))))
+  ).flat()
+  if (files.length > MAX_FILES) throw usage(`--from takes at most ${MAX_FILES} files.`)
+  const domains = stores.map(({ domain }) => domain)
+  const saved: SavedKey[] = []
+  const skipped: string[] = []
+  let firstError: unknown
+  for (const path of files)
+    try {
+      const file = await readFileBounded(path, BACKUP).catch((error) => unreadable(path, error))
+      saved.push(...verifyBackup(await decryptBackup(file, key), operator, domains))
+    } catch (error) {
+      if (!isEigenxError(error)) throw error
+      firstError ??= error
+      skipped.push(`Skipped ${JSON.stringify(path)}. ${error.shortMessage}`)
+    }
+  if (saved.length === 0) throw firstError ?? usage('--from names no .age file.')
+  return { saved, skipped }
+}
+
+async function filesAt(path: string): Promise<string[]> {
+  if (!(await stat(path)).isDirectory()) return [path]
+  return (await readdir(path))
+    .filter((name) => name.endsWith('.age'))
+    .sort()
+    .map((name) => join(path, name))
+}
+
+export async function readKey({ passphraseFile, keyFile }: KeyOptions): Promise<BackupKey> {
+  if ((passphraseFile === undefined) === (keyFile === undefined)) throw notOneKey()
+  if (passphraseFile !== undefined) {
+    const passphrase = (await readSecretFile(passphraseFile, PASSPHRASE)).split(/\r?\n/)[0] ?? ''
+    if (passphrase.length < 12) throw usage('The passphrase is shorter than 12 characters.')
+    return { how: 'passphrase', passphrase }
+  }
+  const file = { what: 'the backup key', field: '--key-file' }
+  return { how: 'key', key: await readKeyFile(keyFile ?? '', file) }
+}
+
+function unreadable(path: string, error: unknown): never {
+  if (isEigenxError(error, 'INPUT_TOO_LARGE'))
+    throw usage(`${path}: ${error.details.field} has at most ${error.details.limit} bytes.`)
+  throw usage(`${path} cannot be read.`)
+}
+
+export function notOneKey(): EigenxError<'CONFIG_INVALID'> {
+  return usage('Give one of --passphrase-file, --key-file and custodians.')
+}

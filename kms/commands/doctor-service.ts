@@ -1,0 +1,70 @@
+/** The checks of `kms doctor` that say whether pods get keys, and will after a disk loss. @module */
+import { refusalAsNothing } from '../../sdk/errors.ts'
+import { whyNobodyIsServed } from '../config/guest-images.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
+import { countHolders } from '../membership/holders.ts'
+import type { MembershipDeps, Step } from '../membership/membership.ts'
+import type { KeyReport } from '../telemetry/report.ts'
+import { describeBackup, describeOutage, describeRecovery, fetchReport } from './status-actions.ts'
+
+/** `quorum` comes before this operator's own share, which depends on it. */
+export async function checkService(
+  deps: MembershipDeps,
+  config: KmsConfig,
+): Promise<{ quorum: Step[]; service: Step[] }> {
+  const { publicUrl } = config.listen
+  const report =
+    publicUrl === undefined
+      ? undefined
+      : await fetchReport(publicUrl.replace(/\/+$/, '')).catch(refusalAsNothing())
+  const refusal = whyNobodyIsServed(config, Date.now() / 1000) ?? report?.refusesAll
+  const allowed: Step = {
+    done: refusal === undefined,
+    text: 'the attestation policy admits a guest image',
+    next: `Every pod is refused, because ${refusal}. Then reload the operator (SIGHUP).`,
+  }
+  if (report === undefined) return { quorum: [], service: [allowed] }
+  const quorum: Step[] = []
+  const service: Step[] = [
+    allowed,
+    {
+      done: report.status === 'ready',
+      text: 'the process is ready',
+      next: `It reports: ${report.reasons.join('; ')}.`,
+    },
+  ]
+  const outage = describeOutage(report)
+  if (report.replica !== null)
+    quorum.push({ done: outage === '', text: 'the database is available', next: outage })
+  for (const key of [deps, ...(deps.platforms ?? [])]) {
+    const { delegation } = key.domain
+    const own =
+      delegation === undefined
+        ? report
+        : report.platforms.find(
+            ({ chainId, contract }) =>
+              chainId === delegation.chainId && contract === delegation.contract,
+          )
+    if (own === undefined || own.epoch === null) continue
+    const name = delegation === undefined ? 'master key' : `delegation key ${delegation.contract}`
+    quorum.push(checkQuorum(name, own, await countHolders(key, own.members, own.epoch)))
+    if (own.backup !== undefined)
+      service.push({
+        done: own.backup.state === 'current' && own.backup.error === null,
+        optional: !own.backup.automatic,
+        text: `backup of the ${name}: ${describeBackup(own)}`,
+        next: 'Check that backup.path is writable and has free space.',
+      })
+  }
+  return { quorum, service }
+}
+
+function checkQuorum(name: string, key: KeyReport, holders: number): Step {
+  return {
+    done: holders >= (key.threshold ?? 1),
+    text: `the ${name} is available: ${holders} members report a share, ${key.threshold} are needed`,
+    next: key.protocol?.recovery?.requested
+      ? `Recovery: ${describeRecovery(key.protocol)}.`
+      : `No reshare is possible. Bring unreachable members back. If their shares are lost, at least ${key.threshold} members must run \`eigenx-tee kms recover\` with backups of a common epoch; without those the key is lost.`,
+  }
+}

@@ -1,0 +1,201 @@
+/** `kms restore` and `kms recover`. Loaded only when one of them runs. @module */
+import { randomBytes } from '@noble/hashes/utils.js'
+import { followLog } from '../../sdk/chain/follow-log.ts'
+import type { Address } from '../../sdk/chain/types.ts'
+import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { activeIndex } from '../../sdk/protocol/checkpoint.ts'
+import { lastWinner, type Winner } from '../../sdk/protocol/log.ts'
+import type { Domain } from '../../sdk/protocol/types.ts'
+import { loadKmsConfig } from '../config/load.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
+import { prepareRecovery, usableShares } from '../custody/recover.ts'
+import {
+  type Entropy,
+  isInUse,
+  mergeSaved,
+  type PlatformStore,
+  restoreStores,
+  type SavedKey,
+} from '../custody/restore.ts'
+import { isMemberOf } from '../epoch/recovery/plan.ts'
+import { usage } from '../errors.ts'
+import { countHolders } from '../membership/holders.ts'
+import { type OpenOptions, readBackups, readOpeningKey } from './backup-input.ts'
+import { withChain } from './with-chain.ts'
+import { withStores } from './with-stores.ts'
+
+export type RestoreOptions = OpenOptions & { config: string; from: string }
+export type RecoverOptions = OpenOptions & {
+  config: string
+  from: string[]
+  epoch?: string
+  force?: boolean
+}
+
+/** The latest final output of a key, and how many other members hold their share. */
+type Standing = { latest: Winner; holders: number }
+type Outcome = { ok: boolean; text: string }
+
+const entropy = (): Entropy => ({ rng: randomBytes, nowSeconds: Math.floor(Date.now() / 1000) })
+
+/** @throws EigenxError KEY_NOT_READY if the restored store is not enough to get a share */
+export async function restore(options: RestoreOptions): Promise<string> {
+  const config = await loadKmsConfig(options.config)
+  const key = await readOpeningKey(options)
+  return withStores(options.config, async (store, { operator, domain }, platforms) => {
+    const stores = [{ store, domain }, ...platforms]
+    const { saved, skipped } = await readBackups([options.from], key, operator, stores)
+    await restoreStores(stores, saved, key.how === 'identities' ? entropy() : undefined)
+    return forEachKey(stores, skipped, async (one, index) => {
+      const own = mergeSaved(one.domain, saved)
+      if (!saved.some((found) => found.domain === one.domain))
+        return { ok: index > 0, text: 'Not restored: the backup has nothing of this key.' }
+      const { ok, text } = await readStanding(config, index).then(
+        (standing) => judgeRestore(operator, own, standing),
+        (error: unknown): Outcome => {
+          if (!isEigenxError(error)) throw error
+          return {
+            ok: true,
+            text: `NOT VERIFIED against the chain (${error.code}): the shares may be out of date. Start the operator and run \`kms doctor\`.`,
+          }
+        },
+      )
+      const epochs = describeEpochs(own.shares.map(({ output }) => output.epoch))
+      return {
+        ok,
+        text: `Restored the encryption keys${own.imported ? ', the imported share' : ''} and the shares of ${epochs}. ${text}`,
+      }
+    })
+  })
+}
+
+function judgeRestore(operator: Address, saved: SavedKey, standing: Standing | undefined): Outcome {
+  if (standing === undefined)
+    return saved.shares.length === 0
+      ? { ok: true, text: 'The epoch log has no key yet. Start the operator.' }
+      : { ok: false, text: 'The epoch log does not have this key: check [chain] and [contracts].' }
+  const { latest, holders } = standing
+  const { epoch, threshold } = latest.output
+  const others = `${holders} other members report a share, and the key needs ${threshold}.`
+  if (saved.shares.some(({ hash }) => hash === latest.hash))
+    return {
+      ok: true,
+      text: `Epoch ${epoch} is the latest final one. ${others} Start the operator, then run \`kms doctor\`.`,
+    }
+  const stale = `The backup has no share of the latest epoch, ${epoch}. ${others}`
+  if (holders >= threshold)
+    return { ok: true, text: `${stale} Start the operator: it gets a share from them.` }
+  const remedy = isMemberOf(latest.output, operator)
+    ? recoveryAdvice(saved, latest)
+    : 'This operator is not a member.'
+  return {
+    ok: false,
+    text: `${stale} The key is NOT available. Start the operator: it may still decrypt its share from a peer's dealings. ${remedy}`,
+  }
+}
+
+function recoveryAdvice({ shares }: SavedKey, { output: latest }: Winner): string {
+  try {
+    usableShares(shares, { latest })
+    return `If \`kms doctor\` still counts too few shares, at least ${latest.threshold} members must run \`kms recover\` with backups of a common epoch.`
+  } catch (error) {
+    if (!isEigenxError(error)) throw error
+    return `Recovery needs other backups. ${error.shortMessage}`
+  }
+}
+
+/** @throws EigenxError KEY_NOT_READY if a key needs recovery and nothing could be offered */
+export async function recover(options: RecoverOptions): Promise<string> {
+  if (options.epoch !== undefined && !/^\d{1,10}$/.test(options.epoch))
+    throw usage('--epoch takes a whole number.')
+  const epoch = options.epoch === undefined ? undefined : Number(options.epoch)
+  const config = await loadKmsConfig(options.config)
+  const key = await readOpeningKey(options)
+  return withStores(options.config, async (apps, { operator, domain: appsDomain }, platforms) => {
+    const stores = [{ store: apps, domain: appsDomain }, ...platforms]
+    const { saved, skipped } = await readBackups(options.from, key, operator, stores)
+    return forEachKey(stores, skipped, async ({ store, domain }, index) => {
+      const own = mergeSaved(domain, saved)
+      const standing = await readStanding(config, index)
+      if (standing === undefined)
+        return {
+          ok: index > 0 && own.shares.length === 0,
+          text: 'The epoch log has no key to recover. Use `kms restore`.',
+        }
+      const latest = standing.latest.output
+      if (standing.holders >= latest.threshold && options.force !== true) {
+        if (!(await isInUse(store))) await restoreStores([{ store, domain }], saved, entropy())
+        return {
+          ok: true,
+          text: `No recovery is needed: ${standing.holders} other members report a share. Start the operator.`,
+        }
+      }
+      const { writes, epochs } = await prepareRecovery(store, {
+        ...entropy(),
+        operator,
+        saved: own,
+        latest,
+        epoch,
+      })
+      await store.commit(writes)
+      return {
+        ok: true,
+        text: `Recovery requested after epoch ${latest.epoch}, offering ${describeEpochs(epochs)}. The key is not back yet: at least ${latest.threshold} members must offer a common epoch. Start the operator and follow \`kms status\`.`,
+      }
+    })
+  })
+}
+
+/** One key's failure does not stop the others. */
+async function forEachKey(
+  stores: readonly PlatformStore[],
+  warnings: readonly string[],
+  work: (key: PlatformStore, index: number) => Promise<Outcome>,
+): Promise<string> {
+  const lines = [...warnings]
+  let isOk = true
+  for (const [index, key] of stores.entries()) {
+    const { ok, text } = await work(key, index).catch((error: unknown): Outcome => {
+      if (!isEigenxError(error)) throw error
+      return { ok: false, text: `${error.shortMessage} ${error.hint ?? ''}`.trim() }
+    })
+    isOk &&= ok
+    lines.push(`${labelOf(key.domain)}: ${text}`)
+  }
+  if (isOk) return lines.join('\n')
+  throw new EigenxError(
+    'KEY_NOT_READY',
+    lines.join('\n'),
+    {},
+    { hint: 'See docs/how-to/back-up-and-restore.md.' },
+  )
+}
+
+/** @param index - 0 for the apps' key, then the `[[delegation]]` sections. */
+function readStanding(config: KmsConfig, index: number): Promise<Standing | undefined> {
+  return withChain(config, async (deps) => {
+    const key = deps.platforms?.[index - 1] ?? deps
+    const today = await deps.membership.current()
+    const { log, finalized } = await followLog({ ...deps, domain: key.domain, today, memory: {} })
+    const latest = lastWinner(log)
+    if (latest === undefined) return undefined
+    const active = log.winners[activeIndex(log, finalized.timestamp)] ?? latest
+    const others = latest.output.members
+      .map(({ address }) => address)
+      .filter((address) => address !== config.operator.address)
+    return { latest, holders: await countHolders(key, others, active.output.epoch) }
+  })
+}
+
+function labelOf({ delegation }: Domain): string {
+  return delegation === undefined
+    ? 'Master key'
+    : `Delegation key ${delegation.chainId}:${delegation.contract}`
+}
+
+function describeEpochs(epochs: readonly number[]): string {
+  if (epochs.length === 0) return 'no epoch'
+  return epochs.length <= 8
+    ? `epoch ${epochs.join(', ')}`
+    : `${epochs.length} epochs from ${epochs[0]} to ${epochs.at(-1)}`
+}

@@ -1,0 +1,33 @@
+import type { Domain } from '../../sdk/protocol/types.ts'
+import { loadKmsConfig } from '../config/load.ts'
+import { domainOf } from '../config/to-policy.ts'
+import type { BackupOwner, PlatformStore } from '../custody/backup.ts'
+import { openStore } from '../store/open.ts'
+import type { Store } from '../store/store.ts'
+
+/** With the stores of all keys, each led by this process. */
+export async function withStores<T>(
+  configFile: string,
+  work: (store: Store, owner: BackupOwner, platforms: readonly PlatformStore[]) => Promise<T>,
+): Promise<T> {
+  const config = await loadKmsConfig(configFile)
+  const owner = { operator: config.operator.address, domain: domainOf(config) }
+  const closers: (() => Promise<void>)[] = []
+  const open = async (domain: Domain): Promise<Store> => {
+    const { store, shared } = await openStore(config, { ...owner, domain })
+    closers.push(() => store.close())
+    const lease = await shared?.lead(0)
+    if (shared === undefined || !lease?.isOurs) return store
+    closers.push(() => shared.resign(lease.term))
+    return shared.in(lease.term)
+  }
+  try {
+    const store = await open(owner.domain)
+    const platforms: PlatformStore[] = []
+    for (const domain of config.delegation.map((platform) => domainOf(config, platform)))
+      platforms.push({ store: await open(domain), domain })
+    return await work(store, owner, platforms)
+  } finally {
+    for (const close of closers.reverse()) await close()
+  }
+}

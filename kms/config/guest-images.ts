@@ -1,0 +1,37 @@
+/** Whether a configuration lets the operator grant a key to anyone. @module */
+import type { KmsConfig } from './operator-toml.ts'
+
+/** @returns Why every request would be refused, with the remedy. */
+export function whyNobodyIsServed(
+  { attestation, policy }: KmsConfig,
+  nowSeconds: number,
+): string | undefined {
+  if (policy.allowedApps?.length === 0)
+    return 'policy.allowed_apps is empty: list apps, or remove it'
+  const images = {
+    'eigenx-snp': attestation.measurements,
+    'eigenx-tdx': attestation.tdx.measurements,
+    'az-snp-vtpm': attestation.azure.images,
+    'az-tdx-vtpm': attestation.azure.images,
+  }
+  const { methods, allowSelfAssertedInitdata: allowsAny } = attestation
+  const serves = methods.some((method) => {
+    if (method === 'gcp' || method === 'intel') return true
+    // Owner signatures serve no pod, so they count only where nothing else is intended.
+    if (method === 'ecdsa') return methods.length === 1
+    if (images[method].length === 0) return allowsAny
+    return images[method].some(
+      (image) => isValidAt(image, nowSeconds) && (allowsAny || image.enforcesInitdata),
+    )
+  })
+  if (serves) return undefined
+  return 'no guest image is allowed: list an unexpired measurement with enforces_initdata = true for an enabled method (docs/how-to/allow-guest-images.md)'
+}
+
+/** `until` names the start of the last valid day. */
+function isValidAt(
+  { from = 0, until }: { from?: number | undefined; until?: number | undefined },
+  nowSeconds: number,
+): boolean {
+  return from <= nowSeconds && (until === undefined || nowSeconds < until + 86_400)
+}

@@ -1,0 +1,130 @@
+/**
+ * Backs up one threshold key of a running operator whenever it has a new share or encryption key.
+ * Files are encrypted to age recipients, so the operator cannot read them back.
+ * @module
+ */
+import { mkdir, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { lowerHex, utf8ToBytes } from '../../sdk/bytes.ts'
+import { replacePrivateFile, syncFolder } from '../../sdk/node/files.ts'
+import { blobHash } from '../../sdk/protocol/dealing.ts'
+import type { Store } from '../store/store.ts'
+import type { Log } from '../telemetry/log.ts'
+import { type BackupOwner, readKeyBackup } from './backup.ts'
+import { encryptBackup } from './backup-file.ts'
+import { type BackupNote, newestBackup, noteOf, recordBackup } from './backup-status.ts'
+
+export type BackupSettings = { path: string; recipients: readonly string[]; keepEpochs: number }
+/** `error` is the code of the last attempt's failure. */
+export type BackupFacts = {
+  automatic: boolean
+  newest: BackupNote | undefined
+  error: string | undefined
+}
+export type BackupService = { facts(): BackupFacts; stop(): Promise<void> }
+type BackupInput = {
+  store: Store
+  owner: BackupOwner
+  settings: BackupSettings | undefined
+  pollMs: number
+  log: Log
+}
+
+/** A manual backup can be made beside a running operator if the store is PostgreSQL. */
+const MANUAL_POLL_MS = 60_000
+const EPOCH_DIGITS = 10
+
+/** A failure is reported and retried. It never stops the operator. */
+export async function startBackups({
+  store,
+  owner,
+  settings,
+  pollMs,
+  log,
+}: BackupInput): Promise<BackupService> {
+  const facts: BackupFacts = {
+    automatic: settings !== undefined,
+    newest: undefined,
+    error: undefined,
+  }
+  const attempt = async (): Promise<void> => {
+    try {
+      if (settings === undefined || facts.newest === undefined)
+        facts.newest = await newestBackup(store)
+      const note = settings && (await writeBackup(store, owner, settings))
+      if (note !== undefined && note.epoch !== facts.newest?.epoch) {
+        await recordBackup(store, note)
+        facts.newest = note
+        log.info({ event: 'backup', epoch: note.epoch }, 'key share backed up')
+      }
+      facts.error = undefined
+    } catch (error) {
+      if (settings === undefined) return
+      const code = error instanceof Error && 'code' in error ? String(error.code) : 'INTERNAL'
+      if (code !== facts.error) log.error({ event: 'backup', code }, 'backup failed')
+      facts.error = code
+    }
+  }
+  let running: Promise<void> | undefined
+  const run = (): Promise<void> => {
+    running ??= attempt().finally(() => {
+      running = undefined
+    })
+    return running
+  }
+  await run()
+  const timer = setInterval(run, settings === undefined ? MANUAL_POLL_MS : pollMs)
+  return {
+    facts: () => facts,
+    stop: async () => {
+      clearInterval(timer)
+      await running
+      if (settings !== undefined) await run()
+    },
+  }
+}
+
+/**
+ * Writes the file unless it exists. An operator without a share writes and deletes nothing, so a
+ * lost store cannot displace good backups.
+ */
+export async function writeBackup(
+  store: Store,
+  owner: BackupOwner,
+  { path, recipients, keepEpochs }: BackupSettings,
+): Promise<BackupNote | undefined> {
+  await mkdir(path, { recursive: true, mode: 0o700 })
+  const content = await readKeyBackup(store, owner.domain)
+  const note = noteOf(content)
+  if (note === undefined) return undefined
+  const operator = lowerHex(owner.operator)
+  const prefix = `${operator}-${content.domain.slice(2, 10)}-`
+  const output = blobHash(content.shares.at(-1)?.body ?? new Uint8Array())
+  const revision = blobHash(
+    utf8ToBytes(`${output}/${content.encryptionKeys.at(-1)?.sequence}/${recipients}`),
+  )
+  const name = `${prefix}${String(note.epoch).padStart(EPOCH_DIGITS, '0')}-${revision.slice(2, 10)}.age`
+  const names = await readdir(path)
+  if (!names.includes(name)) {
+    const file = await encryptBackup({ operator, ...content }, { how: 'recipients', recipients })
+    await replacePrivateFile(join(path, name), file)
+    await syncFolder(path)
+  }
+  for (const old of expiredFiles(names, prefix, note.epoch, keepEpochs))
+    await rm(join(path, old), { force: true })
+  return note
+}
+
+/** Files of this series beyond the `keep` newest epochs up to the current one. */
+function expiredFiles(
+  names: readonly string[],
+  prefix: string,
+  current: number,
+  keep: number,
+): string[] {
+  const pattern = new RegExp(`^${prefix}(\\d{${EPOCH_DIGITS}})-[0-9a-f]{8}\\.age$`)
+  const epochOf = (name: string): number => Number(pattern.exec(name)?.[1])
+  const earlier = [...new Set(names.map(epochOf))].filter((epoch) => epoch < current)
+  const expired = new Set(earlier.sort((a, b) => b - a).slice(keep - 1))
+  return names.filter((name) => expired.has(epochOf(name)))
+}

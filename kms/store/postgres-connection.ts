@@ -1,0 +1,106 @@
+/** A reconnecting PostgreSQL session, direct or through a pooler in session mode. @module */
+import pg from 'pg'
+import { EigenxError } from '../../sdk/errors.ts'
+
+/** A network partition reports no error. */
+export const TIMEOUT_MS = 5_000
+const MAX_MESSAGE_CHARS = 300
+/** SQLSTATE: connection errors, a server that shuts down, a primary that was demoted. */
+const NEEDS_RECONNECT = /^(08|57P|25006)/
+
+export type Connection = {
+  query(text: string, values?: readonly unknown[]): Promise<readonly unknown[]>
+  begin(): Promise<void>
+  end(how: 'COMMIT' | 'ROLLBACK'): Promise<void>
+  close(): Promise<void>
+}
+
+/**
+ * One connection, made anew where it was lost. A transaction never goes on in another than it began
+ * in.
+ */
+export function createConnection(
+  { url, password }: { url: string; password?: string | undefined },
+  schema: string,
+  onNotice: (payload: string) => void,
+): Connection {
+  let current: pg.Client | undefined
+  let transaction: pg.Client | undefined
+  let isClosed = false
+  const connect = async (): Promise<pg.Client> => {
+    if (isClosed) throw new Error('closed')
+    const client = new pg.Client({
+      connectionString: url,
+      application_name: 'eigenx-tee',
+      keepAlive: true,
+      connectionTimeoutMillis: TIMEOUT_MS,
+      query_timeout: TIMEOUT_MS,
+    })
+    if (password !== undefined) client.password = password
+    client.on('error', () => forget(client))
+    client.on('notification', ({ payload = '' }) => onNotice(payload))
+    try {
+      await client.connect()
+      // The timeout stops a frozen process from holding the lease's row lock. It is set here because
+      // PgBouncer rejects it as a startup parameter.
+      await client.query(`SET idle_in_transaction_session_timeout = ${TIMEOUT_MS};
+        SET search_path TO ${schema}; LISTEN ${schema}`)
+      return client
+    } catch (error) {
+      forget(client)
+      throw explain(error)
+    }
+  }
+  const connected = async (): Promise<pg.Client> => {
+    current ??= await connect()
+    return current
+  }
+  const forget = (client: pg.Client) => {
+    if (client === current) current = undefined
+    // The server may be out of reach: nobody waits for the farewell.
+    client.end().catch(() => undefined)
+  }
+  const query = async (text: string, values?: readonly unknown[]): Promise<readonly unknown[]> => {
+    const client = transaction ?? (await connected())
+    try {
+      return (await client.query(text, values && [...values])).rows
+    } catch (error) {
+      // What the server refused has an end; after anything else nobody knows what it still does.
+      if (!(error instanceof pg.DatabaseError) || NEEDS_RECONNECT.test(error.code ?? ''))
+        forget(client)
+      throw explain(error)
+    }
+  }
+  return {
+    query,
+    begin: async () => {
+      transaction = await connected()
+      await query('BEGIN')
+    },
+    end: async (how: 'COMMIT' | 'ROLLBACK') => {
+      try {
+        await query(how)
+      } finally {
+        transaction = undefined
+      }
+    },
+    close: async () => {
+      isClosed = true
+      await current?.end()
+    },
+  }
+}
+
+/** Quotes the server's or the driver's message, which contains no password or row. */
+function explain(cause: unknown): unknown {
+  if (!(cause instanceof Error)) return cause
+  const reason = 'code' in cause && cause.code ? String(cause.code) : 'no response'
+  // Data corruption has an error code of its own.
+  if (/^XX00[12]$/.test(reason)) return cause
+  const message = cause.message.replace(/\p{C}/gu, ' ').slice(0, MAX_MESSAGE_CHARS) || reason
+  const hint =
+    reason === '23514'
+      ? 'Another replica holds the leader lease, or the database failed over.'
+      : 'Check the database, store.url and the password. A pooler must run in session mode.'
+  return new EigenxError('STORE_UNAVAILABLE', `PostgreSQL: ${message}`, { reason }, { hint, cause })
+}

@@ -1,0 +1,72 @@
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, it } from 'vitest'
+import { initFolder } from '../../../kms/commands/init.ts'
+import { describeOutage } from '../../../kms/commands/status-actions.ts'
+import { whyNobodyIsServed } from '../../../kms/config/guest-images.ts'
+import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
+import { judgeBackup } from '../../../kms/custody/backup-status.ts'
+import { reportStatus } from '../../../kms/telemetry/report.ts'
+
+const folder = await mkdtemp(join(tmpdir(), 'eigenx-readiness-'))
+afterAll(() => rm(folder, { recursive: true }))
+
+async function init(name: string, network: string): Promise<string> {
+  await initFolder(join(folder, name), { curve: 'ecdsa', network })
+  return (await readFile(join(folder, name, 'operator.toml'), 'utf8')).replaceAll(
+    'https://…',
+    'https://localhost',
+  )
+}
+const fresh = await init('fresh', 'sepolia')
+const image = `\n[[attestation.measurements]]\nvalue = "${'ab'.repeat(48)}"\n`
+const backup = `\n[backup]\npath = "b"\nrecipients = ["age1${'q'.repeat(58)}"]\n`
+
+it.each([
+  ['no image', '', false],
+  ['an image that does not enforce initdata', image, false],
+  ['an expired image', `${image}enforces_initdata = true\nuntil = "2020-01-01"`, false],
+  ['an enforcing image', `${image}enforces_initdata = true`, true],
+  ['no allowed app', `${image}enforces_initdata = true\n[policy]\nallowed_apps = []`, false],
+])('knows whether an operator with %s can serve a pod', (_, more, serves) => {
+  expect(whyNobodyIsServed(parseKmsConfig(fresh + more), 1_800_000_000) === undefined).toBe(serves)
+})
+
+it('kms init copies a member’s delegations without genesis, and never its backup recipients', async () => {
+  const delegation = `[[delegation]]\nchain_id = 1\ncontract = "0x${'01'.repeat(20)}"\nrpc_urls = ["https://localhost"]\ngenesis = true\n`
+  await writeFile(join(folder, 'member.toml'), fresh + backup + delegation)
+  const text = await init('joining', join(folder, 'member.toml'))
+  expect(text).toContain('# [[attestation.measurements]]')
+  expect(parseKmsConfig(text).delegation).toMatchObject([{ chainId: 1, genesis: false }])
+  expect(parseKmsConfig(text).backup).toBeUndefined()
+})
+
+it('refuses a mistyped backup recipient', () => {
+  expect(() => parseKmsConfig(fresh + backup)).toThrow(/backup.recipients/)
+})
+
+it('calls a backup stale after a reshare, and unusable once too few of its members remain', () => {
+  const [saved, ...later] = ['abcd', 'abce', 'abef'].map((names, epoch) => ({
+    epoch,
+    threshold: 3,
+    members: [...names].map((name) => ({ address: `0x${name}` as const })),
+  }))
+  expect([saved, ...later].map((active) => judgeBackup(saved, active))).toEqual([
+    'current',
+    'stale',
+    'unusable',
+  ])
+  expect(judgeBackup(undefined, saved)).toBe('none')
+})
+
+it('kms status names a database outage', () => {
+  const keys = { inForce: () => undefined, active: () => undefined }
+  const replica = { leader: 'a', isOurs: false, outage: { code: 'ECONNREFUSED', sinceMs: 1000 } }
+  const node = { startedAtMs: 0, accepting: true }
+  const report = reportStatus(
+    { operator: '0x01', chainId: 1, node, keys, epoch: undefined, replica },
+    8000,
+  )
+  expect(describeOutage(report)).toContain('PostgreSQL UNAVAILABLE for 7 s (ECONNREFUSED)')
+})

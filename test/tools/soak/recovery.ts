@@ -1,0 +1,42 @@
+/** Destroys every disk, then runs `kms recover` with backups that are some epochs old. */
+import { canRecoverFrom, isMemberOf } from '../../../kms/epoch/recovery/plan.ts'
+import { createMemoryMedium } from '../../kit/memory-store.ts'
+import { backUp, destroy, requestRecovery } from '../../kms/epoch/disaster.ts'
+import type { World } from '../../kms/epoch/world.ts'
+import type { Ledger } from './ledger.ts'
+import type { Copies } from './losses.ts'
+
+/** @returns False, with nothing done, if an epoch is in flight or the backups would not suffice. */
+export async function beginDisaster(
+  world: World,
+  ledger: Ledger,
+  copies: Copies,
+): Promise<boolean> {
+  const latest = world.witness.history.at(-1)?.output
+  const members = [...ledger.registered]
+  const isCalm = members.every(
+    (sim) => ['idle', 'opening'].includes(sim.node?.status().phase ?? '') && !ledger.isExcused(sim),
+  )
+  if (latest === undefined || !isCalm) return false
+  const backups = await Promise.all(
+    members.map(async (sim) => ({
+      sim,
+      saved: await backUp(world, { ...sim, medium: copies.get(sim) ?? createMemoryMedium() }),
+    })),
+  )
+  const shares = backups.flatMap(({ saved }) => saved.shares)
+  const isCommon = shares.some(
+    ({ hash, output }) =>
+      canRecoverFrom(output, latest) &&
+      shares.filter((share) => share.hash === hash).length === members.length,
+  )
+  if (!isCommon || !members.every(({ identity }) => isMemberOf(latest, identity.info.address)))
+    return false
+  destroy(
+    world,
+    world.nodes,
+    shares.map(({ output }) => output),
+  )
+  for (const { sim, saved } of backups) await requestRecovery(world, sim, [saved])
+  return true
+}
