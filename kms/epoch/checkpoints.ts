@@ -18,6 +18,7 @@ import { lastWinner } from '../../sdk/protocol/log.ts'
 import { findOrigin, type Origin, type OriginSearch } from '../../sdk/protocol/origin.ts'
 import { countSigners } from '../../sdk/protocol/signers.ts'
 import type { EpochCache } from './memory/cache.ts'
+import { isSettled } from './rules/state.ts'
 
 /**
  * Anybody may request the endorsement, so it comes from memory and is proved once per final block.
@@ -28,9 +29,11 @@ export function createEndorser(cache: EpochCache): () => Promise<Uint8Array | un
   let last: { name: string; bytes: Uint8Array } | undefined
   return async () => {
     const { log, through, finalTime } = runtime.state()
-    const first = activeIndex(log, finalTime)
+    // Where no retained output is active yet, the oldest serves once it cannot be vetoed.
+    const first = Math.max(0, activeIndex(log, finalTime))
     const active = log.winners[first]
-    const share = active && cache.shares.get(active.hash)
+    if (active === undefined || !isSettled(active, { finalTime })) return undefined
+    const share = cache.shares.get(active.hash)
     const winners = log.winners.slice(first)
     if (share === undefined || winners.length > MAX_CHECKPOINT_WINNERS) return undefined
     const pending = runtime
@@ -50,15 +53,21 @@ export function createEndorser(cache: EpochCache): () => Promise<Uint8Array | un
   }
 }
 
+/** About 20 epochs, or some hundred RPC calls, with the mainnet defaults. */
+const LONG_REPLAY_SECONDS = 12 * 3_600
+
+export type FetchedCheckpoint = AcceptedCheckpoint & { isOriginVerified: boolean }
+
 /**
  * @param today - The operator set at the final block.
  * @returns `undefined` when there is none to be had: the operator then replays the log.
+ * `undecided` when that would take long and most peers did answer: they may agree in a moment.
  */
 export async function fetchCheckpoint(
   cache: EpochCache,
   today: OperatorSet,
   search: OriginSearch,
-): Promise<(AcceptedCheckpoint & { isOriginVerified: boolean }) | undefined> {
+): Promise<FetchedCheckpoint | 'undecided' | undefined> {
   const { deps, self, state } = cache.runtime
   const { domain, checkpoints: port } = deps
   if (port === undefined) return undefined
@@ -73,22 +82,29 @@ export async function fetchCheckpoint(
           },
           search,
         ).catch(refusalAsNothing())
-      : { mpk: own.output.mpk }
+      : { output: own.output }
   if (origin === undefined) return undefined
   const { operators } = today
   const isOriginVerified = origin.unverified === undefined
   const faulty = operators.length - thresholdOf(operators.length)
+  let answers = 0
   const checkpoint = await collectCheckpoint({
     domain,
     peers: operators.filter(
       ({ address, socket }) => socket !== '' && lowerHex(address) !== self.operator,
     ),
-    fetch: port.fetch,
+    fetch: async (peer) => {
+      const answer = await port.fetch(peer)
+      if (answer !== undefined) answers++
+      return answer
+    },
     isTrusted: (active) =>
-      equalBytes(active.output.mpk, origin.mpk) &&
+      equalBytes(active.output.mpk, origin.output.mpk) &&
       (isOriginVerified || countSigners(domain, active, operators) > faulty),
     final: today.block,
     blockAt: port.blockAt,
   })
-  return checkpoint && { ...checkpoint, isOriginVerified }
+  if (checkpoint !== undefined) return { ...checkpoint, isOriginVerified }
+  const isLongReplay = today.block.timestamp - origin.output.activateAt > LONG_REPLAY_SECONDS
+  return isLongReplay && 2 * answers > operators.length ? 'undecided' : undefined
 }

@@ -147,7 +147,7 @@ async function trustedKey(
     work.origin,
   )
   if (origin?.unverified !== undefined) throw origin.unverified
-  return origin?.mpk
+  return origin?.output.mpk
 }
 
 async function fetchEndorsement(

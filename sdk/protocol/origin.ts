@@ -18,10 +18,10 @@ import {
   lastWinner,
 } from './log.ts'
 import { parseCertifiedBody } from './output.ts'
-import type { Domain } from './types.ts'
+import type { Domain, Output } from './types.ts'
 
 export type Origin = {
-  mpk: Uint8Array
+  output: Output
   /** Why the entry's certificate could not be checked: the providers lack the state of its block. */
   unverified?: unknown
 }
@@ -50,7 +50,7 @@ export async function findOrigin(
     const page = await source.scan(search.cursor)
     if (page === undefined) break
     const result = await evaluate(source, search.log ?? EMPTY_LOG, page.events)
-    if ('mpk' in result) {
+    if ('output' in result) {
       if (result.unverified === undefined) search.found = result
       return result
     }
@@ -58,7 +58,7 @@ export async function findOrigin(
     search.cursor = page.cursor
   }
   const standing = search.log && lastWinner(search.log)
-  return search.found ?? (standing && { mpk: standing.output.mpk })
+  return search.found ?? (standing && { output: standing.output })
 }
 
 async function evaluate(
@@ -70,14 +70,14 @@ async function evaluate(
   for (const event of inOrder(events)) {
     const standing = lastWinner(log)?.output
     if (standing !== undefined && event.at.block.timestamp > standing.vetoBy)
-      return { mpk: standing.mpk }
+      return { output: standing }
     const block = event.entry && decidingBlock(domain, log, event.entry)
     let set: OperatorSet | undefined
     try {
       set = block && (await operatorsAt(block))
     } catch (error) {
       if (!event.entry || !lacksState(error)) throw error
-      return { mpk: parseCertifiedBody(event.entry.body).output.mpk, unverified: error }
+      return { output: parseCertifiedBody(event.entry.body).output, unverified: error }
     }
     const sets = new Map(set && [[set.block.hash, { ...set.block, operators: set.operators }]])
     log = applyEvent(domain, log, event, sets)

@@ -22,7 +22,7 @@ import { lacksState, type OriginSearch } from '../../../sdk/protocol/origin.ts'
 import { isForged } from '../../../sdk/protocol/signers.ts'
 import { operatorsByAddress } from '../../../sdk/protocol/terms.ts'
 import type { Leave, LogEntry, LogSnapshot } from '../../../sdk/protocol/types.ts'
-import { fetchCheckpoint } from '../checkpoints.ts'
+import { type FetchedCheckpoint, fetchCheckpoint } from '../checkpoints.ts'
 import type { EpochCache } from '../memory/cache.ts'
 import type { Runtime } from '../memory/commit.ts'
 import { afterWrites, operatorSetWrites } from '../memory/operator-sets.ts'
@@ -30,6 +30,8 @@ import { withoutOld } from '../rules/retention.ts'
 
 /** Posts that are judged without a pause: an entry costs some certificate signatures. */
 const POSTS_AT_ONCE = 4
+/** Honest peers see a post within two polls of each other. Waiting is cheaper than a replay. */
+const CHECKPOINT_POLLS = 3
 
 type Events = Pick<LogSnapshot, 'entries' | 'complaints'> & { today: OperatorSet }
 
@@ -39,6 +41,8 @@ export const CATCHING_UP =
 export type PendingResolver = {
   /** Whether the last poll left entries unevaluated. */
   isBehind: boolean
+  /** Polls spent waiting for peers to agree on a checkpoint. */
+  waited: number
   origin: OriginSearch
   resolve(cache: EpochCache, start: LogState, events: Events): Promise<LogState>
 }
@@ -46,7 +50,8 @@ export type PendingResolver = {
 export async function readLog(cache: EpochCache, heads: PendingResolver): Promise<void> {
   const { runtime } = cache
   const { deps } = runtime
-  await skipToCheckpoint(cache, heads)
+  const isUndecided = (await skipToCheckpoint(cache, heads)) === 'undecided'
+  if (isUndecided && !heads.isBehind && heads.waited++ < CHECKPOINT_POLLS) return
   const { log, through } = runtime.state()
   const from = through < 0n ? deps.fromBlock : through + 1n
   const [snapshot, operators] = await Promise.all([
@@ -102,6 +107,7 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   // An entry that is not final and cannot be judged yet holds up nothing that is.
   if (pending.status === 'rejected') throw pending.reason
   heads.isBehind = false
+  heads.waited = 0
 }
 
 /** Whether this node may have to post an entry or a complaint, depending on what others post. */
@@ -112,21 +118,35 @@ function isUrgent({ state, view }: Runtime): boolean {
   )
 }
 
-async function skipToCheckpoint(cache: EpochCache, heads: PendingResolver): Promise<void> {
+async function skipToCheckpoint(
+  cache: EpochCache,
+  heads: PendingResolver,
+): Promise<'undecided' | undefined> {
   const { deps, state } = cache.runtime
   const { checkpoints } = deps
-  const { log, through, finalTime } = state()
-  if (checkpoints === undefined) return
+  const { finalTime } = state()
+  if (checkpoints === undefined) return undefined
   const isDue = (seconds: number): boolean =>
     heads.isBehind || seconds - finalTime > checkpoints.lagSeconds
   // The clock only saves a request; the chain decides. The read that follows reports a failure.
-  if (!isDue(deps.clock() / 1000)) return
+  if (!isDue(deps.clock() / 1000)) return undefined
   const today = await deps.membership.current().catch(() => undefined)
-  if (today === undefined || !isDue(today.block.timestamp)) return
+  if (today === undefined || !isDue(today.block.timestamp)) return undefined
   const checkpoint = await fetchCheckpoint(cache, today, heads.origin)
-  if (checkpoint === undefined) return
+  if (checkpoint === undefined || checkpoint === 'undecided') return checkpoint
+  await adopt(cache, checkpoint, today.block)
+  return undefined
+}
+
+async function adopt(
+  cache: EpochCache,
+  checkpoint: FetchedCheckpoint,
+  final: BlockRef,
+): Promise<void> {
+  const { deps, state } = cache.runtime
+  const { log, through } = state()
   for (const set of checkpoint.sets)
-    if (set.block.number <= today.block.number) cache.sets.set(set.block.hash, set)
+    if (set.block.number <= final.number) cache.sets.set(set.block.hash, set)
   if (checkpoint.through.number <= through || checkpoint.log.nextEpoch < log.nextEpoch) return
   // Known predecessors stay, so that their shares serve for the rest of the grace period.
   const [active] = checkpoint.log.winners
@@ -192,6 +212,7 @@ export function createPendingResolver(): PendingResolver {
   const answers: Answers = new Map()
   return {
     isBehind: false,
+    waited: 0,
     origin: {},
     resolve: async (cache, start, { entries, complaints, today }) => {
       const events = [...entries, ...complaints]

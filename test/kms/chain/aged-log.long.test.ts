@@ -136,6 +136,24 @@ describe('a checkpoint of another key', () => {
   })
 })
 
+it('an operator asks again instead of replaying when the first answers are unusable', async () => {
+  const chain = await chainAt(200, { endorsing: createAgedLog({ secret: 99n }) })
+  const follower = await openFollower(chain)
+  await follower.node.tick()
+  chain.endorsing = log
+  await follower.node.tick()
+  expect(settled(follower)).toBe(log.winner(200).hash)
+  expect(chain.calls).toBeLessThan(40)
+})
+
+it('unusable answers delay a replay by three polls at most', async () => {
+  const follower = await openFollower(
+    await chainAt(25, { endorsing: createAgedLog({ secret: 99n }) }),
+  )
+  for (let poll = 0; poll < 4; poll++) await follower.node.tick()
+  expect(settled(follower)).toBe(log.winner(25).hash)
+})
+
 it('an unpinned client reads a five-year-old log in a few calls, and then only what is new', async () => {
   const chain = await chainAt(FIVE_YEARS)
   const memory: LogMemory = {}
