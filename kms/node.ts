@@ -3,6 +3,7 @@
  * place that knows all parts; everything else takes what it needs as arguments.
  * @module
  */
+import { createVcekService } from './collateral/vceks.ts'
 import { hostname } from 'node:os'
 import { currentView } from '../sdk/chain/current-view.ts'
 import { readPlatform } from '../sdk/chain/nox-compute.ts'
@@ -118,9 +119,12 @@ export async function startOperator(
     const expiries = () => [...snp.expiries(), ...(tdx?.expiries() ?? [])]
     const foreground = createForeground(() => performance.now())
     let current = config
+    const vceks = createVcekService({ config: () => current, anchors: anchors.snp, log, now, onFetched: (result) => metrics?.collateralUpdated('amd', result) })
+    closers.push(vceks.stop)
     const verifierOf = (config: KmsConfig) => ({
       settings: decisionSettings(config),
       anchors: anchors.snp,
+      findVcek: vceks.find,
       revocation: snp.deps,
       ...(tdx === undefined ? {} : { tdx: tdx.deps }),
     })
