@@ -3,7 +3,7 @@
  * place that knows all parts; everything else takes what it needs as arguments.
  * @module
  */
-import { createVcekService } from './collateral/vceks.ts'
+
 import { hostname } from 'node:os'
 import { currentView } from '../sdk/chain/current-view.ts'
 import { readPlatform } from '../sdk/chain/nox-compute.ts'
@@ -22,6 +22,7 @@ import { readAnchors } from './collateral/anchors.ts'
 import { startRefresher } from './collateral/refresh.ts'
 import { createSeenLists } from './collateral/seen-lists.ts'
 import { startSnpService, startTdxService } from './collateral/start.ts'
+import { createVcekService } from './collateral/vceks.ts'
 import { whyNobodyIsServed } from './config/guest-images.ts'
 import { type KmsConfig, majorityOf, type PlatformConfig } from './config/operator-toml.ts'
 import { reloadConfig } from './config/reload.ts'
@@ -119,7 +120,13 @@ export async function startOperator(
     const expiries = () => [...snp.expiries(), ...(tdx?.expiries() ?? [])]
     const foreground = createForeground(() => performance.now())
     let current = config
-    const vceks = createVcekService({ config: () => current, anchors: anchors.snp, log, now, onFetched: (result) => metrics?.collateralUpdated('amd', result) })
+    const vceks = createVcekService({
+      config: () => current,
+      anchors: anchors.snp,
+      log,
+      now,
+      onFetched: (result) => metrics?.collateralUpdated('amd', result),
+    })
     closers.push(vceks.stop)
     const verifierOf = (config: KmsConfig) => ({
       settings: decisionSettings(config),

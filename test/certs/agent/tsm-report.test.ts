@@ -328,7 +328,10 @@ describe('the folder', () => {
 
 test.each<[string, Partial<Kernel>]>([
   ['no table', { edit: (field, value) => (field === 'auxblob' ? undefined : value) }],
-  ['an empty table', { edit: (field, value) => (field === 'auxblob' ? new Uint8Array(48) : value) }],
+  [
+    'an empty table',
+    { edit: (field, value) => (field === 'auxblob' ? new Uint8Array(48) : value) },
+  ],
   ['only a VLEK', { answer: snp(() => amd, VLEK) }],
 ])('a VCEK-signed report with %s is passed on without a certificate', async (_, host) => {
   const { reports } = kernelOf({ answer: milan, ...host })
