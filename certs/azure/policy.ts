@@ -161,14 +161,16 @@ export function registersOf(
     enforcesInitdata?: boolean
   },
 ): ReadonlyMap<number, Uint8Array> {
-  return new Map(
+  const named = new Map<number, Uint8Array>(
     PCRS.flatMap((index): [number, Uint8Array][] => {
-      const value =
-        entry[`pcr${index}`] ??
-        (index === SYSEXT_PCR && entry.enforcesInitdata ? new Uint8Array(32) : undefined)
+      const value = entry[`pcr${index}`]
       return value === undefined ? [] : [[index, value]]
     }),
   )
+  // The implied zero identifies no image, so an entry that names no PCR stays empty.
+  if (entry.enforcesInitdata && named.size > 0 && !named.has(SYSEXT_PCR))
+    named.set(SYSEXT_PCR, new Uint8Array(32))
+  return new Map([...named].sort(([a], [b]) => a - b))
 }
 
 /** The image whose registers are all there; of several the one that vouches for most. */

@@ -52,7 +52,8 @@ describe('register 8', () => {
     ['another image', { image: { ...BOTH, pcr4: digest }, registers: '' }, nothing],
     ['an image without registers', { image: { ...BOTH, pcr4: undefined }, registers: '' }, nothing],
     ['a paravisor that nobody knows', { image: BOTH, paravisor: filled(48, 0x1e) }, nothing],
-  ])('under %s', (_, { image = {}, paravisor = PARAVISOR, registers = '4' }, worth) => {
+  ])('under %s', (_, { image = {}, paravisor = PARAVISOR, ...known }, worth) => {
+    const registers = known.registers ?? (image.enforcesInitdata ? '4, 13' : '4')
     const entry = { pcr4: PCR4, enforcesInitdata: false, bindsInitdata: false, ...image }
     const policy = { ...DEFAULT_AZURE_POLICY, idKeyDigests: [paravisor], images: [entry] }
     const [enforced, binds] = worth.checks ?? ['not-applicable', 'not-applicable']
