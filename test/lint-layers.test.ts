@@ -1,5 +1,5 @@
 /**
- * The import rules of test/lint.json really fire: each layer is offered an import it may not make.
+ * The import rules of biome.json really fire: each layer is offered an import it may not make.
  */
 import { spawnSync } from 'node:child_process'
 import { appendFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -63,10 +63,10 @@ function put(file: string, line: string): string {
 
 /** One run of the linter over all rows. @returns The places that break a rule of the layers. */
 function findBroken(): Set<string> {
-  cpSync(fileURLToPath(new URL('lint.json', import.meta.url)), join(folder, 'test/lint.json'))
+  cpSync(fileURLToPath(new URL('../biome.json', import.meta.url)), join(folder, 'biome.json'))
   const { stdout } = spawnSync(
     fileURLToPath(new URL('../node_modules/.bin/biome', import.meta.url)),
-    ['lint', '--config-path=test/lint.json', '--reporter=json', '--max-diagnostics=none'],
+    ['lint', '--reporter=json', '--max-diagnostics=none'],
     { cwd: folder, encoding: 'utf8' },
   )
   type Found = { category: string; location: { path: string; start: { line: number } } }
