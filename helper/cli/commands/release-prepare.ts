@@ -1,0 +1,45 @@
+/** `release prepare`. @module */
+import type { Command } from '@commander-js/extra-typings'
+import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
+import type { Context } from './context.ts'
+import { SECRETS_KEY_OPTION } from './secrets.ts'
+
+export const CHANGE_WALLET = [
+  '--change-wallet',
+  'accept another spelling of app_id, master public key or mnemonic, and so other keys',
+] as const
+
+export function addPrepareCommand(release: Command, { io, exit }: Context): void {
+  release
+    .command('prepare')
+    .description('generate the agent policy, initdata and on-chain pins of a pod')
+    .argument('<pod>', 'pod manifest (every image with its digest), or finished initdata')
+    .option('--config <file>', 'eigenx.toml to put into the initdata')
+    .option('--aa <file>', 'aa.toml of the Attestation Agent')
+    .option('--cdh <file>', 'cdh.toml of the Confidential Data Hub')
+    .option(
+      '--image-config <image=file...>',
+      'OCI image configuration, as `skopeo inspect --config` prints it',
+    )
+    .option('--app-container <name>', 'main container of the release (default: the first)')
+    .option('--workload <name>', 'workload to use if the file has several')
+    .option('--allow-logs', 'let the host read the containers’ output')
+    .option(
+      '--with-helper <image>',
+      'add this helper image (with digest) as a sidecar, for guest images without the helper',
+    )
+    .option('--out <folder>', 'write pod.yaml, policy.rego, initdata.toml and release.json there')
+    .option(...SECRETS_KEY_OPTION)
+    .option(...CHANGE_WALLET)
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'Further pins and public variables come from eigenx.release.toml beside eigenx.toml. Deploy the generated manifest: it carries the initdata annotation. Without --out, standard output is that manifest alone.',
+        '$ eigenx-tee release prepare pod.yaml --config eigenx.toml --out release/',
+      ),
+    )
+    .action(async (pod, options) =>
+      exit(await (await import('../release.ts')).prepareReleaseFiles(io, { pod, ...options })),
+    )
+}
