@@ -109,15 +109,13 @@ export function restoreWrites({ encryptionKeys, shares, imported }: SavedKey): W
     })),
   })
   return [
-    ...encryptionKeys
-      .slice(-MAX_ENTRIES)
-      .map(
-        ({ sequence, secret }): Write => ({
-          type: 'putSecret',
-          name: encryptionKeyName(sequence),
-          value: secret,
-        }),
-      ),
+    ...encryptionKeys.slice(-MAX_ENTRIES).map(
+      ({ sequence, secret }): Write => ({
+        type: 'putSecret',
+        name: encryptionKeyName(sequence),
+        value: secret,
+      }),
+    ),
     ...newest.map(
       ({ hash, output, share }): Write => ({
         type: 'putSecret',

@@ -1,6 +1,6 @@
 /**
  * Pulls from one repository. Sources: OCI distribution specification 1.1, and the token protocol of
- * the distribution project (`docs/content/spec/auth/token.md`).
+ * the distribution project (`distribution/docs/content/spec/auth/token.md`).
  * @module
  */
 import { createHash } from 'node:crypto'

@@ -234,7 +234,9 @@ describe('kms status', () => {
     expect(text).toMatch(new RegExp(`^waiting   .* ${operator('06')}$`, 'm'))
     expect(text).toMatch(/^members {3}1 MISSING/m)
     expect(text).toMatch(new RegExp(`^unlisted  NO EPOCH .* ${operator('07')}$`, 'm'))
-    expect(text).toMatch(/^account {3}has 0.400 ETH; a year .* 6.00 ETH now: LOW, add ETH for gas$/m)
+    expect(text).toMatch(
+      /^account {3}has 0.400 ETH; a year .* 6.00 ETH now: LOW, add ETH for gas$/m,
+    )
     expect(text).toContain('epoch due from 2027-01-15T08:10:00.000Z')
     const next = { ...report, protocol: { ...protocol, nextActivation: 1_800_000_300 } }
     expect(await showStatus({ url: await answering(JSON.stringify(next)), json: false })).toContain(
