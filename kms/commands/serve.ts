@@ -1,7 +1,7 @@
 /** What `kms serve` does. Loaded only when it runs. @module */
 import { setFlagsFromString } from 'node:v8'
 import { loadKmsConfig } from '../config/load.ts'
-import { describeConfig } from '../config/operator-toml.ts'
+import { describeConfig, type KmsConfig } from '../config/operator-toml.ts'
 import { deprecatedSettings } from '../deprecated/settings.ts'
 import { startOperator } from '../node.ts'
 import { createLog, errorFields } from '../telemetry/log.ts'
@@ -13,9 +13,17 @@ import { createLog, errorFields } from '../telemetry/log.ts'
 const HEAP_GROWTH = '--heap-growing-percent=50'
 
 /** Runs until a signal comes or the operator cannot go on. */
-export async function serve(file: string): Promise<void> {
+export function serve(file: string): Promise<void> {
+  return serveWith(() => loadKmsConfig(file), startOperator)
+}
+
+/** @param load - Called again at every SIGHUP. */
+export async function serveWith(
+  load: () => Promise<KmsConfig>,
+  start: typeof startOperator,
+): Promise<void> {
   setFlagsFromString(HEAP_GROWTH)
-  const config = await loadKmsConfig(file)
+  const config = await load()
   const log = createLog({ level: config.log.level, operator: config.operator.address })
   // From the first moment on: a signal during start must not kill half-way through a write.
   const stopped = new Promise<string>((resolve) => {
@@ -26,9 +34,9 @@ export async function serve(file: string): Promise<void> {
   // During the start it means nothing: the file has just been read.
   let reload = (): unknown => undefined
   process.on('SIGHUP', () => reload())
-  const operator = await startOperator(config, { log })
+  const operator = await start(config, { log })
   reload = () =>
-    loadKmsConfig(file)
+    load()
       .then(operator.reload)
       .catch((error: unknown) => log.error(errorFields(error), 'nothing reloaded: as before'))
   const end = await Promise.race([
