@@ -116,6 +116,8 @@ type Workload = {
   title: string
   namespace: unknown
   isIndexed: boolean
+  /** A Helm hook or test, which is chosen only by name or if it is alone. */
+  isHook: boolean
   /** The pod, or what pods are made from: it has `metadata` and `spec`. */
   template: Readonly<Record<string, unknown>>
   /** From the root of the document to the template. */
@@ -149,18 +151,27 @@ function findWorkloads(
   if (steps === undefined) return []
   const follow = (to: readonly string[]) =>
     asRecord(to.reduce<unknown>((at, step) => asRecord(at)[step], value))
-  const { name, namespace } = asRecord(metadata)
+  const { name, namespace, annotations } = asRecord(metadata)
+  const isHook = 'helm.sh/hook' in asRecord(annotations)
   const title = `${kind}/${String(name ?? '')}`
   const isIndexed = follow(steps.slice(0, -1)).completionMode === 'Indexed'
   return [
-    { document, title, namespace, isIndexed, template: follow(steps), path: [...path, ...steps] },
+    {
+      document,
+      title,
+      namespace,
+      isIndexed,
+      isHook,
+      template: follow(steps),
+      path: [...path, ...steps],
+    },
   ]
 }
 
 function chooseWorkload(all: readonly Workload[], wanted: string | undefined): Workload {
   const found =
     wanted === undefined
-      ? all
+      ? all.filter(({ isHook }) => !isHook || all.length === 1)
       : all.filter(({ title }) => title === wanted || title.split('/')[1] === wanted)
   const [only, ...more] = found
   if (only !== undefined && more.length === 0) return only

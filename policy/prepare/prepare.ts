@@ -55,6 +55,8 @@ export type PrepareInput = {
   /** Of the helper, with its digest, where it runs as a container of the pod. */
   helperImage?: string
   algorithm?: InitdataAlgorithm
+  /** Changes the pod before anything is derived from it. Refusals keep the manifest's lines. */
+  editPod?: (pod: Pod) => Pod
 }
 
 export type PreparedRelease = {
@@ -107,7 +109,8 @@ const MAX_LINE = 64 * 1024 - 1
 
 /** @throws EigenxError CONFIG_INVALID, INPUT_TOO_LARGE */
 export function prepareRelease(input: PrepareInput): PreparedRelease {
-  const manifest = parsePod(input.podYaml, input.workload)
+  const parsed = parsePod(input.podYaml, input.workload)
+  const manifest = { ...parsed, pod: input.editPod?.(parsed.pod) ?? parsed.pod }
   try {
     return prepareManifest(manifest, input)
   } catch (error) {
