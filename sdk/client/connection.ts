@@ -23,6 +23,8 @@ export type Route = {
   headers?: Headers
   socketPath?: string
   keepAlive?: boolean
+  /** PEM: CAs in place of the system's, and a client certificate. */
+  tls?: { ca?: string; cert?: string; key?: string } | undefined
 }
 
 /** Receives a CONNECT request, which must be destroyed if the caller gives up. */
@@ -40,20 +42,21 @@ export class ProxyRefusal extends Error {
 
 const agents = new Map<string, Agent>()
 
-export function openDirect({ url, method, headers, socketPath, keepAlive }: Route): ClientRequest {
+export function openDirect(route: Route): ClientRequest {
+  const { url, method, headers, socketPath, keepAlive, tls } = route
   const local =
     socketPath === undefined ? {} : { socketPath, protocol: 'http:', hostname: 'localhost' }
   const protocol = local.protocol ?? url.protocol
   const agent = agentFor(protocol, keepAlive)
-  return moduleFor(protocol).request(url, { method, headers, agent, ...local })
+  return moduleFor(protocol).request(url, { ...tls, method, headers, agent, ...local })
 }
 
 export function openViaProxy(proxy: URL, route: Route, onTunnel: OnTunnel): ClientRequest {
-  const { url, method, headers, keepAlive } = route
+  const { url, method, headers, keepAlive, tls } = route
   if (url.protocol === 'https:') {
     const agent = agentFor(url.protocol, keepAlive, proxy.href)
     Object.assign(agent, { createConnection: openTunnel.bind(undefined, proxy) })
-    const options = { method, headers, agent, onTunnel }
+    const options = { ...tls, method, headers, agent, onTunnel, tls }
     return moduleFor(url.protocol).request(url, options)
   }
   return requestProxy(proxy, {
@@ -82,7 +85,12 @@ function agentFor(protocol: string, keepAlive: boolean | undefined, key = protoc
 /** An agent's `createConnection`, which receives the options of the request. */
 function openTunnel(
   proxy: URL,
-  target: { onTunnel: OnTunnel; host: string; port: number; servername: string },
+  target: Pick<Route, 'tls'> & {
+    onTunnel: OnTunnel
+    host: string
+    port: number
+    servername: string
+  },
   done: (error: Error | null, socket?: NodeJS.Socket) => void,
 ): void {
   const { host, port, servername } = target
@@ -94,7 +102,9 @@ function openTunnel(
     if (statusCode >= 200 && statusCode < 300)
       return done(
         null,
-        globalThis.process.getBuiltinModule('node:tls').connect({ socket, host, servername }),
+        globalThis.process
+          .getBuiltinModule('node:tls')
+          .connect({ ...target.tls, socket, host, servername }),
       )
     socket.destroy()
     done(new ProxyRefusal(statusCode))

@@ -34,6 +34,7 @@ export type HttpRequest = {
   peer: string
   /** Share a few connections with other calls of this process, and keep them for the next ones. */
   keepAlive?: boolean
+  tls?: Route['tls']
   signal?: AbortSignal | undefined
   /**
    * Streams the body of a 200 response instead of buffering it, still within `maxBytes`. Called
