@@ -8,7 +8,7 @@
  */
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { EigenxError, inputTooLarge } from '../../sdk/errors.ts'
-import rules from './rules.json' with { type: 'json' }
+import { RULES, type RuleText } from './rules.ts'
 import type { Check } from './types.ts'
 
 /** A check's stable name, the document its rule comes from, and what a refusal says. */
@@ -20,12 +20,11 @@ export type Rule = {
 }
 
 type Named<Key> = Key extends `*${infer End}` ? `${string}${End}` : Key
-/** Of `rules.json`; `*` stands there for any document or certificate that is checked so. */
-export type RuleName = Named<keyof typeof rules>
+export type RuleName = Named<keyof typeof RULES>
 
 function ruleOf(about: RuleName | Rule): Rule {
   if (typeof about === 'object') return about
-  const rows: Readonly<Record<string, Omit<Rule, 'name'> | undefined>> = rules
+  const rows: Readonly<Record<string, RuleText | undefined>> = RULES
   const row = rows[about] ?? rows[`*${about.slice(about.lastIndexOf('.'))}`]
   if (row === undefined) throw new RangeError(`there is no check ${about}`)
   return { name: about, ...row }
