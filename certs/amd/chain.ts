@@ -24,7 +24,7 @@ import type { SnpAuthorityCertificates, SnpTrustAnchors } from './anchors.ts'
 import { parseSnpLeaf, type SnpLeaf } from './leaf.ts'
 
 /** Verified leaves remembered per set of anchors; one is about 3 KB. */
-const REMEMBERED_LEAVES = 512
+const REMEMBERED_LEAVES = 8192
 
 type SigningKind = SnpLeaf['kind']
 
@@ -112,10 +112,15 @@ export function findLeaf(der: Uint8Array, anchors: SnpTrustAnchors): NamedLeaf |
       },
     }
     // Only what was verified, so that nobody but AMD can fill the list.
-    leaves.set(sha256, { sha256, product, kind, verify: () => verified })
+    leaves.set(sha256, settled({ sha256, product, kind }, verified))
     return verified
   }
   return { sha256, product, kind, verify }
+}
+
+/** Outside `findLeaf`, whose closures would keep the parsed certificate alive. */
+function settled(name: Omit<NamedLeaf, 'verify'>, verified: VerifiedLeaf): NamedLeaf {
+  return { ...name, verify: () => verified }
 }
 
 function fingerprint(der: Uint8Array): string {

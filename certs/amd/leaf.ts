@@ -7,11 +7,10 @@
  * bytes, 8 on Turin.
  * @module
  */
-import { fromBER, IA5String, Integer } from 'asn1js'
-import { equalBytes } from '../../sdk/bytes.ts'
 import { malformed } from '../evidence/checks.ts'
 import type { SnpProduct, SnpTcb } from '../evidence/types.ts'
-import { type AmdX509, decode, parseAmdCertificate } from '../x509/certificate.ts'
+import { type AmdX509, parseAmdCertificate } from '../x509/certificate.ts'
+import { DerReader, TAG } from '../x509/der.ts'
 
 const AMD = '1.3.6.1.4.1.3704.1'
 const OID = {
@@ -30,6 +29,9 @@ const OID = {
   cspId: `${AMD}.5`,
 } as const
 type FieldName = keyof typeof OID
+const NAMES: ReadonlyMap<string, FieldName> = new Map(
+  Object.entries(OID).map(([name, oid]) => [oid, name as FieldName]),
+)
 
 export type SnpLeaf = {
   kind: 'VCEK' | 'VLEK'
@@ -88,10 +90,9 @@ function readKind(subject: string): SnpLeaf['kind'] {
 }
 
 function readKnown(certificate: AmdX509): Map<FieldName, Uint8Array> {
-  const names = new Map(Object.entries(OID).map(([name, oid]) => [oid, name as FieldName]))
   const known = new Map<FieldName, Uint8Array>()
   for (const [oid, { critical, value }] of certificate.extensions) {
-    const name = names.get(oid as (typeof OID)[FieldName])
+    const name = NAMES.get(oid)
     if (name === undefined || critical) throw bad(`extension ${oid}`)
     known.set(name, value)
   }
@@ -122,27 +123,25 @@ function requireSet(found: ReadonlySet<FieldName>, product: SnpProduct, kind: Sn
 
 /** A DER INTEGER of 0..255 and nothing behind it. */
 function readInteger(bytes: Uint8Array, name: FieldName): number {
-  const { result } = decode(() => fromBER(bytes), `leaf.${name}`)
-  if (!(result instanceof Integer)) throw bad(name)
-  const value = result.valueBlock.valueDec
-  if (value < 0 || value > 255) throw bad(name)
-  if (!equalBytes(new Uint8Array(new Integer({ value }).toBER()), bytes)) throw bad(name)
+  const reader = new DerReader(bytes, () => bad(name))
+  const value = reader.byte()
+  reader.end()
   return value
 }
 
 /** A DER IA5String of 1..255 printable ASCII characters and nothing behind it. */
 function readIa5(bytes: Uint8Array, name: FieldName): string {
-  const { result } = decode(() => fromBER(bytes), `leaf.${name}`)
-  const { value } = (result as IA5String).valueBlock
-  if (!/^[\x20-\x7e]{1,255}$/.test(value)) throw bad(name)
-  // Also the tag of another type would not come back.
-  if (!equalBytes(new Uint8Array(new IA5String({ value }).toBER()), bytes)) throw bad(name)
+  const reader = new DerReader(bytes, () => bad(name))
+  const value = reader.ascii(TAG.ia5String)
+  reader.end()
+  if (value.length === 0 || value.length > 255) throw bad(name)
   return value
 }
 
 function readHwid(bytes: Uint8Array, product: SnpProduct): Uint8Array {
   if (bytes.length !== (product === 'Turin' ? 8 : 64)) throw bad('hwid')
-  return bytes
+  // A copy: a cached leaf must not keep its request alive.
+  return Uint8Array.from(bytes)
 }
 
 const bad = (what: string) => malformed(`leaf.${what}`, `leaf certificate: bad ${what}`)

@@ -9,10 +9,10 @@
  * what is decided by the verifier, not by order or by names that a sender may choose.
  * @module
  */
-import { parseAnyBase64, toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
+import { toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
 import { malformed, tooLarge } from '../evidence/checks.ts'
-import { parseEvidenceJson } from '../evidence/evidence-json.ts'
-import { readEvidenceText } from '../evidence/wire-text.ts'
+import { type EvidenceObject, parseEvidenceJson } from '../evidence/evidence-json.ts'
+import { decodeBase64, readEvidenceText } from '../evidence/wire-text.ts'
 import { CERTIFICATE_LIMIT, encodeCertificatePem, parseCertificatePem } from '../x509/pem.ts'
 import { REPORT_SIZE } from './report.ts'
 import type { SnpEvidence } from './verify.ts'
@@ -29,7 +29,14 @@ const TEXT_LIMIT = 2 * CERTIFICATE_LIMIT
  * @throws EVIDENCE_MALFORMED, INPUT_TOO_LARGE
  */
 export function parseWireSnpEvidence(bytes: Uint8Array): SnpEvidence {
-  const object = parseEvidenceJson(readEvidenceText(bytes, WIRE_EVIDENCE_LIMIT), 'attestation')
+  return readSnpMembers(parseWireMembers(bytes))
+}
+
+export function parseWireMembers(bytes: Uint8Array): EvidenceObject {
+  return parseEvidenceJson(readEvidenceText(bytes, WIRE_EVIDENCE_LIMIT), 'attestation')
+}
+
+export function readSnpMembers(object: EvidenceObject): SnpEvidence {
   const report = decodeText(object.attestation_report, 'attestation_report')
   if (report.length !== REPORT_SIZE)
     throw malformed('attestation_report', `an SNP report has ${REPORT_SIZE} bytes`)
@@ -46,13 +53,15 @@ export function parseWireSnpEvidence(bytes: Uint8Array): SnpEvidence {
 
 /** What our helper sends; every Go operator reads it. */
 export function encodeWireSnpEvidence(evidence: SnpEvidence): Uint8Array {
-  return utf8ToBytes(
-    JSON.stringify({
-      attestation_report: toBase64(evidence.report),
-      cert_chain: evidence.certificates.map(encodeCertificatePem),
-      ...(evidence.crls === undefined ? {} : { crls: evidence.crls.map(toBase64) }),
-    }),
-  )
+  return utf8ToBytes(JSON.stringify(snpMembers(evidence)))
+}
+
+export function snpMembers(evidence: SnpEvidence): EvidenceObject {
+  return {
+    attestation_report: toBase64(evidence.report),
+    cert_chain: evidence.certificates.map(encodeCertificatePem),
+    ...(evidence.crls === undefined ? {} : { crls: evidence.crls.map(toBase64) }),
+  }
 }
 
 function decodeLists(lists: unknown): Uint8Array[] {
@@ -71,7 +80,7 @@ function decodeCertificate(entry: unknown, index: number): Uint8Array {
 }
 
 function decodeText(value: unknown, field: string): Uint8Array {
-  const bytes = typeof value === 'string' ? parseAnyBase64(value) : undefined
+  const bytes = typeof value === 'string' ? decodeBase64(value) : undefined
   if (bytes === undefined) throw malformed(field, `${field} is not base64`)
   return bytes
 }

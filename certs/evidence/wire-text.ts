@@ -3,7 +3,7 @@
  * decides, as in Go.
  * @module
  */
-import { parseAnyBase64, parseUtf8 } from '../../sdk/bytes.ts'
+import { parseAnyBase64, parseBase64, parseUtf8 } from '../../sdk/bytes.ts'
 import { malformed, tooLarge } from './checks.ts'
 
 /**
@@ -21,9 +21,14 @@ export function readEvidenceText(bytes: Uint8Array, limit: number): string {
   return inner
 }
 
+/** Any form of base64. The standard one, which helpers send, is decoded natively. */
+export function decodeBase64(text: string): Uint8Array | undefined {
+  return parseBase64(text) ?? parseAnyBase64(text)
+}
+
 /** A field of base64 that must not be empty. @throws EVIDENCE_MALFORMED */
 export function readBase64(value: unknown, field: string): Uint8Array {
-  const bytes = typeof value === 'string' ? parseAnyBase64(value) : undefined
+  const bytes = typeof value === 'string' ? decodeBase64(value) : undefined
   if (bytes === undefined || bytes.length === 0) throw malformed(field, `${field} is not base64`)
   return bytes
 }

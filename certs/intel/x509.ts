@@ -26,12 +26,12 @@ import {
   decode,
   decodeDer,
   readExtensions,
-  readKey,
   readTime,
   readVendorName,
   sameAlgorithm,
 } from '../x509/certificate.ts'
 import { serialHex } from '../x509/crl.ts'
+import { readKey } from '../x509/fields.ts'
 import { CERTIFICATE_LIMIT } from '../x509/pem.ts'
 
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2'

@@ -3,28 +3,26 @@
  * VLEK. No signatures, no dates.
  *
  * Source: AMD 57230 (VCEK Certificate and KDS Interface Specification), certificate format tables;
- * RFC 5280; RFC 4055 for RSASSA-PSS. A certificate is read with an ASN.1 library and written again:
- * if that does not give the same bytes, the input was not DER (long lengths, wrong padding, bytes
- * behind the end) and two texts could mean one certificate.
+ * RFC 5280; RFC 4055 for RSASSA-PSS. Only DER is accepted: with long lengths, wrong padding or
+ * bytes behind the end, two texts could mean one certificate.
  * @module
  */
 
-import { createPublicKey, type KeyObject } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import { id_mgf1, id_RSASSA_PSS, RsaSaPssParams } from '@peculiar/asn1-rsa'
 import { AsnConvert } from '@peculiar/asn1-schema'
 import {
   AlgorithmIdentifier,
   BasicConstraints,
-  Certificate,
   id_ce_basicConstraints,
   id_ce_keyUsage,
   KeyUsage,
   KeyUsageFlags,
   type Name,
 } from '@peculiar/asn1-x509'
-import { equalBytes } from '../../sdk/bytes.ts'
-import { malformed, tooLarge } from '../evidence/checks.ts'
-import { CERTIFICATE_LIMIT } from './pem.ts'
+import { bytesToHex, equalBytes } from '../../sdk/bytes.ts'
+import { LruMap } from '../../sdk/lru.ts'
+import { badCertificate as bad, parseCertificateFields, parseName, readKey } from './fields.ts'
 
 const COMMON_NAME = '2.5.4.3'
 /** Every AMD certificate names subject and issuer so; only the common name differs. */
@@ -51,26 +49,41 @@ export type AmdX509 = {
  * @throws EVIDENCE_MALFORMED or INPUT_TOO_LARGE
  */
 export function parseAmdCertificate(der: Uint8Array, label: string): AmdX509 {
-  if (der.length > CERTIFICATE_LIMIT) throw tooLarge(label, CERTIFICATE_LIMIT)
-  const certificate = decodeDer(der, Certificate, label)
-  const { tbsCertificate: tbs } = certificate
-  if (tbs.version !== 2) throw bad(label, 'version') // v3 is written as 2
-  if (
-    !sameAlgorithm(certificate.signatureAlgorithm, tbs.signature) ||
-    readPss(tbs.signature)?.hash !== 'sha384'
-  )
-    throw bad(label, 'signatureAlgorithm')
-  if (certificate.signatureValue.byteLength !== 512) throw bad(label, 'signatureValue')
-  if (tbs.issuerUniqueID !== undefined || tbs.subjectUniqueID !== undefined)
-    throw bad(label, 'uniqueID')
+  const fields = parseCertificateFields(der, label)
+  if (!isAmdAlgorithm(fields.algorithm)) throw bad(label, 'signatureAlgorithm')
+  if (fields.signature.length !== 512) throw bad(label, 'signatureValue')
   return {
-    subject: readVendorName(tbs.subject, AMD_NAME, label, 'subject'),
-    issuer: readVendorName(tbs.issuer, AMD_NAME, label, 'issuer'),
-    notBefore: readTime(() => tbs.validity.notBefore.getTime().getTime(), label),
-    notAfter: readTime(() => tbs.validity.notAfter.getTime().getTime(), label),
-    publicKey: readKey(AsnConvert.serialize(tbs.subjectPublicKeyInfo), label),
-    extensions: readExtensions(tbs.extensions ?? [], label),
+    subject: readAmdName(fields.subject, () => bad(label, 'subject')),
+    issuer: readAmdName(fields.issuer, () => bad(label, 'issuer')),
+    notBefore: fields.notBefore,
+    notAfter: fields.notAfter,
+    publicKey: readKey(fields.spki, label),
+    extensions: fields.extensions,
   }
+}
+
+/** Verdicts by hex of the DER. AMD uses a few encodings, and decoding one is slow. */
+const algorithms = new LruMap<string, boolean>(16)
+
+function isAmdAlgorithm(der: Uint8Array): boolean {
+  const hex = bytesToHex(der)
+  let isAmd = algorithms.get(hex)
+  try {
+    isAmd ??= readPss(decodeDer(der, AlgorithmIdentifier, 'algorithm'))?.hash === 'sha384'
+  } catch {
+    return false
+  }
+  algorithms.set(hex, isAmd)
+  return isAmd
+}
+
+/** @returns The common name. */
+function readAmdName(der: Uint8Array, refusal: () => Error): string {
+  const values = parseName(der, refusal)
+  const commonName = values.get(COMMON_NAME)
+  if (commonName === undefined || values.size !== AMD_NAME.size + 1) throw refusal()
+  for (const [type, value] of AMD_NAME) if (values.get(type) !== value) throw refusal()
+  return commonName
 }
 
 /** The key of an AMD authority. */
@@ -184,14 +197,6 @@ export function readTime(milliseconds: () => number, label: string): number {
   return Math.floor(time / 1000)
 }
 
-export function readKey(spki: ArrayBuffer, label: string): KeyObject {
-  try {
-    return createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' })
-  } catch {
-    throw bad(label, 'publicKey')
-  }
-}
-
 export function readExtensions(
   list: Iterable<{ extnID: string; critical: boolean; extnValue: { buffer: ArrayBuffer } }>,
   label: string,
@@ -203,9 +208,6 @@ export function readExtensions(
   }
   return extensions
 }
-
-const bad = (label: string, what: string) =>
-  malformed(`${label}.${what}`, `${label} certificate: bad ${what}`)
 
 /** For inputs of checks. Total, also for times that no calendar has. */
 export function describeTime(unixSeconds: number): string {

@@ -6,7 +6,8 @@
  * hash one thing and read another.
  * @module
  */
-import { parseAnyBase64, toBase64 } from '../../sdk/bytes.ts'
+import { toBase64 } from '../../sdk/bytes.ts'
+import { decodeBase64 } from '../evidence/wire-text.ts'
 
 /** Of one certificate, DER, in bytes. AMD's own have less than 1.7 KB. */
 export const CERTIFICATE_LIMIT = 4096
@@ -17,7 +18,7 @@ const PEM =
 /** @returns The DER inside the one block, or `undefined` when the text is anything else. */
 export function parseCertificatePem(text: string): Uint8Array | undefined {
   const body = PEM.exec(text)?.[1]
-  return body === undefined ? undefined : parseAnyBase64(body.replace(/[\r\n]/g, ''))
+  return body === undefined ? undefined : decodeBase64(body.replace(/[\r\n]/g, ''))
 }
 
 const BLOCK = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g

@@ -143,7 +143,7 @@ it('three thousand distinct evidences leave no more behind than the lists hold',
   expect(genuine.size).toBe(CHIPS + PLATFORMS)
   expect([...refusals]).toEqual([['EVIDENCE_INVALID', EVIDENCES - CHIPS - PLATFORMS]])
   expect(Object.fromEntries(counts().map(({ kind, entries }) => [kind, entries]))).toEqual({
-    'snp-leaf': 512,
+    'snp-leaf': CHIPS,
     'tdx-pck': 512,
     // Of the quotes and of the collateral.
     'tdx-authority': 2,
