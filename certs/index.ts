@@ -1,6 +1,7 @@
 /**
- * Is this machine genuine? Everything that judges hardware evidence, offline: `amd`, `intel` and
- * `azure` by vendor, `tokens` of issuers that vouch for a machine, and between them `x509`,
+ * Is this machine genuine? Everything that judges hardware evidence, offline: `amd`, `intel`,
+ * `azure` and `aws` by vendor,
+ * `tokens` of issuers that vouch for a machine, and between them `x509`,
  * `binding`, `evidence` and the vendors' `roots`. `kinds.ts` tells evidence apart, `verify.ts` is
  * the way that all of it goes. `agent` asks this machine for evidence of its own.
  *
@@ -35,6 +36,9 @@ export {
 } from './amd/crl.ts'
 export { missingVceks, type VcekId, vcekUrl } from './amd/vcek.ts'
 export { type AttestedData, type VerifyAttestationInput, verifyAttestation } from './attestation.ts'
+export { AWS_ANCHORS, type AwsTrustAnchors } from './aws/anchors.ts'
+export type { AllowedAwsImage, AwsPolicy } from './aws/policy.ts'
+export { verifyNitroTpm } from './aws/verify.ts'
 export { azureNonce } from './azure/binding.ts'
 export type { AzureClaims } from './azure/types.ts'
 export type { BoundInitdata, NamedInitdata } from './binding/launch.ts'
@@ -49,6 +53,7 @@ export * from './deprecated/verify.ts'
 export type {
   Check,
   Claims,
+  NitroTpmClaims,
   SnpClaims,
   SnpProduct,
   TdxClaims,

@@ -1,18 +1,21 @@
 /**
- * The four kinds of hardware evidence, and which of them a document or a request holds.
+ * The kinds of hardware evidence, and which of them a document or a request holds.
  * @module
  */
-import { parseUtf8 } from '../sdk/bytes.ts'
+import { parseUtf8, utf8ToBytes } from '../sdk/bytes.ts'
 import { MAX_ATTESTATION_BYTES } from '../sdk/wire/limits.ts'
 import { parseAaSnpEvidence } from './amd/agent-json.ts'
 import type { SnpEvidence } from './amd/verify.ts'
 import { parseWireSnpEvidence } from './amd/wire.ts'
+import { looksLikeNitroDocument } from './aws/document.ts'
+import { type AwsEvidence, parseWireAwsEvidence } from './aws/wire.ts'
 import {
   type AzureSnpEvidence,
   type AzureTdxEvidence,
   parseAzureSnpEvidence,
   parseAzureTdxEvidence,
 } from './azure/agent-json.ts'
+import { malformed } from './evidence/checks.ts'
 import { type EvidenceObject, parseEvidenceJson } from './evidence/evidence-json.ts'
 import { readEvidenceText } from './evidence/wire-text.ts'
 import { parseAaTdxEvidence } from './intel/agent-json.ts'
@@ -25,11 +28,13 @@ export type Evidence =
   | ({ tee: 'tdx' } & TdxEvidence)
   | ({ tee: 'az-snp-vtpm' } & AzureSnpEvidence)
   | ({ tee: 'az-tdx-vtpm' } & AzureTdxEvidence)
+  | ({ tee: 'aws-snp-nitrotpm' } & AwsEvidence)
 
 /** The members are the sender's word: the parser and the verifier of the kind have the last one. */
 export function platformOfMembers(members: object): Platform | undefined {
   if ('td_quote' in members) return 'az-tdx-vtpm'
   if ('vcek' in members) return 'az-snp-vtpm'
+  if ('nitro_tpm' in members) return 'aws-snp-nitrotpm'
   if ('attestation_report' in members) return 'snp'
   return 'quote' in members ? 'tdx' : undefined
 }
@@ -41,6 +46,8 @@ export function parseWireEvidence(tee: Platform, attestation: Uint8Array): Evide
       return { tee, ...parseWireSnpEvidence(attestation) }
     case 'tdx':
       return { tee, ...parseWireTdxEvidence(attestation) }
+    case 'aws-snp-nitrotpm':
+      return { tee, ...parseWireAwsEvidence(attestation) }
     default:
       // Azure's VMs send what their agent answers.
       return parseAgentEvidence(tee, readEvidenceText(attestation, MAX_ATTESTATION_BYTES))
@@ -58,6 +65,9 @@ export function parseAgentEvidence(tee: Platform, text: string): Evidence {
       return { tee, ...parseAzureSnpEvidence(text) }
     case 'az-tdx-vtpm':
       return { tee, ...parseAzureTdxEvidence(text) }
+    case 'aws-snp-nitrotpm':
+      // No agent gives this kind, so it has only the wire form.
+      return parseWireEvidence(tee, utf8ToBytes(text))
   }
 }
 
@@ -79,6 +89,7 @@ export function recogniseEvidence(
   bytes: Uint8Array,
   certificates: readonly Uint8Array[] = [],
 ): KeptEvidence {
+  if (looksLikeNitroDocument(bytes)) return { tee: 'aws-snp-nitrotpm', parse: refuseLoneDocument }
   const text = parseUtf8(bytes) ?? ''
   if (!text.trimStart().startsWith('{')) {
     const isQuote = bytes.length !== REPORT_SIZE && bytes[TEE_TYPE.at] === TEE_TYPE.tdx
@@ -94,11 +105,15 @@ export function recogniseEvidence(
       const evidence = isOfAgent(members)
         ? parseAgentEvidence(tee, text)
         : parseWireEvidence(tee, bytes)
-      return evidence.tee === 'snp'
+      return evidence.tee === 'snp' || evidence.tee === 'aws-snp-nitrotpm'
         ? { ...evidence, certificates: [...evidence.certificates, ...certificates] }
         : evidence
     },
   }
+}
+
+function refuseLoneDocument(): never {
+  throw malformed('attestation_report', 'a NitroTPM document is evidence only with its SNP report')
 }
 
 /**

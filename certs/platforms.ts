@@ -1,8 +1,10 @@
 /**
- * The four platforms that give hardware evidence, and how each is called where. Whoever only reads a
+ * The platforms that give hardware evidence, and how each is called where. Whoever only reads a
  * configuration loads no parser with it.
  * @module
  */
+
+export const AWS_METHOD = 'aws-snp-nitrotpm'
 
 /** The attestation method under which operators take the evidence. */
 export const METHODS = {
@@ -10,6 +12,7 @@ export const METHODS = {
   tdx: 'eigenx-tdx',
   'az-snp-vtpm': 'az-snp-vtpm',
   'az-tdx-vtpm': 'az-tdx-vtpm',
+  [AWS_METHOD]: AWS_METHOD,
 } as const
 export type Platform = keyof typeof METHODS
 
@@ -20,6 +23,7 @@ export const PROCESSORS = {
   tdx: 'tdx',
   'az-snp-vtpm': 'snp',
   'az-tdx-vtpm': 'tdx',
+  [AWS_METHOD]: 'snp',
 } as const satisfies Record<Platform, Tee>
 
 /** As people know them. */
@@ -28,6 +32,7 @@ export const TEE_NAMES = {
   tdx: 'Intel TDX',
   'az-snp-vtpm': 'Azure vTPM on AMD SEV-SNP',
   'az-tdx-vtpm': 'Azure vTPM on Intel TDX',
+  [AWS_METHOD]: 'AWS NitroTPM with AMD SEV-SNP',
 } as const satisfies Record<Platform, string>
 
 /** The field in which a launch can name the initdata. */
@@ -36,6 +41,7 @@ export const ANCHORS = {
   tdx: 'MRCONFIGID',
   'az-snp-vtpm': 'PCR 8',
   'az-tdx-vtpm': 'PCR 8',
+  [AWS_METHOD]: 'PCR 8',
 } as const satisfies Record<Platform, string>
 
 const PLATFORMS = Object.keys(METHODS) as Platform[]
@@ -62,5 +68,5 @@ export const PLATFORMS_BY_TEE: ReadonlyMap<string, Platform> = new Map([
 export type Carrier = 'report' | 'vtpm'
 
 export function carrierOf(platform: Platform): Carrier {
-  return platform === 'snp' || platform === 'tdx' ? 'report' : 'vtpm'
+  return platform === 'az-snp-vtpm' || platform === 'az-tdx-vtpm' ? 'vtpm' : 'report'
 }

@@ -21,12 +21,17 @@ import {
 import { appraiseSnp, DEFAULT_SNP_POLICY, type SnpPolicy } from './amd/policy.ts'
 import { appraiseTcbFloor, type SnpTcbFloor } from './amd/tcb-floor.ts'
 import { verifySnp } from './amd/verify.ts'
+import { AWS_ANCHORS, type AwsTrustAnchors } from './aws/anchors.ts'
+import { type AwsPolicy, appraiseAws } from './aws/policy.ts'
+import { checkUserData, verifyNitroTpm } from './aws/verify.ts'
+import type { AwsEvidence } from './aws/wire.ts'
 import { checkAzureReportData } from './azure/binding.ts'
 import { type AzurePolicy, appraiseAzure, DEFAULT_AZURE_POLICY } from './azure/policy.ts'
 import type { AzureClaims, AzureGuest } from './azure/types.ts'
 import { verifyAzureSnp, verifyAzureTdx, verifyAzureTdxQuote } from './azure/verify.ts'
 import {
   type BoundInitdata,
+  bindAwsInitdata,
   bindAzureInitdata,
   bindInitdata,
   bindTdxInitdata,
@@ -55,9 +60,11 @@ export type EvidenceTrust = {
   anchors: SnpTrustAnchors
   revocation: SnpRevocation
   tdx: TdxTrust
+  /** @default the AWS Nitro root */
+  aws?: AwsTrustAnchors | undefined
 }
 
-/** The roots of AMD and Intel, and no revocation lists but those that come with evidence. */
+/** The roots of AMD, Intel and AWS, and no revocation lists but those that come with evidence. */
 export function trustVendors(sources: TdxSources = {}): EvidenceTrust {
   return {
     anchors: AMD_ANCHORS,
@@ -71,12 +78,19 @@ type HardwarePolicy = { snp: SnpPolicy; tdx: TdxPolicy }
 export type EvidencePolicy = HardwarePolicy & {
   /** Of Azure's confidential VMs: the hardware below the paravisor, and what its vTPM says. */
   azure: HardwarePolicy & { vm: AzurePolicy }
+  /**
+   * Guest images on AWS, by their NitroTPM PCRs. Listing one trusts AWS, and replaces
+   * `snp.measurements` for evidence with a NitroTPM document.
+   */
+  aws?: AwsPolicy
   crl: SnpCrlPolicy
   /** Absent where floors are nobody's concern. */
   tcbFloors?: readonly SnpTcbFloor[]
 }
 
 const DEFAULT_HARDWARE_POLICY = { snp: DEFAULT_SNP_POLICY, tdx: DEFAULT_TDX_POLICY }
+
+const NO_AWS_IMAGES: AwsPolicy = { images: [] }
 
 /** An operator's defaults, for those who only look. */
 export const DEFAULT_EVIDENCE_POLICY: EvidencePolicy = {
@@ -100,7 +114,8 @@ export type PodVmClaims = Omit<AzureGuest, 'hardware'> & {
 /**
  * @param nowSeconds - Unix seconds at which certificates, lists and collateral must be valid.
  * @throws EVIDENCE_INVALID, EVIDENCE_MALFORMED, INPUT_TOO_LARGE, COLLATERAL_UNAVAILABLE;
- *   EVIDENCE_NOT_ALLOWED where the policy demands a current revocation list and there is none
+ *   EVIDENCE_NOT_ALLOWED where the policy demands a current revocation list and there is none;
+ *   REPORT_DATA_MISMATCH for a NitroTPM document of another report
  */
 export function verifyEvidence(
   evidence: Evidence,
@@ -126,6 +141,11 @@ export function verifyEvidence(
     }
     case 'az-tdx-vtpm':
       return verifyAzureTdx(evidence, tdx.anchors, nowSeconds, trace, tdx.sources).claims
+    case 'aws-snp-nitrotpm': {
+      const { claims } = verifySnp(evidence, anchors, nowSeconds, trace)
+      demandNotRevoked(claims, evidence.crls ?? [], revocation, nowSeconds, trace)
+      return addNitroTpm(claims, evidence, trust.aws, nowSeconds, trace)
+    }
   }
 }
 
@@ -136,7 +156,7 @@ export function verifyEvidence(
  */
 export function verifyInPod(
   evidence: Evidence,
-  anchors: { snp: SnpTrustAnchors; tdx: TdxTrustAnchors },
+  anchors: { snp: SnpTrustAnchors; tdx: TdxTrustAnchors; aws?: AwsTrustAnchors },
   nowSeconds: number,
 ): PodClaims {
   switch (evidence.tee) {
@@ -149,6 +169,10 @@ export function verifyInPod(
     case 'az-tdx-vtpm': {
       const { hardware, ...vm } = verifyAzureTdxQuote(evidence, anchors.tdx, nowSeconds)
       return { tee: evidence.tee, ...vm, hardware: tdClaims(hardware) }
+    }
+    case 'aws-snp-nitrotpm': {
+      const { claims } = verifySnp(evidence, anchors.snp, nowSeconds)
+      return addNitroTpm(claims, evidence, anchors.aws, nowSeconds, [])
     }
   }
 }
@@ -168,12 +192,17 @@ export function appraiseEvidence(
   const hardware = isVm ? claims.hardware : claims
   const rules = isVm ? policy.azure : policy
   if (hardware.tee === 'snp') {
-    appraiseSnp(hardware, rules.snp, trace)
+    const { nitroTpm, signer } = hardware
+    const { aws = NO_AWS_IMAGES } = policy
+    // Without listed images, attaching a document must not get a guest past the measurements.
+    const isListedByPcrs = nitroTpm !== undefined && aws.images.length > 0
+    appraiseSnp(hardware, isListedByPcrs ? { ...rules.snp, measurements: [] } : rules.snp, trace)
     const { tcbFloors } = policy
     if (tcbFloors !== undefined) {
       const floor = appraiseTcbFloor(hardware, tcbFloors, nowSeconds, trace)
       if (floor.status === 'grace') onGrace()
     }
+    if (nitroTpm !== undefined) appraiseAws({ signer, nitroTpm }, aws, trace)
   } else if (isEvaluated(hardware)) {
     const { status } = hardware.tcb
     appraiseTdx(hardware, rules.tdx, nowSeconds, trace)
@@ -188,10 +217,12 @@ export function appraiseEvidence(
 export function bindEvidence(
   claims: Claims | AzureClaims | PodClaims,
   initdata: NamedInitdata,
-  policy: Pick<EvidencePolicy, 'snp' | 'tdx' | 'azure'>,
+  policy: Pick<EvidencePolicy, 'snp' | 'tdx' | 'azure' | 'aws'>,
   trace: Check[] = [],
 ): BoundInitdata {
   if ('hardware' in claims) return bindAzureInitdata(claims, initdata, policy.azure.vm, trace)
+  if (claims.tee === 'snp' && claims.nitroTpm !== undefined)
+    return bindAwsInitdata(claims.nitroTpm, initdata, policy.aws ?? NO_AWS_IMAGES, trace)
   return claims.tee === 'snp'
     ? bindInitdata(claims, initdata, policy.snp.measurements, trace)
     : bindTdxInitdata(claims, initdata, policy.tdx.measurements, trace)
@@ -210,6 +241,23 @@ export function compareReportData(
 ): void {
   if ('hardware' in claims) checkAzureReportData(claims, expected, version, trace)
   else checkReportData(claims.reportData, expected, version, trace)
+}
+
+/** The kind of evidence that gave these claims. */
+export function platformOfClaims(claims: Claims | AzureClaims | PodClaims): Evidence['tee'] {
+  return claims.tee === 'snp' && claims.nitroTpm !== undefined ? 'aws-snp-nitrotpm' : claims.tee
+}
+
+function addNitroTpm(
+  claims: SnpClaims,
+  evidence: AwsEvidence,
+  anchors: AwsTrustAnchors | undefined,
+  nowSeconds: number,
+  trace: Check[],
+): SnpClaims {
+  const nitroTpm = verifyNitroTpm(evidence.nitroTpm, anchors ?? AWS_ANCHORS, nowSeconds, trace)
+  checkUserData(nitroTpm, evidence.report, trace)
+  return { ...claims, nitroTpm }
 }
 
 const isEvaluated = (td: TdClaims | TdxClaims): td is TdxClaims => 'tcb' in td

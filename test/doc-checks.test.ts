@@ -3,10 +3,11 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { appraiseSnp, DEFAULT_SNP_POLICY, SNP_RULES } from '../certs/amd/policy.ts'
 import { verifySnp } from '../certs/amd/verify.ts'
+import { AWS_RULES } from '../certs/aws/policy.ts'
 import { AZURE_RULES, appraiseAzure, DEFAULT_AZURE_POLICY } from '../certs/azure/policy.ts'
 import { verifyAzureSnp, verifyAzureTdx } from '../certs/azure/verify.ts'
 import { bindAzureInitdata, bindInitdata, bindTdxInitdata } from '../certs/binding/launch.ts'
-import rules from '../certs/evidence/rules.json' with { type: 'json' }
+import { RULES as CHECKS } from '../certs/evidence/rules.ts'
 import type { Check } from '../certs/evidence/types.ts'
 import { appraiseTdx, DEFAULT_TDX_POLICY, TDX_RULES } from '../certs/intel/policy.ts'
 import { verifyTdx } from '../certs/intel/verify.ts'
@@ -16,8 +17,8 @@ import { issueTdx, tdxAuthority } from './certs/intel/kit.ts'
 import { authorityOf, NOW } from './kit/snp-authority.ts'
 
 const RULES = [
-  ...[...SNP_RULES, ...TDX_RULES, ...AZURE_RULES].map(({ name }) => name),
-  ...Object.keys(rules).filter((name) => !name.startsWith('*')),
+  ...[...SNP_RULES, ...TDX_RULES, ...AZURE_RULES, ...AWS_RULES].map(({ name }) => name),
+  ...Object.keys(CHECKS).filter((name) => !name.startsWith('*')),
 ]
 const ROOT = new URL('../', import.meta.url)
 const tables = readFileSync(new URL('docs/reference/checks.md', ROOT), 'utf8')

@@ -12,6 +12,8 @@ import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { parseSnpReport } from '../amd/report.ts'
 import { encodeWireSnpEvidence } from '../amd/wire.ts'
+import { parseNitroDocument } from '../aws/document.ts'
+import { encodeWireAwsEvidence } from '../aws/wire.ts'
 import { parseTpmQuote } from '../azure/tpm-quote.ts'
 import { INITDATA_PCR } from '../binding/anchor.ts'
 import { parseTdxQuote } from '../intel/quote.ts'
@@ -24,9 +26,8 @@ import {
 import { ANCHORS, type Platform, TEE_NAMES } from '../platforms.ts'
 
 /** Of Azure's VMs with the agent's answer, which operators take as it is. */
-export type Evidence =
-  | Extract<KnownEvidence, { tee: 'snp' | 'tdx' }>
-  | (Exclude<KnownEvidence, { tee: 'snp' | 'tdx' }> & { json: string })
+export type Evidence = Exclude<KnownEvidence, AzureEvidence> | (AzureEvidence & { json: string })
+type AzureEvidence = Extract<KnownEvidence, { tee: 'az-snp-vtpm' | 'az-tdx-vtpm' }>
 
 export type SignedFields = {
   /**
@@ -34,7 +35,7 @@ export type SignedFields = {
    * it.
    */
   reportData: Uint8Array
-  /** What was said at launch: by the host, on Azure by the agent. */
+  /** What was said at launch: by the host, on Azure and AWS by the guest. */
   anchor: { field: (typeof ANCHORS)[Platform]; value: Uint8Array }
 }
 
@@ -69,6 +70,11 @@ export function readSignedFields(evidence: Evidence): SignedFields {
     const { reportData, mrConfigId } = parseTdxQuote(evidence.quote).report
     return { reportData, anchor: { field: ANCHORS.tdx, value: mrConfigId } }
   }
+  if (evidence.tee === 'aws-snp-nitrotpm') {
+    const value = parseNitroDocument(evidence.nitroTpm).pcrs?.[INITDATA_PCR] ?? new Uint8Array()
+    const { reportData } = parseSnpReport(evidence.report)
+    return { reportData, anchor: { field: ANCHORS[evidence.tee], value } }
+  }
   const { message, pcrs } = evidence.quote
   const value = pcrs[INITDATA_PCR] ?? new Uint8Array()
   return {
@@ -80,6 +86,7 @@ export function readSignedFields(evidence: Evidence): SignedFields {
 /** As the method of the evidence wants it. */
 export function encodeEvidence(evidence: Evidence): Uint8Array {
   if (evidence.tee === 'snp') return encodeWireSnpEvidence(evidence)
+  if (evidence.tee === 'aws-snp-nitrotpm') return encodeWireAwsEvidence(evidence)
   return evidence.tee === 'tdx' ? encodeWireTdxEvidence(evidence) : utf8ToBytes(evidence.json)
 }
 

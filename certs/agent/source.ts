@@ -4,6 +4,8 @@
  */
 import { existsSync } from 'node:fs'
 import { requestDirect } from '../../sdk/client/node-http.ts'
+import { AWS_METHOD } from '../platforms.ts'
+import { createNitroTpm, withNitroTpm } from './nitro-tpm.ts'
 import { createAaClient, type EvidenceSource } from './rest.ts'
 import { AGENT_SOCKET, createTtrpcSource } from './socket.ts'
 import { createTsmFolder, TSM_FOLDER } from './tsm-folder.ts'
@@ -13,6 +15,8 @@ type SourceChoice = {
   source: 'agent' | 'configfs-tsm'
   /** Of the Attestation Agent: `http://` or `unix://`; `undefined`: where it usually is. */
   aaUrl: string | undefined
+  /** `aws-snp-nitrotpm` adds a NitroTPM document to each report. */
+  method?: string
 }
 
 const UNIX = 'unix://'
@@ -23,6 +27,11 @@ export const sourceOf = (name: string): EvidenceSource =>
   createEvidenceSource({ source: name === 'configfs-tsm' ? name : 'agent', aaUrl: name })
 
 export function createEvidenceSource(choice: SourceChoice): EvidenceSource {
+  const source = createReportSource(choice)
+  return choice.method === AWS_METHOD ? withNitroTpm(source, createNitroTpm()) : source
+}
+
+function createReportSource(choice: SourceChoice): EvidenceSource {
   if (choice.source === 'configfs-tsm') return createTsmSource(createTsmFolder())
   const url = agentUrl(choice)
   return url.startsWith(UNIX)
@@ -32,9 +41,11 @@ export function createEvidenceSource(choice: SourceChoice): EvidenceSource {
 
 /** For people. */
 export function describeSource(choice: SourceChoice, exists = existsSync): string {
-  return choice.source === 'configfs-tsm'
-    ? `the guest’s kernel, ${TSM_FOLDER}`
-    : `the Attestation Agent, ${agentUrl(choice, exists)}`
+  const source =
+    choice.source === 'configfs-tsm'
+      ? `the guest’s kernel, ${TSM_FOLDER}`
+      : `the Attestation Agent, ${agentUrl(choice, exists)}`
+  return choice.method === AWS_METHOD ? `${source}, and nitro-tpm-attest` : source
 }
 
 /**

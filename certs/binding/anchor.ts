@@ -4,7 +4,7 @@
  * @module
  */
 
-/** The register of Azure's vTPM that the Attestation Agent extends with the digest. */
+/** The PCR that a guest on Azure or AWS extends with the digest. */
 export const INITDATA_PCR = 8
 
 /** As HOST_DATA and MRCONFIGID hold a digest: cut, or padded with zeros behind. */

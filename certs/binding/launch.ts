@@ -3,7 +3,7 @@
  *
  * Source: Confidential Containers initdata specification. The host puts the digest of the initdata
  * document, by its declared algorithm, into HOST_DATA (SNP, 32 bytes) or MRCONFIGID (TDX, 48
- * bytes), cut or padded with zeros. On Azure the guest itself extends register 8 of the vTPM with
+ * bytes), cut or padded with zeros. On Azure and AWS the guest itself extends PCR 8 with
  * it. A launch that left the field zero anchored nothing; then the guest itself vouches for its
  * initdata through REPORT_DATA.
  *
@@ -19,12 +19,14 @@ import { bytesToHex, equalBytes, isZero } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import type { InitdataBinding } from '../../sdk/wire/secrets.ts'
 import type { AllowedMeasurement } from '../amd/policy.ts'
+import { awsInitdataRegister } from '../aws/binding.ts'
+import { type AwsPolicy, findAwsImage } from '../aws/policy.ts'
 import { azureInitdataRegister } from '../azure/binding.ts'
 import { type AzurePolicy, findAzureImage, isKnownParavisor, registersOf } from '../azure/policy.ts'
 import type { AzureGuest } from '../azure/types.ts'
 import { type CheckLog, createCheckLog, type Inputs, type RuleName } from '../evidence/checks.ts'
 import { strongest } from '../evidence/images.ts'
-import type { Check, SnpClaims, TdxClaims } from '../evidence/types.ts'
+import type { Check, NitroTpmClaims, SnpClaims, TdxClaims } from '../evidence/types.ts'
 import { type AllowedTdxMeasurement, findMeasurement } from '../intel/policy.ts'
 import { fitDigest, INITDATA_PCR } from './anchor.ts'
 
@@ -142,6 +144,37 @@ export function bindAzureInitdata(
 }
 
 /**
+ * A zero PCR 8 is refused: on AWS nothing else anchors the initdata.
+ * @throws as `bindInitdata`
+ */
+export function bindAwsInitdata(
+  { pcrs }: Pick<NitroTpmClaims, 'pcrs'>,
+  { algorithm, digest }: NamedInitdata,
+  { images }: AwsPolicy,
+  trace: Check[] = [],
+): BoundInitdata {
+  const register = pcrs[INITDATA_PCR] ?? new Uint8Array()
+  const listed = findAwsImage(pcrs, images)
+  return bind(
+    {
+      rule: 'initdata.nitrotpm-pcr8',
+      binding: 'pcr8',
+      value: register,
+      expected: awsInitdataRegister(digest),
+      isRequired: true,
+      inputs: { pcr8: register },
+      refusal: isZero(register)
+        ? 'PCR 8 of the NitroTPM is zero: the guest did not measure its initdata'
+        : 'PCR 8 of the NitroTPM was extended with other initdata, or more than once',
+      hint: 'Boot an image built with `image add-helper --nitro-tpm-attest`, and send the initdata that it was started with, unchanged.',
+    },
+    { enforces: listed?.enforcesInitdata === true, binds: false, inputs: isListed(listed) },
+    algorithm,
+    trace,
+  )
+}
+
+/**
  * Of a peer pod whose host gave no initdata: it makes a document of its own, without a policy
  * (cloud-api-adaptor since v0.16).
  */
@@ -153,6 +186,8 @@ type Anchor = {
   binding: Exclude<InitdataBinding, 'report_data'>
   value: Uint8Array
   expected: Uint8Array
+  /** Zero is a mismatch too. */
+  isRequired?: boolean
   inputs: Inputs
   refusal: string
   hint?: string
@@ -165,7 +200,7 @@ function bind(anchor: Anchor, image: Image, algorithm: string, trace: Check[]): 
   const log: CheckLog = createCheckLog(trace)
   const { value, expected, binding, refusal } = anchor
   const { hint = 'Send the document that the guest was started with, unchanged.' } = anchor
-  const anchored = !isZero(value)
+  const anchored = anchor.isRequired === true || !isZero(value)
   const inputs = { ...anchor.inputs, expected, algorithm }
   if (!anchored) log.skip(anchor.rule, inputs)
   else

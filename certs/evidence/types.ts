@@ -81,6 +81,19 @@ export type SnpFacts = {
   currentMitigations?: bigint
 }
 
+/** What the Nitro hypervisor signed about an EC2 instance. */
+export type NitroTpmClaims = {
+  /** `i-0123456789abcdef0`. */
+  instanceId: string
+  /** Unix milliseconds. */
+  timestamp: number
+  /** SHA-384 bank: 24 registers of 48 bytes. */
+  pcrs: readonly Uint8Array[]
+  userData: Uint8Array | undefined
+  nonce: Uint8Array | undefined
+  publicKey: Uint8Array | undefined
+}
+
 /** Facts read from verified, signed bytes only. */
 export type SnpClaims = SnpFacts & {
   tee: 'snp'
@@ -103,6 +116,8 @@ export type SnpClaims = SnpFacts & {
     issuerSerial: string
   }
   advisories: readonly Advisory[]
+  /** With the method `aws-snp-nitrotpm`: the verified document that names this report. */
+  nitroTpm?: NitroTpmClaims
 }
 
 /**

@@ -125,6 +125,7 @@ export async function evidenceDeps(file: string, nowSeconds: number): Promise<Ev
     findVcek: createVcekService({ ...input, config: () => offline, anchors: anchors.snp }).find,
     settings: settingsAt(decisionSettings(config), nowSeconds),
     anchors: anchors.snp,
+    aws: anchors.aws,
     revocation: snp.deps,
     ...(tdx === undefined ? {} : { tdx: tdx.deps }),
   }

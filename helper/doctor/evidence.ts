@@ -11,17 +11,20 @@
 import { AMD_ANCHORS, type SnpTrustAnchors } from '../../certs/amd/anchors.ts'
 import { missingVceks, type VcekId, vcekUrl } from '../../certs/amd/vcek.ts'
 import { describeTcb, readUnverifiedClaims } from '../../certs/amd/verify.ts'
+import type { AwsTrustAnchors } from '../../certs/aws/anchors.ts'
+import { LISTED_PCRS } from '../../certs/aws/policy.ts'
 import { INITDATA_PCR } from '../../certs/binding/anchor.ts'
 import type { SnpClaims } from '../../certs/evidence/types.ts'
 import { INTEL_ANCHORS, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
 import type { Evidence } from '../../certs/kinds.ts'
-import { ANCHORS } from '../../certs/platforms.ts'
+import { ANCHORS, AWS_METHOD } from '../../certs/platforms.ts'
 import {
   appraiseEvidence,
   bindEvidence,
   DEFAULT_EVIDENCE_POLICY,
   type PodClaims,
   type PodVmClaims,
+  platformOfClaims,
   type TdClaims,
   verifyInPod,
 } from '../../certs/verify.ts'
@@ -30,7 +33,7 @@ import { bytesToHex, isZero } from '../../sdk/bytes.ts'
 import { type DoctorFinding, examine, failureOf } from './finding.ts'
 
 /** Whose signatures are believed. */
-export type Authorities = { snp: SnpTrustAnchors; tdx: TdxTrustAnchors }
+export type Authorities = { snp: SnpTrustAnchors; tdx: TdxTrustAnchors; aws?: AwsTrustAnchors }
 
 const VENDORS: Authorities = { snp: AMD_ANCHORS, tdx: INTEL_ANCHORS }
 /**
@@ -60,11 +63,11 @@ export function judgeEvidence(
     ...('hardware' in claims ? describeVm(claims) : describeGuest(claims, missing)),
     examine('appraisal', () => {
       appraiseEvidence(claims, DEFAULT_EVIDENCE_POLICY, nowSeconds)
-      return { state: 'ok', text: APPRAISED[claims.tee] }
+      return { state: 'ok', text: APPRAISED[platformOfClaims(claims)] }
     }),
     examine('binding', () => {
       const { binding } = bindEvidence(claims, initdata, DEFAULT_EVIDENCE_POLICY)
-      return describeBinding(claims.tee, binding !== 'report_data')
+      return describeBinding(platformOfClaims(claims), binding !== 'report_data')
     }),
   ]
 }
@@ -76,6 +79,7 @@ const APPRAISED: Readonly<Record<Evidence['tee'], string>> = {
   tdx: 'the TD passes an operator’s default policy (no debugging, no migration, no service TD)',
   'az-snp-vtpm': VM_APPRAISED,
   'az-tdx-vtpm': VM_APPRAISED,
+  [AWS_METHOD]: 'passes an operator’s default platform policy (no debugging, VMPL 0, a VLEK)',
 }
 
 function describeGuest(claims: SnpClaims | TdClaims, missing?: VcekId): DoctorFinding[] {
@@ -86,12 +90,35 @@ function describeGuest(claims: SnpClaims | TdClaims, missing?: VcekId): DoctorFi
   }
   if (claims.tee === 'snp') {
     const text = `genuine ${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
-    return [{ subject: 'evidence', state: 'ok', text }, ...describeLimits(claims)]
+    return [
+      { subject: 'evidence', state: 'ok', text },
+      ...describeLimits(claims),
+      ...describeNitroTpm(claims),
+    ]
   }
   const { quoteVersion, tdVersion, mrTd, rtmrs } = claims
   const registers = rtmrs.map((value, index) => `RTMR${index} ${bytesToHex(value)}`)
   const text = `genuine Intel TDX (quote version ${quoteVersion}, TD ${tdVersion}), MRTD ${bytesToHex(mrTd)}, ${registers.join(', ')}`
   return [{ subject: 'evidence', state: 'ok', text }, ...describeLimits(claims)]
+}
+
+function describeNitroTpm({ nitroTpm, cspId }: SnpClaims): DoctorFinding[] {
+  if (nitroTpm === undefined) {
+    if (!cspId?.endsWith('.amazonaws.com')) return []
+    const text = 'not used: on AWS the SNP report measures only firmware, not the guest image'
+    const hint = `To prove the image, set attestation.method = "${AWS_METHOD}" (docs/how-to/serve-aws.md).`
+    return [{ subject: 'nitrotpm', state: 'warn', text, hint }]
+  }
+  const { instanceId, pcrs } = nitroTpm
+  const values = LISTED_PCRS.map((at) => `PCR${at} ${bytesToHex(pcrs[at] ?? new Uint8Array())}`)
+  return [
+    {
+      subject: 'nitrotpm',
+      state: 'ok',
+      text: `genuine document of instance ${instanceId}: ${values.join(', ')}`,
+      hint: 'Operators must list this image (attestation.aws.images).',
+    },
+  ]
 }
 
 /** The vTPM speaks for the guest, and the hardware for the paravisor that keeps the vTPM. */
@@ -143,6 +170,12 @@ function describeBinding(
   tee: Evidence['tee'],
   isAnchored: boolean,
 ): Omit<DoctorFinding, 'subject'> {
+  if (tee === AWS_METHOD)
+    return {
+      state: 'ok',
+      text: 'PCR 8 of the NitroTPM was extended once, with the digest of this initdata',
+      hint: `Operators grant on it where they list the image with enforces_initdata, and the release names ${AWS_METHOD} in EIGENX_TEE_METHODS.`,
+    }
   const field = ANCHORS[tee]
   if (field === 'PCR 8')
     return isAnchored

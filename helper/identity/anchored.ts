@@ -4,8 +4,8 @@
  *
  * The host can put another initdata document into the guest than the one that it launched the guest
  * with. That document would name other operators. So the helper refuses to go on where HOST_DATA
- * (on TDX MRCONFIGID, on Azure register 8 of the vTPM) holds the digest of another document. On AWS
- * the field is zero: there the document is as trustworthy as the guest image that provides it.
+ * (MRCONFIGID on TDX, PCR 8 on Azure and with a NitroTPM) holds another digest. With `eigenx-snp` on
+ * AWS the field is zero, and the document is only as trustworthy as the guest image.
  * @module
  */
 
@@ -13,8 +13,10 @@ import { existsSync } from 'node:fs'
 import { readSignedFields, type SignedFields } from '../../certs/agent/evidence.ts'
 import type { EvidenceSource } from '../../certs/agent/rest.ts'
 import { AGENT_SOCKET } from '../../certs/agent/socket.ts'
+import { awsInitdataRegister } from '../../certs/aws/binding.ts'
 import { azureInitdataRegister } from '../../certs/azure/binding.ts'
 import { fitDigest } from '../../certs/binding/anchor.ts'
+import { AWS_METHOD, type Platform } from '../../certs/platforms.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { equalBytes, isZero } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
@@ -50,7 +52,17 @@ export function anchoredEvidence(
     collect: async (reportData, carrier) => {
       const evidence = await source.collect(reportData, carrier)
       const { anchor } = readSignedFields(evidence)
-      if (!isZero(anchor.value) && !isAnchorOf(anchor, initdata.digest))
+      const isAnchored = !isZero(anchor.value)
+      if (!isAnchored && evidence.tee === AWS_METHOD)
+        throw new EigenxError(
+          'INITDATA_MISMATCH',
+          'PCR 8 of the NitroTPM is zero: this guest did not measure its initdata',
+          { anchor: 'pcr8' },
+          {
+            hint: 'Build the guest image with `eigenx-tee image add-helper --nitro-tpm-attest FILE`.',
+          },
+        )
+      if (isAnchored && !equalBytes(anchor.value, anchorOf(evidence.tee, anchor, initdata.digest)))
         throw new EigenxError(
           'INITDATA_MISMATCH',
           'this machine was launched with another initdata document than the one at hand',
@@ -62,8 +74,11 @@ export function anchoredEvidence(
   }
 }
 
-function isAnchorOf({ field, value }: SignedFields['anchor'], digest: Uint8Array): boolean {
-  const expected =
-    field === 'PCR 8' ? azureInitdataRegister(digest) : fitDigest(digest, value.length)
-  return equalBytes(value, expected)
+function anchorOf(
+  platform: Platform,
+  { field, value }: SignedFields['anchor'],
+  digest: Uint8Array,
+): Uint8Array {
+  if (platform === AWS_METHOD) return awsInitdataRegister(digest)
+  return field === 'PCR 8' ? azureInitdataRegister(digest) : fitDigest(digest, value.length)
 }

@@ -52,6 +52,8 @@ const LEVELS = [TCB.bootloader, TCB.tee, TCB.snp, 0, 0, 0, 0, TCB.microcode]
 
 /** AMD 56860, POLICY: bit 19 permits debugging, which lets the host read guest memory. */
 const DEBUG = 1 << 19
+/** AMD 56860, KEY_INFO: SIGNING_KEY is bits 2 to 4. */
+const SIGNED_BY_VLEK = 1 << 2
 
 /**
  * One key is behind all three authorities of every devnet, since making one takes seconds. The whole
@@ -95,8 +97,16 @@ export type Amd = Processor & {
   vceks: ReadonlyMap<string, Uint8Array>
 }
 
-/** @param now - Unix seconds; certificates begin a day earlier. */
-export async function createAmd(now: number, source: VcekSource = 'evidence'): Promise<Amd> {
+/**
+ * @param now - Unix seconds; certificates begin a day earlier.
+ * @param cspId - Of a cloud that signs with a VLEK and masks the chip ID, as AWS does.
+ */
+export async function createAmd(
+  now: number,
+  source: VcekSource = 'evidence',
+  cspId?: string,
+): Promise<Amd> {
+  const kind = cspId === undefined ? 'VCEK' : 'VLEK'
   const [authority, chip] = await Promise.all([readAuthority(), deriveChipKey()])
   const certify = (
     subject: string,
@@ -121,26 +131,29 @@ export async function createAmd(now: number, source: VcekSource = 'evidence'): P
       new BasicConstraintsExtension(true, pathLength, true),
       new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
     ])
-  const [ark, ask, asvk, vcek] = await Promise.all([
+  const [ark, ask, asvk, leaf] = await Promise.all([
     certifyAuthority('ARK-Milan', '010000'),
     certifyAuthority('SEV-Milan', '010001', 0),
     certifyAuthority('SEV-VLEK-Milan', '010101', 0),
     // AMD's leaves have the serial 0, which the generator does not write.
-    certify('SEV-VCEK', 'SEV-Milan', '01', chip.publicKey, [
+    certify(`SEV-${kind}`, kind === 'VCEK' ? 'SEV-Milan' : 'SEV-VLEK-Milan', '01', chip.publicKey, [
       amdExtension('1', new Integer({ value: 0 }).toBER()),
       amdExtension('2', new IA5String({ value: 'Milan-B0' }).toBER()),
       ...LEVELS.map((value, i) => amdExtension(`3.${i + 1}`, new Integer({ value }).toBER())),
-      amdExtension('4', Uint8Array.from(healthy.chip_id)),
+      cspId === undefined
+        ? amdExtension('4', Uint8Array.from(healthy.chip_id))
+        : amdExtension('5', new IA5String({ value: cspId }).toBER()),
     ]),
   ])
   const hwid = bytesToHex(Uint8Array.from(healthy.chip_id))
   const levels = `blSPL=${TCB.bootloader}&teeSPL=${TCB.tee}&snpSPL=${TCB.snp}&ucodeSPL=${TCB.microcode}`
   return {
-    vceks: new Map([[`/vcek/v1/Milan/${hwid}?${levels}`, vcek]]),
+    vceks: new Map(kind === 'VCEK' ? [[`/vcek/v1/Milan/${hwid}?${levels}`, leaf]] : []),
     anchors: new Map([['Milan', [{ ark, ask, asvk }]]]),
     attest: ({ digest, debug }, reportData) => {
       const report = {
         ...healthy,
+        ...(kind === 'VLEK' && { key_info: SIGNED_BY_VLEK, chip_id: repeat(0, 64) }),
         policy: debug ? healthy.policy | DEBUG : healthy.policy,
         report_data: [...reportData],
         host_data: [...fitDigest(digest, 32)],
@@ -148,7 +161,7 @@ export async function createAmd(now: number, source: VcekSource = 'evidence'): P
       const answer = (signature: ReportSignature) =>
         JSON.stringify({
           attestation_report: { ...report, signature },
-          cert_chain: source === 'kds' ? null : [{ cert_type: 'VCEK', data: [...vcek] }],
+          cert_chain: source === 'kds' ? null : [{ cert_type: kind, data: [...leaf] }],
         })
       // The agent names the report's fields; the firmware signs the bytes that they stand for.
       const unsigned = answer({ r: repeat(0, SIGNATURE_HALF), s: repeat(0, SIGNATURE_HALF) })

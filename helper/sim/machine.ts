@@ -3,17 +3,19 @@
  * the helper inside the pod as a process of its own.
  *
  * As on bare metal, the firmware puts the initdata's digest into HOST_DATA (on TDX: MRCONFIGID)
- * when the host launches a pod, before any guest code runs. On AWS the host cannot set that field.
- * It stays zero there: `anchored: false`.
+ * when the host launches a pod, before any guest code runs. With `anchored: false` that field stays zero. On
+ * AWS it always does, and the guest extends PCR 8 of its NitroTPM instead.
  * @module
  */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { NITRO_TPM_VARIABLE } from '../../certs/agent/nitro-tpm.ts'
 import { encodeInitdata } from '../../policy/initdata/parse.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { type AttestationAgent, startAttestationAgent } from './aa.ts'
 import type { Launch } from './certificates.ts'
 import type { Cleanup } from './cleanup.ts'
+import { startNitroTpm } from './nitro-tpm.ts'
 import { type Program, startProgram } from './program.ts'
 import type { Vendor } from './vendor.ts'
 
@@ -43,6 +45,8 @@ export type Pod = {
 
 export type Machine = {
   agent: AttestationAgent
+  /** On AWS, the stand-in for `nitro-tpm-attest`. */
+  nitroTpmProgram?: string | undefined
   /** Starts the helper of a pod; it answers once the socket is there. One pod at a time. */
   boot: (options: LaunchOptions) => Promise<Pod>
 }
@@ -59,30 +63,42 @@ export type MachineInput = {
 export async function startMachine(input: MachineInput): Promise<Machine> {
   const { vendor } = input
   let launch: Launch | undefined
+  const launched = (): Launch => {
+    if (launch === undefined) throw new Error('no pod was launched')
+    return launch
+  }
   const agent = await startAttestationAgent({
     tee: vendor.tee,
     port: input.port,
-    getEvidence: async (reportData) => {
-      if (launch === undefined) throw new Error('no pod was launched')
-      return vendor.attest(launch, reportData)
-    },
+    getEvidence: async (reportData) => vendor.attest(launched(), reportData),
   })
   input.cleanup.add(agent.stop)
+  const { nitroTpm } = vendor
+  const tpm =
+    nitroTpm && (await startNitroTpm(input.folder, (userData) => nitroTpm(launched(), userData)))
+  if (tpm !== undefined) input.cleanup.add(tpm.stop)
+  const env = tpm === undefined ? {} : { [NITRO_TPM_VARIABLE]: tpm.program }
   let booted = 0
   return {
     agent,
+    nitroTpmProgram: tpm?.program,
     boot: async (options) => {
       booted++
       const { launchedWith = options.initdata, anchored = true, debug = false } = options
       launch = { debug, digest: anchored ? launchedWith.digest : new Uint8Array() }
-      const pod = await startPod(input, options, join(input.folder, `pod-${booted}`))
+      const pod = await startPod(input, options, join(input.folder, `pod-${booted}`), env)
       input.cleanup.add(pod.stop)
       return pod
     },
   }
 }
 
-async function startPod(input: MachineInput, options: LaunchOptions, folder: string): Promise<Pod> {
+async function startPod(
+  input: MachineInput,
+  options: LaunchOptions,
+  folder: string,
+  env: Readonly<Record<string, string>>,
+): Promise<Pod> {
   await mkdir(folder, { recursive: true, mode: 0o700 })
   const initdataPath = join(folder, 'initdata')
   // As the annotation carries it, and as it lies in /run/peerpod/initdata.
@@ -97,6 +113,7 @@ async function startPod(input: MachineInput, options: LaunchOptions, folder: str
       ...['--initdata', initdataPath, '--socket', socketPath],
     ],
     cwd: folder,
+    env,
   })
   const stop = () => helper.stop()
   try {

@@ -10,16 +10,24 @@ import { join } from 'node:path'
 import { encodeSnpRoots } from '../../certs/amd/anchors.ts'
 import { encodeTdxRoots } from '../../certs/intel/anchors.ts'
 import { encodeTdxCollateral } from '../../certs/intel/collateral-bundle.ts'
-import { METHODS, TEE_NAMES, type Tee } from '../../certs/platforms.ts'
+import { AWS_METHOD, METHODS, TEE_NAMES, type Tee } from '../../certs/platforms.ts'
+import { encodeCertificatePem } from '../../certs/x509/pem.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { type Amd, createAmd, SIMULATED_MEASUREMENT, type VcekSource } from './amd.ts'
+import { bootPcrs, createNitro, SIMULATED_CSP_ID, SIMULATED_PCR4 } from './aws.ts'
 import { SIM_BOOT_RTMRS } from './boot-log.ts'
-import type { Processor } from './certificates.ts'
+import type { Launch, Processor } from './certificates.ts'
 import { createIntel, SIM_MRTD, SIM_PCK } from './intel.ts'
 import type { ConfigOverrides } from './operators.ts'
 
+/** `aws` is SEV-SNP on EC2, with a NitroTPM. */
+export type SimulatedTee = Tee | 'aws'
+
 export type Vendor = Processor & {
   tee: Tee
+  /** The method that eigenx.toml and the release must name, where `auto` does not find it. */
+  method?: typeof AWS_METHOD
+  nitroTpm?: (launch: Launch, userData: Uint8Array, instanceId?: string) => Promise<Uint8Array>
   vceks?: Amd['vceks']
   /** For people. */
   processor: string
@@ -30,8 +38,9 @@ export type Vendor = Processor & {
   equip: (folder: string) => Promise<ConfigOverrides>
 }
 
-export function createVendor(tee: Tee, vcek?: VcekSource): Promise<Vendor> {
+export function createVendor(tee: SimulatedTee, vcek?: VcekSource): Promise<Vendor> {
   const now = Math.floor(Date.now() / 1000)
+  if (tee === 'aws') return awsVendor(now)
   return tee === 'snp' ? amdVendor(now, vcek) : intelVendor(now)
 }
 
@@ -51,6 +60,34 @@ async function amdVendor(now: number, vcek?: VcekSource): Promise<Vendor> {
           measurements: [{ value: SIMULATED_MEASUREMENT, enforces_initdata: true }],
         },
         development: { snp_roots_file: roots },
+      }
+    },
+  }
+}
+
+async function awsVendor(now: number): Promise<Vendor> {
+  const [amd, nitro] = await Promise.all([
+    createAmd(now, 'evidence', SIMULATED_CSP_ID),
+    createNitro(now),
+  ])
+  return {
+    tee: 'snp',
+    method: AWS_METHOD,
+    processor: `${TEE_NAMES[AWS_METHOD]}, Milan`,
+    // EC2 leaves HOST_DATA zero.
+    attest: (launch, reportData) => amd.attest({ ...launch, digest: new Uint8Array() }, reportData),
+    nitroTpm: ({ digest }, userData, instanceId) =>
+      nitro.attest({ pcrs: bootPcrs(digest), userData, ...(instanceId && { instanceId }) }),
+    equip: async (folder) => {
+      const [snpRoots, awsRoots] = [join(folder, 'snp-roots.json'), join(folder, 'aws-roots.pem')]
+      await writeFile(snpRoots, encodeSnpRoots(amd.anchors))
+      await writeFile(awsRoots, nitro.anchors.roots.map(encodeCertificatePem).join(''))
+      return {
+        attestation: {
+          methods: [AWS_METHOD],
+          aws: { images: [{ pcr4: SIMULATED_PCR4, enforces_initdata: true }] },
+        },
+        development: { snp_roots_file: snpRoots, aws_roots_file: awsRoots },
       }
     },
   }

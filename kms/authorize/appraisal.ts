@@ -5,6 +5,7 @@
  */
 
 import { SNP_TCB_COMPONENTS, TCB_HINT } from '../../certs/amd/tcb-floor.ts'
+import { AWS_METHOD } from '../../certs/platforms.ts'
 import type { ReleaseDemand } from '../../policy/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { type DecisionTrail, note } from './trail.ts'
@@ -14,12 +15,14 @@ import type { PlatformFacts } from './types.ts'
 export function demandAppraisal(
   trail: DecisionTrail,
   { appraisal = {} }: ReleaseDemand,
-  { method, measurement, machine, tcbStatus, snpTcb }: PlatformFacts,
+  { method, measurement, machine, cloud, tcbStatus, snpTcb }: PlatformFacts,
 ): void {
   const { methods, measurements, machines, tdxStatuses, minimumSnpTcb } = appraisal
+  if (method === AWS_METHOD) demandAwsOptIn(trail, methods)
   demandListed(trail, 'release.methods', methods, method)
   demandListed(trail, 'release.measurements', measurements, measurement)
-  demandListed(trail, 'release.machines', machines, machine)
+  const isCloudListed = cloud !== undefined && machines?.includes(cloud)
+  demandListed(trail, 'release.machines', machines, isCloudListed ? cloud : machine)
   const statuses = tcbStatus === 'none' ? undefined : tdxStatuses
   demandListed(trail, 'release.tdx-statuses', statuses, tcbStatus)
   demandSnpTcb(trail, minimumSnpTcb, snpTcb)
@@ -40,6 +43,21 @@ export function demandMarks(trail: DecisionTrail, { appraisal = {} }: ReleaseDem
     'EIGENX_TEE_REFUSE_MARKS of the release',
   )
   if (found.length > 0) throw notByRelease('release.refused-marks')
+}
+
+/** Otherwise an operator that enables the method would let AWS impersonate every app. */
+function demandAwsOptIn(trail: DecisionTrail, methods: readonly string[] = []): void {
+  const passed = methods.includes(AWS_METHOD)
+  const inputs = { allowed: methods.join(', ').slice(0, 1024) }
+  const source = 'EIGENX_TEE_METHODS of the release'
+  note(trail, 'release.aws-opt-in', passed ? 'passed' : 'failed', inputs, source)
+  if (!passed)
+    throw new EigenxError(
+      'EVIDENCE_NOT_ALLOWED',
+      `The release has not opted in to ${AWS_METHOD}, which trusts AWS.`,
+      { check: 'release.aws-opt-in' },
+      { hint: `Publish a release whose EIGENX_TEE_METHODS names ${AWS_METHOD}.` },
+    )
 }
 
 function demandListed(

@@ -9,8 +9,9 @@
 
 import { type ReportDataV3, reportDataV3 } from '../../certs/binding/report-data.ts'
 import type { KeptEvidence } from '../../certs/kinds.ts'
-import { METHODS, TEE_NAMES } from '../../certs/platforms.ts'
+import { AWS_METHOD, METHODS, TEE_NAMES } from '../../certs/platforms.ts'
 import { compareReportData } from '../../certs/verify.ts'
+import { EigenxError } from '../../sdk/errors.ts'
 import { demandMethod } from './decide.ts'
 import { factsOf, openEvidence } from './pod.ts'
 import { startTrail } from './trail.ts'
@@ -37,6 +38,11 @@ export async function judgeOperator(
 ): Promise<OperatorMachine> {
   const { settings } = deps
   demandMethod(deps, METHODS[evidence.tee])
+  // It trusts AWS, which a release can choose for its own key but nobody for the master key.
+  if (evidence.tee === AWS_METHOD)
+    throw new EigenxError('METHOD_DISABLED', `operators cannot attest with ${AWS_METHOD}`, {
+      method: AWS_METHOD,
+    })
   const trail = startTrail()
   const verifier = {
     ...deps,

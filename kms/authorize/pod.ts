@@ -7,15 +7,17 @@
  * @module
  */
 import { effectiveTcb } from '../../certs/amd/tcb-floor.ts'
+import { IMAGE_PCR } from '../../certs/aws/policy.ts'
 import type { AzureClaims } from '../../certs/azure/types.ts'
 import { reportDataV1, reportDataV2 } from '../../certs/binding/report-data.ts'
 import type { Claims } from '../../certs/evidence/types.ts'
 import { type KeptEvidence, parseWireEvidence } from '../../certs/kinds.ts'
-import { ANCHORS, METHODS, type Platform, PROCESSORS } from '../../certs/platforms.ts'
+import { ANCHORS, AWS_METHOD, METHODS, type Platform, PROCESSORS } from '../../certs/platforms.ts'
 import {
   appraiseEvidence,
   bindEvidence,
   compareReportData,
+  platformOfClaims,
   verifyEvidence,
 } from '../../certs/verify.ts'
 import type { Initdata } from '../../policy/types.ts'
@@ -91,15 +93,15 @@ function demandReportData(
   { claims, initdata }: { claims: Claims | AzureClaims; initdata: Initdata },
   trail: DecisionTrail,
 ): void {
-  const isVm = 'hardware' in claims
+  const platform = platformOfClaims(claims)
   const { rsaPubkeyTmp: rsaPem, extraData, freshnessBlock, reportDataVersion: version } = request
   if (version === 2 && freshnessBlock !== undefined) {
     const { spkiDer } = demandRsaKey(request, trail)
     trail.step = 'report-data'
     const { chainId, avs, operatorSetId } = settings.domain
     const expected = reportDataV2({
-      tee: PROCESSORS[claims.tee],
-      method: METHODS[claims.tee],
+      tee: PROCESSORS[platform],
+      method: METHODS[platform],
       rsaSpkiDer: spkiDer,
       appId: request.appId,
       chainId,
@@ -113,8 +115,9 @@ function demandReportData(
     return
   }
   trail.step = 'report-data'
-  // No client from before version 2 has the methods of Azure.
-  if (isVm) throw tooOld('the methods of Azure need report data version 2', version)
+  // No client from before version 2 has the methods of Azure or AWS.
+  if ('hardware' in claims) throw tooOld('the methods of Azure need report data version 2', version)
+  if (platform === AWS_METHOD) throw tooOld(`${AWS_METHOD} needs report data version 2`, version)
   if (!settings.acceptReportDataV1)
     throw tooOld(
       'this operator does not accept report data version 1',
@@ -166,9 +169,18 @@ export function factsOf(claims: Claims | AzureClaims): Omit<PlatformFacts, 'meth
       tcbStatus: hardware.tcb.status,
       snpTcb: undefined,
     }
-  const { product, tcb, signer, chipId, cspId } = hardware
+  const { product, tcb, signer, chipId, cspId, nitroTpm } = hardware
   const machine = signer === 'VCEK' ? bytesToHex(chipId) : cspId?.toLowerCase()
-  return { measurement, machine, tcbStatus: 'none', snpTcb: { product, tcb: effectiveTcb(tcb) } }
+  const platform = { tcbStatus: 'none', snpTcb: { product, tcb: effectiveTcb(tcb) } }
+  if (nitroTpm === undefined) return { measurement, machine, ...platform }
+  // On AWS the report measures only firmware, and its CSP_ID names a whole region.
+  const image = nitroTpm.pcrs[IMAGE_PCR]
+  return {
+    measurement: image && bytesToHex(image),
+    machine: nitroTpm.instanceId,
+    cloud: machine,
+    ...platform,
+  }
 }
 
 const notReady = (method: string) =>

@@ -13,7 +13,7 @@ import type { Initdata } from '../../policy/types.ts'
 import type { Hex } from '../../sdk/bytes.ts'
 import type { Address, AppDecision, Hash32 } from '../../sdk/chain/types.ts'
 import type { DecisionSettings } from '../config/to-policy.ts'
-import type { Signed } from '../epoch/key-versions.ts'
+import type { KeyService, Signed } from '../epoch/key-versions.ts'
 import type { TokenUses } from '../tokens/uses.ts'
 
 /** Enters with verified evidence, for an app and a machine. @returns What ends it. */
@@ -65,7 +65,7 @@ export type TokenDeps = {
 export type DecisionDeps = EvidenceDeps & {
   chain: ChainQuestions
   /** As a `KeyService` signs. It may be in another thread. */
-  keys: { sign(unixSeconds: number, appId: string): Signed | Promise<Signed> }
+  keys: { sign(...asked: Parameters<KeyService['sign']>): Signed | Promise<Signed> }
   tokens?: TokenDeps
   /** Counted in one thread for all. */
   shares?: (...holders: Parameters<Shares>) => ReturnType<Shares> | Promise<ReturnType<Shares>>
@@ -78,15 +78,17 @@ export type ReleaseEnv = { encryptedEnv: string; publicEnv: Readonly<Record<stri
 export type PlatformFacts = {
   method: string
   /**
-   * MEASUREMENT or MRTD, lower-case hex. `undefined` where a paravisor was launched, or a token
-   * does not say.
+   * MEASUREMENT, MRTD or the NitroTPM's PCR 4, lower-case hex. `undefined` where a paravisor was
+   * launched, or a token does not say.
    */
   measurement: string | undefined
   /**
    * CHIP_ID or PPID as lower-case hex, or the lower-case CSP_ID of the cloud that signs for its
-   * chips. `undefined` where the evidence names no machine.
+   * chips; with a NitroTPM the EC2 instance ID. `undefined` where the evidence names no machine.
    */
   machine: string | undefined
+  /** The lower-case CSP_ID, where `machine` is an instance in that cloud. */
+  cloud?: string | undefined
   /**
    * By Intel's rule. `none`: no TDX platform. `unknown`: one whose status the evidence does not
    * show.

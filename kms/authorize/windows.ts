@@ -17,7 +17,7 @@ const TRUSTS = { enforcesInitdata: false, bindsInitdata: false }
 
 /** The settings with what counts at that time. */
 export function settingsAt(settings: DecisionSettings, nowSeconds: number): DecisionSettings {
-  const { snp, tdx, azure } = settings
+  const { snp, tdx, azure, aws } = settings
   const current = <E extends Days>(list: readonly E[], never: E): readonly E[] => {
     const open = list.filter(
       ({ from = Number.NEGATIVE_INFINITY, until = Number.POSITIVE_INFINITY }) =>
@@ -34,6 +34,7 @@ export function settingsAt(settings: DecisionSettings, nowSeconds: number): Deci
     ...settings,
     snp: { ...snp, measurements: current(snp.measurements, { ...TRUSTS, value: NOTHING }) },
     tdx: { ...tdx, measurements },
+    aws: { images: current(aws.images, { ...TRUSTS, pcr4: NOTHING }) },
     azure: { ...azure, vm: { ...azure.vm, images } },
   }
 }

@@ -1,23 +1,25 @@
-/** Whose roots an operator trusts: AMD's and Intel's, or on a devnet throw-away ones. @module */
+/** Whose roots an operator trusts: the vendors', or on a devnet throw-away ones. @module */
 import {
   AMD_ANCHORS,
   parseSnpRoots,
   ROOTS_FILE,
   type SnpTrustAnchors,
 } from '../../certs/amd/anchors.ts'
+import { AWS_ANCHORS, type AwsTrustAnchors, parseAwsRoots } from '../../certs/aws/anchors.ts'
 import { INTEL_ANCHORS, parseTdxRoots, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
 import { configInvalid } from '../../sdk/errors.ts'
 import { readTextFileBounded } from '../../sdk/node/files.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 
-export type Anchors = { snp: SnpTrustAnchors; tdx: TdxTrustAnchors }
+export type Anchors = { snp: SnpTrustAnchors; tdx: TdxTrustAnchors; aws?: AwsTrustAnchors }
 
 /** @throws EigenxError CONFIG_INVALID */
 export async function readAnchors(files: KmsConfig['development']): Promise<Anchors> {
-  const { snpRootsFile: snp, tdxRootsFile: tdx } = files
+  const { snpRootsFile: snp, tdxRootsFile: tdx, awsRootsFile: aws } = files
   return {
     snp: snp === undefined ? AMD_ANCHORS : parseSnpRoots(await read(snp, 'snp_roots_file')),
     tdx: tdx === undefined ? INTEL_ANCHORS : parseTdxRoots(await read(tdx, 'tdx_roots_file')),
+    aws: aws === undefined ? AWS_ANCHORS : parseAwsRoots(await read(aws, 'aws_roots_file')),
   }
 }
 

@@ -5,6 +5,7 @@
 import * as z from 'zod'
 import { snpOptions } from '../../certs/amd/policy.ts'
 import { snpTcbFloors } from '../../certs/amd/tcb-floor.ts'
+import { awsOptions } from '../../certs/aws/policy.ts'
 import { azureOptions } from '../../certs/azure/policy.ts'
 import { count, flag } from '../../certs/evidence/appraisal.ts'
 import { tdxOptions } from '../../certs/intel/policy.ts'
@@ -16,6 +17,7 @@ export const KNOWN_METHODS = [
   'eigenx-tdx',
   'az-snp-vtpm',
   'az-tdx-vtpm',
+  'aws-snp-nitrotpm',
   'ecdsa',
   'gcp',
   'intel',
@@ -90,6 +92,7 @@ export const attestationSection = z
         minimumGuestSvn: snpOptions.minimumGuestSvn,
       })
       .prefault({}),
+    aws: z.strictObject(awsOptions).prefault({}),
     gcp: tokenMethod(
       'https://www.googleapis.com/service_accounts/v1/metadata/jwk/signer@confidentialspace-sign.iam.gserviceaccount.com',
     ),

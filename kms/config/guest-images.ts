@@ -13,6 +13,7 @@ export function whyNobodyIsServed(
     'eigenx-tdx': attestation.tdx.measurements,
     'az-snp-vtpm': attestation.azure.images,
     'az-tdx-vtpm': attestation.azure.images,
+    'aws-snp-nitrotpm': attestation.aws.images,
   }
   const { methods, allowSelfAssertedInitdata: allowsAny } = attestation
   const serves = methods.some((method) => {

@@ -125,6 +125,9 @@ export function checkConsistency(config: KmsConfig): void {
   if (required.some((bit) => refused.includes(bit)))
     throw refuse('attestation.platform_info.refused', 'a bit cannot be required and refused')
   checkParavisors(config)
+  const { methods, aws } = config.attestation
+  if (methods.includes('aws-snp-nitrotpm') && aws.images.length === 0)
+    throw refuse('attestation.aws.images', 'aws-snp-nitrotpm is enabled, so it must be given')
   for (const [name, value] of Object.entries(config.development))
     if (value !== undefined) demandDevnet(config, `development.${snakeCase(name)}`)
   const platforms = config.delegation.map(({ chainId, contract }) => `${chainId}/${contract}`)

@@ -45,6 +45,9 @@ const operator = z.strictObject({
     .string()
     .regex(/^0x[0-9a-fA-F]{128}$/, 'expected 0x and 128 hex digits')
     .optional(),
+  web3signerCaFile: path.optional(),
+  web3signerCertFile: path.optional(),
+  web3signerKeyFile: path.optional(),
   attestationAgent: z
     .string()
     .refine(
@@ -195,6 +198,7 @@ export const ConfigSchema = z.strictObject({
     .strictObject({
       snpRootsFile: path.optional(),
       tdxRootsFile: path.optional(),
+      awsRootsFile: path.optional(),
       fewOperators: z.boolean().optional(),
     })
     .prefault({}),

@@ -29,9 +29,12 @@ const initdata = { algorithm: 'sha256', digest }
 const reportData = new Uint8Array(64).fill(7)
 const nonce = azureNonce(reportData)
 
+/** AWS has tests of its own. */
+type Kind = Exclude<Platform, 'aws-snp-nitrotpm'>
+
 let trust: EvidenceTrust
 /** Each form in which somebody may have kept it, the richest first. */
-let forms: Record<Platform, readonly KeptEvidence[]>
+let forms: Record<Kind, readonly KeptEvidence[]>
 
 beforeAll(async () => {
   const [snp, { machine, authority: intel }] = await Promise.all([authorityOf(), tdxVm()])
@@ -57,12 +60,12 @@ beforeAll(async () => {
   }
 }, 60_000)
 
-function first(tee: Platform): Evidence {
+function first(tee: Kind): Evidence {
   const [kept] = forms[tee]
   if (kept === undefined) throw new Error('no evidence')
   return kept.parse()
 }
-const KINDS: readonly Platform[] = ['snp', 'tdx', 'az-snp-vtpm', 'az-tdx-vtpm']
+const KINDS: readonly Kind[] = ['snp', 'tdx', 'az-snp-vtpm', 'az-tdx-vtpm']
 
 describe.each(KINDS)('evidence of the kind %s', (tee) => {
   it('is recognised in every form, and says the same in each', () => {

@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import * as z from 'zod'
 import { SNP_RULES } from '../../../certs/amd/policy.ts'
+import { AWS_RULES } from '../../../certs/aws/policy.ts'
 import { AZURE_RULES } from '../../../certs/azure/policy.ts'
 import { TDX_RULES } from '../../../certs/intel/policy.ts'
 import { PATH_FIELD } from '../../../kms/config/load.ts'
@@ -40,6 +41,7 @@ const SECTIONS = new Map<string, readonly { name: string; options: object }[]>([
   ['attestation', SNP_RULES],
   ['attestation.tdx', TDX_RULES],
   ['attestation.azure', AZURE_RULES],
+  ['attestation.aws', AWS_RULES],
   ['attestation.gcp', []],
   ['attestation.intel', []],
 ])

@@ -1,0 +1,109 @@
+/**
+ * Path validation (RFC 5280, 6.1) from a pinned root to the key that signed a NitroTPM document.
+ *
+ * AWS's chain is root, region (20 days), zone (6 days), instance (1 day) and leaf (3 hours).
+ * Verified CAs are cached per set of anchors, by their whole path; dates are compared on every use.
+ * CRLs are not consulted.
+ * @module
+ */
+import { createHash, type KeyObject, verify } from 'node:crypto'
+import { equalBytes } from '../../sdk/bytes.ts'
+import { LruMap } from '../../sdk/lru.ts'
+import type { CheckLog } from '../evidence/checks.ts'
+import { describeTime } from '../x509/certificate.ts'
+import { readKey } from '../x509/fields.ts'
+import type { AwsTrustAnchors } from './anchors.ts'
+import { type NitroCertificate, parseNitroCertificate } from './certificate.ts'
+import type { NitroDocument } from './document.ts'
+
+/** A leaf can be three seconds old when it arrives. */
+const CLOCK_SKEW_SECONDS = 60
+/** Every use refreshes its region and zone, so instances are evicted first. */
+const CACHED_AUTHORITIES = 1024
+
+/** A verified certificate. The period, in Unix seconds, is the one that its whole path shares. */
+type Link = { publicKey: KeyObject; notBefore: number; notAfter: number }
+type Authority = Link & { id: string; subject: Uint8Array; pathLength: number }
+
+const caches = new WeakMap<AwsTrustAnchors, LruMap<string, Authority>>()
+
+/**
+ * @returns The leaf's key.
+ * @throws EVIDENCE_INVALID, EVIDENCE_MALFORMED, INPUT_TOO_LARGE
+ */
+export function verifyNitroChain(
+  { cabundle, certificate }: Pick<NitroDocument, 'cabundle' | 'certificate'>,
+  anchors: AwsTrustAnchors,
+  nowSeconds: number,
+  log: CheckLog,
+): KeyObject {
+  const [root = new Uint8Array(), ...intermediates] = cabundle
+  const isTrusted = anchors.roots.some((known) => equalBytes(known, root))
+  log.demand('aws.root', isTrusted, { sha256: idOf('', root) })
+
+  const cache = caches.get(anchors) ?? new LruMap<string, Authority>(CACHED_AUTHORITIES)
+  caches.set(anchors, cache)
+  const open = (der: Uint8Array, index: number, issuer?: Authority): Authority => {
+    const id = idOf(issuer?.id ?? '', der)
+    const authority = cache.get(id) ?? openAuthority(der, { id, index, issuer }, log)
+    cache.set(id, authority)
+    return authority
+  }
+  const issuer = intermediates.reduce((above, der, at) => open(der, at + 1, above), open(root, 0))
+
+  const label = 'nitro_tpm.certificate'
+  const leaf = parseNitroCertificate(certificate, label)
+  const inputs = { certificates: cabundle.length + 1 }
+  log.demand('aws.chain-signature', isIssuedBy(leaf, issuer), inputs)
+  log.demand('aws.chain-constraints', leaf.signsDocuments, inputs)
+  const { publicKey, notBefore, notAfter } = linkOf(leaf, issuer, label)
+  const isEarly = nowSeconds < notBefore - CLOCK_SKEW_SECONDS
+  log.demand(
+    'aws.chain-validity',
+    !isEarly && nowSeconds <= notAfter + CLOCK_SKEW_SECONDS,
+    {
+      notBefore: describeTime(notBefore),
+      notAfter: describeTime(notAfter),
+      now: describeTime(nowSeconds),
+    },
+    `a certificate of the NitroTPM document ${isEarly ? 'is not valid yet' : 'has expired'}`,
+  )
+  return publicKey
+}
+
+/** Logs failures only, so that a trace does not depend on what is cached. */
+function openAuthority(
+  der: Uint8Array,
+  { id, index, issuer }: { id: string; index: number; issuer: Authority | undefined },
+  log: CheckLog,
+): Authority {
+  const label = `nitro_tpm.cabundle[${index}]`
+  const certificate = parseNitroCertificate(der, label)
+  if (issuer !== undefined && !isIssuedBy(certificate, issuer))
+    log.demand('aws.chain-signature', false, { certificate: label })
+  const allowed = issuer?.pathLength ?? Number.POSITIVE_INFINITY
+  if (!certificate.signsCertificates || allowed < 1)
+    log.demand('aws.chain-constraints', false, { certificate: label })
+  return {
+    ...linkOf(certificate, issuer, label),
+    id,
+    subject: Uint8Array.from(certificate.subject),
+    pathLength: Math.min(certificate.pathLength, allowed - 1),
+  }
+}
+
+function isIssuedBy({ issuer, signed, signature }: NitroCertificate, by: Authority): boolean {
+  return equalBytes(issuer, by.subject) && verify('sha384', signed, by.publicKey, signature)
+}
+
+function linkOf(certificate: NitroCertificate, issuer: Link | undefined, label: string): Link {
+  const { notBefore, notAfter, spki } = certificate
+  return {
+    publicKey: readKey(spki, label),
+    notBefore: Math.max(notBefore, issuer?.notBefore ?? notBefore),
+    notAfter: Math.min(notAfter, issuer?.notAfter ?? notAfter),
+  }
+}
+
+const idOf = (issuerId: string, der: Uint8Array): string =>
+  createHash('sha256').update(issuerId).update(der).digest('hex')
