@@ -1,12 +1,13 @@
-/** The chain's side of a decision: three questions, asked through the quorum reader. @module */
+/** The chain's side of a decision: questions asked through the quorum reader. @module */
 import { parseAbi } from 'viem'
 import { contractAt } from '../../sdk/chain/contract.ts'
 import { currentView } from '../../sdk/chain/current-view.ts'
 import { checkFreshness } from '../../sdk/chain/freshness.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
-import { createReleaseCache, readAppCreator, readAppDecision } from '../../sdk/chain/release.ts'
+import { createReleaseCache, readAppDecision } from '../../sdk/chain/release.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
+import { readAppAdmins } from './admins.ts'
 import type { ChainQuestions } from './types.ts'
 
 const OWNER_ABI = parseAbi([
@@ -44,7 +45,7 @@ export function createChainQuestions(input: ChainQuestionsInput): ChainQuestions
   return {
     decideApp: (app) =>
       share(app, () => readAppDecision(current, contracts, app, { serveStopped })),
-    creatorOf: (app) => share(`creator of ${app}`, () => readAppCreator(reader, contracts, app)),
+    adminsOf: (app) => share(`admins of ${app}`, () => readAppAdmins(current, contracts, app)),
     isSignedByContract: async (address, digest, signature) => {
       const block = await reader.pinnedBlock()
       const place = { contract: 'The app’s owner', address, abi: OWNER_ABI, block, gas: OWNER_GAS }

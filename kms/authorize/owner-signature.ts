@@ -1,5 +1,5 @@
 /**
- * The `ecdsa` method: the app's creator asks for the key with a signature instead of a TEE. Proves
+ * The `ecdsa` method: an admin of the app asks for the key with a signature instead of a TEE. Proves
  * who asks, nothing about where.
  *
  * The message that is hashed with Keccak-256 and signed is ASCII:
@@ -47,7 +47,7 @@ export type EcdsaEvidence = {
 }
 
 /**
- * @returns Who signed. The caller compares it with the app's creator on chain.
+ * @returns Who signed. The caller compares it with the app's admins on chain.
  * @throws EVIDENCE_MALFORMED, EVIDENCE_INVALID
  */
 export function verifyEcdsaAttestation(

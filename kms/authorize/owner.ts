@@ -1,5 +1,5 @@
 /**
- * The method `ecdsa`: the app's creator asks for the key with a signature instead of a TEE. Off by
+ * The method `ecdsa`: an admin of the app asks for the key with a signature instead of a TEE. Off by
  * default; every grant is marked, because it proves who asks and nothing about where.
  *
  * The default message covers the RSA key and the extra data, so a captured request is worthless to
@@ -13,6 +13,7 @@ import type { Address, AppDecision } from '../../sdk/chain/types.ts'
 import { startSecp256k1 } from '../../sdk/crypto/secp256k1-mcl.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import type { SecretsRequest } from '../../sdk/wire/secrets.ts'
+import { ADMIN_HINT } from './admins.ts'
 import { demandAppraisal, demandMarks } from './appraisal.ts'
 import { ECDSA_METHOD } from './fields.ts'
 import { verifyEcdsaAttestation } from './owner-signature.ts'
@@ -39,17 +40,23 @@ export async function judgeOwner(
 
   trail.step = 'owner'
   const app = appAddress(request.appId)
-  const creator = await deps.chain.creatorOf(app)
-  const isCreator = signer === creator.toLowerCase()
+  const admins = await deps.chain.adminsOf(app)
+  const isAdmin = admins.includes(signer)
   note(
     trail,
     'chain.app-creator',
-    isCreator ? 'passed' : 'failed',
-    { signer, creator: creator.toLowerCase() },
-    'AppController.getAppCreator',
+    isAdmin ? 'passed' : 'failed',
+    { signer, admins: admins.slice(0, 8).join(' ') },
+    'PermissionController.getAdmins',
   )
-  if (!isCreator)
-    throw new EigenxError('NOT_APP_CREATOR', 'ecdsa signer is not the app creator', { appId: app })
+  // Clients match on the message, which is that of Go operators.
+  if (!isAdmin)
+    throw new EigenxError(
+      'NOT_APP_CREATOR',
+      'ecdsa signer is not the app creator',
+      { appId: app },
+      { hint: ADMIN_HINT },
+    )
   trail.step = 'chain'
   const decision = await releaseIfAny(deps, app)
   if (decision === undefined) return { encryptedEnv: '', publicEnv: {} }

@@ -23,8 +23,8 @@ export type Shares = (holders: readonly string[]) => () => void
 export type ChainQuestions = {
   /** @throws APP_*, RELEASE_*, CHAIN_* */
   decideApp: (app: Address) => Promise<AppDecision>
-  /** @throws APP_UNKNOWN, CHAIN_* */
-  creatorOf: (app: Address) => Promise<Address>
+  /** In lower case. @throws APP_UNKNOWN, CHAIN_* */
+  adminsOf: (app: Address) => Promise<readonly Address[]>
   /** Whether a contract takes that signature for its own (EIP-1271). @throws CHAIN_* */
   isSignedByContract: (contract: Address, digest: Hash32, signature: Hex) => Promise<boolean>
   /** @throws EVIDENCE_STALE, CHAIN_* */

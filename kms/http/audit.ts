@@ -1,5 +1,5 @@
 /**
- * What others may see of audit logs: an app's creator its grants, and everybody what operators
+ * What others may see of audit logs: an app's admins its grants, and everybody what operators
  * signed about their logs.
  * @module
  */
@@ -11,6 +11,7 @@ import { grantsStatement } from '../../sdk/protocol/audit.ts'
 import { recoverSigner, statementDigest } from '../../sdk/protocol/digest.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import type { AuditBook } from '../audit/book.ts'
+import { ADMIN_HINT } from '../authorize/admins.ts'
 import type { ChainQuestions } from '../authorize/types.ts'
 import { json } from './answers.ts'
 import type { RouteHandler } from './guard.ts'
@@ -22,12 +23,14 @@ export const MAX_GRANTS_BODY = 8 * 1024
  * what the operator that it is for knows anyway.
  */
 const QUESTION_SECONDS = 86_400
+/** Admins whose EIP-1271 signature is tried. Each costs an `eth_call`, and anyone may ask. */
+const MAX_CONTRACT_ADMINS = 8
 
 export type AuditRouteDeps = {
   operator: Address
   domain: Domain
   audit: AuditBook
-  chain: Pick<ChainQuestions, 'creatorOf' | 'isSignedByContract'>
+  chain: Pick<ChainQuestions, 'adminsOf' | 'isSignedByContract'>
   /** Unix milliseconds. */
   now: () => number
 }
@@ -39,7 +42,7 @@ const Question = z.strictObject({
   signature: z.string().regex(/^0x([0-9a-fA-F]{2})*$/),
 })
 
-/** The newest grants of an app, for whoever signs as its creator. */
+/** The newest grants of an app, for one of its current admins. */
 export function grantsHandler(deps: AuditRouteDeps): RouteHandler {
   const { operator, domain, audit, chain, now } = deps
   return async (c, { body }) => {
@@ -52,16 +55,29 @@ export function grantsHandler(deps: AuditRouteDeps): RouteHandler {
     const app = lowerHex(question.app as Address)
     const digest = statementDigest(grantsStatement(domain, { app, operator, askedAt }))
     const signature = parseHex(question.signature) ?? new Uint8Array()
-    const creator = lowerHex(await chain.creatorOf(app))
-    const isSigned =
-      recoverSigner(digest, signature) === creator ||
-      (await chain.isSignedByContract(creator, toHex(digest), toHex(signature)))
-    if (!isSigned)
-      throw new EigenxError('NOT_APP_CREATOR', 'The question is not signed by the app’s creator.', {
-        appId: app,
-      })
+    if (!(await isSignedByAdmin(chain, app, digest, signature)))
+      throw new EigenxError(
+        'NOT_APP_CREATOR',
+        'The request is not signed by an admin of the app.',
+        { appId: app },
+        { hint: ADMIN_HINT },
+      )
     return json(c, `{"receipts":[${(await audit.grantsOf(app)).join(',')}]}`)
   }
+}
+
+async function isSignedByAdmin(
+  chain: AuditRouteDeps['chain'],
+  app: Address,
+  digest: Uint8Array,
+  signature: Uint8Array,
+): Promise<boolean> {
+  const admins = await chain.adminsOf(app)
+  const signer = recoverSigner(digest, signature)
+  if (signer !== undefined && admins.includes(signer)) return true
+  for (const admin of admins.slice(0, MAX_CONTRACT_ADMINS))
+    if (await chain.isSignedByContract(admin, toHex(digest), toHex(signature))) return true
+  return false
 }
 
 /** What the operator in the path signed about its log, oldest first, as far as it came here. */

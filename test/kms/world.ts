@@ -182,7 +182,7 @@ export function honestChain(release = makeRelease()): ChainQuestions {
       if (app !== APP) throw new Error(`the test asked about ${app}`)
       return decision
     },
-    creatorOf: async () => CREATOR,
+    adminsOf: async () => [CREATOR],
     isSignedByContract: async () => false,
     demandFresh: async (hash) => {
       if (hash !== FRESH_BLOCK) throw new Error('the test asked about another block')

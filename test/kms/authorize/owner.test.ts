@@ -3,7 +3,7 @@
 import { privateKeyToAddress } from 'viem/accounts'
 import { describe, expect, it } from 'vitest'
 import type { ChainQuestions } from '../../../kms/authorize/types.ts'
-import { toHex } from '../../../sdk/bytes.ts'
+import { lowerHex, toHex } from '../../../sdk/bytes.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
 import { APP, makeRelease, makeRsa, signedByOwner } from '../kit.ts'
 import { honestChain, makeWorld, PROBLEM, post, WIDE_LIMITS } from '../world.ts'
@@ -22,7 +22,7 @@ async function ask({ legacy = false, chain = {}, publicEnv = {} }: Setup, change
     toml: `${WIDE_LIMITS}\n[attestation]\nmethods = ["ecdsa"]\n[routes]\necdsa_legacy = ${legacy}`,
     chain: {
       ...honestChain(makeRelease({ publicEnv, encryptedEnv: 'sealed' })),
-      creatorOf: async () => privateKeyToAddress(toHex(CREATOR)),
+      adminsOf: async () => [APP, lowerHex(privateKeyToAddress(toHex(CREATOR)))],
       ...chain,
     },
   })
@@ -47,7 +47,7 @@ describe('the owner of an app', () => {
     ['gets its key before the app has started', notRunning('CREATED'), {}, granted('')],
     ['gets nothing when the release cannot be read', unreleased(true), {}, 'RELEASE_NOT_FOUND'],
     ['gets nothing once the app has ended', notRunning('TERMINATED'), {}, 'APP_NOT_RUNNING'],
-    ['is whoever made the app', {}, { privateKey: new Uint8Array(32).fill(6) }, 'NOT_APP_CREATOR'],
+    ['is one of its admins', {}, { privateKey: new Uint8Array(32).fill(6) }, 'NOT_APP_CREATOR'],
     [
       'signs the older message where that is taken',
       { legacy: true },

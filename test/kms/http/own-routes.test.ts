@@ -297,9 +297,9 @@ describe('an app’s grants', () => {
     statementDigest(grantsStatement(DOMAIN, { app: APP, operator: APP, askedAt: 0 })),
     signStatement(creatorKey, grantsStatement(DOMAIN, { app: APP, operator: APP, askedAt: 0 })),
   )
-  const makeGranting = () => makeWorld({ chain: { creatorOf: async () => creator ?? APP } })
+  const makeGranting = () => makeWorld({ chain: { adminsOf: async () => [APP, creator ?? APP] } })
 
-  it('are shown to its creator, as the pods got them', async () => {
+  it('are shown to an admin, as the pods got them', async () => {
     const world = await makeGranting()
     const body = await makeBody(world.authority, { rsa: world.rsa })
     const given: Record<string, unknown> = await (await post(world, '/secrets', body)).json()
@@ -309,6 +309,22 @@ describe('an app’s grants', () => {
     expect(await answer.json()).toEqual({
       receipts: [{ record: given.receipt, proof: given.receipt_proof }],
     })
+  })
+
+  it.each([
+    [8, 200],
+    [9, 403],
+  ])('are asked for by a contract that is admin number %i: %i', async (count, status) => {
+    const admins = Array.from({ length: count }, (_, at): Address => `0x${`${at}`.repeat(40)}`)
+    const world = await makeWorld({
+      anchors: new Map(),
+      chain: {
+        adminsOf: async () => admins,
+        isSignedByContract: async (contract) => contract === admins.at(-1),
+      },
+    })
+    const question = { app: APP, askedAt: TEST_TIME, signature: '0x01' }
+    expect((await post(world, '/v2/grants', question)).status).toBe(status)
   })
 
   it('are shown to nobody else', async () => {
@@ -347,11 +363,11 @@ describe('an app’s grants', () => {
 
   it('let no stranger use up what the operator may ask of its providers', async () => {
     let asked = 0
-    const creatorOf = async () => {
+    const adminsOf = async () => {
       asked++
-      return APP
+      return [APP]
     }
-    const world = await makeWorld({ anchors: new Map(), chain: { creatorOf } })
+    const world = await makeWorld({ anchors: new Map(), chain: { adminsOf } })
     const question = { app: APP, askedAt: TEST_TIME, signature: '0x' }
     for (let times = 0; times < 50; times++) await post(world, '/v2/grants', question)
     expect(asked).toBeLessThan(25)

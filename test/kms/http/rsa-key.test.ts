@@ -5,7 +5,7 @@
 import { createPublicKey, generateKeyPairSync } from 'node:crypto'
 import { privateKeyToAddress } from 'viem/accounts'
 import { describe, expect, it } from 'vitest'
-import { toBase64, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { lowerHex, toBase64, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { APP, makeBody, type SecretsBody, signedByOwner } from '../kit.ts'
 import { KNOWN_IMAGE, makeWorld, PROBLEM, post, WIDE_LIMITS, type World } from '../world.ts'
 
@@ -37,7 +37,7 @@ const KEYS = {
 const ownerWorld = () =>
   makeWorld({
     toml: TOML,
-    chain: { creatorOf: async () => privateKeyToAddress(toHex(CREATOR_KEY)) },
+    chain: { adminsOf: async () => [lowerHex(privateKeyToAddress(toHex(CREATOR_KEY)))] },
   })
 
 /** What version 2 names; a text that is no SPKI has none. */
