@@ -22,8 +22,10 @@ export type SecretFile = {
   hint?: string
   /** Decode as UTF-8 without normalising: a passphrase file must always yield the same key. */
   verbatim?: boolean
+  /** Called in place of the refusal of a file that others can read. */
+  onExposed?: () => void
 }
-type KeyFile = Pick<SecretFile, 'what' | 'field'>
+type KeyFile = Pick<SecretFile, 'what' | 'field' | 'onExposed'>
 
 /** @returns 32 secret bytes. @throws EigenxError CONFIG_INVALID */
 export async function readKeyFile(path: string, kind: KeyFile): Promise<Uint8Array> {
@@ -54,8 +56,11 @@ export async function readSecretFile(path: string, file: SecretFile): Promise<st
   // systemd lets a service read its credentials with an ACL, which looks like a right of root's group.
   const groups = [0, process.getegid?.(), ...(process.getgroups?.() ?? [])]
   const forbidden = groups.includes(gid) ? 0o037 : 0o077
-  if ((mode & forbidden) !== 0)
-    throw invalid(file, `${path} is readable by others: run chmod 600 on it`)
+  if ((mode & forbidden) !== 0) {
+    if (file.onExposed === undefined)
+      throw invalid(file, `${path} is readable by others: run chmod 600 on it`)
+    file.onExposed()
+  }
   const limit = { field: file.what, maxBytes: file.maxBytes }
   const bytes = await readFileBounded(path, limit).catch(refuse)
   return file.verbatim ? new TextDecoder().decode(bytes) : decodeText(bytes, path)

@@ -18,6 +18,7 @@ import type { KmsConfig } from '../config/operator-toml.ts'
 import type { SignerPort } from '../epoch/ports.ts'
 import { readKeyFile } from './key-file.ts'
 import { createWeb3Signer, type Web3Signer } from './web3signer.ts'
+import { readSignerTls, type SignerTls } from './web3signer-tls.ts'
 
 export type OperatorKeys = {
   signer: SignerPort
@@ -26,6 +27,9 @@ export type OperatorKeys = {
   /** Pays for what is posted. */
   account: Pick<LocalAccount, 'address' | 'signTransaction'>
 }
+
+/** Secrets that the caller holds in memory, in place of the files that the settings name. */
+export type GivenKeys = { signingKey?: Uint8Array; transactionKey?: Uint8Array; tls?: SignerTls }
 
 const SIGNING_KEY = { what: 'the signing key', field: 'operator.signing_key_file' }
 const TRANSACTION_KEY = { what: 'the transaction key', field: 'operator.transaction_key_file' }
@@ -38,14 +42,17 @@ type SigningKey = Pick<OperatorKeys, 'signingKey'> &
   }
 
 /** @throws EigenxError CONFIG_INVALID */
-export async function readOperatorKeys(operator: KmsConfig['operator']): Promise<OperatorKeys> {
+export async function readOperatorKeys(
+  operator: KmsConfig['operator'],
+  given: GivenKeys = {},
+): Promise<OperatorKeys> {
   const { transactionKeyFile } = operator
-  const service = serviceOf(operator)
-  const { signingKey, sign, account } = await signingKeyOf(operator, service)
+  const service = serviceOf(operator, await readSignerTls(operator, given.tls))
+  const { signingKey, sign, account } = await signingKeyOf(operator, service, given)
   const paying =
     transactionKeyFile === undefined
       ? (service?.account ?? account)
-      : accountOf(await readKeyFile(transactionKeyFile, TRANSACTION_KEY))
+      : accountOf(given.transactionKey ?? (await readKeyFile(transactionKeyFile, TRANSACTION_KEY)))
   if (paying === undefined)
     throw invalid('No key is named that can pay for transactions.', 'transaction_key_file')
   return { signer: { operator: operator.address, sign }, signingKey, account: paying }
@@ -54,13 +61,14 @@ export async function readOperatorKeys(operator: KmsConfig['operator']): Promise
 async function signingKeyOf(
   { signingCurve, signingKeyFile }: Settings,
   service: Web3Signer | undefined,
+  given: GivenKeys,
 ): Promise<SigningKey> {
   if (service !== undefined && signingCurve === 'ecdsa') {
     const { address, signStatement: sign, account } = service
     return { signingKey: { curve: 'ecdsa', address }, sign, account }
   }
   if (signingKeyFile === undefined) throw invalid('No signing key is named.', 'signing_key_file')
-  const key = await readKeyFile(signingKeyFile, SIGNING_KEY)
+  const key = given.signingKey ?? (await readKeyFile(signingKeyFile, SIGNING_KEY))
   if (signingCurve === 'ecdsa') {
     const account = accountOf(key)
     return {
@@ -89,11 +97,14 @@ function accountOf(key: Uint8Array): OperatorKeys['account'] {
   }
 }
 
-function serviceOf({ web3signerUrl, web3signerPublicKey }: Settings): Web3Signer | undefined {
+function serviceOf(
+  { web3signerUrl, web3signerPublicKey }: Settings,
+  tls: SignerTls | undefined,
+): Web3Signer | undefined {
   if (web3signerUrl === undefined || web3signerPublicKey === undefined) return undefined
   const publicKey = parseHex(web3signerPublicKey, 64)
   try {
-    if (publicKey !== undefined) return createWeb3Signer({ url: web3signerUrl, publicKey })
+    if (publicKey !== undefined) return createWeb3Signer({ url: web3signerUrl, publicKey, tls })
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
   }

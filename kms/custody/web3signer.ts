@@ -15,16 +15,19 @@ import { hexToBytes, type LocalAccount, serializeTransaction } from 'viem'
 import { publicKeyToAddress } from 'viem/accounts'
 import { concatBytes, parseHex, toHex } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
+import type { RetryPolicy } from '../../sdk/client/backoff.ts'
+import { requestWithRetry } from '../../sdk/client/retry.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { recoverSigner, statementDigest } from '../../sdk/protocol/digest.ts'
+import type { SignerTls } from './web3signer-tls.ts'
 
 export type Web3SignerOptions = {
   /** Base URL, without credentials. */
   url: string
   /** 64 bytes x || y, as its list of keys shows them: `GET /api/v1/eth1/publicKeys`. */
   publicKey: Uint8Array
-  /** @default 10000 */
+  tls?: SignerTls | undefined
+  /** Of each attempt. @default 10000 */
   timeoutMs?: number
 }
 
@@ -39,8 +42,11 @@ export type Web3Signer = {
   account: Pick<LocalAccount, 'address' | 'signTransaction'>
 }
 
-/** `0x` and 65 bytes of hex, and some white space. */
-const MAX_ANSWER_BYTES = 256
+/** A signature has 132 characters. An error page of a proxy must fit, or its status is lost. */
+const MAX_ANSWER_BYTES = 64 * 1024
+
+/** Signing has no side effect. One quick retry, because epoch phases have deadlines. */
+const RETRY: RetryPolicy = { attempts: 2, baseDelayMs: 100, maxDelayMs: 1000 }
 
 /** @throws RangeError for a public key that is no point of the curve. */
 export function createWeb3Signer(options: Web3SignerOptions): Web3Signer {
@@ -76,19 +82,21 @@ export function createWeb3Signer(options: Web3SignerOptions): Web3Signer {
 }
 
 async function ask(options: Web3SignerOptions, data: Uint8Array): Promise<Uint8Array> {
-  const { url, publicKey, timeoutMs = 10_000 } = options
-  const { status, body } = await requestBytes({
-    method: 'POST',
-    url: `${url.replace(/\/+$/, '')}/api/v1/eth1/sign/${toHex(publicKey)}`,
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ data: toHex(data) }),
-    timeoutMs,
-    maxBytes: MAX_ANSWER_BYTES,
-    peer: 'the signing service',
-  }).catch((error: unknown) => {
-    throw failed(
-      isEigenxError(error, 'TIMEOUT') ? 'it did not answer in time' : 'it cannot be reached',
-    )
+  const { url, publicKey, tls, timeoutMs = 10_000 } = options
+  const { status, body } = await requestWithRetry(
+    {
+      method: 'POST',
+      url: `${url.replace(/\/+$/, '')}/api/v1/eth1/sign/${toHex(publicKey)}`,
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ data: toHex(data) }),
+      timeoutMs,
+      maxBytes: MAX_ANSWER_BYTES,
+      peer: 'it',
+      tls,
+    },
+    RETRY,
+  ).catch((error: unknown) => {
+    throw failed(whyNoAnswer(error, url))
   })
   if (status === 404) throw failed('it does not hold the configured key')
   if (status === 403) throw failed('the host in its URL is not in its --http-host-allowlist')
@@ -96,6 +104,16 @@ async function ask(options: Web3SignerOptions, data: Uint8Array): Promise<Uint8A
   const signature = parseHex(new TextDecoder().decode(body).trim(), 65)
   if (signature === undefined) throw failed('it answered something else than a signature')
   return signature
+}
+
+function whyNoAnswer(error: unknown, url: string): string {
+  if (isEigenxError(error, 'TIMEOUT')) return 'it did not answer in time'
+  if (!isEigenxError(error)) return 'it cannot be reached'
+  // A TLS server that does not know the client sends an alert, or just closes the connection.
+  const code = error.cause instanceof Error && 'code' in error.cause ? String(error.cause.code) : ''
+  return url.startsWith('https:') && /ALERT|ECONNRESET|EPIPE|EPROTO/.test(code)
+    ? 'it closed the TLS connection; check the client certificate against its --tls-known-clients-file'
+    : error.shortMessage
 }
 
 function failed(reason: string): EigenxError<'SIGNER_FAILED'> {

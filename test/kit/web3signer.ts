@@ -4,6 +4,7 @@
  * as plain text; 404 for another identifier, 400 for another body.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { createServer as createTlsServer, type ServerOptions } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
@@ -28,11 +29,14 @@ export function signAsWeb3Signer(privateKey: Uint8Array, data: Uint8Array): stri
   return toHex(concatBytes(recovered.subarray(1), Uint8Array.of(27 + (recovered[0] ?? 0))))
 }
 
-export async function startWeb3Signer(privateKey: Uint8Array): Promise<FakeWeb3Signer> {
+export async function startWeb3Signer(
+  privateKey: Uint8Array,
+  tls?: ServerOptions,
+): Promise<FakeWeb3Signer> {
   const publicKey = toHex(secp256k1.getPublicKey(privateKey, false).subarray(1))
   const signed: Uint8Array[] = []
   let instead: ((response: ServerResponse, data: Uint8Array) => void) | undefined
-  const server = createServer(async (request, response) => {
+  const handle = async (request: IncomingMessage, response: ServerResponse) => {
     const identifier = /^\/api\/v1\/eth1\/sign\/(.+)$/.exec(request.url ?? '')?.[1]
     if (request.method !== 'POST' || identifier?.toLowerCase() !== publicKey)
       return response.writeHead(404).end()
@@ -42,10 +46,11 @@ export async function startWeb3Signer(privateKey: Uint8Array): Promise<FakeWeb3S
     if (instead !== undefined) return instead(response, data)
     response.writeHead(200, { 'content-type': 'text/plain; charset=utf-8' })
     response.end(signAsWeb3Signer(privateKey, data))
-  })
+  }
+  const server = tls === undefined ? createServer(handle) : createTlsServer(tls, handle)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `http${tls === undefined ? '' : 's'}://127.0.0.1:${(server.address() as AddressInfo).port}`,
     publicKey,
     signed,
     misbehave: (answer) => {

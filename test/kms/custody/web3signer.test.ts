@@ -1,3 +1,7 @@
+import { generateKeyPairSync } from 'node:crypto'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
@@ -8,6 +12,7 @@ import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { readOperatorKeys } from '../../../kms/custody/signer.ts'
 import { createWeb3Signer } from '../../../kms/custody/web3signer.ts'
 import { concatBytes, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { signItself } from '../../../sdk/node/self-signed.ts'
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
 import { type FakeWeb3Signer, signAsWeb3Signer, startWeb3Signer } from '../../kit/web3signer.ts'
 import { operatorToml } from '../world.ts'
@@ -97,8 +102,9 @@ describe('a Web3Signer that', () => {
     ['gives a high s', (r, d) => r.end(highS(d)), /something else/],
     ['answers with nothing', answering(''), /else than a signature/],
     ['answers with garbage', answering('0xzz'), /else than a signature/],
-    ['answers without end', answering('0x'.padEnd(10_000, 'a')), /cannot be reached/],
+    ['answers without end', answering('0x'.padEnd(100_000, 'a')), /more than/],
     ['fails', (r) => r.writeHead(500).end('oops'), /status 500/],
+    ['is behind a failing proxy', (r) => r.writeHead(502).end('x'.repeat(2000)), /status 502/],
     ['lost the key', (r) => r.writeHead(404).end(), /does not hold/],
     ['is asked under another name', (r) => r.writeHead(403).end(), /http-host-allowlist/],
     ['redirects', (r) => r.writeHead(302, { location: 'http://x.invalid' }).end(), /302/],
@@ -117,6 +123,18 @@ describe('a Web3Signer that', () => {
     }
   })
 
+  it('fails once signs at the second attempt', async () => {
+    const publicKey = secp256k1.getPublicKey(key, false).subarray(1)
+    service.misbehave((response) => {
+      service.misbehave(undefined)
+      response.writeHead(503).end()
+    })
+    const signature = await createWeb3Signer({ url: service.url, publicKey }).signStatement(
+      statement,
+    )
+    expect(toHex(signature)).toBe(signAsWeb3Signer(key, statement))
+  })
+
   it('is down signs nothing, and is never asked for what is no statement', async () => {
     const publicKey = secp256k1.getPublicKey(key, false).subarray(1)
     const down = createWeb3Signer({ url: 'http://127.0.0.1:1', publicKey })
@@ -125,5 +143,43 @@ describe('a Web3Signer that', () => {
     const signer = createWeb3Signer({ url: service.url, publicKey })
     await expect(signer.signStatement(keccak_256(statement))).rejects.toThrow(RangeError)
     expect(service.signed).toHaveLength(before)
+  })
+})
+
+describe('a Web3Signer that requires a client certificate', async () => {
+  const identity = async () => {
+    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+    const cert = await signItself(privateKey, { type: 'ip', value: '127.0.0.1' })
+    return { cert, key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })) }
+  }
+  const [server, client] = [await identity(), await identity()]
+  const secured = await startWeb3Signer(key, { ...server, ca: client.cert, requestCert: true })
+  const folder = await mkdtemp(join(tmpdir(), 'web3signer-'))
+  afterAll(() => Promise.all([secured.close(), rm(folder, { recursive: true })]))
+  const sign = async (parts: Record<string, string>, url = secured.url) => {
+    const lines = [`web3signer_url = "${url}"`, `web3signer_public_key = "${secured.publicKey}"`]
+    for (const [part, pem] of Object.entries(parts)) {
+      const path = join(folder, part)
+      await writeFile(path, pem.replaceAll('\n', '\r\n'), { mode: part === 'key' ? 0o600 : 0o644 })
+      lines.push(`web3signer_${part}_file = "${path}"`)
+    }
+    const { signer } = await readOperatorKeys(configOf(lines.join('\n')).operator)
+    return toHex(await signer.sign(statement))
+  }
+  const ca = server.cert
+
+  it('signs for the client that it knows', async () => {
+    expect(await sign({ ca, ...client })).toBe(signAsWeb3Signer(key, statement))
+  })
+
+  it.each<[string, Record<string, string>, RegExp, string?]>([
+    ['no client certificate', { ca }, /tls-known-clients-file/],
+    ['no CA', client, /certificate verification failed/],
+    ['a certificate without its key', { ca, cert: client.cert }, /go together/],
+    ['another key', { ca, cert: client.cert, key: server.key }, /not the certificate’s/],
+    ['a CA that is not PEM', { ca: 'text' }, /not a PEM certificate/],
+    ['plain HTTP', { ca }, /need an https URL/, 'http://127.0.0.1:1'],
+  ])('names the cause with %s', async (_name, parts, reason, url) => {
+    await expect(sign(parts, url)).rejects.toThrow(reason)
   })
 })
