@@ -3,7 +3,8 @@
  * years of Ethereum. The followers are the production code; the clock is simulated.
  * @module
  */
-import { BALANCE_POLLS, VOUCH_MS } from '../kms/node.ts'
+import { VOUCH_MS } from '../kms/start/audit.ts'
+import { BALANCE_POLLS } from '../kms/start/chain.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
 import { NO_OUTPUT } from '../sdk/protocol/terms.ts'
 import { type AgedChain, startAgedChain } from '../test/kit/aged-chain.ts'

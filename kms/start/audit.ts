@@ -1,0 +1,32 @@
+/** The audit log, and the timer that signs it and shows it to other operators. @module */
+import { hostname } from 'node:os'
+import { type AuditBook, openAuditBook } from '../audit/book.ts'
+import type { SignerPort } from '../epoch/ports.ts'
+import type { Chain } from './chain.ts'
+import type { Context } from './context.ts'
+import type { Keys } from './keys.ts'
+
+/** Between two looks at whether the audit log has to be signed, or shown to another operator. */
+export const VOUCH_MS = 60_000
+
+export async function startAudit(
+  { log, now, closers }: Context,
+  { chain, keys, signer }: { chain: Chain; keys: Keys; signer: SignerPort },
+): Promise<AuditBook> {
+  const { domain, store, others, shared } = keys.apps
+  const audit = await openAuditBook({
+    domain,
+    log,
+    store,
+    signer,
+    membership: chain.membership,
+    peers: others,
+    clock: now,
+    replica: shared === undefined ? undefined : hostname(),
+  })
+  closers.push(audit.close)
+  const vouching = setInterval(audit.vouch, VOUCH_MS)
+  closers.push(() => clearInterval(vouching))
+  await audit.vouch()
+  return audit
+}

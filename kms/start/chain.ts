@@ -1,0 +1,95 @@
+/** The operator's chain access: reader, poster, operator set, and what health reports of them. @module */
+import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
+import { createMembershipPort } from '../chain/epoch-log-port.ts'
+import { moneyOf } from '../chain/money.ts'
+import { createPace, type Pace } from '../chain/pace.ts'
+import { createPoster, type Poster } from '../chain/poster.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
+import type { OperatorKeys } from '../custody/signer.ts'
+import type { EpochLogPort } from '../epoch/ports.ts'
+import { CATCHING_UP } from '../epoch/receive/log.ts'
+import { asEigenxError } from '../errors.ts'
+import type { NodeStatus } from '../telemetry/report.ts'
+import type { Context } from './context.ts'
+
+/** Polls between two reads of the account's balance: ten minutes by default. */
+export const BALANCE_POLLS = 100
+
+export type Chain = {
+  reader: ChainReader
+  poster: Poster
+  pace: Pace
+  membership: ReturnType<typeof createMembershipPort>
+  status: NodeStatus
+  /** Wraps the log of the apps' key, so that its reads update `status`. */
+  watch: (port: EpochLogPort) => EpochLogPort
+}
+
+export function startChain(context: Context, account: OperatorKeys['account']): Chain {
+  const { config, now, closers } = context
+  const reader = openReader(context, config.chain)
+  const poster = createPoster({ ...config.chain, account })
+  closers.push(() => poster.close())
+  const pace = createPace(reader, { ...config.epoch, ...config.chain, now })
+  const membership = createMembershipPort(pace.reader, config.contracts)
+  const status: NodeStatus = { startedAtMs: now(), accepting: true }
+  const watch = (port: EpochLogPort) => watched(config, port, poster, status, now)
+  return { reader, poster, pace, membership, status, watch }
+}
+
+export function openReader(
+  { log, metrics, closers }: Context,
+  chain: KmsConfig['chain'],
+): ChainReader {
+  const reader = createChainReader({
+    ...chain,
+    onAlarm: ({ provider, kind, what }) => {
+      metrics?.chainAlarm(kind)
+      log.warn({ provider, kind, what }, 'a chain provider contradicts the others')
+    },
+  })
+  closers.push(() => reader.close())
+  return reader
+}
+
+/** Notes for /health/ready what the last look at the chain saw, and now and then the money. */
+function watched(
+  { epoch }: KmsConfig,
+  port: EpochLogPort,
+  poster: Poster,
+  status: NodeStatus,
+  now: () => number,
+): EpochLogPort {
+  let seenAtMs = 0
+  const lookAtMoney = async () => {
+    if (now() - seenAtMs < BALANCE_POLLS * epoch.pollMs) return
+    const wallet = await poster.readMoney()
+    status.money = (members) => moneyOf(wallet, epoch, members)
+    seenAtMs = now()
+  }
+  return {
+    ...port,
+    read: async (fromBlock, mode) => {
+      try {
+        const snapshot = await port.read(fromBlock, mode)
+        status.chain = {
+          finalizedBlock: snapshot.finalized.number,
+          finalizedAtSeconds: snapshot.finalized.timestamp,
+          newestAtSeconds: snapshot.latest.timestamp,
+          seenAtMs: now(),
+        }
+        status.chainFailure = snapshot.partial && {
+          reason: CATCHING_UP,
+          sinceMs: status.chainFailure?.sinceMs ?? now(),
+        }
+        // Nothing waits for it; the next look tries again.
+        void lookAtMoney().catch(() => undefined)
+        return snapshot
+      } catch (error) {
+        const reason = asEigenxError(error).shortMessage
+        status.chainFailure = { reason, sinceMs: status.chainFailure?.sinceMs ?? now() }
+        throw error
+      }
+    },
+  }
+}

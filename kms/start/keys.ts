@@ -1,0 +1,90 @@
+/** The operator's threshold keys, the apps' and one per delegation tenant, and their epoch protocols. @module */
+import { currentView } from '../../sdk/chain/current-view.ts'
+import { readPlatform } from '../../sdk/chain/nox-compute.ts'
+import { startSecp256k1 } from '../../sdk/crypto/secp256k1-mcl.ts'
+import { majorityOf, type PlatformConfig } from '../config/operator-toml.ts'
+import { runEpochNode } from '../epoch/driver.ts'
+import { createForeground, type Foreground } from '../epoch/foreground.ts'
+import type { SignerPort } from '../epoch/ports.ts'
+import { errorFields } from '../telemetry/log.ts'
+import { type Chain, openReader } from './chain.ts'
+import type { Context } from './context.ts'
+import { type KeyDeps, openKey } from './key.ts'
+import type { Verifier } from './verifier.ts'
+
+type Key = Awaited<ReturnType<typeof openKey>>
+type TenantKey = PlatformConfig & Key & { read: () => ReturnType<typeof readPlatform> }
+
+export type Keys = { apps: Key; platforms: readonly TenantKey[]; foreground: Foreground }
+
+/** @throws EigenxError CONFIG_INVALID, STORE_CORRUPT, STORE_UNAVAILABLE */
+export async function openKeys(
+  context: Context,
+  parts: { chain: Chain; verifier: Verifier; signer: SignerPort },
+): Promise<Keys> {
+  const { chain, verifier, signer } = parts
+  const foreground = createForeground(() => performance.now())
+  const deps: KeyDeps = {
+    ...context,
+    ...chain,
+    signer,
+    verifier: () => verifier.depsOf(context.current()),
+    pause: foreground.pause,
+  }
+  const apps = await openKey(deps, undefined, chain.watch)
+  // Pods get their keys, whatever has become of a tenant's store.
+  const opened = context.config.delegation.map((platform) =>
+    openTenantKey(context, deps, platform).catch((error: unknown) => {
+      const fields = { ...errorFields(error), platform: platform.contract }
+      context.log.error(fields, 'a key is out of use')
+    }),
+  )
+  const platforms = (await Promise.all(opened)).filter((platform) => platform !== undefined)
+  return { apps, platforms, foreground }
+}
+
+/** @returns `failed` resolves when a protocol cannot go on. */
+export function runProtocols(
+  { config, log }: Context,
+  { apps, platforms }: Keys,
+  { poster }: Chain,
+): { failed: Promise<unknown>; stop: () => Promise<unknown> } {
+  let fail: (reason: unknown) => void = () => undefined
+  const failed = new Promise<unknown>((resolve) => {
+    fail = resolve
+  })
+  const protocols = [apps, ...platforms].map(({ node, report }) =>
+    runEpochNode(node, {
+      pollMs: config.epoch.pollMs,
+      report,
+      giveUp: () => poster.close(),
+      onFailure: (reason) => {
+        log.error(errorFields(reason), 'the operator cannot go on')
+        fail(reason)
+      },
+    }),
+  )
+  return { failed, stop: () => Promise.all(protocols.map((protocol) => protocol.stop())) }
+}
+
+async function openTenantKey(
+  context: Context,
+  deps: KeyDeps,
+  platform: PlatformConfig,
+): Promise<TenantKey> {
+  await startSecp256k1()
+  const { config, now } = context
+  const { chainId, contract, rpcUrls } = platform
+  const reader = openReader(context, {
+    ...config.chain,
+    chainId,
+    rpcUrls,
+    quorum: majorityOf(rpcUrls),
+  })
+  const view = () => currentView(reader, { ...context.current().chain, now })
+  return {
+    ...platform,
+    ...(await openKey(deps, platform)),
+    read: () => readPlatform(view(), contract),
+  }
+}

@@ -1,0 +1,117 @@
+/** The operator's two listeners: the API, and metrics with the console. @module */
+import type { AuditBook } from '../audit/book.ts'
+import { createChainQuestions } from '../authorize/chain.ts'
+import { whyNobodyIsServed } from '../config/guest-images.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
+import { createKmsApp, type KmsApp } from '../http/app.ts'
+import { type Listener, listen } from '../http/server.ts'
+import { listenForMetrics } from '../telemetry/listen.ts'
+import { reportStatus, type StatusReport, troubleOf } from '../telemetry/report.ts'
+import type { TokenService } from '../tokens/start.ts'
+import type { Chain } from './chain.ts'
+import type { Context } from './context.ts'
+import type { Keys } from './keys.ts'
+import type { Verifier } from './verifier.ts'
+
+export type Parts = {
+  chain: Chain
+  verifier: Verifier
+  keys: Keys
+  tokens: TokenService | undefined
+  audit: AuditBook
+}
+
+export type Servers = {
+  /** The caller closes it, before anything that requests use. */
+  api: Listener
+  metricsUrl: string | undefined
+  /** Requests in progress finish under the configuration that they began with. */
+  reload: (config: KmsConfig) => void
+}
+
+/** @throws EigenxError CONFIG_INVALID when an address cannot be bound */
+export async function startServers(context: Context, parts: Parts): Promise<Servers> {
+  const { config, metrics, closers } = context
+  let app = appOf(context, parts, config)
+  const metricsListener = await listenForMetrics({
+    config,
+    metrics,
+    report: () => statusOf(context, parts),
+    node: parts.keys.apps.node,
+    tokens: parts.tokens,
+    expiries: parts.verifier.expiries,
+    anchors: parts.verifier.anchors,
+  })
+  closers.push(() => metricsListener?.close())
+  const newest: Pick<KmsApp, 'fetch' | 'front'> = {
+    fetch: (...request) => app.fetch(...request),
+    front: (...request) => app.front(...request),
+  }
+  return {
+    api: await listen(newest, { ...config.listen, limits: config.limits }),
+    metricsUrl: metricsListener?.url,
+    reload: (config) => {
+      app = appOf(context, parts, config)
+    },
+  }
+}
+
+function appOf(context: Context, parts: Parts, config: KmsConfig): KmsApp {
+  const { log, now, metrics } = context
+  const { chain, verifier, tokens, audit } = parts
+  const { apps, platforms, foreground } = parts.keys
+  return createKmsApp({
+    audit,
+    operator: config.operator.address,
+    config,
+    decision: {
+      ...verifier.depsOf(config),
+      keys: apps.keys,
+      ...(tokens === undefined ? {} : { tokens: tokens.deps }),
+      chain: createChainQuestions({
+        reader: chain.reader,
+        appController: config.contracts.appController,
+        freshnessSeconds: config.attestation.freshnessSeconds,
+        serveStopped: config.policy.serveStoppedApps,
+        maxLagSeconds: config.chain.maxLagSeconds,
+        now,
+      }),
+    },
+    log,
+    now,
+    status: () => statusOf(context, parts),
+    operatorSet: () =>
+      troubleOf(chain.status, config.chain.maxLagSeconds, now()) === undefined
+        ? chain.membership.lastRead()
+        : undefined,
+    peers: apps.peers,
+    evidence: apps.evidence,
+    platforms,
+    metrics,
+    foreground,
+    answerSecrets: verifier.threads().handler,
+  })
+}
+
+function statusOf({ current, now }: Context, { chain, verifier, keys }: Parts): StatusReport {
+  const config = current()
+  const { apps, platforms } = keys
+  return reportStatus(
+    {
+      operator: config.operator.address,
+      chainId: config.chain.chainId,
+      node: chain.status,
+      backups: apps.backups,
+      refusesAll: whyNobodyIsServed(config, now() / 1000),
+      keys: apps.keys,
+      epoch: apps.node.status(),
+      platforms: platforms.map((platform) => ({ ...platform, epoch: platform.node.status() })),
+      maxLagSeconds: config.chain.maxLagSeconds,
+      expiries: verifier.expiries(),
+      warnDays: config.collateral.warnDays,
+      machines: apps.machines(),
+      replica: apps.node.lease?.(),
+    },
+    now(),
+  )
+}

@@ -1,0 +1,75 @@
+/** What verifies evidence: trust anchors, collateral and its refresher, VCEKs, and worker threads. @module */
+import type { ChainReader } from '../../sdk/chain/reader.ts'
+import type { EvidenceDeps } from '../authorize/types.ts'
+import { readAnchors } from '../collateral/anchors.ts'
+import { startRefresher } from '../collateral/refresh.ts'
+import { createSeenLists } from '../collateral/seen-lists.ts'
+import { startSnpService, startTdxService } from '../collateral/start.ts'
+import { createVcekService } from '../collateral/vceks.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
+import { decisionSettings } from '../config/to-policy.ts'
+import type { MetricsListenerInput } from '../telemetry/listen.ts'
+import { createThreads } from '../threads/threads.ts'
+import type { Context } from './context.ts'
+
+export type Verifier = Pick<MetricsListenerInput, 'anchors' | 'expiries'> & {
+  depsOf: (config: KmsConfig) => EvidenceDeps
+  /** Those of the current configuration. */
+  threads: () => ReturnType<typeof createThreads>
+  /** Replaces threads and refresher, and reads the collateral folders again. */
+  reload: (config: KmsConfig) => void
+}
+
+/** @throws EigenxError CONFIG_INVALID */
+export async function startVerifier(context: Context, reader: ChainReader): Promise<Verifier> {
+  const { config, log, metrics, now, closers } = context
+  const anchors = await readAnchors(config.development)
+  const seen = createSeenLists((list) => threads.tell(list))
+  const threadsOf = (config: KmsConfig) => createThreads({ config, reader, seen, log, now })
+  let threads = threadsOf(config)
+  closers.push(() => threads.close())
+  const snp = await startSnpService({ config, anchors, log, now, seen })
+  closers.push(() => snp.stop())
+  const tdx = await startTdxService({ config, anchors, log, now, seen })
+  closers.push(() => tdx?.stop())
+  const lookAtFolders = () => Promise.all([snp.refresh(), tdx?.refresh(), threads.refresh()])
+  const refresherOf = (config: KmsConfig) =>
+    startRefresher({
+      config,
+      anchors,
+      log,
+      now,
+      onUpdated: ({ vendor, result }) => metrics?.collateralUpdated(vendor, result),
+      onWritten: lookAtFolders,
+    })
+  let refresher = refresherOf(config)
+  closers.push(() => refresher?.stop())
+  const vceks = createVcekService({
+    config: context.current,
+    anchors: anchors.snp,
+    log,
+    now,
+    onFetched: (result) => metrics?.collateralUpdated('amd', result),
+  })
+  closers.push(vceks.stop)
+  return {
+    anchors: { snp: anchors.snp, tdx: tdx?.deps.anchors },
+    expiries: () => [...snp.expiries(), ...(tdx?.expiries() ?? [])],
+    depsOf: (config) => ({
+      settings: decisionSettings(config),
+      anchors: anchors.snp,
+      findVcek: vceks.find,
+      aws: anchors.aws,
+      revocation: snp.deps,
+      ...(tdx === undefined ? {} : { tdx: tdx.deps }),
+    }),
+    threads: () => threads,
+    reload: (config) => {
+      threads.retire()
+      threads = threadsOf(config)
+      void refresher?.stop()
+      refresher = refresherOf(config)
+      void lookAtFolders()
+    },
+  }
+}
