@@ -6,9 +6,12 @@
 import { readFileSync } from 'node:fs'
 import type { CommandUnknownOpts } from '@commander-js/extra-typings'
 import * as z from 'zod'
+import { CLIENT_COMMANDS, CLIENT_FLAGS } from '../../../helper/cli/go-client/flags.ts'
 import type { Io } from '../../../helper/cli/io.ts'
 import { createProgram } from '../../../helper/cli/program.ts'
 import { DocumentSchema } from '../../../helper/config/eigenx-toml.ts'
+import type { Flags } from '../../../kms/compat/flags.ts'
+import { SERVER_FLAGS } from '../../../kms/compat/server-flags.ts'
 import { ConfigSchema } from '../../../kms/config/schema.ts'
 import metrics from '../../../kms/telemetry/metrics.json' with { type: 'json' }
 import manifest from '../../../package.json' with { type: 'json' }
@@ -22,6 +25,11 @@ export function interfaceLines(): string[] {
     ...commandLines(
       createProgram({} as Io, () => undefined),
       'command',
+    ),
+    ...goFlagLines('kms-server', SERVER_FLAGS),
+    ...goFlagLines('kms-client', CLIENT_FLAGS),
+    ...Object.entries(CLIENT_COMMANDS).flatMap(([name, { flags }]) =>
+      goFlagLines(`kms-client ${name}`, flags),
     ),
     ...Object.entries(SERVERS).flatMap(([server, folder]) => routeLines(server, folder)),
     ...settingLines('operator.toml', ConfigSchema),
@@ -54,6 +62,14 @@ function commandLines(command: CommandUnknownOpts, parent: string): string[] {
     ...[...flags, ...counts.map((count) => `takes ${count}`)].map((fact) => `${path} ${fact}`),
     ...command.commands.flatMap((child) => commandLines(child, path)),
   ]
+}
+
+function goFlagLines(command: string, flags: Flags): string[] {
+  return Object.entries(flags).flatMap(([name, { kind, aliases = [], variable }]) =>
+    [...[name, ...aliases].map((one) => `--${one}`), ...(variable ? [`$${variable}`] : [])].map(
+      (spelling) => `command ${command} ${spelling}: ${kind}`,
+    ),
+  )
 }
 
 /** Other tests hold each OpenAPI file against its server. */
