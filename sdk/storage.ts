@@ -1,191 +1,112 @@
 /**
- * `eigenx-tee-sdk/storage`: what an app keeps outside of its pod, so that only its own pods can read or
- * change it. Node only.
- *
- * Every value is bound to its name: the host cannot put one in the place of another. Files have the
- * format age-encryption.org/v1, and their keys are encrypted with a storage key of the app.
+ * `eigenx-tee-sdk/storage`: authenticated encryption for data that an app keeps outside its pod, in
+ * S3-compatible buckets, folders and key-value stores. Every value is bound to its name. Node only.
  * @module
  */
-import { mkdir, open, readdir, unlink } from 'node:fs/promises'
-import { join } from 'node:path'
-import { Readable } from 'node:stream'
-import { ReadableStream } from 'node:stream/web'
-import { aessiv } from '@noble/ciphers/aes.js'
-import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
-import { managedNonce } from '@noble/ciphers/utils.js'
-import { bytesToHex, toBase64Url, utf8ToBytes } from './bytes.ts'
+import type { Readable } from 'node:stream'
+import { bytesToHex, equalBytes } from './bytes.ts'
 import type { Client } from './client/client.ts'
-import { decryptAge, encryptAge } from './crypto/age.ts'
-import { EigenxError, isEigenxError, requestInvalid } from './errors.ts'
-import { missingAsNothing, replacePrivateFile } from './node/files.ts'
+import { requestInvalid } from './errors.ts'
+import { folderBackend } from './storage/backend.ts'
+import { decryptStream, encryptStream, loadKeys } from './storage/cipher.ts'
+import {
+  type EncryptedFolder,
+  type EncryptedMap,
+  encryptedFiles,
+  encryptedMap,
+  type TextStore,
+} from './storage/collections.ts'
+import type { Generations } from './storage/generations.ts'
+import { type BucketOptions, type S3Api, s3Backend } from './storage/s3.ts'
+import { openSource, type StorageData } from './storage/streams.ts'
+
+export type { BucketOptions, EncryptedFolder, EncryptedMap, S3Api, StorageData, TextStore }
+
+/** A `Client`, or a stand-in for tests. Without the optional methods there is one generation. */
+export type StorageClient = Pick<Client, 'getStorageKey'> & {
+  getGenerations?(): Promise<readonly number[]>
+  generation?(generation: number): Pick<Client, 'getStorageKey'>
+}
 
 export type StorageOptions = {
   /**
-   * Printable ASCII. Give each folder, map and bucket its own: the host can exchange values of the
-   * same name between those that share it.
+   * Printable ASCII. Give each folder, map and bucket its own: the host can swap values of the same
+   * name between those that share it.
    */
   name: string
   /**
-   * Of the storage key. The first one encrypts; the others open what they have encrypted before.
+   * Versions of the storage key. The first encrypts; all decrypt.
    * @default [1]
    */
   versions?: readonly [number, ...number[]] | undefined
 }
 
-/** Text is encoded as UTF-8. */
-export type StorageData = string | Uint8Array | AsyncIterable<Uint8Array | string>
-
-/** A Map, a Keyv, or three lines of yours. */
-export type TextStore = {
-  get(name: string): string | null | undefined | Promise<string | null | undefined>
-  set(name: string, value: string): unknown
-  delete(name: string): unknown
-}
-
-export type EncryptedMap = {
-  get(name: string): Promise<string | undefined>
-  set(name: string, value: string): Promise<void>
-  delete(name: string): Promise<void>
-}
-
-export type EncryptedFolder = {
-  get(name: string): Promise<Readable | undefined>
-  /** The folder has the old value until all of the new one is on disk. */
-  set(name: string, data: StorageData): Promise<void>
-  delete(name: string): Promise<void>
-  names(): Promise<readonly string[]>
-}
-
 export type EncryptedStorage = {
-  /** For a place that takes streams, such as a bucket. */
+  /** For any other place that takes a stream. The result is an age file. */
   encrypt(name: string, data: StorageData): Readable
   /**
-   * Ends in CIPHERTEXT_INVALID where something was changed, cut off, or encrypted under another
-   * name. What was read until then is genuine.
+   * The stream fails with CIPHERTEXT_INVALID if the data was modified, truncated or encrypted under
+   * another name. Whatever it emitted until then is authentic.
    */
   decrypt(name: string, data: AsyncIterable<Uint8Array>): Readable
+  /** Files in a local folder, which the first `set` creates. */
   folder(path: string): EncryptedFolder
+  /**
+   * Objects in an S3-compatible bucket. Errors of the S3 client are passed on.
+   * @param s3 - `new S3(config)` of `@aws-sdk/client-s3`.
+   * @throws EigenxError CONFIG_INVALID
+   */
+  bucket(s3: S3Api, options: BucketOptions): EncryptedFolder
+  /** Strings in a key-value store. */
   map(store: TextStore): EncryptedMap
 }
 
-const STANZA = 'eigenx-tee/storage'
-
 /**
+ * Reads with every key generation that the pod lists, and writes with the active one.
  * @example
  * ```ts
- * const reports = (await openStorage(createClient(), { name: 'reports' })).folder('/data')
+ * const storage = await openStorage(createClient(), { name: 'reports' })
+ * const reports = storage.bucket(new S3(), { bucket: 'my-app', prefix: 'reports/' })
  * await reports.set('2026.csv', createReadStream('/tmp/2026.csv'))
  * ```
  * @throws the client's errors
  */
 export async function openStorage(
-  client: Pick<Client, 'getStorageKey'>,
+  client: StorageClient,
   options: StorageOptions,
 ): Promise<EncryptedStorage> {
-  const { current, cipherFor, hideName, showName } = await loadKeys(client, options)
-
-  const encrypt = (name: string, data: StorageData) =>
-    readable(async function* () {
-      yield* await encryptAge(webStream(bytesOf(data)), STANZA, (fileKey) => ({
-        args: [current],
-        body: cipherFor(current, 'file', name).encrypt(fileKey),
-      }))
-    })
-
-  const decrypt = (name: string, data: AsyncIterable<Uint8Array>) =>
-    readable(async function* () {
-      let failure: unknown
-      const source = async function* () {
-        try {
-          yield* data
-        } catch (cause) {
-          failure = cause
-          throw cause
-        }
-      }
-      try {
-        yield* await decryptAge(webStream(source()), STANZA, ({ args: [version = ''], body }) =>
-          cipherFor(version, 'file', name).decrypt(body),
-        )
-      } catch (cause) {
-        throw failure ?? refusalFor(cause)
-      }
-    })
-
+  const generations = await loadGenerations(client, options)
   return {
-    encrypt,
-    decrypt,
-    folder: (path) => ({
-      get: async (name) => {
-        const file = await open(join(path, hideName(name))).catch(missingAsNothing)
-        return file && decrypt(name, file.createReadStream())
-      },
-      set: async (name, data) => {
-        await mkdir(path, { recursive: true })
-        await replacePrivateFile(join(path, hideName(name)), encrypt(name, data))
-      },
-      delete: async (name) => await unlink(join(path, hideName(name))).catch(missingAsNothing),
-      names: async () => {
-        const files = (await readdir(path).catch(missingAsNothing)) ?? []
-        return files.flatMap((file) => showName(file) ?? [])
-      },
-    }),
-    map: (store) => ({
-      get: async (name) => {
-        const kept = await store.get(hideName(name))
-        if (!kept) return undefined
-        const [version = '', text = ''] = kept.split('.')
-        try {
-          const bytes = cipherFor(version, 'text', name).decrypt(Buffer.from(text, 'base64url'))
-          return Buffer.from(bytes).toString()
-        } catch (cause) {
-          throw refusalFor(cause)
-        }
-      },
-      set: async (name, value) => {
-        const bytes = cipherFor(current, 'text', name).encrypt(utf8ToBytes(value))
-        await store.set(hideName(name), `${current}.${toBase64Url(bytes)}`)
-      },
-      delete: async (name) => {
-        await store.delete(hideName(name))
-      },
-    }),
+    encrypt: (name, data) => encryptStream(generations[0], name, openSource(data)),
+    decrypt: (name, data) => decryptStream(generations, name, openSource(data)),
+    folder: (path) => encryptedFiles(generations, folderBackend(path)),
+    bucket: (s3, bucket) => encryptedFiles(generations, s3Backend(s3, bucket)),
+    map: (store) => encryptedMap(generations, store),
   }
 }
 
-async function loadKeys(
-  client: Pick<Client, 'getStorageKey'>,
-  { name: storage, versions = [1] }: StorageOptions,
-) {
-  requireName(storage)
-  const load = (use: string | number) => client.getStorageKey(`${STANZA}/${storage}/${use}`)
-  const nameKey = await load('names')
-  const keys = new Map<string, Uint8Array>()
-  for (const version of versions) keys.set(`${version}`, await load(version))
-  return {
-    current: `${versions[0]}`,
-    /** What it encrypts opens for the same use and name alone. */
-    cipherFor: (version: string, use: 'file' | 'text', name: string) => {
-      const key = keys.get(version)
-      if (key === undefined) throw doesNotOpen('the version of its key is not among `versions`')
-      return managedNonce(xchacha20poly1305)(key, utf8ToBytes(`${use}/${name}`))
-    },
-    /** Always the same text for a name. */
-    hideName: (name: string) => toBase64Url(aessiv(nameKey).encrypt(utf8ToBytes(name))),
-    showName: (text: string) => {
-      try {
-        return Buffer.from(aessiv(nameKey).decrypt(Buffer.from(text, 'base64url'))).toString()
-      } catch {
-        return undefined
-      }
-    },
-  }
+async function loadGenerations(
+  client: StorageClient,
+  { name, versions = [1] }: StorageOptions,
+): Promise<Generations> {
+  requireName(name)
+  if (!Array.isArray(versions) || versions.length === 0)
+    throw requestInvalid('versions', '`versions` must list at least one key version')
+  const own = await loadKeys(client, 0, name, versions)
+  const listed = (await client.getGenerations?.()) ?? []
+  if (listed.length < 2) return [own]
+  const [active, ...others] = await Promise.all(
+    listed.map((one) => loadKeys(client.generation?.(one) ?? client, one, name, versions)),
+  )
+  // A client of an inactive generation, such as `client.generation(0)`, sees only that one.
+  return active && equalBytes(active.nameKey, own.nameKey) ? [active, ...others] : [own]
 }
 
 /**
- * Encrypts a SQLite database: `db.pragma(await sqliteKey(createClient(), 'app.db'))`, before anything
- * else is done with it.
- * @param name - Of the storage key; another one for each database.
+ * The `key` pragma for SQLite builds with page encryption. It hides the file's content, but the
+ * database must not be relied on for integrity, and builds without encryption ignore it silently.
+ * Prefer a database in guest memory whose snapshots go through `openStorage`.
+ * @param name - Of the storage key; one for each database.
  */
 export async function sqliteKey(
   client: Pick<Client, 'getStorageKey'>,
@@ -195,32 +116,8 @@ export async function sqliteKey(
   return `key="x'${bytesToHex(await client.getStorageKey(name))}'"`
 }
 
-/** In plain JavaScript all that was left without one would share a key. */
+/** In plain JavaScript, all stores without a name would share a key. */
 function requireName(name: unknown): void {
   if (typeof name !== 'string' || name === '')
-    throw requestInvalid('name', 'a store of data needs a name of its own')
-}
-
-function readable(read: () => AsyncIterable<Uint8Array>): Readable {
-  return Readable.from(read(), { objectMode: false })
-}
-
-function webStream(data: AsyncIterable<Uint8Array>) {
-  return ReadableStream.from(data) as globalThis.ReadableStream<Uint8Array>
-}
-
-async function* bytesOf(data: StorageData): AsyncIterable<Uint8Array> {
-  const parts = typeof data === 'string' || data instanceof Uint8Array ? [data] : data
-  for await (const part of parts) yield typeof part === 'string' ? utf8ToBytes(part) : part
-}
-
-/** Names stay out of messages: the host reads logs. */
-function doesNotOpen(reason: string, cause?: unknown): EigenxError<'CIPHERTEXT_INVALID'> {
-  const message = `a stored value does not open: ${reason}`
-  return new EigenxError('CIPHERTEXT_INVALID', message, { reason }, { cause })
-}
-
-function refusalFor(cause: unknown): EigenxError {
-  if (isEigenxError(cause)) return cause
-  return doesNotOpen('it was changed, cut off or moved from another name', cause)
+    throw requestInvalid('name', 'a storage needs a name: a non-empty string')
 }
