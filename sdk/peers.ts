@@ -1,17 +1,14 @@
 /**
- * `eigenx-tee-sdk/peers`: TLS between apps that know each other by app id, without names, authorities or
- * addresses. Node only.
+ * `eigenx-tee-sdk/peers`: mTLS between apps that identify each other by app id, without a CA or DNS
+ * names. Node only.
  *
- * A pod's certificate names its app, as SPIFFE does it, in a URI of the subject's alternative names:
- * `eigenx-tee:<app id>:<signature>`. The signature is a key proof for the key of the certificate, so
- * whoever knows the master public key of the operators can check it offline, and it does not run
- * out. The TLS handshake proves that the pod has the key.
- *
- * Nobody's authority signs such certificates, so Node would refuse them all. So it is told not to
- * look, and what is here looks in its place, before a byte of the app goes either way.
+ * A pod's self-signed certificate names its app in a URI SAN, as SPIFFE does:
+ * `eigenx-tee:<app id>:<signature>`. The signature is a key proof for the certificate's key, which
+ * anyone with the master public key verifies offline. That check replaces chain validation, and runs
+ * before any application data is sent or read.
  * @module
  */
-import { createPrivateKey } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { RequestListener } from 'node:http'
 import { Agent, createServer, type Server } from 'node:https'
 import type { Socket } from 'node:net'
@@ -20,22 +17,28 @@ import { verifyKeyProof } from './browser.ts'
 import { bytesToHex, parseAnyBase64, parseHex, toBase64Url } from './bytes.ts'
 import { PEER_KEY, PEER_KIND } from './client/algorithms.ts'
 import type { Client } from './client/client.ts'
-import { EigenxError } from './errors.ts'
+import { configInvalid, EigenxError } from './errors.ts'
 import { secretPem } from './node/secret-pem.ts'
 import { signItself } from './node/self-signed.ts'
 
 export type PeersOptions = {
   /** Apps whose pods may be at the other end. @default this app */
   appIds?: readonly string[] | undefined
-  /** Of their operators, 192 hex digits. @default those of this app */
+  /** Of their operators, 192 hex digits. @default that of this app */
   masterPublicKey?: string | undefined
 }
 
 export type Peers = {
-  /** Serves pods of these apps, and drops all other connections. */
+  /** An HTTPS server that drops every connection not from a pod of `appIds`. */
   createServer(listener: RequestListener): Server
-  /** For requests of `node:https`: they reach pods of these apps, or fail. */
+  /** For `node:https`: a request reaches a pod of any app in `appIds`, or fails. */
   agent: Agent
+  /**
+   * As `agent`, but a request reaches only this app. Use it whenever `appIds` lists several: the
+   * network decides where a connection goes.
+   * @throws EigenxError CONFIG_INVALID if `appIds` does not list it
+   */
+  agentFor(appId: string): Agent
   /** For `node:tls`: call `verifyPeer` before you read or write. */
   options: { key: Buffer; cert: string; requestCert: true; rejectUnauthorized: false }
   /**
@@ -45,21 +48,23 @@ export type Peers = {
   verifyPeer(socket: Socket): string
 }
 
+type Expected = { appIds: readonly string[]; masterPublicKey: string }
+
 const NAME = /^URI:eigenx-tee:(0x[0-9a-fA-F]{40}):([0-9a-f]{192})$/
 
 /**
+ * Derives this app's peer certificate, which is the same for all its pods.
  * @example
  * ```ts
- * const peers = await createPeers(createClient(), { appIds: ['0x…'] })
+ * const peers = await createPeers(createClient(), { appIds: [prices] })
  * peers.createServer((request, response) => response.end('hello')).listen(8443)
- * get('https://prices.internal:8443/', { agent: peers.agent }, (response) => …)
+ * get('https://prices.internal:8443/', { agent: peers.agentFor(prices) }, (response) => …)
  * ```
  */
 export async function createPeers(
   client: Pick<Client, 'getKey' | 'proveKey'>,
   expected: PeersOptions = {},
 ): Promise<Peers> {
-  // Every pod of the app has the same key.
   const { path, algorithm } = PEER_KEY
   const [key, proof] = await Promise.all([
     client.getKey(path, { algorithm }),
@@ -79,15 +84,35 @@ export async function createPeers(
     requestCert: true,
     rejectUnauthorized: false,
   }
-  const wanted = {
+  const wanted: Expected = {
     appIds: expected.appIds ?? [appId],
     masterPublicKey: expected.masterPublicKey ?? masterPublicKey,
   }
-  const verifyPeer: Peers['verifyPeer'] = (socket) => identify(socket, wanted)
+  // A proof costs a pairing, and apps ask for every request.
+  const identified = new WeakMap<Socket, string>()
+  const verifyPeer: Peers['verifyPeer'] = (socket) => {
+    const peer = identified.get(socket) ?? identify(socket, wanted)
+    identified.set(socket, peer)
+    return peer
+  }
+  const agents = new Map<string, Agent>()
   return {
     options,
     verifyPeer,
     agent: createAgent(options, verifyPeer),
+    agentFor: (target) => {
+      if (!wanted.appIds.includes(target))
+        throw configInvalid('appIds', 'agentFor needs an app id exactly as `appIds` lists it')
+      // Each has its own pool: a kept-alive connection belongs to one app.
+      const agent =
+        agents.get(target) ??
+        createAgent(options, (socket) => {
+          const peer = verifyPeer(socket)
+          if (peer !== target) throw mismatch(peer, `the peer is not a pod of app ${target}`)
+        })
+      agents.set(target, agent)
+      return agent
+    },
     createServer: (listener) => {
       const server = createServer(options, listener)
       // Before the server's own listener, which begins to read requests.
@@ -99,46 +124,45 @@ export async function createPeers(
   }
 }
 
-function identify(
-  socket: Socket,
-  { appIds, masterPublicKey }: { appIds: readonly string[]; masterPublicKey: string },
-): string {
-  const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined
+function identify(socket: Socket, { appIds, masterPublicKey }: Expected): string {
+  // Not getPeerX509Certificate: on a client socket of Node 20 it answers only once.
+  const der = socket instanceof TLSSocket ? socket.getPeerCertificate()?.raw : undefined
+  const certificate = der && new X509Certificate(der)
   const [, appId = '', signature = ''] = NAME.exec(certificate?.subjectAltName ?? '') ?? []
-  const { crv, x = '' } = certificate?.publicKey.export({ format: 'jwk' }) ?? {}
-  const proof = {
-    kind: PEER_KIND,
-    key: parseAnyBase64(x) ?? new Uint8Array(),
-    signature: parseHex(signature) ?? new Uint8Array(),
+  const publicKey = certificate?.publicKey
+  if (appIds.includes(appId) && publicKey?.asymmetricKeyType === 'ed25519') {
+    const proof = {
+      kind: PEER_KIND,
+      key: parseAnyBase64(publicKey.export({ format: 'jwk' }).x ?? '') ?? new Uint8Array(),
+      signature: parseHex(signature) ?? new Uint8Array(),
+    }
+    if (verifyKeyProof({ appId, masterPublicKey, proof })) return appId
   }
-  const isKnown = appIds.includes(appId) && crv === 'Ed25519'
-  if (isKnown && verifyKeyProof({ appId, masterPublicKey, proof })) return appId
-  throw new EigenxError(
-    'APP_ID_MISMATCH',
-    'the other end of the connection is no pod of an expected app',
-    { appId },
-    {
-      hint: 'Name its app in `appIds` as the details spell it, and its operators where they are not yours.',
-    },
+  throw mismatch(
+    appId,
+    'the peer is not a pod of an expected app',
+    'List its app in `appIds`, in the same letter case, and check `masterPublicKey`.',
   )
 }
 
-/** Hands a connection to the request only when it is known who is at the other end. */
-function createAgent(options: Peers['options'], verifyPeer: Peers['verifyPeer']): Agent {
-  // A resumed session would not always say who is there.
+function mismatch(appId: string, message: string, hint?: string): EigenxError {
+  return new EigenxError('APP_ID_MISMATCH', message, { appId }, { hint })
+}
+
+/**
+ * The request gets its socket at once, so `timeout` and `signal` cover the handshake. What it writes
+ * is held back until the handshake has ended, and is discarded if the socket is destroyed in
+ * `secureConnect`: Node enforces `rejectUnauthorized` in the same way.
+ */
+function createAgent(options: Peers['options'], verify: (socket: Socket) => unknown): Agent {
+  // A resumed session does not always carry the peer's certificate.
   const agent = new Agent({ keepAlive: true, maxCachedSessions: 0 })
-  const createConnection = (
-    target: ConnectionOptions,
-    done: (error: Error | null, socket?: TLSSocket) => void,
-  ): void => {
+  const createConnection = (target: ConnectionOptions): TLSSocket => {
     const socket = connect({ ...target, ...options }, () => {
-      const refusal = refusalOf(() => verifyPeer(socket))
-      socket.off('error', done)
-      if (refusal === undefined) return done(null, socket)
-      socket.destroy()
-      done(refusal)
+      const refusal = refusalOf(() => verify(socket))
+      if (refusal !== undefined) socket.destroy(refusal)
     })
-    socket.once('error', done)
+    return socket
   }
   return Object.assign(agent, { createConnection })
 }

@@ -1,6 +1,6 @@
 /** Pods that talk to each other, and strangers who try. */
 import { once } from 'node:events'
-import { get, type Server } from 'node:https'
+import { get, request, type Server } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer } from 'node:net'
 import { connect, createServer as createTlsServer } from 'node:tls'
 import { inspect } from 'node:util'
@@ -35,10 +35,10 @@ async function listen(server: Server | ReturnType<typeof createTlsServer>): Prom
 }
 const ask = (port: number, { agent }: Peers) =>
   new Promise<string>((resolve, reject) => {
-    const request = get({ port, host: '127.0.0.1', agent, path: '/secret' }, (response) => {
+    const sent = get({ port, host: '127.0.0.1', agent, path: '/secret' }, (response) => {
       response.setEncoding('utf8').once('data', resolve)
     })
-    request.once('error', reject)
+    sent.once('error', reject)
   })
 
 test('pods of apps that expect each other talk, and know who asks', async () => {
@@ -109,3 +109,59 @@ test('the private key is not printed', async () => {
   expect(inspect(copy)).toContain('[private key]')
   expect(JSON.parse(JSON.stringify(copy))).not.toHaveProperty('key')
 })
+
+test('a client can ask who answered, as often as it likes', async () => {
+  const a = await createPeers(podOf(A))
+  const port = await listen(a.createServer((_, response) => response.end()))
+  const [{ socket }] = await once(get({ port, host: '127.0.0.1', agent: a.agent }), 'response')
+  expect([a.verifyPeer(socket), a.verifyPeer(socket)]).toEqual([A, A])
+  a.agent.destroy()
+})
+
+test('timeout and signal end a request to a server that says nothing', async () => {
+  const { agent } = await createPeers(podOf(A))
+  const silent = createTcpServer((socket) => socket.on('error', () => {}).resume())
+  const target = { port: await listen(silent as Server), host: '127.0.0.1', agent }
+  const slow = get({ ...target, timeout: 20 }).on('error', () => {})
+  await once(slow, 'timeout')
+  slow.destroy()
+  const aborted = get({ ...target, signal: AbortSignal.timeout(20) })
+  expect(await once(aborted, 'error')).toMatchObject([{ name: 'AbortError' }])
+})
+
+test('a request that names its app reaches no other, also over a kept connection', async () => {
+  const a = await createPeers(podOf(A), { appIds: [B, C] })
+  const b = await createPeers(podOf(B), { appIds: [A] })
+  let seen = 0
+  const port = await listen(b.createServer((_, response) => response.end(String(++seen))))
+  expect(await ask(port, { ...a, agent: a.agentFor(B) })).toBe('1')
+  await expect(ask(port, { ...a, agent: a.agentFor(C) })).rejects.toMatchObject({
+    code: 'APP_ID_MISMATCH',
+    details: { appId: B },
+  })
+  expect(seen).toBe(1)
+  expect(a.agentFor(B)).toBe(a.agentFor(B))
+  expect(() => a.agentFor(A)).toThrow('appIds')
+  a.agentFor(B).destroy()
+})
+
+test.each(['TLSv1.2', 'TLSv1.3'] as const)(
+  'with %s no byte of a body written early reaches another app',
+  async (maxVersion) => {
+    const { agent } = await createPeers(podOf(A))
+    const { options } = await createPeers(podOf(B))
+    let received = 0
+    const server = createTlsServer({ ...options, maxVersion }, (socket) =>
+      socket.on('error', () => {}).on('data', (data) => (received += data.length)),
+    )
+    const closed = once(server, 'connection').then(
+      ([socket]) => new Promise((resolve) => socket.once('close', resolve)),
+    )
+    const post = request({ port: await listen(server), host: '127.0.0.1', agent, method: 'POST' })
+    post.flushHeaders()
+    post.end(Buffer.alloc(200_000))
+    expect(await once(post, 'error')).toMatchObject([{ code: 'APP_ID_MISMATCH' }])
+    await closed
+    expect(received).toBe(0)
+  },
+)
