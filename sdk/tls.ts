@@ -1,257 +1,179 @@
 /**
- * `eigenx-tee-sdk/tls`: a certificate that browsers accept, from an ACME authority (RFC 8555). Node only;
- * needs the package `acme-client`.
- *
- * All pods of an app have the same account key and the same TLS key. So each of them can answer the
- * authority's question to any other: the answer is the token and the account's thumbprint. And a
- * certificate that one of them got serves them all. It is public, so it may lie anywhere.
+ * `eigenx-tee-sdk/tls`: a certificate from an ACME CA (RFC 8555) for a key that never leaves the
+ * app's pods. All replicas derive the same account key and TLS key, so they share one certificate.
+ * Node only; needs the package `acme-client`.
  * @module
  */
-import { createPrivateKey, type KeyObject, randomUUID, X509Certificate } from 'node:crypto'
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { createPrivateKey } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
-import type { Client as Authority } from 'acme-client'
 import type { Client } from './client/client.ts'
-import { configInvalid, EigenxError } from './errors.ts'
+import type { EigenxError } from './errors.ts'
 import { secretPem } from './node/secret-pem.ts'
 import { signItself } from './node/self-signed.ts'
+import { type AcmeAccountOptions, type DnsProvider, openAcme } from './tls/acme.ts'
+import { type CertificateStore, openEntries } from './tls/entries.ts'
+import { serveChallenges, thumbprintOf } from './tls/http-01.ts'
+import { type RenewalDeps, startRenewal, unavailable } from './tls/renewal.ts'
 
-/** A Map, a Keyv, or two lines of yours. */
-export type CertificateStore = {
-  get(name: string): string | undefined | Promise<string | undefined>
-  set(name: string, value: string): unknown
+export type { AcmeAccountOptions, CertificateStore, DnsProvider }
+
+/** A `Client`, or a stand-in for tests. Without the optional methods there is one generation. */
+export type TlsClient = Pick<Client, 'getTlsKey'> & {
+  getGenerations?(): Promise<readonly number[]>
+  generation?(generation: number): Pick<Client, 'getTlsKey'>
 }
 
-export type TlsCertificateOptions = {
-  /**
-   * Lower case. `*.example.com` needs `dns`. No authority knows `localhost`, for development: there
-   * the app signs its certificate itself.
-   */
+export type TlsCertificateOptions = AcmeAccountOptions & {
+  /** Lower case. `*.example.com` needs `dns`. `localhost` gets a self-signed certificate. */
   domain: string
   /**
-   * Keeps the certificate between restarts, and for all replicas. Without it each start orders a new
-   * one, and Let's Encrypt gives five a week. Nothing in it is secret.
+   * Keeps the certificate across restarts and replicas. Without it each start orders a new one, and
+   * Let's Encrypt issues five a week. Entries are authenticated and hold no secret.
    */
   store?: CertificateStore | undefined
-  /** Where the authority asks for http-01. Everything else there is sent to https. @default 80 */
+  /** For HTTP-01 challenges. Other requests there are redirected to HTTPS. @default 80 */
   port?: number | undefined
-  /** For dns-01, in the place of http-01. `set` ends when the domain's servers answer with it. */
-  dns?:
-    | {
-        set(name: string, text: string): Promise<unknown>
-        remove(name: string, text: string): Promise<unknown>
-      }
+  /** Use DNS-01 in place of HTTP-01. */
+  dns?: DnsProvider | undefined
+  /**
+   * Called for each failure that is not thrown, such as a failed renewal. The current certificate
+   * stays in service. @default a line on standard error
+   */
+  onError?: ((error: EigenxError<'TLS_CERTIFICATE_UNAVAILABLE'>) => unknown) | undefined
+  /** Called when a new certificate is served. `explanationUrl` is the CA's reason for the timing. */
+  onRenewal?:
+    | ((renewal: { cert: string; explanationUrl: string | undefined }) => unknown)
     | undefined
-  /** Of an ACME authority, whose terms you accept by this. @default Let's Encrypt */
-  directoryUrl?: string | undefined
-  /** Ends renewal, and closes the port. */
+  /** Stops renewal and closes the port. */
   signal?: AbortSignal | undefined
 }
 
-/** For `createServer` of `node:https`. `SNICallback` always has the newest certificate. */
+/** Options for `createServer` of `node:https`. `SNICallback` serves the newest certificate. */
 export type TlsCertificate = {
   key: Buffer
   cert: string
   SNICallback: (name: string, done: (error: null, context: SecureContext) => void) => void
 }
 
-const CHECK_MS = 3_600_000
-/** Authorities count failures: so five tries an hour, of all replicas together. */
-const TURN_MS = 720_000
-const SETTLE_MS = 1000
-
 /**
+ * Loads or orders a certificate, and renews it in the background.
  * @example
  * ```ts
  * const tls = await getTlsCertificate(createClient(), { domain: 'app.example.com', store })
  * createServer(tls, (request, response) => response.end('hello')).listen(443)
  * ```
- * @throws EigenxError TLS_CERTIFICATE_UNAVAILABLE; CONFIG_INVALID where the port is taken
+ * @throws EigenxError TLS_CERTIFICATE_UNAVAILABLE; CONFIG_INVALID if the port is taken
  */
 export async function getTlsCertificate(
-  client: Pick<Client, 'getTlsKey'>,
+  client: TlsClient,
   options: TlsCertificateOptions,
 ): Promise<TlsCertificate> {
-  const { domain } = options
+  const { domain, onError = logError, onRenewal } = options
   const failed = new AbortController()
   const signal = AbortSignal.any([failed.signal, options.signal ?? failed.signal])
   const key = createPrivateKey((await client.getTlsKey({ domain })).privateKey)
-  const find =
-    domain === 'localhost'
-      ? () => signItself(key, { type: 'dns', value: domain })
-      : await askAuthority(client, key, { ...options, signal })
-
-  // Who tries again needs the port.
-  let cert = await find().catch((cause: unknown) => {
-    failed.abort()
-    throw cause
-  })
   const pem = secretPem(key)
-  let context = createSecureContext({ key: pem, cert })
-  const renew = async () => {
-    if (signal.aborted) return
-    // What fails is tried again in an hour, a third of the certificate's life before its end.
-    cert = await find().catch(() => cert)
+  let context: SecureContext
+  const report: RenewalDeps['report'] = (error) => void notify(() => onError(error))
+  const serve: RenewalDeps['serve'] = (cert, explanationUrl) => {
     context = createSecureContext({ key: pem, cert })
-    setTimeout(renew, CHECK_MS * (0.5 + Math.random())).unref()
+    void notify(() => onRenewal?.({ cert, explanationUrl }))
   }
-  setTimeout(renew, CHECK_MS).unref()
-  return { key: pem, cert, SNICallback: (_, done) => done(null, context) }
+  try {
+    const cert =
+      domain === 'localhost'
+        ? await signItself(key, { type: 'dns', value: domain })
+        : await startAcme(client, options, { domain, key, signal, report, serve })
+    context = createSecureContext({ key: pem, cert })
+    return { key: pem, cert, SNICallback: (_, done) => done(null, context) }
+  } catch (error) {
+    // A second attempt needs the port.
+    failed.abort()
+    throw error
+  }
 }
 
-/** @returns Finds the newest certificate whenever it is called. */
-async function askAuthority(
+/**
+ * The URL of the app's ACME account, for `accounturi` in a CAA record (RFC 8657). Creates the account
+ * if there is none.
+ * @throws EigenxError TLS_CERTIFICATE_UNAVAILABLE
+ */
+export async function getAcmeAccountUrl(
   client: Pick<Client, 'getTlsKey'>,
-  key: KeyObject,
-  options: TlsCertificateOptions,
-): Promise<() => Promise<string>> {
-  const { domain, signal, store = new Map<string, string>() } = options
-  const [account, acme] = await Promise.all([
-    client.getTlsKey({ kind: 'acme-account' }),
-    import('acme-client').then((module) => module.default),
-  ])
-  // Otherwise it would wait as long as the authority likes: days, where too many were ordered.
-  Object.assign(acme.axios.defaults, { acmeSettings: { retryMaxAttempts: 0 } })
-  const { directoryUrl = acme.directory.letsencrypt.production } = options
-  const authority = new acme.Client({ directoryUrl, accountKey: account.privateKey })
-  if (options.dns === undefined) await answerChallenges(authority, options)
-  const order = async () => {
-    const [, csr] = await acme.crypto.createCsr({ altNames: [domain] }, secretPem(key))
-    return await orderCertificate(authority, csr, options)
-  }
-  return () => findCertificate({ domain, key, store, order, signal })
-}
-
-type Search = {
-  domain: string
-  key: KeyObject
-  store: CertificateStore
-  order: () => Promise<string>
-  signal: AbortSignal | undefined
-}
-
-/** The one in the store, or a new one that one of the replicas orders for all. */
-async function findCertificate({ domain, key, store, order, signal }: Search): Promise<string> {
-  const name = `tls/${domain}`
-  for (;;) {
-    const kept = await store.get(name)
-    const life = lifeOf(kept, domain, key)
-    if (kept !== undefined && life > 1 / 3) return kept
-    if (await takeTurn(store, `${name}/turn`)) {
-      try {
-        const cert = await order()
-        await store.set(name, cert)
-        return cert
-      } catch (cause) {
-        if (kept !== undefined && life > 0) return kept
-        throw unavailable(domain, cause)
-      }
-    }
-    if (kept !== undefined && life > 0) return kept
-    await sleep(SETTLE_MS, undefined, { signal })
-  }
-}
-
-/** What is left of it, as a part of the whole; 0 for what is no certificate of this key. */
-function lifeOf(pem: string | undefined, domain: string, key: KeyObject): number {
-  try {
-    const certificate = new X509Certificate(pem ?? '')
-    // Whoever can write to the store could put garbage behind it.
-    createSecureContext({ cert: pem })
-    const host = domain.replace('*', 'any')
-    if (!certificate.checkPrivateKey(key) || !certificate.checkHost(host)) return 0
-    const [from, to] = [certificate.validFrom, certificate.validTo].map(Date.parse) as [
-      number,
-      number,
-    ]
-    return (to - Date.now()) / (to - from)
-  } catch {
-    return 0
-  }
-}
-
-/** Of several replicas that write at once, the last one has it. */
-async function takeTurn(store: CertificateStore, name: string): Promise<boolean> {
-  const [until] = (await store.get(name))?.split(' ') ?? []
-  if (Number(until) > Date.now()) return false
-  const turn = `${Date.now() + TURN_MS} ${randomUUID()}`
-  await store.set(name, turn)
-  await sleep(SETTLE_MS)
-  return (await store.get(name)) === turn
-}
-
-async function orderCertificate(
-  authority: Authority,
-  csr: Buffer,
-  { dns }: TlsCertificateOptions,
+  options: AcmeAccountOptions = {},
 ): Promise<string> {
-  const type = dns === undefined ? 'http-01' : 'dns-01'
-  const recordOf = (domain: string) => `_acme-challenge.${domain}`
-  // For an account that exists, acme-client also sends an empty update, which authorities may refuse.
-  await authority.createAccount({ termsOfServiceAgreed: true }).catch((refusal: unknown) => {
-    if (!hasAccount(authority)) throw refusal
-  })
-  return await authority.auto({
-    csr,
-    challengePriority: [type],
-    // From inside the pod, the domain may look otherwise than from the authority.
-    skipChallengeVerification: true,
-    challengeCreateFn: async ({ identifier }, challenge, answer) => {
-      if (challenge.type !== type) throw new Error(`the authority offers no ${type}`)
-      await dns?.set(recordOf(identifier.value), answer)
-    },
-    challengeRemoveFn: async ({ identifier }, _, answer) => {
-      await dns?.remove(recordOf(identifier.value), answer)
-    },
+  const acme = await openAcme(await accountKeyOf(client), options)
+  return await acme.accountUrl().catch((cause: unknown) => {
+    throw unavailable('', 'no ACME account', cause)
   })
 }
 
-function hasAccount(authority: Authority): boolean {
+async function startAcme(
+  client: TlsClient,
+  options: TlsCertificateOptions,
+  deps: Omit<RenewalDeps, 'entries' | 'issuer'>,
+): Promise<string> {
+  const { domain, key, signal } = deps
+  const { dns, port = 80, store = new Map<string, string>() } = options
+  const accountKey = await accountKeyOf(client)
+  const acme = await openAcme(accountKey, options)
+  const own = thumbprintOf(accountKey)
+  // During a key rotation, the challenge of a new pod may reach an old one. The store says whose
+  // it is, but is not trusted: it only chooses among accounts that this pod has derived.
+  const ordering = `tls/${domain}/account`
+  if (dns === undefined) {
+    const newer = await newerThumbprints(client)
+    const thumbprint = async (): Promise<string> => {
+      const named = newer.length === 0 ? own : await store.get(ordering)
+      return newer.find((one) => one === named) ?? own
+    }
+    await serveChallenges(() => thumbprint().catch(() => own), { domain, port, signal })
+  }
+  const order = async (previous: string | undefined): Promise<string> => {
+    if (dns === undefined) await store.set(ordering, own)
+    return await unlessAborted(acme.order({ domain, key, dns, previous }), signal)
+  }
+  return await startRenewal({
+    ...deps,
+    entries: openEntries(store, { domain, key, directoryUrl: acme.directoryUrl }),
+    issuer: { order, advise: acme.advise },
+  })
+}
+
+async function accountKeyOf(client: Pick<Client, 'getTlsKey'>): Promise<string> {
+  return (await client.getTlsKey({ kind: 'acme-account' })).privateKey
+}
+
+/** Never of an older generation: its account key may have leaked. */
+async function newerThumbprints(client: TlsClient): Promise<string[]> {
+  const [active = 0, ...others] = (await client.getGenerations?.()) ?? []
+  const newer = others.filter((generation) => generation > active)
+  const keys = await Promise.all(
+    newer.map((one) => accountKeyOf(client.generation?.(one) ?? client)),
+  )
+  return keys.map(thumbprintOf)
+}
+
+/** acme-client takes no signal. */
+function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason)
+    if (signal.aborted) abort()
+    signal.addEventListener('abort', abort)
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort))
+  })
+}
+
+/** A listener that throws must not end renewal. */
+async function notify(listener: () => unknown): Promise<void> {
   try {
-    return authority.getAccountUrl() !== ''
-  } catch {
-    return false
+    await listener()
+  } catch (error) {
+    logError(new Error(`a TLS listener failed: ${error}`))
   }
 }
 
-async function answerChallenges(
-  authority: Authority,
-  { domain, port = 80, signal }: TlsCertificateOptions,
-): Promise<void> {
-  const server = createServer(async ({ url = '/' }, response) => {
-    const [, token] = /^\/\.well-known\/acme-challenge\/([\w-]{1,128})$/.exec(url) ?? []
-    if (token === undefined) {
-      response.writeHead(308, { location: `https://${domain}${url}` }).end()
-      return
-    }
-    const challenge = { type: 'http-01', token, url: '', status: 'pending' } as const
-    response.end(await authority.getChallengeKeyAuthorization(challenge))
-  })
-  signal?.throwIfAborted()
-  server.listen(port).unref()
-  await once(server, 'listening').catch((cause: unknown) => {
-    throw configInvalid('port', `port ${port} cannot be opened`, {
-      cause,
-      hint: 'The authority asks at port 80. Prove the domain with `dns` where it cannot be yours.',
-    })
-  })
-  signal?.addEventListener('abort', () => server.close(), { once: true })
-}
-
-function unavailable(domain: string, cause: unknown): EigenxError {
-  const said = cause instanceof Error ? cause.message.slice(0, 500) : 'unknown'
-  // Where no answer came, acme-client fails at reading it.
-  const isOffline = said.includes("(reading 'config')")
-  const reason = isOffline ? 'the authority cannot be reached' : said
-  return new EigenxError(
-    'TLS_CERTIFICATE_UNAVAILABLE',
-    `there is no certificate for ${domain}: ${reason}`,
-    { domain },
-    {
-      cause,
-      hint: 'The next try is twelve minutes later, so that the authority does not refuse it.',
-    },
-  )
+function logError({ message }: Error): void {
+  // biome-ignore lint/suspicious/noConsole: there is no caller to throw to
+  console.error(`eigenx-tee: ${message}`)
 }

@@ -1,169 +1,227 @@
-/** Certificates from Pebble, the ACME server with which Let's Encrypt has clients tested. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
-import { createPublicKey, generateKeyPairSync, X509Certificate } from 'node:crypto'
+/** Certificates from Pebble, the ACME test server of Let's Encrypt, set to require EAB. */
+import { execFile } from 'node:child_process'
+import { randomBytes, X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { createServer as createHttpServer } from 'node:http'
 import { Agent, createServer, get } from 'node:https'
-import { type AddressInfo, createServer as createTcpServer } from 'node:net'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { text } from 'node:stream/consumers'
+import { promisify } from 'node:util'
 import acme from 'acme-client'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { encodeCertificatePem } from '../../../certs/x509/pem.ts'
-import { makeCertificate, makeKeys } from '../../../helper/sim/certificates.ts'
-import type { Client } from '../../../sdk/client/client.ts'
-import { getTlsCertificate } from '../../../sdk/tls.ts'
+import { afterAll, beforeAll, describe, test, vi } from 'vitest'
+import { type Program, startProgram } from '../../../helper/sim/program.ts'
+import { signItself } from '../../../sdk/node/self-signed.ts'
+import { openAcme } from '../../../sdk/tls/acme.ts'
+import {
+  getAcmeAccountUrl,
+  getTlsCertificate,
+  type TlsCertificate,
+  type TlsCertificateOptions,
+} from '../../../sdk/tls.ts'
+import { freePorts, runsWith } from '../../kit/system-programs.ts'
+import { certificateFor, createApp, tlsKeyOf } from './kit.ts'
 
-const hasPebble = spawnSync('pebble', ['-h']).error === undefined
-if (!hasPebble) process.stderr.write('LEFT OUT: no pebble on PATH (Debian has it as a package)\n')
+const PATIENCE = { timeout: 50_000, interval: 100 }
 
-const HOUR_MS = 3_600_000
-
-const pem = () =>
-  generateKeyPairSync('ec', { namedCurve: 'P-256' })
-    .privateKey.export({ type: 'pkcs8', format: 'pem' })
-    .toString()
-const keys = { account: pem(), tls: pem() }
-const origin = { appId: '', masterPublicKey: '', threshold: 3, operators: 4 }
-const pod: Pick<Client, 'getTlsKey'> = {
-  getTlsKey: async (request) => {
-    const kind = 'kind' in request ? request.kind : 'tls'
-    const privateKey = kind === 'tls' ? keys.tls : keys.account
-    return { kind, privateKey, publicKey: '', origin }
-  },
-}
-
-/** It is valid for another hour, of four. */
-async function nearItsEnd(name: string): Promise<string> {
-  const algorithm = { name: 'ECDSA', namedCurve: 'P-256' }
-  const spki = createPublicKey(keys.tls).export({ type: 'spki', format: 'der' })
-  const der = await makeCertificate({
-    subject: `CN=${name}`,
-    issuer: 'CN=authority',
-    publicKey: await crypto.subtle.importKey('spki', spki, algorithm, true, ['verify']),
-    signingKey: (await makeKeys('P-256')).privateKey,
-    signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
-    notBefore: (Date.now() - 3 * HOUR_MS) / 1000,
-    notAfter: (Date.now() + HOUR_MS) / 1000,
-  })
-  return encodeCertificatePem(der)
-}
-
-async function freePort(): Promise<number> {
-  const server = createTcpServer().listen(0, '127.0.0.1')
-  await new Promise((resolve) => server.once('listening', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
-}
-
-const read = (url: string, options: object) =>
-  new Promise<string>((resolve, reject) => {
-    get(url, options, (response) => {
-      let text = ''
-      response.setEncoding('utf8').on('data', (part) => {
-        text += part
-      })
-      response.once('end', () => resolve(text))
-    }).once('error', reject)
-  })
-
-describe.runIf(hasPebble)('a certificate', () => {
-  const children: ChildProcess[] = []
+describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
+  const [acmePort, management, httpPort = 0, tlsPort, dnsPort, records, closed] = await freePorts(7)
+  const directoryUrl = `https://localhost:${acmePort}/dir`
+  const externalAccountBinding = { kid: 'kid-1', hmacKey: randomBytes(32).toString('base64url') }
   const over = new AbortController()
-  const blind = new Agent({ rejectUnauthorized: false })
+  const programs: Program[] = []
+  /** Where the load balancer sends each domain's HTTP-01 challenges. */
+  const routes = new Map<string, number>()
+  const balancer = createHttpServer(async ({ url, headers: { host = '' } }, response) => {
+    const port = routes.get(host.replace(/:\d+$/, ''))
+    response.end(await (await fetch(`http://127.0.0.1:${port}${url}`)).text())
+  })
   let folder = ''
-  let ports: number[] = []
-  let directoryUrl = ''
-  let ca = ''
+  let root = ''
+
+  const post = (path: string, body: object) =>
+    fetch(`http://127.0.0.1:${records}/${path}`, { method: 'POST', body: JSON.stringify(body) })
+  const dns = {
+    set: (name: string, value: string) => post('set-txt', { host: `${name}.`, value }),
+    remove: (name: string) => post('clear-txt', { host: `${name}.` }),
+  }
+  const optionsFor = (domain: string, more: Partial<TlsCertificateOptions> = {}) => ({
+    ...{ domain, directoryUrl, externalAccountBinding, signal: over.signal },
+    store: new Map<string, string>(),
+    ...more,
+  })
+
+  /** The serial number that a client sees, which trusts Pebble's root. */
+  async function serialServedBy(tls: TlsCertificate, servername: string): Promise<string> {
+    const server = createServer(tls, (_, response) => response.end()).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const { port } = server.address() as AddressInfo
+    const request = get({ host: '127.0.0.1', port, ca: root, servername, agent: false })
+    const [response] = await once(request, 'response')
+    const { serialNumber } = response.socket.getPeerCertificate()
+    await text(response)
+    server.close()
+    return serialNumber
+  }
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'acme-'))
-    ports = await Promise.all(Array.from({ length: 6 }, freePort))
-    const [acmePort, management, httpPort, tlsPort, dns, records] = ports
-    const { publicKey, privateKey } = await makeKeys('P-256')
-    const der = await makeCertificate({
-      subject: 'CN=localhost',
-      issuer: 'CN=localhost',
-      publicKey,
-      signingKey: privateKey,
-      signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
-      notBefore: Date.now() / 1000 - 60,
-      notAfter: Date.now() / 1000 + 3600,
-    })
-    const pkcs8 = Buffer.from(await crypto.subtle.exportKey('pkcs8', privateKey)).toString('base64')
-    const [certificate, key, config] = ['cert', 'key', 'config'].map((name) => join(folder, name))
-    await writeFile(`${certificate}`, encodeCertificatePem(der))
-    await writeFile(`${key}`, `-----BEGIN PRIVATE KEY-----\n${pkcs8}\n-----END PRIVATE KEY-----\n`)
+    const key = await tlsKeyOf(createApp()(), 'localhost')
+    const ca = await signItself(key, { type: 'dns', value: 'localhost' })
     const pebble = {
       listenAddress: `127.0.0.1:${acmePort}`,
       managementListenAddress: `127.0.0.1:${management}`,
-      certificate,
-      privateKey: key,
-      httpPort,
-      tlsPort,
+      ...{ certificate: 'cert.pem', privateKey: 'key.pem', httpPort, tlsPort },
+      externalAccountBindingRequired: true,
+      externalAccountMACKeys: { 'kid-1': externalAccountBinding.hmacKey },
     }
-    await writeFile(`${config}`, JSON.stringify({ pebble }))
-    // biome-ignore lint/style/noProcessEnv: PATH, for the programs
-    const env = { ...process.env, PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0' }
-    const start = (program: string, argv: string[]) =>
-      children.push(spawn(program, argv, { stdio: 'ignore', env }))
+    await writeFile(join(folder, 'cert.pem'), ca)
+    await writeFile(join(folder, 'key.pem'), key.export({ type: 'pkcs8', format: 'pem' }))
+    await writeFile(join(folder, 'config.json'), JSON.stringify({ pebble }))
+    const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_AUTHZREUSE: '0' }
+    const resolver = ['-dnsserver', `127.0.0.1:${dnsPort}`]
+    const start = (command: string, args: string[]) =>
+      programs.push(startProgram({ name: command, command, args, cwd: folder, env }))
+    start('pebble', ['-config', 'config.json', ...resolver])
     start('pebble-challtestsrv', [
-      ...['-dns01', `127.0.0.1:${dns}`, '-management', `127.0.0.1:${records}`, '-defaultIPv6', ''],
-      ...['-http01', '', '-https01', '', '-tlsalpn01', ''],
+      ...[...resolver, '-management', `127.0.0.1:${records}`],
+      ...['defaultIPv6', 'http01', 'https01', 'tlsalpn01', 'doh'].map((flag) => `-${flag}=`),
     ])
-    start('pebble', ['-config', `${config}`, '-dnsserver', `127.0.0.1:${dns}`])
-    directoryUrl = `https://127.0.0.1:${acmePort}/dir`
-    acme.axios.defaults.httpsAgent = blind
-    for (let tries = 0; ca === '' && tries < 100; tries++) {
-      ca = await read(`https://127.0.0.1:${management}/roots/0`, { agent: blind }).catch(() => '')
-      if (ca === '') await sleep(100)
-    }
+    await once(balancer.listen(httpPort, '127.0.0.1'), 'listening')
+    acme.axios.defaults.httpsAgent = new Agent({ ca })
+    await vi.waitFor(async () => {
+      await dns.remove('ready.test')
+      await acme.axios.get(directoryUrl)
+      root = (await acme.axios.get(`https://localhost:${management}/roots/0`)).data
+    }, PATIENCE)
   })
   afterAll(async () => {
     over.abort()
-    blind.destroy()
-    for (const child of children) child.kill()
+    balancer.close()
+    acme.axios.defaults.httpsAgent = undefined
+    await Promise.all(programs.map((program) => program.kill()))
     await rm(folder, { recursive: true, force: true })
   })
 
-  test('is ordered once for all replicas, and any of them answers the authority', async () => {
-    const [, , asked = 0] = ports
-    const store = new Map<string, string>()
-    const common = { domain: 'app.example.test', store, directoryUrl, signal: over.signal }
+  test('replicas order once, and any of them answers the challenge', async ({ expect }) => {
+    const pod = createApp()()
+    const [asked = 0, other] = await freePorts(2)
+    const options = optionsFor('replicas.example.test')
+    routes.set(options.domain, asked)
     const [first, second] = await Promise.all([
-      // The authority's questions reach only one of them, whoever orders.
-      getTlsCertificate(pod, { ...common, port: asked }),
-      getTlsCertificate(pod, { ...common, port: await freePort() }),
+      getTlsCertificate(pod, { ...options, port: asked }),
+      getTlsCertificate(pod, { ...options, port: other }),
     ])
-    expect(first?.cert).toBe(second?.cert)
-    const server = createServer(first, (_, response) => response.end('hello'))
-    server.listen(0, '127.0.0.1')
-    await new Promise((resolve) => server.once('listening', resolve))
-    const { port } = server.address() as AddressInfo
-    const options = { ca, servername: common.domain, agent: false }
-    expect(await read(`https://127.0.0.1:${port}/`, options)).toBe('hello')
-    server.close()
-    // A pod that starts again takes the one in the store, whatever became of the authority.
-    const again = { ...common, port: await freePort(), directoryUrl: 'https://127.0.0.1:1/' }
-    expect((await getTlsCertificate(pod, again)).cert).toBe(first?.cert)
+    expect(first.cert).toBe(second.cert)
+    const { serialNumber } = new X509Certificate(first.cert)
+    expect(await serialServedBy(first, options.domain)).toBe(serialNumber)
+    expect((await getTlsCertificate(pod, { ...options, dns })).cert).toBe(first.cert)
   })
 
-  test('for all names of a domain is proven by DNS, and ordered when the last one nears its end', async () => {
-    const post = (path: string, body: object) =>
-      fetch(`http://127.0.0.1:${ports[5]}/${path}`, { method: 'POST', body: JSON.stringify(body) })
-    const dns = {
-      set: (name: string, value: string) => post('set-txt', { host: `${name}.`, value }),
-      remove: (name: string) => post('clear-txt', { host: `${name}.` }),
-    }
-    const common = { domain: '*.example.test', directoryUrl, signal: over.signal }
-    const store = new Map([['tls/*.example.test', await nearItsEnd('*.example.test')]])
-    const { cert } = await getTlsCertificate(pod, { ...common, dns, store })
-    expect(Date.parse(new X509Certificate(cert).validTo)).toBeGreaterThan(Date.now() + 2 * HOUR_MS)
-    expect(store.get('tls/*.example.test')).toBe(cert)
-    const lie = { ...dns, set: (name: string) => dns.set(name, 'something else') }
-    await expect(getTlsCertificate(pod, { ...common, dns: lie })).rejects.toMatchObject({
+  test('a wildcard needs DNS-01, and a wrong record gives the CA’s reason', async ({ expect }) => {
+    const pod = createApp()()
+    const wrong = { ...dns, set: (name: string) => dns.set(name, 'something else') }
+    const [tls, failure] = await Promise.all([
+      getTlsCertificate(pod, optionsFor('*.example.test', { dns })),
+      getTlsCertificate(pod, optionsFor('*.wrong.test', { dns: wrong })).catch((error) => error),
+    ])
+    expect(await serialServedBy(tls, 'any.example.test')).toMatch(/^[0-9A-F]+$/)
+    expect(failure).toMatchObject({
       code: 'TLS_CERTIFICATE_UNAVAILABLE',
+      message: expect.stringContaining('DNS challenge'),
     })
   })
+
+  test('an account needs the right binding once, and none afterwards', async ({ expect }) => {
+    const pod = createApp()()
+    await expect(getAcmeAccountUrl(pod, { directoryUrl })).rejects.toMatchObject({
+      hint: expect.stringContaining('externalAccountBinding'),
+    })
+    const wrong = { kid: 'kid-1', hmacKey: randomBytes(32).toString('base64url') }
+    const refused = { directoryUrl, externalAccountBinding: wrong }
+    await expect(getAcmeAccountUrl(pod, refused)).rejects.toThrow(/external account binding/i)
+    const email = 'admin@example.test'
+    const url = await getAcmeAccountUrl(pod, { directoryUrl, externalAccountBinding, email })
+    expect(url).toContain(`https://localhost:${acmePort}/`)
+    expect(await getAcmeAccountUrl(pod, refused)).toBe(url)
+  })
+
+  test('a certificate is replaced early when ARI says so', async ({ expect }) => {
+    const pod = createApp()()
+    const options = optionsFor('ari.example.test', { dns })
+    const { domain } = options
+    const stopped = new AbortController()
+    const { cert } = await getTlsCertificate(pod, { ...options, signal: stopped.signal })
+    stopped.abort()
+    const ca = await openAcme((await pod.getTlsKey({ kind: 'acme-account' })).privateKey, options)
+    const { window, retryAfterMs } = await ca.advise(cert)
+    expect([(window?.start ?? 0) > Date.now(), retryAfterMs]).toEqual([true, 6 * 3_600_000])
+
+    const suggestedWindow = { start: '2020-01-01T00:00:00Z', end: '2020-01-02T00:00:00Z' }
+    await acme.axios.post(`https://localhost:${management}/set-renewal-info/`, {
+      Certificate: cert,
+      ARIResponse: JSON.stringify({ suggestedWindow, explanationURL: 'https://ca.test/incident' }),
+    })
+    // The first order's turn has passed.
+    const store = options.store as Map<string, string>
+    for (const name of store.keys()) if (name.endsWith('/turn')) store.delete(name)
+    const onRenewal = vi.fn()
+    const tls = await getTlsCertificate(pod, { ...options, onRenewal })
+    expect(tls.cert).toBe(cert)
+    const [renewal] = await vi.waitUntil(() => onRenewal.mock.lastCall, PATIENCE)
+    expect(renewal.explanationUrl).toBe('https://ca.test/incident')
+    expect(await serialServedBy(tls, domain)).toBe(new X509Certificate(renewal.cert).serialNumber)
+    expect(programs[0]?.lines().join('\n')).toMatch(/ARI: order .* is a replacement of/)
+    // The CA answers alreadyReplaced, and the order is placed without `replaces`.
+    const key = await tlsKeyOf(pod, domain)
+    expect(await ca.order({ domain, key, dns, previous: cert })).toContain('BEGIN CERTIFICATE')
+  }, 120_000)
+
+  test('an entry of an earlier release is replaced, and is a fallback if trusted', async ({
+    expect,
+  }) => {
+    const pod = createApp()()
+    const domain = 'legacy.example.test'
+    const foreign = await certificateFor(await tlsKeyOf(pod, domain), domain)
+    const store = new Map([[`tls/${domain}`, foreign]])
+    const { cert, key } = await getTlsCertificate(pod, optionsFor(domain, { dns, store }))
+    expect(new X509Certificate(cert).issuer).toContain('Pebble')
+    expect(store.get(`tls/${domain}`)).toBe(foreign)
+
+    // A root is trusted only from the start of a process.
+    await writeFile(join(folder, 'root.pem'), root)
+    const script = `
+      import { getTlsCertificate } from '${new URL('../../../sdk/tls.ts', import.meta.url)}'
+      const [domain, directoryUrl, privateKey, cert] = JSON.parse(process.argv[1])
+      const store = new Map([['tls/' + domain, cert]])
+      const pod = { getTlsKey: async () => ({ privateKey }) }
+      process.stdout.write((await getTlsCertificate(pod, { domain, directoryUrl, store, dns: {} })).cert)`
+    const input = JSON.stringify([domain, `http://127.0.0.1:${closed}/`, key.toString(), cert])
+    const { stdout, stderr } = await promisify(execFile)(
+      process.execPath,
+      ['--import', 'tsx', '--input-type=module', '-e', script, input],
+      { env: { NODE_EXTRA_CA_CERTS: join(folder, 'root.pem') } },
+    )
+    expect(stdout).toBe(cert)
+    expect(stderr).toMatch(/cannot renew the certificate .*: the CA cannot be reached/)
+  })
+
+  test('an old pod answers for a newer key generation, but not the reverse', async ({ expect }) => {
+    const podWith = createApp()
+    const [oldPort = 0, newPort = 0, thirdPort] = await freePorts(3)
+    const options = optionsFor('rotation.example.test')
+    routes.set(options.domain, oldPort)
+    const old = await getTlsCertificate(podWith(0, 1), { ...options, port: oldPort })
+    const next = await getTlsCertificate(podWith(1, 0), { ...options, port: newPort })
+    expect(next.cert).not.toBe(old.cert)
+    expect((await getTlsCertificate(podWith(0), { ...options, dns })).cert).toBe(old.cert)
+
+    routes.set(options.domain, newPort)
+    for (const name of (options.store as Map<string, string>).keys()) options.store?.set(name, '')
+    await expect(getTlsCertificate(podWith(0), { ...options, port: thirdPort })).rejects.toThrow(
+      /key authorization/i,
+    )
+  }, 120_000)
 })

@@ -1,125 +1,178 @@
-/** A certificate over days, on a clock that only the test moves. acme.long.test.ts orders them. */
-import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
-import { connect, createServer } from 'node:tls'
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { encodeCertificatePem } from '../../../certs/x509/pem.ts'
-import { makeCertificate, makeKeys } from '../../../helper/sim/certificates.ts'
-import { getTlsCertificate } from '../../../sdk/tls.ts'
+/** A certificate over days, on a clock that only the test moves. acme.long.test.ts has a real CA. */
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { NO_ADVICE, NO_ADVICE_YET, parseAdvice } from '../../../sdk/tls/ari.ts'
+import type { Entry } from '../../../sdk/tls/entries.ts'
+import { type Advice, startRenewal } from '../../../sdk/tls/renewal.ts'
+import { certificateFor, createApp, HOUR_MS, tlsKeyOf } from './kit.ts'
 
-const HOUR_MS = 3_600_000
-const LIFE_HOURS = 72
+const START = Date.parse('2030-01-01')
 const domain = 'app.example.test'
-const name = `tls/${domain}`
+const key = await tlsKeyOf(createApp()(), domain)
+const hoursIn = (hours: number): number => START + hours * HOUR_MS
+const pass = (hours: number) => vi.advanceTimersByTimeAsync(hours * HOUR_MS)
 
-const { privateKey, publicKey } = await makeKeys('P-256')
-const pkcs8 = Buffer.from(await crypto.subtle.exportKey('pkcs8', privateKey))
-const pem = createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' })
-  .export({ type: 'pkcs8', format: 'pem' })
-  .toString()
-const pod = {
-  getTlsKey: async () => ({
-    ...{ kind: 'tls' as const, privateKey: pem, publicKey: '' },
-    origin: { appId: '', masterPublicKey: '', threshold: 3, operators: 4 },
-  }),
-}
-const dns = { set: async () => undefined, remove: async () => undefined }
-
-/** As an authority would give it now. */
-async function certificate(): Promise<string> {
-  const der = await makeCertificate({
-    subject: `CN=${domain}`,
-    issuer: 'CN=authority',
-    publicKey,
-    signingKey: privateKey,
-    signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
-    notBefore: Date.now() / 1000,
-    notAfter: Date.now() / 1000 + LIFE_HOURS * 3600,
-  })
-  return encodeCertificatePem(der)
-}
-
+let over: AbortController
 beforeEach(() => {
-  vi.useFakeTimers({ now: Date.parse('2030-01-01'), toFake: ['setTimeout', 'Date'] })
+  over = new AbortController()
+  vi.useFakeTimers({ now: START, toFake: ['setTimeout', 'Date'] })
 })
 afterEach(() => {
+  over.abort()
   vi.useRealTimers()
 })
 
-test('a server that runs takes the newest certificate, and keeps its own while the store fails', async () => {
-  const over = new AbortController()
-  const kept = new Map([[name, await certificate()]])
-  let isDown = false
-  const get = async (key: string) => {
-    if (isDown) throw new Error('the store is down')
-    return kept.get(key)
+/** A store with a certificate for 72 hours, and a CA whose next one lasts far longer. */
+async function setUp() {
+  const [first, next] = [await certificateFor(key, domain), await certificateFor(key, domain, 999)]
+  const world = {
+    stored: { pem: first, storedAt: START } as Entry | undefined,
+    advice: NO_ADVICE as Advice,
+    down: [] as ('read' | 'write' | 'order')[],
+    asked: 0,
+    orders: [] as (string | undefined)[],
+    errors: [] as string[],
+    served: [] as (string | undefined)[][],
   }
-  const store = { get, set: () => undefined }
-  const tls = await getTlsCertificate(pod, { domain, store, dns, signal: over.signal })
-  const server = createServer(tls).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const hoursLeft = async () => {
-    const { port } = server.address() as AddressInfo
-    const socket = connect({ port, servername: domain, rejectUnauthorized: false })
-    await once(socket, 'secureConnect')
-    const { raw } = socket.getPeerCertificate()
-    socket.destroy()
-    return Math.round((Date.parse(new X509Certificate(raw).validTo) - Date.now()) / HOUR_MS)
+  const need = (part: (typeof world.down)[number]): void => {
+    if (world.down.includes(part)) throw new Error(`${part} is down`)
   }
-  const pass = (hours: number) => vi.advanceTimersByTimeAsync(hours * HOUR_MS)
+  const start = () =>
+    startRenewal({
+      ...{ domain, key, signal: over.signal },
+      entries: {
+        read: async () => {
+          need('read')
+          return world.stored
+        },
+        write: async (entry) => {
+          need('write')
+          world.stored = entry
+        },
+        readLegacy: async () => undefined,
+        takeTurn: async () => true,
+      },
+      issuer: {
+        order: async (previous) => {
+          need('order')
+          world.orders.push(previous)
+          return next
+        },
+        advise: async () => {
+          world.asked++
+          return world.advice
+        },
+      },
+      report: ({ message }) => world.errors.push(message),
+      serve: (pem, explanation) => world.served.push([pem, explanation]),
+    })
+  return { world, start, first, next }
+}
 
-  await pass(40)
-  expect(await hoursLeft()).toBe(LIFE_HOURS - 40)
-  // Another replica has ordered it.
-  kept.set(name, await certificate())
-  isDown = true
-  await pass(10)
-  expect(await hoursLeft()).toBe(LIFE_HOURS - 50)
-  isDown = false
-  await pass(2)
-  expect(await hoursLeft()).toBe(LIFE_HOURS - 12)
+test('without ARI it renews when a third of the lifetime is left, until it is stopped', async () => {
+  const { world, start, first, next } = await setUp()
+  expect(await start()).toBe(first)
+  await pass(47.9)
+  expect(world.orders).toEqual([])
+  await pass(0.2)
+  expect([world.orders, world.served, world.errors]).toEqual([[first], [[next, undefined]], []])
+  expect(world.stored?.pem).toBe(next)
   over.abort()
   await pass(2)
   expect(vi.getTimerCount()).toBe(0)
-  server.close()
 })
 
-test('who waits for the order of another replica can stop waiting', async () => {
-  const over = new AbortController()
-  const store = new Map([[`${name}/turn`, `${Date.now() + HOUR_MS} another`]])
-  const waiting = getTlsCertificate(pod, { domain, store, dns, signal: over.signal })
-  setImmediate(() => over.abort())
-  await expect(waiting).rejects.toThrow(expect.objectContaining({ name: 'AbortError' }))
+test.each([
+  [10, 12, 10, 12],
+  [58, 60, 58, 60],
+  [80, 90, 64.7, 64.9],
+])('with a window from hour %d to %d it renews between %d and %d', async (from, to, min, max) => {
+  const { world, start, next } = await setUp()
+  const window = { start: hoursIn(from), end: hoursIn(to) }
+  world.advice = { window, explanationUrl: 'https://ca.test/why', retryAfterMs: 999 * HOUR_MS }
+  await start()
+  await pass(min - 0.01)
+  expect([world.asked, world.served]).toEqual([1, []])
+  world.advice = NO_ADVICE
+  await pass(max - min + 0.03)
+  expect(world.served).toEqual([[next, 'https://ca.test/why']])
 })
 
-test('garbage behind a certificate in the store is no certificate, and ends nothing', async () => {
-  const over = new AbortController()
-  const store = new Map([[name, await certificate()]])
-  await getTlsCertificate(pod, { domain, store, dns, signal: over.signal })
-  const garbage = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'
-  store.set(name, `${store.get(name)}${garbage}`)
-  store.set(`${name}/turn`, `${Date.now() + 9 * HOUR_MS} another`)
-  await vi.advanceTimersByTimeAsync(2 * HOUR_MS)
-  over.abort()
+test('it asks again after Retry-After, and renews at once for a window in the past', async () => {
+  const { world, start } = await setUp()
+  world.advice = { window: { start: hoursIn(50), end: hoursIn(51) }, retryAfterMs: 6 * HOUR_MS }
+  await start()
+  await pass(5.9)
+  world.advice = { ...world.advice, window: { start: hoursIn(-2), end: hoursIn(-1) } }
+  expect([world.asked, world.orders.length]).toEqual([1, 0])
+  await pass(0.12)
+  expect(world.orders).toHaveLength(1)
 })
 
-test('an authority that cannot be reached is named as the reason', async () => {
-  const directoryUrl = 'http://127.0.0.1:1'
-  await expect(getTlsCertificate(pod, { domain, dns, directoryUrl })).rejects.toThrow(
-    'the authority cannot be reached',
-  )
+test('a failed renewal is reported with the expiry, at a start too, and tried again', async () => {
+  const { world, start, first } = await setUp()
+  await pass(50)
+  world.down = ['order']
+  expect(await start()).toBe(first)
+  expect(world.errors).toEqual([
+    `cannot renew the certificate for ${domain} (expiry 2030-01-04T00:00:00.000Z): order is down`,
+  ])
+  await pass(1.1)
+  expect(world.errors).toHaveLength(2)
+  world.down = []
+  await pass(2)
+  expect(world.served).toHaveLength(1)
 })
 
-test('a port is free again where there was no certificate', async () => {
-  const server = createServer().listen(0)
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  const lost = new Error('the store is down')
-  const store = { get: () => Promise.reject(lost), set: () => undefined }
-  for (let tries = 0; tries < 2; tries++)
-    await expect(getTlsCertificate(pod, { domain, store, port })).rejects.toBe(lost)
-  const signal = AbortSignal.abort()
-  await expect(getTlsCertificate(pod, { domain, store, port, signal })).rejects.toBe(signal.reason)
+test('it takes a newer certificate of another replica, and never an older one', async () => {
+  const { world, start, first, next } = await setUp()
+  await start()
+  world.stored = { pem: next, storedAt: START + 1 }
+  world.down = ['read']
+  await pass(2)
+  expect([world.served, world.errors[0]]).toEqual([[], expect.stringContaining('read is down')])
+  world.down = []
+  await pass(2)
+  world.stored = { pem: first, storedAt: START }
+  await pass(2)
+  expect([world.served, world.stored.pem, world.orders]).toEqual([[[next, undefined]], next, []])
+})
+
+test('a certificate that cannot be stored is served, and stored later', async () => {
+  const { world, start, next } = await setUp()
+  Object.assign(world, { stored: undefined, down: ['write'] })
+  expect(await start()).toBe(next)
+  expect(world.errors).toEqual([expect.stringContaining('could not be stored')])
+  world.down = []
+  await pass(2)
+  expect([world.stored?.pem, world.orders.length]).toEqual([next, 1])
+})
+
+describe('a response with renewal information', () => {
+  const suggestedWindow = { start: '2030-01-02T00:00:00Z', end: '2030-01-02T02:00:00.5+01:00' }
+  const parse = (body: unknown, retryAfter?: string, status = 200) =>
+    parseAdvice({ status, body, retryAfter }, START)
+
+  test.each([
+    ['7200', 2],
+    ['Tue, 01 Jan 2030 03:00:00 GMT', 3],
+    ['0', 1 / 60],
+    ['9999999', 24],
+    [undefined, 6],
+  ])('with Retry-After %s holds for %d hours', (header, hours) => {
+    expect(parse({ suggestedWindow }, header)).toEqual({
+      window: { start: hoursIn(24), end: hoursIn(25) + 500 },
+      retryAfterMs: hours * HOUR_MS,
+    })
+  })
+
+  test.each([
+    null,
+    '<html>',
+    { suggestedWindow: { ...suggestedWindow, end: suggestedWindow.start } },
+    { suggestedWindow: { start: '1', end: '2' } },
+  ])('is ignored if it is %j', (body) => expect(parse(body)).toBe(NO_ADVICE))
+
+  test('is requested again sooner after a temporary error', () => {
+    expect([parse({}, '', 503), parse({}, '', 404)]).toEqual([NO_ADVICE_YET, NO_ADVICE])
+  })
 })
