@@ -7,10 +7,12 @@
  * wrapper package, so that there is one process to stop.
  * @module
  */
+import { randomInt } from 'node:crypto'
 import { createRequire } from 'node:module'
 import { arch, platform } from 'node:os'
 import { dirname, join } from 'node:path'
 import { configInvalid } from '../../sdk/errors.ts'
+import { openOriginGate } from './origin-gate.ts'
 import { startProgram } from './program.ts'
 
 export type AnvilOptions = {
@@ -24,6 +26,11 @@ export type AnvilOptions = {
   stateFile?: string | undefined
   /** Seconds, or parts of one. @default no block without a transaction */
   blockTime?: number
+  /**
+   * Serves it through `origin-gate.ts`, in this process: for a node that runs beside a browser.
+   * @default false
+   */
+  gated?: boolean | undefined
 }
 
 export type Anvil = {
@@ -38,11 +45,32 @@ export type Anvil = {
  * @throws EigenxError CONFIG_INVALID where there is no binary, or it ends at once.
  */
 export async function startAnvil(options: AnvilOptions = {}): Promise<Anvil> {
+  if (options.gated !== true) return await spawnAnvil(options, '127.0.0.1')
+  // Only Linux answers on all of 127.0.0.0/8. There a page cannot find the node by scanning ports.
+  const host = platform() === 'linux' ? [127, octet(), octet(), octet()].join('.') : '127.0.0.1'
+  const anvil = await spawnAnvil({ ...options, port: 0 }, host)
+  try {
+    const node = { host, port: Number(new URL(anvil.url).port) }
+    const gate = await openOriginGate(node, options.port ?? 0)
+    const stop = async (): Promise<void> => {
+      gate.close()
+      await anvil.stop()
+    }
+    return { url: `http://127.0.0.1:${gate.port}`, pid: anvil.pid, stop }
+  } catch (cause) {
+    await anvil.stop()
+    throw configInvalid('port', `port ${options.port} cannot be opened for the chain`, { cause })
+  }
+}
+
+const octet = (): number => randomInt(2, 255)
+
+async function spawnAnvil(options: AnvilOptions, host: string): Promise<Anvil> {
   const program = startProgram({
     name: 'anvil',
     command: options.binary ?? findAnvil(),
     args: [
-      ...[...ARGUMENTS, '--port', String(options.port ?? 0)],
+      ...[...ARGUMENTS, '--host', host, '--port', String(options.port ?? 0)],
       ...(options.folder === undefined ? [] : ['--cache-path', options.folder]),
       ...(options.stateFile === undefined ? [] : ['--load-state', options.stateFile]),
       ...(options.blockTime === undefined
@@ -51,8 +79,8 @@ export async function startAnvil(options: AnvilOptions = {}): Promise<Anvil> {
     ],
   })
   try {
-    const port = await program.waitFor((line) => /Listening on 127\.0\.0\.1:(\d+)/.exec(line)?.[1])
-    return { url: `http://127.0.0.1:${port}`, pid: program.pid, stop: program.stop }
+    const port = await program.waitFor((line) => /Listening on [\d.]+:(\d+)/.exec(line)?.[1])
+    return { url: `http://${host}:${port}`, pid: program.pid, stop: program.stop }
   } catch (error) {
     await program.kill()
     const name = `@foundry-rs/anvil-${platform()}-${architecture()}`
@@ -67,7 +95,9 @@ export async function startAnvil(options: AnvilOptions = {}): Promise<Anvil> {
 
 /** A block per transaction, until `evm_setIntervalMining` says otherwise. */
 const ARGUMENTS = [
-  ...['--host', '127.0.0.1', '--color', 'never'],
+  ...['--color', 'never'],
+  // By default any website may call it.
+  '--no-cors',
   // Never the binary's own default, which moves with its version.
   ...['--chain-id', '31337', '--hardfork', 'prague', '--gas-limit', '30000000'],
   // finalized lies 2 epochs behind the head, safe one.

@@ -1,4 +1,6 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { request } from 'node:http'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { startAnvil } from '../../../helper/sim/anvil.ts'
@@ -65,6 +67,51 @@ describe('a node', () => {
     const anvil = await startAnvil()
     await anvil.stop()
     await expect.poll(() => guards().length).toBe(before)
+  })
+})
+
+describe('a node beside a browser', () => {
+  const call = (url: string, origin: string, method = 'POST') =>
+    fetch(url, {
+      method,
+      headers: { origin, 'content-type': 'application/json' },
+      body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'eth_chainId' }),
+    })
+  const ALLOWED = 'access-control-allow-origin'
+
+  async function openWebSocket(url: string, origin: string): Promise<number> {
+    const headers = {
+      ...{ origin, connection: 'upgrade', upgrade: 'websocket', 'sec-websocket-version': '13' },
+      'sec-websocket-key': Buffer.alloc(16).toString('base64'),
+    }
+    const sent = request(url, { headers, agent: false }).end()
+    const [{ statusCode, socket }] = await Promise.race(
+      ['upgrade', 'response'].map((event) => once(sent, event)),
+    )
+    socket.destroy()
+    return statusCode
+  }
+
+  it('allows no other origin over HTTP', async () => {
+    const anvil = await startAnvil()
+    expect((await call(anvil.url, 'https://site.test')).headers.get(ALLOWED)).toBeNull()
+    await anvil.stop()
+  })
+
+  it('behind the gate serves programs, local pages and extensions, and no website', async () => {
+    const { url, stop } = await startAnvil({ gated: true })
+    expect(await callNode(url, 'eth_chainId')).toBe('0x7a69')
+    for (const origin of ['http://localhost:5173', 'chrome-extension://abc']) {
+      expect((await call(url, origin, 'OPTIONS')).headers.get(ALLOWED)).toBe(origin)
+      expect(await (await call(url, origin)).json()).toMatchObject({ result: '0x7a69' })
+      expect(await openWebSocket(url, origin)).toBe(101)
+    }
+    for (const origin of ['https://site.test', 'http://localhost.site.test', 'null'])
+      expect([(await call(url, origin)).status, await openWebSocket(url, origin)]).toEqual([
+        403, 403,
+      ])
+    await Promise.all([stop(), stop()])
+    await expect(call(url, 'http://localhost')).rejects.toThrow()
   })
 })
 
