@@ -47,6 +47,8 @@ export type PublishInput = {
   agentUrl: string
   /** Without them, the pod reads the chain. */
   bootstrapUrls?: readonly string[] | undefined
+  /** The attestation method that eigenx.toml and the release name. @default 'auto' */
+  method?: string | undefined
   /** Ends the waiting. */
   signal: AbortSignal
 }
@@ -83,7 +85,11 @@ export async function publishApp(input: PublishInput): Promise<PublishedApp> {
   const release = {
     imageDigest: prepared.imageDigest,
     registry: DEMO_REGISTRY,
-    publicEnv: { GREETING: 'hello', ...prepared.pins },
+    publicEnv: {
+      GREETING: 'hello',
+      ...prepared.pins,
+      ...(input.method && { EIGENX_TEE_METHODS: input.method }),
+    },
     encryptedEnv: encryptForApp({
       masterPublicKey,
       appId,
@@ -117,7 +123,7 @@ spec:
 `
 
 export function describeConfig(
-  { contracts, masterPublicKey, agentUrl, bootstrapUrls }: PublishInput,
+  { contracts, masterPublicKey, agentUrl, bootstrapUrls, method = 'auto' }: PublishInput,
   appId: Address,
 ): string {
   return stringifyToml({
@@ -136,7 +142,7 @@ export function describeConfig(
       master_public_key: bytesToHex(masterPublicKey),
       bootstrap_urls: bootstrapUrls,
     },
-    attestation: { method: 'auto', report_data: 'v2', aa_url: agentUrl },
+    attestation: { method, report_data: 'v2', aa_url: agentUrl },
   })
 }
 
