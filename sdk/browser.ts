@@ -19,6 +19,7 @@ import {
   utf8ToBytes,
 } from './bytes.ts'
 import { parsePublicKeyG2 } from './crypto/bls.ts'
+import { isGeneration } from './crypto/generation.ts'
 import { encryptForApp as encryptBytes } from './crypto/ibe.ts'
 import { toEvmPoints, verifyKeyProof as verifySignature } from './crypto/key-proof.ts'
 import { configInvalid, EigenxError, requestInvalid } from './errors.ts'
@@ -31,6 +32,8 @@ export type EncryptForAppInput = {
   appId: string
   /** 96 bytes, or 192 hex digits. */
   masterPublicKey: Uint8Array | string
+  /** The app's active key generation: the first in its `key_generations`. @default 0 */
+  generation?: number | undefined
   /** Text is encoded as UTF-8. */
   data: Uint8Array | string
 }
@@ -49,6 +52,7 @@ export function encryptForApp(input: EncryptForAppInput): Uint8Array {
   if (!/^0x[0-9a-fA-F]{40}$/.test(appId)) throw invalid('appId', 'expected 0x and 40 hex digits')
   return encryptBytes({
     appId,
+    generation: parseGeneration(input.generation),
     masterPublicKey: parseMasterPublicKey(input.masterPublicKey, 'masterPublicKey'),
     plaintext: typeof data === 'string' ? utf8ToBytes(data) : data,
   })
@@ -59,6 +63,11 @@ export type VerifyKeyProofInput = {
   appId: string
   /** 96 bytes, or 192 hex digits, from a source that you trust. */
   masterPublicKey: Uint8Array | string
+  /**
+   * The key generation that you trust. Never take it from the proof's sender: a leaked key makes
+   * valid proofs for its generation for ever. @default 0
+   */
+  generation?: number | undefined
   /** What the app's `proveKey` returned. */
   proof: { kind: string; key: Uint8Array; signature: Uint8Array }
 }
@@ -67,17 +76,30 @@ export type VerifyKeyProofInput = {
  * Whether this app of these operators says that the key or address is its own. It needs no server.
  * @throws EigenxError POINT_INVALID, REQUEST_INVALID for a master public key that is none.
  */
-export function verifyKeyProof({ appId, masterPublicKey, proof }: VerifyKeyProofInput): boolean {
+export function verifyKeyProof(input: VerifyKeyProofInput): boolean {
+  const { appId, masterPublicKey, proof } = input
+  const generation = parseGeneration(input.generation)
   const operators = parseMasterPublicKey(masterPublicKey, 'masterPublicKey')
-  return verifySignature({ ...proof, appId, masterPublicKey: operators })
+  return verifySignature({ ...proof, appId, generation, masterPublicKey: operators })
+}
+
+/** The arguments of `isKeyOfGeneration` in the contract KeyProof. */
+export function toGenerationProofArgs(
+  input: VerifyKeyProofInput,
+): readonly [Hex, string, number, string, Hex, Hex] {
+  const [operators, appId, ...statement] = toKeyProofArgs({ ...input, generation: 0 })
+  return [operators, appId, parseGeneration(input.generation), ...statement]
 }
 
 /** The arguments of `isKeyOf` in the contract KeyProof, which asks the same on chain. */
 export function toKeyProofArgs({
   appId,
+  generation = 0,
   masterPublicKey,
   proof,
 }: VerifyKeyProofInput): readonly [Hex, string, string, Hex, Hex] {
+  if (generation !== 0)
+    throw invalid('generation', 'isKeyOf checks generation 0; use toGenerationProofArgs')
   const operators = parseMasterPublicKey(masterPublicKey, 'masterPublicKey')
   return [
     toHex(toEvmPoints(operators, 'G2')),
@@ -212,6 +234,11 @@ function parseMasterPublicKey(key: Uint8Array | string, path: string): Uint8Arra
   if (bytes?.length !== 96) throw invalid(path, 'expected 96 bytes')
   parsePublicKeyG2(bytes)
   return bytes
+}
+
+function parseGeneration(generation: unknown = 0): number {
+  if (isGeneration(generation)) return generation
+  throw invalid('generation', 'expected an integer from 0 to 4294967295')
 }
 
 function unexpected(reason: string): EigenxError<'AGENT_PROTOCOL'> {

@@ -9,6 +9,7 @@ pragma solidity ^0.8.24;
 contract KeyProof {
     bytes private constant DOMAIN = "eigenx-tee/key-proof/v1";
     bytes private constant HASH_DOMAIN = "BLS_SIG_BLS12381G1_XMD:SHA-256_SSWU_RO_NUL_";
+    bytes private constant GENERATION_DOMAIN = "EIGENX-TEE-GENERATION-V1_BLS12381G1_XMD:SHA-256_SSWU_RO_";
     /// The order of the base field, in 64 bytes.
     bytes private constant P =
         hex"000000000000000000000000000000001a0111ea397fe69a4b1ba7b6434bacd764774b84f38512bf6730d2a0f6b0f6241eabfffeb153ffffb9feffffffffaaab";
@@ -21,7 +22,8 @@ contract KeyProof {
     address private constant PAIRING = address(0x0f);
     address private constant MAP_FP_TO_G1 = address(0x10);
 
-    /// Whether the app made the statement. Malformed points revert.
+    /// Whether the app made the statement with its key of generation 0. Malformed points revert, and
+    /// so does the point at infinity, under which every statement would hold.
     /// @param masterPublicKey The operators' key, 256 bytes as in EIP-2537.
     /// @param appId As the app's release spells it.
     /// @param kind "evm" for an address, else the algorithm of the key.
@@ -34,10 +36,44 @@ contract KeyProof {
         bytes memory key,
         bytes calldata signature
     ) external view returns (bool) {
+        return holds(masterPublicKey, identityOf(appId, 0), kind, key, signature);
+    }
+
+    /// As isKeyOf, for any key generation. The verifier chooses it, never the prover: a leaked key
+    /// makes valid statements for its generation for ever.
+    function isKeyOfGeneration(
+        bytes memory masterPublicKey,
+        string memory appId,
+        uint32 generation,
+        string memory kind,
+        bytes memory key,
+        bytes memory signature
+    ) external view returns (bool) {
+        return holds(masterPublicKey, identityOf(appId, generation), kind, key, signature);
+    }
+
+    function holds(
+        bytes memory masterPublicKey,
+        bytes memory identity,
+        string memory kind,
+        bytes memory key,
+        bytes memory signature
+    ) private view returns (bool) {
         require(masterPublicKey.length == 256 && signature.length == 256, "256 bytes each");
-        bytes32 challenge = challengeOf(bytes(kind), key, signature[:128]);
-        bytes memory sum = weigh(signature[:128], hashToG1(bytes(appId)), challenge);
-        return pairs(signature[128:], sum, masterPublicKey);
+        (bytes32[4] memory u, bytes32[4] memory v) = abi.decode(signature, (bytes32[4], bytes32[4]));
+        bytes memory commitment = abi.encode(u);
+        require(isFinite(masterPublicKey) && isFinite(commitment) && isFinite(abi.encode(v)), "point at infinity");
+        bytes memory sum = weigh(commitment, identity, challengeOf(bytes(kind), key, commitment));
+        return pairs(abi.encode(v), sum, masterPublicKey);
+    }
+
+    function isFinite(bytes memory point) private pure returns (bool) {
+        return keccak256(point) != keccak256(new bytes(point.length));
+    }
+
+    function identityOf(string memory appId, uint32 generation) private view returns (bytes memory) {
+        if (generation == 0) return hashToG1(bytes(appId), HASH_DOMAIN);
+        return hashToG1(abi.encodePacked(generation, appId), GENERATION_DOMAIN);
     }
 
     /// commitment + challenge * point
@@ -72,8 +108,8 @@ contract KeyProof {
     }
 
     /// RFC 9380, suite BLS12381G1_XMD:SHA-256_SSWU_RO_.
-    function hashToG1(bytes memory message) private view returns (bytes memory) {
-        bytes memory tag = abi.encodePacked(HASH_DOMAIN, uint8(HASH_DOMAIN.length));
+    function hashToG1(bytes memory message, bytes memory domain) private view returns (bytes memory) {
+        bytes memory tag = abi.encodePacked(domain, uint8(domain.length));
         bytes32 b0 = sha256(abi.encodePacked(new bytes(64), message, uint16(128), uint8(0), tag));
         bytes32 b1 = sha256(abi.encodePacked(b0, uint8(1), tag));
         bytes32 b2 = sha256(abi.encodePacked(b0 ^ b1, uint8(2), tag));

@@ -19,6 +19,7 @@ import type { BigintTwelve } from '@noble/curves/abstract/tower.js'
 import { bls12_381 } from '@noble/curves/bls12-381.js'
 import { bytesToHex, concatBytes, equalBytes, uintBE, utf8ToBytes } from '../bytes.ts'
 import { LruMap } from '../lru.ts'
+import { isGeneration } from './generation.ts'
 import { pointInvalid } from './invalid.ts'
 import { coordinatesOver, scalarsOver } from './scalars.ts'
 
@@ -72,6 +73,8 @@ export const G1_BYTES = 48
 export const G2_BYTES = 96
 
 const HASH_TO_G1_DST = 'BLS_SIG_BLS12381G1_XMD:SHA-256_SSWU_RO_NUL_'
+/** From generation 1 on. `/app/sign` signs any text, but only under the other DST. */
+const GENERATION_DST = 'EIGENX-TEE-GENERATION-V1_BLS12381G1_XMD:SHA-256_SSWU_RO_'
 
 // ZCash point flags, in the top bits of the first byte.
 const COMPRESSED = 0x80
@@ -201,13 +204,23 @@ export function addG2(a: G2Point, b: G2Point): G2Point {
  * H1 of the identity-based scheme. The message is the app id's UTF-8 text exactly as given: no
  * lower-casing, no address parsing, so `0xAB…` and `0xab…` are different identities.
  */
-export function hashToG1(appId: string): G1Point {
-  const message = utf8ToBytes(appId)
+export function hashToG1(appId: string, generation = 0): G1Point {
+  const message = identityBytes(appId, generation)
+  const DST = generation === 0 ? HASH_TO_G1_DST : GENERATION_DST
   const hash = () =>
     engine
-      ? pointG1(engine.hashToG1(message, utf8ToBytes(HASH_TO_G1_DST)))
-      : sealG1(bls12_381.G1.hashToCurve(message, { DST: HASH_TO_G1_DST }) as NobleG1)
-  return appId.length > MAX_REMEMBERED_ID ? hash() : remember(hashes, appId, hash)
+      ? pointG1(engine.hashToG1(message, utf8ToBytes(DST)))
+      : sealG1(bls12_381.G1.hashToCurve(message, { DST }) as NobleG1)
+  // Generation 0 has a prefix too, or a crafted app id could name another generation's entry.
+  const name = `${generation}:${appId}`
+  return appId.length > MAX_REMEMBERED_ID ? hash() : remember(hashes, name, hash)
+}
+
+/** The app id in UTF-8; from generation 1 on, behind the generation as four big-endian bytes. */
+export function identityBytes(appId: string, generation: number): Uint8Array {
+  if (!isGeneration(generation)) throw new RangeError('a generation is an integer below 2^32')
+  const id = utf8ToBytes(appId)
+  return generation === 0 ? id : concatBytes(uintBE(generation, 4), id)
 }
 
 /** scalar·point with the fixed sequence of operations; for secret scalars. @throws SHARE_INVALID */
@@ -300,8 +313,8 @@ export function thresholdOf(operators: number): number {
 }
 
 /** share·H1(appId), 48 bytes: one operator's part of the app key. @throws SHARE_INVALID */
-export function partialSign(share: bigint, appId: string): Uint8Array {
-  return serializeG1(multiplyG1(hashToG1(appId), share))
+export function partialSign(share: bigint, appId: string, generation = 0): Uint8Array {
+  return serializeG1(multiplyG1(hashToG1(appId, generation), share))
 }
 
 /** share·G2, 96 bytes. @throws SHARE_INVALID */

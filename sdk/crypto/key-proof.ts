@@ -43,25 +43,28 @@ export type ProvenKey = {
   key: Uint8Array
 }
 
+/** Whose key signs. @default generation 0 */
+type Signer = { appId: string; generation?: number | undefined }
+
 /** @returns U and V, 96 bytes. */
 export function signKeyProof(
-  { appKey, appId, ...proven }: ProvenKey & { appKey: Uint8Array; appId: string },
+  { appKey, appId, generation, ...proven }: ProvenKey & Signer & { appKey: Uint8Array },
   rng?: Rng,
 ): Uint8Array {
   const r = randomScalar(rng)
-  const commitment = serializeG1(multiplyG1(hashToG1(appId), r))
+  const commitment = serializeG1(multiplyG1(hashToG1(appId, generation), r))
   const response = (r + challenge(proven, commitment)) % CURVE_ORDER
   return concatBytes(commitment, serializeG1(multiplyG1(parseG1(appKey), response)))
 }
 
 /** Whether the app of this id, under this master public key, made the statement. */
 export function verifyKeyProof(
-  input: ProvenKey & { appId: string; masterPublicKey: Uint8Array; signature: Uint8Array },
+  input: ProvenKey & Signer & { masterPublicKey: Uint8Array; signature: Uint8Array },
 ): boolean {
-  const { appId, masterPublicKey, signature, ...proven } = input
+  const { appId, generation, masterPublicKey, signature, ...proven } = input
   const commitment = signature.subarray(0, G1_BYTES)
   const verify = () => {
-    const points = [parseG1(commitment), hashToG1(appId)]
+    const points = [parseG1(commitment), hashToG1(appId, generation)]
     const response = parseG1(signature.subarray(G1_BYTES))
     return pairingProductIsOne([
       { g1: response, g2: G2_GENERATOR },

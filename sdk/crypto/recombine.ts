@@ -43,6 +43,8 @@ export type BadPartial = { operator: Address; reason: string }
 
 export type RecombineInput = {
   appId: string
+  /** @default 0 */
+  generation?: number | undefined
   /** Compressed G2, 96 bytes: pinned, or from a verified certificate. */
   masterPublicKey: Uint8Array
   threshold: number
@@ -70,11 +72,13 @@ type Candidate = { operator: Address; point: G1Point; publicShare: Uint8Array | 
 /** Whether e(partial, G2) = e(H1(appId), publicShare). Malformed bytes are simply wrong. */
 export function verifyPartial(input: {
   appId: string
+  generation?: number | undefined
   partial: Uint8Array
   publicShare: Uint8Array
 }): boolean {
-  const { appId, partial, publicShare } = input
-  const verify = () => isKeyFor(parseG1(partial), hashToG1(appId), parsePublicKeyG2(publicShare))
+  const { appId, generation, partial, publicShare } = input
+  const verify = () =>
+    isKeyFor(parseG1(partial), hashToG1(appId, generation), parsePublicKeyG2(publicShare))
   return unlessRefused(verify, 'POINT_INVALID') ?? false
 }
 
@@ -91,7 +95,7 @@ export function recombine(input: RecombineInput, rng: Rng = randomBytes): Recomb
   if (!Number.isSafeInteger(threshold) || threshold < 1)
     throw new RangeError('a threshold is at least 1')
   const masterPublicKey = parsePublicKeyG2(input.masterPublicKey)
-  const hash = hashToG1(input.appId)
+  const hash = hashToG1(input.appId, input.generation)
   const shares = input.publicShares && byLowerCase(input.publicShares)
   const { candidates, bad } = sortOut(input.partials, shares)
   if (candidates.length < threshold) throw quorumNotReached(threshold, candidates.length, bad)

@@ -11,7 +11,7 @@
  * @module
  */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { concatBytes, fromUintBE, isZero, uintBE, utf8ToBytes } from '../../sdk/bytes.ts'
+import { concatBytes, fromUintBE, isZero, uintBE } from '../../sdk/bytes.ts'
 import {
   CURVE_ORDER,
   G1_BYTES,
@@ -19,6 +19,7 @@ import {
   G2_BYTES,
   type G2Point,
   type GtElement,
+  identityBytes,
   operatorX,
   parseScalar,
   type Rng,
@@ -36,6 +37,7 @@ export {
   G2_BYTES,
   type G2Point,
   type GtElement,
+  identityBytes,
   operatorX,
   parseScalar,
   type Rng,
@@ -117,8 +119,10 @@ export function addG2(a: G2Point, b: G2Point): G2Point {
   return seal(open(a) + open(b))
 }
 
-export function hashToG1(appId: string): G1Point {
-  const wide = [0, 1].map((part) => sha256(concatBytes(Uint8Array.of(part), utf8ToBytes(appId))))
+export function hashToG1(appId: string, generation = 0): G1Point {
+  const id = identityBytes(appId, generation)
+  const parts = generation === 0 ? [0, 1] : [2, 3]
+  const wide = parts.map((part) => sha256(concatBytes(Uint8Array.of(part), id)))
   return seal((fromUintBE(concatBytes(...wide)) % (CURVE_ORDER - 1n)) + 1n)
 }
 
@@ -167,8 +171,8 @@ export function serializeGt(element: GtElement): Uint8Array {
   return uintBE(open(element), GT_BYTES)
 }
 
-export function partialSign(share: bigint, appId: string): Uint8Array {
-  return serializeG1(multiplyG1(hashToG1(appId), share))
+export function partialSign(share: bigint, appId: string, generation = 0): Uint8Array {
+  return serializeG1(multiplyG1(hashToG1(appId, generation), share))
 }
 
 export function publicShareOf(share: bigint): Uint8Array {

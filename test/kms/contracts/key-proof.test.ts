@@ -2,6 +2,11 @@
 import { decodeFunctionResult, encodeFunctionData, type Hex } from 'viem'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import compiled from '../../../kms/contracts/artifacts.json' with { type: 'json' }
+import {
+  toGenerationProofArgs,
+  toKeyProofArgs,
+  verifyKeyProof as verifyInBrowser,
+} from '../../../sdk/browser.ts'
 import { concatBytes, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import { signKeyProof, toEvmPoints, verifyKeyProof } from '../../../sdk/crypto/key-proof.ts'
@@ -22,26 +27,25 @@ beforeAll(async () => {
 })
 afterAll(() => anvil.stop())
 
-async function contractSays(claim: typeof good): Promise<boolean> {
+const contractSays = (claim: typeof good): Promise<boolean> =>
+  call('isKeyOf', [
+    toHex(toEvmPoints(claim.masterPublicKey, 'G2')),
+    claim.appId,
+    claim.kind,
+    toHex(claim.key),
+    toHex(toEvmPoints(claim.signature)),
+  ])
+
+async function call(functionName: string, args: readonly unknown[]): Promise<boolean> {
   const { abi, bytecode } = compiled.KeyProof
-  const data = encodeFunctionData({
-    abi,
-    functionName: 'isKeyOf',
-    args: [
-      toHex(toEvmPoints(claim.masterPublicKey, 'G2')),
-      claim.appId,
-      claim.kind,
-      toHex(claim.key),
-      toHex(toEvmPoints(claim.signature)),
-    ],
-  })
+  const data = encodeFunctionData({ abi, functionName, args })
   const code = await callNode(anvil.url, 'eth_call', [{ data: bytecode }, 'latest'])
   const output = await callNode(anvil.url, 'eth_call', [
     { to: CONTRACT, data },
     'latest',
     { [CONTRACT]: { code } },
   ])
-  return decodeFunctionResult({ abi, functionName: 'isKeyOf', data: output as Hex }) === true
+  return decodeFunctionResult({ abi, functionName, data: output as Hex }) === true
 }
 
 test.each<[string, Partial<typeof good>, boolean]>([
@@ -61,6 +65,49 @@ test.each<[string, Partial<typeof good>, boolean]>([
 ])('%s', async (_, change, expected) => {
   const claim = { ...good, ...change }
   expect([verifyKeyProof(claim), await contractSays(claim)]).toEqual([expected, expected])
+})
+
+test.each([
+  [0, 0, 0, true],
+  [1, 1, 1, true],
+  [2 ** 32 - 1, 2 ** 32 - 1, 2 ** 32 - 1, true],
+  [0, 0, 1, false],
+  [0, 1, 1, false],
+  [1, 1, 0, false],
+  [1, 1, 2, false],
+])(
+  'the key of generation %i signs as %i, and %i is expected: %s',
+  async (held, claimed, generation, expected) => {
+    const appKey = partialSign(SECRET, appId, held)
+    // The sender's own claim of a generation must not count.
+    const proof = {
+      ...said,
+      generation: claimed,
+      signature: signKeyProof({ ...said, appKey, generation: claimed }),
+    }
+    const input = { appId, generation, masterPublicKey: good.masterPublicKey, proof }
+    expect(verifyInBrowser(input)).toBe(expected)
+    expect(await call('isKeyOfGeneration', toGenerationProofArgs(input))).toBe(expected)
+  },
+)
+
+test('the arguments of isKeyOf cannot be made for a later generation', () => {
+  expect(() => toKeyProofArgs({ ...good, generation: 1, proof: good })).toThrow(
+    'toGenerationProofArgs',
+  )
+})
+
+test('the point at infinity is no master public key and no signature', async () => {
+  const zeros = toHex(new Uint8Array(256))
+  const [key, , kind, address, points] = toKeyProofArgs({ ...good, proof: good })
+  for (const [masterKey, proof] of [
+    [zeros, zeros],
+    [zeros, points.slice(0, 258).padEnd(514, '0')],
+    [key, zeros],
+  ])
+    await expect(call('isKeyOf', [masterKey, appId, kind, address, proof])).rejects.toThrow(
+      'infinity',
+    )
 })
 
 test('a signature that is no two points is none', () => {
