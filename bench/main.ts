@@ -14,6 +14,7 @@ import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
 import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
+import { generationRows } from './generations.ts'
 import { herdModelRows, herdRows } from './herd.ts'
 import { logRows } from './log.ts'
 import { overloadRows } from './overload.ts'
@@ -28,6 +29,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   // Compares with this process before mcl computes in it.
   delegation: delegationRows,
   crypto: cryptoRows,
+  generations: generationRows,
   evidence: evidenceRows,
   tdx: tdxRows,
   'herd-model': herdModelRows,

@@ -89,7 +89,7 @@ export const ERRORS = {
    * names another key than the operators'.
    */
   DELEGATION_REFUSED: ['chain', 401, { reason: 'string' }],
-  /** The signer is not the app's creator (ecdsa method). */
+  /** The signer is not a current admin of the app (ecdsa method, grants). */
   NOT_APP_CREATOR: ['chain', 403, { appId: 'string' }],
 
   /** Too few chain providers answered, or what they answered lies too far back to decide on. */

@@ -41,6 +41,7 @@ import { asEigenxError } from '../errors.ts'
 import type { Step } from '../http/go-answers.ts'
 import { demandAppraisal, demandMarks } from './appraisal.ts'
 import { demandFields, ECDSA_METHOD } from './fields.ts'
+import { demandGenerations, demandNoGenerations, fitsGenerations } from './generations.ts'
 import { judgeOwner } from './owner.ts'
 import { evidenceOf, judgePod } from './pod.ts'
 import {
@@ -138,8 +139,9 @@ export async function authorizePod(
   }
 }
 
-function groundsOf({ checks, findings, marks, binding, release, machine }: DecisionTrail): Grounds {
-  return { checks, findings, marks, binding, release, machine }
+function groundsOf(trail: DecisionTrail): Grounds {
+  const { checks, findings, marks, binding, release, machine, generations } = trail
+  return { checks, findings, marks, binding, release, machine, generations }
 }
 
 async function decide(
@@ -163,8 +165,8 @@ async function decide(
   // A time in the future counts as now: it must not bring a version forward.
   const { recipient } = trail
   if (recipient === undefined) throw new RangeError('a method that asked for no RSA key')
-  const signed = await deps.keys.sign(request.attestationTime, request.appId)
-  const { version, epoch, hash: output, partial } = signed
+  const signed = await deps.keys.sign(request.attestationTime, request.appId, trail.generations)
+  const { version, epoch, hash: output } = signed
   note(
     trail,
     'key.version',
@@ -182,9 +184,13 @@ async function decide(
     receipt: await writeDown?.(groundsOf(trail), version),
   }
   const answerHash = hashAnswer(request.stackId, answer)
-  const encryptedPartialSig = wrapPartial(recipient, { partial, answerHash })
-  partial.fill(0)
-  return { ...answer, encryptedPartialSig }
+  const wrap = (partial: Uint8Array): Uint8Array => {
+    const wrapped = wrapPartial(recipient, { partial, answerHash })
+    partial.fill(0)
+    return wrapped
+  }
+  const others = signed.others && { otherPartialSigs: signed.others.map(wrap) }
+  return { ...answer, encryptedPartialSig: wrap(signed.partial), ...others }
 }
 
 /** Go's JSON of the map: keys sorted, HTML escaped; no text at all for an empty one. */
@@ -211,14 +217,18 @@ export function demandMethod(deps: Pick<DecisionDeps, 'settings'>, method: strin
   )
 }
 
-function judgeByMethod(
+async function judgeByMethod(
   deps: DecisionDeps,
   request: SecretsRequest,
   trail: DecisionTrail,
   nowSeconds: number,
 ): Promise<ReleaseEnv> {
   const { attestationMethod: method } = request
-  if (method === ECDSA_METHOD) return judgeOwner(deps, request, trail, nowSeconds)
+  if (method === ECDSA_METHOD) {
+    const env = await judgeOwner(deps, request, trail, nowSeconds)
+    demandNoGenerations(trail, env, method)
+    return env
+  }
   if (isTokenMethod(method)) return judgeVouched(deps, request, method, trail, nowSeconds)
   return judgeAttested(deps, request, trail, nowSeconds)
 }
@@ -247,6 +257,7 @@ async function judgeVouched(
 
   trail.step = 'binding'
   demandTokenBinding(trail, demand)
+  demandNoGenerations(trail, decision.release, method)
 
   trail.step = 'policy'
   demandAppraisal(trail, demand, tokenPlatform(claims))
@@ -287,7 +298,9 @@ async function judgeAttested(
   const decision = await decisionFor(
     await deps.chain.decideApp(appAddress(request.appId)),
     trail,
-    (demand) => judgePolicy({ initdata, demand, allowDigestOnly }).allowed,
+    (demand, release) =>
+      fitsGenerations(initdata, release) &&
+      judgePolicy({ initdata, demand, allowDigestOnly }).allowed,
   )
   const demand = demandOf(decision, trail)
 
@@ -297,6 +310,7 @@ async function judgeAttested(
   trail.step = 'policy'
   demandAppraisal(trail, demand, { method: request.attestationMethod, ...pod })
   const verdict = demandPolicy(trail, initdata, demand, allowDigestOnly)
+  demandGenerations(trail, decision.release, pod, request)
   trail.step = 'registry'
   demandRegistry(trail, decision, verdict)
   demandMarks(trail, demand)

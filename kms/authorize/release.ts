@@ -23,11 +23,12 @@ const demandIn = rememberBy(releaseDemand)
 export async function decisionFor(
   decision: AppDecision,
   trail: DecisionTrail,
-  fits: (demand: ReleaseDemand) => boolean,
+  fits: (demand: ReleaseDemand, release: AppDecision['release']) => boolean,
 ): Promise<AppDecision> {
-  if (decision.previous === undefined || fits(demandIn(decision.release))) return decision
+  if (decision.previous === undefined || fits(demandIn(decision.release), decision.release))
+    return decision
   const release = await decision.previous()
-  if (release === undefined || !fits(demandIn(release))) return decision
+  if (release === undefined || !fits(demandIn(release), release)) return decision
   trail.marks.push('previous-release')
   return { ...decision, release }
 }

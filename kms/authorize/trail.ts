@@ -21,6 +21,8 @@ export type GrantFacts = {
   release?: { image: string /** The block that emitted it. */; block: string } | undefined
   /** As `PlatformFacts` has it. */
   machine?: string | undefined
+  /** Key generations, if the release pins them. */
+  generations?: readonly number[] | undefined
 }
 
 export type DecisionTrail = GrantFacts & {

@@ -12,6 +12,7 @@
  */
 import type { Hash32 } from '../../sdk/chain/types.ts'
 import { partialSign } from '../../sdk/crypto/bls.ts'
+import { DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { LruMap } from '../../sdk/lru.ts'
 import { versionAt } from '../../sdk/protocol/log.ts'
@@ -39,8 +40,11 @@ export type KeyVersion = {
   share: bigint
 }
 
-/** `partial` has 48 bytes and is secret. */
-export type Signed = Pick<KeyVersion, 'version' | 'epoch' | 'hash'> & { partial: Uint8Array }
+/** Partial keys have 48 bytes and are secret. `others`: of the further generations asked for. */
+export type Signed = Pick<KeyVersion, 'version' | 'epoch' | 'hash'> & {
+  partial: Uint8Array
+  others?: readonly Uint8Array[]
+}
 
 export type KeyService = {
   /** The version in force now; `undefined` before the first one, or when its share is not held. */
@@ -53,9 +57,10 @@ export type KeyService = {
   /**
    * This operator's part of the app's key. Those under the version in force are kept in memory, as
    * its share is, until another one is.
+   * @param generations - Default: generation 0 alone.
    * @throws as `at`
    */
-  sign(unixSeconds: number, appId: string): Signed
+  sign(unixSeconds: number, appId: string, generations?: readonly number[]): Signed
   /** The public output in force now, whether or not the share is held. */
   inForce(): CertifiedOutput | undefined
 }
@@ -105,20 +110,29 @@ export function createKeyService(deps: { keyRing(): KeyRing; clock: Clock }): Ke
     return { version, epoch: found.output.epoch, output: found.output, hash: found.hash, share }
   }
   let kept = { share: 0n, partials: new LruMap<string, Uint8Array>(MAX_PARTIALS) }
-  const partialOf = ({ share, hash }: KeyVersion, appId: string): Uint8Array => {
-    if (hash !== inForce()?.hash || appId.length > MAX_KEPT_ID) return partialSign(share, appId)
+  const partialOf = (
+    { share, hash }: KeyVersion,
+    appId: string,
+    generation: number,
+  ): Uint8Array => {
+    if (hash !== inForce()?.hash || appId.length > MAX_KEPT_ID)
+      return partialSign(share, appId, generation)
     if (share !== kept.share) kept = { share, partials: new LruMap(MAX_PARTIALS) }
-    const partial = kept.partials.get(appId) ?? partialSign(share, appId)
-    kept.partials.set(appId, partial)
+    // Generation 0 has a prefix too: `/app/sign` takes any text for an app id.
+    const name = `${generation}:${appId}`
+    const partial = kept.partials.get(name) ?? partialSign(share, appId, generation)
+    kept.partials.set(name, partial)
     // The caller wipes what it gets.
     return partial.slice()
   }
   return {
     at,
-    sign: (unixSeconds, appId) => {
+    sign: (unixSeconds, appId, [first = 0, ...further] = DEFAULT_GENERATIONS) => {
       const key = at(unixSeconds)
       const { version, epoch, hash } = key
-      return { version, epoch, hash, partial: partialOf(key, appId) }
+      const signed = { version, epoch, hash, partial: partialOf(key, appId, first) }
+      const others = further.map((generation) => partialOf(key, appId, generation))
+      return others.length === 0 ? signed : { ...signed, others }
     },
     inForce,
     active: () => {

@@ -59,6 +59,7 @@ async function start({ config }: ThreadData): Promise<void> {
     decision: {
       settings: decisionSettings(config),
       anchors: anchors.snp,
+      aws: anchors.aws,
       findVcek: lent.findVcek,
       revocation: snp.deps,
       ...(tdx === undefined ? {} : { tdx: tdx.deps }),

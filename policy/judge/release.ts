@@ -18,6 +18,7 @@
  * | EIGENX_TEE_TDX_STATUSES | comma-separated TCB statuses by Intel's names |
  * | EIGENX_TEE_MINIMUM_SNP_TCB | comma-separated product lines with their lowest TCB, `Milan=bl4.snp24.uc219`; other lines get no key |
  * | EIGENX_TEE_REFUSE_MARKS | comma-separated marks that no grant may carry |
+ * | EIGENX_TEE_KEY_GENERATIONS | one to four comma-separated key generations, the active one first |
  * | EIGENX_TEE_PREVIOUS_RELEASE | which release before it stays valid, until when: `sdk/chain/previous-release.ts` |
  *
  * A malformed value refuses the release, and so does an unknown key under the prefix: a pin with a
@@ -30,6 +31,7 @@ import { EigenxError } from '../../sdk/errors.ts'
 import { quote } from '../findings.ts'
 import { isSha256Digest } from '../image.ts'
 import { GRANT_MARKS, type ReleaseAppraisal, type ReleaseDemand } from '../types.ts'
+import { GENERATIONS_PIN, parseGenerationsPin } from './generations.ts'
 import { parseTcbFloor, type TcbFloor } from './tcb-floor.ts'
 
 /** The part of an on-chain release that is read here. */
@@ -53,6 +55,7 @@ export const PIN_KEYS = {
   tdxStatuses: 'EIGENX_TEE_TDX_STATUSES',
   minimumSnpTcb: 'EIGENX_TEE_MINIMUM_SNP_TCB',
   refusedMarks: 'EIGENX_TEE_REFUSE_MARKS',
+  keyGenerations: GENERATIONS_PIN,
   previous: PREVIOUS_RELEASE,
 } as const
 
@@ -66,6 +69,7 @@ export function releaseDemand(release: ReleaseFacts): ReleaseDemand {
   for (const key of env.keys()) checkKey(release.app, key)
   // Operators read it with the release that it names; here it only has to be no typing error.
   parseItems(release.app, env, PIN_KEYS.previous, parsePreviousPin)
+  checkGenerations(release.app, env)
   const images = parseItems(release.app, env, PIN_KEYS.images, parseImagePin)
   return {
     imageDigest: release.imageDigest,
@@ -81,6 +85,15 @@ export function releaseDemand(release: ReleaseFacts): ReleaseDemand {
     containerPolicy: release.containerPolicy,
     appraisal: appraisalOf(release.app, env),
   }
+}
+
+function checkGenerations(app: string, env: ReadonlyMap<string, string>): void {
+  const text = env.get(GENERATIONS_PIN)
+  if (text === undefined) return
+  if (parseGenerationsPin(text) === undefined)
+    throw invalid(app, `${GENERATIONS_PIN} is not a list of one to four distinct numbers`)
+  if (!env.has(PIN_KEYS.initdata))
+    throw invalid(app, `${GENERATIONS_PIN} needs ${PIN_KEYS.initdata}`)
 }
 
 /** Present keys only: an absent one demands nothing, an empty one is malformed. */

@@ -7,8 +7,9 @@
  * @module
  */
 import { sha256 } from '@noble/hashes/sha2.js'
-import { parseHex, toBase64, utf8ToBytes } from '../bytes.ts'
+import { parseBase64, parseHex, toBase64, utf8ToBytes } from '../bytes.ts'
 import type { Address, Hash32 } from '../chain/types.ts'
+import { MAX_GENERATIONS } from '../crypto/generation.ts'
 import { requestInvalid } from '../errors.ts'
 import { encodeGoJson, type GoStruct, parseGoJson } from './go-json.ts'
 
@@ -43,6 +44,7 @@ const SECRETS_RESPONSE = {
     marks: '[]string',
     receipt: 'string',
     receipt_proof: '[]uint8',
+    other_partial_sigs: '[]string',
   },
 } as const satisfies GoStruct
 
@@ -96,6 +98,8 @@ export type SecretsResponse = {
   binding?: InitdataBinding | undefined
   marks?: readonly string[]
   receipt?: Receipt | undefined
+  /** As `encryptedPartialSig`, for the release's further key generations in order. */
+  otherPartialSigs?: readonly Uint8Array[] | undefined
 }
 
 /** What an operator's audit log says of a grant, and the proof that it is the operator's word. */
@@ -189,7 +193,16 @@ export function parseSecretsResponse(body: Uint8Array): SecretsResponse {
     ...(fields.receipt === ''
       ? {}
       : { receipt: { record: fields.receipt, proof: fields.receipt_proof } }),
+    ...(fields.other_partial_sigs.length === 0
+      ? {}
+      : { otherPartialSigs: parseOtherPartials(fields.other_partial_sigs) }),
   }
+}
+
+function parseOtherPartials(texts: readonly string[]): Uint8Array[] {
+  const wrapped = texts.slice(0, MAX_GENERATIONS - 1).map((text) => parseBase64(text))
+  if (wrapped.length === texts.length && wrapped.every((one) => one !== undefined)) return wrapped
+  throw requestInvalid('other_partial_sigs', 'other_partial_sigs is up to three base64 strings')
 }
 
 export function encodeSecretsResponse(response: SecretsResponse): string {
@@ -204,6 +217,7 @@ export function encodeSecretsResponse(response: SecretsResponse): string {
     marks: response.marks?.length === 0 ? undefined : response.marks,
     receipt: response.receipt?.record,
     receipt_proof: response.receipt?.proof,
+    other_partial_sigs: response.otherPartialSigs?.map((wrapped) => toBase64(wrapped)),
   })
 }
 
