@@ -11,8 +11,9 @@
  */
 import { parse as parseToml, TomlError } from 'smol-toml'
 import * as z from 'zod'
-import { carrierOf, METHODS, platformOf } from '../../certs/platforms.ts'
+import { AWS_METHOD, carrierOf, METHODS, platformOf } from '../../certs/platforms.ts'
 import type { Address } from '../../sdk/chain/types.ts'
+import { isGenerationList, MAX_GENERATION } from '../../sdk/crypto/generation.ts'
 import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { isAgentUrl } from '../../sdk/loopback.ts'
 import { upgradeDeprecatedKeys } from './deprecated.ts'
@@ -71,6 +72,10 @@ export const DocumentSchema = z.strictObject({
   test: z.boolean().default(false),
   app_id: appId.optional(),
   mnemonic: z.enum(['derived', 'imported']).optional(),
+  key_generations: z
+    .array(z.int().min(0).max(MAX_GENERATION))
+    .refine(isGenerationList, 'expected one to four distinct numbers')
+    .optional(),
   allow_socket_get: z.boolean().optional(),
   chain: z
     .strictObject({
@@ -128,6 +133,7 @@ function parseConfig(text: string, weakEndpoints: 'refuse' | 'warn'): EigenxConf
     const config = readConfig(document)
     checkBootstrap(config)
     checkTrust(config)
+    checkGenerations(config)
     const found = config.isTest ? undefined : findEndpointProblem(config)
     if (found?.isFatal && weakEndpoints === 'refuse') throw invalid(found.path, found.problem)
     if (found !== undefined) warnings.push(`${found.path} ${found.problem}`)
@@ -159,6 +165,8 @@ function readConfig(document: Document) {
     isTest: document.test,
     /** Where the wallet must come from; `undefined`: a sealed MNEMONIC if there is one. */
     mnemonic: document.mnemonic,
+    /** The active one first; `undefined`: generation 0 alone. */
+    keyGenerations: document.key_generations,
     /** `false` turns the deprecated request forms of the Unix socket off. */
     allowSocketGet: document.allow_socket_get,
     /** With `bootstrapUrls` there are no providers, and the quorum is 0. */
@@ -171,7 +179,7 @@ function readConfig(document: Document) {
        * How the helper fills REPORT_DATA; `auto` is v2, and v1 where the guest image cannot carry
        * v2.
        */
-      reportData: attestation.report_data ?? (document.operators === undefined ? 'v1' : 'auto'),
+      reportData: readReportData(document),
       /** Who makes the evidence: the Attestation Agent, or, where none runs, the guest's kernel. */
       source: attestation.source,
       /** http or unix; `undefined`: wherever the agent is found. */
@@ -180,6 +188,13 @@ function readConfig(document: Document) {
     /** What the author of the document should know; for the log. */
     warnings: listIgnored(document),
   }
+}
+
+function readReportData({ attestation, operators }: Document): 'v1' | 'v2' | 'auto' {
+  const { method, report_data: named } = attestation
+  if (method !== AWS_METHOD) return named ?? (operators === undefined ? 'v1' : 'auto')
+  if (named === 'v1') throw invalid('attestation.report_data', `must be "v2" with ${AWS_METHOD}`)
+  return 'v2'
 }
 
 function listIgnored(document: Document): string[] {
@@ -323,6 +338,13 @@ function checkTrust(config: EigenxConfig): void {
     throw invalid('attestation.report_data', 'must be "v2" on Azure: no vTPM has room for "v1"')
   if (!pinned && operators.epochLog === undefined)
     throw invalid('operators.epoch_log', 'or operators.master_public_key is needed')
+}
+
+function checkGenerations({ keyGenerations, isStack, attestation }: EigenxConfig): void {
+  if (keyGenerations === undefined) return
+  if (isStack) throw invalid('key_generations', 'excludes stack_id')
+  if (attestation.reportData === 'v1')
+    throw invalid('key_generations', 'needs attestation.report_data = "v2"')
 }
 
 function parseHttpUrl(text: string): URL | undefined {

@@ -17,14 +17,18 @@ const MAX_ENTRIES = 4096
 const MAX_NAME = 512
 const MAX_DOCUMENT_BYTES = 1024 * 1024
 
-export type EnvironmentInput = ReleaseTexts & { appId: string; appKey: Uint8Array }
+export type EnvironmentInput = ReleaseTexts & {
+  appId: string
+  appKey: Uint8Array
+  generation?: number
+}
 
 /**
  * @throws EigenxError RELEASE_INVALID when a part is not what a release holds,
  *   CIPHERTEXT_INVALID when the sealed part was not sealed to this app
  */
 export function openEnvironment(input: EnvironmentInput): Environment {
-  const { appId, appKey, encryptedEnv, publicEnv } = input
+  const { appId, appKey, generation, encryptedEnv, publicEnv } = input
   const environment = new Map<string, EnvironmentValue>()
   const add = (text: string, what: string, sealed: boolean): void => {
     for (const [name, value] of parseStrings(appId, text, what))
@@ -36,7 +40,7 @@ export function openEnvironment(input: EnvironmentInput): Environment {
       throw invalid(appId, 'the sealed environment is too large')
     const ciphertext = parseHex(encryptedEnv)
     if (ciphertext === undefined) throw invalid(appId, 'the sealed environment is not hex')
-    const plaintext = decryptWithAppKey({ appKey, appId, ciphertext })
+    const plaintext = decryptWithAppKey({ appKey, appId, generation, ciphertext })
     const text = parseUtf8(plaintext)
     plaintext.fill(0)
     if (text === undefined) throw invalid(appId, 'the sealed environment is not UTF-8')

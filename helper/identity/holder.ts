@@ -143,7 +143,7 @@ export function createIdentityHolder(options: HolderOptions): IdentityHolder {
       throw new EigenxError('KEY_MISMATCH', 'the refresh gave another app key and is ignored', {})
     const environment = keepMnemonic(known.environment, found.environment)
     // The same buffer: a request that is being answered may still read it.
-    identity = { ...found, appKey: known.appKey, environment }
+    identity = { ...found, appKey: known.appKey, keys: known.keys, environment }
     state = { status: 'ready', attempts: state.attempts + 1, marks: found.marks }
     return identity
   }
@@ -169,8 +169,8 @@ export function createIdentityHolder(options: HolderOptions): IdentityHolder {
   }
 }
 
-function wipe({ appKey }: AppIdentity): void {
-  appKey.fill(0)
+function wipe({ appKey, keys }: AppIdentity): void {
+  for (const key of [appKey, ...(keys?.values() ?? [])]) key.fill(0)
 }
 
 function describeFailure(reason: unknown, attempts: number): HolderState {

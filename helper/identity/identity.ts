@@ -28,6 +28,7 @@ import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import type { HttpExchange } from '../../sdk/client/node-http.ts'
+import { activeGeneration, DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import {
   configInvalid,
   EigenxError,
@@ -60,6 +61,10 @@ export type AppIdentity = {
   appId: string
   /** 48 bytes. Secret: never log, never write. */
   appKey: Uint8Array
+  /** Of `appKey`. @default 0 */
+  generation?: number | undefined
+  /** The app key of each generation that the pod holds, the active one first. Secret. */
+  keys?: ReadonlyMap<number, Uint8Array> | undefined
   masterPublicKey: Uint8Array
   environment: Environment
   /** SHA-256 (hex) of its two texts, which are public: it tells that values have changed. */
@@ -104,6 +109,7 @@ export async function obtainAppKey(
     {
       ...view,
       appId: config.appId,
+      generations: config.keyGenerations,
       stackId,
       recipient: toHex(sha256(key.publicPem)),
       environment: config.isStack ? NO_ENVIRONMENT : view.environment,
@@ -114,13 +120,19 @@ export async function obtainAppKey(
       ...(memory === undefined ? {} : { memory }),
     },
   )
+  const generations = config.keyGenerations ?? DEFAULT_GENERATIONS
+  const generation = activeGeneration(generations)
+  const keys = [answer.appKey, ...answer.otherKeys]
   return {
     appId: config.appId,
     appKey: answer.appKey,
+    generation,
+    keys: new Map(keys.map((appKey, index) => [generations[index] ?? 0, appKey])),
     masterPublicKey: view.masterPublicKey,
     environment: openEnvironment({
       appId: config.appId,
       appKey: answer.appKey,
+      generation,
       ...answer.environment,
     }),
     environmentSha256: hashTexts(answer.environment),

@@ -3,9 +3,13 @@ import type { Environment } from './environment.ts'
 
 export const MNEMONIC_SECRET = 'MNEMONIC'
 
+/** MNEMONIC belongs to the active key generation, MNEMONIC_<g> to another one. */
+export const mnemonicSecretOf = (generation: number, active: number): string =>
+  generation === active ? MNEMONIC_SECRET : `${MNEMONIC_SECRET}_${generation}`
+
 /** Such an entry is for the app alone: the CDH answers every container, and the host's variables. */
 export function isMnemonicName(name: string): boolean {
-  return /^(eigenx\/env\/)?MNEMONIC$/.test(name)
+  return /^(eigenx\/env\/)?MNEMONIC(_\d+)?$/.test(name)
 }
 
 /** The newer environment with the mnemonic of the running one: a refresh never changes a wallet. */

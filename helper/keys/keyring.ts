@@ -23,6 +23,7 @@ import type {
   TlsKeyAnswer,
 } from '../../sdk/client/types.ts'
 import { deriveKey, deriveKeyPair } from '../../sdk/crypto/derive.ts'
+import { activeGeneration } from '../../sdk/crypto/generation.ts'
 import { signKeyProof } from '../../sdk/crypto/key-proof.ts'
 import { DERIVATIONS } from '../../sdk/crypto/labels.ts'
 import { deriveMnemonic, isMnemonic } from '../../sdk/crypto/mnemonic.ts'
@@ -30,8 +31,9 @@ import { type RsaBits, type RsaKeyPair, rsaSeed } from '../../sdk/crypto/rsa-see
 import { acmeAccountKey, storageKey, tlsKey } from '../../sdk/crypto/tls-keys.ts'
 import { evmAccount, solanaAccount } from '../../sdk/crypto/wallets.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
+import { generationsOf } from '../identity/generations.ts'
 import type { AppIdentity } from '../identity/identity.ts'
-import { MNEMONIC_SECRET } from '../identity/mnemonic-secret.ts'
+import { mnemonicSecretOf } from '../identity/mnemonic-secret.ts'
 import type { EndpointRequest } from '../socket/schemas.ts'
 import type { RsaKeys } from './rsa-keys.ts'
 
@@ -112,9 +114,9 @@ export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>)
         ? addressOf(algorithm, path)
         : (await pairOf({ path, algorithm, scope })).publicKey
       if (key === undefined) throw invalidRequest('algorithm', 'such a key has no public half')
-      const { appKey, appId } = identity
+      const { appKey, appId, generation } = identity
       const kind = proofKindOf({ path, algorithm }, mnemonicSourceOf(identity))
-      const signature = signKeyProof({ appKey, appId, kind, key })
+      const signature = signKeyProof({ appKey, appId, generation, kind, key })
       return { kind, key: bytesToHex(key), signature: bytesToHex(signature), origin }
     },
     tlsKey: ({ kind, domain, version }) => {
@@ -156,6 +158,7 @@ export function originOf(identity: AppIdentity): KeyOrigin {
   return {
     appId: identity.appId,
     masterPublicKey: bytesToHex(identity.masterPublicKey),
+    generation: identity.generation ?? 0,
     threshold: identity.threshold,
     operators: identity.operators,
     ...(identity.epoch === undefined ? {} : { epoch: identity.epoch }),
@@ -173,8 +176,11 @@ function rsaPair(
 
 type Found = Omit<MnemonicAnswer, 'origin'>
 
-export function mnemonicSourceOf({ environment }: AppIdentity): MnemonicAnswer['source'] {
-  return environment.get(MNEMONIC_SECRET)?.sealed ? 'imported' : 'derived'
+const secretNameOf = (identity: AppIdentity): string =>
+  mnemonicSecretOf(identity.generation ?? 0, activeGeneration(generationsOf(identity)))
+
+export function mnemonicSourceOf(identity: AppIdentity): MnemonicAnswer['source'] {
+  return identity.environment.get(secretNameOf(identity))?.sealed ? 'imported' : 'derived'
 }
 
 function demandRequiredSource(identity: AppIdentity): void {
@@ -187,15 +193,16 @@ function demandRequiredSource(identity: AppIdentity): void {
 
 function mnemonicInForce(identity: AppIdentity): Found {
   demandRequiredSource(identity)
-  const imported = identity.environment.get(MNEMONIC_SECRET)
+  const name = secretNameOf(identity)
+  const imported = identity.environment.get(name)
   if (imported === undefined || !imported.sealed) return derive(identity, 24, 'app')
   const mnemonic = imported.value.trim().split(/\s+/).join(' ')
   const words = wordCount(mnemonic)
   if (words === undefined || !isMnemonic(mnemonic))
     throw new EigenxError(
       'RELEASE_INVALID',
-      'the sealed secret MNEMONIC is not a BIP-39 mnemonic',
-      { appId: identity.appId, reason: 'MNEMONIC is not a BIP-39 mnemonic' },
+      `the sealed secret ${name} is not a BIP-39 mnemonic`,
+      { appId: identity.appId, reason: `${name} is not a BIP-39 mnemonic` },
       { hint: 'Seal 12 to 24 English BIP-39 words under that name, or another name.' },
     )
   return { mnemonic, words, source: 'imported' }

@@ -4,7 +4,7 @@
  * @module
  */
 import { equalBytes, lowerHex, tryJson } from '../../sdk/bytes.ts'
-import type { Address } from '../../sdk/chain/types.ts'
+import { DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import { verifyPartial } from '../../sdk/crypto/recombine.ts'
 import type { OperatorRefusal } from '../../sdk/errors.ts'
 import { AuditRecord, readReceipt } from '../../sdk/node/receipt.ts'
@@ -12,12 +12,16 @@ import { hashAnswer, parseSecretsResponse, type WrappedPartial } from '../../sdk
 import { protocolRefusal } from './refusals.ts'
 import type {
   AskedOperator,
+  Grant,
   KeyTable,
   Outcome,
   Proven,
   QuorumDeps,
   QuorumRequest,
 } from './types.ts'
+
+type App = Pick<QuorumRequest, 'appId' | 'generations'>
+type Partials = Pick<Grant, 'operator' | 'partial' | 'otherPartials'>
 
 /** One lying operator among the used ones must not fill logs with what it likes. */
 const MAX_MARKS = 16
@@ -33,15 +37,31 @@ export function judgeAnswer(
   const answer = parseSecretsResponse(body)
   if (answer.operator !== undefined && lowerHex(answer.operator) !== lowerHex(operator))
     return refuse('answered in the name of another operator')
+  const { otherPartialSigs = [] } = answer
+  const { length } = request.generations ?? DEFAULT_GENERATIONS
+  if (1 + otherPartialSigs.length !== length)
+    return refuse(
+      `sent partial keys for ${1 + otherPartialSigs.length} key generations, not ${length}`,
+    )
   let wrapped: WrappedPartial
+  let others: WrappedPartial[]
   try {
     wrapped = deps.unwrap(answer.encryptedPartialSig)
+    others = otherPartialSigs.map((one) => deps.unwrap(one))
   } catch {
     return refuse('sent a partial key that does not open with the key of this request')
   }
   const { partial, answerHash } = wrapped
   if (answerHash !== undefined && !equalBytes(answerHash, hashAnswer(request.stackId, answer)))
     return refuse('sent an answer that was changed on its way')
+  if (request.generations !== undefined) {
+    const isBound = ({ answerHash: own }: WrappedPartial): boolean =>
+      own !== undefined && answerHash !== undefined && equalBytes(own, answerHash)
+    if (![wrapped, ...others].every(isBound))
+      return refuse(
+        'sent a partial key that is not bound to its answer, as key generations require',
+      )
+  }
   // What an operator proves wins over the RPC providers' word, and is of this pod's own release.
   const { encryptedEnv, publicEnv } = answer
   const environment = answerHash === undefined ? request.environment : { encryptedEnv, publicEnv }
@@ -56,6 +76,7 @@ export function judgeAnswer(
   return {
     operator,
     partial,
+    otherPartials: others.map((one) => one.partial),
     version: answer.version,
     environment,
     marks: answerHash === undefined ? [] : (answer.marks ?? []).filter(isMark).slice(0, MAX_MARKS),
@@ -66,8 +87,8 @@ export function judgeAnswer(
 
 /** Which version of the key that stands today is the partial key for? {@link checkAlone} makes sure. */
 export function judgePartial(request: QuorumRequest, { version, ...grant }: Proven): Outcome {
-  const { appId, tables } = request
-  const { operator, partial } = grant
+  const { tables } = request
+  const { operator } = grant
   if (tables.length === 0) return { grant: { ...grant, table: undefined } }
   const named = tables.filter((table) => version === undefined || table.version === version)
   const [first, ...others] = named
@@ -79,15 +100,15 @@ export function judgePartial(request: QuorumRequest, { version, ...grant }: Prov
         message: `answered with key version ${version}, which no certified output has`,
       },
     }
-  const table = others.find((other) => fits(other, appId, operator, partial)) ?? first
+  const table = others.find((other) => fits(other, request, grant)) ?? first
   return { grant: { ...grant, table } }
 }
 
 /** Refuses a partial key that does not fit the operator's public share. Costs a pairing check. */
-export function checkAlone(appId: string, outcome: Outcome): Outcome {
+export function checkAlone(app: App, outcome: Outcome): Outcome {
   if ('refusal' in outcome) return outcome
-  const { table, operator, partial } = outcome.grant
-  if (table === undefined || fits(table, appId, operator, partial)) return outcome
+  const { table, operator } = outcome.grant
+  if (table === undefined || fits(table, app, outcome.grant)) return outcome
   return {
     refusal: protocolRefusal(operator, 'sent a partial key that does not fit its public share'),
   }
@@ -97,7 +118,16 @@ function isMark(text: string): boolean {
   return /^[a-z][a-z0-9-]{0,63}$/.test(text)
 }
 
-function fits(table: KeyTable, appId: string, operator: Address, partial: Uint8Array): boolean {
-  const publicShare = table.publicShares.get(lowerHex(operator))
-  return publicShare !== undefined && verifyPartial({ appId, partial, publicShare })
+/** An operator's partial key for the generation at this index of the pod's list. */
+export function partialAt({ partial, otherPartials }: Partials, index: number): Uint8Array {
+  return [partial, ...otherPartials][index] ?? new Uint8Array()
+}
+
+function fits(table: KeyTable, app: App, grant: Partials): boolean {
+  const { appId, generations = DEFAULT_GENERATIONS } = app
+  const publicShare = table.publicShares.get(lowerHex(grant.operator))
+  if (publicShare === undefined) return false
+  return generations.every((generation, index) =>
+    verifyPartial({ appId, generation, partial: partialAt(grant, index), publicShare }),
+  )
 }

@@ -21,15 +21,17 @@
  */
 
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
+import { DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import { type Recombined, recombine } from '../../sdk/crypto/recombine.ts'
 import { EigenxError, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { TICKET_HEADER } from '../../sdk/wire/limits.ts'
-import { checkAlone, judgeAnswer, judgePartial } from './answer.ts'
+import { checkAlone, judgeAnswer, judgePartial, partialAt } from './answer.ts'
 import { explainFailure, explainRefusal, protocolRefusal, summariseRefusals } from './refusals.ts'
 import type {
   AskedOperator,
   Grant,
+  KeyTable,
   Outcome,
   QuorumAnswer,
   QuorumDeps,
@@ -92,7 +94,7 @@ export async function askQuorum(deps: QuorumDeps, request: QuorumRequest): Promi
   let isEachAlone = false
   const dropLiars = (suspects: readonly Grant[]): void => {
     for (const grant of suspects) {
-      const outcome = checkAlone(request.appId, { grant })
+      const outcome = checkAlone(request, { grant })
       if ('grant' in outcome) continue
       refusals.push(outcome.refusal)
       grants.splice(grants.indexOf(grant), 1)
@@ -103,7 +105,7 @@ export async function askQuorum(deps: QuorumDeps, request: QuorumRequest): Promi
       if (grants.length + pending.size < leastNeeded) hopeless.abort()
       const { index, outcome: came } = await Promise.race(pending.values())
       pending.delete(index)
-      const outcome = isEachAlone ? checkAlone(request.appId, came) : came
+      const outcome = isEachAlone ? checkAlone(request, came) : came
       if ('refusal' in outcome) {
         refusals.push(outcome.refusal)
         continue
@@ -233,15 +235,13 @@ type Group = {
  * it failed before.
  */
 async function recombineAny(
-  { appId, masterPublicKey }: QuorumRequest,
+  request: QuorumRequest,
   { grant, others, threshold, tries }: Group & { tries: { left: number } },
-): Promise<Recombined | undefined> {
+): Promise<Keys | undefined> {
   for (const chosen of choose(others, threshold - 1)) {
     if (tries.left-- <= 0) return undefined
-    const partials = [grant, ...chosen]
     try {
-      const publicShares = grant.table?.publicShares
-      return recombine({ appId, masterPublicKey, threshold, publicShares, partials })
+      return recombineAll(request, [grant, ...chosen], grant.table?.publicShares)
     } catch (error) {
       if (!isEigenxError(error, 'KEY_MISMATCH') && !isEigenxError(error, 'QUORUM_NOT_REACHED'))
         throw error
@@ -251,6 +251,29 @@ async function recombineAny(
     await nextTurn()
   }
   return undefined
+}
+
+type Keys = Recombined & Pick<QuorumAnswer, 'otherKeys'>
+
+/** Every generation from the same t answers. @throws as `recombine` */
+function recombineAll(
+  { appId, masterPublicKey, generations = DEFAULT_GENERATIONS }: QuorumRequest,
+  grants: readonly Grant[],
+  publicShares: KeyTable['publicShares'] | undefined,
+): Keys {
+  const keyAt = (index: number): Recombined =>
+    recombine({
+      appId,
+      generation: generations[index],
+      masterPublicKey,
+      threshold: grants.length,
+      publicShares,
+      partials: grants.map((grant) => ({
+        operator: grant.operator,
+        partial: partialAt(grant, index),
+      })),
+    })
+  return { ...keyAt(0), otherKeys: generations.slice(1).map((_, index) => keyAt(index + 1).appKey) }
 }
 
 /** Every choice of `count` items. */
@@ -263,7 +286,7 @@ function* choose<T>(items: readonly T[], count: number): Generator<readonly T[]>
 }
 
 function conclude(
-  { appKey, used }: Recombined,
+  { appKey, otherKeys, used }: Keys,
   { grant, others, threshold, refusals }: Group & { refusals: readonly OperatorRefusal[] },
 ): QuorumAnswer {
   const members = new Set(used)
@@ -271,7 +294,7 @@ function conclude(
   const marks = [...new Set(chosen.flatMap((member) => member.marks))]
   const receipts = chosen.flatMap((member) => member.receipts)
   const { table, environment } = grant
-  return { appKey, used, threshold, table, environment, marks, receipts, refusals }
+  return { appKey, otherKeys, used, threshold, table, environment, marks, receipts, refusals }
 }
 
 function explainDefeat(

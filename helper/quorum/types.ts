@@ -69,6 +69,8 @@ export type QuorumDeps = {
 
 export type QuorumRequest = Omit<QuorumView, 'attestationTime' | 'freshness'> & {
   appId: string
+  /** From the pod's own eigenx.toml, the active one first. @default [0] */
+  generations?: readonly number[] | undefined
   /** As in `body`; "" where it has none. */
   stackId: string
   /** SHA-256 of the RSA key in `body`. */
@@ -99,6 +101,8 @@ export type Turn = { dueMs: number; ticket: string | undefined; refusal: Operato
 export type QuorumAnswer = {
   /** 48 bytes, verified against the master public key. Secret. */
   appKey: Uint8Array
+  /** Likewise, of the further generations in order. */
+  otherKeys: readonly Uint8Array[]
   table: KeyTable | undefined
   threshold: number
   used: readonly Address[]
@@ -116,6 +120,8 @@ export type QuorumAnswer = {
  * key, and to no single request.
  */
 export type Proven = PartialKey & {
+  /** Of the further generations, in order. */
+  otherPartials: readonly Uint8Array[]
   version: number | undefined
   environment: ReleaseTexts
   marks: readonly string[]

@@ -20,8 +20,10 @@ import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import type { DoctorReport, InfoAnswer, VersionAnswer } from '../../sdk/client/types.ts'
 import { EigenxError, inputTooLarge, isEigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
+import { rememberBy } from '../../sdk/remember.ts'
 import type { HubRefusal } from '../broker/app.ts'
 import type { Attester } from '../identity/attest.ts'
+import { generationsOf, withGeneration } from '../identity/generations.ts'
 import type { IdentityHolder } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import { createKeyring, type Keyring, originOf } from '../keys/keyring.ts'
@@ -107,7 +109,7 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
     usesWallet: (request: EndpointRequest<E>) => boolean = () => false,
   ): void =>
     route(name, async (request, c) => {
-      const keys = await ready(preferredWaitMs(c))
+      const keys = await ready(preferredWaitMs(c), request)
       const body = await answer(keys, request)
       return usesWallet(request) ? { ...body, walletId: keys.keyring.walletId() } : body
     })
@@ -189,13 +191,19 @@ function parseRequest(name: Endpoint, value: unknown): unknown {
 function rememberKeyring({
   identity: holder,
   rsa,
-}: HelperAppDeps): (waitMs: number | undefined) => Promise<Ready> {
-  let current: Ready | undefined
-  return async (waitMs) => {
-    const identity = await holder.get(waitMs)
-    if (current?.identity !== identity)
-      current = { identity, keyring: createKeyring(identity, rsa) }
-    return current
+}: HelperAppDeps): (
+  waitMs: number | undefined,
+  request: object & { generation?: number | undefined },
+) => Promise<Ready> {
+  const keyringsOf = rememberBy((_: AppIdentity) => new Map<number, Ready>())
+  return async (waitMs, request) => {
+    const active = await holder.get(waitMs)
+    const { generation = active.generation ?? 0 } = request
+    const identity = withGeneration(active, generation)
+    const keyrings = keyringsOf(active)
+    const ready = keyrings.get(generation) ?? { identity, keyring: createKeyring(identity, rsa) }
+    keyrings.set(generation, ready)
+    return ready
   }
 }
 
@@ -203,6 +211,7 @@ function describe(identity: AppIdentity, version: string): InfoAnswer {
   return {
     version,
     origin: originOf(identity),
+    generations: generationsOf(identity),
     initdataSha384: bytesToHex(identity.initdataSha384),
     environmentSha256: identity.environmentSha256,
     reportDataVersion: identity.reportDataVersion,

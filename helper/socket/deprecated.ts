@@ -22,7 +22,7 @@ export const GET_ENDPOINTS: readonly Endpoint[] = [
   'Version',
 ]
 /** A query carries these as decimal text. */
-const NUMERIC_FIELDS: readonly string[] = ['words', 'count', 'start', 'version']
+const NUMERIC_FIELDS: readonly string[] = ['words', 'count', 'start', 'version', 'generation']
 
 /** Call it before the current routes are added. */
 export function addDeprecatedRoutes(app: Hono): void {

@@ -5,6 +5,7 @@
  */
 import * as z from 'zod'
 import { KEY_ALGORITHMS } from '../../sdk/client/algorithms.ts'
+import { MAX_GENERATION } from '../../sdk/crypto/generation.ts'
 import { MAX_TLS_KEY_VERSION } from '../../sdk/crypto/tls-keys.ts'
 
 const label = z
@@ -24,6 +25,8 @@ const scope = z
     'expected app, release:NAME or instance:NAME',
   )
   .default('app')
+/** Default: the active key generation. */
+const generation = z.int().min(0).max(MAX_GENERATION).optional()
 const provable = z.enum(['evm', 'solana', ...KEY_ALGORITHMS]).exclude(['raw'])
 const domain = z
   .string()
@@ -37,29 +40,39 @@ export const requests = {
   GetMnemonic: z.strictObject({
     words: z.literal([12, 24]).optional(),
     scope,
+    generation,
   }),
   GetAddresses: z.strictObject({
     count: z.int().min(1).max(100).default(1),
     start: z.int().min(0).max(1_000_000).default(0),
+    generation,
   }),
   GetKey: z.strictObject({
     path: label,
     algorithm: z.enum(KEY_ALGORITHMS).default('secp256k1'),
     scope,
+    generation,
   }),
-  ProveKey: z.strictObject({ path: label, algorithm: provable.default('secp256k1'), scope }),
+  ProveKey: z.strictObject({
+    path: label,
+    algorithm: provable.default('secp256k1'),
+    scope,
+    generation,
+  }),
   Attest: z.strictObject({
     data: z.string().regex(/^([0-9a-f]{2}){1,4096}$/, 'expected 1 to 4096 bytes in lower-case hex'),
+    generation,
   }),
   RequestSession: z.strictObject({ publicKey: z.string().max(8192) }),
   GetTlsKey: z.strictObject({
     kind: z.enum(['tls', 'acme-account']).default('tls'),
     domain: domain.optional(),
     version: z.int().min(0).max(MAX_TLS_KEY_VERSION).default(0),
+    generation,
   }),
-  GetStorageKey: z.strictObject({ name: label.optional() }),
+  GetStorageKey: z.strictObject({ name: label.optional(), generation }),
   GetSecret: z.strictObject({ name: z.string().min(1).max(512).optional() }),
-  Info: z.strictObject({}),
+  Info: z.strictObject({ generation }),
   Refresh: z.strictObject({}),
   Doctor: z.strictObject({}),
   Version: z.strictObject({}),

@@ -141,6 +141,13 @@ export function parseInfo(value: unknown): InfoAnswer {
   return {
     version: text(object, 'version'),
     origin: parseOrigin(object.origin),
+    ...(object.generations === undefined
+      ? {}
+      : {
+          generations: list(object, 'generations').map((generation) =>
+            whole({ generation }, 'generation'),
+          ),
+        }),
     initdataSha384: text(object, 'initdataSha384'),
     environmentSha256: text(object, 'environmentSha256'),
     reportDataVersion: whole(object, 'reportDataVersion'),
@@ -172,6 +179,7 @@ function parseOrigin(value: unknown): KeyOrigin {
   return {
     appId: text(object, 'appId'),
     masterPublicKey: text(object, 'masterPublicKey'),
+    ...(object.generation === undefined ? {} : { generation: whole(object, 'generation') }),
     threshold: whole(object, 'threshold'),
     operators: whole(object, 'operators'),
     ...(object.epoch === undefined ? {} : { epoch: whole(object, 'epoch') }),

@@ -138,6 +138,13 @@ export type Client = {
    */
   onChange(listener: () => void, everyMs?: number): () => void
   version(): Promise<VersionAnswer>
+  /** The key generations that this pod holds, the active one first. */
+  getGenerations(): Promise<readonly number[]>
+  /**
+   * A client whose keys, wallets and proofs are those of one key generation, to open data or move
+   * funds after a rotation. Its calls throw REQUEST_INVALID if the pod does not hold it.
+   */
+  generation(generation: number): Client
 }
 
 const DEFAULT_TIMEOUT_MS = 60_000
@@ -145,6 +152,8 @@ const DEFAULT_TIMEOUT_MS = 60_000
 const RSA_TIMEOUT_MS = 600_000
 const REACHABLE_TIMEOUT_MS = 500
 const REFRESH_MS = 300_000
+/** Endpoints whose response depends on the key generation. */
+const OF_GENERATION = /^(Get(?!Secret)|ProveKey|Attest|Info)/
 
 /**
  * @example
@@ -156,16 +165,37 @@ const REFRESH_MS = 300_000
  */
 export function createClient(options: ClientOptions = {}): Client {
   const transport = options.transport ?? createHelperTransport(options.endpoint)
-  const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
   const demandContinuity = createContinuityCheck()
-  const ask = async (name: string, request: object, limitMs = timeoutMs): Promise<unknown> => {
-    const body = JSON.stringify(request)
+  const send: Send = async (name, request, timeoutMs, generation) => {
+    const body = JSON.stringify({ ...request, generation })
     const { signal, retry } = options
-    const answer = readAnswer(
-      await transport({ path: `/${name}`, body, timeoutMs: limitMs, signal, retry }),
-    )
-    demandContinuity(answer)
+    const answer = readAnswer(await transport({ path: `/${name}`, body, timeoutMs, signal, retry }))
+    demandContinuity(answer, generation)
     return answer
+  }
+  return clientOver(send, options)
+}
+
+type Send = (
+  name: string,
+  request: object,
+  timeoutMs: number,
+  generation?: number,
+) => Promise<unknown>
+
+/** @param generation - Default: the active one. */
+function clientOver(send: Send, options: ClientOptions, generation?: number): Client {
+  const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+  let generations: readonly number[] | undefined
+  const getGenerations = async (): Promise<readonly number[]> =>
+    (generations ??= parseInfo(await send('Info', {}, timeoutMs)).generations ?? [0])
+  const ask = async (name: string, request: object, limitMs = timeoutMs): Promise<unknown> => {
+    // The active generation goes unnamed, because older helpers refuse the field.
+    const isNamed =
+      generation !== undefined &&
+      OF_GENERATION.test(name) &&
+      (await getGenerations())[0] !== generation
+    return send(name, request, limitMs, isNamed ? generation : undefined)
   }
   const limitFor = ({ algorithm = '' }: { algorithm?: string | undefined }) =>
     isRsaAlgorithm(algorithm) ? (options.timeoutMs ?? RSA_TIMEOUT_MS) : timeoutMs
@@ -235,6 +265,9 @@ export function createClient(options: ClientOptions = {}): Client {
     refresh,
     onChange: (listener, everyMs = REFRESH_MS) => watch({ info, refresh }, listener, everyMs),
     version: async () => parseVersion(await ask('Version', {})),
+    getGenerations: async () => [...(await getGenerations())],
+    // A missing argument becomes NaN, which the helper refuses.
+    generation: (chosen) => clientOver(send, options, Number(chosen)),
   }
 }
 

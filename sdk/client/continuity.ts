@@ -1,13 +1,16 @@
 /**
  * The host can restart a helper under a running app. A client therefore refuses responses of another
- * app, operator set or wallet than its earlier ones.
+ * app, operator set, active key generation or wallet than its earlier ones.
  * @module
  */
 import { EigenxError } from '../errors.ts'
-import { isRecord } from './problem.ts'
+import { isRecord, unexpected } from './problem.ts'
 
-/** @returns A check for each parsed response; it throws EigenxError KEY_MISMATCH. */
-export function createContinuityCheck(): (answer: unknown) => void {
+/**
+ * @returns A check for each parsed response, given the generation that the request named, if any. It
+ *   throws EigenxError KEY_MISMATCH.
+ */
+export function createContinuityCheck(): (answer: unknown, asked?: number) => void {
   const first = new Map<string, unknown>()
   const demandSame = (what: string, value: unknown): void => {
     if (value === undefined) return
@@ -20,10 +23,13 @@ export function createContinuityCheck(): (answer: unknown) => void {
       { stage: 'agent', hint: 'If the change is intended, restart the app.' },
     )
   }
-  return (answer) => {
+  return (answer, asked) => {
     if (!isRecord(answer) || !isRecord(answer.origin)) return
     demandSame('app id', answer.origin.appId)
     demandSame('master public key', answer.origin.masterPublicKey)
-    demandSame('wallet', answer.walletId)
+    const { generation = 0 } = answer.origin
+    if (asked === undefined) demandSame('key generation', generation)
+    else if (asked !== generation) throw unexpected('another key generation')
+    demandSame(generation === 0 ? 'wallet' : `wallet in generation ${generation}`, answer.walletId)
   }
 }

@@ -16,6 +16,8 @@ export type KeyOrigin = {
   appId: string
   /** Compressed G2, 192 hex digits. */
   masterPublicKey: string
+  /** The key generation. Older helpers omit it: they have only generation 0. */
+  generation?: number
   /** Operators that must answer, of those registered. */
   threshold: number
   operators: number
@@ -114,6 +116,8 @@ export type SecretAnswer =
 export type InfoAnswer = {
   version: string
   origin: KeyOrigin
+  /** The key generations that the pod holds, the active one first. Older helpers omit it. */
+  generations?: readonly number[]
   /** SHA-384 of the pod's decoded initdata, hex. */
   initdataSha384: string
   /** Hex; another one after a release with other values, sealed or public. */

@@ -204,7 +204,7 @@ export function makeHelper(identity: AppIdentity, deps: Partial<HelperAppDeps> =
       stop: () => {},
     },
     rsa: { make: () => Promise.reject(new Error('no RSA key was asked for')) },
-    attest: async ({ appId }, data) => ({
+    attest: async ({ appId, generation = 0 }, data) => ({
       data: bytesToHex(data),
       evidence: '{}',
       initdata: { algorithm: 'sha384', digest: '00'.repeat(48) },
@@ -212,6 +212,7 @@ export function makeHelper(identity: AppIdentity, deps: Partial<HelperAppDeps> =
       origin: {
         appId,
         masterPublicKey: bytesToHex(identity.masterPublicKey),
+        generation,
         threshold: 2,
         operators: 3,
       },

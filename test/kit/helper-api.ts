@@ -17,6 +17,7 @@ const derHex = z.string().regex(/^30([0-9a-f]{2})+$/)
 const origin = z.strictObject({
   appId: z.string(),
   masterPublicKey: hex(96),
+  generation: z.int(),
   threshold: z.int(),
   operators: z.int(),
   epoch: z.int().optional(),
@@ -30,6 +31,7 @@ const answerScope = z.string()
 const info = z.strictObject({
   version: z.string(),
   origin,
+  generations: z.array(z.int()),
   initdataSha384: hex(48),
   environmentSha256: hex(32),
   reportDataVersion: z.int(),

@@ -42,6 +42,8 @@ const METHODS = {
   info: () => client.info(),
   refresh: () => client.refresh(),
   version: () => client.version(),
+  getGenerations: () => client.getGenerations(),
+  generation: () => client.generation(0).getMnemonic(),
 } satisfies Record<
   Exclude<keyof Client, 'env' | 'isReachable' | 'onChange'>,
   () => Promise<unknown>
