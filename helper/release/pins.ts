@@ -1,6 +1,8 @@
 /** Whether a change to a pin in publicEnv lets more pods get the key. @module */
+import { parseGenerationsPin } from '../../policy/judge/generations.ts'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
 import { parseTcbFloor } from '../../policy/judge/tcb-floor.ts'
+import { activeGeneration } from '../../sdk/crypto/generation.ts'
 
 const PREFIX = 'EIGENX_TEE_'
 const TCB_COMPONENTS = ['fmc', 'bootloader', 'tee', 'snp', 'microcode'] as const
@@ -37,11 +39,16 @@ export function isWeaker(
       return before !== undefined && (after === undefined || next.length > old.length)
     case PIN_KEYS.minimumSnpTcb:
       return before !== undefined && (after === undefined || lowersFloor(before, after))
+    // An older generation may have leaked, and without the pin weaker bindings are served.
+    case PIN_KEYS.keyGenerations:
+      return before !== undefined && (after === undefined || activeIn(after) < activeIn(before))
     // Allowlists. A pin that this version does not know counts as one.
     default:
       return before !== undefined && (after === undefined || added.length > 0)
   }
 }
+
+const activeIn = (pin: string): number => activeGeneration(parseGenerationsPin(pin))
 
 /** A product line that is not listed gets no key, so adding one lowers the floor too. */
 function lowersFloor(before: string, after: string): boolean {

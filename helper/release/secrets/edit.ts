@@ -1,6 +1,7 @@
 /** Changes to the secrets of a release folder. Each happens whole or not at all. @module */
 import { isDeepStrictEqual } from 'node:util'
-import { parseStoredEigenxToml } from '../../config/eigenx-toml.ts'
+import { activeGeneration } from '../../../sdk/crypto/generation.ts'
+import { type EigenxConfig, parseStoredEigenxToml } from '../../config/eigenx-toml.ts'
 import { readEigenxToml } from '../folder.ts'
 import { type Io, UsageError } from '../io.ts'
 import {
@@ -12,10 +13,20 @@ import {
   isVariableName,
 } from './entries.ts'
 import { ensureDeveloperKey, newVaultKey, type VaultKey, wrapVaultKey } from './keys.ts'
-import { checkTarget, type ListedSecret, listEntries, referenceKey } from './listing.ts'
+import {
+  checkApp,
+  checkTarget,
+  type ListedSecret,
+  listEntries,
+  referenceKey,
+  sealedGeneration,
+} from './listing.ts'
+import { chooseWallet, moveMnemonics, type NewWallet } from './mnemonics.ts'
 import { signReference } from './references.ts'
 import { readSecrets, unlockSecrets, withFolderLock, writeSecrets } from './store.ts'
 import { nextIndex, type VaultContent, type VaultIndex } from './vault.ts'
+
+export type { NewWallet }
 
 /** Of the 128 KiB that nodes accept in a transaction, this leaves 4 for the rest of a release. */
 export const MAX_SECRETS_BYTES = 124 * 1024
@@ -88,6 +99,23 @@ export function resealSecrets(io: Io, files: SecretsFiles): Promise<VaultIndex> 
   return editVault(io, files, true, () => {})
 }
 
+/** Seals the same values to the active key generation of `after`, which is not on disk yet. */
+export async function rotateSecrets(
+  io: Io,
+  files: SecretsFiles,
+  rotation: { before: EigenxConfig; after: EigenxConfig; wallet: NewWallet | undefined },
+): Promise<void> {
+  const { before, after, wallet } = rotation
+  const stored = await readSecrets(io, files.release, files.key)
+  const isResumed = sealedGeneration(stored) === activeGeneration(after.keyGenerations)
+  const check = isResumed ? checkApp : checkTarget
+  check(files.release, stored, before)
+  const previous = activeGeneration(before.keyGenerations)
+  await editVaultFor(io, files, after, true, ({ values }) => {
+    if (!isResumed || wallet !== undefined) chooseWallet(values, previous, wallet, after.mnemonic)
+  })
+}
+
 export async function addRecipient(io: Io, files: SecretsFiles, recipient: string): Promise<void> {
   await editVault(io, files, false, ({ recipients, ownRecipient }) => {
     if (recipients.add(ownRecipient).add(recipient).size > MAX_RECIPIENTS)
@@ -134,6 +162,16 @@ async function editVault(
   edit: (draft: Draft) => void | Promise<void>,
 ): Promise<VaultIndex> {
   const config = parseStoredEigenxToml(await readEigenxToml(io, files.config))
+  return editVaultFor(io, files, config, mayRetarget, edit)
+}
+
+async function editVaultFor(
+  io: Io,
+  files: SecretsFiles,
+  config: EigenxConfig,
+  mayRetarget: boolean,
+  edit: (draft: Draft) => void | Promise<void>,
+): Promise<VaultIndex> {
   const { masterPublicKey } = config.operators
   if (masterPublicKey === undefined)
     throw new UsageError(
@@ -151,9 +189,11 @@ async function editVault(
     const recipients = new Set(own === undefined ? [...team, recipient] : team)
     let { key } = before
     const draft = { ...structuredClone(before.content), key, recipients, ownRecipient: recipient }
+    const generation = activeGeneration(config.keyGenerations)
+    moveMnemonics(draft.values, sealedGeneration(stored), generation)
     await edit(draft)
     const content = { values: draft.values, references: draft.references }
-    const target = { appId: config.appId, masterPublicKey }
+    const target = { appId: config.appId, masterPublicKey, ...(generation > 0 && { generation }) }
     const base = stored.index === undefined ? stored.listing?.summary : undefined
     const index = nextIndex(before, { content, target, now: io.now().getTime() }, base)
     checkSize(index, stored.encryptedEnv.length / 2)

@@ -61,7 +61,7 @@ export function encodeValue(name: string, delivery: Delivery, bytes: Uint8Array)
   if (delivery === 'resource') return toBase64(bytes)
   const text = parseUtf8(bytes)
   if (text === undefined || text.includes('\0')) throw notText(name)
-  if (name === MNEMONIC) normaliseMnemonic(text)
+  if (isMnemonicName(name)) normaliseMnemonic(text)
   return delivery === 'kbs' ? toBase64(bytes) : text
 }
 

@@ -1,4 +1,6 @@
 /** What a folder's secrets offer to a pod, as far as that is known without their values. @module */
+import { activeGeneration } from '../../../sdk/crypto/generation.ts'
+import { generationOfEnvelope } from '../../../sdk/crypto/ibe.ts'
 import { KEY_RESOURCE } from '../../broker/resources.ts'
 import type { EigenxConfig } from '../../config/eigenx-toml.ts'
 import { UsageError } from '../io.ts'
@@ -50,7 +52,21 @@ export async function opensReference(
 }
 
 /** @throws UsageError if the secrets are sealed to another key than pods with `config` get */
-export function checkTarget(folder: string, { index }: StoredSecrets, config: EigenxConfig): void {
+export function checkTarget(folder: string, secrets: StoredSecrets, config: EigenxConfig): void {
+  checkApp(folder, secrets, config)
+  const [sealed, active] = [sealedGeneration(secrets), activeGeneration(config.keyGenerations)]
+  if (secrets.encryptedEnv === '' || sealed === active) return
+  const remedy = secrets.jwe === undefined ? `"encrypt --generation ${active}"` : '"secrets reseal"'
+  throw new UsageError(
+    `The secrets in ${folder} are sealed to key generation ${sealed}, but ${active} is first in key_generations. Check --config, or run ${remedy}.`,
+  )
+}
+
+export const sealedGeneration = ({ encryptedEnv }: StoredSecrets): number =>
+  generationOfEnvelope(Buffer.from(encryptedEnv, 'hex'))
+
+/** @throws UsageError if the secrets are sealed to another app or operator set than `config` names */
+export function checkApp(folder: string, { index }: StoredSecrets, config: EigenxConfig): void {
   if (index === undefined) return
   const { appId, masterPublicKey } = index.target
   const other =
@@ -74,6 +90,11 @@ export function checkUsable(folder: string, secrets: StoredSecrets, config: Eige
       `the secret ${MNEMONIC} in ${folder} is not a BIP-39 mnemonic: set it again`,
     )
   checkTarget(folder, secrets, config)
+  const ignored = `${MNEMONIC}_${activeGeneration(config.keyGenerations)}`
+  if (config.keyGenerations !== undefined && hasEntry(secrets, ignored) === true)
+    throw new UsageError(
+      `${folder} has a secret ${ignored}, which pods would ignore: the active generation's wallet is ${MNEMONIC}. Rename it.`,
+    )
   const isImported = hasEntry(secrets, MNEMONIC)
   if (config.mnemonic !== undefined && isImported === (config.mnemonic === 'derived'))
     throw new UsageError(

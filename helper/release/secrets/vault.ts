@@ -29,7 +29,11 @@ export type VaultContent = z.infer<typeof VaultContent>
 
 const VaultIndex = z.strictObject({
   version: z.literal(1),
-  target: z.object({ appId: z.string(), masterPublicKey: z.string() }),
+  target: z.object({
+    appId: z.string(),
+    masterPublicKey: z.string(),
+    generation: z.int().optional(),
+  }),
   /** The release's encryptedEnv, base64. */
   ciphertext: z.string(),
   summary: SecretsSummary,
@@ -44,7 +48,7 @@ const VaultIndex = z.strictObject({
   team: z.object({ recipients: z.array(z.string()), wrappedKey: z.string() }).optional(),
 })
 export type VaultIndex = z.infer<typeof VaultIndex>
-/** Whose key opens the sealed environment. */
+/** Whose key opens the sealed environment. Generation 0 is left out. */
 export type SealTarget = VaultIndex['target']
 
 export type OpenVault = { key: VaultKey; content: VaultContent; index: VaultIndex | undefined }
@@ -123,6 +127,7 @@ export function nextIndex(
   if (values[MNEMONIC] !== undefined) normaliseMnemonic(values[MNEMONIC])
   const sealed = encryptForApp({
     appId: target.appId,
+    generation: target.generation,
     masterPublicKey: Buffer.from(target.masterPublicKey, 'hex'),
     plaintext: environmentOf(key, content),
   })

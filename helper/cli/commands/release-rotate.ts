@@ -1,0 +1,35 @@
+/** `release rotate`. @module */
+import type { Command } from '@commander-js/extra-typings'
+import { MAX_GENERATION } from '../../../sdk/crypto/generation.ts'
+import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
+import { between, type Context } from './context.ts'
+import { SECRETS_KEY_OPTION } from './secrets.ts'
+
+export function addRotateCommand(release: Command, { io }: Context): void {
+  release
+    .command('rotate')
+    .description('give the app a new key generation, and seal its secrets to it')
+    .option('--config <file>', 'the pod’s eigenx.toml, which is edited', 'eigenx.toml')
+    .option('--release <folder>', 'release folder', 'release')
+    .option(...SECRETS_KEY_OPTION)
+    .option(
+      '--to <generation>',
+      'the new generation (default: the highest listed plus one)',
+      between('--to', 'a generation,', 1, MAX_GENERATION),
+    )
+    .option(
+      '--mnemonic-file <file>',
+      'import this mnemonic for the new generation; - is standard input',
+    )
+    .option('--derive-mnemonic', 'derive the new generation’s mnemonic instead of importing one')
+    .option('--keep-mnemonic', 'keep the imported mnemonic, which the old key opens')
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'Changes local files only. Wallets, TLS keys and storage keys change with the next release; older generations stay listed, so that the app can open its data and move its funds. Replace secrets after this command, not before: until then they are sealed to the old key.',
+        '$ eigenx-tee release rotate',
+      ),
+    )
+    .action(async (options) => (await import('../rotate.ts')).rotate(io, options))
+}

@@ -1,0 +1,68 @@
+/**
+ * `release rotate`: makes a new key generation the active one in eigenx.toml, and seals the secrets
+ * to it. The secrets are written first, so repeating an interrupted command completes it.
+ * @module
+ */
+import {
+  activeGeneration,
+  DEFAULT_GENERATIONS,
+  MAX_GENERATION,
+  MAX_GENERATIONS,
+} from '../../sdk/crypto/generation.ts'
+import { type EigenxConfig, parseEigenxToml } from '../config/eigenx-toml.ts'
+import { setKeyGenerations } from '../config/set-generations.ts'
+import { readEigenxToml } from './folder.ts'
+import { type Io, readInput, UsageError, writeOutput } from './io.ts'
+import { type NewWallet, rotateSecrets, type SecretsFiles } from './secrets/edit.ts'
+import { isMnemonicName } from './secrets/entries.ts'
+import { listStored } from './secrets/listing.ts'
+import { readSecrets } from './secrets/store.ts'
+
+const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
+const CARRIAGE_RETURN = 0x0d
+
+export type RotateOptions = SecretsFiles & {
+  /** Default: the highest listed generation plus one. */
+  to?: number | undefined
+  /** Required if the app has an imported mnemonic. */
+  wallet?: NewWallet | undefined
+}
+
+export type Rotation = {
+  generations: readonly number[]
+  /** Secrets that the previous generation's key opens, in ciphertexts that stay on chain. */
+  exposed: readonly string[]
+}
+
+/** @throws UsageError; EigenxError CONFIG_INVALID */
+export async function rotateKey(io: Io, options: RotateOptions): Promise<Rotation> {
+  if (options.config === '-')
+    throw new UsageError('--config: rotation edits this file, so name one')
+  const text = await readEigenxToml(io, options.config)
+  const before = parseEigenxToml(text)
+  const generations = nextGenerations(before, options.to)
+  const edited = setKeyGenerations(text, generations)
+  const after = parseEigenxToml(edited)
+  const stored = await readSecrets(io, options.release, options.key)
+  if (stored.jwe !== undefined || stored.encryptedEnv !== '' || options.wallet !== undefined)
+    await rotateSecrets(io, options, { before, after, wallet: options.wallet })
+  const hasCrLf = (await readInput(io, options.config, CONFIG)).includes(CARRIAGE_RETURN)
+  await writeOutput(io, options.config, hasCrLf ? edited.replaceAll('\n', '\r\n') : edited)
+  const names = listStored(stored).map(({ name }) => name)
+  return { generations, exposed: names.filter((name) => !isMnemonicName(name)) }
+}
+
+function nextGenerations({ keyGenerations }: EigenxConfig, to: number | undefined): number[] {
+  const listed = keyGenerations ?? DEFAULT_GENERATIONS
+  const highest = Math.max(...listed)
+  const next = to ?? highest + 1
+  if (next <= highest || next > MAX_GENERATION)
+    throw new UsageError(
+      `the new key generation must be above ${highest} and at most ${MAX_GENERATION}`,
+    )
+  if (listed.length === MAX_GENERATIONS)
+    throw new UsageError(
+      `key_generations already lists ${MAX_GENERATIONS} generations. Remove one that holds no more data or funds (not the active one, ${activeGeneration(listed)}), and rotate again.`,
+    )
+  return [next, ...listed]
+}
