@@ -1,201 +1,154 @@
 /**
- * YAML of a pod's author as JavaScript values, within limits that stand before the library's
- * recursive part: nesting beyond the stack can end the process there, and thousands of broken
- * tokens cost milliseconds each hundred.
+ * A file of Kubernetes manifests, read as `kubectl` and Helm read it, and written back with what is
+ * not edited left as it was.
  * @module
  */
-import {
-  Composer,
-  CST,
-  Document,
-  isCollection,
-  isMap,
-  isNode,
-  isPair,
-  isScalar,
-  Lexer,
-  type Node,
-  Parser,
-  type SchemaOptions,
-  visit,
-} from 'yaml'
 import { type EigenxError, inputTooLarge } from '../../sdk/errors.ts'
+import { parseDocument } from './yaml-syntax.ts'
+import {
+  buildTree,
+  MAX_ALIAS_EXPANSION,
+  type TreeContext,
+  type YamlRefusal,
+  type YamlTree,
+} from './yaml-tree.ts'
+import { writeYaml } from './yaml-write.ts'
 
-/** Characters. The largest manifests that people write have some ten thousand. */
-const MAX_YAML = 256 * 1024
-/**
- * What the scanner finds: indicators, scalars, white space, line ends. A line `key: value` has
- * five.
- */
-const MAX_TOKENS = 16_384
-/** Collections inside each other; a pod with all fields in use has 12. */
-const MAX_DEPTH = 64
-const MAX_ALIASES = 100
+export const MAX_YAML_CHARACTERS = 8 * 1024 * 1024
+/** Indicators, scalars, white space and line ends. A line `key: value` has five. */
+export const MAX_YAML_TOKENS = 1024 * 1024
 
-/**
- * Kubernetes reads `0400` as octal and `on` as true, and leaves times as they are
- * (go.yaml.in/yaml/v2, resolve.go).
- */
-const KUBERNETES = {
-  schema: 'yaml-1.1',
-  customTags: (tags) => [
-    ...tags.filter((tag) => !/time/i.test(`${Object(tag).tag} ${Object(tag).format}`)),
-    'intOct',
-  ],
-} satisfies SchemaOptions
+/** Kubernetes cuts a file at these lines before it parses (apimachinery, util/yaml/decoder.go). */
+const SEPARATOR = /(?<=^|\n)---(?![^ \t\n#])/
+/** As `kubectl get` shows an object: with these, it could be applied only until it changes. */
+const SERVER_FIELDS = ['resourceVersion', 'uid']
 
-/** Why a text is not taken, for people. */
-export type YamlRefusal = 'malformed' | 'nested' | 'anchors'
-
-/** @param at - Where, for people: "line 7, column 3". */
+/** @param at - The place and, if known, the cause: "line 7, column 3. Indent with spaces". */
 type Refuse = (why: YamlRefusal, at?: string) => Error
+type Change = readonly [path: readonly string[], value: unknown]
 
 export type YamlDocument = {
   value: unknown
+  /** Keys that a map has twice with different values. The later one counts. */
+  overrides: readonly { key: string; line: number }[]
   /**
    * Of the last step that is there; in a list, a step is an index or the `name` of an item. Counted
    * from 1.
    */
   lineOf: (path: readonly string[]) => number
-  /** The document with other values at some paths, without its comments. */
-  write: (changes: readonly (readonly [path: readonly string[], value: unknown])[]) => string
+  /**
+   * The document with other values at some paths, and its aliases expanded. Without changes it is
+   * returned as it was written.
+   */
+  write: (changes: readonly Change[]) => string
 }
 
 /**
  * @param refuse - Makes the error of the caller.
- * @returns The documents in the text.
+ * @returns The documents in the text that are not empty.
  * @throws INPUT_TOO_LARGE, and what `refuse` made
  */
-export function readYaml(text: string, refuse: Refuse): YamlDocument[] {
-  const malformed = (offset: number) => {
-    const before = text.slice(0, offset).split('\n')
-    return refuse('malformed', `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`)
+export function readYaml(given: string, refuse: Refuse): YamlDocument[] {
+  if (given.length > MAX_YAML_CHARACTERS) throw tooLarge('characters', MAX_YAML_CHARACTERS)
+  const text = given.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n')
+  const budget = { expansion: MAX_ALIAS_EXPANSION }
+  let tokens = 0
+  const countToken = (): void => {
+    if (++tokens > MAX_YAML_TOKENS) throw tooLarge('tokens', MAX_YAML_TOKENS)
   }
-  if (text.length > MAX_YAML) throw tooLarge('characters', MAX_YAML)
-  let first: Error | undefined
-  const composer = new Composer({
-    ...KUBERNETES,
-    // The library compares every key with every other: see findDoubleKey.
-    uniqueKeys: false,
-    // One broken line can have thousands of errors, and each would look for its place in the file
-    // again.
-    prettyErrors: false,
-    logLevel: 'error', // a warning would quote the file on stderr
-  })
-  // The first error is answer enough: gathering thousands takes longer than reading the text.
-  Object.assign(composer, {
-    onError: (source: unknown, _code: string, _message: string, isWarning = false) => {
-      if (isWarning) return
-      // The library catches what is thrown inside a collection, and tells it again at the
-      // collection's beginning.
-      first ??= malformed(offsetOf(source))
-      throw first
-    },
-  })
   const documents: YamlDocument[] = []
-  for (const document of composer.compose(parseTokens(text, refuse, malformed))) {
-    const double = findDoubleKey(document)
-    if (double !== undefined) throw malformed(double)
-    const value = toValue(document, refuse)
+  let [nextLine, carried] = [1, '']
+  for (const part of text.split(SEPARATOR)) {
+    countToken()
+    // Joined files may each have a byte order mark. Kubernetes ends the last line, too.
+    const source = part.replace(/^(\n?)\ufeff/, '$1').replace(/(?<!\n)$/, '\n')
+    const positionOf = createPositions(source, nextLine)
+    nextLine += part.split('\n').length - 1
+    // Comments between two separators go with the next document.
+    if (!/^(?!%|\.\.\.\s)[ \t]*[^ \t\n#]/m.test(source)) {
+      carried += source.match(/^ *#[ -~]*\n/gm)?.join('') ?? ''
+      continue
+    }
+    const overrides: { key: string; line: number }[] = []
+    const context: TreeContext = {
+      budget,
+      onOverride: (key, offset) => overrides.push({ key, line: positionOf(offset).line }),
+      refuse: (why, offset, cause) => {
+        const { line, column } = positionOf(Math.min(offset, part.length))
+        return refuse(why, [`line ${line}, column ${column}`, cause].filter(Boolean).join('. '))
+      },
+    }
+    const syntax = parseDocument(source, { ...context, countToken })
+    const tree = buildTree(syntax.contents, source, context)
+    const lead = carried
+    carried = ''
     documents.push({
-      value,
-      lineOf: (path) => text.slice(0, findOffset(document, path)).split('\n').length,
+      value: tree.value,
+      overrides,
+      lineOf: (path) => positionOf(findOffset(tree, path)).line,
       write: (changes) => {
-        const written = new Document(value, {
-          ...KUBERNETES,
-          compat: 'yaml-1.1',
-          aliasDuplicateObjects: false,
-        })
-        for (const [path, changed] of changes) written.setIn(path, written.createNode(changed))
-        // As `kubectl get` shows an object: with these, it could be applied only until it changes.
-        const items = Object.keys(Object(Object(value).items)).map((index) => ['items', index])
-        for (const object of [[], ...items])
-          for (const field of ['resourceVersion', 'uid']) {
-            const path = [...object, 'metadata', field]
-            if (written.hasIn(path)) written.deleteIn(path)
-          }
-        return written.toString({ lineWidth: 0 })
+        const all = [...changes, ...withoutServerFields(tree.value)]
+        if (all.length === 0) return lead + source.replace(/^[ \t]*\n/, '')
+        const value = all.reduce((changed, [path, to]) => setIn(changed, path, to), tree.value)
+        return lead + writeYaml(value, tree, syntax)
       },
     })
   }
   return documents
 }
 
-/** What the library gives as the source of an error: an offset, a range, or a token. */
-function offsetOf(source: unknown): number {
-  const [first] = [source].flat()
-  return Number(Object(first).offset ?? first)
-}
-
-function findOffset(document: Document.Parsed, path: readonly string[]): number {
-  let node: unknown = document.contents
-  let offset = 0
-  for (const step of path) {
-    if (!isCollection(node)) break
-    const item: unknown = isMap(node)
-      ? node.items.find(({ key }) => String(key) === step)
-      : (node.items[Number(step)] ??
-        node.items.find((entry) => isMap(entry) && entry.get('name') === step))
-    const place: unknown = isPair(item) ? item.key : item
-    if (isNode(place)) offset = startOf(place) ?? offset
-    node = isPair(item) ? item.value : item
-  }
-  return offset
-}
-
-function startOf({ range }: Node): number | undefined {
-  return range?.[0]
-}
-
-function* parseTokens(text: string, refuse: Refuse, malformed: (offset: number) => Error) {
-  const parser = new Parser()
-  let count = 0
-  for (const lexeme of new Lexer().lex(text)) {
-    if (lexeme !== CST.SCALAR && ++count > MAX_TOKENS) throw tooLarge('tokens', MAX_TOKENS)
-    for (const token of parser.next(lexeme)) {
-      if (token.type === 'error') throw malformed(token.offset)
-      yield token
+function createPositions(
+  source: string,
+  firstLine: number,
+): (offset: number) => { line: number; column: number } {
+  // Goes on from the last answer, so that offsets in rising order cost one pass.
+  let [line, start] = [firstLine, 0]
+  return (offset) => {
+    if (offset < start) [line, start] = [firstLine, 0]
+    for (let end = source.indexOf('\n', start); end >= 0 && end < offset; line++) {
+      start = end + 1
+      end = source.indexOf('\n', start)
     }
-    if (parser.stack.length > MAX_DEPTH) throw refuse('nested')
+    return { line, column: offset - start + 1 }
   }
-  yield* parser.end()
 }
 
-/**
- * Which of two a reader takes is its own choice; the number 1 and the text "1" become one key, too.
- */
-function findDoubleKey(document: Document.Parsed): number | undefined {
-  let found: number | undefined
-  visit(document, {
-    Map: (_, map) => {
-      const seen = new Set<unknown>()
-      for (const { key } of map.items) {
-        const name = isScalar(key) ? String(key.value) : key
-        if (seen.has(name)) found = (isNode(key) ? startOf(key) : undefined) ?? 0
-        seen.add(name)
-      }
-      return found === undefined ? undefined : visit.BREAK
-    },
-  })
-  return found
+function findOffset(root: YamlTree, path: readonly string[]): number {
+  let tree: YamlTree | undefined = root
+  let place = root
+  for (const step of path) {
+    const { entries, items }: Partial<YamlTree> = tree ?? {}
+    const entry = entries?.get(step)
+    tree =
+      entry?.tree ??
+      items?.[Number(step)] ??
+      items?.find(({ value }) => Object(value).name === step)
+    place = entry?.key ?? tree ?? place
+  }
+  return place.node?.range[0] ?? 0
 }
 
-function toValue(document: Document.Parsed, refuse: Refuse): unknown {
-  try {
-    const value: unknown = document.toJS({ maxAliasCount: MAX_ALIASES })
-    // Throws where an anchor holds itself: no reader would come to an end.
-    JSON.stringify(value)
-    return value
-  } catch {
-    throw refuse('anchors')
-  }
+function withoutServerFields(value: unknown): Change[] {
+  const { items } = Object(value)
+  const objects: [string[], unknown][] = Array.isArray(items)
+    ? items.map((item: unknown, index) => [['items', String(index)], item])
+    : []
+  return [[[], value] as const, ...objects].flatMap(([path, object]) =>
+    SERVER_FIELDS.filter((field) => Object(Object(object).metadata)[field] != null).map(
+      (field): Change => [[...path, 'metadata', field], undefined],
+    ),
+  )
+}
+
+/** Copies along the path, since aliases share their values. */
+function setIn(value: unknown, [step, ...rest]: readonly string[], to: unknown): unknown {
+  if (step === undefined) return to
+  const member = setIn(Object(value)[step], rest, to)
+  if (Array.isArray(value)) return value.with(Number(step), member)
+  return { ...Object(value), [step]: member }
 }
 
 function tooLarge(unit: string, limit: number): EigenxError<'INPUT_TOO_LARGE'> {
-  return inputTooLarge(
-    'config',
-    'pod.yaml',
-    limit,
-    `The pod manifest has more than ${limit} ${unit}.`,
-  )
+  const message = `The manifest has more than ${limit} ${unit}.\nPass only the workload and its ConfigMaps, and apply the other resources separately.`
+  return inputTooLarge('config', 'pod.yaml', limit, message)
 }

@@ -1,7 +1,7 @@
-/** The limits that stand before the YAML library; what a manifest means is in prepare.test.ts. */
+/** Positions and limits of YAML; its meaning is in yaml-meaning.test.ts. */
 import { describe, expect, it } from 'vitest'
 import { Composer } from 'yaml'
-import { readYaml } from '../../../policy/prepare/pod-yaml.ts'
+import { MAX_YAML_CHARACTERS, MAX_YAML_TOKENS, readYaml } from '../../../policy/prepare/pod-yaml.ts'
 
 const read = (text: string) => readYaml(text, (why) => new Error(why)).map(({ value }) => value)
 
@@ -27,6 +27,19 @@ describe('the YAML of a pod', () => {
     ['\na: "x', 'line 2, column 6'],
     ['a: 1\n}', 'line 2, column 1'],
     ['\na: |x\n b', 'line 2, column 5'],
+    ['a: 1\n---\n---\nhosts:\n- *.example.com', /line 5, column 3.*quote text that starts with \*/],
+    ['a:\n\tb: 1', /line 2, column 1.*not tabs/],
+    ['a: "C:\\dir"', /line 1, column 7.*unknown escape/],
+    ['a: b: c', /line 1.*quote text that contains/],
+    ['a: {{ .Values.a }}', /line 1.*templates/],
+    ['a: [chown, 1000:, /data]', /column 16.*quote this text/],
+    ['a: [!important, b]', /column 5.*quote this text/],
+    ['a: x\u2028y', /column 5.*U\+2028/],
+    ['a: "\u001b[0m"', /column 5.*U\+001B/],
+    ['a: .inf', /column 4.*infinity/],
+    ['a: !!int b', /does not fit its tag/],
+    ['<<: 1', /takes a map/],
+    ['a: 1\n...\nb: 2', /line 3.*Kubernetes ignores/],
   ])('is refused with the place of its error: %j', (text, place) => {
     expect(() => readYaml(text, (_, at) => new Error(at))).toThrow(place)
   })
@@ -46,16 +59,18 @@ describe('the YAML of a pod', () => {
   })
 
   it.each([
-    ['characters', '#'.repeat(256 * 1024 + 1)],
-    ['tokens', '\n'.repeat(16_385)],
-    ['documents', '---\n'.repeat(10_000)],
+    ['characters', '#'.repeat(MAX_YAML_CHARACTERS + 1)],
+    ['tokens', `a:${'\n'.repeat(MAX_YAML_TOKENS)}`],
   ])('has a limit of %s', (_name, text) => {
     expect(() => read(text)).toThrow(expect.objectContaining({ code: 'INPUT_TOO_LARGE' }))
   })
 
   it('is taken up to these limits', () => {
-    expect(read('#'.repeat(256 * 1024))).toEqual([])
-    expect(read('\n'.repeat(16_384))).toEqual([])
+    expect(read('#'.repeat(MAX_YAML_CHARACTERS))).toEqual([])
+    expect(read(' '.repeat(MAX_YAML_CHARACTERS))).toEqual([])
+    const service =
+      '---\nkind: Service\nspec:\n  selector: { app: a, part: b }\n  ports: [{ port: 80 }]\n'
+    expect(read(service.repeat(600))).toHaveLength(600)
     const nested = (depth: number) => () => read(`${'['.repeat(depth)}${']'.repeat(depth)}`)
     expect(nested(63)).not.toThrow()
     expect(nested(64)).toThrow('nested')
@@ -64,7 +79,6 @@ describe('the YAML of a pod', () => {
   it.each([
     ['brackets that nothing opened', ']'.repeat(16_000)],
     ['commas alone', `[${','.repeat(16_000)}]`],
-    ['one key twice', 'a: 1\n"a": 2'],
     ['a number and a text as one key', '1: a\n"1": b'],
     ['an error in the second document', 'a: 1\n---\n}'],
   ])('with %s is malformed', (_name, text) => {
@@ -81,6 +95,11 @@ describe('the YAML of a pod', () => {
     ).join('\n')
     expect(() => read(bomb)).toThrow('anchors')
     expect(() => read('&a {kind: List, items: [*a]}')).toThrow('anchors')
+  })
+
+  it('may not nest without end through its anchors', () => {
+    const chain = Array.from({ length: 70 }, (_, i) => `- &a${i + 1} [*a${i}]\n`).join('')
+    expect(() => read(`- &a0 x\n${chain}`)).toThrow('nested')
   })
 
   it('ends at its first error: the library still tells errors where this project listens', () => {

@@ -1,0 +1,117 @@
+/**
+ * The syntax of one YAML document, by the `yaml` library, adjusted where Go's scanner differs.
+ * Limits stand before the library's recursive part, where deep nesting could end the process.
+ * @module
+ */
+import { Composer, CST, type Document, type ErrorCode, Lexer, Parser } from 'yaml'
+import { NEEDS_ESCAPE } from './yaml-scalar.ts'
+import { MAX_YAML_DEPTH, type TreeContext } from './yaml-tree.ts'
+
+const QUOTE_IT = 'Check the indentation, and quote text that contains ": "'
+/** The library's own messages may quote the file. */
+const CAUSES: Readonly<Partial<Record<ErrorCode, string>>> = {
+  BAD_DQ_ESCAPE: 'An unknown escape; write \\\\ for a backslash, or use single quotes',
+  BAD_INDENT: 'The indentation is wrong, or a bracket is not closed',
+  BAD_SCALAR_START: 'Text that starts with this character needs quotes',
+  BLOCK_AS_IMPLICIT_KEY: QUOTE_IT,
+  BLOCK_IN_FLOW: 'A comma or a closing bracket is missing',
+  KEY_OVER_1024_CHARS: 'A key has more than 1024 characters',
+  MISSING_CHAR: 'A quote, bracket, comma, colon or space is missing, or the indentation is wrong',
+  MULTILINE_IMPLICIT_KEY: QUOTE_IT,
+  TAB_AS_INDENT: 'Indent with spaces, not tabs',
+}
+const UNEXPECTED = 'Unexpected text; check the indentation, or quote the value'
+/** Between other characters in quotes, U+2028 and U+2029 are kept. */
+const KEPT_IN_QUOTES = /(?<=[^\s\\])[\u2028\u2029](?=\S)/g
+
+type SyntaxContext = Pick<TreeContext, 'refuse'> & { countToken: () => void }
+
+/** @param text - One document without `---`, with LF line ends. */
+export function parseDocument(text: string, context: SyntaxContext): Document.Parsed {
+  const { refuse } = context
+  let first: Error | undefined
+  const composer = new Composer({
+    schema: 'failsafe',
+    keepSourceTokens: true,
+    // The library would compare every key with every other.
+    uniqueKeys: false,
+    logLevel: 'error', // a warning would quote the file on stderr
+  })
+  // The first error is answer enough: gathering thousands takes longer than reading the text.
+  Object.assign(composer, {
+    onError: (source: unknown, code: ErrorCode, message: string, isWarning = false) => {
+      // Go takes a comment right after a quote or bracket, and the escape \'.
+      if (isWarning || /^Comments must be separated|sequence \\'$/.test(message)) return
+      // The library catches what is thrown inside a collection, and reports it again.
+      first ??= refuse('malformed', offsetOf(source), CAUSES[code] ?? UNEXPECTED)
+      throw first
+    },
+  })
+  const [document, second] = composer.compose(parseTokens(text, context), true)
+  if (document !== undefined && second === undefined) return document
+  throw refuse(
+    'malformed',
+    second?.range[0] ?? 0,
+    'Kubernetes ignores what follows "..."; write "---"',
+  )
+}
+
+/** The library gives the source of an error as an offset, a range or a token. */
+function offsetOf(source: unknown): number {
+  const [first] = [source].flat()
+  return Number(Object(first).offset ?? first)
+}
+
+function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Generator<CST.Token> {
+  const parser = new Parser()
+  let previous = ''
+  for (const lexeme of createLexer().lex(text)) {
+    const { offset } = parser
+    const isText = previous === CST.SCALAR
+    const isMark = [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)
+    if (!isMark || isText) {
+      countToken()
+      const isQuoted = !isText && /^["']/.test(lexeme)
+      const bad = (isQuoted ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme).search(NEEDS_ESCAPE)
+      if (bad >= 0) throw refuse('malformed', offset + bad, describeCharacter(lexeme, bad))
+    }
+    const isTight = !isText && /[,[\]{}]/.test(text.charAt(offset + lexeme.length))
+    // To Go, `[a:, b]` holds the text "a:", `[!a, b]` one item, and `[?a]` a map.
+    const isAmbiguous = isText
+      ? lexeme.startsWith('?')
+      : isTight &&
+        (lexeme[0] === '!' || (lexeme === ':' && /[^\s"'\]}]/.test(text.charAt(offset - 1))))
+    if (isAmbiguous && parser.stack.some(({ type }) => type === 'flow-collection'))
+      throw refuse('malformed', offset, 'In brackets, quote this text or add a space')
+    // The dash of `[cat, -]` is text.
+    const mark = isTight && lexeme === '-' ? parser.next(CST.SCALAR) : []
+    for (const token of [...mark, ...parser.next(lexeme)]) {
+      if (token.type === 'error') throw refuse('malformed', token.offset, UNEXPECTED)
+      yield token
+    }
+    if (parser.stack.length > MAX_YAML_DEPTH) throw refuse('nested', offset)
+    previous = lexeme
+  }
+  yield* parser.end()
+}
+
+/** Go ignores indentation in brackets and quotes; the library has no option for that. */
+function createLexer(): Lexer {
+  const lexer = Object(new Lexer())
+  for (const method of ['parseFlowCollection', 'parseQuotedScalar']) {
+    const strict = lexer[method]
+    lexer[method] = function* () {
+      const { indentNext, indentValue } = lexer
+      lexer.indentNext = 0
+      const next: unknown = yield* strict.call(lexer)
+      Object.assign(lexer, { indentNext, indentValue })
+      return next
+    }
+  }
+  return lexer
+}
+
+function describeCharacter(text: string, at: number): string {
+  const code = text.charCodeAt(at).toString(16).toUpperCase().padStart(4, '0')
+  return `Remove the character U+${code}, or write it as \\u${code} in double quotes`
+}
