@@ -18,10 +18,13 @@ export async function prepareReleaseFiles(io: Io, input: ReleaseInput): Promise<
   const bytes = await readInput(io, input.pod, MANIFEST)
   const text = decodeText(bytes, input.pod === '-' ? 'standard input' : input.pod)
   if (INITDATA.test(text)) return describeDocument(io, input, bytes)
-  const { prepared, release, findings, isRefused } = await preparePod(io, input, text)
+  const options = { resolveTags: input.pod === '-', ...input }
+  const { prepared, release, findings, isRefused } = await preparePod(io, options, text)
   const { podYaml } = prepared
   if (input.json) {
-    io.out(JSON.stringify({ ...release, podYaml, findings }, null, 2))
+    const first = findings.find(({ severity }) => severity === 'refuse')
+    const error = first && { code: first.code, message: `${first.path}: ${first.message}` }
+    io.out(JSON.stringify({ ...release, podYaml, findings, error }, null, 2))
     return isRefused ? 1 : 0
   }
   // As a filter, standard output carries the manifest alone.

@@ -27,6 +27,23 @@ export async function diffReleases(io: Io, before: string, after: string): Promi
   const [old, next] = sides.map(
     ({ initdata, release = [] }) => new Set([...initdata, ...(areFolders ? release : [])]),
   )
+  return compare(old, next)
+}
+
+/** Between a folder's initdata and another. @returns `undefined` if they are the same bytes. */
+export async function diffInitdata(
+  io: Io,
+  folder: string,
+  toml: string,
+): Promise<DiffLine[] | undefined> {
+  const [old, next] = [
+    await readInput(io, join(folder, 'initdata.toml'), DOCUMENT),
+    Buffer.from(toml),
+  ]
+  return next.equals(old) ? undefined : compare(linesOf(old), linesOf(next))
+}
+
+function compare(old?: Set<string>, next?: Set<string>): DiffLine[] {
   const only = (
     sign: DiffLine['sign'],
     own = new Set<string>(),
@@ -50,7 +67,7 @@ async function readSide(
 ): Promise<{ initdata: ReadonlySet<string>; release?: string[] }> {
   const isFolder = path !== '-' && (await listInput(io, path)) !== undefined
   const file = isFolder ? join(path, 'initdata.toml') : path
-  const initdata = await readLines(io, file)
+  const initdata = linesOf(await readInput(io, file, DOCUMENT))
   const json = basename(file) === 'initdata.toml' && (await readReleaseJson(io, dirname(file)))
   if (!json) return { initdata }
   const { listing, encryptedEnv } = await readSecrets(io, dirname(file))
@@ -69,8 +86,8 @@ async function readSide(
 }
 
 /** Each begins with its place in the document, and two spaces. */
-async function readLines(io: Io, file: string): Promise<ReadonlySet<string>> {
-  const { data } = parseInitdata(await readInput(io, file, DOCUMENT))
+function linesOf(initdata: Uint8Array): Set<string> {
+  const { data } = parseInitdata(initdata)
   return new Set(
     Object.entries(data).flatMap(([name, text]) => {
       const policy = name === 'policy.rego' ? splitPolicy(text) : undefined

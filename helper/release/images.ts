@@ -1,50 +1,65 @@
 /** Collects the configuration of a pod's images, from the command line or their registries. @module */
 import { parseImageReference } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
-import { parsePod, podInvalid, withLine } from '../../policy/prepare/pod.ts'
+import { type Manifest, podInvalid, withLine } from '../../policy/prepare/pod.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { type Io, readTextInput, UsageError } from './io.ts'
 import { parseImageConfig } from './registry/image-config.ts'
 
-const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 1024 * 1024 }
+export const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 1024 * 1024 }
 
 export type ImageOptions = {
   /** `image=file` pairs. */
   imageConfig?: readonly string[]
-  workload?: string
+  /** Ask the registry for the digest of a tag, instead of refusing the tag. */
+  resolveTags?: boolean
   /** Image of the helper sidecar. */
   withHelper?: string
 }
 
-/** Keyed by the image as written. An image that neither source knows is left out. */
+export type PodImages = {
+  /** Keyed by the image with its digest. An image that neither source knows is left out. */
+  imageConfigs: Record<string, ImageConfig>
+  /** Image as written -> image with its digest, for those that had none. */
+  resolved: Map<string, string>
+}
+
 export async function readImages(
   io: Io,
-  podYaml: string,
+  { pod, lineOf }: Manifest,
   options: ImageOptions,
-): Promise<{ imageConfigs: Record<string, ImageConfig> }> {
+): Promise<PodImages> {
   const imageConfigs = await readGivenConfigs(io, options.imageConfig ?? [])
-  const { pod, lineOf } = parsePod(podYaml, options.workload)
+  const resolved = new Map<string, string>()
   const containers = [...(pod.initContainers ?? []), ...pod.containers]
   if (options.withHelper !== undefined) {
     if (parseImageReference(options.withHelper)?.digest === undefined)
       throw new UsageError('--with-helper: expected an image with its digest, name@sha256:…')
     containers.push({ name: 'eigenx-helper', image: options.withHelper })
   }
+  const seen = new Set<string>()
   for (const { name, image } of containers) {
     const reference = parseImageReference(image)
-    if (reference === undefined || Object.hasOwn(imageConfigs, image)) continue
-    const found = await io.readImage(reference)
-    if (found === undefined) continue
-    if (reference.digest === undefined) {
-      const hint = `Write ${image}@${found.digest}, which it is now.`
-      throw withLine(
-        podInvalid(`${name}.image`, 'The image is named by a mutable tag.', hint),
-        lineOf,
-      )
+    if (reference === undefined || seen.has(image)) continue
+    seen.add(image)
+    const given = Object.hasOwn(imageConfigs, image) ? imageConfigs[image] : undefined
+    const digest = reference.digest ?? (await io.readImage(reference))?.digest
+    if (digest === undefined) continue
+    const pinned = reference.digest === undefined ? `${image}@${digest}` : image
+    if (pinned !== image) {
+      const hint = `Write ${pinned}, which it is now, or pass --resolve-tags.`
+      if (options.resolveTags !== true)
+        throw withLine(
+          podInvalid(`${name}.image`, 'The image is named by a mutable tag.', hint),
+          lineOf,
+        )
+      resolved.set(image, pinned)
     }
-    imageConfigs[image] = found.config
+    const config =
+      given ?? imageConfigs[pinned] ?? (await io.readImage({ ...reference, digest }))?.config
+    if (config !== undefined) imageConfigs[pinned] = config
   }
-  return { imageConfigs }
+  return { imageConfigs, resolved }
 }
 
 async function readGivenConfigs(

@@ -3,28 +3,35 @@
  * the release settings and secrets.jwe. The same sources give the same files, without a key.
  * @module
  */
-import { finding, makeFinding } from '../../policy/findings.ts'
+import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
+import { parsePod } from '../../policy/prepare/pod.ts'
+import { readYaml } from '../../policy/prepare/pod-yaml.ts'
 import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
 import type { Finding } from '../../policy/types.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { type EigenxConfig, parseEigenxToml } from '../config/eigenx-toml.ts'
+import { diffInitdata } from './diff.ts'
+import { fillPod, PLACEHOLDER } from './fill-pod.ts'
 import { type ReleaseJson, readEigenxToml } from './folder.ts'
 import { type ImageOptions, readImages } from './images.ts'
 import { type Io, readTextInput } from './io.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { readDeveloperKey } from './secrets/keys.ts'
-import { checkUsable, opensReference } from './secrets/listing.ts'
+import { checkUsable, listStored, opensReference } from './secrets/listing.ts'
 import { readSecrets, type StoredSecrets } from './secrets/store.ts'
 import { readSettings, settingsPath } from './settings.ts'
 
 const DEFAULT_FOLDER = 'release'
-const GUEST_FILE = { field: 'a file of initdata', maxBytes: 1024 * 1024 }
+const MAX_LISTED = 16
+export const GUEST_FILE = { field: 'a file of initdata', maxBytes: 1024 * 1024 }
 export const MANIFEST = { field: 'a pod’s YAML or initdata', maxBytes: 8 * 1024 * 1024 }
 
 export type PrepareOptions = ImageOptions & {
+  workload?: string
+  runtimeClass?: string
   config?: string
   aa?: string
   cdh?: string
@@ -34,6 +41,8 @@ export type PrepareOptions = ImageOptions & {
   key?: string
   changeWallet?: boolean
   out?: string
+  /** A prepared folder whose initdata the pod must have. It supplies the secrets, and is not written. */
+  check?: string
 }
 
 export type Preparation = {
@@ -49,34 +58,42 @@ export async function preparePod(
   options: PrepareOptions,
   podYaml: string,
 ): Promise<Preparation> {
-  const { out, workload, appContainer, allowLogs, withHelper } = options
+  const { out, check, workload, appContainer, allowLogs, withHelper, runtimeClass } = options
+  const folder = out ?? check ?? DEFAULT_FOLDER
   const files = await readGuestFiles(io, options)
   const toml = files['eigenx.toml']
   const config = toml === undefined ? undefined : parseEigenxToml(toml)
   const path = settingsPath(options.config)
   const settings = { path, env: await readSettings(io, path) }
-  const secrets = await readSecrets(io, out ?? DEFAULT_FOLDER, options.key)
+  const secrets = await readSecrets(io, folder, options.key)
   const earlier = out === undefined ? {} : await readEarlierOutput(io, out)
   if (config && earlier.config)
     checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
+  const manifest = parsePod(podYaml, workload)
+  const { imageConfigs, resolved } = await readImages(io, manifest, options)
+  const { configMaps } = manifest
   const prepared = prepareRelease({
     podYaml,
     files,
-    ...(await readImages(io, podYaml, options)),
+    imageConfigs,
+    editPod: (pod) =>
+      fillPod(pod, { resolved, secrets: listStored(secrets), configMaps, runtimeClass }),
     ...(workload !== undefined && { workload }),
     ...(appContainer !== undefined && { appContainer }),
     ...(allowLogs !== undefined && { allowLogs }),
     ...(withHelper !== undefined && { helperImage: withHelper }),
   })
   if (config && (out !== undefined || prepared.sealed.length > 0))
-    checkUsable(out ?? DEFAULT_FOLDER, secrets, config)
+    checkUsable(folder, secrets, config)
   const { release, findings: aboutEnv } = composeRelease(prepared, settings, earlier, config?.appId)
   checkPins(release, path)
   const findings = [
     ...prepared.findings,
+    ...judgeManifest(podYaml, runtimeClass ?? manifest.pod.runtimeClassName, resolved),
     ...judgeConfig(config),
     ...aboutEnv,
-    ...(await judgeSealed(io, options, secrets, prepared)),
+    ...(await judgeSealed(io, { ...options, out: folder }, secrets, prepared)),
+    ...(check === undefined ? [] : await judgeAgainst(io, check, prepared)),
   ]
   const isRefused = findings.some(({ severity }) => severity === 'refuse')
   if (out !== undefined && !isRefused) await writeRelease(io, out, prepared, release)
@@ -101,6 +118,35 @@ function checkPins(release: ReleaseJson, path: string): void {
     if (!isEigenxError(error, 'RELEASE_INVALID')) throw error
     throw configInvalid(path, `Invalid pin in ${path} or release.json: ${error.details.reason}`)
   }
+}
+
+function judgeManifest(
+  podYaml: string,
+  runtimeClass: unknown,
+  resolved: ReadonlyMap<string, string>,
+): Finding[] {
+  const findings = [...resolved].map(([image, pinned]) =>
+    makeFinding('info', 'TAG_RESOLVED', image, `The release runs ${pinned}.`),
+  )
+  if (!runtimeClass) {
+    const message =
+      'Without a runtime class the cluster starts the pod outside a TEE, where it gets no key. Set runtimeClassName, or pass --runtime-class, such as kata-qemu-snp, kata-qemu-tdx or kata-remote.'
+    findings.push(makeFinding('warn', 'RUNTIME_CLASS_MISSING', 'spec.runtimeClassName', message))
+  }
+  const overrides = readYaml(podYaml, (why) => new Error(why)).flatMap((one) => one.overrides)
+  for (const { key, line } of overrides.slice(0, MAX_LISTED)) {
+    const message = `${quote(key)} is set twice; as in Kubernetes, this later value counts.`
+    findings.push(makeFinding('warn', 'YAML_KEY_TWICE', `line ${line}`, message))
+  }
+  return findings
+}
+
+async function judgeAgainst(io: Io, folder: string, prepared: PreparedRelease): Promise<Finding[]> {
+  const changes = await diffInitdata(io, folder, prepared.initdataToml)
+  if (changes === undefined) return []
+  const paths = [...new Set(changes.map(({ path }) => path))].slice(0, MAX_LISTED).join(', ')
+  const message = `The pod is not the one prepared there, and would get no key. It differs in: ${paths || 'the layout of the initdata'}. Use the same values and options, or prepare with --out and publish again.`
+  return [makeFinding('refuse', 'RELEASE_DIFFERS', folder, message)]
 }
 
 function judgeConfig(config: EigenxConfig | undefined): Finding[] {
@@ -168,7 +214,9 @@ async function judgeSealed(
     const isUnknown = (opens === undefined || isDeferred) && value.split('.').length === 4
     const message = isUnknown
       ? `Not checked: the secrets in ${out} are missing, or cannot be listed without their key (--key).`
-      : `No secret in ${out} opens this value. Set it, and use the reference that "secrets list" prints.`
+      : PLACEHOLDER.test(value)
+        ? `${out} has no secret of that name for containers. Run "secrets set ${value.slice('sealed.'.length)}", without --app-only.`
+        : `No secret in ${out} opens this value. Set it, and write sealed.NAME or the reference that "secrets list" prints.`
     findings.push(makeFinding(isUnknown ? 'warn' : 'refuse', 'SEALED_VALUE_UNKNOWN', path, message))
   }
   return findings

@@ -80,7 +80,7 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
     const isAmbiguous = isText
       ? lexeme.startsWith('?')
       : isTight &&
-        (lexeme[0] === '!' || (lexeme === ':' && /[^\s"'\]}]/.test(text.charAt(offset - 1))))
+        (lexeme[0] === '!' || (lexeme === ':' && /[^"'\]}]/.test(text.charAt(offset - 1))))
     if (isAmbiguous && parser.stack.some(({ type }) => type === 'flow-collection'))
       throw refuse('malformed', offset, 'In brackets, quote this text or add a space')
     // The dash of `[cat, -]` is text.

@@ -1,5 +1,5 @@
 /** `release prepare`. @module */
-import type { Command } from '@commander-js/extra-typings'
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import type { Context } from './context.ts'
 import { SECRETS_KEY_OPTION } from './secrets.ts'
@@ -13,7 +13,7 @@ export function addPrepareCommand(release: Command, { io, exit }: Context): void
   release
     .command('prepare')
     .description('generate the agent policy, initdata and on-chain pins of a pod')
-    .argument('<pod>', 'pod manifest (every image with its digest), or finished initdata')
+    .argument('<pod>', 'Kubernetes manifests or finished initdata; - is standard input')
     .option('--config <file>', 'eigenx.toml to put into the initdata')
     .option('--aa <file>', 'aa.toml of the Attestation Agent')
     .option('--cdh <file>', 'cdh.toml of the Confidential Data Hub')
@@ -23,23 +23,38 @@ export function addPrepareCommand(release: Command, { io, exit }: Context): void
     )
     .option('--app-container <name>', 'main container of the release (default: the first)')
     .option('--workload <name>', 'workload to use if the file has several')
+    .option('--runtime-class <name>', 'set runtimeClassName, such as kata-qemu-snp', runtimeClass)
+    .option('--resolve-tags', 'replace image tags by their digests (default for standard input)')
+    .option('--no-resolve-tags', 'refuse an image without a digest (default for a file)')
     .option('--allow-logs', 'let the host read the containers’ output')
     .option(
       '--with-helper <image>',
       'add this helper image (with digest) as a sidecar, for guest images without the helper',
     )
     .option('--out <folder>', 'write pod.yaml, policy.rego, initdata.toml and release.json there')
+    .addOption(
+      new Option(
+        '--check <folder>',
+        'write nothing, and fail unless the pod has the initdata of this prepared folder',
+      ).conflicts('out'),
+    )
     .option(...SECRETS_KEY_OPTION)
     .option(...CHANGE_WALLET)
     .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
-        'Further pins and public variables come from eigenx.release.toml beside eigenx.toml. Deploy the generated manifest: it carries the initdata annotation. Without --out, standard output is that manifest alone.',
+        'Further pins and public variables come from eigenx.release.toml beside eigenx.toml. Deploy the generated manifest: it carries the initdata annotation. A variable with the value sealed.NAME gets the signed reference of that secret. Without --out, standard output is the manifest alone, with other resources unchanged, so the command works as a Helm post-renderer.',
         '$ eigenx-tee release prepare pod.yaml --config eigenx.toml --out release/',
+        '$ helm template app ./chart | eigenx-tee release prepare - --config eigenx.toml --out release/',
       ),
     )
     .action(async (pod, options) =>
       exit(await (await import('../release.ts')).prepareReleaseFiles(io, { pod, ...options })),
     )
+}
+
+function runtimeClass(name: string): string {
+  if (/^[a-z0-9](?:[-.a-z0-9]{0,251}[a-z0-9])?$/.test(name)) return name
+  throw new InvalidArgumentError('Expected a name that `kubectl get runtimeclass` lists.')
 }

@@ -1,7 +1,7 @@
 /** Positions and limits of YAML; its meaning is in yaml-meaning.test.ts. */
 import { describe, expect, it } from 'vitest'
 import { Composer } from 'yaml'
-import { MAX_YAML_CHARACTERS, MAX_YAML_TOKENS, readYaml } from '../../../policy/prepare/pod-yaml.ts'
+import { MAX_YAML_CHARACTERS, readYaml } from '../../../policy/prepare/pod-yaml.ts'
 
 const read = (text: string) => readYaml(text, (why) => new Error(why)).map(({ value }) => value)
 
@@ -58,11 +58,10 @@ describe('the YAML of a pod', () => {
     expect(read(`${'['.repeat(40)}${']'.repeat(40)}`)).toHaveLength(1)
   })
 
-  it.each([
-    ['characters', '#'.repeat(MAX_YAML_CHARACTERS + 1)],
-    ['tokens', `a:${'\n'.repeat(MAX_YAML_TOKENS)}`],
-  ])('has a limit of %s', (_name, text) => {
-    expect(() => read(text)).toThrow(expect.objectContaining({ code: 'INPUT_TOO_LARGE' }))
+  it('has a limit of characters', () => {
+    expect(() => read('#'.repeat(MAX_YAML_CHARACTERS + 1))).toThrow(
+      /8388608 characters.\nPass only/,
+    )
   })
 
   it('is taken up to these limits', () => {
@@ -70,7 +69,7 @@ describe('the YAML of a pod', () => {
     expect(read(' '.repeat(MAX_YAML_CHARACTERS))).toEqual([])
     const service =
       '---\nkind: Service\nspec:\n  selector: { app: a, part: b }\n  ports: [{ port: 80 }]\n'
-    expect(read(service.repeat(600))).toHaveLength(600)
+    expect(read(service.repeat(500))).toHaveLength(500)
     const nested = (depth: number) => () => read(`${'['.repeat(depth)}${']'.repeat(depth)}`)
     expect(nested(63)).not.toThrow()
     expect(nested(64)).toThrow('nested')

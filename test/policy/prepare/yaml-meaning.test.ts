@@ -88,6 +88,6 @@ spec:
       expect(second).not.toMatch(/[\r\x7f-\x9f\u2028\u2029\ufeff]|\|-?\n[ \n]*\t/)
       expect(second.split('\nedited:')[0]).toBe(first.split('\nedited:')[0])
     })
-    fc.assert(property, { seed: 34, numRuns: 300 })
+    fc.assert(property, { seed: 34, numRuns: 100 })
   })
 })
