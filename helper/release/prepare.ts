@@ -13,6 +13,7 @@ import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { type EigenxConfig, parseEigenxToml } from '../config/eigenx-toml.ts'
+import { judgeAwsRelease } from './aws.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
 import { type ReleaseJson, readEigenxToml } from './folder.ts'
@@ -91,6 +92,12 @@ export async function preparePod(
     ...prepared.findings,
     ...judgeManifest(podYaml, runtimeClass ?? manifest.pod.runtimeClassName, resolved),
     ...judgeConfig(config),
+    ...judgeAwsRelease({
+      method: config?.attestation.method,
+      publicEnv: release.publicEnv,
+      hasSidecar: withHelper !== undefined,
+      settingsPath: path,
+    }),
     ...aboutEnv,
     ...(await judgeSealed(io, { ...options, out: folder }, secrets, prepared)),
     ...(check === undefined ? [] : await judgeAgainst(io, check, prepared)),

@@ -67,7 +67,11 @@ test.skipIf(version === '' && !outer.CI)(
       mkdirSync(dirname(join(cwd, path)), { recursive: true })
       writeFileSync(join(cwd, path), text, { mode: 0o700 })
     }
-    const env = { PATH: `${cwd}/bin:${outer.PATH}`, HOME: cwd }
+    const env = {
+      PATH: `${cwd}/bin:${outer.PATH}`,
+      HOME: cwd,
+      EIGENX_TEE_HELM_LOG: join(cwd, 'log'),
+    }
     const sh = (line: string) => promisify(execFile)('sh', ['-ec', line], { cwd, env })
     const options = ['--config=eigenx.toml', '--runtime-class=kata-qemu-snp']
     await sh('printf hunter2 | eigenx-tee secrets set TOKEN')
@@ -103,10 +107,11 @@ test.skipIf(version === '' && !outer.CI)(
 
     // The tag moves.
     settings = JSON.stringify({ config: { Entrypoint: ['/other'] } })
-    await expect(sh(render)).rejects.toMatchObject({
-      stdout: '',
-      stderr: expect.stringContaining('RELEASE_DIFFERS'),
-    })
+    const { code, stdout, stderr } = await sh(render).catch((error) => error)
+    expect([code, stdout]).toEqual([1, ''])
+    expect(isOld ? stderr : readFileSync(env.EIGENX_TEE_HELM_LOG, 'utf8')).toContain(
+      'RELEASE_DIFFERS',
+    )
   },
   180_000,
 )
