@@ -1,7 +1,7 @@
 /** Collects the configuration of a pod's images, from the command line or their registries. @module */
 import { parseImageReference } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
-import { type Manifest, podInvalid, withLine } from '../../policy/prepare/pod.ts'
+import { type Manifest, parsePod, podInvalid, withLine } from '../../policy/prepare/pod.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { type Io, readTextInput, UsageError } from './io.ts'
 import { parseImageConfig } from './registry/image-config.ts'
@@ -11,6 +11,7 @@ export const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 
 export type ImageOptions = {
   /** `image=file` pairs. */
   imageConfig?: readonly string[]
+  workload?: string
   /** Ask the registry for the digest of a tag, instead of refusing the tag. */
   resolveTags?: boolean
   /** Image of the helper sidecar. */
@@ -18,6 +19,7 @@ export type ImageOptions = {
 }
 
 export type PodImages = {
+  manifest: Manifest
   /** Keyed by the image with its digest. An image that neither source knows is left out. */
   imageConfigs: Record<string, ImageConfig>
   /** Image as written -> image with its digest, for those that had none. */
@@ -26,10 +28,12 @@ export type PodImages = {
 
 export async function readImages(
   io: Io,
-  { pod, lineOf }: Manifest,
+  podYaml: string,
   options: ImageOptions,
 ): Promise<PodImages> {
   const imageConfigs = await readGivenConfigs(io, options.imageConfig ?? [])
+  const manifest = parsePod(podYaml, options.workload)
+  const { pod, lineOf } = manifest
   const resolved = new Map<string, string>()
   const containers = [...(pod.initContainers ?? []), ...pod.containers]
   if (options.withHelper !== undefined) {
@@ -59,7 +63,7 @@ export async function readImages(
       given ?? imageConfigs[pinned] ?? (await io.readImage({ ...reference, digest }))?.config
     if (config !== undefined) imageConfigs[pinned] = config
   }
-  return { imageConfigs, resolved }
+  return { manifest, imageConfigs, resolved }
 }
 
 async function readGivenConfigs(

@@ -5,7 +5,6 @@
  */
 import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
-import { parsePod } from '../../policy/prepare/pod.ts'
 import { readYaml } from '../../policy/prepare/pod-yaml.ts'
 import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
 import type { Finding } from '../../policy/types.ts'
@@ -31,7 +30,6 @@ export const GUEST_FILE = { field: 'a file of initdata', maxBytes: 1024 * 1024 }
 export const MANIFEST = { field: 'a pod’s YAML or initdata', maxBytes: 8 * 1024 * 1024 }
 
 export type PrepareOptions = ImageOptions & {
-  workload?: string
   runtimeClass?: string
   config?: string
   aa?: string
@@ -70,8 +68,7 @@ export async function preparePod(
   const earlier = out === undefined ? {} : await readEarlierOutput(io, out)
   if (config && earlier.config)
     checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
-  const manifest = parsePod(podYaml, workload)
-  const { imageConfigs, resolved } = await readImages(io, manifest, options)
+  const { manifest, imageConfigs, resolved } = await readImages(io, podYaml, options)
   const { configMaps } = manifest
   const prepared = prepareRelease({
     podYaml,

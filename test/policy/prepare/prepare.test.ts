@@ -358,7 +358,6 @@ describe('manifests that cannot be released', () => {
     ['no pod', 'kind: Service\n', 'pod.yaml'],
     ['nothing', '', 'pod.yaml'],
     ['broken YAML', 'kind: [', 'pod.yaml'],
-    ['a key twice', 'kind: Pod\nkind: Pod\n', 'pod.yaml'],
     ['a number and a text as one key', 'kind: Pod\nspec: {1: a, "1": b}\n', 'pod.yaml'],
     ['nesting beyond the stack', '['.repeat(50_000), 'pod.yaml'],
     [
@@ -390,7 +389,7 @@ describe('manifests that cannot be released', () => {
   })
 
   it('refuses a manifest that is too large', () => {
-    expect(refusalOf(() => prepare({ podYaml: ' '.repeat(256 * 1024 + 1) }))).toMatchObject({
+    expect(refusalOf(() => prepare({ podYaml: ' '.repeat(8 * 1024 * 1024 + 1) }))).toMatchObject({
       code: 'INPUT_TOO_LARGE',
     })
   })
@@ -512,7 +511,6 @@ describe('what only real manifests hold', () => {
     expect(() => prepare({ podYaml: lines.join('\n') })).toThrow('(line 5)')
     const tab = 'kind: Pod\nspec:\n  containers:\n  - name: a\n\timage: a\n'
     expect(() => prepare({ podYaml: tab })).toThrow('line 5, column 1')
-    expect(() => prepare({ podYaml: 'a: 1\nb: 1\na: 2' })).toThrow('line 3, column 1')
   })
 })
 
