@@ -113,19 +113,13 @@ function createPositions(
   }
 }
 
-function findOffset(root: YamlTree, path: readonly string[]): number {
-  let tree: YamlTree | undefined = root
-  let place = root
-  for (const step of path) {
-    const { entries, items }: Partial<YamlTree> = tree ?? {}
-    const entry = entries?.get(step)
-    tree =
-      entry?.tree ??
-      items?.[Number(step)] ??
-      items?.find(({ value }) => Object(value).name === step)
-    place = entry?.key ?? tree ?? place
-  }
-  return place.node?.range[0] ?? 0
+function findOffset(tree: YamlTree, [step, ...rest]: readonly string[], place = tree): number {
+  const { entries, items } = tree
+  const entry = step === undefined ? undefined : entries?.get(step)
+  const next =
+    entry?.tree ?? items?.[Number(step)] ?? items?.find(({ value }) => Object(value).name === step)
+  if (step === undefined || next === undefined) return place.node?.range[0] ?? 0
+  return findOffset(next, rest, entry?.key ?? next)
 }
 
 function withoutServerFields(value: unknown): Change[] {
