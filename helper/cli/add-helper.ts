@@ -40,7 +40,7 @@ async function readProgram(): Promise<Uint8Array> {
   const here = import.meta.url
   if (!here.endsWith('.ts'))
     return await readFile(new URL(`../deploy/rootfs${HELPER_PROGRAM}`, here))
-  const { bundleGuest } = await import('../sim/bundle.ts')
+  const { bundleGuest } = await (await import('../sim/bundle.ts')).loadBundler()
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-helper-'))
   try {
     await bundleGuest(join(folder, 'helper.mjs'))
