@@ -7,6 +7,7 @@ const ANCHORS = [
   { anchor: 'host_data', label: 'HOST_DATA', platform: 'SEV-SNP' },
   { anchor: 'mr_config_id', label: 'MRCONFIGID', platform: 'TDX' },
   { anchor: 'pcr8', label: 'PCR 8', platform: 'Azure vTPM' },
+  { anchor: 'nitro_tpm', label: 'NitroTPM', platform: 'AWS NitroTPM' },
 ] as const
 
 export async function runImageCheck(

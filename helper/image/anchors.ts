@@ -17,10 +17,11 @@ import {
   type Layout,
   PROVISION_UNIT,
 } from './layout.ts'
+import { judgeNitroTpm } from './nitro-tpm.ts'
 import type { Rootfs } from './rootfs.ts'
 import { ignoresFailure, readUnit, startedBy, type Unit } from './systemd.ts'
 
-export type Anchor = 'host_data' | 'mr_config_id' | 'pcr8'
+export type Anchor = 'host_data' | 'mr_config_id' | 'pcr8' | 'nitro_tpm'
 /** Why each anchor is not enforced; `undefined` where it is. */
 export type AnchorProblems = Readonly<Record<Anchor, string | undefined>>
 
@@ -51,7 +52,12 @@ const Manifest = z.object({
 /** @param extension - Kata's CoCo extension disk, if the guest components are on one. */
 export function judgeAnchors(root: Rootfs, layout: Layout, extension?: Rootfs): AnchorProblems {
   const compared = layout === 'kata' ? judgeKata(root, extension) : judgePodVm(root)
-  return { host_data: compared, mr_config_id: compared, pcr8: judgePcr8(root) }
+  return {
+    host_data: compared,
+    mr_config_id: compared,
+    pcr8: judgePcr8(root),
+    nitro_tpm: judgeNitroTpm(root, layout),
+  }
 }
 
 export function extendsPcr8(command: string): boolean {

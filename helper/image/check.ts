@@ -24,6 +24,7 @@ import {
   PROVISION_UNIT,
   REST_UNIT,
 } from './layout.ts'
+import { usesNitroTpm } from './nitro-tpm.ts'
 import { invalidImage, type Rootfs, withRootfs } from './rootfs.ts'
 import { ignoresFailure, readUnit } from './systemd.ts'
 
@@ -144,6 +145,15 @@ function* checkHostAccess(root: Rootfs, layout: Layout): Generator<Finding> {
 }
 
 function* checkAnchors(root: Rootfs, anchors: AnchorProblems, wanted?: Anchor): Generator<Finding> {
+  // Another enforced anchor must not hide this: the image would be listed by its PCR values.
+  if (anchors.nitro_tpm !== undefined && usesNitroTpm(root)) {
+    yield refusal(
+      'ANCHOR_NOT_ENFORCED',
+      'nitro_tpm',
+      'The NitroTPM setup is incomplete. Run "image add-helper --nitro-tpm-attest FILE" again.',
+    )
+    return
+  }
   const problems = wanted === undefined ? Object.values(anchors) : [anchors[wanted]]
   if (problems.includes(undefined)) return
   const commands = readUnit(root, PROVISION_UNIT).values('Service.ExecStartPost')

@@ -43,6 +43,8 @@ Before=${CDH_UNIT} ${AGENT_UNIT}
 ExecStart=${command}
 ExecStartPost=/bin/sh -c 'until [ -S /run/eigenx/eigenx.sock ]; do kill -0 "$$MAINPID" || exit; sleep 0.1; done'
 TimeoutStartSec=30
+# /tmp can be part of the read-only root file system.
+Environment=TMPDIR=/run/eigenx
 ${SERVICE}
 
 [Install]

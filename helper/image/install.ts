@@ -16,6 +16,16 @@ import {
   type Layout,
   REST_UNIT,
 } from './layout.ts'
+import {
+  NITRO_PROGRAM,
+  NITRO_TOOLS,
+  PCR_SCRIPT,
+  PCR_SCRIPT_TEXT,
+  PCR_UNIT,
+  PCR_UNIT_TEXT,
+  usesNitroTpm,
+  validateNitroProgram,
+} from './nitro-tpm.ts'
 import { findNode, inspectNode, NODE_PATH } from './node-runtime.ts'
 import {
   type AnchorChoice,
@@ -42,10 +52,12 @@ export type InstallOptions = {
   /** A Node.js binary. @default the image's own */
   node?: Buffer | undefined
   anchor?: AnchorChoice | undefined
+  /** AWS's `nitro-tpm-attest`. @default the one of an earlier run, if any */
+  nitroTpmAttest?: Buffer | undefined
 }
 
 export type Installed = {
-  /** Paths in the image: the helper and Node.js. */
+  /** Paths in the image: the helper, Node.js and `nitro-tpm-attest`. */
   programs: readonly string[]
   changes: readonly string[]
   warnings: readonly string[]
@@ -65,10 +77,15 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
     throw invalidImage('only a podVM image can anchor initdata in PCR 8', 'Omit --anchor.')
   const node = chooseNode(root, options.node)
   const anchor = layout === 'podvm' ? (options.anchor ?? defaultAnchor(root)) : 'none'
-  const dropIns = layout === 'podvm' ? podVmDropIns(root, anchor) : { [REST_UNIT]: RESOURCES_ONLY }
-  const warnings = ANCHOR_TOOLS[anchor]
-    .filter((tool) => !hasProgram(root, tool))
-    .map((tool) => `Install ${tool} in the image: without it the guest powers off at boot.`)
+  const hasNitroTpm = options.nitroTpmAttest !== undefined || usesNitroTpm(root)
+  const warnings = hasNitroTpm
+    ? validateNitroProgram(root, layout, options.nitroTpmAttest ?? root.bytes(NITRO_PROGRAM))
+    : []
+  const dropIns =
+    layout === 'podvm' ? podVmDropIns(root, anchor, hasNitroTpm) : { [REST_UNIT]: RESOURCES_ONLY }
+  for (const tool of new Set([...ANCHOR_TOOLS[anchor], ...(hasNitroTpm ? NITRO_TOOLS : [])]))
+    if (!hasProgram(root, tool))
+      warnings.push(`Install ${tool} in the image: without it the guest powers off at boot.`)
   if (!node.isInspected) warnings.push(`${node.path} is not an ELF binary and was not checked.`)
   if (layout === undefined)
     warnings.push(
@@ -83,9 +100,11 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
     root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
     changes.push(`Added a drop-in to ${unit}`)
   }
-  if (anchor === 'pcr8') changes.push('The guest now needs a vTPM to boot (see --anchor)')
+  if (hasNitroTpm) changes.push(...installNitroTpm(root, options.nitroTpmAttest))
+  else if (anchor === 'pcr8') changes.push('The guest now needs a vTPM to boot (see --anchor)')
   const report = findAgent(root) === undefined ? undefined : checkRootfs(root)
-  return { programs: [HELPER_PROGRAM, node.path], changes, warnings, report }
+  const programs = [HELPER_PROGRAM, node.path, ...(hasNitroTpm ? [NITRO_PROGRAM] : [])]
+  return { programs, changes, warnings, report }
 }
 
 function chooseNode(root: Rootfs, given?: Buffer): { path: string; isInspected: boolean } {
@@ -117,9 +136,22 @@ function enableHelper(root: Rootfs, layout: Layout, node: string): string[] {
     root.remove(`${UNIT_FOLDER}/${name}`)
     root.remove(`${UNIT_FOLDER}/${BOOT_TARGET.podvm}.wants/${name}`)
   }
-  return Object.entries(helperUnits(layout, node)).map(([name, text]) => {
-    root.write(`${UNIT_FOLDER}/${name}`, text)
-    root.link(`${UNIT_FOLDER}/${BOOT_TARGET[layout]}.wants/${name}`, `../${name}`)
-    return `Enabled ${name} in ${BOOT_TARGET[layout]}`
-  })
+  return Object.entries(helperUnits(layout, node)).map(([name, text]) =>
+    enableUnit(root, layout, name, text),
+  )
+}
+
+function installNitroTpm(root: Rootfs, program: Buffer | undefined): string[] {
+  if (program !== undefined) root.write(NITRO_PROGRAM, program, 0o755)
+  root.write(PCR_SCRIPT, PCR_SCRIPT_TEXT)
+  return [
+    enableUnit(root, 'podvm', PCR_UNIT, PCR_UNIT_TEXT),
+    'The guest now needs a TPM with a SHA-384 bank to boot',
+  ]
+}
+
+function enableUnit(root: Rootfs, layout: Layout, name: string, text: string): string {
+  root.write(`${UNIT_FOLDER}/${name}`, text)
+  root.link(`${UNIT_FOLDER}/${BOOT_TARGET[layout]}.wants/${name}`, `../${name}`)
+  return `Enabled ${name} in ${BOOT_TARGET[layout]}`
 }

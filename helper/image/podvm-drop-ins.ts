@@ -4,11 +4,12 @@
  */
 import { type Anchor, extendsPcr8, INITDATA_OPTION, WAIT_FOR_AA } from './anchors.ts'
 import { AA_UNIT, AGENT_UNIT, CDH_UNIT, PROVISION_UNIT, REST_UNIT } from './layout.ts'
+import { NEEDS_PCR_8 } from './nitro-tpm.ts'
 import { invalidImage, type Rootfs } from './rootfs.ts'
 import { readUnit, type Unit } from './systemd.ts'
 
 export const DROP_IN = 'eigenx-helper.conf'
-export type AnchorChoice = Anchor | 'none'
+export type AnchorChoice = Exclude<Anchor, 'nitro_tpm'> | 'none'
 
 export const RESOURCES_ONLY = `\
 # With the attestation routes open, an SSRF bug in the app yields a report bound to an attacker's key.
@@ -42,14 +43,19 @@ export function defaultAnchor(root: Rootfs): AnchorChoice {
 }
 
 /** @returns Drop-ins by the name of their unit. */
-export function podVmDropIns(root: Rootfs, anchor: AnchorChoice): Record<string, string> {
+export function podVmDropIns(
+  root: Rootfs,
+  anchor: AnchorChoice,
+  hasNitroTpm: boolean,
+): Record<string, string> {
   const original = (name: string): Unit => readUnit(root, name, DROP_IN)
   const compares = anchor === 'host_data' || anchor === 'mr_config_id'
-  const gate = NEEDS_INITDATA + (compares ? `[Service]\nExecStartPre=${WAIT_FOR_AA}\n` : '')
+  const needs = NEEDS_INITDATA + (hasNitroTpm ? NEEDS_PCR_8 : '')
+  const gate = needs + (compares ? `[Service]\nExecStartPre=${WAIT_FOR_AA}\n` : '')
   const extend = anchor === 'pcr8' ? requirePcr8(original(PROVISION_UNIT)) : ''
   return {
     [PROVISION_UNIT]: `${POWER_OFF}${extend}[X-Eigenx]\nAnchor=${anchor}\n`,
-    [AA_UNIT]: NEEDS_INITDATA + (compares ? POWER_OFF + compareInitdata(original(AA_UNIT)) : ''),
+    [AA_UNIT]: needs + (compares ? POWER_OFF + compareInitdata(original(AA_UNIT)) : ''),
     [CDH_UNIT]: gate + REGISTRY_CREDENTIALS,
     [AGENT_UNIT]: gate,
     [REST_UNIT]: RESOURCES_ONLY,

@@ -20,6 +20,8 @@ export type Unit = {
   name: string
   /** False if the unit file is missing or masked. */
   exists: boolean
+  /** Every `Section.Key` that is assigned. */
+  keys: readonly string[]
   /** Values of `Section.Key` since its last empty assignment. */
   values: (key: string) => string[]
   /** Units named by dependency settings such as `After`, which cannot be reset. */
@@ -39,6 +41,7 @@ export function readUnit(root: Rootfs, name: string, ignored?: string): Unit {
   return {
     name,
     exists: file !== undefined && Boolean(root.size(file)),
+    keys: assignments.map(({ key }) => key),
     values: (key) => assigned(key).slice(assigned(key).lastIndexOf('') + 1),
     dependencies: (...kinds) =>
       kinds.flatMap((kind) => [

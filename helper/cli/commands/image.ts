@@ -21,6 +21,10 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
         'podVM: the initdata anchor to enforce; by default the one that the image is set up for, pcr8 in a stock image',
       ).choices([...ANCHORS, 'none'] as const),
     )
+    .option(
+      '--nitro-tpm-attest <file>',
+      'podVM on AWS: install this program, and anchor the initdata in the NitroTPM',
+    )
     .addHelpText(
       'after',
       help(
@@ -37,7 +41,10 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     .description('check which initdata anchors an image enforces, and that its helper will start')
     .argument('<rootfs>', 'folder or tar archive with the image’s root file system')
     .addOption(
-      new Option('--anchor <anchor>', 'fail unless this anchor is enforced').choices(ANCHORS),
+      new Option('--anchor <anchor>', 'fail unless this anchor is enforced').choices([
+        ...ANCHORS,
+        'nitro_tpm',
+      ] as const),
     )
     .option('--extension <rootfs>', 'Kata: folder or tar archive of the CoCo extension disk')
     .addHelpText(

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -134,6 +134,76 @@ describe('add-helper', () => {
     expect(readdirSync(outside)).toEqual(['policy'])
     expect(readFileSync(join(outside, 'policy'), 'utf8')).toBe(ALLOW)
     expect(check().codes).toEqual(['DEFAULT_POLICY_UNKNOWN'])
+  })
+})
+
+describe('NitroTPM', () => {
+  const nitroTpmAttest = makeElf()
+  const pcrUnit = (text: string): Files => dropIn('eigenx-pcr8', text)
+  const helperUnit = (line: string): Files => dropIn('eigenx-helper', `[Service]\n${line}`)
+
+  test('is enforced after add-helper, and kept by a run without the option', () => {
+    const { warnings } = install(STOCK_PODVM, { nitroTpmAttest, anchor: 'none' })
+    expect(warnings.join()).toMatch(/tpm2_pcrextend.*tpm2_pcrread/)
+    expect(check()).toMatchObject({ codes: [], enforced: ['nitro_tpm'], problems: [] })
+    expect(statSync(join(image, BIN, 'nitro-tpm-attest')).mode & 0o777).toBe(0o755)
+    const first = snapshot()
+    install({})
+    expect(snapshot()).toEqual(first)
+  })
+
+  test('the program alone does not enforce it', () => {
+    install({ ...STOCK_PODVM, [`${BIN}/nitro-tpm-attest`]: nitroTpmAttest })
+    expect(checkRootfs(root, 'nitro_tpm').findings).toMatchObject([{ code: NO_ANCHOR }])
+  })
+
+  test.each<[RegExp, Files, Buffer]>([
+    [/only a podVM/, STOCK_KATA, nitroTpmAttest],
+    [/not a complete/, STOCK_PODVM, Buffer.from('<html>')],
+    [/not a complete/, STOCK_PODVM, Buffer.alloc(0)],
+    [/CPU architecture/, STOCK_PODVM, makeElf({ machine: 183 })],
+    [/needs libtss2-esys.so.0/, STOCK_PODVM, makeElf({ needs: 'libtss2-esys.so.0' })],
+  ])('add-helper refuses with %s and writes nothing', (message, files, program) => {
+    writeFiles(image, files)
+    const before = snapshot()
+    expect(() => install({}, { nitroTpmAttest: program })).toThrow(message)
+    expect(snapshot()).toEqual(before)
+  })
+
+  test.each<[RegExp, Files]>([
+    [/attest is missing/, { [`${BIN}/nitro-tpm-attest`]: undefined }],
+    [/missing or masked/, { [`${UNITS}/eigenx-pcr8.service`]: undefined }],
+    [/missing or masked/, { [`${UNITS}/eigenx-pcr8.service`]: { link: '/dev/null' } }],
+    [/was changed/, { '/usr/local/lib/eigenx-tee/extend-pcr8.sh': 'true' }],
+    [/FailureAction/, pcrUnit('[Unit]\nFailureAction=none')],
+    [/ConditionPathExists/, pcrUnit('[Unit]\nConditionPathExists=/dev/tpm0')],
+    [/SuccessExitStatus/, pcrUnit('[Service]\nSuccessExitStatus=1')],
+    [/RemainAfterExit/, pcrUnit('[Service]\nRemainAfterExit=no')],
+    [/ExecStart/, pcrUnit('[Service]\nExecStart=\nExecStart=/bin/true')],
+    [
+      /kata-agent.service does not wait/,
+      { [`${UNITS}/kata-agent.service.d/eigenx-helper.conf`]: undefined },
+    ],
+    [
+      /also extends/,
+      dropIn('process-user-data', '[Service]\nExecStartPost=tpm2_pcrextend 8:sha384=0'),
+    ],
+    [/cannot open/, helperUnit('PrivateDevices=yes')],
+    [/cannot open/, helperUnit('DevicePolicy=closed')],
+    [/replaces/, helperUnit('Environment=EIGENX_NITRO_TPM_ATTEST=/bin/other')],
+  ])('check finds %s although another anchor is enforced', (problem, files) => {
+    install(STOCK_PODVM, { nitroTpmAttest })
+    expect(check(files).codes).toContain(NO_ANCHOR)
+    expect(checkRootfs(root).anchors.nitro_tpm).toMatch(problem)
+  })
+
+  test('check accepts unrelated drop-ins', () => {
+    install(STOCK_PODVM, { nitroTpmAttest })
+    const files = {
+      [`${UNITS}/service.d/10.conf`]: '[Service]\nTimeoutStopFailureMode=abort',
+      ...helperUnit('DevicePolicy=closed\nDeviceAllow=/dev/tpm0 rw'),
+    }
+    expect(check(files)).toMatchObject({ codes: [], enforced: ['pcr8', 'nitro_tpm'] })
   })
 })
 
