@@ -3,7 +3,17 @@
  * follows the tutorial word for word gets what it promises.
  */
 import { execFile } from 'node:child_process'
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import {
+  copyFile,
+  mkdir,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,9 +23,11 @@ import { build } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { findFreePorts } from '../helper/sim/operators.ts'
 import manifest from '../package.json' with { type: 'json' }
+import { makeElf, STOCK_KATA, writeFiles } from './helper/image/kit.ts'
 import { callNode } from './kit/anvil.ts'
 import { chromium, openPageAt } from './kit/browser.ts'
 import { isRunning, namedProcesses } from './kit/child.ts'
+import { install, pack, snapshotCheckout } from './kit/installed.ts'
 import { openTerminal, readSteps, saveFile, type Terminal } from './kit/walkthrough.ts'
 
 const run = promisify(execFile)
@@ -23,17 +35,77 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const MAX_SDK_BYTES = 2_000_000
 
 let project = ''
+let outside = ''
+let tarball = ''
 beforeAll(async () => {
   project = await mkdtemp(join(tmpdir(), 'eigenx-tee-package-'))
-  await run(process.execPath, ['--import', 'tsx', 'scripts/build.ts'], { cwd: ROOT })
+  outside = await mkdtemp(join(tmpdir(), 'eigenx-tee-installs-'))
+  tarball = await pack(ROOT, join(outside, 'packed'))
   const { stdout } = await run('npm', ['pack', '--pack-destination', project], {
     cwd: join(ROOT, 'dist/eigenx-tee-sdk'),
   })
   await writeFile(join(project, 'package.json'), '{}')
   const flags = ['--offline', '--no-audit', '--no-fund']
   await run('npm', ['install', ...flags, `./${stdout.trim()}`], { cwd: project })
-}, 180_000)
-afterAll(() => rm(project, { recursive: true, force: true }))
+}, 600_000)
+afterAll(async () => {
+  for (const folder of [project, outside]) await rm(folder, { recursive: true, force: true })
+})
+
+describe.each(['tarball', 'git'])('the package from %s', (source) => {
+  let cwd = ''
+  const program = (name: string, ...args: string[]) =>
+    run(join(cwd, 'node_modules/.bin', name), args, { cwd })
+  beforeAll(async () => {
+    cwd = join(outside, source)
+    const repository = join(outside, 'checkout.git')
+    if (source === 'git') await snapshotCheckout(repository)
+    const own = [
+      `@solana/web3.js@${manifest.devDependencies['@solana/web3.js']}`,
+      `node-forge@${manifest.dependencies['node-forge']}`,
+    ]
+    await install(cwd, source === 'git' ? `git+file://${repository}` : tarball, ...own)
+  }, 900_000)
+
+  test('has its programs', async () => {
+    for (const name of Object.keys(manifest.bin))
+      expect((await program(name, '--version')).stdout).toContain(manifest.version)
+  })
+
+  test('gives an app its mnemonic, and every entry works', async () => {
+    await copyFile(join(ROOT, 'test/package-app.mjs'), join(cwd, 'app.mjs'))
+    const { stdout } = await run(process.execPath, ['app.mjs'], { cwd })
+    const { addresses, ...results } = JSON.parse(stdout)
+    expect([...Object.keys(results), './package.json'].sort()).toEqual(
+      Object.keys(manifest.exports).sort(),
+    )
+    expect(results).toEqual({
+      '.': expect.stringMatching(/^([a-z]+ ){23}[a-z]+$/),
+      './testing': results['.'],
+      './viem': addresses.evm[0].address,
+      './solana': addresses.solana[0].address,
+      './browser': expect.any(Number),
+      './delegation': expect.stringMatching(/^0x[0-9a-f]{40}$/),
+      './pkcs12': 2,
+      './peers': 'peer',
+      './storage': 'stored',
+      './tls': 'DNS:localhost',
+      './verify': 1184,
+      './kms': { error: expect.stringContaining('not valid TOML') },
+      './policy': 48,
+    })
+  }, 300_000)
+
+  test('installs a helper that starts at boot', async () => {
+    const base = { '/usr/lib/systemd/systemd': makeElf(), '/usr/bin/node': makeElf() }
+    writeFiles(join(cwd, 'rootfs'), { ...base, ...STOCK_KATA })
+    await program('eigenx-tee', 'image', 'add-helper', 'rootfs')
+    const { stdout } = await program('eigenx-tee', 'image', 'check', 'rootfs')
+    expect(stdout).toMatch(/Helper +starts at boot/)
+    const helper = join(cwd, 'rootfs/usr/local/lib/eigenx-tee/helper.mjs')
+    expect((await run(process.execPath, [helper, '--version'])).stdout).toContain(manifest.version)
+  })
+})
 
 test('an app that asks its helper installs one package of less than 2 MB', async () => {
   const modules = join(project, 'node_modules')
@@ -109,6 +181,9 @@ test('types hold in strict projects: nodenext, bundler and CommonJS of node16', 
       'export const client: Client = createClient({ endpoint: undefined })',
       "export const key: Promise<Uint8Array> = client.getKey('a').then((key) => key.privateKey)",
       'export const simulated: Promise<Client> = createSimulator().then((pod) => pod.client)',
+      '// Each entry has its own copy of the types that it shares with others.',
+      "import { EigenxError } from 'eigenx-tee/browser'",
+      "export const error: typeof import('eigenx-tee-sdk').EigenxError = EigenxError",
       '// @ts-expect-error: the types are there, and not any.',
       'client.getNothing()',
     ].join('\n')

@@ -1,0 +1,34 @@
+/** Installs the package as users do: into a project outside the checkout. @module */
+import { execFile } from 'node:child_process'
+import { mkdir, readdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { ROOT } from './child.ts'
+
+export const run = (command: string, args: readonly string[], cwd: string) =>
+  promisify(execFile)(command, args, { cwd, maxBuffer: 16 * 1024 * 1024 })
+
+/** `npm pack`, which builds `checkout` first. @returns The tarball, in the new folder `into`. */
+export async function pack(checkout: string, into: string): Promise<string> {
+  await mkdir(into, { recursive: true })
+  await run('npm', ['pack', '--silent', '--pack-destination', into], checkout)
+  const [name = ''] = await readdir(into)
+  return join(into, name)
+}
+
+/** Commits the working tree as it is to a new repository in `folder`, without a work tree. */
+export async function snapshotCheckout(folder: string): Promise<void> {
+  await run('git', ['init', '--quiet', '--bare', folder], ROOT)
+  const git = ['--git-dir', folder, '--work-tree', ROOT]
+  await run('git', [...git, 'add', '--all'], ROOT)
+  const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false']
+  const commit = ['commit', '--quiet', '--no-verify', '--message', 'Snapshot']
+  await run('git', [...git, ...settings.flatMap((one) => ['-c', one]), ...commit], ROOT)
+}
+
+/** Creates the project and runs `npm install` in it. */
+export async function install(project: string, ...packages: readonly string[]): Promise<void> {
+  await mkdir(project, { recursive: true })
+  await writeFile(join(project, 'package.json'), '{ "private": true }\n')
+  await run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', ...packages], project)
+}
