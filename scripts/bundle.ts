@@ -11,7 +11,7 @@ import { type BuildOptions, build, type Plugin } from 'esbuild'
 const at = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url))
 
 /** The package's programs, by their names in helper/cli. */
-export const PROGRAMS = ['main']
+export const PROGRAMS = ['main', 'kms-client', 'kms-server']
 
 /** Packages with native parts: they must stay where npm put them. */
 const EXTERNAL = ['libsql', 'esbuild', '@foundry-rs/*']
