@@ -1,6 +1,6 @@
 /**
- * Compiles the contracts of this folder with solc from npm and writes `artifacts.json`, a line for
- * each contract.
+ * Compiles the contracts of this folder with solc from npm and writes `artifacts.json` and
+ * `registries.json`, a line for each contract.
  *
  * Run `npx tsx kms/contracts/compile.ts` after a change of a `.sol` file. The artifacts are
  * committed, so that nothing but this script and its test needs a compiler; the test compiles again
@@ -15,7 +15,10 @@ import * as z from 'zod'
 const require = createRequire(import.meta.url)
 
 export const ARTIFACTS = new URL('artifacts.json', import.meta.url)
+/** Apart from the others, because only `network create` and the simulator load them. */
+export const REGISTRIES = new URL('registries.json', import.meta.url)
 
+export const REGISTRY_SOURCES = ['TimelockAppRegistry.sol', 'AllowlistOperatorRegistry.sol']
 const SOURCES = [
   'EpochLog.sol',
   'KeyProof.sol',
@@ -32,7 +35,7 @@ const SETTINGS = {
 } as const
 
 const complaints = z.object({
-  errors: z.array(z.object({ formattedMessage: z.string() })).default([]),
+  errors: z.array(z.object({ formattedMessage: z.string(), severity: z.string(), sourceLocation: z.object({ file: z.string() }).optional() })).default([]),
 })
 const compiled = z.object({
   contracts: z.record(
@@ -47,30 +50,37 @@ const compiled = z.object({
   ),
 })
 
-type Solc = { compile(input: string): string }
+type Solc = {
+  compile(input: string, callbacks: { import(path: string): { contents: string } }): string
+}
 
 /**
- * @returns The text of `artifacts.json`.
- * @throws Error with the compiler's own text on any error or warning.
+ * @returns The text of an artifact file.
+ * @throws Error with the compiler's own text on any error, or a warning about our sources.
  */
-export function compileContracts(): string {
+export function compileContracts(files: readonly string[] = SOURCES): string {
   const solc: Solc = require('solc')
   const sources = Object.fromEntries(
-    SOURCES.map((source) => [
+    files.map((source) => [
       source,
       { content: readFileSync(new URL(source, import.meta.url), 'utf8') },
     ]),
   )
+  const outputSelection = Object.fromEntries(
+    files.map((source) => [source, { '*': ['abi', 'evm.bytecode.object'] }]),
+  )
   const input = {
     language: 'Solidity',
     sources,
-    settings: { ...SETTINGS, outputSelection: { '*': { '*': ['abi', 'evm.bytecode.object'] } } },
+    settings: { ...SETTINGS, outputSelection },
   }
-  const output: unknown = JSON.parse(solc.compile(JSON.stringify(input)))
-  const { errors } = complaints.parse(output)
+  const output: unknown = JSON.parse(solc.compile(JSON.stringify(input), { import: (path) => ({ contents: readFileSync(require.resolve(path), 'utf8') }) }))
+  const errors = complaints.parse(output).errors.filter(
+    ({ severity, sourceLocation }) => severity === 'error' || !sourceLocation?.file.startsWith('@openzeppelin/'),
+  )
   if (errors.length > 0) throw new Error(errors.map((error) => error.formattedMessage).join('\n'))
   const { contracts } = compiled.parse(output)
-  const lines = SOURCES.flatMap((source) =>
+  const lines = files.flatMap((source) =>
     Object.entries(contracts[source] ?? {}).map(([name, { abi, evm }]) => {
       const artifact = { abi, bytecode: `0x${evm.bytecode.object}` }
       return `${JSON.stringify(name)}:${JSON.stringify(artifact)}`
@@ -79,4 +89,7 @@ export function compileContracts(): string {
   return `{\n${lines.join(',\n')}\n}\n`
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) writeFileSync(ARTIFACTS, compileContracts())
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  writeFileSync(ARTIFACTS, compileContracts())
+  writeFileSync(REGISTRIES, compileContracts(REGISTRY_SOURCES))
+}
