@@ -9,6 +9,7 @@ import { addDelegationCommands } from './commands/delegation.ts'
 import { addEncryptCommand } from './commands/encrypt.ts'
 import { addImageCommands } from './commands/image.ts'
 import { addMeasureCommands } from './commands/measure.ts'
+import { addNetworkCommands } from './commands/network.ts'
 import { addPolicyCommands } from './commands/policy.ts'
 import { addReleaseCommands } from './commands/release.ts'
 import { addSecretsCommands } from './commands/secrets.ts'
@@ -22,6 +23,7 @@ const START = [
   'Start here:',
   '  $ eigenx-tee demo                          a devnet, a pod, its keys, some attacks',
   '  $ eigenx-tee sim                           the same devnet, to develop against',
+  '  $ eigenx-tee init                          an app’s configuration, from a network file',
   '  $ eigenx-tee release prepare pod.yaml      initdata and on-chain pins of a pod',
   '  $ eigenx-tee policy explain initdata.toml  what a pod’s policy really allows',
   '  $ eigenx-tee verify evidence.json          verify attestation evidence offline',
@@ -41,7 +43,8 @@ export async function run(argv: readonly string[], io: Io): Promise<ExitCode> {
     return exitCode
   } catch (error) {
     const code = explainFailure(error, { err: (text) => io.err(printableLines(text)) })
-    const wantsJson = ['release', 'secrets'].includes(argv[0] ?? '') && argv.includes('--json')
+    const wantsJson =
+      ['release', 'secrets', 'network', 'init'].includes(argv[0] ?? '') && argv.includes('--json')
     if (wantsJson && code !== 0) io.out(JSON.stringify({ error: errorJson(error, code) }, null, 2))
     return code
   }
@@ -71,6 +74,7 @@ export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Comma
   addImageCommands(program, context)
   addPolicyCommands(program, context)
   addReleaseCommands(program, context)
+  addNetworkCommands(program, context)
   addDelegationCommands(program, context)
   registerKmsCommands(program)
   registerHelperCommands(program)

@@ -1,5 +1,5 @@
 /** Output and exit codes of the `release` commands that read the chain. @module */
-import type { Release } from '../../sdk/chain/types.ts'
+import type { Address, Release } from '../../sdk/chain/types.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import {
   type ChainOptions,
@@ -8,6 +8,7 @@ import {
   withAppChain,
 } from '../release/app-chain.ts'
 import { nextAppId, parseDraftConfig } from '../release/app-id.ts'
+import { formatDuration } from '../release/delay.ts'
 import { readEigenxToml } from '../release/folder.ts'
 import { readMasterKey } from '../release/master-key.ts'
 import type { Change } from '../release/plan.ts'
@@ -16,9 +17,18 @@ import {
   type PublishOptions,
   publishFolder,
   rollBack,
+  type SendOptions,
   setAppStatus,
+  transferApp,
 } from '../release/publish.ts'
-import { describeView, nameOf, type ReleaseView, readStatus, windowEnd } from '../release/status.ts'
+import {
+  describeTimelock,
+  describeView,
+  nameOf,
+  type ReleaseView,
+  readStatus,
+  windowEnd,
+} from '../release/status.ts'
 import type { ExitCode, Io } from './io.ts'
 
 type Json = { json: boolean }
@@ -28,6 +38,8 @@ const REPEAT = 'The transactions stay on chain; run the command again to keep wa
 const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, string?]>> = {
   served: [0],
   stopped: [0],
+  transferred: [0],
+  offered: [0, 'The transfer takes effect when the recipient runs the same command.'],
   planned: [0, 'Dry run: nothing was sent.'],
   unsigned: [
     0,
@@ -35,6 +47,7 @@ const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, string?]>>
   ],
   refused: [1, 'Nothing was sent. Update your sources, or confirm these changes with:'],
   'not-served': [1],
+  timelocked: [1, 'Do not deploy it yet. Run this command again after the delay to confirm it.'],
   timeout: [1, `Timed out. ${REPEAT}`],
   interrupted: [1, `Interrupted. ${REPEAT}`],
 }
@@ -48,13 +61,28 @@ export async function changeApp(
   const text = options.json ? { ...io, out: io.err } : io
   const onPlan = (changes: readonly Change[]): void =>
     (options.dryRun === true ? text.out : io.err)(describePlan(changes))
-  const { view, ...outcome } = await (command === 'start' || command === 'stop'
+  const outcome = await (command === 'start' || command === 'stop'
     ? setAppStatus(text, folder, command === 'start' ? 'STARTED' : 'STOPPED', options)
     : (command === 'publish' ? publishFolder : rollBack)(text, folder, { ...options, onPlan }))
+  return report(io, outcome, options)
+}
+
+export async function handOver(
+  io: Io,
+  folder: string,
+  options: SendOptions & Json & { to: Address },
+): Promise<ExitCode> {
+  const text = options.json ? { ...io, out: io.err } : io
+  return report(io, await transferApp(text, folder, options.to, options), options)
+}
+
+function report(io: Io, { view, ...outcome }: Outcome, { json }: Json): ExitCode {
   const [code, ending] = ENDINGS[outcome.status]
-  for (const line of view ? describeView(view) : []) text.out(line)
+  const lock = outcome.status === 'timelocked' && view?.releases.timelock?.pending
+  for (const line of view ? describeView(view) : []) (json ? io.err : io.out)(line)
+  if (lock) io.err(`The release is pending. ${describeTimelock(lock)}`)
   if (ending !== undefined) io.err(printable([ending, ...(outcome.missingFlags ?? [])].join(' ')))
-  const result = options.json ? { ...outcome, ...(view && viewJson(view)) } : outcome.batch
+  const result = json ? { ...outcome, ...(view && viewJson(view)) } : outcome.batch
   if (result !== undefined) io.out(JSON.stringify(result, null, 2))
   return code
 }
@@ -65,13 +93,20 @@ export async function showStatus(
   options: ChainOptions & Json & { check?: boolean },
 ): Promise<ExitCode> {
   const { app, view, place, isServed, waitsFor } = await readStatus(io, folder, options)
-  const { status, pending } = view.releases
+  const { status, pending, creator, timelock } = view.releases
   if (options.json)
     io.out(
       JSON.stringify({ app, folder: place, folderIsServed: isServed, ...viewJson(view) }, null, 2),
     )
   else {
     io.out(`App ${app} is ${status}. The release in ${folder} is ${place}.`)
+    if (timelock !== undefined && status !== 'NONE') {
+      const { pendingOwner, delaySeconds } = timelock
+      const offer = pendingOwner === undefined ? '' : ` (offered to ${pendingOwner})`
+      io.out(
+        `Owner: ${creator}${offer}. Upgrade delay: ${delaySeconds === 0 ? 'none' : formatDuration(delaySeconds)}.`,
+      )
+    }
     if (pending !== undefined) io.out(`Release ${nameOf(pending)} is pending. ${waitsFor}`)
     for (const line of describeView(view)) io.out(line)
   }
@@ -121,6 +156,12 @@ function viewJson({ releases, served }: ReleaseView): object {
         }
   return {
     appStatus: releases.status,
+    ...(releases.timelock && {
+      owner: releases.status === 'NONE' ? null : releases.creator,
+      pendingOwner: releases.timelock.pendingOwner ?? null,
+      delaySeconds: releases.timelock.delaySeconds,
+      readyAt: releases.timelock.pending?.readyAt ?? null,
+    }),
     current: brief(releases.current),
     pending: brief(releases.pending),
     served: 'release' in served ? brief(served.release) : null,

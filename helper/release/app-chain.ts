@@ -4,6 +4,7 @@ import { privateKeyToAccount } from 'viem/accounts'
 import type { PosterConfig } from '../../kms/chain/poster.ts'
 import { readKeyFile } from '../../kms/custody/key-file.ts'
 import { createWeb3Signer, type Web3Signer } from '../../kms/custody/web3signer.ts'
+import { MAX_PROVIDERS, RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { lowerHex, parseHex, toHex } from '../../sdk/bytes.ts'
 import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
@@ -36,9 +37,6 @@ export type AppChain = {
 
 /** As the tools of EigenCompute name it. */
 const KEY_VARIABLE = 'ECLOUD_PRIVATE_KEY'
-
-const RPC_VARIABLE = 'EIGENX_RPC_URLS'
-const MAX_PROVIDERS = 16
 
 /**
  * The configuration with the RPC providers of this machine: `--rpc-url`, else `EIGENX_RPC_URLS`, else
@@ -94,9 +92,9 @@ export async function withAppChain<T>(
 }
 
 /** Who sends, and with what; without an account the transactions are printed. */
-export async function readSender(
-  options: SignerOptions,
-): Promise<{ sender: Address; account?: PosterConfig['account'] }> {
+export type Sender = { sender: Address; account?: PosterConfig['account'] }
+
+export async function readSender(options: SignerOptions): Promise<Sender> {
   if (options.from !== undefined) return { sender: parseAddress('--from', options.from) }
   const { account } = await readKey(options)
   return { sender: lowerHex(account.address), account }

@@ -11,13 +11,15 @@ import { UsageError } from './io.ts'
 /** Apps that one account can register from here: the salt of each is its number. */
 const MAX_APPS = 64
 
+type Registry = Pick<AppChain, 'reader' | 'appController'>
+
 /** An eigenx.toml that may not have its app_id yet. */
 export function parseDraftConfig(text: string): EigenxConfig {
   const isNamed = /^\s*app_id\s*=/m.test(text)
   return parseStoredEigenxToml(isNamed ? text : `app_id = "0x${'0'.repeat(40)}"\n${text}`)
 }
 
-export async function nextAppId(chain: AppChain, sender: Address): Promise<Address> {
+export async function nextAppId(chain: Registry, sender: Address): Promise<Address> {
   for (let index = 0; index < MAX_APPS; index++) {
     const app = await appIdOf(chain, sender, index)
     if ((await readAppReleases(chain.reader, chain, app)).status === 'NONE') return app
@@ -34,7 +36,7 @@ export async function findSalt(chain: AppChain, sender: Address): Promise<Hex> {
 }
 
 async function appIdOf(
-  { reader, appController: address }: AppChain,
+  { reader, appController: address }: Registry,
   sender: Address,
   index: number,
 ): Promise<Address> {

@@ -1,13 +1,12 @@
 /**
- * `release publish`, `upgrade`, `rollback`, `start` and `stop`. Each compares the chain with what is
- * wanted, sends what is missing and waits for the effect, so it can be repeated after an
- * interruption.
+ * `release publish`, `upgrade`, `rollback`, `start`, `stop` and `transfer`. Each compares the chain
+ * with what is wanted, sends what is missing and waits for the effect, so it can be repeated after
+ * an interruption.
  * @module
  */
-import { carryOut, isOpen, printSteps, type Step } from '../../kms/chain/steps.ts'
+import type { Step } from '../../kms/chain/steps.ts'
 import { type AppReleases, readAppReleases, readNamed } from '../../sdk/chain/app-releases.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import {
   type AppChain,
   type ChainOptions,
@@ -15,6 +14,7 @@ import {
   type SignerOptions,
   withAppChain,
 } from './app-chain.ts'
+import { checkDelay, type Timing } from './delay.ts'
 import { type ReleaseFolder, readFolderConfig, readPublishableFolder } from './folder.ts'
 import { type Io, UsageError } from './io.ts'
 import { checkMasterKey } from './master-key.ts'
@@ -30,8 +30,9 @@ import {
 import { isSame, parseReleaseInfo } from './release-info.ts'
 import { chooseRollback } from './rollback.ts'
 import { readSecrets } from './secrets/store.ts'
+import { sendSteps, type Unsigned } from './send.ts'
 import { nameOf } from './status.ts'
-import { checkFits, releaseSteps, statusStep } from './transactions.ts'
+import { checkFits, confirmSteps, releaseSteps, statusStep, transferSteps } from './transactions.ts'
 import { releaseServed, statusReached, type WaitResult, waitFor } from './wait.ts'
 
 export type SendOptions = ChainOptions &
@@ -41,16 +42,15 @@ export type SendOptions = ChainOptions &
   }
 
 export type PublishOptions = SendOptions &
-  Approvals & {
-    /** Hours. */
-    keepPrevious?: number | undefined
+  Approvals &
+  Timing & {
     dryRun?: boolean
     /** Called before anything is sent. */
     onPlan?: (changes: readonly Change[]) => void
   }
 
 export type Outcome = Omit<WaitResult, 'status'> & {
-  status: WaitResult['status'] | 'planned' | 'refused' | 'unsigned'
+  status: WaitResult['status'] | 'planned' | 'refused' | 'unsigned' | 'offered' | 'transferred'
   app: Address
   changes?: readonly Change[]
   missingFlags?: readonly string[]
@@ -85,8 +85,11 @@ export async function rollBack(
   const secrets = await readSecrets(io, path).catch(() => undefined)
   return withAppChain(config, options, async (chain) => {
     const releases = await readLiveApp(chain)
+    // Under a timelock, the copy that withdrew an upgrade stays pending if nobody confirms it.
+    const isLeftOver =
+      releases.timelock?.pending?.state === 'expired' && isSame(releases.pending, releases.current)
     const content = await chooseRollback(
-      releases,
+      isLeftOver ? { ...releases, pending: undefined } : releases,
       (one) => readNamed(chain.reader, chain, one),
       options.to,
     )
@@ -122,6 +125,31 @@ export async function setAppStatus(
   })
 }
 
+/** Offers the app to `to`, or accepts it as `to`. Naming the owner withdraws an offer. */
+export async function transferApp(
+  io: Io,
+  path: string,
+  to: Address,
+  options: SendOptions,
+): Promise<Outcome> {
+  const { config } = await readFolderConfig(io, path)
+  return withAppChain(config, options, async (chain) => {
+    const releases = await readLiveApp(chain)
+    if (releases.timelock === undefined)
+      throw new UsageError(
+        'the admins of this app are changed in EigenLayer’s PermissionController',
+      )
+    if (releases.status === 'NONE')
+      throw new UsageError(`there is no app ${chain.app}: run "release publish"`)
+    let isOwned = releases.creator === to
+    const unsigned = await send(io, chain, releases, options, async (now, sender) => {
+      isOwned ||= sender === to
+      return transferSteps(chain, now, { sender, to })
+    })
+    return { app: chain.app, ...(unsigned ?? { status: isOwned ? 'transferred' : 'offered' }) }
+  })
+}
+
 async function readLiveApp(chain: AppChain): Promise<AppReleases> {
   const releases = await readAppReleases(chain.reader, chain, chain.app)
   if (releases.status === 'TERMINATED') throw new UsageError(`the app ${chain.app} is terminated`)
@@ -151,16 +179,27 @@ async function apply(
   options: PublishOptions,
 ): Promise<Outcome> {
   checkFits(content)
+  const warnings = checkDelay(releases, content, options)
   options.onPlan?.(changes)
+  for (const warning of warnings) io.err(`warning: ${warning}`)
   const planned = { app: chain.app, changes, missingFlags: missingFlags(changes, options) }
   if (planned.missingFlags.length > 0) return { status: 'refused', ...planned }
   if (options.dryRun === true) return { status: 'planned', ...planned }
+  const { delay, keepPrevious, timeout } = options
   const unsigned = await send(io, chain, releases, options, (now, sender) =>
-    releaseSteps(chain, now, { sender, content, keepHours: options.keepPrevious }),
+    releaseSteps(chain, now, { sender, content, delay, keepPrevious }),
   )
-  const result =
-    unsigned ?? (await waitFor(io, chain, releaseServed(chain, content), options.timeout))
-  return { ...result, ...planned }
+  if (unsigned !== undefined) return { ...unsigned, ...planned }
+  const sentAt = performance.now()
+  const result = await waitFor(io, chain, releaseServed(chain, content, timeout ?? 0), timeout)
+  const seen = result.view?.releases
+  if (result.status !== 'timelocked' || seen?.timelock?.pending?.state !== 'ready')
+    return { ...result, ...planned }
+  const left = timeout && timeout - (performance.now() - sentAt) / 1000
+  const confirmed =
+    (await send(io, chain, seen, options, async (now) => confirmSteps(chain, now, content))) ??
+    (await waitFor(io, chain, releaseServed(chain, content), left))
+  return { ...confirmed, ...planned }
 }
 
 /** @returns The transactions instead, if another wallet has to send them. */
@@ -170,22 +209,14 @@ async function send(
   releases: AppReleases,
   options: SignerOptions,
   stepsFor: (releases: AppReleases, sender: Address) => Promise<Step[]>,
-): Promise<{ status: 'unsigned'; batch: unknown } | undefined> {
-  const { sender, account } = await readSender(options)
-  const steps = await stepsFor(releases, sender)
-  if (account === undefined) {
-    const json: string[] = []
-    const wallet = { chainId: chain.reader.chainId, address: sender }
-    printSteps(steps, wallet, steps.some(isOpen) ? (text) => json.push(text) : io.out)
-    return json.length === 0 ? undefined : { status: 'unsigned', batch: JSON.parse(json.join('')) }
-  }
-  const replan = async (): Promise<Step[]> => stepsFor(await readLiveApp(chain), sender)
-  await carryOut({ ...chain.providers, account }, { steps, replan, print: io.out }).catch(
-    (error: unknown) => {
-      if (!isEigenxError(error, 'CHAIN_WRITE_FAILED')) throw error
-      const hint = `Check that ${sender} has ETH for gas and permission for this app. Creating an app may also need quota (maxActiveApps), which the AppController admin grants.`
-      throw new EigenxError(error.code, error.shortMessage, error.details, { hint, cause: error })
-    },
-  )
-  return undefined
+): Promise<Unsigned | undefined> {
+  const from = await readSender(options)
+  const quota = releases.timelock
+    ? ''
+    : ' Creating an app may also need quota (maxActiveApps), which the AppController admin grants.'
+  return sendSteps(io, chain.providers, from, {
+    steps: await stepsFor(releases, from.sender),
+    replan: async () => stepsFor(await readLiveApp(chain), from.sender),
+    hint: (sender) => `Check that ${sender} has ETH for gas and permission for this app.${quota}`,
+  })
 }

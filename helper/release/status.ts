@@ -12,12 +12,16 @@ import {
 } from '../../sdk/chain/previous-release.ts'
 import { readAppDecision } from '../../sdk/chain/release.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
+import type { Timelock } from '../../sdk/chain/timelock.ts'
 import type { Address, AppDecision, Release } from '../../sdk/chain/types.ts'
 import { type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { type AppChain, type ChainOptions, withAppChain } from './app-chain.ts'
 import { readReleaseFolder } from './folder.ts'
 import type { Io } from './io.ts'
 import { isSame } from './release-info.ts'
+
+export const AWAITS_FINALITY =
+  'It counts once its block is final, on Ethereum after about 15 minutes.'
 
 export type ReleaseView = {
   releases: AppReleases
@@ -84,12 +88,24 @@ export function describeView({ releases, served }: ReleaseView): string[] {
 /** What a release that is not served yet waits for. */
 export async function describeWait(
   { reader, appController }: AppChain,
-  { pending, latest }: AppReleases,
+  { pending, latest, timelock }: AppReleases,
 ): Promise<string> {
-  if (pending === undefined)
-    return 'It counts once the chain calls it final, on Ethereum after about 15 minutes.'
+  if (timelock?.pending !== undefined) return describeTimelock(timelock.pending)
+  if (pending === undefined) return AWAITS_FINALITY
   const accounts = await readConfirmers(reader, { appController }, latest)
-  return `The platform has to confirm it (AppController.confirmUpgrade): ${accounts.join(' or ')}.`
+  return `An admin of the AppController has to confirm it (confirmUpgrade): ${accounts.join(' or ')}.`
+}
+
+export function describeTimelock({
+  state,
+  readyAt,
+  expiresAt,
+}: NonNullable<Timelock['pending']>): string {
+  if (state === 'expired')
+    return `It was not confirmed by ${formatTime(expiresAt)}, and has to be published again.`
+  return state === 'ready'
+    ? `Its delay has passed. The owner can confirm it until ${formatTime(expiresAt)}.`
+    : `It is timelocked until ${formatTime(readyAt)}. The owner can then confirm it for 14 days.`
 }
 
 /** Until when the release before the current one stays valid, in Unix seconds. */

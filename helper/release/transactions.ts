@@ -1,5 +1,11 @@
 /** The transactions that the chain still lacks for a release. @module */
-import { encodeFunctionData } from 'viem'
+import {
+  type Abi,
+  type ContractFunctionArgs,
+  type ContractFunctionName,
+  encodeFunctionData,
+  zeroAddress,
+} from 'viem'
 import type { Step } from '../../kms/chain/steps.ts'
 import type { Hex } from '../../sdk/bytes.ts'
 import {
@@ -7,6 +13,7 @@ import {
   appControllerV14Abi,
   permissionsAbi,
 } from '../../sdk/chain/abi/app-controller.ts'
+import { appRegistryAbi } from '../../sdk/chain/abi/registries.ts'
 import {
   type AppReleases,
   type ReleaseContent,
@@ -21,11 +28,11 @@ import {
 import type { Address, Release } from '../../sdk/chain/types.ts'
 import type { AppChain } from './app-chain.ts'
 import { findSalt } from './app-id.ts'
+import { DEFAULT_KEEP_HOURS, formatDuration, type Timing, waitSeconds } from './delay.ts'
 import { UsageError } from './io.ts'
 import { isSame } from './release-info.ts'
 import { publishable, windowEnd } from './status.ts'
 
-const DEFAULT_KEEP_HOURS = 24
 /** Nodes accept transactions of 128 KiB (geth, `txMaxSize`); the rest is for ABI and signature. */
 const MAX_RELEASE_BYTES = 127 * 1024
 
@@ -42,10 +49,10 @@ export function checkFits({ encryptedEnv, publicEnv, registry }: ReleaseContent)
 export async function releaseSteps(
   chain: AppChain,
   releases: AppReleases,
-  wanted: { sender: Address; content: ReleaseContent; keepHours: number | undefined },
+  wanted: Timing & { sender: Address; content: ReleaseContent },
 ): Promise<Step[]> {
-  const { status, current, pending, abi } = releases
-  const { sender, keepHours } = wanted
+  const { status, current, pending, abi, timelock } = releases
+  const { sender, delay = 0 } = wanted
   const content = publishable(wanted.content, abi)
   const to = chain.appController
   const offer = await readAdminOffer(chain.reader, chain, sender)
@@ -60,25 +67,106 @@ export async function releaseSteps(
     },
   }
   if (status === 'NONE') {
-    const data = encode(abi, 'createApp', await findSalt(chain, sender), content)
-    const text = `app ${chain.app} registered, with this release`
-    return [
-      { name: 'app', text, transaction: { to, data, call: 'AppController.createApp' } },
-      accepting,
-    ]
+    const creation = createStep(chain, abi, await findSalt(chain, sender), content, delay)
+    return timelock === undefined ? [creation, accepting] : [creation]
   }
-  const isThere = isSame(pending ?? current, content) && !shortensWindow(releases, keepHours)
-  const window = previousPin(releases, content, keepHours ?? DEFAULT_KEEP_HOURS)
-  const publicEnv = { ...content.publicEnv, ...window }
+  const isRaising = delay > (timelock?.delaySeconds ?? 0)
+  const state = timelock?.pending?.state
+  // Raising the delay restarts it, and the previous release's window has to move with it.
+  const isStale = state === 'expired' || (state === 'waiting' && isRaising)
+  const isThere =
+    isSame(pending ?? current, content) &&
+    !shortensWindow(releases, wanted.keepPrevious) &&
+    (!isStale || isSame(current, content))
+  const publicEnv = { ...content.publicEnv, ...previousPin(releases, content, wanted) }
   const data = encode(abi, 'upgradeApp', chain.app, { ...content, publicEnv })
   const upgrade: Step = {
     name: 'release',
     text: `release published for app ${chain.app}`,
     ...(!isThere && { transaction: { to, data, call: 'AppController.upgradeApp' } }),
   }
-  // No release of an app that was never started can be confirmed.
-  const start = status === 'CREATED' ? [statusStep(chain, releases, 'STARTED')] : []
-  return [...(offer.isOpen ? [accepting] : []), upgrade, ...start]
+  return [
+    ...(offer.isOpen ? [accepting] : []),
+    upgrade,
+    ...(isThere ? confirmSteps(chain, releases, content) : []),
+    // After the release: the one whose pins make a first delay effective must not wait for it.
+    ...(isRaising ? [delayStep(chain, delay)] : []),
+    // No release of an app that was never started can be confirmed.
+    ...(status === 'CREATED' ? [statusStep(chain, releases, 'STARTED')] : []),
+  ]
+}
+
+function createStep(
+  chain: AppChain,
+  abi: Release['abi'],
+  salt: Hex,
+  content: ReleaseContent,
+  delay: number,
+): Step {
+  const text = `app ${chain.app} registered, with this release`
+  if (delay > 0)
+    return registryStep(chain, `${text} and a delay of ${formatDuration(delay)}`, {
+      functionName: 'createAppWithDelay',
+      args: [salt, releaseStruct(content), delay],
+    })
+  const data = encode(abi, 'createApp', salt, content)
+  const transaction = { to: chain.appController, data, call: 'AppController.createApp' }
+  return { name: 'app', text, transaction }
+}
+
+/** One step if this release is pending and its delay has passed, else none. */
+export function confirmSteps(
+  chain: AppChain,
+  { timelock, pending }: AppReleases,
+  content: ReleaseContent,
+): Step[] {
+  if (timelock?.pending?.state !== 'ready' || !isSame(pending, content)) return []
+  return [
+    registryStep(chain, 'release confirmed', { functionName: 'confirmUpgrade', args: [chain.app] }),
+  ]
+}
+
+const delayStep = (chain: AppChain, delay: number): Step =>
+  registryStep(chain, `later releases wait ${formatDuration(delay)}`, {
+    functionName: 'raiseDelay',
+    args: [chain.app, delay],
+  })
+
+/** The owner offers the app, and the recipient accepts it. */
+export function transferSteps(
+  chain: AppChain,
+  { creator, timelock }: AppReleases,
+  { sender, to }: { sender: Address; to: Address },
+): Step[] {
+  const { app } = chain
+  const offeredTo = timelock?.pendingOwner
+  const owned = `${to} owns app ${app}`
+  const offered = `app ${app} offered to ${to}`
+  if (to === creator) {
+    if (offeredTo === undefined) return [{ name: 'owner', text: owned }]
+    const text = `offer to ${offeredTo} withdrawn`
+    return [registryStep(chain, text, { functionName: 'transferApp', args: [app, zeroAddress] })]
+  }
+  if (sender === to) return [registryStep(chain, owned, { functionName: 'acceptApp', args: [app] })]
+  if (offeredTo === to) return [{ name: 'offer', text: offered }]
+  return [registryStep(chain, offered, { functionName: 'transferApp', args: [app, to] })]
+}
+
+function registryStep<name extends ContractFunctionName<typeof appRegistryAbi, 'nonpayable'>>(
+  chain: AppChain,
+  text: string,
+  call: {
+    functionName: name
+    args: ContractFunctionArgs<typeof appRegistryAbi, 'nonpayable', name>
+  },
+): Step {
+  const name: string = call.functionName
+  const data = encodeFunctionData({
+    abi: appRegistryAbi as Abi,
+    functionName: name,
+    args: call.args as readonly unknown[],
+  })
+  return { name, text, transaction: { to: chain.appController, data, call: `AppRegistry.${name}` } }
 }
 
 export function statusStep(
@@ -98,9 +186,10 @@ export function statusStep(
 
 /** A pending release can get any shorter window; that of a current one can only be closed. */
 function shortensWindow(releases: AppReleases, keepHours: number | undefined): boolean {
-  const { pending, latest } = releases
+  const { pending, latest, timelock } = releases
   if (keepHours === undefined) return false
-  const limit = latest.timestamp + 3600 * keepHours
+  const from = Math.max(latest.timestamp, timelock?.pending?.readyAt ?? 0)
+  const limit = from + 3600 * keepHours
   if (pending !== undefined)
     return (parsePreviousPin(pending.publicEnv[PREVIOUS_RELEASE] ?? '')?.until ?? 0) > limit
   const isLonger = (windowEnd(releases) ?? 0) > limit
@@ -125,13 +214,16 @@ function encode(
 
 /** Every release names the one before, if only for a rollback: then the window is over at once. */
 function previousPin(
-  { current, since, latest }: AppReleases,
+  releases: AppReleases,
   content: ReleaseContent,
-  keepHours: number,
+  timing: Timing,
 ): Record<string, string> {
+  const { current, since, latest } = releases
+  const keepSeconds = 3600 * (timing.keepPrevious ?? DEFAULT_KEEP_HOURS)
   const named = parsePreviousPin(current?.publicEnv[PREVIOUS_RELEASE] ?? '')
   const isRepeated = isSame(current, content)
   const block = isRepeated ? named?.block : since
-  const until = latest.timestamp + (isRepeated ? 0 : 3600 * keepHours)
+  const isKept = !isRepeated && keepSeconds > 0
+  const until = latest.timestamp + (isKept ? waitSeconds(releases, timing) + keepSeconds : 0)
   return block === undefined ? {} : { [PREVIOUS_RELEASE]: formatPreviousPin({ block, until }) }
 }

@@ -5,7 +5,7 @@ import { isEigenxError } from '../../sdk/errors.ts'
 import type { AppChain } from './app-chain.ts'
 import { type Io, UsageError } from './io.ts'
 import { isSame } from './release-info.ts'
-import { describeWait, publishable, type ReleaseView, readView } from './status.ts'
+import { AWAITS_FINALITY, describeWait, publishable, type ReleaseView, readView } from './status.ts'
 
 const FIRST_PAUSE_MS = 250
 const LONGEST_PAUSE_MS = 12_000
@@ -13,7 +13,7 @@ const LONGEST_PAUSE_MS = 12_000
 const CATCH_UP_MS = 12_000
 
 export type WaitResult = {
-  status: 'served' | 'not-served' | 'stopped' | 'timeout' | 'interrupted'
+  status: 'served' | 'not-served' | 'stopped' | 'timelocked' | 'timeout' | 'interrupted'
   view?: ReleaseView
 }
 
@@ -52,17 +52,31 @@ export async function waitFor(
   }
 }
 
-export function releaseServed(chain: AppChain, release: ReleaseContent): Check {
+/** @param patienceSeconds - If given, returns at the end of a timelock, or at once if it has longer to run. */
+export function releaseServed(
+  chain: AppChain,
+  release: ReleaseContent,
+  patienceSeconds?: number,
+): Check {
   return async (view, isEarly) => {
-    const { pending, current, status, abi } = view.releases
+    const { pending, current, status, abi, timelock, latest } = view.releases
     const content = publishable(release, abi)
     if (!isSame(pending ?? current, content)) {
       if (isEarly) return 'Not all RPC providers have the release yet.'
       throw new UsageError('another release has been published meanwhile')
     }
     const isServed = 'release' in view.served && isSame(view.served.release, content)
-    if (pending === undefined && (isServed || status !== 'STARTED'))
+    const lock = timelock?.pending
+    // A copy of the current release has done its work once it is pending: it withdraws or closes.
+    const isSettled = pending === undefined || (lock !== undefined && isSame(current, content))
+    if (isSettled && (isServed || status !== 'STARTED'))
       return { status: isServed ? 'served' : 'not-served', view }
+    if (isSettled) return AWAITS_FINALITY
+    if (lock !== undefined && patienceSeconds !== undefined) {
+      const isNear = lock.state === 'waiting' && lock.readyAt - latest.timestamp <= patienceSeconds
+      const isLagging = lock.state === 'expired' && isEarly
+      if (!isNear && !isLagging) return { status: 'timelocked', view }
+    }
     return describeWait(chain, view.releases)
   }
 }
@@ -74,8 +88,7 @@ export function statusReached(chain: AppChain, wanted: 'STARTED' | 'STOPPED'): C
     if (status !== wanted) return `The app is still ${status}.`
     if (wanted === 'STOPPED') return { status: 'stopped', view }
     if ('release' in view.served) return { status: 'served', view }
-    return (current ?? pending)
-      ? describeWait(chain, view.releases)
-      : { status: 'not-served', view }
+    if (current !== undefined) return AWAITS_FINALITY
+    return pending ? describeWait(chain, view.releases) : { status: 'not-served', view }
   }
 }

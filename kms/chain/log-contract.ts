@@ -20,11 +20,19 @@ import type { Transaction } from './poster.ts'
 const PROXY: Address = '0x4e59b44847b379578588920ca78fbf26c0b4956c'
 const ARB_SYS: Address = '0x0000000000000000000000000000000000000064'
 const SALT: Hex = `0x${'00'.repeat(32)}`
-const bytecode = compiled.EpochLog.bytecode as Hex
 
-export const EPOCH_LOG: Address = lowerHex(getCreate2Address({ from: PROXY, salt: SALT, bytecode }))
+export type Deployment = { address: Address; transaction: Transaction }
 
-export const deployment: Transaction = { to: PROXY, data: `${SALT}${bytecode.slice(2)}` }
+export function create2(bytecode: Hex, salt: Hex = SALT): Deployment {
+  return {
+    address: lowerHex(getCreate2Address({ from: PROXY, salt, bytecode })),
+    transaction: { to: PROXY, data: `${salt}${bytecode.slice(2)}` },
+  }
+}
+
+const log = create2(compiled.EpochLog.bytecode as Hex)
+export const EPOCH_LOG: Address = log.address
+export const deployment: Transaction = log.transaction
 
 /** @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED where there is something else, or nothing */
 export async function demandEpochLog(
@@ -65,6 +73,7 @@ export async function demandSupportedChain(
  */
 export async function demandDeploymentProxy(
   reader: Pick<ChainReader, 'call' | 'latestBlock'>,
+  hint = 'Deploy it first (https://github.com/Arachnid/deterministic-deployment-proxy), or deploy EpochLog.sol yourself and set contracts.epoch_log.',
 ): Promise<void> {
   const answer = await reader.call({ ...deployment, block: await reader.latestBlock() })
   // The transaction itself reports a revert.
@@ -73,8 +82,6 @@ export async function demandDeploymentProxy(
     'CONTRACT_UNEXPECTED',
     `This chain has no deterministic deployment proxy at ${PROXY}.`,
     { contract: 'deployment proxy', call: 'CREATE2' },
-    {
-      hint: 'Deploy it first (https://github.com/Arachnid/deterministic-deployment-proxy), or deploy EpochLog.sol yourself and set contracts.epoch_log.',
-    },
+    { hint },
   )
 }

@@ -13,7 +13,7 @@
  * @module
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { keccak256, type LocalAccount } from 'viem'
+import { keccak256, type LocalAccount, numberToHex } from 'viem'
 import type { Hex } from '../../sdk/bytes.ts'
 import {
   type Answer,
@@ -54,7 +54,7 @@ export type PosterConfig = {
   now?: () => number
 }
 
-export type Transaction = { to: Address; data: Hex }
+export type Transaction = { to: Address; data: Hex /** Wei. */; value?: bigint }
 
 export type Poster = {
   /**
@@ -89,10 +89,10 @@ const CATCH_UP_MS = 12_000
  */
 const MAX_RAISES = 20
 
-export function createPoster(config: PosterConfig): Poster {
-  const { rpcUrls, chainId, timeoutMs = 5000 } = config
-  const closing = new AbortController()
-  const providers = rpcUrls.map((url) =>
+type Providers = Pick<PosterConfig, 'rpcUrls' | 'quorum' | 'chainId' | 'timeoutMs'>
+
+const providersOf = ({ rpcUrls, chainId, timeoutMs = 5000 }: Providers): Provider[] =>
+  rpcUrls.map((url) =>
     createProvider({
       url,
       chainId,
@@ -101,10 +101,20 @@ export function createPoster(config: PosterConfig): Poster {
       maxConcurrent: 4,
     }),
   )
+
+/** Of any account, in wei. @throws EigenxError CHAIN_UNAVAILABLE */
+export async function readBalance(config: Providers, address: Address): Promise<bigint> {
+  const asked = { providers: providersOf(config), signal: new AbortController().signal }
+  const answers = await askAll(asked, 'eth_getBalance', [address, 'latest'], numbersOf(config))
+  return mustBe(medianOf(config, answers), config, answers, 'a transfer of ETH')
+}
+
+export function createPoster(config: PosterConfig): Poster {
+  const closing = new AbortController()
   const context: Context = {
-    providers,
+    providers: providersOf(config),
     quorum: config.quorum,
-    chainId,
+    chainId: config.chainId,
     account: config.account,
     resendAfterMs: config.resendAfterMs ?? 5000,
     replaceAfterMs: config.replaceAfterMs ?? 30_000,
@@ -219,7 +229,9 @@ async function estimateGas(
   what: string,
   caughtUpAt: number,
 ): Promise<bigint> {
-  const answers = await askAll(context, 'eth_estimateGas', [call], exactNumbersOf(context))
+  const { from, to, data, value } = call
+  const request = { from, to, data, ...(value !== undefined && { value: numberToHex(value) }) }
+  const answers = await askAll(context, 'eth_estimateGas', [request], exactNumbersOf(context))
   if (answers.filter((answer) => answer.kind === 'revert').length >= context.quorum) {
     if (context.now() >= caughtUpAt || context.signal.aborted)
       throw failed(what, `the contract refuses it${reasonOf(context, answers)}`)

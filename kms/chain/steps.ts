@@ -6,14 +6,14 @@
 import { keccak256, stringToHex } from 'viem'
 import type { Hex } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { createPoster, type PosterConfig } from './poster.ts'
+import { createPoster, type PosterConfig, type Transaction } from './poster.ts'
 
 export type Step = {
   name: string
   /** What it makes true, for a person. */
   text: string
   /** Absent when that is so already. */
-  transaction?: { to: Address; data: Hex /** `Contract.function` */; call: string }
+  transaction?: Transaction & { /** `Contract.function` */ call: string }
 }
 
 type Print = (text: string) => void
@@ -48,7 +48,7 @@ function batchOf(steps: readonly Step[], wallet: { chainId: number; address: Add
     },
     transactions: steps.map(({ transaction }) => ({
       to: transaction?.to,
-      value: '0',
+      value: String(transaction?.value ?? 0n),
       data: transaction?.data,
     })),
   }

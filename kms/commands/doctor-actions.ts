@@ -15,26 +15,52 @@ import { createPoster } from '../chain/poster.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { type OperatorKeys, readOperatorKeys } from '../custody/signer.ts'
+import { usage } from '../errors.ts'
 import { checkJoin, REGISTER, type Step } from '../membership/membership.ts'
 import { readMembers } from '../membership/registration.ts'
 import { demandRunning, type OrderDeps } from '../membership/registration-order.ts'
+import { checkAllowlist, checkAppRegistry } from './doctor-contracts.ts'
 import { checkService } from './doctor-service.ts'
 import { withChain } from './with-chain.ts'
+
+const LONGEST_PAUSE_MS = 15_000
+
+const hasFailed = ({ done, optional }: Step): boolean => !done && !optional
 
 /**
  * Every step from a configuration to a first share.
  * @returns What is done, where that is all. @throws EigenxError KEY_NOT_READY with the next step
  */
-export async function showWay(configFile: string, print: (text: string) => void): Promise<string> {
+export async function showWay(
+  configFile: string,
+  print: (text: string) => void,
+  timeout = '0',
+): Promise<string> {
+  if (!/^\d{1,7}$/.test(timeout)) throw usage('--timeout takes a number of seconds.', '--timeout')
+  const deadline = performance.now() + 1000 * Number(timeout)
   const config = await loadKmsConfig(configFile)
   const keys = await readOperatorKeys(config.operator)
-  const steps = await withChain(config, (deps) => checkWay(deps, config, keys))
+  const steps = await withChain(config, async (deps) => {
+    let told = ''
+    for (let pauseMs = 1000; ; pauseMs = Math.min(1.5 * pauseMs, LONGEST_PAUSE_MS)) {
+      const seen = await checkWay(deps, config, keys).catch((error: unknown): Step[] => {
+        if (!isEigenxError(error) || performance.now() >= deadline) throw error
+        return [{ done: false, text: 'the chain can be read', next: error.shortMessage }]
+      })
+      const failed = seen.find(hasFailed)
+      const leftMs = deadline - performance.now()
+      if (failed === undefined || leftMs <= 0) return seen
+      if (failed.next !== told) print(`waiting  ${failed.next}`)
+      told = failed.next
+      await sleep(Math.min(pauseMs, leftMs))
+    }
+  })
   const text = steps
     .map(
       ({ done, optional, text: step }) => `${done ? 'yes ' : optional ? 'warn' : 'no  '} ${step}`,
     )
     .join('\n')
-  const open = steps.find(({ done, optional }) => !done && !optional)
+  const open = steps.find(hasFailed)
   if (open === undefined) return text
   print(text)
   const hint = open.next.replace(/^eigenx-tee .*/, `$& --config ${configFile}`)
@@ -69,7 +95,11 @@ async function checkWay(deps: OrderDeps, config: KmsConfig, keys: OperatorKeys):
       step.next = 'Wait: the registration counts once its block is final.'
   const money = await checkMoney(config, keys, members.length)
   const { quorum, service } = await checkService(deps, config)
-  return [chain, log, money, running, ...quorum, ...joining, ...service]
+  const apps = await checkAppRegistry(deps.reader, config)
+  const allowed = members.includes(keys.signer.operator)
+    ? []
+    : await checkAllowlist(deps, keys.signer.operator)
+  return [chain, log, ...apps, money, running, ...allowed, ...quorum, ...joining, ...service]
 }
 
 async function attempt(text: string, work: () => Promise<unknown>): Promise<Step> {

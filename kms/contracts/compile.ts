@@ -35,7 +35,15 @@ const SETTINGS = {
 } as const
 
 const complaints = z.object({
-  errors: z.array(z.object({ formattedMessage: z.string(), severity: z.string(), sourceLocation: z.object({ file: z.string() }).optional() })).default([]),
+  errors: z
+    .array(
+      z.object({
+        formattedMessage: z.string(),
+        severity: z.string(),
+        sourceLocation: z.object({ file: z.string() }).optional(),
+      }),
+    )
+    .default([]),
 })
 const compiled = z.object({
   contracts: z.record(
@@ -74,10 +82,17 @@ export function compileContracts(files: readonly string[] = SOURCES): string {
     sources,
     settings: { ...SETTINGS, outputSelection },
   }
-  const output: unknown = JSON.parse(solc.compile(JSON.stringify(input), { import: (path) => ({ contents: readFileSync(require.resolve(path), 'utf8') }) }))
-  const errors = complaints.parse(output).errors.filter(
-    ({ severity, sourceLocation }) => severity === 'error' || !sourceLocation?.file.startsWith('@openzeppelin/'),
+  const output: unknown = JSON.parse(
+    solc.compile(JSON.stringify(input), {
+      import: (path) => ({ contents: readFileSync(require.resolve(path), 'utf8') }),
+    }),
   )
+  const errors = complaints
+    .parse(output)
+    .errors.filter(
+      ({ severity, sourceLocation }) =>
+        severity === 'error' || !sourceLocation?.file.startsWith('@openzeppelin/'),
+    )
   if (errors.length > 0) throw new Error(errors.map((error) => error.formattedMessage).join('\n'))
   const { contracts } = compiled.parse(output)
   const lines = files.flatMap((source) =>

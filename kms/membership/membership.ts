@@ -154,7 +154,7 @@ function describeWait(
 ): string {
   const { waiting = [], nextActivation = null } = report?.protocol ?? {}
   if (report?.outputHash === null && nextActivation === null)
-    return `There is no key yet. Once all operators are registered, set ${section}.genesis = true in the operator.toml of each, and restart them: they run the DKG within minutes.`
+    return `There is no key yet. The DKG starts once four operators are registered and run with ${section}.genesis = true in operator.toml. Its key activates after the veto and finality windows of [epoch].`
   if (waiting.includes(operator))
     return 'Wait: the set has as many newcomers as it takes. One more comes for every two members that are older than seven days.'
   return nextActivation === null

@@ -101,6 +101,28 @@ export async function readMembers(deps: RegistrationDeps, block: BlockRef): Prom
   return members.map(lowerHex)
 }
 
+/** A registrar without an allowlist does not know the question, and decides in the transaction. */
+export async function isAdmitted(
+  deps: RegistrationDeps,
+  operator: Address,
+  block: BlockRef,
+): Promise<boolean> {
+  const address = await allocationManagerAt(deps, block)('getAVSRegistrar', [deps.contracts.avs])
+  const ask = contractAt(deps.reader, {
+    contract: 'AVS registrar',
+    address,
+    abi: avsRegistrarAbi,
+    block,
+  })
+  return ask('isOperatorAllowed', [setOf(deps.contracts), operator]).catch((error: unknown) => {
+    if (isEigenxError(error, 'CONTRACT_UNEXPECTED')) return true
+    throw error
+  })
+}
+
+export const askForAdmission = (operator: Address): string =>
+  `Ask the owner of the operator registry to run \`eigenx-tee network allow ${operator}\`, or the AVS to allowlist it.`
+
 const allocationManagerAt = ({ reader, contracts }: RegistrationDeps, block: BlockRef) =>
   contractAt(reader, {
     contract: 'AllocationManager',
@@ -169,7 +191,7 @@ async function operatorStep(
   const address = await allocationManagerAt(deps, block)('delegation', [])
   const delegation = { contract: 'DelegationManager', address, abi: delegationAbi, block }
   const isOperator = await contractAt(deps.reader, delegation)('isOperator', [operator])
-  const text = `${operator} registered as an EigenLayer operator`
+  const text = `${operator} registered as an operator`
   if (isOperator) return { name: 'operator', text }
   if (lowerHex(account.address) !== operator)
     throw refuse(
@@ -199,16 +221,11 @@ async function membershipStep(
   const abi = [...registrarAbi, ...avsRegistrarAbi] as const
   const ask = contractAt(deps.reader, { contract: 'AVS registrar', address, abi, block })
   if (!(await readMembers(deps, block)).includes(operator)) {
-    // A registrar without a list of operators does not know the question: it admits or refuses in
-    // the transaction.
-    const isAdmitted = await ask('isOperatorAllowed', [setOf(deps.contracts), operator]).catch(
-      (error: unknown) => {
-        if (isEigenxError(error, 'CONTRACT_UNEXPECTED')) return true
-        throw error
-      },
-    )
-    if (!isAdmitted)
-      throw refuse('its AVS admits only operators on its list, and this one is not on it')
+    if (!(await isAdmitted(deps, operator, block)))
+      throw refuse(
+        'its AVS admits only operators on its list, and this one is not on it',
+        askForAdmission(operator),
+      )
     const data = encodeFunctionData({
       abi: setRegistrationAbi,
       functionName: 'registerForOperatorSets',
@@ -251,6 +268,6 @@ function otherCurve(curve: number): EigenxError<'CONFIG_INVALID'> {
   )
 }
 
-function refuse(reason: string): EigenxError<'REQUEST_INVALID'> {
-  return requestInvalid('register', `The operator cannot register: ${reason}.`)
+function refuse(reason: string, hint?: string): EigenxError<'REQUEST_INVALID'> {
+  return requestInvalid('register', `The operator cannot register: ${reason}.`, { hint })
 }

@@ -18,6 +18,7 @@ import {
   readUpgrades,
 } from './release.ts'
 import { parseAppUpgraded } from './release-event.ts'
+import { readTimelock } from './timelock.ts'
 import type { Address, BlockRef, Release } from './types.ts'
 
 export type ReleaseContent = Pick<
@@ -35,12 +36,13 @@ export async function readAppReleases(reader: ChainReader, contracts: Contracts,
   const context = { reader, contracts, app, block: latest, latest }
   const { appController: address } = contracts
   const at = { contract: 'AppController', address, abi: appControllerAbi, block: latest }
-  const [{ releaseBlock, ...state }, pendingBlock] = await Promise.all([
+  const [{ releaseBlock, ...state }, pendingBlock, timelock] = await Promise.all([
     readState(reader, contracts, app, latest),
     contractAt(reader, at)('getAppPendingReleaseBlockNumber', [app]).catch((error: unknown) => {
       if (isEigenxError(error, 'CONTRACT_UNEXPECTED')) return undefined
       throw error
     }),
+    readTimelock(reader, { ...contracts, app }, latest),
   ])
   const current = releaseBlock === 0n ? undefined : await usable(readRelease(context, releaseBlock))
   return {
@@ -53,6 +55,8 @@ export async function readAppReleases(reader: ChainReader, contracts: Contracts,
     pending: pendingBlock ? await usable(readPending(context, BigInt(pendingBlock))) : undefined,
     /** Contracts of v1.4 know neither confirmations nor container policies. */
     abi: pendingBlock === undefined ? ('v1.4' as const) : ('v1.5' as const),
+    /** Only in the registry of `network create`. */
+    timelock,
     latest,
   }
 }
@@ -68,7 +72,7 @@ export async function readNamed(
   return pin && (await readReleaseOf({ reader, contracts, app, block: latest, latest }, pin.block))
 }
 
-/** The accounts that may confirm releases: of the platform, not of the app. */
+/** The accounts that may confirm releases: the AppController's admins and appointees. */
 export async function readConfirmers(
   reader: ChainReader,
   { appController }: Contracts,

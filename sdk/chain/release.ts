@@ -180,8 +180,8 @@ const STATUS_HINTS: Readonly<Record<AppStatus, string>> = {
   NONE: 'Create the app first.',
   CREATED: 'Publish a release, start the app and wait until both are final.',
   STARTED: 'Wait until the start is final.',
-  STOPPED: 'Start the app again.',
-  SUSPENDED: 'Capacity was withdrawn: ask the platform, then start the app again.',
+  STOPPED: 'Start the app again: "eigenx-tee release start".',
+  SUSPENDED: 'The AppController admin withdrew the quota. Restore it, then run "release start".',
   TERMINATED: 'Termination cannot be undone: create a new app.',
 }
 

@@ -36,7 +36,14 @@ const MEANINGS: Readonly<Record<string, string>> = {
   'BodyEmpty()': 'the EpochLog accepts no empty post',
   'BodyTooLarge(uint256,uint256)': 'the post exceeds the EpochLog’s size limit',
   'BlockFull()': 'the EpochLog accepts no more posts in this block',
-  // The devnet's registries.
+  // The registries of `network create`, and the devnet's.
+  'InvalidDelay()': 'a delay can only be raised, to 30 days at most',
+  'UpgradeNotReady()': 'the app’s delay has not passed',
+  'UpgradeExpired()': 'the release was not confirmed within 14 days; publish it again',
+  'OneReleasePerBlock()': 'the app already has a release in this block; try again',
+  'OperatorSetFull()': 'the set has 128 operators',
+  'SocketTooLong()': 'the URL has more than 512 bytes',
+  'OwnableUnauthorizedAccount(address)': 'the sender does not own the operator registry',
   'AlreadyMember()': 'the operator is already in the set',
   'NotMember()': 'the operator is not in the set',
   'NotAllowed()': 'the sender lacks permission',

@@ -2,6 +2,8 @@
 import type { Command } from '@commander-js/extra-typings'
 import { MAX_WINDOW_SECONDS } from '../../../sdk/chain/previous-release.ts'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
+import { UsageError } from '../io.ts'
+import { addressArgument } from './address.ts'
 import { between, type Context } from './context.ts'
 import { addPrepareCommand, CHANGE_WALLET } from './release-prepare.ts'
 import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
@@ -26,6 +28,15 @@ const DRAFT_CONFIG = [
   'eigenx.toml, with or without an app_id',
   'eigenx.toml',
 ] as const
+
+const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 }
+
+function parseDelay(text: string): number {
+  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text === '0' ? '0s' : text) ?? []
+  const seconds = Number(count) * (UNIT_SECONDS[unit] ?? Number.NaN)
+  if (seconds <= 30 * 86_400) return seconds
+  throw new UsageError('--delay: expected a whole number with s, m, h or d, such as 48h, up to 30d')
+}
 
 const publishing = () => import('../publish.ts')
 
@@ -115,8 +126,13 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     planning(
       name,
       description,
-      'Prints what changes on chain, sends the missing transactions and waits until operators serve the release. The first release is active once final; later ones may need confirmation. Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
+      'Prints what changes on chain, sends the missing transactions and waits until operators serve the release. The first release is active once final; later ones may need confirmation. If the app has a delay, an upgrade exits with code 1 while it is timelocked, and the same command confirms it afterwards; with a --timeout longer than the delay, one run does both. Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
     )
+      .option(
+        '--delay <duration>',
+        'timelock for all later releases, such as 48h or 5d, at most 30d; it can never be lowered',
+        parseDelay,
+      )
       .option('--allow-stale', 'accept a folder that is older than the release on chain')
       .option(
         '--confirm-app-id <id>',
@@ -155,8 +171,31 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     )
 
   release
+    .command('transfer')
+    .description('hand the app to another account; it keeps its id, keys and delay')
+    .argument(...FOLDER)
+    .requiredOption('--to <address>', 'the new owner, such as a Safe', addressArgument('--to'))
+    .option(...APP_CONTROLLER)
+    .option(...RPC_URL)
+    .option(...KEY_FILE)
+    .option(...WEB3SIGNER)
+    .option(...WEB3SIGNER_KEY)
+    .option(...FROM)
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'The owner runs it to make the offer, then the recipient to accept. Naming the current owner withdraws an offer. Needs the registry of "network create".',
+        '$ eigenx-tee release transfer release/ --to 0x… --key-file key.hex',
+      ),
+    )
+    .action(async (folder, options) =>
+      exit(await (await publishing()).handOver(io, folder, options)),
+    )
+
+  release
     .command('status')
-    .description('show the current and pending releases, and whether pods get their key')
+    .description('show the releases, owner and delay, and whether pods get their key')
     .argument(...FOLDER)
     .option(...APP_CONTROLLER)
     .option(...RPC_URL)
@@ -183,13 +222,13 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     .option(...WEB3SIGNER_KEY)
     .option(
       '--questions <folder>',
-      'if a contract owns the app: folder for the requests that its owners must sign',
+      'if a contract is the app’s admin: folder for the requests that its owners must sign',
     )
     .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
-        'Prints one line per pod start: look for any that are not yours. Exit code 1 if too few operators respond.',
+        'A current admin of the app must sign. Prints one line per pod start: look for any that are not yours. Exit code 1 if too few operators respond.',
         '$ eigenx-tee release grants release/ --key-file key.hex',
         '$ eigenx-tee release grants release/ --questions questions/    repeat with OPERATOR.sig beside OPERATOR.json',
       ),

@@ -4,6 +4,11 @@ import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import { print } from '../../../sdk/node/terminal.ts'
 import { CONFIG, show } from './shared.ts'
 
+const collect = (value: string, earlier: string[] | undefined): string[] => [
+  ...(earlier ?? []),
+  value,
+]
+
 export function addOperatorCommands(kms: Command): void {
   kms
     .command('serve')
@@ -44,13 +49,30 @@ export function addOperatorCommands(kms: Command): void {
     )
     .option(
       '--network <name>',
-      'mainnet, sepolia, or the operator.toml of a member of the set to join',
+      'a network file, the operator.toml of a member, or mainnet or sepolia for EigenLayer’s contracts',
       'mainnet',
     )
+    .option('--public-url <url>', 'where pods and the other operators reach this one')
+    .option(
+      '--rpc-url <url>',
+      'RPC provider; repeatable (default with a network file: $EIGENX_RPC_URLS, else the file’s)',
+      collect,
+    )
+    .option('--backup-to <recipient>', 'age public key for automatic backups; repeatable', collect)
+    .addOption(
+      new Option(
+        '--deploy <target>',
+        'set paths and listen addresses for the systemd unit or the Helm chart',
+      )
+        .choices(['local', 'systemd', 'kubernetes'] as const)
+        .default('local' as const),
+    )
+    .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
         'Key files get mode 600. The signing key is secp256k1, or BN254 with --curve bn254, in which case a separate secp256k1 key pays for transactions. "kms register" registers the signing key. Back up these keys: the store cannot be opened without them.',
+        '$ eigenx-tee kms init ./operator --network network.toml --public-url https://kms.example',
         '$ eigenx-tee kms init ./operator --network sepolia && $EDITOR ./operator/operator.toml',
         '$ eigenx-tee kms init ./operator --curve bn254',
       ),
@@ -61,17 +83,18 @@ export function addOperatorCommands(kms: Command): void {
 
   kms
     .command('doctor')
-    .description('check every setup step; exit code 1 until this operator has a key share')
+    .description('check every setup step; exit code 1 until this operator can serve pods')
     .requiredOption(...CONFIG)
+    .option('--timeout <seconds>', 'repeat the checks for at most this long, until they pass', '0')
     .addHelpText(
       'after',
       help(
-        'Checks RPC providers, the EpochLog, ETH for gas, the process, registration and the key share, and names the next step with its cost or duration. Changes nothing.',
+        'Checks RPC providers, the contracts, ETH for gas, the process, registration, the key share and the guest images, and names the next step with its cost or duration. Changes nothing.',
         '$ eigenx-tee kms doctor --config operator.toml',
       ),
     )
-    .action(async ({ config }) =>
-      show((await import('../doctor-actions.ts')).showWay(config, print)),
+    .action(async ({ config, timeout }) =>
+      show((await import('../doctor-actions.ts')).showWay(config, print, timeout)),
     )
 
   kms

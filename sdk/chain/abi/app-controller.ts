@@ -14,7 +14,7 @@ const RMS_RELEASE = [
   'struct RmsRelease { Artifact[] artifacts; uint32 upgradeByTime; }',
   'struct Artifact { bytes32 digest; string registry; }',
 ] as const
-const RELEASE_V15 = [
+export const RELEASE_V15 = [
   'struct Release { RmsRelease rmsRelease; bytes publicEnv; bytes encryptedEnv; ContainerPolicy containerPolicy; }',
   ...RMS_RELEASE,
   'struct ContainerPolicy { string[] args; string[] cmdOverride; EnvVar[] env; EnvVar[] envOverride; string restartPolicy; }',

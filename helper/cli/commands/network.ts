@@ -1,0 +1,170 @@
+/** `network` and `init`. @module */
+import type { Command } from '@commander-js/extra-typings'
+import type { Address } from '../../../sdk/chain/types.ts'
+import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
+import { UsageError } from '../io.ts'
+import { addressArgument } from './address.ts'
+import type { Context } from './context.ts'
+import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
+
+const collect = (value: string, earlier: string[] | undefined): string[] => [
+  ...(earlier ?? []),
+  value,
+]
+const addresses =
+  (name: string) =>
+  (text: string, earlier: Address[] | undefined): Address[] => [
+    ...(earlier ?? []),
+    addressArgument(name)(text),
+  ]
+
+const NETWORK = ['--network <file>', 'network file', 'network.toml'] as const
+const OUT = ['--out <file>', 'network file to write', 'network.toml'] as const
+const RPC_URL = [
+  '--rpc-url <url>',
+  'RPC provider; repeatable, a majority must agree (default: $EIGENX_RPC_URLS, else those of the network file)',
+  collect,
+] as const
+const MEASUREMENTS = [
+  '--measurements <file>',
+  'output of "eigenx-tee measure" for a guest image that passes "image check"; listed as enforcing initdata; repeatable',
+  collect,
+] as const
+const SET = [
+  '--set <key=value>',
+  'a shared setting of operator.toml, in TOML, such as epoch.reshare_seconds=3600; repeatable',
+  collect,
+] as const
+
+const handlers = () => import('../network.ts')
+
+export function addNetworkCommands(program: Command, { io }: Context): void {
+  const network = program
+    .command('network')
+    .description('deploy and administer an operator set on your own contracts')
+  const sending = (parent: Command, name: string, description: string) =>
+    parent
+      .command(name)
+      .description(description)
+      .option(...RPC_URL)
+      .option(...KEY_FILE)
+      .option(...WEB3SIGNER)
+      .option(...WEB3SIGNER_KEY)
+      .option(...JSON_OPTION)
+
+  sending(network, 'create', 'deploy the registries and write the network file')
+    .option(...FROM)
+    .option(
+      '--owner <address>',
+      'account or Safe that admits operators (default: the sender)',
+      addressArgument('--owner'),
+    )
+    .option(
+      '--operator <address>',
+      'allow this operator from the start; repeatable',
+      addresses('--operator'),
+    )
+    .option('--name <text>', 'tells apart several networks of one owner on one chain', 'default')
+    .option(...MEASUREMENTS)
+    .option(...SET)
+    .option(...OUT)
+    .addHelpText(
+      'after',
+      help(
+        'Deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
+        '$ eigenx-tee network create --rpc-url https://… --key-file key.hex --measurements guest.txt',
+      ),
+    )
+    .action(async (options) => (await handlers()).create(io, options))
+
+  const owning = (name: string, description: string) =>
+    sending(network, name, description)
+      .option(...FROM)
+      .option(...NETWORK)
+
+  owning('allow', 'let operators register')
+    .argument('<address...>', 'as "kms init" printed it', addresses('<address>'))
+    .option('--fund <eth>', 'also top up each account to this balance, for gas', parseEther)
+    .addHelpText('after', help('$ eigenx-tee network allow 0x… 0x… --fund 0.05 --key-file key.hex'))
+    .action(async (operators, options) =>
+      (await handlers()).administer(io, 'allow', operators, options),
+    )
+
+  owning('remove', 'take operators off the allowlist and out of the set')
+    .argument('<address...>', 'operators', addresses('<address>'))
+    .option('--force', 'even if too few operators or key shares remain for a reshare')
+    .addHelpText(
+      'after',
+      help(
+        'A removed operator’s share stays valid until the next reshare, which needs four members.',
+        '$ eigenx-tee network remove 0x… --key-file key.hex',
+      ),
+    )
+    .action(async (operators, options) =>
+      (await handlers()).administer(io, 'remove', operators, options),
+    )
+
+  owning('transfer', 'hand the operator registry to another owner')
+    .requiredOption('--to <address>', 'the new owner, such as a Safe', addressArgument('--to'))
+    .addHelpText(
+      'after',
+      help(
+        'The owner runs it to make the offer, then the recipient to accept. Naming the current owner withdraws an offer.',
+        '$ eigenx-tee network transfer --to 0x… --key-file key.hex',
+      ),
+    )
+    .action(async (options) => (await handlers()).administer(io, 'transfer', [options.to], options))
+
+  network
+    .command('update')
+    .description('record the master public key and bootstrap URLs in the network file')
+    .option(...NETWORK)
+    .option(...RPC_URL)
+    .option(...MEASUREMENTS)
+    .option(...SET)
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'Verifies the key against the EpochLog and sends nothing. Exit code 1 while the set has no key, unless you only change settings. Running operators keep their operator.toml.',
+        '$ eigenx-tee network update',
+        '$ eigenx-tee network update --measurements guest-2.txt',
+      ),
+    )
+    .action(async (options) => (await handlers()).update(io, options))
+
+  network
+    .command('export')
+    .description('write the network file of an existing set, from an operator’s configuration')
+    .requiredOption('--config <file>', 'operator.toml')
+    .option(...OUT)
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'Also for sets on EigenLayer’s contracts. RPC URLs that may hold an API key are left out.',
+        '$ eigenx-tee network export --config operator.toml',
+      ),
+    )
+    .action(async (options) => (await handlers()).exportFile(io, options))
+
+  sending(program, 'init', 'write an app’s eigenx.toml and release pins from a network file')
+    .argument('[folder]', 'created if missing; no file is overwritten', '.')
+    .option(...NETWORK)
+    .option('--from <address>', 'the Safe or other wallet that will own the app')
+    .option('--app-id <id>', 'id of an existing app, in the spelling that its pods use')
+    .addHelpText(
+      'after',
+      help(
+        'Verifies the master public key against the EpochLog, and takes the next free app id of your account. Sends nothing.',
+        '$ eigenx-tee init --network network.toml --key-file key.hex',
+      ),
+    )
+    .action(async (folder, options) => (await handlers()).init(io, folder, options))
+}
+
+function parseEther(text: string): bigint {
+  const [, whole, fraction = ''] = /^(\d{1,3})(?:\.(\d{1,18}))?$/.exec(text) ?? []
+  if (whole === undefined) throw new UsageError('--fund: expected ETH below 1000, such as 0.05')
+  return BigInt(whole + fraction.padEnd(18, '0'))
+}

@@ -1,0 +1,106 @@
+/** Output of the `network` commands and of `init`. @module */
+import { whyNobodyIsServed } from '../../kms/config/guest-images.ts'
+import type { Network } from '../../kms/network/file.ts'
+import { RPC_VARIABLE } from '../../kms/network/providers.ts'
+import type { Address } from '../../sdk/chain/types.ts'
+import { printable } from '../../sdk/node/printable.ts'
+import {
+  allowOperators,
+  type OwnerOptions,
+  removeOperators,
+  transferRegistry,
+} from '../release/network/administer.ts'
+import { type CreateOptions, createNetwork } from '../release/network/create.ts'
+import { type InitAppOptions, initApp } from '../release/network/init-app.ts'
+import type { NetworkOptions } from '../release/network/open.ts'
+import type { SettingOptions } from '../release/network/settings.ts'
+import { exportNetwork, type Recorded, updateNetwork } from '../release/network/update.ts'
+import type { Unsigned } from '../release/send.ts'
+import type { Io } from './io.ts'
+
+type Json = { json: boolean }
+
+export async function create(io: Io, options: CreateOptions & Json): Promise<void> {
+  const text = textOf(io, options)
+  const result = await createNetwork(text, options)
+  if (result.status === 'unsigned') return printBatch(io, result, options)
+  const { config, rpcUrls } = result.network
+  text.out(`The network is described in ${options.out}. Each operator now runs:`)
+  text.out(`  eigenx-tee kms init operator --network ${options.out} --public-url https://…`)
+  if (rpcUrls.length === 0)
+    io.err(
+      `note: your RPC URLs may hold API keys, so the file names none. Other commands need --rpc-url or ${RPC_VARIABLE}.`,
+    )
+  warnIfUseless(io, result.network)
+  const { chain, contracts } = config
+  if (options.json)
+    printJson(io, { status: 'created', file: options.out, chainId: chain.chainId, contracts })
+}
+
+export async function administer(
+  io: Io,
+  command: 'allow' | 'remove' | 'transfer',
+  accounts: readonly Address[],
+  options: OwnerOptions & Json & { fund?: bigint; force?: boolean },
+): Promise<void> {
+  const text = textOf(io, options)
+  const [first = '0x'] = accounts
+  const result = await (command === 'transfer'
+    ? transferRegistry(text, first, options)
+    : (command === 'allow' ? allowOperators : removeOperators)(text, accounts, options))
+  if (result.status === 'unsigned') printBatch(io, result, options)
+  else if (options.json) printJson(io, result)
+}
+
+export async function update(
+  io: Io,
+  options: NetworkOptions & SettingOptions & Json,
+): Promise<void> {
+  printRecorded(io, options.network, await updateNetwork(io, options), options)
+}
+
+export async function exportFile(
+  io: Io,
+  options: { config: string; out: string } & Json,
+): Promise<void> {
+  printRecorded(io, options.out, await exportNetwork(io, options), options)
+}
+
+export async function init(io: Io, folder: string, options: InitAppOptions & Json): Promise<void> {
+  const result = await initApp(io, folder, options)
+  if (options.json) return printJson(io, result)
+  io.out(`Wrote ${result.files.join(' and ')} for app ${result.app}. Next:
+  eigenx-tee release prepare pod.yaml --config ${result.files[0]} --out release/
+  eigenx-tee release publish release/`)
+  io.err(
+    `Publishing needs --rpc-url or ${RPC_VARIABLE}. Publish before you run "init" for another app: until then it would get the same id.`,
+  )
+}
+
+function printRecorded(io: Io, file: string, { network, facts }: Recorded, { json }: Json): void {
+  const operators = facts?.operators.map(({ address, socket }) => ({ address, url: socket })) ?? []
+  if (json) printJson(io, { file, masterPublicKey: facts?.masterPublicKey ?? null, operators })
+  else if (facts === undefined) io.out(`${file} has your settings. The set has no master key yet.`)
+  else {
+    io.out(
+      `${file} pins the master public key ${facts.masterPublicKey.slice(0, 16)}…, certified in the EpochLog. Operators:`,
+    )
+    for (const { address, url } of operators) io.out(printable(`  ${address}  ${url}`))
+  }
+  warnIfUseless(io, network)
+}
+
+function warnIfUseless(io: Io, { config }: Network): void {
+  if (whyNobodyIsServed(config, io.now().getTime() / 1000) !== undefined)
+    io.err(
+      'warning: the file allows no guest image, so operators set up from it refuse every pod. Add one with "network update --measurements".',
+    )
+}
+
+function printBatch(io: Io, result: Unsigned, { json }: Json): void {
+  io.err('Nothing was sent. Run this command again after your wallet has sent these transactions.')
+  printJson(io, json ? result : result.batch)
+}
+
+const printJson = (io: Io, value: unknown): void => io.out(JSON.stringify(value, null, 2))
+const textOf = (io: Io, { json }: Json): Io => (json ? { ...io, out: io.err } : io)

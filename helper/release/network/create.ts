@@ -1,0 +1,132 @@
+/** `network create`: deploys what the chain lacks, then writes the network file. @module */
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  demandDeploymentProxy,
+  demandSupportedChain,
+  EPOCH_LOG,
+} from '../../../kms/chain/log-contract.ts'
+import { isOpen } from '../../../kms/chain/steps.ts'
+import {
+  checkNetwork,
+  formatNetwork,
+  NETWORK_FILE,
+  type Network,
+  parseTable,
+  type Table,
+} from '../../../kms/network/file.ts'
+import { arePublic, readChainId } from '../../../kms/network/providers.ts'
+import { APP_REGISTRY, deploymentSteps, operatorRegistry } from '../../../kms/network/registries.ts'
+import type { ChainReader } from '../../../sdk/chain/reader.ts'
+import type { Address } from '../../../sdk/chain/types.ts'
+import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
+import { readSender, type SignerOptions } from '../app-chain.ts'
+import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
+import { sendSteps, type Unsigned } from '../send.ts'
+import { demandRpcUrls, withNetworkChain } from './open.ts'
+import { applySettings, type SettingOptions } from './settings.ts'
+
+/** Each reshare costs a transaction. */
+const RESHARE_SECONDS = 86_400
+/** A load-balanced provider may show a receipt this long before the new state. */
+const CATCH_UP_SECONDS = 12
+
+export type CreateOptions = SignerOptions &
+  SettingOptions & {
+    rpcUrl?: readonly string[]
+    owner?: Address
+    operator?: readonly Address[]
+    name: string
+    out: string
+  }
+
+export async function createNetwork(
+  io: Io,
+  options: CreateOptions,
+): Promise<Unsigned | { status: 'created'; network: Network }> {
+  const { name, out, operator: operators = [] } = options
+  const rpcUrls = demandRpcUrls(options.rpcUrl)
+  const sender = await readSender(options)
+  const registry = operatorRegistry({ owner: options.owner ?? sender.sender, operators, name })
+  const chainId = await readChainId(rpcUrls)
+  const existing = await readExisting(io, out, chainId, registry.address)
+  const document = existing?.document ?? describe(chainId, rpcUrls, registry.address)
+  const network = checkNetwork(await applySettings(io, document, options), out)
+  return withNetworkChain(network, rpcUrls, async ({ config, reader }) => {
+    await demandFinality(reader)
+    await demandSupportedChain(reader)
+    await demandDeploymentProxy(
+      reader,
+      'Deploy it first: https://github.com/Arachnid/deterministic-deployment-proxy. Nothing was sent.',
+    )
+    const replan = () => deploymentSteps(reader, registry)
+    const hint = (from: Address): string =>
+      `Check that ${from} has ETH for gas, then run the same command again.`
+    const unsigned = await sendSteps(io, config.chain, sender, {
+      steps: await replan(),
+      replan,
+      hint,
+    })
+    if (unsigned !== undefined) return unsigned
+    for (let seconds = 0; (await replan()).some(isOpen); seconds++) {
+      if (seconds === CATCH_UP_SECONDS)
+        throw new EigenxError(
+          'CHAIN_WRITE_FAILED',
+          'The RPC providers do not show the contracts. Run the same command again.',
+          { what: 'the contracts' },
+        )
+      await sleep(1000)
+    }
+    if (existing === undefined || formatNetwork(existing) !== formatNetwork(network))
+      await writeOutput(io, out, formatNetwork(network))
+    return { status: 'created' as const, network }
+  })
+}
+
+/** @throws UsageError if the file is another network's */
+async function readExisting(
+  io: Io,
+  path: string,
+  chainId: number,
+  avs: Address,
+): Promise<Network | undefined> {
+  const text = await readIfThere(io, path, NETWORK_FILE)
+  if (text === undefined) return undefined
+  const network = checkNetwork(parseTable(text, path), path)
+  const { chain, contracts } = network.config
+  if (chain.chainId === chainId && contracts.avs === avs) return network
+  throw new UsageError(
+    `${path} describes another network: the chain, --owner, --operator or --name differs. Add operators with "network allow", or choose another --out.`,
+  )
+}
+
+function describe(chainId: number, rpcUrls: readonly string[], avs: Address): Table {
+  return {
+    network: { version: 1 },
+    chain: { chain_id: chainId, ...(arePublic(rpcUrls) && { rpc_urls: rpcUrls }) },
+    contracts: {
+      allocation_manager: avs,
+      key_registrar: avs,
+      app_controller: APP_REGISTRY.address,
+      epoch_log: EPOCH_LOG,
+      avs,
+      operator_set_id: 0,
+    },
+    epoch: { genesis: true, reshare_seconds: RESHARE_SECONDS },
+  }
+}
+
+async function demandFinality(reader: ChainReader): Promise<void> {
+  await reader.latestBlock()
+  await reader.pinnedBlock().catch((cause: unknown) => {
+    if (!isEigenxError(cause, 'CHAIN_UNAVAILABLE')) throw cause
+    throw new EigenxError(
+      cause.code,
+      `The RPC providers have no ${reader.finality} block.`,
+      cause.details,
+      {
+        hint: 'Operators and pods decide at that block. Use providers or a chain that report one. Nothing was sent.',
+        cause,
+      },
+    )
+  })
+}

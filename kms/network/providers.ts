@@ -1,0 +1,48 @@
+/** Which RPC providers a command uses. Errors quote no URL, because it may hold an API key. @module */
+import * as z from 'zod'
+import { tryJson } from '../../sdk/bytes.ts'
+import { readEnvironment, requestBytes } from '../../sdk/client/node-http.ts'
+import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
+import { isSecureUrl } from '../../sdk/loopback.ts'
+import { usage } from '../errors.ts'
+
+export const RPC_VARIABLE = 'EIGENX_RPC_URLS'
+export const MAX_PROVIDERS = 16
+const ChainIdAnswer = z.object({ result: z.string().regex(/^0x[0-9a-f]{1,13}$/i) })
+
+/** `--rpc-url`, else `EIGENX_RPC_URLS`; empty without both. @throws EigenxError CONFIG_INVALID */
+export function givenRpcUrls(flags: readonly string[] | undefined): string[] {
+  const urls = [...new Set(flags ?? readEnvironment(RPC_VARIABLE)?.match(/[^\s,]+/g))]
+  if (urls.length <= MAX_PROVIDERS && urls.every((url) => URL.canParse(url) && isSecureUrl(url)))
+    return urls
+  const source = flags ? '--rpc-url' : RPC_VARIABLE
+  throw usage(`${source}: expected up to ${MAX_PROVIDERS} https URLs (http on loopback)`, source)
+}
+
+/** Providers put API keys into the path, the query or the credentials of a URL. */
+export const arePublic = (urls: readonly string[]): boolean =>
+  urls.every((url) => new URL(url).href === `${new URL(url).origin}/`)
+
+/** @throws EigenxError CHAIN_UNAVAILABLE; CONFIG_INVALID if they serve different chains */
+export async function readChainId(rpcUrls: readonly string[]): Promise<number> {
+  const ask = async (url: string, index: number): Promise<number[]> => {
+    const answer = await requestBytes({
+      method: 'POST',
+      url,
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'eth_chainId', params: [] }),
+      timeoutMs: 10_000,
+      maxBytes: 4096,
+      peer: `RPC provider ${index + 1}`,
+    }).catch(refusalAsNothing())
+    const { data } = ChainIdAnswer.safeParse(answer && tryJson(answer.body))
+    return data === undefined ? [] : [Number(data.result)]
+  }
+  const ids = [...new Set((await Promise.all(rpcUrls.map(ask))).flat())]
+  if (ids.length > 1) throw usage(`The RPC providers serve different chains: ${ids.join(', ')}.`)
+  if (ids[0] !== undefined) return ids[0]
+  throw new EigenxError('CHAIN_UNAVAILABLE', 'No RPC provider answered eth_chainId', {
+    needed: 1,
+    got: 0,
+  })
+}
