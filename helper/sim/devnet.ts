@@ -12,7 +12,6 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-import type { Tee } from '../../certs/platforms.ts'
 import { equalBytes, tryJson } from '../../sdk/bytes.ts'
 import { readFileBounded, replacePrivateFile } from '../../sdk/node/files.ts'
 import type { VcekSource } from './amd.ts'
@@ -27,6 +26,7 @@ import {
   registryCall,
   send,
 } from './contracts/deploy.ts'
+import { deployOwnContracts, registrationCalls } from './contracts/own.ts'
 import { foreseeKey, type Genesis, waitForGenesis } from './genesis.ts'
 import { startKds } from './kds.ts'
 import { type Machine, startMachine } from './machine.ts'
@@ -39,11 +39,11 @@ import {
   planOperators,
   startOperator,
 } from './operators.ts'
-import { createVendor, type Vendor } from './vendor.ts'
+import { createVendor, type SimulatedTee, type Vendor } from './vendor.ts'
 
 export type DevnetOptions = {
   /** The simulated processor. @default 'snp' */
-  tee?: Tee | undefined
+  tee?: SimulatedTee | undefined
   /** With `kds`, SNP evidence has no VCEK and operators fetch it. @default 'evidence' */
   vcek?: VcekSource | undefined
   /** @default 4 */
@@ -54,6 +54,11 @@ export type DevnetOptions = {
   platform?: boolean
   /** The app's eigenx.toml has bootstrap_urls in place of rpc_urls. @default false */
   bootstrap?: boolean
+  /**
+   * A new chain gets the registries of `network create`, with allowlist and timelock, in place of the
+   * stand-ins for EigenLayer's. A saved one keeps what it has. @default false
+   */
+  ownContracts?: boolean | undefined
   /** Where it lives, with what an earlier one saved there. @default a temporary folder */
   folder?: string
   /** Puts the app on chain. @default the demonstration's */
@@ -127,7 +132,14 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     [
       createVendor(options.tee ?? 'snp', options.vcek),
       prepareCliEntry(cleanup),
-      prepareChain({ folder, saved, operators: options.operators ?? 4, cleanup, report }),
+      prepareChain({
+        folder,
+        saved,
+        operators: options.operators ?? 4,
+        isOwn: options.ownContracts === true,
+        cleanup,
+        report,
+      }),
     ],
     cleanup.run,
   )
@@ -151,8 +163,16 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
   const machine = await startMachine({ vendor, cliPath: cli, folder, cleanup, port: agentPort })
   const agentUrl = machine.agent.url
   const bootstrapUrls = options.bootstrap ? operators.map(({ url }) => url) : undefined
+  const method = vendor.method && { method: vendor.method }
   const publish = (masterPublicKey: Uint8Array) =>
-    (options.publish ?? publishApp)({ contracts, masterPublicKey, agentUrl, bootstrapUrls, signal })
+    (options.publish ?? publishApp)({
+      contracts,
+      masterPublicKey,
+      agentUrl,
+      bootstrapUrls,
+      signal,
+      ...method,
+    })
   const [genesis, early] = await settleAll(
     [
       waitForGenesis(operators, undefined, signal).then((result) => {
@@ -215,12 +235,13 @@ type ChainInput = {
   folder: string
   saved: Saved | undefined
   operators: number
+  isOwn: boolean
   cleanup: Cleanup
   report: (progress: DevnetProgress) => void
 }
 
 /** The node, the contracts, and the operators as the chain knows them before they exist. */
-async function prepareChain({ folder, saved, operators, cleanup, report }: ChainInput) {
+async function prepareChain({ folder, saved, operators, isOwn, cleanup, report }: ChainInput) {
   const [chainPort = 0, agentPort = 0, ...ports] = await planPorts(saved, operators)
   const stateFile = saved && join(folder, CHAIN)
   const chain = await startAnvil({
@@ -232,17 +253,27 @@ async function prepareChain({ folder, saved, operators, cleanup, report }: Chain
   cleanup.add(() => chain.stop())
   report({ step: 'chain', url: chain.url, pid: chain.pid })
   if (saved !== undefined) return goOn({ folder, saved, chain, ports, agentPort, report })
-  const contracts = await deployDevnet({ rpcUrl: chain.url })
-  report({ step: 'contracts', contracts })
   const planned = planOperators(folder, ports)
+  const standIns = await deployDevnet({ rpcUrl: chain.url, canonicalLog: true })
+  const contracts = isOwn
+    ? await deployOwnContracts(
+        standIns,
+        planned.map(({ address }) => address),
+      )
+    : standIns
+  report({ step: 'contracts', contracts })
   await askAnvil(
     chain.url,
     planned.map(({ address }) => ['anvil_setBalance', [address, OPERATOR_BALANCE]]),
   )
-  await registerOperators(
-    contracts,
-    planned.map(({ address, url }) => ({ address, socket: url, signingKey: { address } })),
-  )
+  if (isOwn)
+    for (const { signingKey, url } of planned)
+      await send(chain.url, signingKey, registrationCalls(contracts, signingKey, url))
+  else
+    await registerOperators(
+      contracts,
+      planned.map(({ address, url }) => ({ address, socket: url, signingKey: { address } })),
+    )
   return { chain, contracts, planned, agentPort }
 }
 
@@ -278,11 +309,8 @@ async function goOn({ folder, saved, chain, ports, agentPort, report }: SavedCha
   })
   await askAnvil(chain.url, [['evm_setTime', [Date.now()]]])
   const moved = planned.filter(({ url }, index) => url !== saved.operators[index]?.url)
-  await send(
-    chain.url,
-    contracts.deployerKey,
-    moved.map(({ address, url }) => registryCall(contracts, 'updateSocket', [address, url])),
-  )
+  for (const { address, url, signingKey } of moved)
+    await send(chain.url, signingKey, [registryCall(contracts, 'updateSocket', [address, url])])
   // Of blocks from before, the node answers no calls: what is final must be newer.
   await askAnvil(chain.url, [['anvil_mine', ['0x3']]])
   return { chain, contracts, planned, agentPort }

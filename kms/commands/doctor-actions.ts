@@ -80,6 +80,12 @@ async function checkWay(deps: OrderDeps, config: KmsConfig, keys: OperatorKeys):
     demandEpochLog(deps.reader, epochLog),
   )
   if (!log.done && epochLog === EPOCH_LOG) log.next = 'eigenx-tee kms deploy-log'
+  if (BigInt(config.contracts.avs) === 0n)
+    return [
+      chain,
+      log,
+      { done: false, text: 'an AVS is named', next: 'Fill in contracts.avs in operator.toml.' },
+    ]
   const { publicUrl = 'no listen.public_url' } = config.listen
   const running = await attempt(`the process answers at ${publicUrl}`, () =>
     demandRunning(deps, keys, publicUrl),

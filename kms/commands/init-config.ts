@@ -53,9 +53,9 @@ const GUEST_IMAGE = `
 # enforces_initdata = true
 `
 
-const SEPOLIA_CONTROLLERS = `# app_controller is the one of EigenCompute's customers. The operators of eigenx-kms-go (AVS
-# 0x47c9806e7dc4e6fe9a0a2399831f32d06dae5730, set 0, allowlisted) read a development controller,
-# 0x6a56214b79d24469f066adfd1f28bb929824dace.
+const SEPOLIA_CONTROLLERS = `# Fill in avs. app_controller is the one of EigenCompute's customers. The operators of eigenx-kms-go
+# (avs 0x47c9806e7dc4e6fe9a0a2399831f32d06dae5730, set 0, with an allowlist) read a development
+# controller instead: 0x6a56214b79d24469f066adfd1f28bb929824dace.
 `
 
 /** @throws EigenxError CONFIG_INVALID */
@@ -113,7 +113,7 @@ async function readShared({ network: name, rpcUrl, curve }: InitOptions): Promis
   const text = await readTextFileBounded(name, NETWORK_FILE).catch((error: unknown) => {
     if (isEigenxError(error, 'CONFIG_INVALID')) throw error
     throw usage(
-      `Cannot read ${name}. --network takes a network file, the operator.toml of a member, mainnet or sepolia.`,
+      `Cannot read ${name}. --network takes mainnet, sepolia, a network file or the operator.toml of a member.`,
     )
   })
   const table = parseTable(text, name)

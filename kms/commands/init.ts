@@ -46,9 +46,9 @@ export async function initFolder(folder: string, options: InitOptions): Promise<
   })
   await writeNew(join(folder, 'operator.toml'), config, 0o644)
   if (options.json === true) return JSON.stringify({ address, files: FILES[curve] })
-  const isOpen = config.includes(`${OPEN}"`)
+  const isOpen = config.includes(`${OPEN}"`) || options.network === 'sepolia'
   return `Wrote ${FILES[curve].join(', ')} to ${folder}.
-The operator is ${address}. ${isOpen ? `Fill in what is left open (${OPEN}) in operator.toml, then` : 'Next'}:
+The operator is ${address}. ${isOpen ? `Fill in what is left open (${OPEN}${options.network === 'sepolia' ? ' and avs' : ''}) in operator.toml, then` : 'Next'}:
   eigenx-tee kms serve --config ${join(folder, 'operator.toml')}
   eigenx-tee kms doctor --config ${join(folder, 'operator.toml')}`
 }

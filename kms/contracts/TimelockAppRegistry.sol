@@ -92,8 +92,8 @@ contract TimelockAppRegistry {
         App storage a = _apps[app];
         id = a.releases;
         a.pendingBlock = _publish(app, release);
-        if (a.delay == 0) _confirm(app);
-        else _restartDelay(a);
+        if (a.delay > 0) _restartDelay(a);
+        else _confirm(app);
     }
 
     function confirmUpgrade(address app) external onlyOwner(app) {
@@ -165,7 +165,7 @@ contract TimelockAppRegistry {
     }
 
     function getAdmins(address app) external view returns (address[] memory admins) {
-        admins = new address[](_apps[app].status == AppStatus.NONE ? 0 : 1);
+        admins = new address[](_apps[app].status != AppStatus.NONE ? 1 : 0);
         if (admins.length > 0) admins[0] = _apps[app].owner;
     }
 

@@ -22,6 +22,7 @@ import {
   sendRawTransaction,
   waitForTransactionReceipt,
 } from 'viem/actions'
+import { deployment, EPOCH_LOG } from '../../../kms/chain/log-contract.ts'
 import compiled from '../../../kms/contracts/artifacts.json' with { type: 'json' }
 import { bytesToHex, type Hex, lowerHex, toHex } from '../../../sdk/bytes.ts'
 import { releaseStruct as encodeRelease } from '../../../sdk/chain/app-releases.ts'
@@ -63,7 +64,7 @@ export type ReleaseInput = {
 const DEVELOPMENT_MNEMONIC = 'test test test test test test test test test test test junk'
 /** Curve type of the key registrar. */
 const SECP256K1 = 1
-const DEPLOY_GAS = 5_000_000n
+export const DEPLOY_GAS = 5_000_000n
 const MAX_FEE = 100_000_000_000n
 const TIP = 1_000_000_000n
 const RECEIPT_TIMEOUT_MS = 30_000
@@ -83,18 +84,32 @@ export function devAddress(index: number): Address {
   return addressOf(devKey(index))
 }
 
-/** Development account 0 deploys, and is the AVS. The operator set has keys on secp256k1. */
-export async function deployDevnet({ rpcUrl }: { rpcUrl: string }): Promise<Devnet> {
+/**
+ * Stand-ins for EigenLayer's contracts. Development account 0 deploys, and is the AVS. The operator
+ * set has keys on secp256k1.
+ * @param input.canonicalLog - Puts the EpochLog at its address on public chains; works once per chain.
+ */
+export async function deployDevnet({
+  rpcUrl,
+  canonicalLog = false,
+}: {
+  rpcUrl: string
+  canonicalLog?: boolean
+}): Promise<Devnet> {
   const deployerKey = devKey(0)
   const avs = addressOf(deployerKey)
   const receipts = await send(rpcUrl, deployerKey, [
     { data: deployData(contracts.AppRegistry, [avs]), gas: DEPLOY_GAS },
     { data: deployData(contracts.OperatorRegistry, []), gas: DEPLOY_GAS },
-    { data: deployData(contracts.EpochLog, []), gas: DEPLOY_GAS },
+    {
+      ...(canonicalLog ? deployment : { data: deployData(contracts.EpochLog, []) }),
+      gas: DEPLOY_GAS,
+    },
     { data: deployData(contracts.Platform, []), gas: DEPLOY_GAS },
   ])
   const deployed = receipts.map((receipt) => receipt.contractAddress)
-  const [appController, registry, epochLog, platform] = deployed
+  const [appController, registry, log, platform] = deployed
+  const epochLog = canonicalLog ? EPOCH_LOG : log
   if (!appController || !registry || !epochLog || !platform)
     throw new Error('a contract was not deployed')
   const devnet = {

@@ -95,9 +95,13 @@ describe('kms init', () => {
     expect(config.metrics).toEqual({ host: '127.0.0.1', port: 9464 })
   })
 
-  it.each(['nowhere', '/dev/null', '.'])('knows no network %s', async (network) => {
+  it.each([
+    ['nowhere', /--network takes mainnet, sepolia/],
+    ['.', /--network takes mainnet, sepolia/],
+    ['/dev/null', /\[chain\] is missing/],
+  ])('knows no network %s', async (network, reason) => {
     const refusal = initFolder(folder, { curve: 'ecdsa', network })
-    await expect(refusal).rejects.toThrow(/--network takes mainnet, sepolia/)
+    await expect(refusal).rejects.toThrow(reason)
     expect(await readdir(folder)).toEqual([])
   })
 

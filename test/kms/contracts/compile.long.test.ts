@@ -1,7 +1,16 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { ARTIFACTS, compileContracts } from '../../../kms/contracts/compile.ts'
+import {
+  ARTIFACTS,
+  compileContracts,
+  REGISTRIES,
+  REGISTRY_SOURCES,
+} from '../../../kms/contracts/compile.ts'
 
 it('the committed artifacts are what the committed sources compile to, without a warning', () => {
   expect(JSON.parse(compileContracts())).toEqual(JSON.parse(readFileSync(ARTIFACTS, 'utf8')))
+})
+
+it('and so are those of the registries', () => {
+  expect(compileContracts(REGISTRY_SOURCES)).toBe(readFileSync(REGISTRIES, 'utf8'))
 })

@@ -19,6 +19,9 @@ const read = (path) => ({ contents: readFileSync(path, 'utf8') })
 console.log(process.argv.includes('--version') ? solc.version() : solc.compile(readFileSync(0, 'utf8'), { import: read }))
 `
 
+/** OpenZeppelin's files have other version ranges than ours; one pinned compiler builds them all. */
+const EXCLUDED = ['--exclude', 'pragma']
+
 const folder = mkdtempSync(join(tmpdir(), 'slither-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
@@ -47,7 +50,16 @@ it.skipIf(isSkipped)(
     )
     const { stderr } = spawnSync(
       'slither',
-      [input, '--compile-force-framework', 'solc-json', '--solc', solc, '--json', report],
+      [
+        input,
+        '--compile-force-framework',
+        'solc-json',
+        '--solc',
+        solc,
+        '--json',
+        report,
+        ...EXCLUDED,
+      ],
       { cwd: ROOT, encoding: 'utf8' },
     )
     type Finding = {
