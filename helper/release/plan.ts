@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import type { ReleaseFolder } from './folder.ts'
+import { describeGenerationChanges } from './generations.ts'
 import { isPin, isWeaker, pinItems, pinName } from './pins.ts'
 import {
   declaredEnv,
@@ -152,7 +153,11 @@ function compareWorkloads(before: ReleaseContent, after: ReleaseContent): Change
 function compareKeys(before: ReleaseContent, after: ReleaseContent): Change[] {
   const [old, next] = [parseReleaseInfo(before), parseReleaseInfo(after)]
   const cause = old && next && describeKeyChange(old.key, next.key)
-  return cause === undefined ? [] : [walletChange(cause)]
+  const causes = [
+    ...(cause === undefined ? [] : [cause]),
+    ...describeGenerationChanges(before, after),
+  ]
+  return causes.map(walletChange)
 }
 
 /** A release without a record shows its spelling of app_id only through its initdata hash. */

@@ -16,8 +16,10 @@ import {
 } from './app-chain.ts'
 import { checkDelay, type Timing } from './delay.ts'
 import { type ReleaseFolder, readFolderConfig, readPublishableFolder } from './folder.ts'
+import { windowAfterRotation } from './generations.ts'
 import { type Io, UsageError } from './io.ts'
 import { checkMasterKey } from './master-key.ts'
+import { checkGenerationsServed } from './operator-features.ts'
 import {
   type Approvals,
   type Change,
@@ -70,6 +72,7 @@ export async function publishFolder(
     const isNewKey = plan.changes.some(({ subject }) => subject === 'wallet')
     if (isNewKey && !(await checkMasterKey(folder.config, options)))
       io.err('note: master_public_key could not be checked against an EpochLog')
+    if (plan.changes.length > 0) await checkGenerationsServed(folder.config, options)
     return apply(io, chain, releases, plan, options)
   })
 }
@@ -187,7 +190,12 @@ async function apply(
   if (options.dryRun === true) return { status: 'planned', ...planned }
   const { delay, keepPrevious, timeout } = options
   const unsigned = await send(io, chain, releases, options, (now, sender) =>
-    releaseSteps(chain, now, { sender, content, delay, keepPrevious }),
+    releaseSteps(chain, now, {
+      sender,
+      content,
+      delay,
+      keepPrevious: keepPrevious ?? windowAfterRotation(now, content),
+    }),
   )
   if (unsigned !== undefined) return { ...unsigned, ...planned }
   const sentAt = performance.now()

@@ -59,6 +59,8 @@ export type DevnetOptions = {
    * stand-ins for EigenLayer's. A saved one keeps what it has. @default false
    */
   ownContracts?: boolean | undefined
+  /** Websites cannot reach the EVM node; see `AnvilOptions`. @default false */
+  gated?: boolean | undefined
   /** Where it lives, with what an earlier one saved there. @default a temporary folder */
   folder?: string
   /** Puts the app on chain. @default the demonstration's */
@@ -137,6 +139,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
         saved,
         operators: options.operators ?? 4,
         isOwn: options.ownContracts === true,
+        gated: options.gated,
         cleanup,
         report,
       }),
@@ -236,16 +239,19 @@ type ChainInput = {
   saved: Saved | undefined
   operators: number
   isOwn: boolean
+  gated: boolean | undefined
   cleanup: Cleanup
   report: (progress: DevnetProgress) => void
 }
 
 /** The node, the contracts, and the operators as the chain knows them before they exist. */
-async function prepareChain({ folder, saved, operators, isOwn, cleanup, report }: ChainInput) {
+async function prepareChain(input: ChainInput) {
+  const { folder, saved, operators, isOwn, gated, cleanup, report } = input
   const [chainPort = 0, agentPort = 0, ...ports] = await planPorts(saved, operators)
   const stateFile = saved && join(folder, CHAIN)
   const chain = await startAnvil({
     port: chainPort,
+    gated,
     folder: join(folder, 'old-states'),
     stateFile,
     blockTime: START_BLOCK_TIME_SECONDS,

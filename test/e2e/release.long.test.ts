@@ -53,7 +53,7 @@ test('an app is published and upgraded, and its pods keep their key or lose it a
     await vi.waitUntil(
       async () => {
         const { out } = await runCli(['release', 'status', ...controller], files)
-        return out.some((line) => / is pending\. The platform/.test(line))
+        return out.some((line) => / is pending\. An admin/.test(line))
       },
       { timeout: 20_000 },
     )

@@ -6,6 +6,7 @@ import { UsageError } from '../io.ts'
 import { addressArgument } from './address.ts'
 import { between, type Context } from './context.ts'
 import { addPrepareCommand, CHANGE_WALLET } from './release-prepare.ts'
+import { addRotateCommand } from './release-rotate.ts'
 import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
 
 const FOLDER = ['[folder]', 'output of "release prepare"', 'release'] as const
@@ -46,6 +47,7 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     .description('prepare, publish, inspect and roll back releases')
 
   addPrepareCommand(release, { io, exit })
+  addRotateCommand(release, { io, exit })
 
   release
     .command('app-id')
@@ -101,7 +103,7 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     transacting(...declaration)
       .option(
         '--keep-previous <hours>',
-        'how long pods of the previous release may still start, 0 to 168',
+        'how long pods of the previous release may still start, 0 to 168; a new key generation makes the default 0',
         between('--keep-previous', 'hours,', 0, MAX_WINDOW_SECONDS / 3600),
         24,
       )
