@@ -3,7 +3,7 @@
  * @module
  */
 
-import texts from './findings.json' with { type: 'json' }
+import { FINDING_TEXTS } from './finding-texts.ts'
 import type { Finding, Severity } from './types.ts'
 
 /** Findings are read by people: quoted pieces of the document are cut here. */
@@ -21,24 +21,17 @@ export function makeFinding(
 export const refusal = (code: string, path: string, message: string): Finding =>
   makeFinding('refuse', code, path, message)
 
-/**
- * One that `findings.json` lists.
- * @param kind - Its code, with a word of our own behind a colon where one code has several texts.
- * @param values - Take the places of `{0}`, `{1}` … in the text.
- */
-export function finding(
-  kind: keyof typeof texts,
-  path: string,
-  ...values: (string | number)[]
-): Finding {
-  const { severity, message } = texts[kind]
-  const [code = ''] = kind.split(':')
-  return makeFinding(severity as Severity, code, path, fillIn(message, values))
-}
+type Texts = typeof FINDING_TEXTS
 
-/** Puts the values in the places of `{0}`, `{1}` … */
-export function fillIn(text: string, values: readonly (string | number)[]): string {
-  return text.replace(/\{(\d)\}/g, (_, place) => String(values[Number(place)]))
+/** A finding of `finding-texts.ts`, with the values that its text takes. */
+export function finding<Kind extends keyof Texts>(
+  kind: Kind,
+  path: string,
+  ...values: Parameters<Texts[Kind]['message']>
+): Finding {
+  const { severity, message } = FINDING_TEXTS[kind]
+  const [code = ''] = kind.split(':')
+  return makeFinding(severity, code, path, Reflect.apply(message, undefined, values))
 }
 
 /** Findings of one code and severity that are listed. */

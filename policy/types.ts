@@ -57,12 +57,14 @@ export type RuleSet = {
 /** A row of the table of rule sets, and how its data half is written. */
 export type KnownRuleSet = RuleSet & {
   shape: 'kata' | 'eigenx'
-  /** False for a set that is listed by its name alone: nobody has read what it enforces. */
+  /** Whether a model-labelled review says what it enforces; otherwise it is listed by name alone. */
   reviewed: boolean
   /**
    * Why no release may use the set any more, also not by pinning a document with it: one sentence.
    */
   withdrawn?: string
+  /** What a later version closes, in one sentence. The set stays accepted. */
+  superseded?: string
   /**
    * SHA-256 of `policy_data.common` as canonical JSON, as the tool ships it. The rules build their
    * patterns from these values, so other values would be other rules.

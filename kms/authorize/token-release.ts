@@ -104,6 +104,6 @@ function judgeRestart(
   { restartPolicy }: ReleaseDemand['containerPolicy'],
 ): readonly Finding[] {
   if (restartPolicy === '' || restartPolicy === container.restartPolicy) return []
-  const both = [container.restartPolicy, restartPolicy].map(quote)
+  const both = [quote(container.restartPolicy), quote(restartPolicy)] as const
   return [finding('RESTART_POLICY_DIFFERS', `${PATH}.restart_policy`, ...both)]
 }

@@ -128,13 +128,13 @@ export function judgeGuestFiles(data: Initdata['data']): readonly Finding[] {
 
 /** A hub with a key broker opens the release's sealed values wherever it finds them. */
 export function opensSecrets(data: Initdata['data']): boolean {
-  const kbc = tryParse(data['cdh.toml'] ?? '')?.kbc
+  const kbc = tryParseSettings(data['cdh.toml'] ?? '')?.kbc
   return isTable(kbc) && kbc.name !== 'offline_fs_kbc' && kbc.url !== ''
 }
 
 /** @returns The port of this guest where the hub looks for its key broker, if it does. */
 export function brokerPort(data: Initdata['data']): number | undefined {
-  const kbc = tryParse(data['cdh.toml'] ?? '')?.kbc
+  const kbc = tryParseSettings(data['cdh.toml'] ?? '')?.kbc
   const url = isTable(kbc) ? String(kbc.url) : ''
   const port = Number(/^http:\/\/127\.0\.0\.1:([0-9]{1,5})$/.exec(url)?.[1])
   return port > 0 && port < 65_536 ? port : undefined
@@ -146,7 +146,7 @@ function judgeSettings(
   settings: Readonly<Record<string, Setting>>,
   findings: FindingSink,
 ): void {
-  const table = tryParse(text)
+  const table = tryParseSettings(text)
   if (table === undefined) {
     findings.push(finding('INITDATA_FILE_MALFORMED', name))
     return
@@ -168,7 +168,7 @@ function judgeSettings(
   }
 }
 
-function tryParse(text: string): TomlTable | undefined {
+export function tryParseSettings(text: string): TomlTable | undefined {
   if (text.length > MAX_FILE || measureToml(text).separators > MAX_SEPARATORS) return undefined
   try {
     return parseToml(text, { maxDepth: 8 })

@@ -1,20 +1,21 @@
 /**
  * One container of a manifest as an entry of our policy_data: what kubelet and containerd will make
- * of it. Sources: Kubernetes "Define a Command and Arguments"; containerd's CRI plugin for defaults
- * (capabilities, HOSTNAME) and for the volumes of an image
- * (`internal/cri/server/container_create.go`, volumeMounts).
+ * of it, apart from its mounts (`volumes.ts`). Sources: Kubernetes "Define a Command and
+ * Arguments"; containerd's CRI plugin for defaults (capabilities, HOSTNAME).
  * @module
  */
 
 import { finding, quote } from '../findings.ts'
 import { isSha256Digest, parseImageReference, repositoryOf } from '../image.ts'
 import type { JsonObject } from '../json.ts'
-import type { STAGES } from '../read/eigenx-data.ts'
-import known from '../read/known.json' with { type: 'json' }
+import { type STAGES, STRONG_CAPABILITIES } from '../read/eigenx-data.ts'
 import type { Finding } from '../types.ts'
 import { type Environment, makeEnvironment } from './environment.ts'
-import { type Manifest, podRefusal } from './pod.ts'
-import type { Pod, PodContainer } from './pod-spec.ts'
+import { expandReferences } from './expansion.ts'
+import { MAX_POLICY_LINE } from './limits.ts'
+import type { Manifest } from './pod.ts'
+import { HOOKS, type Pod, type PodContainer, PROBES } from './pod-spec.ts'
+import type { Refuse } from './refusals.ts'
 import { type ImageUsers, resolveUser } from './user.ts'
 
 /**
@@ -40,55 +41,82 @@ export type PreparedContainer = {
   registry: string
   env: Readonly<Record<string, string>>
   data: JsonObject
+  /** The fields that the deployed manifest must have instead of the written ones. */
+  deployed: Pick<PodContainer, 'image' | 'securityContext'>
   findings: readonly Finding[]
 }
 
-/**
- * @param config - Of the container's image, where it is known.
- * @throws EigenxError CONFIG_INVALID
- */
+export type ContainerContext = {
+  /** Of the container's image, where it is known. */
+  config: ImageConfig | undefined
+  /** The digest that the image's tag has now, where it is known. */
+  tagDigest: string | undefined
+  /** The container must not be able to open the guest's TPM. */
+  guardsTpm: boolean
+  refuse: Refuse
+}
+
 export function makeContainer(
   manifest: Manifest,
   container: PodContainer,
-  config: ImageConfig | undefined,
+  { config, tagDigest, guardsTpm, refuse }: ContainerContext,
 ): PreparedContainer {
   const { pod } = manifest
-  const path = `pod.yaml#${container.name}`
-  const image = resolveImage(container)
-  const { fixed, open, expand } = makeEnvironment(manifest, container, config?.env ?? [])
-  const args = makeArgs(container, expand, config)
+  const { name } = container
+  const path = `pod.yaml#${name}`
+  const image = resolveImage(container, tagDigest, refuse)
+  const environment = makeEnvironment(manifest, container, config?.env ?? [], refuse)
+  const { fixed, open } = environment
+  const args = makeArgs(container, environment.expand, config)
+  // Without a digest the image was not read, which is the cause to name.
+  if (args.length === 0 && image.digest !== '') refuse('no-command', `${name}.command`)
+  const bootValues = environment.bootValues(args)
+  const exec = listCommands(container, refuse)
   for (const [field, text] of [
-    ...args.map((value) => ['args', value] as const),
-    ...[...fixed].map(([name, value]) => [`env.${name}`, value] as const),
+    ...[...args, ...exec.flat()].map((value) => ['args', value] as const),
+    ...[...fixed].map(([variable, value]) => [`env.${variable}`, value] as const),
   ])
-    if (/[\0\p{Surrogate}]/u.test(text)) throw podRefusal('no-text', `${container.name}.${field}`)
-  const user = resolveUser(pod, container, config ?? {})
+    if (/[\0\p{Surrogate}]/u.test(text)) refuse('no-text', `${name}.${field}`)
+  const isUnread = config === undefined && image.digest === ''
+  const user = resolveUser(pod, container, config ?? {}, isUnread ? () => {} : refuse)
+  const added = { ...user.implied, ...(guardsTpm && withoutDeviceAccess(container, refuse)) }
+  const context = { ...container.securityContext, ...added }
   const data: JsonObject = {
-    name: container.name,
+    name,
     stage: findStage(pod, container),
     image: image.reference,
     image_digest: image.digest,
     args,
-    env: [...fixed].map(([name, value]) => `${name}=${value}`),
+    env: [...fixed].map(([variable, value]) => `${variable}=${value}`),
     open_env: open,
+    ...(Object.keys(bootValues).length > 0 && { boot_values: bootValues }),
+    ...(exec.length > 0 && { exec }),
     cwd: container.workingDir ?? (config?.workingDir || '/'),
     user: { uid: user.uid, gid: user.gid, additional_gids: [...user.groups] },
-    capabilities: makeCapabilities(container),
-    no_new_privileges: container.securityContext?.allowPrivilegeEscalation === false,
-    readonly_root: container.securityContext?.readOnlyRootFilesystem === true,
-    mounts: [...makeMounts(pod, container), ...makeImageVolumes(pod, container, config)],
+    capabilities: makeCapabilities({ ...container, securityContext: context }, refuse),
+    no_new_privileges: context.allowPrivilegeEscalation === false,
+    readonly_root: context.readOnlyRootFilesystem === true,
   }
   return {
-    name: container.name,
+    name,
     imageDigest: image.digest,
     registry: repositoryOf(image.reference),
     env: Object.fromEntries(fixed),
     data,
+    // containerd shows the guest the image as the manifest names it, and the rules admit no tag
+    // beside a digest.
+    deployed: {
+      image: image.reference,
+      ...(Object.keys(added).length > 0 && { securityContext: context }),
+    },
     findings: [
       // No manifest says which variables, volumes and groups an image does not have.
       ...(config === undefined ? [finding('IMAGE_CONFIG_UNKNOWN', path)] : []),
       // `utils/utils.go` of CRI-O (GeneratePasswd, GenerateGroup).
       ...(user.listed ? [] : [finding('USER_NOT_IN_IMAGE', path)]),
+      ...(user.uid !== 0 && user.groupsOfImage.length > 0
+        ? [finding('GROUPS_NOT_IN_MANIFEST', path, user.groupsOfImage.join(', '))]
+        : []),
     ],
   }
 }
@@ -98,21 +126,26 @@ function findStage(pod: Pod, container: PodContainer): (typeof STAGES)[number] {
   return container.restartPolicy === 'Always' ? 'sidecar' : 'init'
 }
 
-function resolveImage(container: PodContainer): { reference: string; digest: string } {
-  const path = `${container.name}.image`
-  const written = parseImageReference(container.image)
-  if (written === undefined) throw podRefusal('image-malformed', path, quote(container.image))
-  const { digest = '' } = written
-  if (!isSha256Digest(digest))
-    throw podRefusal('image-without-digest', path, quote(container.image))
-  const name = written.domain === undefined ? written.path : `${written.domain}/${written.path}`
-  return { reference: `${name}@${digest}`, digest }
+/** @returns An empty digest after a refusal. */
+function resolveImage(
+  { name, image }: PodContainer,
+  tagDigest: string | undefined,
+  refuse: Refuse,
+): { reference: string; digest: string } {
+  const path = `${name}.image`
+  const { digest = '' } = parseImageReference(image) ?? {}
+  if (isSha256Digest(digest)) return { reference: `${repositoryOf(image)}@${digest}`, digest }
+  if (repositoryOf(image) === '') refuse('image-malformed', path, quote(image))
+  else if (tagDigest === undefined) refuse('image-without-digest', path, quote(image))
+  else refuse('image-mutable', path, `${image}@${tagDigest}`)
+  return { reference: image, digest: '' }
 }
 
 /**
  * A command in the manifest replaces both of the image's; arguments alone replace only its Cmd.
  * References are expanded in the manifest's words alone: kubelet does it, and hands the image's to
  * nobody.
+ * @returns Nothing where the command is unknown.
  */
 function makeArgs(
   container: PodContainer,
@@ -122,90 +155,62 @@ function makeArgs(
   const command = (container.command ?? []).map((word, at) => expand(word, `command[${at}]`))
   const written = (container.args ?? []).map((word, at) => expand(word, `args[${at}]`))
   if (command.length > 0) return [...command, ...written]
-  const args = [
-    ...(config?.entrypoint ?? []),
-    ...(written.length > 0 ? written : (config?.cmd ?? [])),
-  ]
-  if (config !== undefined && args.length > 0) return args
-  throw podRefusal('no-command', `${container.name}.command`)
+  if (config === undefined) return []
+  return [...(config.entrypoint ?? []), ...(written.length > 0 ? written : (config.cmd ?? []))]
+}
+
+/**
+ * The commands of exec probes and hooks. kubelet expands only a probe, and by the values as they
+ * are written (`pkg/kubelet/container/helpers.go`, ExpandContainerCommandOnlyStatic).
+ */
+function listCommands(container: PodContainer, refuse: Refuse): string[][] {
+  const written = new Map(container.env?.map(({ name, value = '' }) => [name, value]))
+  const probes = PROBES.map((key) => {
+    let room = MAX_POLICY_LINE
+    return container[key]?.exec?.command?.map((word) => {
+      const text = expandReferences(word, (name) => written.get(name), room)
+      if (text === undefined) refuse('line-too-long', `${container.name}.${key}`, MAX_POLICY_LINE)
+      room -= text?.length ?? 0
+      return text ?? ''
+    })
+  })
+  const hooks = HOOKS.map((key) => container.lifecycle?.[key]?.exec?.command)
+  const commands = [...probes, ...hooks].filter((command) => command !== undefined)
+  return [...new Map(commands.map((command) => [JSON.stringify(command), command])).values()]
 }
 
 /** What the CRI plugin grants when nothing is said (the OCI runtime defaults of containerd). */
-const DEFAULT_CAPABILITIES = known.defaultCapabilities
+const DEFAULT_CAPABILITIES = [
+  ...['AUDIT_WRITE', 'CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'KILL', 'MKNOD'],
+  ...['NET_BIND_SERVICE', 'NET_RAW', 'SETFCAP', 'SETGID', 'SETPCAP', 'SETUID', 'SYS_CHROOT'],
+]
 
-function makeCapabilities(container: PodContainer): string[] {
+const bare = (capability: string): string => capability.toUpperCase().replace(/^CAP_/, '')
+
+function makeCapabilities(container: PodContainer, refuse: Refuse): string[] {
   const { add = [], drop = [] } = container.securityContext?.capabilities ?? {}
-  const bare = (name: string) => name.toUpperCase().replace(/^CAP_/, '')
   if (add.some((name) => bare(name) === 'ALL'))
-    throw podRefusal('all-capabilities', `${container.name}.securityContext.capabilities.add`)
+    refuse('all-capabilities', `${container.name}.securityContext.capabilities.add`)
   const dropped = new Set(drop.map(bare))
   const kept = dropped.has('ALL') ? [] : DEFAULT_CAPABILITIES.filter((name) => !dropped.has(name))
   return [...new Set([...kept, ...add.map(bare)])].sort().map((name) => `CAP_${name}`)
 }
 
-export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
-const FILE_VOLUMES = ['configMap', 'secret', 'projected', 'downwardAPI']
-
-function makeMounts(pod: Pod, container: PodContainer): JsonObject[] {
-  const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
-  const mounts = (container.volumeMounts ?? []).map((mount) => {
-    const volume = volumes.get(mount.name)
-    const path = `${container.name}.volumeMounts.${mount.name.slice(0, 64)}`
-    const keys = Object.keys(volume ?? {})
-    // A volume that says no more than its name is an emptyDir, too.
-    if (keys.includes('emptyDir') || keys.length === 1) {
-      if (mount.subPath !== undefined) throw podRefusal('part-of-scratch', `${path}.subPath`)
-      return {
-        destination: mount.mountPath,
-        kind: 'scratch',
-        volume: mount.name,
-        read_only: mount.readOnly === true,
-      }
-    }
-    if (FILE_VOLUMES.some((kind) => keys.includes(kind)))
-      return { destination: mount.mountPath, kind: 'files', read_only: true }
-    throw podRefusal(volume === undefined ? 'no-volume' : 'volume-of-host', path)
-  })
-  const hasOwn = mounts.some(({ destination }) => clean(destination) === SERVICE_ACCOUNT)
-  if (pod.automountServiceAccountToken !== false && !hasOwn)
-    mounts.push({ destination: SERVICE_ACCOUNT, kind: 'files', read_only: true })
-  return mounts
-}
-
 /**
- * containerd mounts an empty folder for each VOLUME of the image at which the pod mounts nothing,
- * and copies the image's files into it.
+ * The rules deny devices, but CAP_MKNOD is a default, and kata-agent's device cgroup, which would
+ * keep a new node closed, exists only under cgroup v1.
  */
-function makeImageVolumes(
-  pod: Pod,
+function withoutDeviceAccess(
   container: PodContainer,
-  config: ImageConfig | undefined,
-): JsonObject[] {
-  const taken = (container.volumeMounts ?? []).map((mount) => clean(mount.mountPath))
-  const files = [...pod.containers, ...(pod.initContainers ?? [])].flatMap((item) =>
-    makeMounts(pod, item).flatMap(({ kind, destination }) =>
-      kind === 'files' ? [lastStep(String(destination))] : [],
-    ),
-  )
-  const filled = (config?.filledVolumes ?? []).map(clean)
-  const written = config?.volumes ?? []
-  return [...new Set(written.map(clean))]
-    .filter((path) => !taken.includes(path))
-    .sort()
-    .map((destination) => {
-      // The rules know a copied folder by its last step, and let the host put nothing into that of
-      // an image's volume. One that ends with a slash has none.
-      const isNameless = written.includes(`${destination}/`)
-      if (isNameless || filled.includes(destination) || files.includes(lastStep(destination)))
-        throw podRefusal(
-          'image-volume',
-          `${container.name}.volumeMounts`,
-          quote(destination),
-          destination,
-        )
-      return { destination, kind: 'image_volume', read_only: false }
-    })
+  refuse: Refuse,
+): PodContainer['securityContext'] {
+  const { capabilities = {} } = container.securityContext ?? {}
+  const { add = [], drop = [] } = capabilities
+  const strong = add
+    .map(bare)
+    .filter((name) => name === 'MKNOD' || STRONG_CAPABILITIES.includes(`CAP_${name}`))
+  if (strong.length > 0)
+    refuse('reaches-tpm', `${container.name}.securityContext.capabilities.add`, strong.join(', '))
+  if (drop.some((name) => name === 'ALL' || name === 'MKNOD')) return {}
+  return { capabilities: { ...capabilities, drop: [...drop, 'MKNOD'] } }
 }
-
-const clean = (path: string) => `/${path.split('/').filter(Boolean).join('/')}`
-const lastStep = (path: string) => clean(path).split('/').at(-1) ?? ''

@@ -2,11 +2,12 @@
  * The helper as a container of the pod, for guests whose image cannot be changed.
  *
  * It reads the document from the pod's own annotation, which Kubernetes shows it as a file. The
- * host writes that file, so the helper compares it with the digest in the hardware's report before
- * it trusts a word. Every container of the pod gets the socket: in such a guest each of them can
- * have evidence made, and so has the app's keys anyway.
+ * host writes that file, so the agent policy pins the hash of eigenx.toml in the helper's
+ * environment. Every container of the pod gets the socket: in such a guest each of them can request
+ * evidence, and so has the app's keys anyway.
  * @module
  */
+import { createHash } from 'node:crypto'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
 import { finding } from '../findings.ts'
 import { INITDATA_ANNOTATION } from '../initdata/parse.ts'
@@ -23,8 +24,9 @@ const USER = 65_532
  * Adds a sidecar as Kubernetes knows them since 1.29: it starts before the init containers of the
  * app, and a Job ends without it.
  * @param image - With its digest; it is made from `helper/deploy/Dockerfile`.
+ * @param config - The text of eigenx.toml.
  */
-export function addHelper(pod: Pod, image: string): Pod {
+export function addHelper(pod: Pod, image: string, config: string): Pod {
   const withSocket = (container: PodContainer): PodContainer => ({
     ...container,
     volumeMounts: [
@@ -38,6 +40,10 @@ export function addHelper(pod: Pod, image: string): Pod {
     restartPolicy: 'Always',
     // The mount decides who has the socket, whatever user an app runs as.
     command: ['node', '/usr/local/lib/eigenx-tee/helper.mjs', 'serve', '--socket-mode', '666'],
+    // Not the flag: a helper image of an earlier release would not start with it.
+    env: [
+      { name: 'EIGENX_CONFIG_SHA256', value: createHash('sha256').update(config).digest('hex') },
+    ],
     workingDir: '/',
     // All that a namespace with the pod security standard "restricted" demands.
     securityContext: {

@@ -9,6 +9,7 @@
 import * as z from 'zod'
 
 const MAX_CONTAINERS = 32
+const MAX_PATH = 4096
 
 const name = z.string().regex(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/)
 const id = z.number().int().min(0).max(0x7fff_ffff)
@@ -19,8 +20,9 @@ const text = z.string().transform((value) => value || undefined)
 const fields = <const N extends string>(...names: readonly N[]) =>
   Object.fromEntries(names.map((field) => [field, any])) as Record<N, typeof any>
 
-const probe = z.looseObject({ exec: any })
-const hook = z.looseObject({ exec: any })
+const exec = z.looseObject({ command: z.array(z.string()).max(1024).optional() }).optional()
+const probe = z.looseObject({ exec })
+const hook = z.looseObject({ exec })
 
 const shared = {
   runAsUser: id.optional(),
@@ -95,9 +97,10 @@ const container = z.strictObject({
         mountPath: z
           .string()
           .startsWith('/')
+          .max(MAX_PATH)
           .transform((path) => path.replace(/(?!^)\/+$/, '')),
         readOnly: z.boolean().optional(),
-        subPath: text.optional(),
+        subPath: z.string().max(MAX_PATH).pipe(text).optional(),
         subPathExpr: text.optional(),
         bindMountOptions: z
           .array(z.unknown())
@@ -165,5 +168,23 @@ export const podSpec = z.strictObject({
   ...fields('evictionResponders', 'schedulingGroup', 'workloadRef'),
 })
 
+export const PROBES = ['livenessProbe', 'readinessProbe', 'startupProbe'] as const
+export const HOOKS = ['postStart', 'preStop'] as const
+
 export type Pod = z.infer<typeof podSpec>
 export type PodContainer = z.infer<typeof container>
+
+/** The main containers, then the init containers. */
+export const allContainers = (pod: Pod): PodContainer[] => [
+  ...pod.containers,
+  ...(pod.initContainers ?? []),
+]
+
+export function mapContainers(pod: Pod, change: (container: PodContainer) => PodContainer): Pod {
+  const { containers, initContainers, ...rest } = pod
+  return {
+    ...rest,
+    ...(initContainers && { initContainers: initContainers.map(change) }),
+    containers: containers.map(change),
+  }
+}

@@ -4,18 +4,27 @@
  * @module
  */
 
-import * as z from 'zod'
 import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
-import { fillIn, quote } from '../findings.ts'
 import { POD_SYSCTL } from '../read/eigenx-data.ts'
-import { type Pod, type PodContainer, podSpec } from './pod-spec.ts'
+import { allContainers, HOOKS, type Pod, type PodContainer, PROBES, podSpec } from './pod-spec.ts'
 import { readYaml, type YamlDocument } from './pod-yaml.ts'
-import refusals from './refusals.json' with { type: 'json' }
+import {
+  createRefusalReport,
+  podInvalid,
+  podRefusal,
+  type Refuse,
+  refuseAtOnce,
+  WHOLE_FILE,
+} from './refusals.ts'
+import { asRecord, type Resources, readResources } from './resources.ts'
 
-export type Manifest = {
+export { podInvalid }
+
+export type Manifest = Resources & {
   pod: Pod
-  /** The data of each ConfigMap in the file. */
-  configMaps: ReadonlyMap<string, Readonly<Record<string, string>>>
+  annotations: Readonly<Record<string, unknown>>
+  /** A Pod, not a workload's template. */
+  isBarePod: boolean
   /** Whether its Job numbers its pods (`completionMode: Indexed`). */
   isIndexed: boolean
   /**
@@ -29,14 +38,15 @@ export type Manifest = {
 
 /**
  * @param workload - Which of several in the file, by its name or as `Kind/name`.
+ * @param refuse - Gets malformed fields if the pod can be read without them, instead of an error.
  * @throws EigenxError CONFIG_INVALID, INPUT_TOO_LARGE
  */
-export function parsePod(yaml: string, workload?: string): Manifest {
+export function parsePod(yaml: string, workload?: string, refuse?: Refuse): Manifest {
   const documents = readYaml(yaml, (why, at) =>
     podInvalid(WHOLE_FILE, at === undefined ? REFUSALS[why] : `${REFUSALS[why]} See ${at}.`),
   )
   const all = documents.flatMap((document) => findWorkloads(document, document.value, []))
-  const { document, template, path, namespace, isIndexed } = chooseWorkload(all, workload)
+  const { document, title, template, path, namespace, isIndexed } = chooseWorkload(all, workload)
   const lineOf = (at: string) => {
     const steps = at.split(/[.[\]]+/)
     const tries =
@@ -54,47 +64,47 @@ export function parsePod(yaml: string, workload?: string): Manifest {
     ] as const
     return documents.map((one) => one.write(one === document ? changes : [])).join('---\n')
   }
-  const parsed = podSpec.safeParse(dropNulls(template.spec))
-  if (parsed.success)
-    return {
-      pod: parsed.data,
-      configMaps: readConfigMaps(documents, namespace),
-      isIndexed,
-      lineOf,
-      write,
-    }
-  const issue = parsed.error.issues[0]
-  const steps = issue?.path.map(String) ?? []
-  const key = issue?.code === 'unrecognized_keys' ? issue.keys[0] : undefined
-  const at = ['spec', ...steps, ...(key === undefined ? [] : [key.slice(0, 64)])].join('.')
-  const message = key === undefined ? `${issue?.message ?? 'It does not fit'}.` : UNKNOWN_FIELD
-  throw withLine(podInvalid(at, message), lineOf)
+  const values = documents.map(({ value }) => value)
+  return {
+    pod: readSpec(template.spec, lineOf, refuse),
+    ...readResources(values, namespace),
+    annotations: asRecord(asRecord(template.metadata).annotations),
+    isBarePod: title.startsWith('Pod/'),
+    isIndexed,
+    lineOf,
+    write,
+  }
+}
+
+function readSpec(written: unknown, lineOf: Manifest['lineOf'], refuse: Refuse | undefined): Pod {
+  const spec = dropNulls(written)
+  const parsed = podSpec.safeParse(spec)
+  if (parsed.success) return parsed.data
+  const faults = parsed.error.issues.flatMap((issue): { steps: string[]; reason?: string }[] => {
+    const steps = issue.path.map(String)
+    if (issue.code !== 'unrecognized_keys') return [{ steps, reason: issue.message }]
+    return issue.keys.map((key) => ({ steps: [...steps, key] }))
+  })
+  for (const { steps } of faults) {
+    const parent = steps.slice(0, -1).reduce((at, step) => asRecord(at)[step], spec)
+    Reflect.deleteProperty(asRecord(parent), steps.at(-1) ?? '')
+  }
+  const rest = podSpec.safeParse(spec).data
+  const report = createRefusalReport()
+  const sink = rest === undefined || refuse === undefined ? report.refuse : refuse
+  for (const { steps, reason } of faults) {
+    const at = ['spec', ...steps.map((step) => step.slice(0, 64))].join('.')
+    if (reason === undefined) sink('field-unknown', at)
+    else sink('field-invalid', at, reason)
+  }
+  report.settle(lineOf)
+  return podSpec.parse(spec)
 }
 
 /** To Kubernetes, a field that is null is not there. */
 function dropNulls(spec: unknown): unknown {
   const text = JSON.stringify(spec ?? {}, (_, value: unknown) => value ?? undefined)
   return JSON.parse(text)
-}
-
-const UNKNOWN_FIELD = 'Kubernetes has no field of that name there, or none that is known here.'
-
-/** In a refusal. Whoever wrote the file may call it otherwise, so no message says this name. */
-const WHOLE_FILE = 'pod.yaml'
-
-export function podInvalid(path: string, message: string, hint?: string) {
-  const at = path === WHOLE_FILE ? '' : `, at ${path}`
-  return configInvalid(path, `The pod manifest cannot be released as it is${at}: ${message}`, {
-    hint,
-  })
-}
-
-type Refusal = keyof typeof refusals
-
-/** @param values - Take the places of `{0}`, `{1}` … in the words of `refusals.json`. */
-export function podRefusal(kind: Refusal, path: string, ...values: (string | number)[]) {
-  const { message, hint }: { message: string; hint?: string } = refusals[kind]
-  return podInvalid(path, fillIn(message, values), hint && fillIn(hint, values))
 }
 
 /** @returns The refusal of a field with the line that it stands in; anything else as it is. */
@@ -180,90 +190,68 @@ function chooseWorkload(all: readonly Workload[], wanted: string | undefined): W
 }
 
 /**
- * Those that a pod of the namespace can see. `kubectl` chooses where what names none goes: most
- * likely to `default`.
+ * Refuses what the rules cannot fix and what they deny anyway, by the field's name.
+ * @param allowExec - Admits exec probes and hooks.
  */
-function readConfigMaps(
-  documents: readonly YamlDocument[],
-  wanted: unknown,
-): Manifest['configMaps'] {
-  const own = new Map<string, Readonly<Record<string, string>>>()
-  const others = new Map(own)
-  const values = documents.flatMap(({ value }) => {
-    const { items } = asRecord(value)
-    return Array.isArray(items) ? items : [value]
-  })
-  for (const value of values) {
-    const { kind, metadata, data } = asRecord(value)
-    const { name, namespace } = asRecord(metadata)
-    if (kind !== 'ConfigMap' || typeof name !== 'string') continue
-    const texts = z.record(z.string(), z.string()).safeParse(data ?? {})
-    if (!texts.success) throw podRefusal('config-map-value', WHOLE_FILE, quote(name))
-    if ((namespace ?? 'default') === (wanted ?? 'default')) own.set(name, texts.data)
-    else if (namespace == null || wanted == null) others.set(name, texts.data)
-  }
-  return new Map([...others, ...own])
-}
-
-const asRecord = (value: unknown): Readonly<Record<string, unknown>> => Object(value)
-
-/** Refuses what the rules cannot fix and what they deny anyway, by the field's name. */
-export function checkPod(pod: Pod): void {
-  if (pod.shareProcessNamespace === true)
-    throw podRefusal('shared-processes', 'spec.shareProcessNamespace')
+export function checkPod(pod: Pod, refuse: Refuse = refuseAtOnce, allowExec = false): void {
+  if (pod.shareProcessNamespace === true) refuse('shared-processes', 'spec.shareProcessNamespace')
   for (const key of ['hostNetwork', 'hostPID', 'hostIPC'] as const)
-    if (pod[key] === true) throw podRefusal('namespace-of-host', `spec.${key}`)
-  if (pod.hostUsers === false) throw podRefusal('mapped-users', 'spec.hostUsers')
-  if ((pod.resourceClaims ?? []).length > 0) throw podRefusal('device', 'spec.resourceClaims')
-  if ((pod.ephemeralContainers ?? []).length > 0)
-    throw podRefusal('added-later', 'spec.ephemeralContainers')
+    if (pod[key] === true) refuse('namespace-of-host', `spec.${key}`)
+  if (pod.hostUsers === false) refuse('mapped-users', 'spec.hostUsers')
+  if ((pod.resourceClaims ?? []).length > 0) refuse('device', 'spec.resourceClaims')
+  if ((pod.ephemeralContainers ?? []).length > 0) refuse('added-later', 'spec.ephemeralContainers')
   for (const [index, { name: sysctl }] of (pod.securityContext?.sysctls ?? []).entries())
     if (!POD_SYSCTL.test(sysctl))
-      throw podRefusal('sysctl-of-node', `spec.securityContext.sysctls[${index}].name`)
-  for (const [list, containers] of [
-    ['containers', pod.containers],
-    ['initContainers', pod.initContainers ?? []],
-  ] as const)
-    for (const [index, item] of containers.entries()) checkContainer(item, `spec.${list}[${index}]`)
-  const names = [...pod.containers, ...(pod.initContainers ?? [])].map((item) => item.name)
-  if (new Set(names).size !== names.length) throw podRefusal('names-twice', 'spec.containers')
+      refuse('sysctl-of-node', `spec.securityContext.sysctls[${index}].name`)
+  for (const list of ['containers', 'initContainers'] as const)
+    for (const [index, item] of (pod[list] ?? []).entries()) {
+      const inside: Refuse = (kind, field, ...values) =>
+        refuse(kind, `spec.${list}[${index}].${field}`, ...values)
+      checkContainer(item, inside)
+      checkMounts(item, inside)
+      if (!allowExec) checkCommands(item, inside)
+    }
+  const names = allContainers(pod).map((item) => item.name)
+  if (new Set(names).size !== names.length) refuse('names-twice', 'spec.containers')
 }
 
 /** What a node counts without a device. */
 const PLAIN_RESOURCE = /^(?:cpu|memory|ephemeral-storage|hugepages-\w+|kata\.peerpods\.io\/vm)$/
 const STOP_SIGNALS = ['SIGTERM', 'SIGKILL', 'SIGINT', 'SIGQUIT', 'SIGWINCH']
 
-function checkContainer(item: PodContainer, path: string): void {
-  const refuse = (kind: Refusal, field: string, ...values: string[]) =>
-    podRefusal(kind, `${path}.${field}`, ...values)
-  if (item.securityContext?.privileged === true)
-    throw refuse('privileged', 'securityContext.privileged')
-  if (item.tty === true) throw refuse('terminal', 'tty')
-  if (item.stdin === true) throw refuse('standard-input', 'stdin')
-  if ((item.volumeDevices ?? []).length > 0) throw refuse('device', 'volumeDevices')
+function checkContainer(item: PodContainer, refuse: Refuse): void {
+  if (item.securityContext?.privileged === true) refuse('privileged', 'securityContext.privileged')
+  if (item.tty === true) refuse('terminal', 'tty')
+  if (item.stdin === true) refuse('standard-input', 'stdin')
+  if ((item.volumeDevices ?? []).length > 0) refuse('device', 'volumeDevices')
   const { limits, requests, claims } = item.resources ?? {}
-  if ((claims ?? []).length > 0) throw refuse('device', 'resources.claims')
+  if ((claims ?? []).length > 0) refuse('device', 'resources.claims')
   for (const [kind, resources] of Object.entries({ limits, requests }))
     for (const resource of Object.keys(resources ?? {}))
       if (!PLAIN_RESOURCE.test(resource))
-        throw refuse('device-named', `resources.${kind}`, resource.slice(0, 64))
+        refuse('device-named', `resources.${kind}`, resource.slice(0, 64))
+  if (!STOP_SIGNALS.includes(item.lifecycle?.stopSignal ?? 'SIGTERM'))
+    refuse('stop-signal', 'lifecycle.stopSignal', STOP_SIGNALS.join(', '))
+  if (item.restartPolicyRules?.some(({ action }) => action === 'RestartAllContainers') === true)
+    refuse('restart-all', 'restartPolicyRules')
+  if (![undefined, '/dev/termination-log'].includes(item.terminationMessagePath))
+    refuse('termination-log', 'terminationMessagePath')
+}
+
+function checkMounts(item: PodContainer, refuse: Refuse): void {
   for (const mount of item.volumeMounts ?? []) {
     const at = `volumeMounts.${mount.name.slice(0, 64)}`
-    if (mount.subPathExpr !== undefined) throw refuse('path-at-boot', `${at}.subPathExpr`)
+    if (mount.subPathExpr !== undefined) refuse('path-at-boot', `${at}.subPathExpr`)
     if (!['None', undefined].includes(mount.mountPropagation))
-      throw refuse('mount-propagation', `${at}.mountPropagation`)
+      refuse('mount-propagation', `${at}.mountPropagation`)
     if (!['Disabled', undefined].includes(mount.recursiveReadOnly))
-      throw refuse('recursive-read-only', `${at}.recursiveReadOnly`)
+      refuse('recursive-read-only', `${at}.recursiveReadOnly`)
   }
-  for (const key of ['livenessProbe', 'readinessProbe', 'startupProbe'] as const)
-    if (item[key]?.exec !== undefined) throw refuse('probe-command', `${key}.exec`)
-  for (const key of ['postStart', 'preStop'] as const)
-    if (item.lifecycle?.[key]?.exec !== undefined)
-      throw refuse('hook-command', `lifecycle.${key}.exec`)
-  if (!STOP_SIGNALS.includes(item.lifecycle?.stopSignal ?? 'SIGTERM'))
-    throw refuse('stop-signal', 'lifecycle.stopSignal', STOP_SIGNALS.join(', '))
-  if (item.restartPolicyRules?.some(({ action }) => action === 'RestartAllContainers') === true)
-    throw refuse('restart-all', 'restartPolicyRules')
-  if (![undefined, '/dev/termination-log'].includes(item.terminationMessagePath))
-    throw refuse('termination-log', 'terminationMessagePath')
+}
+
+function checkCommands(item: PodContainer, refuse: Refuse): void {
+  for (const key of PROBES)
+    if (item[key]?.exec !== undefined) refuse('probe-command', `${key}.exec`)
+  for (const key of HOOKS)
+    if (item.lifecycle?.[key]?.exec !== undefined) refuse('hook-command', `lifecycle.${key}.exec`)
 }

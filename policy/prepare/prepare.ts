@@ -10,6 +10,7 @@
  */
 
 import { bytesToHex, utf8ToBytes } from '../../sdk/bytes.ts'
+import { inputTooLarge } from '../../sdk/errors.ts'
 import {
   encodeInitdata,
   INITDATA_ANNOTATION,
@@ -21,7 +22,7 @@ import { brokerPort, opensSecrets } from '../judge/guest-files.ts'
 import { judgePolicy } from '../judge/judge.ts'
 import { PIN_KEYS } from '../judge/release.ts'
 import { EIGENX_POLICY_FORMAT } from '../read/eigenx-data.ts'
-import { joinPolicy } from '../read/rego.ts'
+import { joinPolicy, MAX_POLICY } from '../read/rego.ts'
 import { EIGENX_RULES } from '../rule-sets/eigenx/rules.ts'
 import type {
   Finding,
@@ -30,15 +31,15 @@ import type {
   PolicyVerdict,
   ReleaseDemand,
 } from '../types.ts'
-import {
-  type ImageConfig,
-  makeContainer,
-  type PreparedContainer,
-  SERVICE_ACCOUNT,
-} from './container.ts'
+import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
+import { guestFiles, judgeCredentials, REGISTRY_CREDENTIALS, usesNitroTpm } from './guest-config.ts'
 import { addHelper, HELPER_NEEDS } from './helper.ts'
-import { checkPod, type Manifest, parsePod, podRefusal, withLine } from './pod.ts'
-import type { Pod, PodContainer } from './pod-spec.ts'
+import { judgeSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
+import { checkPod, type Manifest, parsePod } from './pod.ts'
+import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
+import { createRefusalReport, type Refuse } from './refusals.ts'
+import { isSealed } from './resources.ts'
+import { planVolumes } from './volumes.ts'
 
 export type PrepareInput = {
   podYaml: string
@@ -48,10 +49,16 @@ export type PrepareInput = {
   workload?: string
   /** Image as written in the manifest -> its configuration. */
   imageConfigs?: Readonly<Record<string, ImageConfig>>
+  /** Image without a digest -> the digest that its tag has now, for the remedy. */
+  tagDigests?: Readonly<Record<string, string>>
   /** The container that the release is about; the first one by default. */
   appContainer?: string
   /** The host may read the containers' output (`kubectl logs`). */
   allowLogs?: boolean
+  /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
+  allowExecProbes?: boolean
+  /** Names of the release's secrets. The CDH pulls images with `default/credential/registry`. */
+  resources?: readonly string[]
   /** Of the helper, with its digest, where it runs as a container of the pod. */
   helperImage?: string
   algorithm?: InitdataAlgorithm
@@ -81,73 +88,28 @@ export type PreparedRelease = {
   findings: readonly Finding[]
 }
 
-/**
- * Both are always written: a guest without them takes its host's.
- * @param broker - URL of the key broker for the guest's hub; the helper in the guest's image is one.
- *   Evidence, which is all that the helper wants of the agent, needs none.
- */
-const guestFiles = (broker = '') => ({
-  'aa.toml': broker === '' ? '[token_configs]\n' : `[token_configs.kbs]\nurl = "${broker}"\n`,
-  'cdh.toml': `socket = "unix:///run/confidential-containers/cdh.sock"
-credentials = []
-
-[kbc]
-name = "${broker === '' ? 'offline_fs_kbc' : 'cc_kbc'}"
-url = "${broker}"
-`,
-})
-
 /** Of a pod without sealed values. */
-export const GUEST_FILES = guestFiles()
-const BROKER = 'http://127.0.0.1:8009'
+export const GUEST_FILES = guestFiles({ broker: false, credentials: false })
 
 /**
- * Bytes of a policy's line for agents since Kata 3.30 (`src/agent/policy/src/policy.rs`,
- * POLICY_MAX_COL, which counts the line's end). Each variable has its line.
+ * @throws EigenxError CONFIG_INVALID, which names every field that has to change; INPUT_TOO_LARGE
  */
-const MAX_LINE = 64 * 1024 - 1
-
-/** @throws EigenxError CONFIG_INVALID, INPUT_TOO_LARGE */
 export function prepareRelease(input: PrepareInput): PreparedRelease {
-  const parsed = parsePod(input.podYaml, input.workload)
-  const manifest = { ...parsed, pod: input.editPod?.(parsed.pod) ?? parsed.pod }
-  try {
-    return prepareManifest(manifest, input)
-  } catch (error) {
-    throw withLine(error, manifest.lineOf)
-  }
-}
-
-function prepareManifest(manifest: Manifest, input: PrepareInput): PreparedRelease {
-  const { helperImage } = input
-  const pod = helperImage === undefined ? manifest.pod : addHelper(manifest.pod, helperImage)
-  checkPod(pod)
-  const written = [...pod.containers, ...(pod.initContainers ?? [])]
-  const prepared = written.map((item) =>
-    makeContainer({ ...manifest, pod }, item, input.imageConfigs?.[item.image]),
-  )
-  const sealed = prepared.flatMap(({ name, env }) =>
-    Object.entries(env).flatMap(([variable, value]) =>
-      value.startsWith('sealed.') ? [{ path: `${name}.env.${variable}`, value }] : [],
-    ),
-  )
-  if (sealed[0] !== undefined && helperImage !== undefined)
-    throw podRefusal('sealed-for-hub', sealed[0].path)
-  const encrypted = written.find((item) => input.imageConfigs?.[item.image]?.isEncrypted === true)
-  const hasOwnHub = Object.hasOwn(input.files, 'cdh.toml')
-  if (encrypted !== undefined && helperImage !== undefined && !hasOwnHub)
-    throw podRefusal('encrypted-for-hub', `${encrypted.name}.image`)
-  const needsBroker = sealed.length > 0 || encrypted !== undefined
-  const files = { ...(needsBroker ? guestFiles(BROKER) : GUEST_FILES), ...input.files }
-  const opensSealed = opensSecrets(files) || sealed.length > 0
-  const app = findApp(prepared, input.appContainer)
-  const data = {
-    ...policyData(pod, prepared, input.allowLogs === true),
-    shared_scratch: sharesVolumes(pod, written, opensSealed),
-  }
-  const policyRego = joinPolicy(EIGENX_RULES, data)
-  if (policyRego.split('\n').some((line) => utf8ToBytes(line).length > MAX_LINE))
-    throw podRefusal('line-too-long', 'spec.containers')
+  const { refuse, settle } = createRefusalReport()
+  const parsed = parsePod(input.podYaml, input.workload, refuse)
+  const draft = draftRelease(parsed, input, refuse)
+  const { manifest, files, containers, app } = draft
+  const policyRego = joinPolicy(EIGENX_RULES, draft.data)
+  if (longestLine(policyRego) > MAX_POLICY_LINE)
+    refuse('line-too-long', 'spec.containers', MAX_POLICY_LINE)
+  settle(manifest.lineOf)
+  if (policyRego.length > MAX_POLICY)
+    throw inputTooLarge(
+      'config',
+      'policy.rego',
+      MAX_POLICY,
+      `The policy exceeds ${MAX_POLICY} characters.`,
+    )
   const initdataToml = stringifyInitdata({
     algorithm: input.algorithm ?? 'sha384',
     data: { ...files, 'policy.rego': policyRego },
@@ -158,23 +120,105 @@ function prepareManifest(manifest: Manifest, input: PrepareInput): PreparedRelea
   }
   // Read back what was written: the pin is that of the document as an operator reads it.
   const { initdata, pins, verdict } = describeInitdata(utf8ToBytes(annotation.value))
+  const same = containers.filter(({ imageDigest }) => imageDigest === app?.imageDigest)
   return {
-    podYaml: manifest.write(withoutTags(pod, prepared), annotation),
+    podYaml: manifest.write(manifest.pod, annotation),
     policyRego,
     initdataToml,
     initdataSha384: bytesToHex(initdata.sha384),
     annotation,
     pins,
-    imageDigest: app.imageDigest,
-    registry: findRegistry(app, prepared),
-    sealed: brokerPort(files) === undefined ? [] : sealed,
+    imageDigest: app?.imageDigest ?? '',
+    registry: app && same.every(({ registry }) => registry === app.registry) ? app.registry : '',
+    sealed: brokerPort(files) === undefined ? [] : draft.sealed,
     findings: [
-      ...prepared.flatMap((container) => container.findings),
-      ...(helperImage === undefined ? [] : HELPER_NEEDS),
+      ...draft.findings,
+      ...judgeSizes(manifest, annotation, policyRego, usesNitroTpm(files)),
       ...verdict.findings,
     ],
   }
 }
+
+/** What a release is made of; void if anything was refused. */
+type Draft = Pick<PreparedRelease, 'sealed' | 'findings'> & {
+  /** With the pod as it is to be deployed. */
+  manifest: Manifest
+  files: PrepareInput['files']
+  containers: readonly PreparedContainer[]
+  app: PreparedContainer | undefined
+  data: JsonObject
+}
+
+function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Draft {
+  const { helperImage, appContainer } = input
+  const hasSidecar = helperImage !== undefined
+  const edited = input.editPod?.(parsed.pod) ?? parsed.pod
+  checkPod(edited, refuse, input.allowExecProbes === true)
+  const pod = hasSidecar ? addHelper(edited, helperImage, input.files['eigenx.toml'] ?? '') : edited
+  const written = allContainers(pod)
+  if (new Set(written.map(({ name }) => name)).size !== written.length)
+    refuse('names-twice', 'spec.containers')
+  const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
+  const guardsTpm = usesNitroTpm(input.files)
+  const containers = written.map((item) =>
+    makeContainer({ ...parsed, pod }, item, {
+      config: configOf(item),
+      tagDigest: ownValue(input.tagDigests, item.image),
+      guardsTpm,
+      refuse,
+    }),
+  )
+  const app = containers.find(({ name }) => name === (appContainer ?? name))
+  if (app === undefined)
+    refuse('no-such-container', 'spec.containers', JSON.stringify(appContainer))
+
+  const sealed = containers.flatMap(({ name, env }) =>
+    Object.entries(env).flatMap(([variable, value]) =>
+      isSealed(value) ? [{ path: `${name}.env.${variable}`, value }] : [],
+    ),
+  )
+  const encrypted = written.filter((item) => configOf(item)?.isEncrypted === true)
+  if (hasSidecar) for (const { path } of sealed) refuse('sealed-for-hub', path)
+  if (hasSidecar && !Object.hasOwn(input.files, 'cdh.toml'))
+    for (const { name } of encrypted) refuse('encrypted-for-hub', `${name}.image`)
+  const hasCredentials = input.resources?.includes(REGISTRY_CREDENTIALS) === true
+  const broker = !hasSidecar && (sealed.length > 0 || encrypted.length > 0)
+  const files = {
+    ...guestFiles({ broker, credentials: hasCredentials && !hasSidecar }),
+    ...input.files,
+  }
+  const opensSealed = opensSecrets(files) || (broker && sealed.length > 0)
+
+  const volumes = planVolumes({ ...parsed, pod }, configOf, opensSealed, refuse)
+  const deployed = new Map(containers.map((item) => [item.name, item.deployed]))
+  const final = mapContainers(volumes.pod, (item) => ({ ...item, ...deployed.get(item.name) }))
+  const entries = containers.map(({ name, data }) => ({
+    ...data,
+    mounts: volumes.mounts.get(name) ?? [],
+  }))
+  return {
+    manifest: { ...parsed, pod: final },
+    files,
+    containers,
+    app,
+    sealed,
+    data: {
+      ...policyData(pod, entries, input.allowLogs === true),
+      shared_scratch: volumes.isShared,
+    },
+    findings: [
+      ...containers.flatMap((container) => container.findings),
+      ...volumes.findings,
+      ...(hasSidecar ? HELPER_NEEDS : []),
+      ...(hasCredentials ? judgeCredentials(files, hasSidecar) : []),
+    ],
+  }
+}
+
+const ownValue = <T>(
+  record: Readonly<Record<string, T>> | undefined,
+  key: string,
+): T | undefined => (record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined)
 
 export type InitdataDescription = {
   initdata: Initdata
@@ -201,61 +245,12 @@ export function describeInitdata(received: Uint8Array): InitdataDescription {
   return { initdata, pins: { [PIN_KEYS.initdata]: initdataSha384 }, verdict }
 }
 
-/**
- * Is a volume outside of the guest's own memory? The guest opens every file at the top of such a
- * one that begins with `sealed.`, whoever wrote it (kata-agent, `unseal_file`). The sealed values of
- * a pod stand in its manifest, so a host or a visitor could have them opened into a volume.
- */
-function sharesVolumes(pod: Pod, written: readonly PodContainer[], opensSealed: boolean): boolean {
-  const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
-  const mounts = written.flatMap((container) => container.volumeMounts ?? [])
-  const shared = mounts.find(({ name, mountPath }) => {
-    const volume = volumes.get(name)
-    // The token that a cluster adds to every pod: the agent leaves a copied folder of that name out.
-    const isToken = volume?.projected !== undefined && mountPath === SERVICE_ACCOUNT
-    return volume?.emptyDir?.medium !== 'Memory' && !isToken
-  })
-  if (shared !== undefined && opensSealed)
-    throw podRefusal('sealed-in-volume', `spec.volumes.${shared.name.slice(0, 64)}`)
-  return shared !== undefined
-}
-
-/**
- * containerd shows the guest the image as the manifest names it, and no rule of ours lets a tag
- * stand beside a digest.
- */
-function withoutTags(pod: Pod, prepared: readonly PreparedContainer[]): Pod {
-  const images = new Map(prepared.map(({ name, data }) => [name, String(data.image)]))
-  const rename = (item: PodContainer) => ({ ...item, image: images.get(item.name) ?? item.image })
-  const { containers, initContainers, ...rest } = pod
-  return {
-    ...rest,
-    ...(initContainers && { initContainers: initContainers.map(rename) }),
-    containers: containers.map(rename),
-  }
-}
-
-function findRegistry(app: PreparedContainer, prepared: readonly PreparedContainer[]): string {
-  const others = prepared.filter((item) => item.imageDigest === app.imageDigest)
-  return others.every((item) => item.registry === app.registry) ? app.registry : ''
-}
-
-function findApp(prepared: readonly PreparedContainer[], name: string | undefined) {
-  const app = name === undefined ? prepared[0] : prepared.find((item) => item.name === name)
-  if (app !== undefined) return app
-  throw podRefusal('no-such-container', 'spec.containers', JSON.stringify(name))
-}
-
-function policyData(
-  pod: Pod,
-  prepared: readonly PreparedContainer[],
-  allowLogs: boolean,
-): JsonObject {
+function policyData(pod: Pod, containers: readonly JsonObject[], allowLogs: boolean): JsonObject {
   // kubelet adds the API server's variables in any case.
   const links = pod.enableServiceLinks === false ? 'kubernetes_links' : 'service_links'
   return {
     format: EIGENX_POLICY_FORMAT,
-    containers: prepared.map((container) => container.data),
+    containers,
     env_patterns: ['hostname', links],
     sysctls: Object.fromEntries(
       (pod.securityContext?.sysctls ?? []).map(({ name, value }) => [name, value]),

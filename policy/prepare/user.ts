@@ -4,12 +4,15 @@
  * Sources: containerd 2.1 `internal/cri/server/images/image_status.go` (getUserFromImage) and
  * `pkg/oci/spec_opts.go` (WithUser, WithAdditionalGIDs), kubelet
  * `pkg/kubelet/kuberuntime/security_context.go`.
+ *
+ * Under guest pull the node may lack the layers, and so both files (Kata, "Limitations"). The
+ * deployed manifest therefore states the ids.
  * @module
  */
 
 import { quote } from '../findings.ts'
-import { podRefusal } from './pod.ts'
 import type { Pod, PodContainer } from './pod-spec.ts'
+import { type Refuse, refuseAtOnce } from './refusals.ts'
 
 /**
  * What the image says about its users: the user of its configuration, and the text of two files
@@ -24,34 +27,41 @@ export type ContainerUser = {
   groups: readonly number[]
   /** Whether the image's files name the user and its group, as far as they are known. */
   listed: boolean
+  /** What the container's securityContext must add, so that a node needs no file of the image. */
+  implied: { runAsUser?: number; runAsGroup?: number }
+  /** Those of `groups` that only the image's /etc/group gives. */
+  groupsOfImage: readonly number[]
 }
 
-/**
- * @throws EigenxError CONFIG_INVALID where the container could not start, or only the image's files
- *   know
- */
-export function resolveUser(pod: Pod, container: PodContainer, image: ImageUsers): ContainerUser {
+/** Refuses a container that could not start, and one whose ids only unknown files tell. */
+export function resolveUser(
+  pod: Pod,
+  container: PodContainer,
+  image: ImageUsers,
+  refuse: Refuse = refuseAtOnce,
+): ContainerUser {
+  const at = `${container.name}.securityContext`
   const runAs = { ...pod.securityContext, ...container.securityContext }
   const who = runAs.runAsUser?.toString() ?? (image.user ?? '').split(':')[0] ?? ''
-  if (who === '' && runAs.runAsGroup !== undefined)
-    throw podRefusal('group-alone', `${container.name}.securityContext.runAsGroup`)
+  if (who === '' && runAs.runAsGroup !== undefined) refuse('group-alone', `${at}.runAsGroup`)
   const entry = findUser(image.passwd, who)
   const uid = entry?.uid ?? (who === 'root' ? 0 : Number(who))
   if (!Number.isInteger(uid))
-    throw podRefusal(
+    refuse(
       image.passwd === undefined ? 'user-unknown' : 'no-such-user',
-      `${container.name}.securityContext.runAsUser`,
+      `${at}.runAsUser`,
       quote(who),
     )
-  if (runAs.runAsNonRoot === true && (uid === 0 || !isNumber(who)))
-    throw podRefusal('runs-as-root', `${container.name}.securityContext.runAsNonRoot`)
   // Root is in group 0 everywhere.
-  if (uid !== 0 && runAs.runAsGroup === undefined && image.passwd === undefined)
-    throw podRefusal('group-unknown', `${container.name}.securityContext.runAsGroup`, uid)
+  else if (uid !== 0 && runAs.runAsGroup === undefined && image.passwd === undefined)
+    refuse('group-unknown', `${at}.runAsGroup`, uid)
+  if (runAs.runAsNonRoot === true && uid === 0) refuse('runs-as-root', `${at}.runAsNonRoot`)
   const gid = runAs.runAsGroup ?? entry?.gid ?? 0
-  const { supplementalGroups = [], fsGroup } = pod.securityContext ?? {}
-  const groups = new Set([gid, ...groupsOf(image.group, entry?.name), ...supplementalGroups])
-  if (fsGroup !== undefined) groups.add(fsGroup)
+  const { supplementalGroups = [], fsGroup = gid } = pod.securityContext ?? {}
+  const stated = new Set([gid, fsGroup, ...supplementalGroups])
+  const groupsOfImage = groupsOf(image.group, entry?.name).filter((id) => !stated.has(id))
+  const groups = new Set([...stated, ...groupsOfImage])
+  const isDefault = uid === 0 && gid === 0 && (who === '' || isNumber(who))
   const lists = (file: string | undefined, id: number) =>
     !file || rows(file).some((fields) => Number(fields[2]) === id)
   return {
@@ -59,6 +69,11 @@ export function resolveUser(pod: Pod, container: PodContainer, image: ImageUsers
     gid,
     groups: [...groups].sort((a, b) => a - b),
     listed: lists(image.passwd, uid) && lists(image.group, gid),
+    implied: {
+      ...(!isDefault && runAs.runAsUser === undefined && { runAsUser: uid }),
+      ...(!isDefault && runAs.runAsGroup === undefined && { runAsGroup: gid }),
+    },
+    groupsOfImage,
   }
 }
 

@@ -73,6 +73,11 @@ export function reportRules(row: KnownRuleSet): readonly Finding[] {
   const title = `${row.name} ${row.version}`
   if (row.withdrawn !== undefined)
     return [finding('RULES_WITHDRAWN', POLICY_PATH, title, row.withdrawn)]
+  if (row.superseded !== undefined)
+    return [
+      finding('RULES_KNOWN', POLICY_PATH, title),
+      finding('RULES_SUPERSEDED', POLICY_PATH, title, row.superseded),
+    ]
   if (row.pinsImage !== false) return [finding('RULES_KNOWN', POLICY_PATH, title)]
   if (!row.reviewed) return [finding('RULES_UNREVIEWED', POLICY_PATH, title)]
   return [finding('IMAGE_NOT_PINNED', POLICY_PATH, title)]

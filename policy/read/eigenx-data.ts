@@ -1,12 +1,13 @@
 /**
- * policy_data of our own rule set (`eigenx/rules.ts`), read with the strictness that its rules rely
+ * policy_data of our own rule set (`eigenx/rules.rego`), read with the strictness that its rules rely
  * on.
  *
  * ```json
  * { "format": "eigenx-tee/policy/1",
  *   "containers": [{ "name", "stage": "init" | "sidecar" | "main", "image", "image_digest", "args", "env", "open_env": ["POD_IP"], "cwd",
  *     "user": { "uid", "gid", "additional_gids" }, "capabilities", "no_new_privileges", "readonly_root",
- *     "mounts": [{ "destination", "kind": "scratch", "volume", "read_only" } | { "destination", "kind": "files" | "image_volume", "read_only" }] }],
+ *     "boot_values": { "POD_IP": "ip" }, "exec": [["pg_isready"]],
+ *     "mounts": [{ "destination", "kind": "scratch", "volume", "read_only" } | { "destination", "kind": "files" | "file" | "image_volume", "read_only" }] }],
  *   "env_patterns": ["hostname", "kubernetes_links", "service_links"],
  *   "sysctls": { "net.core.somaxconn": "1024" }, "shared_scratch": true,
  *   "request_defaults": { "ReadStreamRequest": false } }
@@ -14,11 +15,10 @@
  * @module
  */
 
-import { createFindings, type FindingSink, finding, quote } from '../findings.ts'
+import { createFindings, type FindingSink, finding, quote, quoteList } from '../findings.ts'
 import { isSha256Digest, parseImageReference } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
-import known from './known.json' with { type: 'json' }
 import {
   DATA_PATH,
   type DataReading,
@@ -38,6 +38,10 @@ export const ENV_PATTERNS = ['hostname', 'kubernetes_links', 'service_links'] as
 
 /** An init container runs before the main ones, a sidecar before and beside them. */
 export const STAGES = ['init', 'sidecar', 'main'] as const
+
+/** What the rules admit for `$(NAME)` where the cluster fills NAME. */
+export const BOOT_SHAPES = ['ip', 'label', 'domain', 'number'] as const
+export type BootShape = (typeof BOOT_SHAPES)[number]
 
 export function readEigenxData(data: JsonObject): DataReading {
   const findings = createFindings()
@@ -80,16 +84,45 @@ function readContainer(
   readOpenVariables(object.open_env, `${path}.open_env`, findings)
   if (object.stage !== undefined && !STAGES.some((stage) => stage === object.stage))
     findings.push(malformed(`${path}.stage`, `one of ${STAGES.join(', ')}`))
+  const args = readStrings(object.args, `${path}.args`, findings)
   return {
     path,
     isSandbox: false,
     ...(image === undefined ? {} : { image }),
     layerRoots: [],
-    args: readStrings(object.args, `${path}.args`, findings),
-    argsExact: true,
+    args,
+    argsExact: readBootValues(object.boot_values, args, `${path}.boot_values`, findings),
     env: readStrings(object.env, `${path}.env`, findings),
-    execCommands: [],
+    execCommands: readExec(object.exec, `${path}.exec`, findings),
   }
+}
+
+/** @returns Whether the command is free of them. */
+function readBootValues(
+  value: JsonValue | undefined,
+  args: readonly string[],
+  path: string,
+  findings: FindingSink,
+): boolean {
+  if (value === undefined) return true
+  const shapes = Object.entries(readObject(value, path, findings) ?? {})
+  if (!shapes.every(([, shape]) => BOOT_SHAPES.some((known) => known === shape)))
+    findings.push(malformed(path, `one of ${BOOT_SHAPES.join(', ')} for each name`))
+  if (shapes.length === 0) return true
+  const names = quote(shapes.map(([name, shape]) => `${name} (${shape})`).join(', '))
+  // Only a pin excuses these: a release's ContainerPolicy compares texts, which they would change.
+  findings.push(finding('BOOT_VALUES', path, names))
+  return !args.some((arg) => arg.includes('$('))
+}
+
+function readExec(value: JsonValue | undefined, path: string, findings: FindingSink): string[] {
+  if (value === undefined) return []
+  const commands = readList(value, path, findings).map((command, index) =>
+    quoteList(readStrings(command, `${path}[${index}]`, findings)),
+  )
+  const [first] = commands
+  if (first !== undefined) findings.push(finding('EXEC_ALLOWED', path, commands.length, first))
+  return commands
 }
 
 /** The rules compare `image_digest`; `image` is for people and must not say something else. */
@@ -122,7 +155,18 @@ function readUser(value: JsonValue | undefined, path: string, findings: FindingS
 }
 
 /** Capabilities with which a container reaches out of itself, into the guest and its agents. */
-const STRONG_CAPABILITIES = [...known.strongCapabilities, '$(privileged_caps)']
+export const STRONG_CAPABILITIES: readonly string[] = [
+  'CAP_SYS_ADMIN',
+  'CAP_SYS_MODULE',
+  'CAP_SYS_PTRACE',
+  'CAP_SYS_RAWIO',
+  'CAP_SYS_BOOT',
+  'CAP_DAC_READ_SEARCH',
+  'CAP_BPF',
+  'CAP_PERFMON',
+  'CAP_MAC_ADMIN',
+  '$(privileged_caps)',
+]
 
 /** Shared with the other data shape: the same list means the same there. */
 export function reportCapabilities(
@@ -146,12 +190,13 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
     if (typeof mount.read_only !== 'boolean')
       findings.push(malformed(`${at}.read_only`, 'a boolean'))
     if (mount.kind === 'files') findings.push(hostFiles(at, destination))
+    else if (mount.kind === 'file') findings.push(finding('HOST_FILE', at, quote(destination)))
     else if (mount.kind === 'image_volume') findings.push(scratch(at, destination))
     else if (isScratch) {
       findings.push(scratch(at, destination))
       if (typeof mount.volume !== 'string' || !VOLUME_NAME.test(mount.volume))
         findings.push(malformed(`${at}.volume`, 'the name of a volume'))
-    } else findings.push(malformed(`${at}.kind`, '"scratch", "files" or "image_volume"'))
+    } else findings.push(malformed(`${at}.kind`, '"scratch", "files", "file" or "image_volume"'))
   })
 }
 

@@ -7,8 +7,7 @@
 
 import { type FindingSink, finding } from '../findings.ts'
 import { isJsonArray, isJsonObject, type JsonObject, type JsonValue } from '../json.ts'
-import type { Finding, PolicyContainer } from '../types.ts'
-import known from './known.json' with { type: 'json' }
+import type { Finding, PolicyContainer, Severity } from '../types.ts'
 
 /** Where findings about policy_data point. */
 export const DATA_PATH = 'policy.rego#policy_data'
@@ -18,12 +17,72 @@ export const MAX_CONTAINERS = 64
 export const MAX_LIST = 4096
 
 /** The keys that each kind of document may have. */
-export const KEYS = known.keys
+export const KEYS = {
+  kata: ['containers', 'common', 'sandbox', 'request_defaults', 'devices', 'cluster_config'],
+  kataContainer: [
+    'OCI',
+    'storages',
+    'devices',
+    'sandbox_pidns',
+    'exec_commands',
+    'runtime_anno_patterns',
+  ],
+  eigenxContainer: [
+    'name',
+    'image',
+    'image_digest',
+    'args',
+    'env',
+    'open_env',
+    'stage',
+    'cwd',
+    'user',
+    'capabilities',
+    'no_new_privileges',
+    'readonly_root',
+    'mounts',
+    'boot_values',
+    'exec',
+  ],
+  eigenx: ['format', 'containers', 'env_patterns', 'request_defaults', 'shared_scratch', 'sysctls'],
+} as const
 
 /** Requests that reach into the pod: how bad each is where it is free, and what it gives. */
-export const HOST_POWERS: ReadonlyMap<string, { severity: string; power?: string }> = new Map(
-  Object.entries(known.requests),
+export const HOST_POWERS: ReadonlyMap<string, HostPower> = new Map(
+  Object.entries<HostPower>({
+    AddARPNeighborsRequest: { severity: 'warn' },
+    AddSwapRequest: { severity: 'refuse', power: 'The host may add swap, which it can read.' },
+    AllowRequestsFailingPolicy: { severity: 'refuse' },
+    CopyFileRequest: { severity: 'refuse', power: 'The host may write any file of the guest.' },
+    CreateContainerRequest: {
+      severity: 'refuse',
+      power: 'The host may create containers of its own choice.',
+    },
+    CreateSandboxRequest: { severity: 'warn' },
+    ExecProcessRequest: {
+      severity: 'refuse',
+      power: 'The host may run commands of its own choice.',
+    },
+    MemHotplugByProbeRequest: { severity: 'refuse' },
+    PullImageRequest: { severity: 'refuse' },
+    ReadStreamRequest: { severity: 'warn' },
+    ReseedRandomDevRequest: { severity: 'warn' },
+    SetGuestDateTimeRequest: { severity: 'warn' },
+    SetPolicyRequest: { severity: 'refuse', power: 'The host may replace the policy.' },
+    UpdateEphemeralMountsRequest: {
+      severity: 'refuse',
+      power: 'The host may remount the ephemeral volumes.',
+    },
+    UpdateInterfaceRequest: { severity: 'warn' },
+    UpdateRoutesRequest: { severity: 'warn' },
+    WriteStreamRequest: {
+      severity: 'refuse',
+      power: "The host may write to the containers' standard input.",
+    },
+  }),
 )
+
+type HostPower = { severity: Exclude<Severity, 'info'>; power?: string }
 
 export type DataReading = {
   containers: readonly PolicyContainer[]

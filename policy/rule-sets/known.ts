@@ -19,7 +19,7 @@
  * at all, since then the driver is let through without a look at its source. All of them are
  * listed, to name them in a report, and none pins the image. Neither does any reviewed set of
  * Microsoft's fork (AKS), although it compares the layers' root hashes: the answers are in
- * `policy/reviews`, and docs/how-to/release-a-pod.md says what is open in which release.
+ * `policy/reviews`. All reviews are model-labelled: a language model read the rules.
  * @module
  */
 
@@ -35,12 +35,23 @@ export const KNOWN_RULE_SETS: readonly KnownRuleSet[] = [
   {
     sha256: EIGENX_RULES_SHA256,
     name: 'eigenx-tee',
+    version: '3',
+    pinsImage: 'digest',
+    pinsCommand: true,
+    pinsEnv: true,
+    shape: 'eigenx',
+    reviewed: true,
+  },
+  {
+    sha256: '812b045f5ae971f1855722b51903320e6e2ec24eebfe1a44b93163bc5065eb24',
+    name: 'eigenx-tee',
     version: '2',
     pinsImage: 'digest',
     pinsCommand: true,
     pinsEnv: true,
     shape: 'eigenx',
     reviewed: true,
+    superseded: 'The host can omit mounts, and chooses rlimits and cgroup paths.',
   },
   {
     sha256: '8dbb5ec8330f4b0d96cc1020290bf9eee07030d818db0bde8b984f86bbbafa0d',

@@ -12,7 +12,7 @@ import { findRuleSet } from '../../policy/rule-sets/known.ts'
 import type { PolicyAnalysis } from '../../policy/types.ts'
 import { bytesToHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { sharedVectors } from '../kit/shared-vectors.ts'
-import { type Fields, samplePolicyData } from './rule-sets/agent-requests.ts'
+import { type Fields, kernelMounts, samplePolicyData } from './rule-sets/agent-requests.ts'
 import { loadRules } from './rule-sets/rules-engine.ts'
 import { demandOf, noPolicy, refusals } from './samples.ts'
 
@@ -192,8 +192,8 @@ describe.runIf(found !== undefined)('published agent requests', () => {
     const samples = guestPull()
     expect(samples.length).toBeGreaterThan(2)
     for (const sample of samples) {
-      // The published requests leave out what the agent always sends: the container's id and its
-      // variables.
+      // The published requests leave out what the agent always sends: the container's id, its
+      // variables and the kernel's file systems.
       const request: Fields = { ...sample.request, container_id: CONTAINER_ID }
       const oci = request.OCI
       if (oci === null || typeof oci !== 'object' || Array.isArray(oci)) throw new Error('no OCI')
@@ -201,6 +201,7 @@ describe.runIf(found !== undefined)('published agent requests', () => {
       if (process === null || typeof process !== 'object' || Array.isArray(process))
         throw new Error('no process')
       process.Env = []
+      oci.Mounts = [...kernelMounts(), ...Object(oci.Mounts)]
       expect([sample.description, decide('CreateContainerRequest', request, data)]).toEqual([
         sample.description,
         sample.allowed,

@@ -1,884 +1,439 @@
 /**
- * Our rule set: the Rego text between the back quotes, which stands here once and as it ships.
- * Bundles and browsers therefore need no file access.
- *
- * This text is the rules half of a finished policy, without the newline that `joinPolicy` puts
- * behind it. A test compares its hash, and prints the new one after a change.
+ * Generated from `rules.rego` by test/tools/rule-sets/build.ts: do not edit. As a module, the
+ * minified rules need no file access in bundles and browsers.
  * @module
  */
 
 export const EIGENX_RULES_SHA256 =
-  '812b045f5ae971f1855722b51903320e6e2ec24eebfe1a44b93163bc5065eb24'
+  'cba30bb4438f712075cfea4faaedf7dccb44bc6f1df17781c06879e44099eeec'
 
-export const EIGENX_RULES = String.raw`# eigenx-tee rule set for the Kata agent's policy engine, version 2.
-#
-# The data half (policy_data, the last line of the finished policy.rego) names every container of the
-# pod: image digest, command, environment, working directory, user, capabilities and mounts. These rules
-# let the host create exactly those containers, in guest pull, and deny it every other way in.
-# Written for regorus (v0 syntax with future keywords) and OPA 1.x alike, for the agents of Kata 3.19 and later. Known limits:
-# the host decides how often and in which order a listed container is started, when it is told to stop, and what the network says.
-package agent_policy
-
+export const EIGENX_RULES: string = String.raw`package agent_policy
 import future.keywords.contains
 import future.keywords.every
 import future.keywords.if
 import future.keywords.in
-
-# One decision for every request that the agent asks about; what is not named here is denied by the agent.
-default AddARPNeighborsRequest := false
-default AddSwapPathRequest := false
-default AddSwapRequest := false
-default AllowRequestsFailingPolicy := false
-default CloseStdinRequest := false
-default CopyFileRequest := false
-default CreateContainerRequest := false
-default CreateSandboxRequest := false
-default DestroySandboxRequest := true
-default ExecProcessRequest := false
-default GetDiagnosticDataRequest := false
-default GetIPTablesRequest := false
-default GetMetricsRequest := false
-default GetOOMEventRequest := true
-default GetVolumeStatsRequest := false
-default GuestDetailsRequest := true
-default ListInterfacesRequest := false
-default ListRoutesRequest := false
-default MemAgentCompactConfig := false
-default MemAgentMemcgConfig := false
-default MemHotplugByProbeRequest := false
-default OnlineCPUMemRequest := true
-default PauseContainerRequest := false
-default PullImageRequest := false
-default ReadStreamRequest := false
-default RemoveContainerRequest := false
-default RemoveStaleVirtiofsShareMountsRequest := true
-default ReseedRandomDevRequest := false
-default ResizeVolumeRequest := false
-default ResumeContainerRequest := false
-default SetGuestDateTimeRequest := false
-default SetIPTablesRequest := false
-default SetPolicyRequest := false
-default SignalProcessRequest := false
-default StartContainerRequest := false
-default StartTracingRequest := false
-default StatsContainerRequest := true
-default StopTracingRequest := false
-default TtyWinResizeRequest := false
-default UpdateContainerRequest := false
-default UpdateEphemeralMountsRequest := false
-default UpdateInterfaceRequest := false
-default UpdateRoutesRequest := false
-default VolumeStatsRequest := false
-default WaitProcessRequest := true
-default WriteStreamRequest := false
-
-# Container logs are the only power that the data half can hand out.
-ReadStreamRequest if policy_data.request_defaults.ReadStreamRequest == true
-
-# For who tries "kubectl exec".
-ExecProcessRequest := false if print("the release lets nobody run commands in its containers")
-
-# What stops a container: SIGINT, SIGQUIT, SIGKILL, SIGTERM and, in web servers, SIGWINCH. Of the others some open a door:
-# SIGUSR1 makes Node.js listen for a debugger.
-SignalProcessRequest if input.signal in {2, 3, 9, 15, 28}
-
-# ---- small helpers; none calls a builtin on a value of the wrong type, which strict engines abort on
-
-empty(value) if value == null
-empty(value) if value == []
-empty(value) if value == {}
-empty(value) if value == ""
-
-unset(object_, key) if empty(object.get(object_, key, null))
-
-annotation(key) := object.get(input.OCI.Annotations, key, "")
-
-KATA_TYPE := "io.katacontainers.pkg.oci.container_type"
-CRI_TYPE := "io.kubernetes.cri.container-type"
-CRIO_TYPE := "io.kubernetes.cri-o.ContainerType"
-
-# Where the node's engine says the type, the name and the image of a container.
-engine := {"type": CRI_TYPE, "name": "io.kubernetes.cri.container-name", "image": "io.kubernetes.cri.image-name"} if not crio
-engine := {"type": CRIO_TYPE, "name": "io.kubernetes.container.name", "image": "io.kubernetes.cri-o.ImageName"} if crio
-
-crio if annotation(CRIO_TYPE) != ""
-
-# ---- what the agent remembers between requests: what is harmless once can be harmful twice
-
-# "sandbox" -> true, the id of a container -> its name, "running.NAME" -> the id that runs now, "disk.VOLUME" -> the disk of
-# that volume, "copies.ID" -> true where a container has files copied for that id, "main.begun" -> true after the init containers.
-remembered := {key: value | some key, value in data.pstate}
-
-remember(key, value) := {"op": "add", "path": concat("/", ["/pstate", key]), "value": value}
-
-# ---- sandbox
-
-# Another CreateSandbox would empty the root file systems of the containers that run.
-CreateSandboxRequest := {"allowed": true, "ops": [remember("sandbox", true)]} if {
-    remembered == {}
-    unset(input, "guest_hook_path")
-    unset(input, "kernel_modules")
-    object.get(input, "sandbox_pidns", false) == false
-    every storage in object.get(input, "storages", []) {
-        sandbox_storage(storage)
-    }
-}
-
-sandbox_storage(storage) if {
-    storage.driver == "ephemeral"
-    storage.source == "shm"
-    storage.fstype == "tmpfs"
-    storage.mount_point == "/run/kata-containers/sandbox/shm"
-    unset(storage, "driver_options")
-    options_within(storage, "^(noexec|nosuid|nodev|mode=1777|size=[0-9]{1,20})$")
-    plain_storage(storage)
-}
-
-# ---- containers
-
-# A request must pass every check. The user reads the names of the others.
-CreateContainerRequest := {"allowed": true, "ops": array.concat([remember(input.container_id, name)], changes)} if {
-    count(missing) == 0
-}
-
-CreateContainerRequest := false if {
-    count(missing) > 0
-    print(reason)
-}
-
-missing := {check | some check in checks[kind]} - passed
-
-default kind := "container"
-
-kind := "sandbox" if annotation(engine.type) == "sandbox"
-
-checks := {
-    "sandbox": array.concat(common_checks, ["pause image", "pause process"]),
-    "container": array.concat(common_checks, [
-        "name", "image", "storages", "command", "working directory", "user", "groups", "capabilities",
-        "privileges", "read-only root", "environment",
-    ]),
-}
-
-common_checks := ["id", "streams", "devices", "namespaces", "sysctls", "hidden paths", "annotations", "mounts"]
-
-reason := concat("", ["container ", name, " is not as released: ", concat(", ", sort(missing | details))])
-
-# No value of a variable is told: it may be a secret.
-details contains concat(" ", ["variable", split(variable, "=")[0]]) if {
-    container
-    some variable in input.OCI.Process.Env
-    not allowed_variable(variable)
-}
-details contains concat(" ", ["missing variable", split(variable, "=")[0]]) if {
-    some variable in container.env
-    not variable in input.OCI.Process.Env
-}
-details contains concat(" ", ["mount", mount.destination]) if {
-    some mount in input.OCI.Mounts
-    not allowed_mount(mount)
-}
-details contains concat(" ", ["annotation", key]) if {
-    some key, _ in input.OCI.Annotations
-    not allowed_annotation(key)
-}
-
-# Under CRI-O this is any name that the node has for the image.
-details contains concat(" ", ["image", storage.source]) if {
-    container
-    some storage in input.storages
-    storage.driver == "image_guest_pull"
-    not released(storage.source)
-}
-
-# No container of Kubernetes can have the name of the sandbox.
-name := "POD" if kind == "sandbox"
-name := annotation(engine.name) if kind == "container"
-
-container := listed if {
-    kind == "container"
-    some listed in policy_data.containers
-    listed.name == name
-}
-
-passed contains "name" if container
-
-# The agent keeps a root file system by the id: a second container of that id would run on the image of the first.
-# The other names are folders of the agent.
-passed contains "id" if {
-    regex.match("^[A-Za-z0-9]+$", input.container_id)
-    not input.container_id in {"image", "sandbox", "shared"}
-    not remembered[input.container_id]
-    input.OCI.Root.Path == rootfs
-}
-
-rootfs := concat("", ["/run/kata-containers/", input.container_id, "/rootfs"])
-
-# Streams over ports of their own would pass by ReadStreamRequest and WriteStreamRequest.
-passed contains "streams" if {
-    every port in ["stdin_port", "stdout_port", "stderr_port"] {
-        object.get(input, port, 0) in {0, null}
-    }
-    object.get(input.OCI.Process, "Terminal", false) == false
-}
-
-passed contains "devices" if {
-    every key in ["shared_mounts", "string_user", "devices"] {
-        unset(input, key)
-    }
-    every key in ["Solaris", "Windows"] {
-        unset(input.OCI, key)
-    }
-    no_hooks(object.get(input.OCI, "Hooks", null))
-
-    # A Seccomp filter can answer a system call without making it: getrandom, setuid or fsync would only seem to work.
-    every key in ["Devices", "UIDMappings", "GIDMappings", "MountLabel", "RootfsPropagation", "IntelRdt", "Seccomp"] {
-        unset(input.OCI.Linux, key)
-    }
-    every key in ["Devices", "BlockIO", "Network"] {
-        unset(object.get(input.OCI.Linux, "Resources", {}), key)
-    }
-}
-
-# The Rust runtime sends an object of empty lists.
-no_hooks(hooks) if hooks == null
-no_hooks(hooks) if {
-    every _, list in hooks {
-        empty(list)
-    }
-}
-
-# Own mount, IPC and UTS namespaces, and the network of the pod.
-passed contains "namespaces" if {
-    object.get(input, "sandbox_pidns", false) == false
-    namespaces := input.OCI.Linux.Namespaces
-    every namespace in namespaces {
-        allowed_namespace(namespace)
-    }
-    types := {namespace.Type | some namespace in namespaces}
-    count(types) == count(namespaces)
-    {"ipc", "uts"} - types == set()
-
-    # The Go runtime says "mount", the Rust runtime "mnt".
-    count(types & {"mount", "mnt"}) == 1
-}
-
-allowed_namespace(namespace) if {
-    namespace.Type in {"ipc", "uts", "mount", "mnt", "pid", "cgroup"}
-    namespace.Path == ""
-}
-
-# Kata's guests have one network. Peer pods keep the pod's apart from that of the attestation agent, and name it here.
-allowed_namespace(namespace) if {
-    namespace.Type == "network"
-    namespace.Path == "/run/netns/podns"
-}
-
-passed contains "sysctls" if {
-    every key, value in object.get(input.OCI.Linux, "Sysctl", {}) {
-        allowed_sysctl(key, value)
-    }
-}
-
-allowed_sysctl(key, value) if allowed_sysctls[key] == value
-
-# Of the pod alone: others are the guest's.
-allowed_sysctl(key, value) if {
-    policy_data.sysctls[key] == value
-    regex.match("^(kernel[.](shm|msg|sem)|fs[.]mqueue[.]|net[.])[a-z0-9_./-]*$", key)
-}
-
-allowed_sysctls := {
-    "net.ipv4.ip_unprivileged_port_start": "0",
-    "net.ipv4.ping_group_range": "0 2147483647",
-}
-
-# Masking a file of the image would change what the app does.
-passed contains "hidden paths" if {
-    every key in ["MaskedPaths", "ReadonlyPaths"] {
-        hides_kernel_only(object.get(input.OCI.Linux, key, []))
-    }
-}
-
-hides_kernel_only(paths) if paths == null
-hides_kernel_only(paths) if {
-    every path in paths {
-        regex.match("^/(proc|sys)/[A-Za-z0-9_/-]+$", path)
-    }
-}
-
-passed contains "annotations" if {
-    every key, _ in input.OCI.Annotations {
-        allowed_annotation(key)
-    }
-}
-
-# Others could ask for devices (CDI) or change how the agent treats the container.
-allowed_annotation(key) if {
-    startswith(key, "io.kubernetes.cri.")
-    not crio
-}
-allowed_annotation(key) if key in {
-    KATA_TYPE,
-    "io.katacontainers.pkg.oci.bundle_path",
-    "io.kubernetes.container.terminationMessagePath",
-    "io.kubernetes.container.terminationMessagePolicy",
-    "nerdctl/network-namespace",
-}
-
-# Settings of the runtime, which has acted on them before; the agent reads none. containerd gives those of the pod to each container.
-allowed_annotation(key) if startswith(key, "io.katacontainers.config.")
-
-# CRI-O gives every container all labels and annotations of its pod. Those that an agent would read begin with one of these.
-allowed_annotation(key) if {
-    crio
-    not regex.match("^(cdi[.]k8s[.]io/|io[.]katacontainers[.]pkg[.]|io[.]kubernetes[.]cri[.])", key)
-}
-
-passed contains "mounts" if {
-    every mount in input.OCI.Mounts {
-        allowed_mount(mount)
-    }
-    count({mount.destination | some mount in input.OCI.Mounts}) == count(input.OCI.Mounts)
-    count(copy_owners) < 2
-    every owner in copy_owners {
-        not remembered[concat(".", ["copies", owner])]
-    }
-}
-
-# ---- the pause container
-
-# The agent unpacks its built-in pause bundle when the pull metadata says sandbox, so the metadata must say it: an
-# image of the host's choice could bring a /pause of its own.
-passed contains "pause image" if {
-    annotation(KATA_TYPE) == "pod_sandbox"
-    count(input.storages) == 1
-    pull_metadata(input.storages[0])
-}
-
-passed contains "pause process" if {
-    input.OCI.Process.Args == ["/pause"]
-    every variable in object.get(input.OCI.Process, "Env", []) {
-        pause_variable(variable)
-    }
-}
-
-pause_variable(variable) if variable == "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-pause_variable(variable) if set_by_crio(variable)
-pause_variable(variable) if chosen_by_host("hostname", variable)
-
-# ---- the containers of the release
-
-passed contains "command" if input.OCI.Process.Args == container.args
-
-passed contains "working directory" if input.OCI.Process.Cwd == container.cwd
-
-passed contains "privileges" if input.OCI.Process.NoNewPrivileges == container.no_new_privileges
-
-passed contains "read-only root" if input.OCI.Root.Readonly == container.readonly_root
-
-passed contains "user" if {
-    user := input.OCI.Process.User
-    user.UID == container.user.uid
-    user.GID == container.user.gid
-    unset(user, "Username")
-    unset(input.OCI.Process, "SelinuxLabel")
-}
-
-passed contains "groups" if {
-    every gid in object.get(input.OCI.Process.User, "AdditionalGids", []) {
-        allowed_group(gid)
-    }
-}
-
-# Groups give root nothing, and the image's /etc/group decides which ones it is in.
-allowed_group(_) if container.user.uid == 0
-allowed_group(gid) if gid in container.user.additional_gids
-
-passed contains "capabilities" if {
-    every set_ in ["Ambient", "Bounding", "Effective", "Inheritable", "Permitted"] {
-        capabilities_within(object.get(input.OCI.Process.Capabilities, set_, []))
-    }
-}
-
-capabilities_within(granted) if granted == null
-capabilities_within(granted) if {
-    every capability in granted {
-        allowed_capability(capability)
-    }
-}
-
-# The Go runtime says CAP_CHOWN, the Rust runtime CHOWN.
-allowed_capability(capability) if capability in container.capabilities
-allowed_capability(capability) if concat("", ["CAP_", capability]) in container.capabilities
-
-# One pull, and the agent's source, its metadata and the container's annotation agree.
-passed contains "image" if {
-    annotation(engine.type) == "container"
-    annotation(KATA_TYPE) == "pod_container"
-    pulls := [storage | some storage in input.storages; storage.driver == "image_guest_pull"]
-    count(pulls) == 1
-    metadata := pull_metadata(pulls[0])
-    metadata[engine.image] == pulls[0].source
-    annotation(engine.image) == pulls[0].source
-    released(pulls[0].source)
-}
-
-# The digest says what is pulled; the name before it only says from where. Beside a tag, a mirror setting drops the digest.
-released(source) if {
-    [from, digest] := split(source, "@")
-    digest == container.image_digest
-    not contains(last_step(from), ":")
-}
-
-# The agent takes the first driver option named image_guest_pull and ignores the rest: one is allowed.
-pull_metadata(storage) := metadata if {
-    storage.driver == "image_guest_pull"
-    storage.fstype == "overlay"
-    storage.mount_point == rootfs
-    unset(storage, "options")
-    plain_storage(storage)
-    count(storage.driver_options) == 1
-    startswith(storage.driver_options[0], "image_guest_pull=")
-    volume := json.unmarshal(substring(storage.driver_options[0], count("image_guest_pull="), -1))
-    metadata := volume.metadata
-
-    # The agent takes for a sandbox what either engine calls one.
-    every key in [CRI_TYPE, CRIO_TYPE] {
-        object.get(metadata, key, "") == annotation(key)
-    }
-}
-
-last_step(path) := steps[count(steps) - 1] if steps := split(path, "/")
-
-# ---- environment: every listed variable once, nothing else but the named patterns
-
-passed contains "environment" if {
-    variables := input.OCI.Process.Env
-    every variable in container.env {
-        variable in variables
-    }
-    every variable in variables {
-        allowed_variable(variable)
-    }
-    count({split(variable, "=")[0] | some variable in variables}) == count(variables)
-}
-
-allowed_variable(variable) if variable in container.env
-allowed_variable(variable) if set_by_crio(variable)
-
-# The guest's engine compiles an expression anew for each variable, which takes it longer than all else here. So a plain look for
-# what the expression asks for anyway comes before it.
-set_by_crio(variable) if variable == "TERM=xterm"
-set_by_crio(variable) if {
-    startswith(variable, "GOMAXPROCS=")
-    regex.match("^GOMAXPROCS=[0-9]{1,4}$", variable)
-}
-
-# Such as the pod's address.
-allowed_variable(variable) if {
-    some key in container.open_env
-    startswith(variable, concat("", [key, "="]))
-    regex.match("^[^=]+=[A-Za-z0-9.,:_/-]{0,253}$", variable)
-    not startswith(variable, concat("", [key, "=sealed."]))
-}
-allowed_variable(variable) if {
-    some pattern in policy_data.env_patterns
-    chosen_by_host(pattern, variable)
-}
-
-# The guest opens every value that begins with "sealed.": none that the host chooses may.
-chosen_by_host("hostname", variable) if {
-    startswith(variable, "HOSTNAME=")
-    not startswith(variable, "HOSTNAME=sealed.")
-    regex.match("^HOSTNAME=[A-Za-z0-9_.-]{0,253}$", variable)
-}
-chosen_by_host("service_links", variable) if service_link(variable)
-chosen_by_host("kubernetes_links", variable) if {
-    startswith(variable, "KUBERNETES_")
-    service_link(variable)
-}
-
-service_link(variable) if {
-    some part, expression in service_links
-    contains(variable, part)
-    regex.match(expression, variable)
-}
-
-service_links := {
-    "_SERVICE_HOST=": "^[A-Z][A-Z0-9_]*_SERVICE_HOST=[0-9a-f.:]{2,45}$",
-    "_SERVICE_PORT": "^[A-Z][A-Z0-9_]*_SERVICE_PORT(_[A-Z0-9_]+)?=[0-9]{1,5}$",
-    "://": "^[A-Z][A-Z0-9_]*_PORT(_[0-9]{1,5}_(TCP|UDP|SCTP))?=(tcp|udp|sctp)://[0-9a-f.:\\[\\]]{2,53}$",
-    "P_PROTO=": "^[A-Z][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PROTO=(tcp|udp|sctp)$",
-    "P_PORT=": "^[A-Z][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PORT=[0-9]{1,5}$",
-    "P_ADDR=": "^[A-Z][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_ADDR=[0-9a-f.:]{2,45}$",
-}
-
-# ---- storages besides the image: scratch space that the guest makes itself
-
-passed contains "storages" if {
-    every storage in input.storages {
-        allowed_storage(storage)
-    }
-    one_disk_each("volume")
-    one_disk_each("source")
-    one_disk_each("mount_point")
-}
-
-allowed_storage(storage) if storage.driver == "image_guest_pull"
-allowed_storage(storage) if in_memory(storage)
-allowed_storage(storage) if {
-    encrypted_disk(storage)
-    some disk in requested_disks
-    disk.mount_point == storage.mount_point
-}
-
-
-# Beside sealed secrets no volume may lie here: the guest opens every file of this folder that begins with "sealed.", whoever
-# wrote it, and the host could have a visitor's upload opened.
-in_memory(storage) if {
-    policy_data.shared_scratch == true
-    storage.driver == "local"
-    storage.source == "local"
-    storage.fstype == "local"
-    regex.match("^/run/kata-containers/shared/containers/(passthrough/)?[a-z0-9]+/rootfs/local/[a-z0-9-]+$", storage.mount_point)
-    unset(storage, "driver_options")
-    options_within(storage, "^(mode=0777|fsgid=[0-9]{1,10})$")
-    plain_storage(storage)
-}
-in_memory(storage) if {
-    storage.driver == "ephemeral"
-    storage.source == "tmpfs"
-    storage.fstype == "tmpfs"
-    regex.match("^/run/kata-containers/sandbox/ephemeral/[a-z0-9-]+$", storage.mount_point)
-    unset(storage, "driver_options")
-    options_within(storage, "^fsgid=[0-9]{1,10}$")
-    plain_storage(storage)
-}
-
-# The agent acts on some options before it looks at the driver (X-kata.multi-layer=true mounts the source as a layer), so
-# only those pass that the runtime writes for this driver.
-options_within(storage, expression) if {
-    every option in object.get(storage, "options", []) {
-        regex.match(expression, option)
-    }
-}
-
-# The fields that the runtime leaves empty for what the guest makes itself.
-plain_storage(storage) if {
-    unset(storage, "fs_group")
-    object.get(storage, "shared", false) == false
-}
-
-# A disk of the host that the agent formats anew, encrypted under a random key (LUKS2 with integrity), before anybody reads it.
-# Agents before Kata 3.28 would mount it as the host filled it; they do not know the field "shared".
-encrypted_disk(storage) if {
-    storage.shared == true
-    "encryption_key=ephemeral" in storage.driver_options
-    every option in storage.driver_options {
-        option in {"encryption_key=ephemeral", "create_filesystem"}
-    }
-    storage.fstype == "ext4"
-    unset(storage, "options")
-    group := object.get(storage, "fs_group", null)
-    owned_by_listed_group(group)
-    regex.match("^/run/kata-containers/sandbox/storage/[A-Za-z0-9_=-]+$", storage.mount_point)
-
-    # Never a path: the agent would format a disk of the guest.
-    regex.match(disk_addresses[storage.driver], storage.source)
-}
-
-owned_by_listed_group(group) if group == null
-owned_by_listed_group(group) if allowed_group(group.group_id)
-
-# One spelling for each disk.
-disk_addresses := {
-    "scsi": "^(0|[1-9][0-9]{0,2}):(0|[1-9][0-9]{0,2})$",
-    "blk": "^[0-9a-f]{2}(/[0-9a-f]{2}){0,3}$",
-}
-
-# A disk is named by its address, not by its volume, and the host could swap two. So the agent remembers which volume has which.
-disks := requested_disks | {disk | some key, disk in remembered; startswith(key, "disk.")}
-
-requested_disks := {disk |
-    some storage in input.storages
-    encrypted_disk(storage)
-    some mount in input.OCI.Mounts
-    mount.source == storage.mount_point
-    some listed in container.mounts
-    listed.destination == mount.destination
-    disk := {"volume": listed.volume, "source": storage.source, "mount_point": storage.mount_point}
-}
-
-# Not inside an "every": there, regorus 0.9 finds nothing in a comprehension.
-one_disk_each(field) if count({disk[field] | some disk in disks}) == count(disks)
-
-changes := array.concat(
-    [remember(concat(".", ["disk", disk.volume]), disk) | some disk in requested_disks],
-    [remember(concat(".", ["copies", owner]), true) | some owner in copy_owners],
-)
-
-# ---- mounts: the kernel's, the pod's own files, and what the container lists
-
-allowed_mount(mount) if {
-    mount.type_ in kernel_mounts[mount.destination]
-    mount.source in {"proc", "tmpfs", "devpts", "mqueue", "sysfs", "cgroup", "cgroup2"}
-    plain_mount(mount)
-}
-allowed_mount(mount) if {
-    mount.destination == "/dev/shm"
-    mount.source == "/run/kata-containers/sandbox/shm"
-    bound(mount)
-}
-allowed_mount(mount) if {
-    mount.destination == "/dev/shm"
-    mount.source == "shm"
-    mount.type_ == "tmpfs"
-    plain_mount(mount)
-}
-allowed_mount(mount) if {
-    mount.destination in {"/etc/hosts", "/etc/hostname", "/etc/resolv.conf", "/dev/termination-log", "/run/.containerenv"}
-    copied(mount)
-}
-allowed_mount(mount) if {
-    some listed in container.mounts
-    listed.destination == mount.destination
-    read_only_as_listed(listed, mount)
-    listed_source(listed, mount)
-}
-
-kernel_mounts := {
-    "/proc": {"proc"},
-    "/dev": {"tmpfs"},
-    "/dev/pts": {"devpts"},
-    "/dev/mqueue": {"mqueue"},
-    "/sys": {"sysfs"},
-    "/sys/fs/cgroup": {"cgroup", "cgroup2"},
-}
-
-# With "bind" among its options, /proc of the container would be the guest's. Since 2.2.3 containerd adds two options of the
-# node's cgroups.
-plain_mount(mount) if {
-    every option in mount.options {
-        regex.match("^(ro|rw|nosuid|noexec|nodev|relatime|strictatime|newinstance|(mode|ptmxmode|gid|size)=[0-9]{1,12}k?)$", option)
-    }
-}
-plain_mount(mount) if {
-    mount.destination == "/sys/fs/cgroup"
-    every option in mount.options {
-        regex.match("^(ro|rw|nosuid|noexec|nodev|relatime|nsdelegate|memory_recursiveprot)$", option)
-    }
-}
-
-# "shared" among the options would let mounts of the container appear in the guest.
-bound(mount) if {
-    mount.type_ in {"bind", "local"}
-    every option in mount.options {
-        option in {"bind", "rbind", "private", "rprivate", "ro", "rw", "nosuid", "noexec", "nodev"}
-    }
-}
-
-# The runtime copies a file or folder of the host to CONTAINER-RANDOM-NAME, where NAME is the last step of its destination.
-copied(mount) if {
-    bound(mount)
-    mount.type_ == "bind"
-    parts := copy_parts(mount.source)
-    concat("-", array.slice(parts, 2, count(parts))) == last_step(mount.destination)
-}
-
-copy_parts(path) := split(substring(path, count(SHARED), -1), "-") if {
-    startswith(path, SHARED)
-    regex.match("^[a-z0-9]+-[0-9a-f]{16}-[A-Za-z0-9._-]+$", substring(path, count(SHARED), -1))
-}
-
-# No container gets the copies that another one has.
-copy_owners := {copy_parts(mount.source)[0] | some mount in input.OCI.Mounts}
-
-SHARED := "/run/kata-containers/shared/containers/"
-
-read_only_as_listed(listed, mount) if {
-    listed.read_only == true
-    "ro" in mount.options
-    not "rw" in mount.options
-}
-read_only_as_listed(listed, mount) if {
-    listed.read_only == false
-    not "ro" in mount.options
-}
-
-# The runtime names a storage in memory after its volume: two volumes never become one, and none takes the place of another.
-listed_source(listed, mount) if {
-    listed.kind == "scratch"
-    bound(mount)
-    some storage in input.storages
-    in_memory(storage)
-    storage.mount_point == mount.source
-    last_step(mount.source) == listed.volume
-}
-listed_source(listed, mount) if {
-    listed.kind == "scratch"
-    bound(mount)
-    some disk in requested_disks
-    disk.mount_point == mount.source
-}
-listed_source(listed, mount) if {
-    listed.kind == "files"
-    listed.read_only == true
-    copied(mount)
-}
-listed_source(listed, mount) if {
-    listed.kind == "image_volume"
-    copied(mount)
-}
-
-# ---- starting and removing
-
-# Two containers of one name would write the same volumes, each believing itself alone. And an init container that empties a volume
-# must not do it again beside the container that has filled it.
-StartContainerRequest := {"allowed": true, "ops": array.concat([remember(running, input.container_id)], begun)} if {
-    running := concat(".", ["running", remembered[input.container_id]])
-    not remembered[running]
-    not too_late
-    begun := [remember("main.begun", true) | starting.stage == "main"]
-}
-
-StartContainerRequest := false if {
-    remembered[concat(".", ["running", remembered[input.container_id]])]
-    print("a container of that name runs already")
-}
-
-StartContainerRequest := false if {
-    too_late
-    print("an init container does not run again after the main ones have begun")
-}
-
-starting := listed if {
-    some listed in policy_data.containers
-    listed.name == remembered[input.container_id]
-}
-
-too_late if {
-    starting.stage == "init"
-    remembered["main.begun"]
-}
-
-RemoveContainerRequest := {"allowed": true, "ops": [{"op": "remove", "path": concat("/", ["/pstate", key])} |
-    some key, id in remembered
-    startswith(key, "running.")
-    id == input.container_id
-]}
-
-# ---- copying files into the guest: the pod's own files, the sources of listed "files" mounts, and empty folders
-
-CopyFileRequest if {
-    regular_file
-    count(copied_steps) == 1
-    copied_name in {"hosts", "hostname", "resolv.conf", "termination-log", ".containerenv"}
-}
-CopyFileRequest if {
-    copied_name in copied_names("files")
-    not copied_name in copied_names("image_volume")
-    copied_kind
-}
-
-# The image says VOLUME and the pod mounts nothing there: the host may make the folder, and put nothing into it.
-CopyFileRequest if {
-    folder
-    count(copied_steps) == 1
-    copied_name in copied_names("image_volume")
-}
-
-copied_names(kind_) := {last_step(mount.destination) |
-    some listed in policy_data.containers
-    some mount in listed.mounts
-    mount.kind == kind_
-}
-
-# Kubernetes names its projected directories "..data" and "..2006_01_02", so only a bare ".." is a step up.
-copied_steps := steps if {
-    unset(input, "symlink_src")
-    startswith(input.path, SHARED)
-    steps := split(substring(input.path, count(SHARED), -1), "/")
-    every step in steps {
-        regex.match("^[A-Za-z0-9._-]+$", step)
-        not step in {".", ".."}
-    }
-}
-
-copied_name := concat("-", array.slice(parts, 2, count(parts))) if {
-    regex.match("^[a-z0-9]+-[0-9a-f]{16}-", copied_steps[0])
-    parts := split(copied_steps[0], "-")
-}
-
-# Kinds by the file type bits of st_mode: regular 0100000, directory 0040000, symbolic link 0120000. A regular file has no
-# bit above 0777: such a program would run as its owner.
-regular_file if {
-    input.file_mode >= 32768
-    input.file_mode < 33280
-}
-
-folder if {
-    input.file_mode >= 16384
-    input.file_mode < 20480
-}
-
-copied_kind if regular_file
-copied_kind if folder
-copied_kind if {
-    input.file_mode >= 40960
-    input.file_mode < 45056
-    link_stays_inside
-}
-
-# As Kubernetes writes them ("..data/name", "..2006_01"): relative, and no step up.
-link_stays_inside if {
-    regex.match("^[.]{2}[^/]", input.symlink_target)
-    not ".." in split(input.symlink_target, "/")
-}
-
-# Agents before Kata 3.29 show the target as bytes.
-link_stays_inside if {
-    input.data[0] == 46
-    input.data[1] == 46
-    input.data[2] != 47
-    not steps_up(input.data)
-}
-
-steps_up(target) if {
-    some i, byte in target
-    byte == 47
-    target[i + 1] == 46
-    target[i + 2] == 46
-}
-
-# ---- network: everything but the loopback device, which carries the attestation agent
-
-# The agent finds the device by its hardware address, and the loopback device's is all zero.
-UpdateInterfaceRequest if {
-    regex.match("^([0-9A-Fa-f]{2}:){5}[0-9A-Fa-f]{2}$", input.interface.hwAddr)
-    regex.match("[1-9A-Fa-f]", input.interface.hwAddr)
-    input.interface.name != "lo"
-    object.get(input.interface, "device", "") != "lo"
-    every address in object.get(input.interface, "IPAddresses", []) {
-        not loopback(address.address)
-    }
-}
-
-UpdateRoutesRequest if {
-    every route in input.routes.Routes {
-        route.device != "lo"
-        not loopback(object.get(route, "dest", ""))
-        not loopback(object.get(route, "source", ""))
-    }
-}
-
-AddARPNeighborsRequest if {
-    every neighbor in input.neighbors.ARPNeighbors {
-        neighbor.device != "lo"
-        not loopback(neighbor.toIPAddress.address)
-    }
-}
-
-loopback(address) if startswith(address, "127.")
-loopback(address) if regex.match("^[0:]*:0*1(/|$)", address)
-loopback(address) if regex.match("^[0:]*:0[.]0[.]0[.]1(/|$)", address)`
+default AddARPNeighborsRequest:=false
+default AddSwapPathRequest:=false
+default AddSwapRequest:=false
+default AllowRequestsFailingPolicy:=false
+default CloseStdinRequest:=false
+default CopyFileRequest:=false
+default CreateContainerRequest:=false
+default CreateSandboxRequest:=false
+default DestroySandboxRequest:=true
+default ExecProcessRequest:=false
+default GetDiagnosticDataRequest:=false
+default GetIPTablesRequest:=false
+default GetMetricsRequest:=false
+default GetOOMEventRequest:=true
+default GetVolumeStatsRequest:=false
+default GuestDetailsRequest:=true
+default ListInterfacesRequest:=false
+default ListRoutesRequest:=false
+default MemAgentCompactConfig:=false
+default MemAgentMemcgConfig:=false
+default MemHotplugByProbeRequest:=false
+default OnlineCPUMemRequest:=true
+default PauseContainerRequest:=false
+default PullImageRequest:=false
+default ReadStreamRequest:=false
+default RemoveContainerRequest:=false
+default RemoveStaleVirtiofsShareMountsRequest:=true
+default ReseedRandomDevRequest:=false
+default ResizeVolumeRequest:=false
+default ResumeContainerRequest:=false
+default SetGuestDateTimeRequest:=false
+default SetIPTablesRequest:=false
+default SetPolicyRequest:=false
+default SignalProcessRequest:=false
+default StartContainerRequest:=false
+default StartTracingRequest:=false
+default StatsContainerRequest:=true
+default StopTracingRequest:=false
+default TtyWinResizeRequest:=false
+default UpdateContainerRequest:=false
+default UpdateEphemeralMountsRequest:=false
+default UpdateInterfaceRequest:=false
+default UpdateRoutesRequest:=false
+default VolumeStatsRequest:=false
+default WaitProcessRequest:=true
+default WriteStreamRequest:=false
+ReadStreamRequest if policy_data.request_defaults.ReadStreamRequest==true
+SignalProcessRequest if input.signal in{2,3,9,15,28}
+z(h)if h==null
+z(h)if h==[]
+z(h)if h=={}
+z(h)if h==""
+i(yd,c)if z(object.get(yd,c,null))
+p(c):=object.get(input.OCI.Annotations,c,"")
+V:="io.katacontainers.pkg.oci.container_type"
+xx:="io.kubernetes.cri.container-type"
+W:="io.kubernetes.cri-o.ContainerType"
+t:={"type":xx,"name":"io.kubernetes.cri.container-name","image":"io.kubernetes.cri.image-name"}if not M
+t:={"type":W,"name":"io.kubernetes.container.name","image":"io.kubernetes.cri-o.ImageName"}if M
+M if p(W)!=""
+j:=input.OCI.Process if input.OCI
+j:=input.process if not input.OCI
+k:={c:h|some c,h in data.pstate}
+r(c,h):={"op":"add","path":concat("/",["/pstate",c]),"value":h}
+CreateSandboxRequest:={"allowed":true,"ops":[r("sandbox",true)]}if{k=={}
+i(input,"guest_hook_path")
+i(input,"kernel_modules")
+object.get(input,"sandbox_pidns",false)==false
+every a in object.get(input,"storages",[]){ye(a)}}
+ye(a)if{a.driver=="ephemeral"
+a.source=="shm"
+a.fstype=="tmpfs"
+a.mount_point=="/run/kata-containers/sandbox/shm"
+i(a,"driver_options")
+X(a,"^(noexec|nosuid|nodev|mode=1777|size=[0-9]{1,20})$")
+N(a)}
+CreateContainerRequest:={"allowed":true,"ops":array.concat([r(input.container_id,A)],yf)}if{count(Y)==0}
+CreateContainerRequest:=false if{count(Y)>0
+print(reason)}
+Y:={yg|some yg in yh[B]}-f
+default B:="container"
+B:="sandbox"if p(t.type)=="sandbox"
+yh:={"sandbox":array.concat(xy,["pause image","pause process"]),"container":array.concat(xy,["name","image","storages","command","working directory","user","groups","capabilities","privileges","read-only root","environment","boot values","required mounts","volumes",]),}
+xy:=["id","streams","devices","namespaces","sysctls","hidden paths","annotations","mounts","rlimits","cgroup"]
+reason:=concat("",["container ",A," is not as released: ",concat(", ",sort(Y|u))])
+u contains concat(" ",["variable",split(d,"=")[0]])if{g
+some d in j.Env
+not C(d)}
+u contains concat(" ",["missing variable",split(d,"=")[0]])if{some d in Z
+not d in j.Env}
+u contains concat(" ",["missing mount",xa])if{g
+some xa in xz}
+u contains concat(" ",["mount",b.destination])if{some b in input.OCI.Mounts
+not v(b)}
+u contains concat(" ",["annotation",c])if{some c,_ in input.OCI.Annotations
+not D(c)}
+u contains concat(" ",["image",a.source])if{g
+some a in input.storages
+a.driver=="image_guest_pull"
+not xA(a.source)}
+A:="POD"if B=="sandbox"
+A:=p(t.name)if B=="container"
+A:=k[input.container_id]if not input.OCI
+g:=e if{B=="container"
+some e in policy_data.containers
+e.name==A}
+f contains"name"if g
+f contains"id"if{regex.match("^[A-Za-z0-9]+$",input.container_id)
+not input.container_id in{"image","sandbox","shared"}
+not k[input.container_id]
+input.OCI.Root.Path==xB}
+xB:=concat("",["/run/kata-containers/",input.container_id,"/rootfs"])
+f contains"streams"if{every yi in ["stdin_port","stdout_port","stderr_port"]{object.get(input,yi,0)in{0,null}}
+object.get(j,"Terminal",false)==false}
+f contains"devices"if{every c in ["shared_mounts","string_user","devices"]{i(input,c)}
+every c in ["Solaris","Windows"]{i(input.OCI,c)}
+xC(object.get(input.OCI,"Hooks",null))
+every c in ["Devices","UIDMappings","GIDMappings","MountLabel","RootfsPropagation","IntelRdt","Seccomp"]{i(input.OCI.Linux,c)}
+every c in ["Devices","BlockIO","Network"]{i(object.get(input.OCI.Linux,"Resources",{}),c)}}
+f contains"rlimits"if{every xD in object.get(j,"Rlimits",[]){xD.Soft>={"RLIMIT_NOFILE":1024,"RLIMIT_NPROC":1024,"RLIMIT_MEMLOCK":65536}[xD.Type]}}
+f contains"cgroup"if i(input.OCI.Linux,"CgroupsPath")
+f contains"cgroup"if{m:=input.OCI.Linux.CgroupsPath
+endswith(m,input.container_id)
+regex.match("^((/k8s[.]io)?(/[A-Za-z0-9_-]+)*/(crio-)?|[A-Za-z0-9_-]+[.]slice:[a-z-]+:)$",trim_suffix(m,input.container_id))}
+xC(xb)if xb==null
+xC(xb)if{every _,yj in xb{z(yj)}}
+f contains"namespaces"if{object.get(input,"sandbox_pidns",false)==false
+xc:=input.OCI.Linux.Namespaces
+every n in xc{xE(n)}
+xd:={n.Type|some n in xc}
+count(xd)==count(xc)
+{"ipc","uts"}-xd==set()
+count(xd&{"mount","mnt"})==1}
+xE(n)if{n.Type in{"ipc","uts","mount","mnt","pid","cgroup"}
+n.Path==""}
+xE(n)if{n.Type=="network"
+n.Path=="/run/netns/podns"}
+f contains"sysctls"if{every c,h in object.get(input.OCI.Linux,"Sysctl",{}){xF(c,h)}}
+xF(c,h)if yk[c]==h
+xF(c,h)if{policy_data.sysctls[c]==h
+regex.match("^(kernel[.](shm|msg|sem)|fs[.]mqueue[.]|net[.])[a-z0-9_./-]*$",c)}
+yk:={"net.ipv4.ip_unprivileged_port_start":"0","net.ipv4.ping_group_range":"0 2147483647",}
+f contains"hidden paths"if{every c in ["MaskedPaths","ReadonlyPaths"]{xG(object.get(input.OCI.Linux,c,[]))}}
+xG(xe)if xe==null
+xG(xe)if{every m in xe{regex.match("^/(proc|sys)/[A-Za-z0-9_/-]+$",m)}}
+f contains"annotations"if{every c,_ in input.OCI.Annotations{D(c)}}
+D(c)if{startswith(c,"io.kubernetes.cri.")
+not M}
+D(c)if c in{V,"io.katacontainers.pkg.oci.bundle_path","io.kubernetes.container.terminationMessagePath","io.kubernetes.container.terminationMessagePolicy","nerdctl/network-namespace",}
+D(c)if startswith(c,"io.katacontainers.config.")
+D(c)if{M
+not regex.match("^(cdi[.]k8s[.]io/|io[.]katacontainers[.]pkg[.]|io[.]kubernetes[.]cri[.])",c)}
+f contains"mounts"if{every b in input.OCI.Mounts{v(b)}
+count({b.destination|some b in input.OCI.Mounts})==count(input.OCI.Mounts)
+count(xf)<2
+every xg in xf{not k[concat(".",["copies",xg])]}}
+f contains"pause image"if{p(V)=="pod_sandbox"
+count(input.storages)==1
+xH(input.storages[0])}
+f contains"pause process"if{j.Args==["/pause"]
+every d in object.get(j,"Env",[]){xh(d)}}
+xh(d)if d=="PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+xh(d)if xi(d)
+xh(d)if O("hostname",d)
+f contains"command"if j.Args==xI(g.args)
+f contains"working directory"if j.Cwd==g.cwd
+f contains"privileges"if j.NoNewPrivileges==g.no_new_privileges
+f contains"read-only root"if input.OCI.Root.Readonly==g.readonly_root
+f contains"user"if{xj:=j.User
+xj.UID==g.user.uid
+xj.GID==g.user.gid
+i(xj,"Username")
+i(j,"SelinuxLabel")}
+f contains"groups"if{every xk in object.get(j.User,"AdditionalGids",[]){xl(xk)}}
+xl(_)if g.user.uid==0
+xl(xk)if xk in g.user.additional_gids
+f contains"capabilities"if{every yl in ["Ambient","Bounding","Effective","Inheritable","Permitted"]{xJ(object.get(j.Capabilities,yl,[]))}}
+xJ(xm)if xm==null
+xJ(xm)if{every E in xm{xK(E)}}
+xK(E)if E in g.capabilities
+xK(E)if concat("",["CAP_",E])in g.capabilities
+f contains"image"if{p(t.type)=="container"
+p(V)=="pod_container"
+F:=[a|some a in input.storages;a.driver=="image_guest_pull"]
+count(F)==1
+P:=xH(F[0])
+P[t.image]==F[0].source
+p(t.image)==F[0].source
+xA(F[0].source)}
+xA(ym)if{[yn,yo]:=split(ym,"@")
+yo==g.image_digest
+not contains(Q(yn),":")}
+xH(a):=P if{a.driver=="image_guest_pull"
+a.fstype=="overlay"
+a.mount_point==xB
+i(a,"options")
+N(a)
+count(a.driver_options)==1
+startswith(a.driver_options[0],"image_guest_pull=")
+q:=json.unmarshal(substring(a.driver_options[0],count("image_guest_pull="),-1))
+P:=q.metadata
+every c in [xx,W]{object.get(P,c,"")==p(c)}}
+Q(m):=G[count(G)-1]if G:=split(m,"/")
+f contains"environment"if{R:=j.Env
+every d in Z{d in R}
+every d in R{C(d)}
+count({split(d,"=")[0]|some d in R})==count(R)}
+Z:=xI(g.env)
+C(d)if d in Z
+C(d)if xi(d)
+xi(d)if d=="TERM=xterm"
+xi(d)if{startswith(d,"GOMAXPROCS=")
+regex.match("^GOMAXPROCS=[0-9]{1,4}$",d)}
+C(d)if{some c in g.open_env
+startswith(d,concat("",[c,"="]))
+regex.match("^[^=]+=[A-Za-z0-9.,:_/-]{0,253}$",d)
+not startswith(d,concat("",[c,"=sealed."]))}
+C(d)if{some yp in policy_data.env_patterns
+O(yp,d)}
+O("hostname",d)if{startswith(d,"HOSTNAME=")
+not startswith(d,"HOSTNAME=sealed.")
+regex.match("^HOSTNAME=[A-Za-z0-9_.-]{0,253}$",d)}
+O("service_links",d)if xL(d)
+O("kubernetes_links",d)if{startswith(d,"KUBERNETES_")
+xL(d)}
+xL(d)if{some yq,xn in yr
+contains(d,yq)
+regex.match(xn,d)}
+yr:={"_SERVICE_HOST=":"^[A-Z][A-Z0-9_]*_SERVICE_HOST=[0-9a-f.:]{2,45}$","_SERVICE_PORT":"^[A-Z][A-Z0-9_]*_SERVICE_PORT(_[A-Z0-9_]+)?=[0-9]{1,5}$","://":"^[A-Z][A-Z0-9_]*_PORT(_[0-9]{1,5}_(TCP|UDP|SCTP))?=(tcp|udp|sctp)://[0-9a-f.:\\[\\]]{2,53}$","P_PROTO=":"^[A-Z][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PROTO=(tcp|udp|sctp)$","P_PORT=":"^[A-Z][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PORT=[0-9]{1,5}$","P_ADDR=":"^[A-Z][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_ADDR=[0-9a-f.:]{2,45}$",}
+ys:={"ip":"^([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9a-f]{0,4}:){2,7}[0-9a-f]{0,4})$","label":"^[a-z0-9][a-z0-9-]{0,62}$","domain":"^[a-z0-9][a-z0-9-]{0,62}([.][a-z0-9][a-z0-9-]{0,62}){0,7}$","number":"^[0-9]{1,20}$",}
+xM:=object.get(g,"boot_values",{})
+xN:={concat("",["$(",c,")"]):h|some c,yt in xM
+h:=yu(concat("",[c,"="]))
+regex.match(ys[yt],h)}
+yu(xO):=yv[0]if{yv:=[trim_prefix(d,xO)|some d in j.Env;startswith(d,xO)]}
+f contains"boot values"if count(xN)==count(xM)
+xI(yw):=[strings.replace_n(xN,yx)|some yx in yw]
+ExecProcessRequest if xP
+ExecProcessRequest:=false if{not xP
+print("the release lets nobody run this command in its containers")}
+xP if{j.Args in g.exec
+i(input,"string_user")
+i(j,"Capabilities")
+{"streams","working directory","user","groups","environment","boot values","rlimits"}-f==set()}
+f contains"storages"if{every a in input.storages{xo(a)}
+xp("volume")
+xp("source")
+xp("mount_point")}
+xo(a)if a.driver=="image_guest_pull"
+xo(a)if xq(a)
+xo(a)if{xQ(a)
+some l in S
+l.mount_point==a.mount_point}
+xq(a)if{policy_data.shared_scratch==true
+a.driver=="local"
+a.source=="local"
+a.fstype=="local"
+regex.match("^/run/kata-containers/shared/containers/(passthrough/)?[a-z0-9]+/rootfs/local/[a-z0-9-]+$",a.mount_point)
+i(a,"driver_options")
+X(a,"^(mode=0777|fsgid=[0-9]{1,10})$")
+N(a)}
+xq(a)if{a.driver=="ephemeral"
+a.source=="tmpfs"
+a.fstype=="tmpfs"
+regex.match("^/run/kata-containers/sandbox/ephemeral/[a-z0-9-]+$",a.mount_point)
+i(a,"driver_options")
+X(a,"^fsgid=[0-9]{1,10}$")
+N(a)}
+X(a,xn)if{every o in object.get(a,"options",[]){regex.match(xn,o)}}
+N(a)if{i(a,"fs_group")
+object.get(a,"shared",false)==false}
+xQ(a)if{a.shared==true
+"encryption_key=ephemeral"in a.driver_options
+every o in a.driver_options{o in{"encryption_key=ephemeral","create_filesystem"}}
+a.fstype=="ext4"
+i(a,"options")
+H:=object.get(a,"fs_group",null)
+xR(H)
+regex.match("^/run/kata-containers/sandbox/storage/[A-Za-z0-9_=-]+$",a.mount_point)
+regex.match(yy[a.driver],a.source)}
+xR(H)if H==null
+xR(H)if xl(H.group_id)
+yy:={"scsi":"^(0|[1-9][0-9]{0,2}):(0|[1-9][0-9]{0,2})$","blk":"^[0-9a-f]{2}(/[0-9a-f]{2}){0,3}$",}
+xS:=S|{l|some c,l in k;startswith(c,"disk.")}
+S:={l|some a in input.storages
+xQ(a)
+some b in input.OCI.Mounts
+b.source==a.mount_point
+some e in g.mounts
+e.destination==b.destination
+l:={"volume":e.volume,"source":a.source,"mount_point":a.mount_point}}
+xp(yz)if count({l[yz]|some l in xS})==count(xS)
+xT:={[e.volume,b.source]|some e in g.mounts
+some b in input.OCI.Mounts
+e.destination==b.destination}
+xU:=xT|{q|some c,q in k;startswith(c,"volume.")}
+f contains"volumes"if count({q[0]|some q in xU})==count(xU)
+yf:=array.concat(array.concat([r(concat(".",["disk",l.volume]),l)|some l in S],[r(concat(".",["volume",q[0]]),q)|some q in xT],),[r(concat(".",["copies",xg]),true)|some xg in xf],)
+v(b)if{b.type_ in yA[b.destination]
+b.source in{"proc","tmpfs","devpts","mqueue","sysfs","cgroup","cgroup2"}
+xr(b)}
+v(b)if{b.destination=="/dev/shm"
+b.source=="/run/kata-containers/sandbox/shm"
+T(b)}
+v(b)if{b.destination=="/dev/shm"
+b.source=="shm"
+b.type_=="tmpfs"
+xr(b)}
+v(b)if{b.destination in{"/etc/hosts","/etc/hostname","/etc/resolv.conf","/dev/termination-log","/run/.containerenv"}
+xs(b)}
+v(b)if{some e in g.mounts
+e.destination==b.destination
+xV(e,b)
+U(e,b)}
+f contains"required mounts"if count(xz)==0
+xz:=yB-yC
+yB:={"/proc","/dev","/dev/pts","/dev/shm","/sys"}|{e.destination|some e in g.mounts
+e.kind!="image_volume"
+e.destination!="/var/run/secrets/kubernetes.io/serviceaccount"}
+yC:={b.destination|some w,b in input.OCI.Mounts;not yD(w,b.destination)}
+yD(w,xa)if{some yE,b in input.OCI.Mounts
+yE>w
+startswith(xa,concat("",[b.destination,"/"]))}
+yA:={"/proc":{"proc"},"/dev":{"tmpfs"},"/dev/pts":{"devpts"},"/dev/mqueue":{"mqueue"},"/sys":{"sysfs"},"/sys/fs/cgroup":{"cgroup","cgroup2"},}
+xr(b)if{every o in b.options{regex.match("^(ro|rw|nosuid|noexec|nodev|relatime|strictatime|newinstance|(mode|ptmxmode|gid|size)=[0-9]{1,12}k?)$",o)}}
+xr(b)if{b.destination=="/sys/fs/cgroup"
+every o in b.options{regex.match("^(ro|rw|nosuid|noexec|nodev|relatime|nsdelegate|memory_recursiveprot)$",o)}}
+T(b)if{b.type_ in{"bind","local"}
+every o in b.options{o in{"bind","rbind","private","rprivate","ro","rw","nosuid","noexec","nodev"}}}
+xs(b)if{T(b)
+b.type_=="bind"
+I:=xW(b.source)
+concat("-",array.slice(I,2,count(I)))==Q(b.destination)}
+xW(m):=split(substring(m,count(J),-1),"-")if{startswith(m,J)
+regex.match("^[a-z0-9]+-[0-9a-f]{16}-[A-Za-z0-9._-]+$",substring(m,count(J),-1))}
+xf:={xW(b.source)[0]|some b in input.OCI.Mounts}
+J:="/run/kata-containers/shared/containers/"
+xV(e,b)if{e.read_only==true
+"ro"in b.options
+not"rw"in b.options}
+xV(e,b)if{e.read_only==false
+not"ro"in b.options}
+U(e,b)if{e.kind=="scratch"
+T(b)
+some a in input.storages
+xq(a)
+a.mount_point==b.source
+Q(b.source)==e.volume}
+U(e,b)if{e.kind=="scratch"
+T(b)
+some l in S
+l.mount_point==b.source}
+U(e,b)if{e.kind in{"files","file"}
+e.read_only==true
+xs(b)}
+U(e,b)if{e.kind=="image_volume"
+xs(b)}
+StartContainerRequest:={"allowed":true,"ops":array.concat([r(xX,input.container_id)],yF)}if{xX:=concat(".",["running",k[input.container_id]])
+not k[xX]
+not xY
+yF:=[r("main.begun",true)|g.stage=="main"]}
+StartContainerRequest:=false if{k[concat(".",["running",k[input.container_id]])]
+print("a container of that name runs already")}
+StartContainerRequest:=false if{xY
+print("an init container does not run again after the main ones have begun")}
+xY if{g.stage=="init"
+k["main.begun"]}
+RemoveContainerRequest:={"allowed":true,"ops":[{"op":"remove","path":concat("/",["/pstate",c])}|some c,yG in k
+startswith(c,"running.")
+yG==input.container_id]}
+CopyFileRequest if{xt
+count(K)==1
+x in{"hosts","hostname","resolv.conf","termination-log",".containerenv"}}
+CopyFileRequest if{x in L("files")
+not x in L("image_volume")
+xu}
+CopyFileRequest if{xt
+count(K)==1
+x in L("file")
+not x in L("image_volume")}
+CopyFileRequest if{xZ
+count(K)==1
+x in L("image_volume")}
+L(yH):={Q(b.destination)|some e in policy_data.containers
+some b in e.mounts
+b.kind==yH}
+K:=G if{i(input,"symlink_src")
+startswith(input.path,J)
+G:=split(substring(input.path,count(J),-1),"/")
+every ya in G{regex.match("^[A-Za-z0-9._-]+$",ya)
+not ya in{".",".."}}}
+x:=concat("-",array.slice(I,2,count(I)))if{regex.match("^[a-z0-9]+-[0-9a-f]{16}-",K[0])
+I:=split(K[0],"-")}
+xt if{input.file_mode>=32768
+input.file_mode<33280}
+xZ if{input.file_mode>=16384
+input.file_mode<20480}
+xu if xt
+xu if xZ
+xu if{input.file_mode>=40960
+input.file_mode<45056
+yb}
+yb if{regex.match("^[.]{2}[^/]",input.symlink_target)
+not".."in split(input.symlink_target,"/")}
+yb if{input.data[0]==46
+input.data[1]==46
+input.data[2]!=47
+not yI(input.data)}
+yI(xv)if{some w,yJ in xv
+yJ==47
+xv[w+1]==46
+xv[w+2]==46}
+UpdateInterfaceRequest if{regex.match("^([0-9A-Fa-f]{2}:){5}[0-9A-Fa-f]{2}$",input.interface.hwAddr)
+regex.match("[1-9A-Fa-f]",input.interface.hwAddr)
+input.interface.name!="lo"
+object.get(input.interface,"device","")!="lo"
+every s in object.get(input.interface,"IPAddresses",[]){not y(s.address)}}
+UpdateRoutesRequest if{every xw in input.routes.Routes{xw.device!="lo"
+not y(object.get(xw,"dest",""))
+not y(object.get(xw,"source",""))}}
+AddARPNeighborsRequest if{every yc in input.neighbors.ARPNeighbors{yc.device!="lo"
+not y(yc.toIPAddress.address)}}
+y(s)if startswith(s,"127.")
+y(s)if regex.match("^[0:]*:0*1(/|$)",s)
+y(s)if regex.match("^[0:]*:0[.]0[.]0[.]1(/|$)",s)`

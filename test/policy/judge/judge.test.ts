@@ -583,7 +583,7 @@ describe('policies that only look as if they pinned', () => {
     ],
     [
       'one character of the rules changed',
-      good.replace('default ExecProcessRequest := false', 'default ExecProcessRequest := true '),
+      good.replace('default ExecProcessRequest:=false', 'default ExecProcessRequest:=true '),
     ],
     ['the rules cut off', good.slice(good.indexOf('\n') + 1)],
     ['data nested too deeply', `${EIGENX_RULES}\npolicy_data := ${'['.repeat(100_000)}`],

@@ -1,4 +1,5 @@
 /** Pods that bring their helper along, because the guest's image has none. */
+import { createHash } from 'node:crypto'
 import { dirname } from 'node:path'
 import { expect, it, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
@@ -15,7 +16,7 @@ import {
   sharedFile,
 } from '../rule-sets/agent-requests.ts'
 import { loadAgent } from '../rule-sets/rules-engine.ts'
-import { container, dataOf, podYaml, prepare } from './kit.ts'
+import { container, dataOf, FILES, podYaml, prepare } from './kit.ts'
 
 const helperImage = `registry.example.com/helper@sha256:${'cd'.repeat(32)}`
 const ANNOTATION = 'io.katacontainers.config.hypervisor.cc_init_data'
@@ -127,7 +128,10 @@ test('our rules let Kata start the helper, with its socket in memory and its doc
   Annotations['io.kubernetes.cri.image-name'] = helperImage
   Object.assign(Process, {
     Args: ['node', '/usr/local/lib/eigenx-tee/helper.mjs', 'serve', '--socket-mode', '666'],
-    Env: [PATH],
+    Env: [
+      PATH,
+      `EIGENX_CONFIG_SHA256=${createHash('sha256').update(FILES['eigenx.toml']).digest('hex')}`,
+    ],
     Cwd: '/',
     User: { UID: 65532, GID: 65532, AdditionalGids: [65532], Username: '' },
     Capabilities: {},

@@ -243,10 +243,10 @@ describe('manifests that cannot be released', () => {
       'app.args[0]',
     ],
     [
-      'the address of the pod, in another variable',
+      'a label of the pod, in another variable',
       withContainer({
         env: [
-          { name: 'IP', valueFrom: { fieldRef: { fieldPath: 'status.podIP' } } },
+          { name: 'IP', valueFrom: { fieldRef: { fieldPath: "metadata.labels['ip']" } } },
           { name: 'URL', value: 'http://$(IP)' },
         ],
       }),
@@ -287,9 +287,14 @@ describe('manifests that cannot be released', () => {
     ],
     ['a terminal', withContainer({ tty: true }), 'spec.containers[0].tty'],
     [
-      'a sub-path',
+      'a sub-path beside its whole volume',
       podYaml({ volumes: [{ name: 'v', emptyDir: {} }] }, [
-        container({ volumeMounts: [{ name: 'v', mountPath: '/v', subPath: 'x' }] }),
+        container({
+          volumeMounts: [
+            { name: 'v', mountPath: '/v', subPath: 'x' },
+            { name: 'v', mountPath: '/all' },
+          ],
+        }),
       ]),
       'app.volumeMounts.v.subPath',
     ],
@@ -333,7 +338,7 @@ describe('manifests that cannot be released', () => {
     [
       'a variable beyond what a guest reads',
       withContainer({ env: [{ name: 'A', value: 'x'.repeat(65_536) }] }),
-      'spec.containers',
+      'app.env.A',
     ],
     [
       'sealed values beside a volume that the host fills',

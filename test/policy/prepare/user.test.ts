@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest'
 import { parsePod } from '../../../policy/prepare/pod.ts'
 import { type ImageUsers, resolveUser } from '../../../policy/prepare/user.ts'
 import { refusalOf } from '../../kit/errors.ts'
-import { container, type Manifest, podYaml } from './kit.ts'
+import { APP_IMAGE } from '../rule-sets/agent-requests.ts'
+import { container, type Manifest, podYaml, prepare } from './kit.ts'
 
 const FILES: ImageUsers = {
   passwd: 'root:x:0:0::/:/bin/sh\nbroken\napp:x:7:9::/:/bin/sh\nweb:x:8:8::/:/bin/sh\n',
@@ -56,6 +57,37 @@ describe('the user of a container', () => {
     expect(resolve(image, own, ofPod)).toMatchObject({ uid, gid, groups })
   })
 
+  it.each<[string, ImageUsers, Manifest, Manifest | undefined]>([
+    ['root by default', FILES, {}, undefined],
+    ['root by name', { ...FILES, user: 'root' }, {}, { runAsUser: 0, runAsGroup: 0 }],
+    ['a number', { ...FILES, user: '7' }, {}, { runAsUser: 7, runAsGroup: 9 }],
+    [
+      'a name, which kubelet could not check',
+      { ...FILES, user: 'app' },
+      { runAsNonRoot: true },
+      { runAsUser: 7, runAsGroup: 9 },
+    ],
+    ['a user of the manifest', FILES, { runAsUser: 8 }, { runAsGroup: 8 }],
+  ])('is stated for a node without the layers: %s', (_, image, own, added) => {
+    const { podYaml: written } = prepare({
+      podYaml: podYaml({}, [container({ securityContext: own })]),
+      imageConfigs: { [APP_IMAGE]: image },
+    })
+    expect(parsePod(written).pod.containers[0]?.securityContext).toEqual({ ...own, ...added })
+  })
+
+  it('is warned of groups that a node without the layers would leave out', () => {
+    const warning = (supplementalGroups: number[]) =>
+      prepare({
+        podYaml: podYaml({ securityContext: { supplementalGroups } }, [
+          container({ securityContext: {} }),
+        ]),
+        imageConfigs: { [APP_IMAGE]: { ...FILES, user: 'web' } },
+      }).findings.find(({ code }) => code === 'GROUPS_NOT_IN_MANIFEST')?.message
+    expect(warning([20])).toContain('groups 21,')
+    expect(warning([20, 21])).toBeUndefined()
+  })
+
   it.each<[string, ImageUsers, Manifest, boolean]>([
     ['in its files', FILES, { runAsUser: 7 }, true],
     ['nowhere where it has no such files', { passwd: '', group: '' }, { runAsUser: 5 }, true],
@@ -69,12 +101,6 @@ describe('the user of a container', () => {
     ['a name that nobody knows', { user: 'app' }, {}, 'runAsUser'],
     ['a name that its image does not know', { ...FILES, user: 'x' }, {}, 'runAsUser'],
     ['root where it must not be', { user: '0' }, { runAsNonRoot: true }, 'runAsNonRoot'],
-    [
-      'a name where it must not be root',
-      { ...FILES, user: 'app' },
-      { runAsNonRoot: true },
-      'runAsNonRoot',
-    ],
     ['a number whose group nobody knows', { user: '7' }, {}, 'runAsGroup'],
     ['a group alone', {}, { runAsGroup: 1 }, 'runAsGroup'],
   ])('is refused as %s', (_, image, own, field) => {

@@ -97,7 +97,7 @@ function createContainer(parts: RequestParts): Fields {
       Process: parts.process,
       Mounts: [...kernelMounts(), ...parts.mounts],
       Linux: {
-        CgroupsPath: '/kubepods/pod',
+        CgroupsPath: `/kubepods/pod/${parts.id}`,
         Devices: [],
         UIDMappings: [],
         GIDMappings: [],
@@ -132,7 +132,7 @@ export function pullStorage(id: string, image: string, metadata: Fields): Fields
   }
 }
 
-function kernelMounts(): Json[] {
+export function kernelMounts(): Json[] {
   return [
     mount('/proc', 'proc', 'proc', ['nosuid', 'noexec', 'nodev']),
     mount('/dev', 'tmpfs', 'tmpfs', ['nosuid']),

@@ -1,18 +1,7 @@
 /**
- * Our rule set in a real Rego engine: OPA's WASM build of `policy/rule-sets/eigenx/rules.ts`, with
- * policy_data left to the test. It is made again, byte for byte, by:
- *
- * ```sh
- * go install github.com/open-policy-agent/opa@v1.4.2
- * (sed -n 's/^export .*raw`//; s/`$//; /^# eigenx-tee/,$p' policy/rule-sets/eigenx/rules.ts
- *   printf '\npolicy_data := data.policy_data\n') > /tmp/policy.rego
- * cd /tmp && opa build -t wasm -e agent_policy/reason \
- *   $(sed -n 's/^default \([A-Z][A-Za-z]*\) .*$/-e agent_policy\/\1/p' policy.rego) policy.rego
- * tar xzf bundle.tar.gz /policy.wasm
- * ```
- *
- * `test/fixtures/eigenx-policy.json` holds the hashes of the rules and of the module that belong
- * together.
+ * Our minified rule set in a real Rego engine: OPA's WebAssembly build, with policy_data left to
+ * the test. `test/tools/rule-sets/build.ts` makes it, and `test/fixtures/eigenx-policy.json` holds
+ * the hashes of the rules and of the module that belong together.
  */
 
 import { readFileSync } from 'node:fs'

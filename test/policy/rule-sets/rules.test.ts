@@ -2,9 +2,11 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { beforeAll, describe, expect, it } from 'vitest'
 import * as z from 'zod'
+import { reportRules } from '../../../policy/read/analyse.ts'
 import { hashRules, readDefaults } from '../../../policy/read/rego.ts'
 import { EIGENX_RULES, EIGENX_RULES_SHA256 } from '../../../policy/rule-sets/eigenx/rules.ts'
 import { findRuleSet, KNOWN_RULE_SETS } from '../../../policy/rule-sets/known.ts'
+import { minifyRego } from '../../tools/rule-sets/minify.ts'
 import { added, appRequest, changed, samplePolicyData } from './agent-requests.ts'
 import { RULE_CASES } from './rules-cases.ts'
 import { type Engine, loadRules, WASM } from './rules-engine.ts'
@@ -14,6 +16,17 @@ const RECORD = new URL('../../fixtures/eigenx-policy.json', import.meta.url)
 const record = z.object({ rulesSha256: z.string(), wasmSha256: z.string() })
 
 describe('our rule set', () => {
+  it('is rules.rego, minified', () => {
+    const source = new URL('../../../policy/rule-sets/eigenx/rules.rego', import.meta.url)
+    expect(minifyRego(readFileSync(source, 'utf8'))).toBe(EIGENX_RULES)
+  })
+
+  it('leaves the released version 2 accepted, with a warning', () => {
+    const row = findRuleSet('812b045f5ae971f1855722b51903320e6e2ec24eebfe1a44b93163bc5065eb24')
+    expect(row).toMatchObject({ pinsImage: 'digest', pinsCommand: true, pinsEnv: true })
+    expect(row && reportRules(row).map(({ severity }) => severity)).toEqual(['info', 'warn'])
+  })
+
   it('has the hash that its row carries', () => {
     expect(hashRules(EIGENX_RULES)).toBe(EIGENX_RULES_SHA256)
     expect(findRuleSet(EIGENX_RULES_SHA256)).toMatchObject({

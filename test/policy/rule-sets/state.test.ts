@@ -36,7 +36,8 @@ function sideRequest(): Fields {
     ...{ Args: ['/side'], Env: [PATH], Cwd: '/', Terminal: false, NoNewPrivileges: false },
     ...{ User: { UID: 0, GID: 0, AdditionalGids: [0] }, Capabilities: {} },
   }
-  const small = changed(changed(renamed, ['OCI', 'Process'], process), ['OCI', 'Mounts'], [])
+  const kernel = Object(renamed.OCI).Mounts.slice(0, 6)
+  const small = changed(changed(renamed, ['OCI', 'Process'], process), ['OCI', 'Mounts'], kernel)
   const storages = Array.isArray(small.storages) ? small.storages.slice(0, 1) : []
   return changed(changed(small, ['storages'], storages), ['OCI', 'Root', 'Readonly'], true)
 }
@@ -61,6 +62,16 @@ describe('an agent that remembers', () => {
     restart()
     expect(create(sandboxRequest())).toBe(true)
     expect(agent.ask('CreateSandboxRequest', BOOT)).toBe(false)
+  })
+
+  it('keeps a volume at one place for all containers', () => {
+    restart()
+    const moved = (id: string): Fields =>
+      JSON.parse(JSON.stringify(withId(appRequest(), id)).replaceAll(/2{64}\/rootfs/g, 'x/rootfs'))
+    expect(create(appRequest())).toBe(true)
+    expect(agent.reason(moved('33'))).toBe('container app is not as released: volumes')
+    restart()
+    expect([create(moved('33')), create(moved('44'))]).toEqual([true, true])
   })
 
   it('gives no id twice: the app would run on the image of the first container', () => {

@@ -66,13 +66,10 @@ const policies: readonly Attack[] = [
     rules: `${RULES}\ndefault ExecProcessRequest := true`,
   }),
   permissive('known rules with exec allowed', {
-    rules: RULES.replace(
-      'default ExecProcessRequest := false',
-      'default ExecProcessRequest := true',
-    ),
+    rules: RULES.replace('default ExecProcessRequest:=false', 'default ExecProcessRequest:=true'),
   }),
   permissive('known rules with SetPolicy allowed', {
-    rules: RULES.replace('default SetPolicyRequest := false', 'default SetPolicyRequest := true'),
+    rules: RULES.replace('default SetPolicyRequest:=false', 'default SetPolicyRequest:=true'),
   }),
   permissive('a rule behind the data', `${makePolicy()}\ndefault ExecProcessRequest := true\n`),
   permissive('a second policy_data', `${makePolicy()}${DATA}`),

@@ -1,0 +1,270 @@
+/**
+ * Severity and text of each finding. A key is the finding's code, followed by a colon and a word
+ * where one code has several texts.
+ * @module
+ */
+
+import type { Severity } from './types.ts'
+
+type FindingText<Values extends unknown[]> = {
+  severity: Severity
+  message: (...values: Values) => string
+}
+
+const withSeverity =
+  (severity: Severity) =>
+  <Values extends unknown[] = []>(
+    text: string | ((...values: Values) => string),
+  ): FindingText<Values> => ({ severity, message: typeof text === 'string' ? () => text : text })
+
+const refuse = withSeverity('refuse')
+const warn = withSeverity('warn')
+const info = withSeverity('info')
+
+export const FINDING_TEXTS = {
+  ANNOTATIONS_TOO_LARGE: refuse(
+    (size: number, limit: number) =>
+      `The pod’s annotations have ${size} bytes, and Kubernetes accepts ${limit}. Move large values out of variables and arguments, into the image or "secrets set".`,
+  ),
+  APPLY_TOO_LARGE: warn(
+    (limit: number) =>
+      `Client-side "kubectl apply" copies the object into an annotation, which would exceed ${limit} bytes. Use --server-side.`,
+  ),
+  ARGS_DIFFER: refuse(
+    (actual: string, wanted: string) =>
+      `The command is ${actual}, the release's ContainerPolicy says ${wanted}.`,
+  ),
+  'ARGS_DIFFER:token': refuse(
+    (actual: string, wanted: string) =>
+      `It is ${actual}, the release's ContainerPolicy says ${wanted}.`,
+  ),
+  ARGS_NOT_EXACT: refuse('A macro lets the host choose an argument.'),
+  'ARGS_NOT_EXACT:macro': warn('A macro in this argument is filled in by the host.'),
+  BOOT_VALUES: refuse(
+    (names: string) =>
+      `Arguments or variables contain values that the host chooses, within a fixed shape: ${names}.`,
+  ),
+  CMD_OVERRIDE_DIFFERS: refuse('cmdOverride is not the end of args, so no command satisfies both.'),
+  'CMD_OVERRIDE_DIFFERS:token': refuse(
+    (actual: string, wanted: string) =>
+      `It is ${actual}, the release's ContainerPolicy says ${wanted}.`,
+  ),
+  COMMAND_NOT_PINNED: refuse(
+    (remedy: string) =>
+      `Nothing in the release pins the command of this container, so an approved image could run anything: ${remedy}.`,
+  ),
+  'COMMAND_NOT_PINNED:token': refuse(
+    (args: string) =>
+      `Whoever started the VM chose the arguments ${args}: allow them in ContainerPolicy.args or cmdOverride.`,
+  ),
+  CONTAINER_POLICY_INEXPRESSIBLE: refuse(
+    'A Kata policy cannot fix the restart policy; pin the initdata in EIGENX_TEE_INITDATA_SHA384 or leave the field empty.',
+  ),
+  CONTAINER_PRIVILEGED: warn(
+    (names: string) => `The container gets capabilities that reach into the guest: ${names}.`,
+  ),
+  CONTAINER_TYPE_UNKNOWN: refuse('The annotation must say sandbox or container.'),
+  COPY_FILES: info('The host may write the files that it mounts.'),
+  COPY_FILES_ANYWHERE: refuse(
+    (pattern: string) => `The host may write files that match ${pattern}.`,
+  ),
+  ENV_DIFFERS: refuse(
+    (field: string, names: string) =>
+      `These variables of the release's ContainerPolicy.${field} are missing or have another value: ${names}.`,
+  ),
+  'ENV_DIFFERS:token': refuse(
+    (name: string) =>
+      `The variable ${name} of the release's ContainerPolicy is missing or has another value.`,
+  ),
+  ENV_NOT_IN_RELEASE: refuse(
+    (names: string) =>
+      `Whoever boots the pod chose these variables: ${names}. To fix them, set EIGENX_TEE_INITDATA_SHA384, or list those of the app in ContainerPolicy.env.`,
+  ),
+  'ENV_NOT_IN_RELEASE:token': refuse(
+    (names: string) =>
+      `Whoever started the VM chose these variables: ${names}; allow them in ContainerPolicy.envOverride.`,
+  ),
+  ENV_OPEN: refuse((names: string) => `The host chooses the values of these variables: ${names}.`),
+  ENV_OPENS_SECRET: refuse(
+    (names: string) =>
+      `These variables become secrets in clear, and the release does not list them: ${names}.`,
+  ),
+  ENV_PATTERN: info(
+    (kind: string) => `The control plane may add environment variables of the kind ${kind}.`,
+  ),
+  'ENV_PATTERN:listed': info(
+    (count: number) => `The control plane may add environment variables of ${count} listed kinds.`,
+  ),
+  ENV_PATTERN_OPEN: refuse(
+    (pattern: string) => `The host may add any variable that matches ${pattern}.`,
+  ),
+  ENV_RUNS_CODE: refuse(
+    (names: string) =>
+      `These variables can change what runs, and the release does not list them: ${names}.`,
+  ),
+  EXEC_ALLOWED: refuse(
+    (count: number, first: string) =>
+      `The host may run ${count} command(s) in the container, the first ${first}.`,
+  ),
+  'EXEC_ALLOWED:request': refuse(
+    (first: string) => `The host may run commands in the containers, the first ${first}.`,
+  ),
+  GROUPS_NOT_IN_MANIFEST: warn(
+    (groups: string) =>
+      `Only the image’s /etc/group puts the user into the groups ${groups}, and under guest pull the node may not read it. If the program needs them, add them to the pod’s supplementalGroups.`,
+  ),
+  GUEST_IMAGE_WEAK: warn(
+    'A stock guest image also starts without its initdata. Operators serve it only where they allow self-asserted initdata (allow_self_asserted_initdata), and the release must say EIGENX_TEE_MIN_BINDING=report_data.',
+  ),
+  GUEST_ROUTE_NEEDED: warn(
+    'Kata’s guests make evidence for containers only with agent.guest_components_rest_api=attestation on their kernel command line, which the launch measures: set it in kernel_params of the runtime’s configuration. Podvm images of peer pods need nothing.',
+  ),
+  GUEST_SETTING_NOT_PINNED: refuse(
+    'Only the developer may choose this value, in a document that the release pins by EIGENX_TEE_INITDATA_SHA384.',
+  ),
+  GUEST_SETTING_REFUSED: refuse(
+    'This is not on the list of settings that leave to the release what runs and what evidence says.',
+  ),
+  HOST_FILE: refuse(
+    (path: string) => `The host supplies the file ${path}: the program must validate it.`,
+  ),
+  HOST_FILES: refuse(
+    (path: string) =>
+      `The host supplies the files under ${path}: the program has to check what it reads there.`,
+  ),
+  HOST_OPENS_SECRETS: refuse(
+    'The guest would open sealed values that the host or a visitor writes here.',
+  ),
+  'HOST_POWER:default': refuse((request: string) => `${request} is allowed without a condition.`),
+  'HOST_POWER:request': refuse((power: string) => power),
+  'HOST_POWER:weak-default': warn(
+    (request: string) => `${request} is allowed without a condition.`,
+  ),
+  IMAGE_CONFIG_UNKNOWN: refuse(
+    'Variables, volumes, user and groups of the image decide whether the guest starts it, and no registry tells them: give the output of `skopeo inspect --config` with --image-config.',
+  ),
+  IMAGE_CONTRADICTS: refuse(
+    (image: string) => `The reference ${image} does not carry the digest that the rules compare.`,
+  ),
+  IMAGE_NOT_IN_RELEASE: refuse(
+    (image: string) =>
+      `The image ${image} is not in the release; further containers belong into EIGENX_TEE_IMAGES.`,
+  ),
+  'IMAGE_NOT_IN_RELEASE:token': refuse(
+    (image: string) => `The container runs ${image}, which is not the release's image.`,
+  ),
+  IMAGE_NOT_PINNED: refuse(
+    (title: string) =>
+      `The rules are ${title}, which let the host choose what a container’s root file system holds.`,
+  ),
+  IMAGE_REFERENCE_INVALID: refuse((image: string) => `${image} is no reference.`),
+  INITDATA_FILE_MALFORMED: refuse('This is not one TOML document of at most 65536 characters.'),
+  'INITDATA_FILE_MALFORMED:no-kbc': refuse(
+    'The Confidential Data Hub does not start without kbc.name.',
+  ),
+  INITDATA_FILE_MISSING: refuse(
+    (name: string) => `There is no ${name}, so a peer pod keeps the one that its host wrote.`,
+  ),
+  INITDATA_FILE_UNKNOWN: refuse(
+    (names: string) =>
+      `A guest takes ${names} and no other file; guests of some versions take this name for one of them.`,
+  ),
+  INITDATA_NOT_PINNED: refuse(
+    (count: number, hash: string) =>
+      `The release pins ${count} initdata document(s), and ${hash}… is none of them.`,
+  ),
+  INITDATA_PINNED: info('The release pins this very document.'),
+  LAYERS_NOT_IN_RELEASE: refuse(
+    'The release knows neither a digest nor the dm-verity roots of this image; it lists roots in EIGENX_TEE_LAYER_ROOTS.',
+  ),
+  LINE_TOO_LONG: warn(
+    (limit: number) =>
+      `A variable or argument makes a policy line longer than ${limit} bytes. Kata before 3.30 cannot load this policy.`,
+  ),
+  LOGS_READABLE: refuse(
+    'The host may read the output of the containers; a release allows that by EIGENX_TEE_ALLOW_LOGS=true.',
+  ),
+  MORE_FINDINGS: info((count: number) => `${count} more are not listed.`),
+  OTHERS_MAY_SEAL: info(
+    (where: string) =>
+      `The guest opens sealed values in ${where}, which others than the release may write.`,
+  ),
+  PIN_NOT_READ: warn(
+    'These operators run the Go implementation, which compares the image’s digest alone and reads no pin: whoever boots the pod chooses its command, its variables and its policy.',
+  ),
+  POLICY_COMMON_CHANGED: refuse(
+    'The patterns that the rules are built on are not those of the release of the tool.',
+  ),
+  POLICY_DATA_MALFORMED: refuse((expected: string) => `This must be ${expected}.`),
+  'POLICY_DATA_MALFORMED:half': refuse(
+    (reason: string, offset: number) =>
+      `The data half is not one strict JSON object: ${reason} at offset ${offset}.`,
+  ),
+  POLICY_KEY_UNKNOWN: refuse('The rule set has no such key, so what it is for is unknown.'),
+  'POLICY_KEY_UNKNOWN:request': refuse('What this request default allows is unknown.'),
+  'POLICY_KEY_UNKNOWN:rules': refuse('The rules have no such key.'),
+  POLICY_MISSING: refuse(
+    'There is no policy.rego, and without one a guest allows every request of the host.',
+  ),
+  POLICY_TOO_LARGE: refuse('The policy is too large to be read.'),
+  REGISTRY_CREDENTIALS_UNUSED: warn(
+    (name: string, remedy: string) => `The CDH will not use the secret ${name}. ${remedy}`,
+  ),
+  RELEASE_IMAGE_ABSENT: refuse(
+    (image: string) => `No container runs the release's image ${image}.`,
+  ),
+  RESTART_POLICY_DIFFERS: refuse(
+    (actual: string, wanted: string) =>
+      `It is ${actual}, the release's ContainerPolicy says ${wanted}.`,
+  ),
+  ROOT_NOT_OF_LAYERS: refuse(
+    'The root file system is not the overlay of the layers, so the host may supply it.',
+  ),
+  RULES_KNOWN: info((title: string) => `The rules are ${title}; they pin the image.`),
+  RULES_SUPERSEDED: warn(
+    (title: string, gap: string) =>
+      `The rules are ${title}. ${gap} Prepare the release again to get the current rules.`,
+  ),
+  RULES_UNKNOWN: refuse(
+    (hash: string) =>
+      `The rules (SHA-256 ${hash}…) are none that is known, so what they allow is unknown.`,
+  ),
+  'RULES_UNKNOWN:no-data': refuse(
+    'The policy is hand-written: it has no policy_data, so its rules are none that is known.',
+  ),
+  RULES_UNREVIEWED: refuse(
+    (title: string) =>
+      `The rules are ${title}, which are listed by name: what they enforce has not been reviewed.`,
+  ),
+  RULES_WITHDRAWN: refuse(
+    (title: string, reason: string) =>
+      `The rules are ${title}, which were withdrawn: prepare the release again. ${reason}`,
+  ),
+  SANDBOX_ID_OPEN: refuse(
+    'The host may choose an id of the sandbox that changes the patterns of mounts.',
+  ),
+  SANDBOX_STORAGE: refuse('The host may mount more than shared memory.'),
+  SCRATCH_MOUNT: info((path: string) => `An empty volume made in the guest covers ${path}.`),
+  STORAGE_UNCHECKED: refuse(
+    (driver: string) => `The host supplies what a storage of driver ${driver} holds.`,
+  ),
+  TERMINAL: warn('The container is attached to a terminal.'),
+  USER_DATA_TOO_LARGE: warn(
+    (cloud: string, size: number, limit: number) =>
+      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Remove variables or containers; secrets set with --app-only take no space.`,
+  ),
+  USER_NOT_IN_IMAGE: info(
+    'The image does not name the user or its group. CRI-O would mount an /etc/passwd or /etc/group of the host there, which the guest refuses: add both to the image, or use containerd.',
+  ),
+  'VOLUME_SPLIT:files': warn(
+    (path: string) =>
+      `Mounted file by file (subPath), because the guest would unseal whatever the host writes into a folder. The files get no updates, and the image’s own files in ${path} stay visible.`,
+  ),
+  'VOLUME_SPLIT:scratch': info(
+    'Each subPath becomes an emptyDir of its own, because Kata would copy it from the host.',
+  ),
+  WORKING_DIRECTORY: info((path: string) => `The command starts in ${path}.`),
+  'WORKING_DIRECTORY:of-others': refuse(
+    (path: string) => `The command starts in ${path}, which may hold files of others.`,
+  ),
+}

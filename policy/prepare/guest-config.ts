@@ -1,0 +1,52 @@
+/** The files of initdata that configure the Attestation Agent and the CDH. @module */
+
+import { finding } from '../findings.ts'
+import { tryParseSettings } from '../judge/guest-files.ts'
+import type { Finding } from '../types.ts'
+import { asRecord } from './resources.ts'
+
+type Files = Readonly<Record<string, string>>
+
+/** The secret that holds the `auth.json` of private registries. */
+export const REGISTRY_CREDENTIALS = 'default/credential/registry'
+const CREDENTIALS_SETTING = `authenticated_registry_credentials_uri = "kbs:///${REGISTRY_CREDENTIALS}"`
+/** The KBS of the helper in the guest image. */
+const BROKER = 'http://127.0.0.1:8009'
+
+/**
+ * Both are always written: a guest without them takes its host's. Evidence, which is all that the
+ * helper wants of the Attestation Agent, needs no KBS.
+ */
+export function guestFiles(needs: { broker: boolean; credentials: boolean }): {
+  'aa.toml': string
+  'cdh.toml': string
+} {
+  const url = needs.broker || needs.credentials ? BROKER : ''
+  return {
+    'aa.toml': url === '' ? '[token_configs]\n' : `[token_configs.kbs]\nurl = "${url}"\n`,
+    'cdh.toml': `socket = "unix:///run/confidential-containers/cdh.sock"
+credentials = []
+
+[kbc]
+name = "${url === '' ? 'offline_fs_kbc' : 'cc_kbc'}"
+url = "${url}"
+${needs.credentials ? `\n[image]\n${CREDENTIALS_SETTING}\n` : ''}`,
+  }
+}
+
+/** For a release that has registry credentials. */
+export function judgeCredentials(files: Files, hasSidecar: boolean): Finding[] {
+  const { image } = asRecord(tryParseSettings(files['cdh.toml'] ?? ''))
+  const uri = asRecord(image).authenticated_registry_credentials_uri
+  if (!hasSidecar && String(uri).endsWith(`/${REGISTRY_CREDENTIALS}`)) return []
+  const remedy = hasSidecar
+    ? 'It cannot reach a helper sidecar: use imagePullSecrets, or put the helper into the guest image.'
+    : `Add ${CREDENTIALS_SETTING} to [image] of your cdh.toml.`
+  return [finding('REGISTRY_CREDENTIALS_UNUSED', 'cdh.toml', REGISTRY_CREDENTIALS, remedy)]
+}
+
+/** Whether eigenx.toml names the method whose evidence includes a document of AWS's TPM. */
+export function usesNitroTpm(files: Files): boolean {
+  const { attestation } = asRecord(tryParseSettings(files['eigenx.toml'] ?? ''))
+  return asRecord(attestation).method === 'aws-snp-nitrotpm'
+}

@@ -1,0 +1,61 @@
+/** The size limits of what carries initdata to a guest, and of the guest's policy engine. @module */
+
+import { utf8ToBytes } from '../../sdk/bytes.ts'
+import { finding } from '../findings.ts'
+import type { Finding } from '../types.ts'
+import type { Manifest } from './pod.ts'
+
+/**
+ * Bytes of a policy line since Kata 3.30 (`src/agent/policy/src/policy.rs`, POLICY_MAX_COL, which
+ * counts the line's end). Each variable and argument has its own line.
+ */
+export const MAX_POLICY_LINE = 64 * 1024 - 1
+/** Before Kata 3.30. */
+const MAX_OLD_POLICY_LINE = 1024 - 1
+/** Characters of one container's arguments and variables, also of those that are overwritten. */
+export const MAX_CONTAINER_TEXT = 1024 * 1024
+/** Keys and values of all annotations of an object (apimachinery, TotalAnnotationSizeLimitB). */
+export const MAX_ANNOTATIONS = 256 * 1024
+/** Bytes of user data. Azure limits its base64 form to 64 KiB, and Compute Engine to 256 KiB. */
+export const MAX_USER_DATA = { AWS: 16_384, Azure: 49_152, GCP: 196_608 } as const
+/** What the Cloud API Adaptor adds to the annotation: TLS credentials and the pod's network. */
+export const ADAPTOR_USER_DATA = 2819
+
+/** Runtime classes of kata-deploy that start the VM on the node, without user data. */
+const LOCAL_VM = /^kata-(?:qemu|clh|cloud-hypervisor)/
+const PATH = 'pod.yaml#metadata.annotations'
+
+const sizeOf = (text: string): number => utf8ToBytes(text).length
+
+export const longestLine = (policy: string): number =>
+  policy.split('\n').reduce((longest, line) => Math.max(longest, sizeOf(line)), 0)
+
+/**
+ * A finding for each limit that the pod exceeds.
+ * @param isOnAws - eigenx.toml names a method that only AWS has.
+ */
+export function judgeSizes(
+  { pod, annotations, isBarePod }: Manifest,
+  annotation: { name: string; value: string },
+  policy: string,
+  isOnAws: boolean,
+): Finding[] {
+  const findings: Finding[] = []
+  const all = Object.entries({ ...annotations, [annotation.name]: annotation.value })
+  const size = sizeOf(all.flat().join(''))
+  if (size > MAX_ANNOTATIONS)
+    findings.push(finding('ANNOTATIONS_TOO_LARGE', PATH, size, MAX_ANNOTATIONS))
+  else if (size * (isBarePod ? 2 : 1) + sizeOf(JSON.stringify(pod)) > MAX_ANNOTATIONS)
+    findings.push(finding('APPLY_TOO_LARGE', PATH, MAX_ANNOTATIONS))
+  const userData = annotation.value.length + ADAPTOR_USER_DATA
+  const isLocal = !isOnAws && LOCAL_VM.test(String(pod.runtimeClassName))
+  for (const [cloud, limit] of Object.entries(MAX_USER_DATA)) {
+    if (userData <= limit) continue
+    const found = finding('USER_DATA_TOO_LARGE', PATH, cloud, userData, limit)
+    const severity = isOnAws && cloud === 'AWS' ? 'refuse' : isLocal ? 'info' : found.severity
+    findings.push({ ...found, severity })
+  }
+  if (longestLine(policy) > MAX_OLD_POLICY_LINE)
+    findings.push(finding('LINE_TOO_LONG', 'policy.rego', MAX_OLD_POLICY_LINE))
+  return findings
+}

@@ -1,0 +1,268 @@
+/**
+ * Why a manifest cannot be released, each reason with its remedy, and the report that names all of
+ * them in one error.
+ * @module
+ */
+
+import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
+
+/** The path of a refusal that is about no field. No message shows it: the file has its own name. */
+export const WHOLE_FILE = 'pod.yaml'
+/** Refusals that one error lists. */
+const MAX_LISTED = 100
+
+type Text = { message: string; hint: string }
+const text = (message: string, hint: string): Text => ({ message, hint })
+const fixed = (message: string, hint: string) => (): Text => text(message, hint)
+
+const REMOVE = 'Remove the field.'
+const USE_EMPTY_DIR =
+  'Use an emptyDir, and keep persistent state encrypted outside the pod (eigenx-tee/storage).'
+const USE_SEALED = 'Run "secrets set NAME", and write the sealed value that it prints.'
+const SET_USER = 'Set runAsUser and runAsGroup.'
+const DEVICES = 'Devices come from the host, and the agent policy admits none.'
+
+const REFUSALS = {
+  'added-later': fixed('The host would add ephemeral containers to a running pod.', REMOVE),
+  'all-capabilities': fixed(
+    'With all capabilities a container controls the guest.',
+    'Name the capabilities that it needs.',
+  ),
+  'boot-value-ambiguous': (name: string) =>
+    text(
+      `$(${name}) stands for the cluster’s value in one place, and for something else in another.`,
+      `Define ${name} once, before its first use, and do not escape it.`,
+    ),
+  'boot-value-as-program': fixed(
+    'The host would choose the program.',
+    'Write the first word of the command without $(NAME).',
+  ),
+  'config-map-key': (name: string) =>
+    text(`The ConfigMap ${name} has no such key.`, 'Add the key, or set optional: true.'),
+  'config-map-missing': (name: string) =>
+    text(
+      `The file does not hold the ConfigMap ${name}, so the host would choose the values.`,
+      'Put the ConfigMap into the same file, or write the values.',
+    ),
+  'config-map-value': (name: string) =>
+    text(
+      `The ConfigMap ${name} has a value that is not a string, so Kubernetes refuses it.`,
+      'Put numbers, true and false into quotes.',
+    ),
+  device: fixed(DEVICES, REMOVE),
+  'device-named': (name: string) =>
+    text(`${name}: ${DEVICES}`, 'Remove the resource. GPUs are not supported yet.'),
+  'encrypted-for-hub': fixed(
+    'The CDH needs a key for the image’s layers, and cannot reach a helper sidecar.',
+    'Put the helper into the guest image, or name another KBS with --cdh.',
+  ),
+  'field-invalid': (reason: string) =>
+    text(
+      `${reason}.`,
+      /expected string, received (?:number|boolean)/.test(reason)
+        ? 'Put the value into quotes.'
+        : 'Correct the value.',
+    ),
+  'field-unknown': fixed(
+    'Kubernetes has no field of that name there, or none that is known here.',
+    'Check its spelling and indentation.',
+  ),
+  'group-alone': fixed(
+    'The image names no user, and the node refuses a group alone.',
+    'Set runAsUser, too.',
+  ),
+  'group-unknown': (uid: number) =>
+    text(`The group of user ${uid} is unknown without the image's /etc/passwd.`, 'Set runAsGroup.'),
+  'hook-command': fixed(
+    'By default the host may not run commands in the container.',
+    'Use a sleep or httpGet hook, or admit exactly this command with --allow-exec-probes.',
+  ),
+  'image-malformed': (image: string) =>
+    text(`${image} is not an image reference.`, 'Write it as registry/name@sha256:…'),
+  'image-mutable': (pinned: string) =>
+    text('The image is named by a mutable tag.', `Write ${pinned}, which it is now.`),
+  'image-volume': (path: string) =>
+    text(
+      `The image declares the volume "${path}", and the host would fill it.`,
+      `Mount an emptyDir at ${path}.`,
+    ),
+  'image-without-digest': (image: string) =>
+    text(
+      `${image} names no sha256 digest, so it can become another image at any time.`,
+      'Write the image as name@sha256:…',
+    ),
+  'line-too-long': (limit: number) =>
+    text(
+      `A variable or an argument is too long for the guest, which takes ${limit} bytes.`,
+      'Put the value into the image, or into a secret.',
+    ),
+  'mapped-users': fixed('The host would choose the mapping of user ids.', REMOVE),
+  'mount-name': fixed(
+    'The agent policy admits only letters, digits and "._-" in the last step of this path.',
+    'Mount it under another name.',
+  ),
+  'mount-propagation': fixed('The agent policy admits no mount propagation.', REMOVE),
+  'names-twice': fixed('Two containers have one name.', 'Rename one.'),
+  'namespace-of-host': fixed(
+    'The pod runs in its own VM, and cannot share a namespace with the node.',
+    REMOVE,
+  ),
+  'no-command': fixed(
+    'The manifest gives no command, and the image is not known offline.',
+    "Write the command (and args) into the manifest, or give the image's configuration.",
+  ),
+  'no-such-container': (name: string) =>
+    text(`No container has the name ${name}.`, 'Correct --app-container.'),
+  'no-such-user': (name: string) => text(`The image has no user ${name}.`, SET_USER),
+  'no-text': fixed(
+    'It holds a NUL character or a lone surrogate (\\ud800 to \\udfff), which the guest refuses.',
+    'Encode binary data as base64.',
+  ),
+  'no-volume': fixed(
+    'The pod has no volume of that name; a PersistentVolumeClaim would be the host’s.',
+    USE_EMPTY_DIR,
+  ),
+  'one-workload': (found: string) =>
+    text(
+      `The file holds ${found}; a release is about one.`,
+      'Where there are several, --workload names yours.',
+    ),
+  'part-of-scratch': fixed(
+    'Kata copies a subPath of an emptyDir from the host, and another mount overlaps this one.',
+    'Give the folder an emptyDir of its own, or mount the whole volume.',
+  ),
+  'path-at-boot': fixed('The path would be chosen at boot.', 'Use subPath.'),
+  privileged: fixed(
+    'A privileged container controls the guest.',
+    'Remove the field, and add the capabilities that the container needs.',
+  ),
+  'probe-command': fixed(
+    'By default the host may not run commands in the container.',
+    'Use an HTTP, TCP or gRPC probe, or admit exactly this command with --allow-exec-probes.',
+  ),
+  'reaches-tpm': (names: string) =>
+    text(
+      `With ${names} a container reaches the TPM, on which aws-snp-nitrotpm relies.`,
+      'Remove the capability.',
+    ),
+  'recursive-read-only': fixed('The guest does not support it.', 'Use readOnly.'),
+  'restart-all': fixed(
+    'RestartAllContainers would run init containers again, which the agent policy denies.',
+    'Let the pod end, and its workload create a new one.',
+  ),
+  'runs-as-root': fixed('The node would not start it: it runs as root.', 'Set runAsUser.'),
+  'sealed-file': fixed(
+    'The host could replace a sealed file with another secret of the app, or with its own value.',
+    'Use a sealed variable, which an init container can write into an emptyDir with medium: Memory (docs/how-to/seal-variables.md).',
+  ),
+  'sealed-for-hub': fixed(
+    'The CDH would open the value, and cannot reach a helper sidecar.',
+    'Seal it with "secrets set --app-only", and let the app ask for it with getSecret().',
+  ),
+  'sealed-in-folder': fixed(
+    'The guest would open sealed values that the host writes into this folder.',
+    'Mount single files: put the ConfigMap or Secret into the same file, list its items, or use subPath.',
+  ),
+  'sealed-in-volume': fixed(
+    'Others write files into this volume, and the guest would open sealed values there.',
+    'Use an emptyDir with medium: Memory, or seal with "secrets set --app-only".',
+  ),
+  'secret-of-host': fixed(
+    'Variables of a Secret would come from the host, which must not know them.',
+    USE_SEALED,
+  ),
+  'shared-processes': fixed(
+    'Each container could read the memory and the variables of the others, including the helper’s keys.',
+    'Remove the field; containers reach each other at localhost.',
+  ),
+  'standard-input': fixed('Standard input is closed to the host.', REMOVE),
+  'stop-signal': (signals: string) =>
+    text(`The guest passes on only ${signals}.`, 'Use one of them.'),
+  'sysctl-of-node': fixed('This sysctl is not namespaced, and nodes refuse it.', 'Remove it.'),
+  terminal: fixed('Terminals are closed to the host.', REMOVE),
+  'termination-log': fixed('Only /dev/termination-log is supported.', REMOVE),
+  'too-much-text': (limit: number) =>
+    text(
+      `The container’s arguments and variables exceed the limit of ${limit} characters.`,
+      'Shorten them, or check for $(NAME) references that multiply.',
+    ),
+  'user-unknown': (name: string) =>
+    text(`The id of the image’s user ${name} is unknown without its /etc/passwd.`, SET_USER),
+  'value-at-boot': (name: string) =>
+    text(
+      `The cluster chooses the value of $(${name}) at boot, and the policy cannot constrain it.`,
+      'Let the program read the variable, or write the DNS name of the service.',
+    ),
+  'value-of-host': fixed(
+    'The value would come from the host, which must not know or choose it.',
+    `Write the value itself. For a secret: ${USE_SEALED.replace('Run', 'run')}`,
+  ),
+  'volume-of-host': fixed(
+    'The host could read and change everything in this volume.',
+    USE_EMPTY_DIR,
+  ),
+} satisfies Record<string, (...values: never[]) => Text>
+
+export type RefusalKind = keyof typeof REFUSALS
+type Values<Kind extends RefusalKind> = Parameters<(typeof REFUSALS)[Kind]>
+
+/** Records a refusal. It may return, so that one run finds the others too. */
+export type Refuse = <Kind extends RefusalKind>(
+  kind: Kind,
+  path: string,
+  ...values: Values<Kind>
+) => void
+
+const textOf = (kind: RefusalKind, values: readonly unknown[]): Text =>
+  Reflect.apply(REFUSALS[kind], undefined, values)
+
+export function podInvalid(
+  path: string,
+  message: string,
+  hint?: string,
+): EigenxError<'CONFIG_INVALID'> {
+  const at = path === WHOLE_FILE ? '' : `, at ${path}`
+  return configInvalid(path, `The pod manifest cannot be released as it is${at}: ${message}`, {
+    hint,
+  })
+}
+
+export function podRefusal<Kind extends RefusalKind>(
+  kind: Kind,
+  path: string,
+  ...values: Values<Kind>
+): EigenxError<'CONFIG_INVALID'> {
+  const { message, hint } = textOf(kind, values)
+  return podInvalid(path, message, hint)
+}
+
+export const refuseAtOnce: Refuse = (kind, path, ...values) => {
+  throw podRefusal(kind, path, ...values)
+}
+
+export type RefusalReport = {
+  refuse: Refuse
+  /** @throws EigenxError CONFIG_INVALID with every refusal so far, and the path of the first */
+  settle: (lineOf: (path: string) => number) => void
+}
+
+export function createRefusalReport(): RefusalReport {
+  const found = new Map<string, Text & { path: string }>()
+  return {
+    refuse: (kind, path, ...values) => {
+      found.set(`${kind} ${path} ${values}`, { path, ...textOf(kind, values) })
+    },
+    settle: (lineOf) => {
+      const [first, ...others] = found.values()
+      if (first === undefined) return
+      if (others.length === 0)
+        throw podInvalid(first.path, `${first.message} (line ${lineOf(first.path)})`, first.hint)
+      const lines = [first, ...others]
+        .slice(0, MAX_LISTED)
+        .map(({ path, message, hint }) => `- ${path} (line ${lineOf(path)}): ${message}\n  ${hint}`)
+      if (found.size > MAX_LISTED) lines.push(`- and ${found.size - MAX_LISTED} more`)
+      const head = `The pod manifest cannot be released as it is, for ${found.size} reasons:`
+      throw configInvalid(first.path, [head, ...lines].join('\n'))
+    },
+  }
+}

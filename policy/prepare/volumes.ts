@@ -1,0 +1,264 @@
+/**
+ * A pod's volumes as mounts of policy_data, after two rewrites that keep the host out of them:
+ *
+ * - Kata copies a subPath of an emptyDir from the host, so each becomes an emptyDir of its own.
+ * - With a KBS, kata-agent unseals every file that begins with `sealed.` at the top of a copied
+ *   folder, whoever wrote it, and sealed references are public. It leaves a mount of a single file
+ *   alone (`unseal_file` reads a directory), so such a pod mounts its files one by one.
+ * @module
+ */
+
+import { createHash } from 'node:crypto'
+import { finding, quote } from '../findings.ts'
+import type { Finding } from '../types.ts'
+import type { ImageConfig } from './container.ts'
+import type { Manifest } from './pod.ts'
+import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
+import type { Refuse } from './refusals.ts'
+import { asRecord, isSealed, type Resources } from './resources.ts'
+
+export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
+const FILE_VOLUMES = ['configMap', 'secret', 'projected', 'downwardAPI']
+/** The runtime names a copy after the last step of its path, and the rules admit these names. */
+const COPY_NAME = /^[A-Za-z0-9._-]+$/
+/** Of one container, after the rewrites. */
+const MAX_MOUNTS = 256
+
+type Volume = NonNullable<Pod['volumes']>[number]
+type VolumeMount = NonNullable<PodContainer['volumeMounts']>[number]
+
+export type PolicyMount =
+  | { destination: string; kind: 'scratch'; volume: string; read_only: boolean }
+  | { destination: string; kind: 'files' | 'file' | 'image_volume'; read_only: boolean }
+
+export type VolumePlan = {
+  /** To be deployed. */
+  pod: Pod
+  /** By the container's name. */
+  mounts: ReadonlyMap<string, readonly PolicyMount[]>
+  /** A volume may lie in the folder where the guest opens sealed values. */
+  isShared: boolean
+  findings: readonly Finding[]
+}
+
+/** @param opensSealed - The CDH has a KBS. */
+export function planVolumes(
+  manifest: Manifest,
+  configOf: (container: PodContainer) => ImageConfig | undefined,
+  opensSealed: boolean,
+  refuse: Refuse,
+): VolumePlan {
+  const findings: Finding[] = []
+  const files = new Map(
+    (manifest.pod.volumes ?? []).map((volume) => [volume.name, listFiles(volume, manifest)]),
+  )
+  for (const container of allContainers(manifest.pod))
+    for (const mount of container.volumeMounts ?? [])
+      if (files.get(mount.name)?.some((file) => file.isSealed && shows(mount, file.path)))
+        refuse('sealed-file', pathOf(container, mount))
+  const parted = splitScratch(manifest.pod, findings, refuse)
+  const pod = opensSealed ? splitFiles(parted, files, findings, refuse) : parted
+  const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
+  const own = allContainers(pod).map((container) => ({
+    container,
+    mounts: makeMounts(pod, container, volumes, opensSealed, refuse),
+  }))
+  const copied = own.flatMap(({ mounts }) => mounts.filter(({ kind }) => kind !== 'scratch'))
+  const copies = new Set(copied.map(({ destination }) => lastStep(destination)))
+  const mounts = own.map(({ container, mounts }): [string, PolicyMount[]] => [
+    container.name,
+    [...mounts, ...makeImageVolumes(container, configOf(container), copies, refuse)],
+  ])
+  const isShared = allContainers(pod)
+    .flatMap(({ volumeMounts = [] }) => volumeMounts)
+    .some((mount) => !isInMemory(volumes.get(mount.name)) && !isToken(mount, volumes))
+  return { pod, mounts: new Map(mounts), isShared: isShared && !opensSealed, findings }
+}
+
+/** A volume that says no more than its name is an emptyDir, too. */
+const isScratch = (volume: Volume): boolean =>
+  volume.emptyDir !== undefined || Object.keys(volume).length === 1
+const isFiles = (volume: Volume): boolean => FILE_VOLUMES.some((kind) => kind in volume)
+const isInMemory = (volume: Volume | undefined): boolean => volume?.emptyDir?.medium === 'Memory'
+
+/** The agent unseals nothing in a folder of this name (`is_sealed_secret_path`). */
+const isToken = (mount: VolumeMount, volumes: ReadonlyMap<string, Volume>): boolean =>
+  volumes.get(mount.name)?.projected !== undefined && mount.mountPath === SERVICE_ACCOUNT
+
+const pathOf = (container: PodContainer, mount: VolumeMount): string =>
+  `${container.name}.volumeMounts.${mount.name.slice(0, 64)}`
+const clean = (path: string): string => `/${path.split('/').filter(Boolean).join('/')}`
+const lastStep = (path: string): string => clean(path).split('/').at(-1) ?? ''
+const isWithin = (path: string, folder: string): boolean =>
+  folder === '/' || `${path}/`.startsWith(`${folder}/`)
+const partOf = (mount: VolumeMount): string => clean(mount.subPath ?? '')
+const shows = (mount: VolumeMount, file: string): boolean => isWithin(file, partOf(mount))
+
+/** Where no two mounts overlap, an emptyDir for each subPath behaves as the one volume would. */
+function splitScratch(pod: Pod, findings: Finding[], refuse: Refuse): Pod {
+  const uses = allContainers(pod).flatMap((container) =>
+    (container.volumeMounts ?? []).map((mount) => ({ container, mount })),
+  )
+  const renamed = new Map<VolumeMount, string>()
+  const volumes = pod.volumes?.flatMap((volume) => {
+    const own = isScratch(volume) ? uses.filter(({ mount }) => mount.name === volume.name) : []
+    const parts = new Set(own.map(({ mount }) => partOf(mount)))
+    const parted = own.filter(({ mount }) => mount.subPath !== undefined)
+    if (parted.length === 0) return [volume]
+    const overlapping = parted.filter(({ mount }) =>
+      foldersAbove(partOf(mount)).some((folder) => parts.has(folder)),
+    )
+    for (const { container, mount } of overlapping)
+      refuse('part-of-scratch', `${pathOf(container, mount)}.subPath`)
+    if (overlapping.length > 0) return [volume]
+    findings.push(finding('VOLUME_SPLIT:scratch', `pod.yaml#spec.volumes.${volume.name}`))
+    for (const { mount } of own) renamed.set(mount, nameOfPart(volume.name, partOf(mount)))
+    return [...parts].map((part) => ({ ...volume, name: nameOfPart(volume.name, part) }))
+  })
+  if (volumes === undefined || renamed.size === 0) return pod
+  return mapMounts({ ...pod, volumes }, (_, mount) => {
+    const { subPath: _part, ...whole } = mount
+    const name = renamed.get(mount)
+    return [name === undefined ? mount : { ...whole, name }]
+  })
+}
+
+/** `/a/b` -> `/`, `/a` */
+function foldersAbove(path: string): string[] {
+  const steps = path.split('/').filter(Boolean)
+  return steps.map((_, count) => `/${steps.slice(0, count).join('/')}`)
+}
+
+/** A DNS label. The hash keeps apart what its characters and its length would not. */
+function nameOfPart(volume: string, part: string): string {
+  const words = `${volume}-${part}`.toLowerCase().replace(/[^a-z0-9]+/g, '-')
+  const hash = createHash('sha256').update(`${volume}${part}`).digest('hex').slice(0, 6)
+  return `${words.slice(0, 56).replace(/-$/, '')}-${hash}`
+}
+
+type VolumeFile = {
+  /** Within the volume, with a leading slash. Of an unknown file: `/`. */
+  path: string
+  isSealed: boolean
+}
+const UNKNOWN: VolumeFile = { path: '/', isSealed: false }
+
+function listFiles(volume: Volume, resources: Resources): VolumeFile[] {
+  const { sources } = asRecord(volume.projected)
+  const all = (Array.isArray(sources) ? sources : isFiles(volume) ? [volume] : []).map(asRecord)
+  return all.flatMap(({ configMap, secret, downwardAPI }) => {
+    const {
+      name,
+      secretName = name,
+      items,
+      optional,
+    } = asRecord(configMap ?? secret ?? downwardAPI)
+    const map = configMap === undefined ? undefined : resources.configMaps.get(String(name))
+    const data =
+      secret === undefined
+        ? map && { ...resources.binaryData.get(String(name)), ...map }
+        : resources.secrets.get(String(secretName))
+    const listed = Array.isArray(items) && items.length > 0 ? items.map(asRecord) : undefined
+    const chosen = listed ?? (data && Object.keys(data).map((key) => ({ key, path: key })))
+    return (chosen ?? [undefined]).map((item) => {
+      const value = data?.[String(item?.key)]
+      // For the subPath of a missing file, kubelet would create a folder.
+      if (item === undefined || (optional === true && value === undefined)) return UNKNOWN
+      return { path: clean(String(item.path)), isSealed: isSealed(String(value)) }
+    })
+  })
+}
+
+function splitFiles(
+  pod: Pod,
+  files: ReadonlyMap<string, readonly VolumeFile[]>,
+  findings: Finding[],
+  refuse: Refuse,
+): Pod {
+  const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
+  return mapMounts(pod, (container, mount) => {
+    const volume = volumes.get(mount.name)
+    if (volume === undefined || isInMemory(volume) || isToken(mount, volumes)) return [mount]
+    if (isScratch(volume)) refuse('sealed-in-volume', `spec.volumes.${volume.name}`)
+    if (!isFiles(volume)) return [mount]
+    const part = partOf(mount)
+    const shown = (files.get(mount.name) ?? []).filter(({ path }) => isWithin(path, part))
+    if (part !== '/' && shown.every(({ path }) => path === part)) return [mount]
+    const isListable = shown.every(({ path }) => COPY_NAME.test(lastStep(path)))
+    if (!isListable || shown.length > MAX_MOUNTS) {
+      refuse('sealed-in-folder', `spec.volumes.${volume.name}`)
+      return [mount]
+    }
+    const at = `pod.yaml#${pathOf(container, mount)}`
+    findings.push(finding('VOLUME_SPLIT:files', at, quote(mount.mountPath)))
+    return [...new Set(shown.map(({ path }) => path))].map((path) => ({
+      ...mount,
+      mountPath: clean(`${mount.mountPath}/${path.slice(part.length)}`),
+      subPath: path.slice(1),
+    }))
+  })
+}
+
+function mapMounts(
+  pod: Pod,
+  change: (container: PodContainer, mount: VolumeMount) => VolumeMount[],
+): Pod {
+  return mapContainers(pod, (container) => {
+    const volumeMounts = container.volumeMounts?.flatMap((mount) => change(container, mount))
+    return volumeMounts === undefined ? container : { ...container, volumeMounts }
+  })
+}
+
+function makeMounts(
+  pod: Pod,
+  container: PodContainer,
+  volumes: ReadonlyMap<string, Volume>,
+  opensSealed: boolean,
+  refuse: Refuse,
+): PolicyMount[] {
+  const mounts = (container.volumeMounts ?? []).flatMap((mount): PolicyMount[] => {
+    const { name, mountPath: destination, readOnly } = mount
+    const volume = volumes.get(name)
+    if (volume !== undefined && isScratch(volume))
+      return [{ destination, kind: 'scratch', volume: name, read_only: readOnly === true }]
+    if (volume !== undefined && isFiles(volume)) {
+      if (!COPY_NAME.test(lastStep(destination)))
+        refuse('mount-name', `${pathOf(container, mount)}.mountPath`)
+      const kind = opensSealed && !isToken(mount, volumes) ? 'file' : 'files'
+      return [{ destination, kind, read_only: true }]
+    }
+    refuse(volume === undefined ? 'no-volume' : 'volume-of-host', pathOf(container, mount))
+    return []
+  })
+  const hasOwn = mounts.some(({ destination }) => clean(destination) === SERVICE_ACCOUNT)
+  if (pod.automountServiceAccountToken !== false && !hasOwn)
+    mounts.push({ destination: SERVICE_ACCOUNT, kind: 'files', read_only: true })
+  return mounts
+}
+
+/**
+ * containerd mounts an empty folder for each VOLUME of the image at which the pod mounts nothing,
+ * and copies the image's files into it (`internal/cri/server/container_create.go`, volumeMounts).
+ * @param copies - The last steps of all paths in the pod at which the host supplies files.
+ */
+function makeImageVolumes(
+  container: PodContainer,
+  config: ImageConfig | undefined,
+  copies: ReadonlySet<string>,
+  refuse: Refuse,
+): PolicyMount[] {
+  const taken = (container.volumeMounts ?? []).map((mount) => clean(mount.mountPath))
+  const filled = (config?.filledVolumes ?? []).map(clean)
+  const written = config?.volumes ?? []
+  return [...new Set(written.map(clean))]
+    .filter((path) => !taken.includes(path))
+    .sort()
+    .map((destination) => {
+      // The rules know a copied folder by its last step, and let the host put nothing into that of
+      // an image's volume. One that ends with a slash has none.
+      const isNameless = written.includes(`${destination}/`)
+      if (isNameless || filled.includes(destination) || copies.has(lastStep(destination)))
+        refuse('image-volume', `${container.name}.volumeMounts`, destination)
+      return { destination, kind: 'image_volume', read_only: false }
+    })
+}

@@ -1,0 +1,53 @@
+/**
+ * Generates from `rules.rego` the module that ships it, and the WebAssembly build that the tests
+ * run. Needs `opa` on the PATH (conda-forge has it): `npx tsx test/tools/rule-sets/build.ts`.
+ * @module
+ */
+import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { hashRules, readDefaults } from '../../../policy/read/rego.ts'
+import { minifyRego } from './minify.ts'
+
+const at = (path: string): URL => new URL(`../../../${path}`, import.meta.url)
+const rules = minifyRego(readFileSync(at('policy/rule-sets/eigenx/rules.rego'), 'utf8'))
+const rulesSha256 = hashRules(rules)
+
+const folder = mkdtempSync(join(tmpdir(), 'rules-'))
+const run = (command: string, ...args: string[]): Buffer =>
+  execFileSync(command, args, { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
+try {
+  writeFileSync(join(folder, 'policy.rego'), `${rules}\npolicy_data := data.policy_data\n`)
+  const entries = ['reason', ...readDefaults(rules).map(({ name }) => name)]
+  const flags = entries.flatMap((name) => ['-e', `agent_policy/${name}`])
+  run('opa', 'build', '-t', 'wasm', ...flags, 'policy.rego')
+  run('tar', 'xzf', 'bundle.tar.gz')
+  const wasm = readFileSync(join(folder, 'policy.wasm'))
+  const record = {
+    about: 'the WebAssembly build of our rule set, made by test/tools/rule-sets/build.ts',
+    opa: /Version: (\S+)/.exec(run('opa', 'version').toString())?.[1],
+    rulesSha256,
+    wasmSha256: createHash('sha256').update(wasm).digest('hex'),
+  }
+  writeFileSync(at('test/fixtures/eigenx-policy.wasm'), wasm)
+  writeFileSync(at('test/fixtures/eigenx-policy.json'), `${JSON.stringify(record, null, 2)}\n`)
+} finally {
+  rmSync(folder, { recursive: true })
+}
+
+writeFileSync(
+  at('policy/rule-sets/eigenx/rules.ts'),
+  `/**
+ * Generated from \`rules.rego\` by test/tools/rule-sets/build.ts: do not edit. As a module, the
+ * minified rules need no file access in bundles and browsers.
+ * @module
+ */
+
+export const EIGENX_RULES_SHA256 =
+  '${rulesSha256}'
+
+export const EIGENX_RULES: string = String.raw\`${rules}\`
+`,
+)
