@@ -235,7 +235,13 @@ export async function send(
   const client = clientOf(rpcUrl)
   const receipts: TransactionReceipt[] = []
   for (const hash of await submit(rpcUrl, key, calls)) {
-    const options = { hash, timeout: RECEIPT_TIMEOUT_MS, pollingInterval: 50 }
+    // While viem looks for a replacement it drops new-block events, and automine sends no further one.
+    const options = {
+      hash,
+      timeout: RECEIPT_TIMEOUT_MS,
+      pollingInterval: 50,
+      checkReplacement: false,
+    }
     const receipt = await waitForTransactionReceipt(client, options)
     if (receipt.status !== 'success') throw new Error(`devnet transaction ${hash} reverted`)
     receipts.push(receipt)
