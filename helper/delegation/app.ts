@@ -8,14 +8,15 @@
  */
 import { Hono } from 'hono'
 import type { LocalAccount } from 'viem'
-import * as z from 'zod'
+import type * as z from 'zod'
 import { type Hex, parseHex, toHex, tryJson } from '../../sdk/bytes.ts'
 import { type ErrorCode, isEigenxError } from '../../sdk/errors.ts'
 import { collectBounded } from '../../sdk/node/files.ts'
+import { toOpenApi } from '../../sdk/openapi.ts'
 import { DELEGATE_TYPES, delegateDomain, type SignedDelegation } from '../../sdk/wire/delegation.ts'
 import { encryptOaep, parseRsaPublicKeyDer } from '../../sdk/wire/rsa-oaep.ts'
 import { within } from '../../sdk/within.ts'
-import openApi from './openapi.json' with { type: 'json' }
+import { DelegateBody, MANAGER_API } from './api.ts'
 import type { Delegator, Secret } from './round.ts'
 
 /** A gateway waits for ever. */
@@ -24,11 +25,6 @@ const MAX_BODY_BYTES = 64 * 1024
 /** Operators read no longer texts. */
 const MAX_POINT_TEXT = 68
 const MAX_KEY_TEXT = 4096
-
-const Body = z.object({
-  ephemeralPubKey: z.string(),
-  targetPubKey: z.string(),
-})
 
 export type ManagerDeps = {
   /** By chain id of the platform's contract. */
@@ -54,7 +50,7 @@ const cryptographic = (text: string) => new Refusal(400, `Cryptographic error: $
 export function createManagerApp(deps: ManagerDeps): Hono {
   const app = new Hono()
   app.get('/health', (c) => c.json({ status: 'ok' }))
-  app.get('/openapi.json', (c) => c.json(openApi))
+  app.get('/openapi.json', (c) => c.json(toOpenApi(MANAGER_API, '0')))
   app.post('/v0/delegate', async (c) => {
     const { chain, salt } = parseQuery(new URL(c.req.url).searchParams)
     const keys = await parseBody(c.req.raw)
@@ -109,7 +105,7 @@ function parseQuery(query: URLSearchParams): { chain: number; salt: string } {
   return { chain: Number(chain), salt }
 }
 
-async function parseBody(request: Request): Promise<z.output<typeof Body>> {
+async function parseBody(request: Request): Promise<z.output<typeof DelegateBody>> {
   const type = request.headers.get('content-type') ?? ''
   if (!/^application\/(json|[\w.-]+\+json)\s*(;|$)/i.test(type))
     throw new Refusal(415, 'Expected request with `Content-Type: application/json`', false)
@@ -121,7 +117,7 @@ async function parseBody(request: Request): Promise<z.output<typeof Body>> {
   const value = tryJson(text)
   if (value === undefined)
     throw new Refusal(400, 'Failed to parse the request body as JSON: no JSON text', false)
-  const body = Body.safeParse(value).data
+  const body = DelegateBody.safeParse(value).data
   const isTwice = /"(ephemeralPubKey|targetPubKey)"[\s\S]*"\1"/.test(text)
   if (body !== undefined && !isTwice) return body
   const problem = 'two texts are expected, ephemeralPubKey and targetPubKey'

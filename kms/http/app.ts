@@ -162,10 +162,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     app.all(path, guardRoute(read, OWN_GET, healthHandler({ status: deps.status })))
   app.all(
     '/openapi.json',
-    guardRoute(read, OWN_GET, async (c) => {
-      const { default: openApi } = await import('./openapi.json', { with: { type: 'json' } })
-      return json(c, JSON.stringify(openApi))
-    }),
+    guardRoute(read, OWN_GET, async (c) => json(c, (await import('./api.ts')).OPENAPI_TEXT)),
   )
   app.all('/v2/info', guardRoute(read, OWN_GET, infoHandler(v2)))
   app.all(

@@ -36,17 +36,22 @@ export type AuditRouteDeps = {
 }
 
 const hex = (bytes: number) => z.string().regex(new RegExp(`^0x[0-9a-fA-F]{${2 * bytes}}$`))
-const Question = z.strictObject({
+export const GrantsQuestion = z.strictObject({
   app: hex(20),
-  askedAt: z.int().min(0),
-  signature: z.string().regex(/^0x([0-9a-fA-F]{2})*$/),
+  askedAt: z.int().min(0).describe('Unix seconds; valid for a day.'),
+  signature: z
+    .string()
+    .regex(/^0x([0-9a-fA-F]{2})*$/)
+    .describe(
+      'Over EIP-712 `Grants(address app,address operator,uint64 askedAt)`: r, s and v of an admin, or what one of the first eight admins accepts as a contract (EIP-1271).',
+    ),
 })
 
 /** The newest grants of an app, for one of its current admins. */
 export function grantsHandler(deps: AuditRouteDeps): RouteHandler {
   const { operator, domain, audit, chain, now } = deps
   return async (c, { body }) => {
-    const question = Question.safeParse(tryJson(body)).data
+    const question = GrantsQuestion.safeParse(tryJson(body)).data
     if (question === undefined)
       throw requestInvalid('body', 'The body names app, askedAt and signature, and nothing else.')
     const { askedAt } = question

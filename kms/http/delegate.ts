@@ -19,17 +19,29 @@ export const MAX_DELEGATE_BODY = 128 * 1024
 
 const hex = (bytes: number) =>
   z.templateLiteral(['0x', z.string()]).check(z.regex(new RegExp(`^0x[0-9a-fA-F]{${2 * bytes}}$`)))
-const Request = z.strictObject({
-  contract: hex(20),
+export const DelegateRequestSchema = z.strictObject({
+  contract: hex(20).describe('The tenant.'),
   chainId: z.int().min(1),
-  version: z.int().min(1).optional(),
-  session: z.string().max(64).optional(),
+  version: z.int().min(1).optional().describe('Key version; absent: the active one.'),
+  session: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('A manager’s session; absent: each result is encrypted to the reader.'),
   requests: z
     .array(
       z.strictObject({
-        ephemeralPubKey: z.string().max(68),
-        targetPubKey: z.string().max(4096),
-        authorization: hex(65),
+        ephemeralPubKey: z
+          .string()
+          .max(68)
+          .describe('Of the ciphertext, as the gateway signed it.'),
+        targetPubKey: z
+          .string()
+          .max(4096)
+          .describe(
+            'The reader’s RSA key, as signed. With the prefix `partials:` the result is encrypted to the reader in a session, too.',
+          ),
+        authorization: hex(65).describe('The gateway’s signature.'),
       }),
     )
     .min(1)
@@ -58,7 +70,7 @@ export function delegateHandler(deps: DelegateDeps): RouteHandler<Asked> {
   return async (c, { body, caller, arrivedMs }) => {
     const waitMs = strangers.wait(caller, arrivedMs)
     if (waitMs > 0) throw rateLimited(waitMs)
-    const request = Request.safeParse(tryJson(body)).data
+    const request = DelegateRequestSchema.safeParse(tryJson(body)).data
     if (request === undefined)
       throw requestInvalid(
         'body',

@@ -9,6 +9,7 @@ import { decisionSettings } from '../../kms/config/to-policy.ts'
 import type { Foreground } from '../../kms/epoch/foreground.ts'
 import type { KeyService } from '../../kms/epoch/key-versions.ts'
 import type { PeerHandler } from '../../kms/epoch/ports.ts'
+import { OPERATOR_API } from '../../kms/http/api.ts'
 import { createKmsApp, type KmsApp, type KmsAppDeps } from '../../kms/http/app.ts'
 import type { V2Deps } from '../../kms/http/v2.ts'
 import { createLog } from '../../kms/telemetry/log.ts'
@@ -16,6 +17,7 @@ import type { Metrics } from '../../kms/telemetry/metrics.ts'
 import { reportStatus } from '../../kms/telemetry/report.ts'
 import type { Address, AppDecision } from '../../sdk/chain/types.ts'
 import type { SnpAuthority } from '../kit/evidence/snp.ts'
+import { holdToApi } from '../kit/openapi.ts'
 import { authorityOf } from '../kit/snp-authority.ts'
 import { openBook } from './audit/kit.ts'
 import {
@@ -152,6 +154,7 @@ export async function makeWorld(options: WorldOptions = {}): Promise<World> {
     evidence: options.evidence,
     ...(options.platforms === undefined ? {} : { platforms: options.platforms }),
   })
+  holdToApi(OPERATOR_API, app)
   rsa ??= makeRsa()
   return {
     app,

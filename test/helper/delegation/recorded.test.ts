@@ -2,9 +2,11 @@
 import { createPrivateKey } from 'node:crypto'
 import { recoverTypedDataAddress } from 'viem'
 import { expect, test } from 'vitest'
+import { MANAGER_API } from '../../../helper/delegation/api.ts'
 import { type Hex, parseHex, toHex } from '../../../sdk/bytes.ts'
 import { DELEGATE_TYPES, delegateDomain } from '../../../sdk/wire/delegation.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
+import { holdToApi } from '../../kit/openapi.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import recorded from '../../vectors/nox/recorded.json' with { type: 'json' }
 import { createNoxWorld } from './kit.ts'
@@ -25,12 +27,12 @@ const key = createPrivateKey({
 })
 const beforeColon = (text: string) => text.replace(/^{"error":"|"}$/g, '').split(':')[0]
 
-test('openapi.json has every status of POST /v0/delegate', async () => {
+holdToApi(MANAGER_API, app)
+
+test('serves its OpenAPI document and its health', async () => {
   const { paths } = await (await app.request('/openapi.json')).json()
-  const known = Object.keys(paths['/v0/delegate'].post.responses).map(Number)
-  for (const { request, noxKms } of recorded.rows)
-    if (request.method === 'POST' && request.path === '/v0/delegate')
-      expect(known).toContain(noxKms.status)
+  expect(Object.keys(paths)).toEqual(['/v0/delegate', '/health'])
+  expect((await app.request('/health')).status).toBe(200)
 })
 
 test.each(recorded.rows)('$name', async ({ name, request, noxKms }) => {

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { KNOWN_METHODS } from '../../../kms/config/attestation.ts'
 import type { PeerHandler, PushResult } from '../../../kms/epoch/ports.ts'
-import openApi from '../../../kms/http/openapi.json' with { type: 'json' }
+import { OPENAPI_TEXT } from '../../../kms/http/api.ts'
 import { type NodeStatus, reportStatus } from '../../../kms/telemetry/report.ts'
 import { toBase64, toHex } from '../../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
@@ -256,6 +255,9 @@ describe('/v2', () => {
 })
 
 describe('/openapi.json', () => {
+  const openApi: { paths: Record<string, object>; components: { schemas: object } } =
+    JSON.parse(OPENAPI_TEXT)
+
   it('describes exactly the routes that exist', async () => {
     const world = await makeWorld({ anchors: new Map(), toml: WIDE_LIMITS })
     const document: unknown = await (await world.app.request('/openapi.json')).json()
@@ -276,11 +278,6 @@ describe('/openapi.json', () => {
       expect(answer.status, path).toBe(405)
       expect(answer.headers.get('allow'), path).toBe(right)
     }
-  })
-
-  it('names the methods that an operator can enable', () => {
-    const { description } = openApi.components.schemas.SecretsRequest.properties.attestation_method
-    expect(description).toBe(`One of ${KNOWN_METHODS.join(', ')}, where enabled.`)
   })
 
   it('has no dangling reference', () => {

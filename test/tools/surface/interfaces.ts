@@ -3,21 +3,28 @@
  * metrics and error codes.
  * @module
  */
-import { readFileSync } from 'node:fs'
 import type { CommandUnknownOpts } from '@commander-js/extra-typings'
 import * as z from 'zod'
 import { CLIENT_COMMANDS, CLIENT_FLAGS } from '../../../helper/cli/go-client/flags.ts'
 import type { Io } from '../../../helper/cli/io.ts'
 import { createProgram } from '../../../helper/cli/program.ts'
 import { DocumentSchema } from '../../../helper/config/eigenx-toml.ts'
+import { MANAGER_API } from '../../../helper/delegation/api.ts'
+import socketApi from '../../../helper/socket/openapi.json' with { type: 'json' }
 import type { Flags } from '../../../kms/compat/flags.ts'
 import { SERVER_FLAGS } from '../../../kms/compat/server-flags.ts'
 import { ConfigSchema } from '../../../kms/config/schema.ts'
+import { OPERATOR_API } from '../../../kms/http/api.ts'
 import metrics from '../../../kms/telemetry/metrics.json' with { type: 'json' }
 import manifest from '../../../package.json' with { type: 'json' }
 import { ERRORS } from '../../../sdk/errors.ts'
+import { toOpenApi } from '../../../sdk/openapi.ts'
 
-const SERVERS = { kms: 'kms/http', helper: 'helper/socket', delegation: 'helper/delegation' }
+const SERVERS = {
+  kms: toOpenApi(OPERATOR_API, ''),
+  helper: socketApi,
+  delegation: toOpenApi(MANAGER_API, ''),
+}
 
 export function interfaceLines(): string[] {
   return [
@@ -31,7 +38,7 @@ export function interfaceLines(): string[] {
     ...Object.entries(CLIENT_COMMANDS).flatMap(([name, { flags }]) =>
       goFlagLines(`kms-client ${name}`, flags),
     ),
-    ...Object.entries(SERVERS).flatMap(([server, folder]) => routeLines(server, folder)),
+    ...Object.entries(SERVERS).flatMap(([server, document]) => routeLines(server, document)),
     ...settingLines('operator.toml', ConfigSchema),
     ...settingLines('eigenx.toml', DocumentSchema),
     ...Object.entries(metrics).flatMap(([kind, rows]) =>
@@ -72,11 +79,10 @@ function goFlagLines(command: string, flags: Flags): string[] {
   )
 }
 
-/** Other tests hold each OpenAPI file against its server. */
-function routeLines(server: string, folder: string): string[] {
-  const file = new URL(`../../../${folder}/openapi.json`, import.meta.url)
-  return Object.entries<object>(JSON.parse(readFileSync(file, 'utf8')).paths).flatMap(
-    ([path, methods]) => Object.keys(methods).map((method) => `route ${server} ${path} ${method}`),
+/** Other tests hold each OpenAPI document against its server. */
+function routeLines(server: string, { paths }: { paths?: unknown }): string[] {
+  return Object.entries<object>(Object(paths)).flatMap(([path, methods]) =>
+    Object.keys(methods).map((method) => `route ${server} ${path} ${method}`),
   )
 }
 
