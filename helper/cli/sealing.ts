@@ -13,7 +13,7 @@ const KEY = { field: 'a key in hex', maxBytes: 4096 }
 
 export async function encryptFile(
   io: Io,
-  input: { file: string; app: string; masterPublicKey: string; out?: string },
+  input: { file: string; app: string; masterPublicKey: string; generation?: number; out?: string },
 ): Promise<ExitCode> {
   const appId = parseAppId(io, input.app)
   const hex = await readTextInput(io, input.masterPublicKey, KEY)
@@ -24,7 +24,9 @@ export async function encryptFile(
     )
   const plaintext = await readInput(io, input.file, PLAINTEXT)
   await startMcl()
-  const ciphertext = toHex(encryptForApp({ masterPublicKey, appId, plaintext }))
+  const ciphertext = toHex(
+    encryptForApp({ masterPublicKey, appId, generation: input.generation, plaintext }),
+  )
   if (input.out === undefined) io.out(ciphertext)
   else await writeOutput(io, input.out, `${ciphertext}\n`)
   return 0
@@ -35,7 +37,8 @@ export async function encryptFile(
  * key.
  */
 export function parseAppId(io: Io, text: string): string {
-  if (!/^0x[0-9a-f]{40}$/i.test(text)) throw new UsageError('--app: expected 0x and 40 hex digits')
+  if (!/^0x[0-9a-f]{40}$/i.test(text))
+    throw new UsageError('--app: expected 0x and 40 hex digits; kms-client takes other ids')
   if (text !== text.toLowerCase())
     io.err(
       'note: the app id has capital letters; pods that use the lower-case form have another key',

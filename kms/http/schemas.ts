@@ -4,6 +4,7 @@
  * @module
  */
 import * as z from 'zod'
+import { MAX_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import { MAX_MEMBERS } from '../../sdk/protocol/codec.ts'
 import { KNOWN_METHODS } from '../config/attestation.ts'
 import { StatusReport } from '../telemetry/report.ts'
@@ -64,6 +65,10 @@ export const schemas = {
     encrypted_env: text('Lower-case hex.'),
     public_env: text('JSON map, or empty.'),
     encrypted_partial_sig: base64('The partial key under RSA-OAEP with SHA-256.'),
+    other_partial_sigs: z
+      .array(base64('Likewise, of the release’s further key generations in order.'))
+      .max(MAX_GENERATIONS - 1)
+      .optional(),
     extra_data: base64('As sent.').optional(),
     version,
     operator: address,
@@ -103,6 +108,7 @@ export const schemas = {
     operatorSetId: z.int(),
     methods: z.array(z.string()),
     reportDataVersions: z.array(z.int()),
+    features: z.array(z.string()).describe('Optional capabilities, such as key-generations.'),
     key: z
       .object({
         version,

@@ -93,7 +93,7 @@ export async function answerRequest(
     sinceMs = nowMs
   }
   const writeDown = (
-    { checks, findings, marks, binding, release, machine }: Grounds,
+    { checks, findings, marks, binding, release, machine, generations }: Grounds,
     end: Pick<AuditedDecision, 'verdict' | 'status' | 'keyVersion' | 'step' | 'code' | 'reason'>,
   ) => {
     endStep(current)
@@ -109,6 +109,7 @@ export async function answerRequest(
       binding,
       release,
       machine,
+      generations,
       recipient: toHex(sha256(request.rsaPubkeyTmp)),
       durationMs: deps.now() - received.arrivedMs,
       ...end,

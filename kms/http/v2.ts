@@ -9,6 +9,7 @@
 import { performance } from 'node:perf_hooks'
 import { parseHex, toBase64 } from '../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
+import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { encodeCertifiedBody } from '../../sdk/protocol/output.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
@@ -64,6 +65,7 @@ export function infoHandler(deps: V2Deps): RouteHandler {
         operatorSetId: deps.domain.operatorSetId,
         methods: deps.methods,
         reportDataVersions: deps.reportDataVersions,
+        features: [GENERATIONS_FEATURE],
         key:
           key === undefined
             ? null

@@ -1,4 +1,4 @@
-/** The commands and flags of `kms-client`: those of eigenx-kms-go 0.4.3, and four more. @module */
+/** The commands and flags of `kms-client`: those of eigenx-kms-go 0.4.3 and a few more. @module */
 import { type Flags, HELP, VERSION_FLAG } from '../../../kms/compat/flags.ts'
 
 export const CLIENT_FLAGS = {
@@ -29,6 +29,7 @@ export const CLIENT_COMMANDS = {
     flags: {
       'app-id': APP_ID,
       data: { kind: 'text', help: 'text to encrypt (required)' },
+      generation: { kind: 'integer', help: 'the app’s active key generation (default: 0)' },
       output: { kind: 'text', help: 'file for the ciphertext in hex, written with mode 600' },
       help: HELP,
     },

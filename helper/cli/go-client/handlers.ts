@@ -8,9 +8,11 @@ import { readKeyFile } from '../../../kms/custody/key-file.ts'
 import { usage } from '../../../kms/errors.ts'
 import { bytesToHex, parseHex, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { hashToG1, serializeG1 } from '../../../sdk/crypto/bls.ts'
+import { isGeneration, MAX_GENERATION } from '../../../sdk/crypto/generation.ts'
 import {
   decryptWithAppKey,
   encryptForApp,
+  generationOfEnvelope,
   MAX_IBE_PLAINTEXT_BYTES,
 } from '../../../sdk/crypto/ibe.ts'
 import { startMcl } from '../../../sdk/crypto/mcl.ts'
@@ -31,18 +33,21 @@ const OUTPUT_NOTE = 'note: output file written with mode 0600 (owner read/write 
 export async function encrypt(
   terminal: Terminal,
   connection: Connection,
-  { 'app-id': appId, data, output }: Options<'encrypt'> & { data: string },
+  { 'app-id': appId, data, output, generation = 0 }: Options<'encrypt'> & { data: string },
 ): Promise<void> {
   checkAppId(terminal, appId)
   checkOutput(output)
   if (data === '') throw usage('data to encrypt is required')
+  if (!isGeneration(generation)) throw usage(`--generation: at most ${MAX_GENERATION}`)
   // Node has replaced what was not UTF-8 by the time the program runs.
   if (data.includes('\ufffd'))
     throw usage('--data is not valid UTF-8. Encrypt binary data with "eigenx-tee encrypt FILE"')
   terminal.out(`🔐 Encrypting data for app: ${appId}`)
   await startMcl()
   const { masterPublicKey } = await readOperators(terminal, connection)
-  const ciphertext = toHex(encryptForApp({ masterPublicKey, appId, plaintext: utf8ToBytes(data) }))
+  const ciphertext = toHex(
+    encryptForApp({ masterPublicKey, appId, generation, plaintext: utf8ToBytes(data) }),
+  )
   await deliver(terminal, 'Encrypted', ciphertext, output)
 }
 
@@ -128,6 +133,10 @@ async function readCiphertext(terminal: Terminal, input: string): Promise<Uint8A
       isFile
         ? `failed to decode hex data from file ${input}`
         : '--encrypted-data is neither an existing file nor hex',
+    )
+  if (generationOfEnvelope(ciphertext) !== 0)
+    throw usage(
+      'the ciphertext is for a later key generation, which only attested pods can decrypt',
     )
   if (!isFile) terminal.out(`Using encrypted input ${input}`)
   return ciphertext

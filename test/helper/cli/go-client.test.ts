@@ -39,6 +39,8 @@ describe('a command line', () => {
     [`encrypt --app-id my-app --data two ${KEY}`, 1, /Quote values/],
     ['encrypt --app-id my-app --data x --output out/', 1, /is a directory/],
     ['decrypt --app-id my-app --encrypted-data missing.hex', 1, /neither an existing file/],
+    [`${DECRYPT} --encrypted-data 0x4942450200000001`, 1, /later key generation/],
+    ['encrypt --app-id my-app --data x --generation 4294967296', 1, /at most/],
     [`${DECRYPT} --attestation gcp`, 1, /unsupported --attestation/],
     [`${DECRYPT} --attestation ecdsa`, 1, /private key is required/],
     [`${DECRYPT} --attestation ecdsa --ecdsa-private-key ${KEY}0`, 1, /64 hex digits/],

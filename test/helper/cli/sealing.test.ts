@@ -25,6 +25,14 @@ test('what encrypt writes opens with the key of the app', async () => {
   expect(new TextDecoder().decode(plaintext)).toBe('a secret')
 })
 
+test('--generation encrypts to the key of that generation', async () => {
+  const argv = ['encrypt', '--app', app, '--master-public-key', 'mpk.hex', '--generation', '2']
+  const { out } = await runCli([...argv, 'plain.txt'], files)
+  const ciphertext = Buffer.from(out[0]?.slice(2) ?? '', 'hex')
+  const key = { appKey: partialSign(secret, app, 2), appId: app, generation: 2 }
+  expect(new TextDecoder().decode(decryptWithAppKey({ ...key, ciphertext }))).toBe('a secret')
+})
+
 test('a file that cannot be written is a usage error that names it', async () => {
   const argv = [
     'encrypt',

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { PeerHandler, PushResult } from '../../../kms/epoch/ports.ts'
 import { OPENAPI_TEXT } from '../../../kms/http/api.ts'
 import { type NodeStatus, reportStatus } from '../../../kms/telemetry/report.ts'
+import manifest from '../../../package.json' with { type: 'json' }
 import { toBase64, toHex } from '../../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
 import { grantsStatement } from '../../../sdk/protocol/audit.ts'
@@ -120,6 +121,7 @@ describe('/v2', () => {
       chainId: 31337,
       methods: ['eigenx-snp'],
       reportDataVersions: [1, 2],
+      features: ['key-generations'],
       key: { version: KEY_VERSION, threshold: 3 },
     })
   })
@@ -262,6 +264,7 @@ describe('/openapi.json', () => {
     const world = await makeWorld({ anchors: new Map(), toml: WIDE_LIMITS })
     const document: unknown = await (await world.app.request('/openapi.json')).json()
     expect(document).toEqual(openApi)
+    expect(document).toMatchObject({ info: { version: manifest.version } })
     const described = Object.keys(openApi.paths).sort()
     const existing = world.app.routes
       .filter((route) => route.path !== '/*')
