@@ -140,6 +140,10 @@ export const FINDING_TEXTS = {
   'HOST_POWER:weak-default': warn(
     (request: string) => `${request} is allowed without a condition.`,
   ),
+  HOST_SCRIPT: warn(
+    (path: string) =>
+      `The container runs ${path}, which the host writes. The host can so run its own code with the app’s keys. Put the script into the image, or inline into the command.`,
+  ),
   IMAGE_CONFIG_UNKNOWN: refuse(
     'Variables, volumes, user and groups of the image decide whether the guest starts it, and no registry tells them: give the output of `skopeo inspect --config` with --image-config.',
   ),

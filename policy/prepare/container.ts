@@ -40,6 +40,8 @@ export type PreparedContainer = {
   /** Where the image is from: `ghcr.io/org/app`. */
   registry: string
   env: Readonly<Record<string, string>>
+  /** Its own, then those of exec probes and hooks. */
+  commands: readonly (readonly string[])[]
   data: JsonObject
   /** The fields that the deployed manifest must have instead of the written ones. */
   deployed: Pick<PodContainer, 'image' | 'securityContext'>
@@ -102,6 +104,7 @@ export function makeContainer(
     imageDigest: image.digest,
     registry: repositoryOf(image.reference),
     env: Object.fromEntries(fixed),
+    commands: [args, ...exec],
     data,
     // containerd shows the guest the image as the manifest names it, and the rules admit no tag
     // beside a digest.

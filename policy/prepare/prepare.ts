@@ -34,6 +34,7 @@ import type {
 import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
 import { guestFiles, judgeCredentials, REGISTRY_CREDENTIALS, usesNitroTpm } from './guest-config.ts'
 import { addHelper, HELPER_NEEDS } from './helper.ts'
+import { findHostScripts } from './host-scripts.ts'
 import { judgeSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
 import { checkPod, type Manifest, parsePod } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
@@ -209,6 +210,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     findings: [
       ...containers.flatMap((container) => container.findings),
       ...volumes.findings,
+      ...containers.flatMap((item) => findHostScripts(item, volumes.mounts.get(item.name) ?? [])),
       ...(hasSidecar ? HELPER_NEEDS : []),
       ...(hasCredentials ? judgeCredentials(files, hasSidecar) : []),
     ],

@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { parsePod } from '../../../policy/prepare/pod.ts'
+import { APP_DIGEST } from '../rule-sets/agent-requests.ts'
 import { container, dataOf, FILES, type Manifest, podYaml, prepare } from './kit.ts'
 
 const SEALED = 'sealed.x.y.z'
@@ -104,4 +106,37 @@ describe('a Secret with a sealed value', () => {
     expect(plain).toThrow('2 reasons')
     expect(plain).not.toThrow('hunter2')
   })
+})
+
+it('the manual’s pod with a sealed file is released, with a KBS and no folder of the host', () => {
+  const page = readFileSync(
+    new URL('../../../docs/how-to/seal-variables.md', import.meta.url),
+    'utf8',
+  )
+  const yaml = (/```yaml\n(.+?)```/s.exec(page)?.[1] ?? '')
+    .replaceAll('sha256:…', APP_DIGEST)
+    .replace('sealed.…', SEALED)
+  const images = yaml.match(/\S+@sha256:\w+/g) ?? []
+  const imageConfigs = Object.fromEntries(images.map((image) => [image, { cmd: ['/app'] }]))
+  const { sealed, findings } = prepare({ podYaml: yaml, files: {}, imageConfigs })
+  expect(sealed).toEqual([{ path: 'write-files.env.TLS_KEY', value: SEALED }])
+  expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
+})
+
+it.each<[string[], boolean]>([
+  [['/scripts/start'], true],
+  [['bash', '-ec', '/scripts/start 5'], true],
+  [['sh', '-c', 'cd /; . /scripts/env.sh && exec app'], true],
+  [['node', '/scripts/main.mjs'], true],
+  [['app', '--config', '/scripts/app.toml'], false],
+  [['sh', '-c', 'exec app --config /scripts/app.toml'], false],
+  [['/scripts-of-image/start.sh'], false],
+])('the command %j runs a script of the host: %s', (command, expected) => {
+  const volumes = [{ name: 'v', configMap: { name: 'x' } }]
+  const volumeMounts = [{ name: 'v', mountPath: '/scripts' }]
+  for (const changes of [{ command }, { livenessProbe: { exec: { command } } }]) {
+    const yaml = podYaml({ volumes }, [container({ volumeMounts, ...changes })])
+    const { findings } = prepare({ podYaml: yaml, allowExecProbes: true })
+    expect(findings.some(({ code }) => code === 'HOST_SCRIPT')).toBe(expected)
+  }
 })

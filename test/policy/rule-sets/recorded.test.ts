@@ -2,8 +2,7 @@
  * Whole lives of pods as a genuine kata-agent 4.1 put them to its policy, under both runtimes, and
  * the same as older agents show them. What is prepared from each pod's manifest has to admit them.
  * What the older agents show differently was read at the tags of kata-containers that the table
- * names, and what CRI-O makes of the same pods in its code; docs/how-to/release-a-pod.md is for
- * people.
+ * names, and what CRI-O makes of the same pods in its code.
  */
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
