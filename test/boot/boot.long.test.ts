@@ -1,0 +1,151 @@
+/**
+ * Boots a guest of each layout under systemd, with the helper that the packed package installs.
+ * The evidence has no VCEK, and the operators become reachable 15 seconds after the container
+ * asks for its secret. Needs `.ci/install-qemu`.
+ */
+import { createHash } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { BOOT_TARGET, type Layout } from '../../helper/image/layout.ts'
+import { createCleanup } from '../../helper/sim/cleanup.ts'
+import type { Devnet } from '../../helper/sim/devnet.ts'
+import { createClient } from '../../sdk/client/client.ts'
+import { readEnvironment } from '../../sdk/client/node-http.ts'
+import { writeFiles } from '../helper/image/kit.ts'
+import { ROOT } from '../kit/child.ts'
+import { install, pack, run, snapshotCheckout } from '../kit/installed.ts'
+import { startSwtpm } from '../kit/swtpm.ts'
+import {
+  encodeField,
+  encodeFrame,
+  encodeResponse,
+  readField,
+  startTtrpcAgent,
+} from '../kit/ttrpc-agent.ts'
+import { BASE, boot } from './qemu.ts'
+import { eigenxTee, PASSWORD, releasePod } from './release.ts'
+import { FIRMWARE_PORT, type Launch, NITRO_TPM_ATTEST, standIns } from './stand-ins.ts'
+
+/** Generous: emulation is slow on a busy machine. */
+const BOOT_MS = 900_000
+
+describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', () => {
+  const cleanup = createCleanup()
+  let folder: string
+  let launch: Launch
+  let forwards: Map<number, string>
+  let expected: Record<string, string>
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'eigenx-boot-'))
+    cleanup.add(() => rm(folder, { recursive: true, force: true }))
+    const project = join(folder, 'project')
+    await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await packCopy()))
+    const devnet = await startInstalledDevnet(project)
+    const { contracts, genesis, machine, operators } = devnet
+    const bootstrapUrls = operators.map(({ url }) => url)
+    const released = await releasePod(project, {
+      ...{ contracts, bootstrapUrls, signal: cleanup.signal },
+      masterPublicKey: genesis.masterPublicKey,
+      agentUrl: machine.agent.url,
+    })
+    launch = { ...released, project, ports: operators.map(({ port }) => port) }
+    forwards = new Map(launch.ports.map((port) => [port, `TCP:127.0.0.1:${port}`]))
+    forwards.set(FIRMWARE_PORT, `UNIX-CONNECT:${await startFirmware(devnet)}`)
+
+    const pod = await machine.boot({ initdata: launch.initdata })
+    const mnemonic = await createClient({ endpoint: pod.socketPath }).getMnemonic()
+    await pod.stop()
+    expected = { mnemonic, variable: PASSWORD, restarts: '0' }
+  }, BOOT_MS)
+  afterAll(() => cleanup.run())
+
+  test('of Kata gets its mnemonic and its sealed variable', { timeout: 2 * BOOT_MS }, async () => {
+    const rootfs = await buildRootfs('kata')
+    // As Kata's rootfs builder does.
+    await rm(join(rootfs, 'var/tmp'), { recursive: true })
+    await symlink('/tmp', join(rootfs, 'var/tmp'))
+    await eigenxTee(launch.project, 'image', 'add-helper', rootfs, '--node', process.execPath)
+    await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', 'host_data')
+    await expectBoot('kata', rootfs, expected)
+  })
+
+  test('of a podVM gets both, and anchors its initdata', { timeout: 2 * BOOT_MS }, async () => {
+    const rootfs = await buildRootfs('podvm')
+    const nitro = join(folder, 'nitro-tpm-attest')
+    await writeFile(nitro, NITRO_TPM_ATTEST)
+    const options = [
+      '--node',
+      process.execPath,
+      '--anchor',
+      'host_data',
+      '--nitro-tpm-attest',
+      nitro,
+    ]
+    await eigenxTee(launch.project, 'image', 'add-helper', rootfs, ...options)
+    for (const anchor of ['host_data', 'nitro_tpm'])
+      await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', anchor)
+    const tpm = await startSwtpm(folder, 'qemu')
+    onTestFinished(tpm.stop)
+    const extended = Buffer.concat([Buffer.alloc(48), launch.initdata.digest], 96)
+    const pcr8 = createHash('sha384').update(extended).digest('hex')
+    await expectBoot('podvm', rootfs, { ...expected, pcr8 }, tpm.control)
+  })
+
+  /** Of a copy, since other tests use the checkout's dist/ meanwhile. */
+  async function packCopy(): Promise<string> {
+    await snapshotCheckout(join(folder, 'copy.git'))
+    await run('git', ['clone', '--quiet', 'copy.git', 'copy'], folder)
+    await symlink(join(ROOT, 'node_modules'), join(folder, 'copy/node_modules'))
+    return await pack(join(folder, 'copy'), join(folder, 'packed'))
+  }
+
+  async function startInstalledDevnet(project: string): Promise<Devnet> {
+    const file = join(project, 'node_modules/eigenx-tee/dist/helper/sim/devnet.js')
+    const { startDevnet }: typeof import('../../helper/sim/devnet.ts') = await import(
+      pathToFileURL(file).href
+    )
+    const devnet = await startDevnet({ operators: 3, vcek: 'kds' })
+    cleanup.add(devnet.stop)
+    return devnet
+  }
+
+  /** The attester behind the guest's Attestation Agent. @returns Its socket. */
+  async function startFirmware({ vendor }: Devnet): Promise<string> {
+    const attest = (reportData: Uint8Array): string =>
+      vendor.attest(
+        { digest: launch.initdata.digest, debug: false },
+        Buffer.concat([reportData], 64),
+      )
+    expect(JSON.parse(attest(new Uint8Array())).cert_chain).toBeNull()
+    const agent = await startTtrpcAgent(({ method, payload, streamId }, socket) => {
+      const other = method === 'GetTeeType' ? 'snp' : ''
+      const answer = method === 'GetEvidence' ? attest(readField(payload)) : other
+      socket.write(encodeFrame(encodeResponse(encodeField(Buffer.from(answer))), streamId))
+    })
+    cleanup.add(agent.stop)
+    return agent.socketPath
+  }
+
+  async function buildRootfs(layout: Layout): Promise<string> {
+    const rootfs = join(folder, layout, 'rootfs')
+    await mkdir(join(folder, layout))
+    await run('cp', ['-a', join(BASE, 'rootfs'), rootfs], folder)
+    writeFiles(rootfs, await standIns(layout, launch))
+    return rootfs
+  }
+
+  async function expectBoot(layout: Layout, rootfs: string, wanted: object, tpm?: string) {
+    const signal = AbortSignal.any([cleanup.signal, AbortSignal.timeout(BOOT_MS)])
+    const machine = { rootfs, forwards, tpm, signal, target: BOOT_TARGET[layout] }
+    const { console: log, results } = await boot({ ...machine, folder: join(folder, layout) })
+    const found = [...results.matchAll(/^(\w+)=([^\r\n]*)/gm)].map((match) => match.slice(1))
+    expect(Object.fromEntries(found), log).toEqual(wanted)
+    expect(log).toMatch(/identity-refused.*identity-ready/s)
+    for (const secret of [PASSWORD, expected.mnemonic]) expect(log).not.toContain(secret)
+  }
+})

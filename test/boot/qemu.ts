@@ -1,0 +1,68 @@
+/**
+ * Boots a root file system read-only under QEMU's software emulation. The guest's network is
+ * restricted: it reaches only the host endpoints that the caller lists.
+ * @module
+ */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { startProgram } from '../../helper/sim/program.ts'
+import { run } from '../kit/installed.ts'
+
+/** A minimal Debian and its kernel, from `.ci/install-qemu`. */
+export const BASE = '/var/cache/eigenx-tee/guest-1'
+/** Where the guest finds the forwarded endpoints. */
+export const GATEWAY = '10.0.2.100'
+
+const KERNEL_OPTIONS = [
+  'root=/dev/nvme0n1 ro rootwait console=ttyS0 quiet panic=-1',
+  'no_timer_check cryptomgr.notests mitigations=off net.ifnames=0',
+  'systemd.journald.forward_to_console=1 systemd.mask=getty.target systemd.mask=systemd-logind.service',
+]
+
+export type Machine = {
+  rootfs: string
+  /** For the disk and the logs. */
+  folder: string
+  target: string
+  /** By port of GATEWAY, the socat address of a loopback port or Unix socket on the host. */
+  forwards: ReadonlyMap<number, string>
+  /** The control socket of swtpm. */
+  tpm?: string | undefined
+  signal: AbortSignal
+}
+
+/** Runs until the guest powers off. @returns What it wrote to its two serial ports. */
+export async function boot(machine: Machine): Promise<{ console: string; results: string }> {
+  const { rootfs, folder, target, forwards, tpm, signal } = machine
+  const [disk, log, results] = [join(folder, 'disk'), join(folder, 'ttyS0'), join(folder, 'ttyS1')]
+  await run(
+    '/sbin/mke2fs',
+    ['-qFt', 'ext4', '-O', '^has_journal', '-d', rootfs, disk, '1G'],
+    folder,
+  )
+  const rules = [...forwards].map(
+    ([port, to]) => `guestfwd=tcp:${GATEWAY}:${port}-cmd:socat - ${to}`,
+  )
+  const args = [
+    ...'-accel tcg -cpu Nehalem -m 1024 -nodefaults -display none -no-reboot'.split(' '),
+    // The guest's clock counts instructions, so a busy host causes no timeouts in it.
+    ...['-icount', 'shift=0,sleep=on'],
+    ...['-serial', `file:${log}`, '-serial', `file:${results}`],
+    ...['-drive', `file=${disk},format=raw,if=none,id=root`, '-device', 'nvme,drive=root,serial=1'],
+    ...['-netdev', ['user,id=net,restrict=on,ipv6=off', ...rules].join(',')],
+    ...['-device', 'virtio-net-pci,netdev=net,romfile='],
+    ...['-kernel', join(BASE, 'vmlinuz')],
+    ...['-append', [...KERNEL_OPTIONS, `systemd.unit=${target}`].join(' ')],
+  ]
+  if (tpm !== undefined)
+    args.push(
+      ...['-chardev', `socket,id=swtpm,path=${tpm}`, '-tpmdev', 'emulator,id=tpm,chardev=swtpm'],
+      ...['-device', 'tpm-tis,tpmdev=tpm'],
+    )
+  const qemu = startProgram({ name: 'qemu', command: 'qemu-system-x86_64', args })
+  while (qemu.isRunning() && !signal.aborted) await sleep(200)
+  await qemu.stop()
+  const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '')
+  return { console: [...qemu.lines(), await read(log)].join('\n'), results: await read(results) }
+}

@@ -1,0 +1,54 @@
+/** Releases a pod with the installed program, by the steps of docs/how-to/release-a-pod.md. @module */
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describeConfig, type PublishInput } from '../../helper/sim/app.ts'
+import { devKey } from '../../helper/sim/contracts/deploy.ts'
+import { parseInitdata } from '../../policy/initdata/parse.ts'
+import type { Initdata } from '../../policy/types.ts'
+import { run } from '../kit/installed.ts'
+
+export const PASSWORD = 'opened in the guest'
+const IMAGE = `registry.example.com/wallet@sha256:${'ab'.repeat(32)}`
+
+export async function eigenxTee(project: string, ...args: string[]): Promise<string> {
+  return (await run(join(project, 'node_modules/.bin/eigenx-tee'), args, project)).stdout
+}
+
+export async function releasePod(
+  project: string,
+  input: PublishInput,
+): Promise<{ initdata: Initdata; sealed: string }> {
+  const save = (name: string, text: string) => writeFile(join(project, name), text, { mode: 0o600 })
+  const { appController, rpcUrl } = input.contracts
+  const chain = ['--app-controller', appController, '--rpc-url', rpcUrl, '--key-file', 'key.hex']
+  const key = ['--key', 'secrets-key.json']
+
+  await save('key.hex', devKey(2).slice(2))
+  await save('eigenx.toml', describeConfig(input, `0x${'0'.repeat(40)}`).replace(/^app_id.*$/m, ''))
+  const [appId] = /0x\w{40}/.exec(await eigenxTee(project, 'release', 'app-id', ...chain)) ?? []
+  await save('eigenx.toml', describeConfig(input, `0x${appId?.slice(2)}`))
+
+  await save('password', PASSWORD)
+  const printed = await eigenxTee(project, 'secrets', 'set', 'DB_PASSWORD', 'password', ...key)
+  const [sealed = ''] = /sealed\.[\w.-]+/.exec(printed) ?? []
+  await save(
+    'pod.yaml',
+    `apiVersion: v1
+kind: Pod
+metadata: { name: wallet }
+spec:
+  runtimeClassName: kata-qemu-snp
+  containers:
+    - name: wallet
+      image: ${IMAGE}
+      env:
+        - { name: DB_PASSWORD, value: ${sealed} }
+`,
+  )
+  // With --image-config, no registry is asked.
+  await save('image.json', JSON.stringify({ config: { Entrypoint: ['/wallet'] } }))
+  const files = ['--config', 'eigenx.toml', '--image-config', `${IMAGE}=image.json`, ...key]
+  await eigenxTee(project, 'release', 'prepare', 'pod.yaml', ...files, '--out', 'release')
+  await eigenxTee(project, 'release', 'publish', 'release', ...chain)
+  return { initdata: parseInitdata(await readFile(join(project, 'release/initdata.toml'))), sealed }
+}
