@@ -119,6 +119,8 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
     const lookUp = (name: string): string | undefined => {
       const variable = own.get(name)
       if (typeof variable === 'object') {
+        const isWhole = path.startsWith('env.') && written === `$(${name})`
+        if (isSealed(variable.text) && !isWhole) refuse('sealed-in-text', path, name)
         holes += variable.holes
         return variable.text
       }

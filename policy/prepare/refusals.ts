@@ -80,7 +80,10 @@ const REFUSALS = {
   'image-malformed': (image: string) =>
     text(`${image} is not an image reference.`, 'Write it as registry/name@sha256:…'),
   'image-mutable': (pinned: string) =>
-    text('The image is named by a mutable tag.', `Write ${pinned}, which it is now.`),
+    text(
+      'The image is named by a mutable tag.',
+      `Write ${pinned}, which it is now, or pass --resolve-tags.`,
+    ),
   'image-volume': (path: string) =>
     text(
       `The image declares the volume "${path}", and the host would fill it.`,
@@ -163,6 +166,11 @@ const REFUSALS = {
     'The guest would open sealed values that the host writes into this folder.',
     'Mount single files: put the ConfigMap or Secret into the same file, list its items, or use subPath.',
   ),
+  'sealed-in-text': (name: string) =>
+    text(
+      `$(${name}) would stay sealed: the guest opens only the whole value of a variable.`,
+      `Seal the whole value, or let the program or its shell read $${name}.`,
+    ),
   'sealed-in-volume': fixed(
     'Others write files into this volume, and the guest would open sealed values there.',
     'Use an emptyDir with medium: Memory, or seal with "secrets set --app-only".',

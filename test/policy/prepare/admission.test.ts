@@ -52,6 +52,16 @@ describe('a value that the cluster fills', () => {
   })
 })
 
+it('a sealed value is refused inside an argument or a longer value, where it would stay sealed', () => {
+  const env = (value: string) => [
+    { name: 'KEY', value: 'sealed.x.y.z' },
+    { name: 'URL', value },
+  ]
+  expect(release({ env: env('$(KEY)') }).sealed).toHaveLength(2)
+  for (const changes of [{ env: env('db://u:$(KEY)@db') }, { env: env(''), args: ['$(KEY)'] }])
+    expect(() => release(changes)).toThrow('would stay sealed')
+})
+
 it('exec probes and hooks are admitted on request, as kubelet expands them', () => {
   const exec = { command: ['check', '$(MODE)', '$(IP)'] }
   const changes = {
