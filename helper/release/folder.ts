@@ -14,6 +14,7 @@ import { bytesToHex, tryJson } from '../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { type EigenxConfig, parseEigenxToml, parseStoredEigenxToml } from '../config/eigenx-toml.ts'
+import { checkGenerationsPin } from './generations.ts'
 import { type Io, readIfThere, readInput, readTextInput, UsageError } from './io.ts'
 import { checkUsable, hasEntry, opensReference } from './secrets/listing.ts'
 import { findReferences } from './secrets/references.ts'
@@ -109,6 +110,7 @@ export async function readPublishableFolder(io: Io, folder: string): Promise<Rel
   const release = await readReleaseFolder(io, folder)
   const { secrets, initdata } = release
   checkUsable(folder, secrets, parseEigenxToml(initdata.data['eigenx.toml'] ?? ''))
+  checkGenerationsPin(release.config, release.content)
   if (brokerPort(initdata.data) === undefined) return release
   const isPublic = (entry: string): boolean => Object.hasOwn(release.content.publicEnv, entry)
   const lacking = (what: string): Error =>

@@ -125,7 +125,11 @@ export function writeRelease(
 
 /** The earlier publicEnv without the hash of the earlier initdata, which is the first by default. */
 function authoredEntries({ json, initdataSha384 }: EarlierOutput): Record<string, string> {
-  const { [PIN_KEYS.initdata]: pin, ...others } = json?.publicEnv ?? {}
+  const {
+    [PIN_KEYS.initdata]: pin,
+    [PIN_KEYS.keyGenerations]: _generated,
+    ...others
+  } = json?.publicEnv ?? {}
   const hashes = pinItems(pin)
   const own = hashes.find((hash) => hash === initdataSha384) ?? hashes[0]
   const further = hashes.filter((hash) => hash !== own)

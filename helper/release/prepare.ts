@@ -16,6 +16,7 @@ import { judgeAwsRelease } from './aws.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
 import { type ReleaseJson, readEigenxToml } from './folder.ts'
+import { generationsPin } from './generations.ts'
 import { type ImageOptions, readImages } from './images.ts'
 import { type Io, readTextInput } from './io.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
@@ -83,7 +84,8 @@ export async function preparePod(
   })
   if (config && (out !== undefined || prepared.sealed.length > 0))
     checkUsable(folder, secrets, config)
-  const { release, findings: aboutEnv } = composeRelease(prepared, settings, earlier, config?.appId)
+  const pinned = { ...prepared, pins: { ...prepared.pins, ...generationsPin(config) } }
+  const { release, findings: aboutEnv } = composeRelease(pinned, settings, earlier, config?.appId)
   checkPins(release, path)
   const findings = [
     ...prepared.findings,

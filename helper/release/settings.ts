@@ -12,7 +12,9 @@ import { isPin, pinName } from './pins.ts'
 import { RELEASE_INFO } from './release-info.ts'
 
 const FILE = { field: 'release settings', maxBytes: 64 * 1024 }
-const PINS: readonly string[] = Object.values(PIN_KEYS).filter((pin) => pin !== PIN_KEYS.previous)
+const PINS: readonly string[] = Object.values(PIN_KEYS).filter(
+  (pin) => pin !== PIN_KEYS.previous && pin !== PIN_KEYS.keyGenerations,
+)
 
 const Settings = z.strictObject({
   pins: z.record(z.string(), z.union([z.string(), z.boolean(), z.array(z.string())])).default({}),
