@@ -1,19 +1,25 @@
-/** Registry logins, as `docker login` keeps them: in `config.json` or a credential helper. @module */
+/**
+ * Registry logins, where Docker and Podman keep them. Sources: docker/cli (cli/config/configfile),
+ * the protocol of docker-credential-helpers, and containers-auth.json(5).
+ * @module
+ */
 import { execFile } from 'node:child_process'
-import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as z from 'zod'
 import { tryJson } from '../../../sdk/bytes.ts'
 import { readEnvironment } from '../../../sdk/client/node-http.ts'
-import { decodeText } from '../../../sdk/node/text.ts'
+import { readTextFileBounded } from '../../../sdk/node/files.ts'
 
 /** The user name that marks an OAuth refresh token. */
 export const TOKEN_USER = '<token>'
 export const DOCKER_HUB = 'registry-1.docker.io'
 
 const HELPER_TIMEOUT_MS = 30_000
+const CONFIG_FILE = { field: 'a Docker configuration', maxBytes: 1024 * 1024 }
+/** What a helper prints, with exit code 1, for a registry that it does not know. */
+const NOT_FOUND = 'credentials not found in native keychain'
 
 export type Account = { user: string; secret: string }
 
@@ -24,6 +30,11 @@ const DockerConfig = z.looseObject({
   credHelpers: z.record(z.string(), z.string()).nullish(),
   credsStore: text,
 })
+/** Docker reads these names in any letter case. */
+const HelperAnswer = z.looseObject({ Username: text, Secret: text, username: text, secret: text })
+
+/** Told why a place gave no login. That matters only if the registry then refuses. */
+type Note = (cause: string) => void
 
 /** Host and port of `host`, `https://host` or `https://host/v1/`. */
 export function hostOf(server: string): string {
@@ -34,15 +45,46 @@ export function hostOf(server: string): string {
   return ['docker.io', 'index.docker.io'].includes(host) ? DOCKER_HUB : host
 }
 
-export async function findAccount(host: string): Promise<Account | undefined> {
-  const path = join(readEnvironment('DOCKER_CONFIG') || join(homedir(), '.docker'), 'config.json')
-  const file = await readFile(path).catch(() => undefined)
-  const { data } = DockerConfig.safeParse(file && tryJson(decodeText(file, path)))
+/** The first login in `DOCKER_AUTH_CONFIG`, Docker's `config.json`, or Podman's `auth.json`. */
+export async function findAccount(host: string, note: Note): Promise<Account | undefined> {
+  const inline = readEnvironment('DOCKER_AUTH_CONFIG')
+  const given = inline ? await readConfig(inline, 'DOCKER_AUTH_CONFIG', host, note) : undefined
+  if (given !== undefined) return given
+  for (const path of configPaths()) {
+    const json = await readTextFileBounded(path, CONFIG_FILE).catch((error: unknown) => {
+      if (Object(error).code !== 'ENOENT') note(`${path} cannot be read`)
+      return ''
+    })
+    const account = json.trim() === '' ? undefined : await readConfig(json, path, host, note)
+    if (account !== undefined) return account
+  }
+  return undefined
+}
+
+function configPaths(): string[] {
+  const runtime = readEnvironment('XDG_RUNTIME_DIR')
+  const podman =
+    readEnvironment('REGISTRY_AUTH_FILE') ||
+    join(runtime || join(homedir(), '.config'), 'containers', 'auth.json')
+  return [
+    join(readEnvironment('DOCKER_CONFIG') || join(homedir(), '.docker'), 'config.json'),
+    podman,
+  ]
+}
+
+async function readConfig(
+  json: string,
+  source: string,
+  host: string,
+  note: Note,
+): Promise<Account | undefined> {
+  const { data } = DockerConfig.safeParse(tryJson(json))
+  if (data === undefined) note(`${source} is not the JSON of a Docker configuration`)
   const server = host === DOCKER_HUB ? 'https://index.docker.io/v1/' : host
   const find = <T>(table: Record<string, T> | null | undefined): T | undefined =>
     table?.[server] ?? Object.entries(table ?? {}).find(([name]) => hostOf(name) === host)?.[1]
   const helper = find(data?.credHelpers) ?? data?.credsStore ?? ''
-  const stored = /^[\w-][\w.-]*$/.test(helper) ? await askHelper(helper, server) : undefined
+  const stored = /^[\w-][\w.-]*$/.test(helper) ? await askHelper(helper, server, note) : undefined
   return stored ?? accountOf(find(data?.auths) ?? {})
 }
 
@@ -60,13 +102,21 @@ function accountOf({
   return username && password ? { user: username, secret: password } : undefined
 }
 
-async function askHelper(helper: string, server: string): Promise<Account | undefined> {
-  const asked = promisify(execFile)(`docker-credential-${helper}`, ['get'], {
-    timeout: HELPER_TIMEOUT_MS,
-  })
+/** Never quotes the helper's output, which may hold the secret. */
+async function askHelper(helper: string, server: string, note: Note): Promise<Account | undefined> {
+  const program = `docker-credential-${helper}`
+  const asked = promisify(execFile)(program, ['get'], { timeout: HELPER_TIMEOUT_MS })
   asked.child.stdin?.on('error', () => {}).end(server)
-  const answer = await asked.catch(() => undefined)
-  const Answer = z.looseObject({ Username: z.string(), Secret: z.string() })
-  const { data } = Answer.safeParse(tryJson(answer?.stdout ?? ''))
-  return data && { user: data.Username, secret: data.Secret }
+  const { stdout = '', code, killed } = Object(await asked.catch((error: unknown) => error))
+  const { data } = HelperAnswer.safeParse(code === undefined ? tryJson(stdout) : undefined)
+  const [user, secret] = [data?.Username ?? data?.username, data?.Secret ?? data?.secret]
+  // Some helpers answer with empty strings for a registry that they do not know.
+  if (user && secret) return { user, secret }
+  // The ECR helper reports every failure as a missing login.
+  const log = helper === 'ecr-login' ? ' (check your AWS credentials, and ~/.ecr/log)' : ''
+  if (code === 'ENOENT') note(`${program} is not on PATH`)
+  else if (killed === true) note(`${program} did not answer within ${HELPER_TIMEOUT_MS / 1000} s`)
+  else if (data !== undefined || stdout.trim() === NOT_FOUND) note(`${program} has no login${log}`)
+  else note(`"${program} get" failed`)
+  return undefined
 }

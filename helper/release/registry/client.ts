@@ -51,18 +51,25 @@ export type Registry = {
   hasResponded(): boolean
 }
 
-type Endpoint = Pick<Registry, 'refusal'> & { host: string; repository: string; peer: string }
+type Endpoint = Pick<Registry, 'refusal'> & {
+  host: string
+  repository: string
+  peer: string
+  /** Why configured logins could not be used. */
+  loginFaults: Set<string>
+}
 type Transfer = Pick<HttpRequest, 'timeoutMs' | 'maxBytes' | 'consume'>
 
 export function openRegistry({ domain, path }: ImageReference): Registry {
   const host = hostOf(domain ?? DOCKER_HUB)
   const repository = host === DOCKER_HUB && !path.includes('/') ? `library/${path}` : path
   const name = [domain, path].filter(Boolean).join('/')
+  const loginFaults = new Set<string>()
   const refusal = (cause: string): Error =>
     configInvalid(name, `Cannot read the image ${name} from its registry: ${cause}.`, {
       hint: 'Check the reference and `docker login`, or give the configuration with --image-config.',
     })
-  const endpoint = { host, repository, refusal, peer: `the registry ${host}` }
+  const endpoint = { host, repository, refusal, loginFaults, peer: `the registry ${host}` }
   // As with Docker, a registry on this machine needs no TLS.
   const scheme = /^(?:localhost|127\.[0-9.]+)(?::|$)/.test(host) ? 'http' : 'https'
   let authorization: string | undefined
@@ -72,8 +79,8 @@ export function openRegistry({ domain, path }: ImageReference): Registry {
     if (!URL.canParse(url)) throw refusal('its address is invalid')
     let answer = await follow(endpoint, new URL(url), authorization, transfer)
     hasResponded = true
-    // Also between layers: a token lasts only minutes.
-    if (answer.status === 401) {
+    // Also between layers: a token lasts only minutes. Only the registry may ask for the login.
+    if (answer.status === 401 && answer.origin === new URL(url).origin) {
       authorization = await authorize(endpoint, String(answer.headers?.['www-authenticate'] ?? ''))
       answer = await follow(endpoint, new URL(url), authorization, transfer)
     }
@@ -105,7 +112,7 @@ async function follow(
   first: URL,
   authorization: string | undefined,
   transfer: Transfer,
-): Promise<HttpAnswer> {
+): Promise<HttpAnswer & { origin: string }> {
   let url = first
   for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
     const headers = {
@@ -120,28 +127,31 @@ async function follow(
       ...transfer,
     })
     const location = answer.headers?.location?.toString()
-    if (!REDIRECTS.includes(answer.status) || !location) return answer
+    if (!REDIRECTS.includes(answer.status) || !location) return { ...answer, origin: url.origin }
     const next = URL.canParse(location, url.href) ? new URL(location, url) : undefined
     if (next === undefined || !/^https?:$/.test(next.protocol))
       throw refusal('a redirect is invalid')
+    if (!isSecureUrl(next.href)) throw refusal('it redirects to a server without TLS')
     url = next
   }
   throw refusal(`it redirects more than ${MAX_REDIRECTS} times`)
 }
 
-function bodyOf({ refusal }: Endpoint, { status, body }: HttpAnswer): Uint8Array {
+function bodyOf({ refusal, loginFaults }: Endpoint, { status, body }: HttpAnswer): Uint8Array {
   if (status === 200) return body
-  throw refusal(`${CAUSES[status] ?? 'the request failed'} (HTTP ${status})`)
+  const cause = `${CAUSES[status] ?? 'the request failed'} (HTTP ${status})`
+  throw refusal([cause, ...([401, 403, 404].includes(status) ? loginFaults : [])].join('; '))
 }
 
 /** @param challenge - `Bearer realm="…",service="…",scope="…"`, or `Basic …`. */
 async function authorize(endpoint: Endpoint, challenge: string): Promise<string | undefined> {
-  const account = await findAccount(endpoint.host)
+  const account = await findAccount(endpoint.host, (cause) => endpoint.loginFaults.add(cause))
   const basic =
     account && `Basic ${Buffer.from(`${account.user}:${account.secret}`).toString('base64')}`
-  if (!/^bearer /i.test(challenge)) return basic
+  const bearer = /(?:^|,)\s*bearer (.*)/i.exec(challenge)?.[1]
+  if (bearer === undefined) return basic
   const field = (name: string): string | undefined =>
-    new RegExp(`\\b${name}="([^"]*)"`, 'i').exec(challenge)?.[1]
+    new RegExp(`\\b${name}=(?:"([^"]*)"|([^\\s,]+))`, 'i').exec(bearer)?.slice(1).join('')
   // The registry names the server that gets the password.
   const realm = field('realm') ?? ''
   if (!URL.canParse(realm) || !isSecureUrl(realm))

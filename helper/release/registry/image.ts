@@ -22,7 +22,11 @@ export type RegistryImage = {
 }
 
 const descriptor = z.looseObject({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) })
-const platform = z.looseObject({ os: z.string(), architecture: z.string() })
+const platform = z.looseObject({
+  os: z.string(),
+  architecture: z.string(),
+  variant: z.string().optional(),
+})
 const Index = z.looseObject({
   manifests: z.array(descriptor.extend({ platform: platform.optional() })),
 })
@@ -30,6 +34,7 @@ const Manifest = z.looseObject({
   config: descriptor,
   layers: z.array(descriptor.extend({ mediaType: z.string().optional() })).max(512),
 })
+const RootFs = z.looseObject({ rootfs: z.looseObject({ diff_ids: z.array(z.string()) }) })
 
 /**
  * Reads layers only for a reference with a digest.
@@ -54,7 +59,12 @@ export async function readImage(
     // Volumes that cannot be inspected count as filled: the guest would refuse the host's copies.
     const files = manifest.layers.some(({ mediaType }) => mediaType?.endsWith('+encrypted'))
       ? { filledVolumes: volumes, isEncrypted: true }
-      : await readFiles(registry, manifest.layers, volumes)
+      : await readFiles(
+          registry,
+          manifest.layers,
+          volumes,
+          RootFs.safeParse(blob.value).data?.rootfs.diff_ids,
+        )
     return { digest, config: { ...config, ...files } }
   } catch (error) {
     if (error instanceof LayerError) throw registry.refusal(error.message)
@@ -69,9 +79,11 @@ export async function readImage(
 async function chooseManifest(registry: Registry, top: unknown): Promise<unknown> {
   const manifests = Index.safeParse(top).data?.manifests
   if (manifests === undefined) return top
-  const own = manifests.find(
+  const fitting = manifests.filter(
     (one) => one.platform?.os === 'linux' && one.platform.architecture === 'amd64',
   )
+  // Runtimes ask for the baseline, not for amd64/v3.
+  const own = fitting.find(({ platform }) => (platform?.variant || 'v1') === 'v1') ?? fitting[0]
   if (own === undefined) throw registry.refusal('it has no image for linux/amd64')
   return (await registry.json(`manifests/${own.digest}`)).value
 }
@@ -80,15 +92,16 @@ async function readFiles(
   registry: Registry,
   layers: readonly { digest: string }[],
   volumes: readonly string[],
+  diffIds: readonly string[] = [],
 ): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes'>> {
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-layer-'))
   const file = join(folder, 'layer')
   let saved = ''
   const root = openFileSystem(
-    layers.map(({ digest }) => async (wanted) => {
+    layers.map(({ digest }, index) => async (wanted) => {
       if (saved !== digest) await registry.save(digest, file)
       saved = digest
-      return scanLayer(file, wanted)
+      return scanLayer(file, wanted, diffIds[index])
     }),
   )
   try {

@@ -1,4 +1,5 @@
 /** Lists an image layer: a tar archive, plain or compressed with gzip or zstd. @module */
+import { createHash } from 'node:crypto'
 import { createReadStream } from 'node:fs'
 import { posix } from 'node:path'
 import { buffer, text } from 'node:stream/consumers'
@@ -11,8 +12,11 @@ const MAX_ENTRIES = 2_000_000
 const MAX_FILE_BYTES = 4 * 1024 * 1024
 /** Four bytes of zstd can expand to 128 KiB, so this bounds the output of one step to 32 MiB. */
 const ZSTD_STEP_BYTES = 1024
+/** What the zstd program decodes by default. The decoder moves the whole window for each block. */
+const MAX_ZSTD_WINDOW_BYTES = 128 * 1024 * 1024
 /** A data frame, or a skippable one as in zstd:chunked. */
 const ZSTD_MAGIC = /^(?:28b52ffd|5.2a4d18)/
+const ZSTD_FAULT = 'a zstd layer is damaged or has too large a window; compress it without --long'
 
 export type LayerEntry =
   | { type: 'directory' }
@@ -26,19 +30,28 @@ export class LayerError extends Error {
   override readonly name = 'LayerError'
 }
 
-/** @param wanted - Paths of the files whose content is kept. @throws LayerError */
-export async function scanLayer(file: string, wanted: readonly string[]): Promise<Layer> {
+/**
+ * @param wanted - Paths of the files whose content is kept.
+ * @param diffId - Digest of the tar archive, from the image's configuration.
+ * @throws LayerError
+ */
+export async function scanLayer(
+  file: string,
+  wanted: readonly string[],
+  diffId?: string,
+): Promise<Layer> {
   // Media types can be wrong, so the content decides.
   const magic = (await buffer(createReadStream(file, { end: 3 }))).toString('hex')
   const [source, archive] = [createReadStream(file), tar.extract({ allowUnknownFormat: true })]
   const feeding = magic.startsWith('1f8b')
     ? pipeline(source, createGunzip(), archive)
     : ZSTD_MAGIC.test(magic)
-      ? pipeline(source, decompressZstd, archive)
+      ? pipeline(source, (chunks) => decompressZstd(chunks, diffId), archive)
       : pipeline(source, archive)
   const [listed, fed] = await Promise.allSettled([list(archive, wanted), feeding])
   if (listed.status === 'fulfilled' && fed.status === 'fulfilled') return listed.value
-  if (listed.status === 'rejected' && listed.reason instanceof LayerError) throw listed.reason
+  for (const result of [listed, fed])
+    if (result.status === 'rejected' && result.reason instanceof LayerError) throw result.reason
   throw new LayerError('a layer is not a tar archive, plain or compressed with gzip or zstd')
 }
 
@@ -62,15 +75,28 @@ async function list(archive: tar.Extract, wanted: readonly string[]): Promise<La
   return entries
 }
 
-/** Node 20 has no zstd. */
-async function* decompressZstd(source: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+/**
+ * Node 20 has no zstd. The library skips checksums and misreads distances of 64 MiB or more, so the
+ * result is compared with the digest.
+ */
+async function* decompressZstd(
+  source: AsyncIterable<Uint8Array>,
+  diffId: string | undefined,
+): AsyncGenerator<Buffer> {
   const blocks: Buffer[] = []
-  const decoder = new Decompress((block) => block.length > 0 && blocks.push(Buffer.from(block)))
+  const hash = createHash('sha256')
+  const decoder = new Decompress((block) => {
+    if (Object(decoder).s?.e > MAX_ZSTD_WINDOW_BYTES) throw new LayerError(ZSTD_FAULT)
+    hash.update(block)
+    if (block.length > 0) blocks.push(Buffer.from(block))
+  })
   for await (const chunk of source)
     for (let at = 0; at < chunk.length; at += ZSTD_STEP_BYTES) {
       decoder.push(chunk.subarray(at, at + ZSTD_STEP_BYTES))
       yield* blocks.splice(0)
     }
   decoder.push(new Uint8Array(), true)
+  if (diffId?.startsWith('sha256:') && diffId !== `sha256:${hash.digest('hex')}`)
+    throw new LayerError(ZSTD_FAULT)
   yield* blocks
 }

@@ -253,6 +253,114 @@ it('answers a Basic challenge, and keeps the login from the storage that it is r
   expect([passwd, [...logins]]).toEqual(['users', [undefined]])
 })
 
+it('refuses a zstd layer that does not match its diff_id, or has a window of 1 GiB', async () => {
+  /** A frame of one block with 1024 zero bytes, which is an empty archive. */
+  const frame = (window: number) => Buffer.from([0x28, 0xb5, 0x2f, 0xfd, 0, window, 3, 32, 0, 0])
+  const read = (window: number, diffId: string) => {
+    const config = { digest: keep({ rootfs: { diff_ids: [diffId] } }) }
+    const digest = keep({ config, layers: [{ digest: keep(frame(window)) }] })
+    return readImage({ domain, path: 'acme/app', digest })
+  }
+  const right = keep(Buffer.alloc(1024))
+  expect((await read(0, right))?.config.passwd).toBe('')
+  await expect(read(0, keep({}))).rejects.toThrow('zstd layer is damaged')
+  await expect(read(20 << 3, right)).rejects.toThrow('too large a window')
+})
+
+it('takes the baseline of amd64 before a variant', async () => {
+  const manifests = ['v3', undefined].map((variant) => ({
+    digest: keep({ config: { digest: keep({ config: { User: variant } }) }, layers: [] }),
+    platform: { os: 'linux', architecture: 'amd64', variant },
+  }))
+  const found = await readImage({ domain, path: 'acme/app', digest: keep({ manifests }) })
+  expect(found?.config.user).toBe('')
+})
+
+describe('the login', () => {
+  const read = () => readImage({ domain, path: 'acme/app', digest: image([]) })
+  const auths = () => JSON.stringify({ auths: { [domain]: { auth: btoa('me:s3:cret') } } })
+  /** With a credential helper that runs `script`, and a registry that answers as ECR does. */
+  function configure(script: string | undefined, config?: string): string {
+    const own = mkdtempSync(join(folder, 'docker-'))
+    const helpers = JSON.stringify({ credHelpers: { [domain]: 'ecr-login' } })
+    writeFileSync(join(own, 'config.json'), config ?? helpers)
+    if (script !== undefined)
+      writeFileSync(join(own, 'docker-credential-ecr-login'), `#!/bin/sh\n${script}`, {
+        mode: 0o700,
+      })
+    vi.stubEnv('PATH', own)
+    vi.stubEnv('DOCKER_CONFIG', own)
+    intercept = ({ url = '', headers }, response) =>
+      headers.authorization === `Basic ${btoa('me:s3:cret')}`
+        ? response.end(blobs.get(url.split('/').at(-1) ?? ''))
+        : response
+            .writeHead(401, {
+              'www-authenticate': 'Basic realm="https://ecr/",service="ecr.amazonaws.com"',
+            })
+            .end()
+    return own
+  }
+  afterEach(() => {
+    vi.unstubAllEnvs()
+    vi.stubEnv('DOCKER_CONFIG', folder)
+  })
+
+  it('comes from a credential helper, which is asked for the host', async () => {
+    configure(
+      `read -r host; [ "$1 $host" = "get ${domain}" ] && echo '{"Username":"me","Secret":"s3:cret"}'`,
+    )
+    expect(await read()).toBeDefined()
+  })
+
+  it('comes from DOCKER_AUTH_CONFIG or from the file of Podman', async () => {
+    const path = join(configure(undefined, ''), 'auth.json')
+    vi.stubEnv('DOCKER_AUTH_CONFIG', auths())
+    expect(await read()).toBeDefined()
+    vi.stubEnv('DOCKER_AUTH_CONFIG', '')
+    writeFileSync(path, auths())
+    vi.stubEnv('REGISTRY_AUTH_FILE', path)
+    expect(await read()).toBeDefined()
+  })
+
+  it.each([
+    [undefined, undefined, 'docker-credential-ecr-login is not on PATH'],
+    ['echo credentials not found in native keychain; exit 1', undefined, 'AWS credentials'],
+    [`echo '{"Username":"","Secret":""}'`, undefined, 'has no login'],
+    ['echo s3:cret; exit 3', undefined, /401\); "docker-credential-ecr-login get" failed\.$/],
+    [undefined, '{"auths":', 'config.json is not the JSON'],
+  ])('is missing for a reason that the refusal names (%#)', async (script, config, cause) => {
+    configure(script, config)
+    await expect(read()).rejects.toThrow(cause)
+  })
+
+  it('answers a Bearer challenge that follows another, without quotes', async () => {
+    intercept = ({ headers }, response) =>
+      headers.authorization === undefined &&
+      response
+        .writeHead(401, {
+          'www-authenticate': ['Basic realm="r"', `Bearer realm=${realm},service=r`],
+        })
+        .end()
+    expect(await read()).toBeDefined()
+  })
+
+  it('is not sent where the target of a redirect asks for it', async () => {
+    const storage = createServer((_, response) =>
+      response.writeHead(401, { 'www-authenticate': `Bearer realm="${realm}"` }).end(),
+    ).listen(0, '127.0.0.1')
+    await once(storage, 'listening')
+    const logins: unknown[] = []
+    intercept = ({ headers }, response) => {
+      logins.push(headers.authorization)
+      return response
+        .writeHead(307, { location: `http://127.0.0.1:${Object(storage.address()).port}/` })
+        .end()
+    }
+    await expect(read().finally(() => storage.close())).rejects.toThrow('HTTP 401')
+    expect(logins).toEqual([undefined])
+  })
+})
+
 describe('an image configuration', () => {
   const config = { Entrypoint: ['/entry'] }
   it.each([[{ config }], [config], [{ Config: config }], [[{ Id: 'x', Config: config }]]])(
