@@ -3,8 +3,8 @@
  * and the runtime class.
  * @module
  */
-import type { Manifest } from '../../policy/prepare/pod.ts'
 import type { Pod, PodContainer } from '../../policy/prepare/pod-spec.ts'
+import type { ResourceData, Resources } from '../../policy/prepare/resources.ts'
 import type { ListedSecret } from './secrets/listing.ts'
 
 export const PLACEHOLDER = /^sealed\.(\w+)$/
@@ -13,7 +13,7 @@ export type PodFilling = {
   /** Image as written -> image with its digest. */
   resolved: ReadonlyMap<string, string>
   secrets: readonly ListedSecret[]
-  configMaps: Manifest['configMaps']
+  manifest: Resources
   runtimeClass?: string | undefined
 }
 
@@ -35,19 +35,24 @@ export function fillPod(pod: Pod, filling: PodFilling): Pod {
   }
 }
 
-/** ConfigMaps stay as they are: their placeholders become variables of the container, which win. */
+/**
+ * ConfigMaps and Secrets stay as they are: their placeholders become variables of the container,
+ * which take precedence.
+ */
 function fillVariables(
   { env = [], envFrom = [] }: PodContainer,
-  { secrets, configMaps }: PodFilling,
+  { secrets, manifest }: PodFilling,
 ): Variable[] {
   const references = new Map(secrets.map(({ name, reference }) => [name, reference]))
   const filled = (name: string, value = ''): Variable | undefined => {
     const reference = references.get(PLACEHOLDER.exec(value)?.[1] ?? '')
     return reference === undefined ? undefined : { name, value: reference }
   }
+  const dataOf = (configMap: unknown, secret: unknown): ResourceData =>
+    (configMap ? manifest.configMaps : manifest.secrets).get(Object(configMap ?? secret).name) ?? {}
   const inherited = new Map(
-    envFrom.flatMap(({ prefix = '', configMapRef }) =>
-      Object.entries(configMaps.get(configMapRef?.name ?? '') ?? {}).map(
+    envFrom.flatMap(({ prefix = '', configMapRef, secretRef }) =>
+      Object.entries(dataOf(configMapRef, secretRef)).map(
         ([key, value]) => [prefix + key, value] as const,
       ),
     ),
@@ -56,8 +61,9 @@ function fillVariables(
   return [
     ...[...inherited].flatMap(([name, value]) => filled(name, value) ?? []),
     ...env.map((variable) => {
-      const from = variable.valueFrom?.configMapKeyRef
-      const value = from ? configMaps.get(from.name)?.[from.key] : variable.value
+      const { configMapKeyRef, secretKeyRef } = variable.valueFrom ?? {}
+      const { key } = Object(configMapKeyRef ?? secretKeyRef)
+      const value = key === undefined ? variable.value : dataOf(configMapKeyRef, secretKeyRef)[key]
       return filled(variable.name, value) ?? variable
     }),
   ]

@@ -1,7 +1,7 @@
 /** Collects the configuration of a pod's images, from the command line or their registries. @module */
 import { parseImageReference } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
-import { type Manifest, parsePod, podInvalid, withLine } from '../../policy/prepare/pod.ts'
+import { type Manifest, parsePod } from '../../policy/prepare/pod.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { type Io, readTextInput, UsageError } from './io.ts'
 import { parseImageConfig } from './registry/image-config.ts'
@@ -24,6 +24,8 @@ export type PodImages = {
   imageConfigs: Record<string, ImageConfig>
   /** Image as written -> image with its digest, for those that had none. */
   resolved: Map<string, string>
+  /** Of the tags that were not to be resolved. */
+  tagDigests: Record<string, string>
 }
 
 export async function readImages(
@@ -32,8 +34,10 @@ export async function readImages(
   options: ImageOptions,
 ): Promise<PodImages> {
   const imageConfigs = await readGivenConfigs(io, options.imageConfig ?? [])
-  const manifest = parsePod(podYaml, options.workload)
-  const { pod, lineOf } = manifest
+  // `prepareRelease` reports the faults of the manifest, all at once.
+  const manifest = parsePod(podYaml, options.workload, () => {})
+  const { pod } = manifest
+  const tagDigests: Record<string, string> = {}
   const resolved = new Map<string, string>()
   const containers = [...(pod.initContainers ?? []), ...pod.containers]
   if (options.withHelper !== undefined) {
@@ -42,28 +46,26 @@ export async function readImages(
     containers.push({ name: 'eigenx-helper', image: options.withHelper })
   }
   const seen = new Set<string>()
-  for (const { name, image } of containers) {
+  for (const { image } of containers) {
     const reference = parseImageReference(image)
     if (reference === undefined || seen.has(image)) continue
     seen.add(image)
     const given = Object.hasOwn(imageConfigs, image) ? imageConfigs[image] : undefined
-    const digest = reference.digest ?? (await io.readImage(reference))?.digest
+    const tagged = reference.digest === undefined ? await io.readImage(reference) : undefined
+    const digest = reference.digest ?? tagged?.digest
     if (digest === undefined) continue
     const pinned = reference.digest === undefined ? `${image}@${digest}` : image
-    if (pinned !== image) {
-      const hint = `Write ${pinned}, which it is now, or pass --resolve-tags.`
-      if (options.resolveTags !== true)
-        throw withLine(
-          podInvalid(`${name}.image`, 'The image is named by a mutable tag.', hint),
-          lineOf,
-        )
-      resolved.set(image, pinned)
-    }
+    if (pinned !== image && options.resolveTags === true) resolved.set(image, pinned)
+    else if (pinned !== image) tagDigests[image] = digest
+    // A tag that stays is refused, and its layers are not worth a download.
+    const isRefused = Object.hasOwn(tagDigests, image)
     const config =
-      given ?? imageConfigs[pinned] ?? (await io.readImage({ ...reference, digest }))?.config
-    if (config !== undefined) imageConfigs[pinned] = config
+      given ??
+      imageConfigs[pinned] ??
+      (isRefused ? tagged : await io.readImage({ ...reference, digest }))?.config
+    if (config !== undefined) imageConfigs[isRefused ? image : pinned] = config
   }
-  return { manifest, imageConfigs, resolved }
+  return { manifest, imageConfigs, resolved, tagDigests }
 }
 
 async function readGivenConfigs(

@@ -37,6 +37,7 @@ export type PrepareOptions = ImageOptions & {
   cdh?: string
   appContainer?: string
   allowLogs?: boolean
+  allowExecProbes?: boolean
   /** Opens a vault that has no index. */
   key?: string
   changeWallet?: boolean
@@ -69,14 +70,15 @@ export async function preparePod(
   const earlier = out === undefined ? {} : await readEarlierOutput(io, out)
   if (config && earlier.config)
     checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
-  const { manifest, imageConfigs, resolved } = await readImages(io, podYaml, options)
-  const { configMaps } = manifest
+  const { manifest, resolved, ...images } = await readImages(io, podYaml, options)
   const prepared = prepareRelease({
     podYaml,
     files,
-    imageConfigs,
+    ...images,
+    resources: Object.keys(secrets.listing?.summary.entries ?? {}),
+    allowExecProbes: options.allowExecProbes === true,
     editPod: (pod) =>
-      fillPod(pod, { resolved, secrets: listStored(secrets), configMaps, runtimeClass }),
+      fillPod(pod, { resolved, secrets: listStored(secrets), manifest, runtimeClass }),
     ...(workload !== undefined && { workload }),
     ...(appContainer !== undefined && { appContainer }),
     ...(allowLogs !== undefined && { allowLogs }),

@@ -26,6 +26,10 @@ export function addPrepareCommand(release: Command, { io, exit }: Context): void
     .option('--runtime-class <name>', 'set runtimeClassName, such as kata-qemu-snp', runtimeClass)
     .option('--resolve-tags', 'replace image tags by their digests (default for standard input)')
     .option('--no-resolve-tags', 'refuse an image without a digest (default for a file)')
+    .option(
+      '--allow-exec-probes',
+      'let the host run the manifest’s exec probes and lifecycle hooks, and no other command',
+    )
     .option('--allow-logs', 'let the host read the containers’ output')
     .option(
       '--with-helper <image>',

@@ -12,6 +12,10 @@ kind: ConfigMap
 metadata: {name: settings}
 data: {TOKEN: sealed.TOKEN, OWNER: 0x5FbDB2315678afecb367f032d93F642f64180aa3}
 ---
+kind: Secret
+metadata: {name: auth}
+data: {password: ${btoa('sealed.TOKEN')}}
+---
 kind: Pod
 metadata: {name: test, annotations: {helm.sh/hook: test}}
 spec: {containers: [{name: test, image: busybox}]}
@@ -31,6 +35,7 @@ const SEALED = `          envFrom: [{ prefix: MY_, configMapRef: { name: setting
           env:
             - { name: DIRECT, value: sealed.TOKEN }
             - { name: KEYED, valueFrom: { configMapKeyRef: { name: settings, key: TOKEN } } }
+            - { name: HIDDEN, valueFrom: { secretKeyRef: { name: auth, key: password } } }
 `
 const PREPARE = 'release prepare - --config eigenx.toml'
 const specOf = (yaml: string) => parseAllDocuments(yaml).at(-1)?.toJS().spec.template.spec
@@ -57,25 +62,25 @@ describe('prepare as a filter', () => {
     const { code, said } = await checkout().run(PREPARE, chart('          command: [/other]\n'))
     expect(code).toBe(0)
     expect(said).toMatch(/RUNTIME_CLASS_MISSING {2}spec.runtimeClassName/)
-    expect(said).toMatch(/YAML_KEY_TWICE {2}line 22\n.*"command"/)
+    expect(said).toMatch(/YAML_KEY_TWICE {2}line 26\n.*"command"/)
     expect((await checkout().run(`${PREPARE} --runtime-class Kata_`, chart())).code).toBe(2)
   })
 
   it('resolves the tags of a file only when asked, and none offline', async () => {
     const own = checkout({ 'pod.yaml': chart() })
-    expect((await own.prepare()).said).toMatch(/mutable tag.*line 20.*--resolve-tags/s)
+    expect((await own.prepare()).said).toMatch(/line 24.*web:1.0@sha256:ee/s)
     expect((await own.prepare('--resolve-tags')).code).toBe(0)
     expect((await own.run(`${PREPARE} --no-resolve-tags`, chart())).code).toBe(2)
     const world = { stdin: Buffer.from(chart()), noRegistry: true }
     expect(await runCli(PREPARE.split(' '), own.files, world)).toMatchObject({ code: 2, out: [] })
   })
 
-  it('fills in sealed references without a key, also those in ConfigMaps', async () => {
+  it('fills in sealed references without a key, also those in ConfigMaps and Secrets', async () => {
     const own = await withSecret()
     const { code, text } = await checkout(committed(own)).run(PREPARE, chart(SEALED))
     expect([code, text.slice(0, OTHERS.length)]).toEqual([0, OTHERS])
     expect(specOf(text).containers[0].env).toEqual(
-      ['MY_TOKEN', 'DIRECT', 'KEYED'].map((name) => ({ name, value: own.reference })),
+      ['MY_TOKEN', 'DIRECT', 'KEYED', 'HIDDEN'].map((name) => ({ name, value: own.reference })),
     )
   })
 
@@ -83,6 +88,23 @@ describe('prepare as a filter', () => {
     const { code, text, said } = await checkout().run(PREPARE, chart(SEALED))
     expect([code, text]).toEqual([1, ''])
     expect(said).toContain('"secrets set TOKEN"')
+  })
+
+  it('names a tag together with other refusals, and admits exec probes when asked', async () => {
+    const probe = chart('          livenessProbe: { exec: { command: [/check] } }\n')
+    const { said } = await checkout().run(
+      `${PREPARE} --no-resolve-tags`,
+      `${probe}          ttty: 1`,
+    )
+    for (const part of ['ttty', '--allow-exec-probes', '@sha256:ee']) expect(said).toContain(part)
+    expect((await checkout().run(`${PREPARE} --allow-exec-probes`, probe)).code).toBe(0)
+  })
+
+  it('lets the CDH pull with the registry credentials among the secrets', async () => {
+    const own = checkout()
+    await own.run('secrets set default/credential/registry', '{"auths":{}}')
+    await own.prepare()
+    expect(own.files['release/initdata.toml']).toContain('kbs:///default/credential/registry')
   })
 
   it('with --check passes only the pod of the folder, and writes nothing', async () => {
