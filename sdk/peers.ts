@@ -17,6 +17,8 @@ import { verifyKeyProof } from './browser.ts'
 import { bytesToHex, parseAnyBase64, parseHex, toBase64Url } from './bytes.ts'
 import { PEER_KEY, PEER_KIND } from './client/algorithms.ts'
 import type { Client } from './client/client.ts'
+import type { KeyOrigin } from './client/types.ts'
+import { isGeneration } from './crypto/generation.ts'
 import { configInvalid, EigenxError } from './errors.ts'
 import { secretPem } from './node/secret-pem.ts'
 import { signItself } from './node/self-signed.ts'
@@ -26,6 +28,12 @@ export type PeersOptions = {
   appIds?: readonly string[] | undefined
   /** Of their operators, 192 hex digits. @default that of this app */
   masterPublicKey?: string | undefined
+  /**
+   * Accepted key generations, by app id. List two only during a planned rotation: a leaked key
+   * authenticates for as long as its generation is listed.
+   * @default the active generation for this app, 0 for others
+   */
+  generations?: Readonly<Record<string, readonly number[]>> | undefined
 }
 
 export type Peers = {
@@ -48,7 +56,11 @@ export type Peers = {
   verifyPeer(socket: Socket): string
 }
 
-type Expected = { appIds: readonly string[]; masterPublicKey: string }
+type Expected = {
+  appIds: readonly string[]
+  masterPublicKey: string
+  generationsOf(appId: string): readonly number[]
+}
 
 const NAME = /^URI:eigenx-tee:(0x[0-9a-fA-F]{40}):([0-9a-f]{192})$/
 
@@ -70,7 +82,7 @@ export async function createPeers(
     client.getKey(path, { algorithm }),
     client.proveKey(path, { algorithm }),
   ])
-  const { appId, masterPublicKey } = proof.origin
+  const { appId } = proof.origin
   const jwk = { kty: 'OKP', crv: 'Ed25519', x: toBase64Url(proof.key) }
   const privateKey = createPrivateKey({
     format: 'jwk',
@@ -84,10 +96,7 @@ export async function createPeers(
     requestCert: true,
     rejectUnauthorized: false,
   }
-  const wanted: Expected = {
-    appIds: expected.appIds ?? [appId],
-    masterPublicKey: expected.masterPublicKey ?? masterPublicKey,
-  }
+  const wanted = withDefaults(expected, proof.origin)
   // A proof costs a pairing, and apps ask for every request.
   const identified = new WeakMap<Socket, string>()
   const verifyPeer: Peers['verifyPeer'] = (socket) => {
@@ -124,7 +133,21 @@ export async function createPeers(
   }
 }
 
-function identify(socket: Socket, { appIds, masterPublicKey }: Expected): string {
+function withDefaults(options: PeersOptions, own: KeyOrigin): Expected {
+  const { appIds = [own.appId], masterPublicKey = own.masterPublicKey, generations = {} } = options
+  // A misspelled app would silently stay at generation 0.
+  for (const [appId, listed] of Object.entries(generations))
+    if (!appIds.includes(appId) || !Array.isArray(listed) || !listed.every(isGeneration))
+      throw configInvalid('generations', '`generations` maps ids of `appIds` to lists of integers')
+  return {
+    appIds,
+    masterPublicKey,
+    generationsOf: (appId) =>
+      generations[appId] ?? [appId === own.appId ? (own.generation ?? 0) : 0],
+  }
+}
+
+function identify(socket: Socket, { appIds, masterPublicKey, generationsOf }: Expected): string {
   // Not getPeerX509Certificate: on a client socket of Node 20 it answers only once.
   const der = socket instanceof TLSSocket ? socket.getPeerCertificate()?.raw : undefined
   const certificate = der && new X509Certificate(der)
@@ -136,12 +159,13 @@ function identify(socket: Socket, { appIds, masterPublicKey }: Expected): string
       key: parseAnyBase64(publicKey.export({ format: 'jwk' }).x ?? '') ?? new Uint8Array(),
       signature: parseHex(signature) ?? new Uint8Array(),
     }
-    if (verifyKeyProof({ appId, masterPublicKey, proof })) return appId
+    for (const generation of generationsOf(appId))
+      if (verifyKeyProof({ appId, masterPublicKey, generation, proof })) return appId
   }
   throw mismatch(
     appId,
     'the peer is not a pod of an expected app',
-    'List its app in `appIds`, in the same letter case, and check `masterPublicKey`.',
+    'List its app in `appIds`, in the same letter case, and check `masterPublicKey` and `generations`.',
   )
 }
 

@@ -22,6 +22,7 @@ import { secp256k1Group } from '../../sdk/crypto/secp256k1.ts'
 import { sharingOver } from '../../sdk/crypto/shamir.ts'
 import { applyEvent, EMPTY_LOG } from '../../sdk/protocol/log.ts'
 import { openStorage } from '../../sdk/storage.ts'
+import { clientOf, identityOf, makeHelper } from '../helper/kit.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
 import { type Fixture, openFixture, RELEASES } from '../kit/releases.ts'
 
@@ -181,5 +182,33 @@ describe.each(RELEASES)('data of %s', (release) => {
     expect(file && (await text(file))).toBe('a stored file')
     const map = new Map<string, string>(JSON.parse(`${fixture.read('storage-map.json')}`))
     expect(await storage.map(map).get('session')).toBe('a stored value')
+  })
+
+  test('SDK storage opens under generations [1, 0], and under [1] once rewritten', async () => {
+    const { appId, masterPublicKey } = fixture.expected
+    const map = new Map<string, string>(JSON.parse(`${fixture.read('storage-map.json')}`))
+    const openUnder = async (...generations: number[]) => {
+      const keys = new Map(generations.map((one) => [one, partialSign(secret, appId, one)]))
+      const appKey = partialSign(secret, appId, 1)
+      const known = {
+        appId,
+        appKey,
+        keys,
+        generation: 1,
+        masterPublicKey: fromHex(masterPublicKey),
+      }
+      const storage = await openStorage(clientOf(makeHelper(identityOf(known))), {
+        name: 'fixture',
+      })
+      return { files: storage.folder(fixture.path('storage')), values: storage.map(map) }
+    }
+    const [both, next] = [await openUnder(1, 0), await openUnder(1)]
+    expect(await next.files.names()).toEqual([])
+    for (const name of await both.files.names())
+      await both.files.set(name, (await both.files.get(name)) ?? '')
+    await both.values.set('session', `${await both.values.get('session')}`)
+    const file = await next.files.get('report.csv')
+    expect(file && (await text(file))).toBe('a stored file')
+    expect([await next.values.get('session'), map.size]).toEqual(['a stored value', 1])
   })
 })
