@@ -4,10 +4,12 @@
  * @module
  */
 import { readFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
 import type { Io } from '../../../helper/cli/io.ts'
 import { createProgram } from '../../../helper/cli/program.ts'
 import { ERRORS } from '../../../sdk/errors.ts'
+import { describeSdk } from './sdk.ts'
 
 export const ROOT = new URL('../../../', import.meta.url)
 
@@ -17,6 +19,7 @@ const GENERATED = '<!-- Written by `npm run reference`: change the code, not thi
 export const PAGES: Readonly<Record<string, () => string>> = {
   'command-line.md': commandLine,
   'errors.md': errors,
+  'sdk.md': sdk,
 }
 
 /** What `--help` prints for each command. */
@@ -40,7 +43,7 @@ function commandLine(): string {
     return `## ${name}\n\n\`\`\`text\n${help}\n\`\`\``
   })
   const codes = /Exit codes:[\s\S]*/.exec(helpOf(program))?.[0].trim() ?? ''
-  return page('The command line', codes, ...sections)
+  return page('Command-line reference', codes, ...sections)
 }
 
 function pathOf(command: Command): string {
@@ -58,9 +61,17 @@ function errors(): string {
     return `| \`${code}\` | ${status} | ${meaning} | ${details.join(', ')} |`
   })
   return page(
-    'Errors',
+    'Error codes',
     'Every failure has a code, and a code never changes its meaning. HTTP answers carry it as problem JSON (`application/problem+json`); the SDK throws an `EigenxError` with the same members.',
     `| Code | HTTP | Meaning | Details |\n|---|---|---|---|\n${rows.join('\n')}`,
+  )
+}
+
+function sdk(): string {
+  return page(
+    'SDK reference',
+    'Apps install `eigenx-tee-sdk`, which has no dependencies. The package `eigenx-tee` exports the same entry points under its own name, and those for verifiers, tests and operators. Failures are an `EigenxError` with a [code](errors.md). Other languages use the [helper’s HTTP API](socket-api.md).',
+    ...describeSdk(fileURLToPath(ROOT)),
   )
 }
 
