@@ -42,7 +42,7 @@ export async function runAttacks(story: Story, devnet: Devnet): Promise<void> {
         ? await sendRefused(story, devnet, attack)
         : await refusalsOf(askInPod(devnet, attack.launch))
     if (refusals === undefined) {
-      story.expect(false, 'no key is handed out')
+      story.expect(false, 'no key is released')
       continue
     }
     story.facts(
@@ -58,7 +58,7 @@ export async function runAttacks(story: Story, devnet: Devnet): Promise<void> {
     const refused = refusals.filter((refusal) => attack.refusedWith.includes(refusal.code))
     story.expect(
       refused.length === devnet.operators.length,
-      `every operator refused, for the right reason`,
+      'every operator refused with the expected code',
     )
   }
 }
@@ -68,12 +68,12 @@ function listAttacks({ app, contracts }: Devnet): Attack[] {
   const permissive = withFile(released, 'policy.rego', ALLOW_ALL)
   return [
     {
-      title: 'the host boots the pod with a policy that allows everything',
+      title: 'the host boots the pod with an allow-all agent policy',
       launch: { initdata: permissive },
       refusedWith: ['RELEASE_MISMATCH', 'POLICY_TOO_PERMISSIVE'],
     },
     {
-      title: 'the host launches its own document and shows the operators the released one',
+      title: 'the host launches its own initdata and presents the released one',
       launch: { initdata: released, launchedWith: permissive },
       refusedWith: ['INITDATA_MISMATCH'],
       helperRefuses: true,
@@ -84,7 +84,7 @@ function listAttacks({ app, contracts }: Devnet): Attack[] {
       refusedWith: ['EVIDENCE_NOT_ALLOWED'],
     },
     {
-      title: 'the developer has stopped the app on chain, the host boots it all the same',
+      title: 'the developer has stopped the app on chain, and the host boots it anyway',
       launch: { initdata: released },
       before: () => changeApp(contracts, app.appId, 'stopApp'),
       refusedWith: ['APP_NOT_RUNNING'],
@@ -137,8 +137,8 @@ async function sendRefused(
 ): Promise<readonly OperatorRefusal[] | undefined> {
   const error = await askInPod(devnet, launch).catch((reason: unknown) => reason)
   const stopped = isEigenxError(error) && refusedWith.includes(error.code)
-  story.expect(stopped, 'the pod’s helper refuses the document itself and asks nobody')
-  story.say('the host runs a helper of its own making instead:')
+  story.expect(stopped, 'the pod’s helper detects the mismatch and contacts no operator')
+  story.say('the host runs a modified helper instead:')
   const { initdata } = launch
   const config = parseEigenxToml(initdata.data['eigenx.toml'] ?? '')
   const deps = {

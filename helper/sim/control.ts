@@ -106,7 +106,7 @@ export async function openPage(controls: SimControls) {
   app.use(async (c, next) => {
     const from = c.req.header('origin') ?? origin
     if (`http://${c.req.header('host')}` !== origin || from !== origin)
-      return c.text('this page answers to itself alone', 403)
+      return c.text('cross-origin requests are refused', 403)
     const given = utf8ToBytes(c.req.header('authorization') ?? '')
     if (c.req.path !== '/' && !equalBytes(given, utf8ToBytes(`Bearer ${token}`)))
       return c.text('open the page with the whole URL that the simulator printed', 401)

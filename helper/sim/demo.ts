@@ -27,12 +27,9 @@ export async function runDemo(io: Io, options: { operators: number; tee: Tee }):
   const startedAt = io.now().getTime()
   const story = createStory(io)
   io.out(
-    story.paint(
-      'bold',
-      'eigenx-tee: keys that survive restarts, for pods that prove what they run',
-    ),
+    story.paint('bold', 'eigenx-tee: a threshold KMS that gives attested pods persistent keys'),
   )
-  io.out('Everything below runs on this machine, on loopback, with throw-away keys.')
+  io.out('Everything below runs on this machine, on loopback, with throwaway keys.')
   const interruption = interruptSignal(io)
   const starting = startDevnet({
     ...options,
@@ -86,7 +83,7 @@ export function tellProgress(story: Story, progress: DevnetProgress): void {
       story.facts([
         ['app registry', appController],
         ['operator registry', keyRegistrar],
-        ['epoch log', epochLog],
+        ['EpochLog', epochLog],
       ])
       return
     }
@@ -104,19 +101,19 @@ export function tellProgress(story: Story, progress: DevnetProgress): void {
       return
     case 'genesis': {
       const { genesis } = progress
-      story.chapter('Genesis: the operators make one key that none of them holds')
+      story.chapter('Distributed key generation (DKG): no operator ever holds the master key')
       story.facts([
         [
-          'dealt by',
+          'dealers',
           `${genesis.dealers.length} of ${genesis.members.length}: ${genesis.dealers.map((address) => shorten(address, 6)).join(', ')}`,
         ],
         [
-          'signed by',
+          'certified by',
           `${genesis.signers.length}: ${genesis.signers.map((address) => shorten(address, 6)).join(', ')}`,
         ],
         [
           'threshold',
-          `any ${genesis.threshold} of ${genesis.members.length} operators can serve, fewer learn nothing`,
+          `any ${genesis.threshold} of ${genesis.members.length} operators can serve a pod; fewer learn nothing`,
         ],
         ['master public key', shorten(bytesToHex(genesis.masterPublicKey), 20)],
         [
@@ -133,13 +130,13 @@ export function tellProgress(story: Story, progress: DevnetProgress): void {
         ['app id', app.appId],
         ['image', app.imageDigest],
         ...Object.entries(app.prepared.pins).map(([name, value]) => [name, shorten(value, 24)]),
-        ['pod document', `initdata with ${Object.keys(app.initdata.data).join(', ')}`],
+        ['initdata', Object.keys(app.initdata.data).join(', ')],
         ['sealed secret', `${DEMO_SECRET.name}, encrypted to the app, in the release`],
       ])
       story.say(
         paint(
           'dim',
-          'policy.rego pins image, command and environment; exec, logs and policy changes are denied',
+          'the Kata agent policy pins image, command and environment; exec, logs and policy changes are denied',
         ),
       )
     }
@@ -155,7 +152,7 @@ async function tellStory(story: Story, devnet: Devnet): Promise<void> {
   // Awaited where it is told.
   opening.catch(() => undefined)
 
-  story.chapter('A pod boots, proves what it is, and gets its keys')
+  story.chapter('A pod boots, attests and gets its keys')
   const first = await bootAndAsk(devnet, launch, operators)
   tellEvidence(story, devnet)
   tellDecisions(story, first.decisions)
@@ -165,11 +162,11 @@ async function tellStory(story: Story, devnet: Devnet): Promise<void> {
   ])
   story.expect(
     first.granted >= genesis.threshold,
-    `at least ${genesis.threshold} operators granted, each after its own checks`,
+    `at least ${genesis.threshold} operators verified the evidence and released a partial key`,
   )
   story.expect(
     first.secret === DEMO_SECRET.value,
-    `the sealed secret ${DEMO_SECRET.name} opens inside the pod`,
+    `the sealed secret ${DEMO_SECRET.name} is decrypted inside the pod`,
   )
   await first.pod.stop()
 
@@ -193,13 +190,15 @@ async function tellStory(story: Story, devnet: Devnet): Promise<void> {
       isSame(first.addresses, third.addresses),
       `same addresses from the other ${others.length}`,
     )
-    story.expect((await reader.read()).isRight, 'the reader of the platform is served, too')
+    story.expect((await reader.read()).isRight, 'delegated decryption still works')
   } else
     story.say(`only ${others.length} left, ${genesis.threshold} are needed: the pod has to wait`)
   reader.stop()
   await victim.restart()
   await waitForGenesis([victim], DECISION_TIMEOUT_MS)
-  story.say(`operator ${victim.index + 1} is back: it read the log and found its sealed share`)
+  story.say(
+    `operator ${victim.index + 1} is back: it replayed the EpochLog and loaded its encrypted key share`,
+  )
 
   await runAttacks(story, devnet)
 }
@@ -210,22 +209,22 @@ async function tellPlatform(
   { platform, read }: Reader,
   liar: Operator | undefined,
 ): Promise<void> {
-  story.chapter('A platform’s data: its gateway lets somebody read, and no machine can alone')
+  story.chapter('Delegated decryption: a tenant’s gateway authorises a reader')
   story.facts([
     ['contract', platform.contract],
     ['gateway', platform.gateway.address],
-    ['public key', `${shorten(platform.publicKey, 20)}, of a second key that the operators share`],
+    ['public key', `${shorten(platform.publicKey, 20)}, a second threshold key`],
   ])
   const { isRight, liars } = await read()
   story.expect(
     isRight && liars.length === 0,
-    'the reader puts the secret together from the operators’ parts; nobody else sees it',
+    'the reader combines the partial decryptions; no operator sees the plaintext',
   )
   if (liar === undefined) return
   const again = await read(liar)
   story.expect(
     again.isRight && again.liars.join() === liar.address,
-    `operator ${liar.index + 1} sends a wrong part: the reader names it, and reads on`,
+    `operator ${liar.index + 1} is Byzantine: the reader identifies it and still decrypts`,
   )
 }
 
@@ -257,16 +256,16 @@ function tellEvidence(story: Story, { app, vendor }: Devnet): void {
   const anchor = vendor.tee === 'snp' ? 'HOST_DATA' : 'MRCONFIGID'
   story.facts([
     [
-      'hardware report',
-      `${vendor.processor}, signed by a throw-away vendor that only this devnet trusts`,
+      'attestation report',
+      `${vendor.processor}, signed under a simulated vendor root that only this devnet trusts`,
     ],
     [
       'REPORT_DATA',
-      'names the pod’s one-time RSA key, the app, the chain, the operators and a fresh block',
+      'binds the pod’s ephemeral RSA key, the app, the chain, the operator set and a recent block',
     ],
     [
       anchor,
-      `digest of the initdata, put there at launch: ${shorten(bytesToHex(app.initdata.digest.subarray(0, 32)), 20)}`,
+      `initdata digest, set at launch: ${shorten(bytesToHex(app.initdata.digest.subarray(0, 32)), 20)}`,
     ],
   ])
 }
@@ -277,7 +276,7 @@ function tellDecisions(story: Story, decisions: Booted['decisions']): void {
   const passed = (first?.checks ?? [])
     .filter((check) => check.result === 'passed')
     .map((check) => check.name)
-  story.say(`each operator checked for itself (${passed.length} checks passed):`)
+  story.say(`each operator verified independently (${passed.length} checks passed):`)
   const names = [...new Set(passed)]
   const width = Math.max(...names.map((name) => name.length)) + 2
   for (let i = 0; i < names.length; i += 3)

@@ -5,7 +5,7 @@
  */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import type { Tee } from '../../certs/platforms.ts'
+import { AWS_METHOD } from '../../certs/platforms.ts'
 import { equalBytes, tryJson } from '../../sdk/bytes.ts'
 import { createClient } from '../../sdk/client/client.ts'
 import { isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
@@ -26,6 +26,7 @@ import { askAnvil, type Devnet, type DevnetProgress, startDevnet } from './devne
 import { waitForGenesis } from './genesis.ts'
 import { openSealed } from './hub.ts'
 import type { Pod } from './machine.ts'
+import { updateAwsOptIn } from './nitro-tpm.ts'
 import { openPlatform, type Reader, startReader } from './platform.ts'
 import {
   type PodSource,
@@ -37,10 +38,13 @@ import {
 import { containerEnvironment } from './run.ts'
 import { shellExports, shellWord } from './shell.ts'
 import { interruptSignal } from './story.ts'
+import type { SimulatedTee } from './vendor.ts'
 
 export type SimOptions = {
   operators: number
-  tee: Tee
+  tee: SimulatedTee
+  /** A new chain gets the registries of `network create`. */
+  ownContracts?: boolean
   /** A manifest; by default the one of the last run in this folder, else the demonstration's. */
   pod?: string
   /** Which of several in the manifest. */
@@ -95,8 +99,10 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     await writeOutput(io, join(folder, CHOSEN), JSON.stringify(files))
     // The commands of a release say more than somebody who develops wants to read each time.
     const quiet = { ...io, out: () => {}, err: () => {} }
+    const method = options.tee === 'aws' ? AWS_METHOD : undefined
+    await updateAwsOptIn(folder, method)
     const publish = async (input: PublishInput, next: PodSource) => {
-      const published = await releasePod(quiet, folder, input, next)
+      const published = await releasePod(quiet, folder, { ...input, method }, next)
       secrets = Object.keys(next.secrets)
       return published
     }
@@ -104,7 +110,9 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
       folder,
       operators: options.operators,
       tee: options.tee,
+      ownContracts: options.ownContracts,
       bootstrap: true,
+      gated: true,
       signal: interruption.signal,
       onProgress: progress.tell,
       publish: (input) => publish(input, source),
@@ -199,14 +207,14 @@ function tellProgress(io: Io) {
     } else if (progress.step === 'operators') {
       for (const { index, url, program } of progress.operators)
         io.out(`operator ${index + 1}  ${url}, process ${program().pid}`)
-      next = 'the key that the operators make together'
+      next = 'distributed key generation (DKG)'
     } else if (progress.step === 'genesis') {
       const { threshold, members } = progress.genesis
-      io.out(`key         any ${threshold} of ${members.length} operators can give it to a pod`)
+      io.out(`DKG         done, threshold ${threshold} of ${members.length} operators`)
       next = 'the release on chain'
     } else if (progress.step === 'app') {
       io.out(`release     ${progress.app.imageDigest.slice(0, 19)}… of app ${progress.app.appId}`)
-      next = 'the pod'
+      next = 'the pod’s attestation'
     }
   }
   return { tell, stop: () => clearInterval(timer) }
@@ -277,7 +285,7 @@ async function createSimulator(
     const stopped = operators.find((operator) => !operator.program().isRunning())
     if (stopped !== undefined)
       throw new UsageError(
-        `start operator ${stopped.index + 1} again first: all make the platform's key together`,
+        `start operator ${stopped.index + 1} again first: the DKG for the tenant’s key needs all operators`,
       )
     await Promise.all(operators.map((operator) => operator.restart(true)))
     await pace('upgrade')
@@ -315,10 +323,10 @@ async function createSimulator(
       const left = operators.filter((one) => one.program().isRunning()).length
       const meaning =
         left < genesis.threshold
-          ? 'A pod that starts now gets no key. The one that runs keeps its own.'
+          ? 'New pods get no key; the running pod keeps its key.'
           : 'Pods still get their key.'
       return [
-        `Operator ${operator.index + 1} is gone, ${left} run, ${genesis.threshold} are needed. ${meaning}`,
+        `Operator ${operator.index + 1} is gone: ${left} running, threshold ${genesis.threshold}. ${meaning}`,
       ]
     },
     'start-operator': async (given) => {
@@ -336,8 +344,8 @@ async function createSimulator(
       return [
         `Contract ${platform.contract}, manager ${managerUrl}.`,
         isRight
-          ? 'The reader put the data together from the operators’ parts.'
-          : 'The data is wrong.',
+          ? 'The reader combined the partial decryptions and decrypted the data.'
+          : 'Decryption gave wrong data.',
         ...liars.map((address) => `A wrong part came from ${nameOf(address)}.`),
       ]
     },
@@ -385,13 +393,16 @@ function describeUse(folder: string, socketPath: string, page: string): string[]
     'In your browser:',
     `  ${page}`,
     '',
-    'For your app, which has installed eigenx-tee-sdk, in another terminal:',
+    'Run your app in another terminal:',
+    `  eigenx-tee sim run --state ${shellWord(folder)} -- COMMAND`,
+    '',
+    'Or set only the endpoint and the RPC URL there:',
     `  . ${shellWord(join(folder, 'env'))}`,
     '',
-    'From a shell:',
+    'Call the helper’s HTTP API:',
     `  curl --unix-socket ${shellWord(socketPath)} -H 'eigenx-request: true' -d '' http://pod/GetAddresses`,
     '',
-    `This is a devnet. Whoever reads ${folder} has its keys; they stay for the next run.`,
+    `For development only: ${folder} keeps unprotected keys for the next run.`,
     'Ctrl-C stops everything.',
   ]
 }

@@ -34,7 +34,7 @@ export function createStory(io: Io): Story {
     say: (text) => io.out(`   ${text}`),
     expect: (holds, sentence) => {
       if (!holds) failures++
-      io.out(`   ${holds ? paint('green', '✓') : paint('red', '✗ NOT SO:')} ${sentence}`)
+      io.out(`   ${holds ? paint('green', '✓') : paint('red', '✗ FAILED:')} ${sentence}`)
     },
     failures: () => failures,
   }

@@ -10,8 +10,10 @@ import { type Client, createClient } from '../../sdk/client/client.ts'
 export type SimulatorOptions = {
   /** @default 4 */
   operators?: number | undefined
-  /** The simulated processor: AMD SEV-SNP or Intel TDX. @default 'snp' */
-  tee?: 'snp' | 'tdx' | undefined
+  /** The simulated TEE: AMD SEV-SNP, Intel TDX, or AWS SEV-SNP with a NitroTPM. @default 'snp' */
+  tee?: 'snp' | 'tdx' | 'aws' | undefined
+  /** Use the registries of `network create`, not stand-ins for EigenLayer's. @default false */
+  ownContracts?: boolean | undefined
   signal?: AbortSignal | undefined
 }
 

@@ -14,7 +14,7 @@ beforeAll(async () => {
 afterAll(() => child.remove())
 
 test('it ends with exit code 0, and no claim failed', () => {
-  expect(child.output()).not.toContain('NOT SO')
+  expect(child.output()).not.toContain('FAILED')
   expect({ code, output: code === 0 ? '' : child.output() }).toEqual({ code: 0, output: '' })
 })
 
@@ -25,7 +25,7 @@ test('it shows one EVM and one Solana address', () => {
 
 test('it tells who dealt, what was attested, and what each operator decided', () => {
   const output = child.output()
-  expect(output).toMatch(/dealt by +\d of 4/)
+  expect(output).toMatch(/dealers +\d of 4/)
   expect(output).toContain('HOST_DATA')
   expect(output).toContain('snp.report-signature')
   for (const operator of [1, 2, 3, 4])

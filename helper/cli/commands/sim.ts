@@ -37,14 +37,24 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     .option('--state <folder>', 'keeps chain, operators and keys between runs', '.eigenx-sim')
     .option('--operators <n>', 'number of operators of a new devnet, 2 to 10', operatorCount, 3)
     .addOption(new Option('--socket <path>', 'deprecated: path of the helper socket').hideHelp())
-    .addOption(teeOption())
+    .addOption(
+      new Option(
+        '--tee <name>',
+        'simulated TEE: AMD SEV-SNP, Intel TDX, or AWS SEV-SNP with a NitroTPM',
+      )
+        .choices(['snp', 'tdx', 'aws'] as const)
+        .default('snp' as const),
+    )
+    .option(
+      '--own-contracts',
+      'start a new chain with the registries of "network create": allowlist and upgrade timelock',
+    )
     .addHelpText(
       'after',
       help(
-        'Run your app beside it with the printed environment variables. Only the TEE is simulated. The state folder holds unprotected development keys, which no production operator accepts. Delete it to start over.',
+        'Run your app beside it with "sim run". Only the TEE is simulated. The state folder holds unprotected development keys, which no production operator accepts. Delete it to start over.',
         '$ eigenx-tee sim --pod pod.yaml --secrets .env',
-        '$ . .eigenx-sim/env     in another terminal',
-        '$ node app.js',
+        '$ eigenx-tee sim run -- node app.js     in another terminal',
       ),
     )
     .action(async (options) => exit(await (await import('../../sim/sim.ts')).runSim(io, options)))
@@ -81,12 +91,13 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
   control(
     'upgrade',
     'release the current manifest and secrets, and restart the pod',
-    'Runs "release prepare" and "release upgrade", and confirms the upgrade.',
+    'Runs "release prepare" and "release upgrade", and confirms the upgrade. Exit code 1 if the new pod gets no key.',
     '$ eigenx-tee sim upgrade',
   )
   control(
     'restart-pod',
     'restart the pod: it attests again and gets the same keys',
+    'Exit code 1 if the pod gets no key.',
     '$ eigenx-tee sim restart-pod',
   )
   control('kill-operator', 'crash an operator', '$ eigenx-tee sim kill-operator 2').argument(
@@ -97,10 +108,11 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     '[number]',
     'which operator (default: the first stopped one)',
   )
-  control('fund', 'send 100 ETH to a devnet address', '$ eigenx-tee sim fund 0x…').argument(
-    '[address]',
-    'recipient (default: the app’s first address)',
-  )
+  control(
+    'fund',
+    'set the balance of a devnet address to 100 ETH',
+    '$ eigenx-tee sim fund 0x…',
+  ).argument('[address]', 'recipient (default: the app’s first address)')
   control(
     'read-data',
     'decrypt a delegation tenant’s data as an authorised reader',
