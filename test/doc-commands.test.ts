@@ -34,7 +34,11 @@ function commandsIn(text: string): string[] {
 
 /** What is wrong with one; `undefined` when it could be run, or names no more than a command. */
 function fault(text: string): string | undefined {
-  const words = text.trim().split(/\s+/)
+  // What follows `--` belongs to another program.
+  const words = text
+    .replace(/ -- .*/s, '')
+    .trim()
+    .split(/\s+/)
   let command: Command = program
   for (const word of words) {
     if (!/^[a-z][a-z-]*$/.test(word)) break

@@ -18,7 +18,7 @@ const SERVICES = ['master', 'volume', 'filer', 's3'].flatMap((name) => [
 export async function startSeaweed() {
   const folder = await mkdtemp(join(tmpdir(), 'seaweedfs-'))
   const ports = await freePorts(SERVICES.length)
-  const [accessKey, secretKey, bucket] = ['tests', 'only-for-tests', 'app-state']
+  const [accessKey, secretKey, bucket] = ['development', 'development-secret', 'app-state']
   const identity = { name: 'app', credentials: [{ accessKey, secretKey }], actions: ['Admin'] }
   await writeFile(join(folder, 's3.json'), JSON.stringify({ identities: [identity] }))
   const server = startProgram({

@@ -1,0 +1,165 @@
+/** docs/examples as their page describes them, with the simulator and a real S3 server. */
+import { execFile } from 'node:child_process'
+import { createHmac } from 'node:crypto'
+import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
+import { build, type Plugin } from 'esbuild'
+import { verifyMessage } from 'viem'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { parse } from 'yaml'
+import type { Io } from '../../helper/cli/io.ts'
+import { createProgram } from '../../helper/cli/program.ts'
+import { createClient } from '../../sdk/index.ts'
+import { type Child, ROOT, startChild } from '../kit/child.ts'
+import { type Seaweed, startSeaweed } from '../kit/seaweedfs.ts'
+import { runsWith } from '../kit/system-programs.ts'
+
+const EXAMPLES = join(ROOT, 'docs/examples')
+const WORKFLOW = join(EXAMPLES, 'ci/release.yml')
+const PATIENCE_MS = 240_000
+const hasS3 = runsWith('weed')
+
+type Workflow = { jobs: Record<string, { steps: { name?: string; run?: string }[] }> }
+const { jobs }: Workflow = parse(await readFile(WORKFLOW, 'utf8'))
+const step = (name: string): string =>
+  Object.values(jobs)
+    .flatMap(({ steps }) => steps)
+    .find((one) => one.name === name)?.run ?? expect.unreachable(name)
+
+/** Stands in for installing the SDK. */
+const sdkFromSource: Plugin = {
+  name: 'sdk',
+  setup: (bundler) =>
+    bundler.onResolve({ filter: /^eigenx-tee-sdk/ }, ({ path }) => ({
+      path: join(ROOT, `sdk/${path.split('/')[1] ?? 'index'}.ts`),
+    })),
+}
+
+test.runIf(runsWith('actionlint'))('the workflow passes actionlint', async () => {
+  expect(await promisify(execFile)('actionlint', [WORKFLOW])).toEqual({ stdout: '', stderr: '' })
+})
+
+test('the workflow names only commands and options that exist', () => {
+  const scripts = Object.values(jobs).flatMap(({ steps }) => steps.map(({ run = '' }) => run))
+  const calls = scripts.flatMap((script) => script.match(/(?<=^eigenx-tee ).*/gm) ?? [])
+  expect(calls).toHaveLength(5)
+  for (const call of calls) {
+    let command: Command = createProgram({} as Io, () => undefined)
+    const words = call.split(' ')
+    for (const word of words)
+      command = command.commands.find((one) => one.name() === word) ?? command
+    expect(command.name(), call).toMatch(/^(sim|run|prepare|upgrade)$/)
+    expect(command.parseOptions(words).unknown, call).toEqual([])
+  }
+})
+
+describe('on the simulator', { timeout: PATIENCE_MS }, () => {
+  const children: Child[] = []
+  let folder = ''
+  let s3: Seaweed | undefined
+
+  /** As a CI runner does, in the copy of the examples. */
+  function start(script: string, env: Record<string, string> = {}): Child {
+    const prelude = `cd '${folder}'; PATH='${folder}':$PATH`
+    const child = startChild('bash', ['-ec', `${prelude}\n${script}`], { env })
+    children.push(child)
+    return child
+  }
+  async function run(script: string, env: Record<string, string> = {}) {
+    const child = start(script, env)
+    return { code: await child.ended, output: child.output() }
+  }
+  const succeeds = (output: RegExp) => ({ code: 0, output: expect.stringMatching(output) })
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'examples-'))
+    await cp(EXAMPLES, folder, { recursive: true })
+    await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
+    const cli = `#!/bin/sh\nexec node --import tsx '${join(ROOT, 'helper/cli/main.ts')}' "$@"\n`
+    await writeFile(join(folder, 'eigenx-tee'), cli, { mode: 0o755 })
+    await build({
+      entryPoints: [join(EXAMPLES, 'wallet/server.mjs')],
+      outfile: join(folder, 'wallet/server.mjs'),
+      ...{ bundle: true, format: 'esm', platform: 'node', packages: 'external' },
+      plugins: [sdkFromSource],
+    })
+    s3 = hasS3 ? await startSeaweed() : undefined
+    const pod = (await readFile(join(folder, 'pod.yaml'), 'utf8'))
+      .replace('http://127.0.0.1:8333', s3?.config.endpoint ?? 'unused')
+      .replace('"8080"', '"0"')
+    await writeFile(join(folder, 'pod.yaml'), pod)
+    const after = `trap 'kill $!; wait' INT; echo started; wait`
+    await start(`${step('Start the simulator')}${after}`).waitFor(/^started$/m, PATIENCE_MS)
+  }, 2 * PATIENCE_MS)
+  afterAll(async () => {
+    for (const child of children) child.interrupt()
+    await Promise.all([...children.map(({ ended }) => ended), s3?.stop()])
+    for (const child of children) child.remove()
+    await rm(folder, { recursive: true, force: true, maxRetries: 10 })
+  })
+
+  test('an unmodified app reads its sealed variable', async () => {
+    expect(await run('eigenx-tee sim run --container plain -- sh plain/app.sh')).toEqual({
+      code: 0,
+      output: 'Connecting as app with a password of 20 characters\n',
+    })
+  })
+
+  test.runIf(runsWith('python3'))('Python gets the same keys as the SDK', async () => {
+    const client = createClient({ endpoint: join(folder, '.eigenx-sim/eigenx.sock') })
+    const { evm } = await client.getAddresses()
+    const { privateKey } = await client.getKey('receipts', { algorithm: 'raw' })
+    const receipt = createHmac('sha256', privateKey).update('order 17').digest('hex')
+    expect(
+      await run("eigenx-tee sim run --container python -- python3 python/app.py 'order 17'"),
+    ).toEqual({
+      code: 0,
+      output: `address ${evm[0]?.address}\nreceipt ${receipt}\nAPI_TOKEN has 17 characters\n`,
+    })
+  })
+
+  test.runIf(hasS3)('the wallet service finds its accounts in a new pod', async () => {
+    const startWallet = async () => {
+      const child = start('exec eigenx-tee sim run --container wallet -- node wallet/server.mjs')
+      const [, port] = await child.waitFor(/Listening on port (\d+)\n/, PATIENCE_MS)
+      const call = async (method: string, path: string, body?: object, token = 'development') => {
+        const headers = { authorization: `Bearer ${token}-token` }
+        const request = { method, headers, body: body ? JSON.stringify(body) : null }
+        return (await fetch(`http://127.0.0.1:${port}/accounts${path}`, request)).json()
+      }
+      return { child, call }
+    }
+    const first = await startWallet()
+    const record = await first.call('PUT', '/alice', { label: 'Savings' })
+    expect(record).toEqual({ label: 'Savings', address: expect.stringMatching(/^0x\w{40}$/) })
+    expect(await first.call('PUT', '/eve', { label: '' }, 'wrong')).toHaveProperty('error')
+    first.child.interrupt()
+    await first.child.ended
+
+    expect(await run('eigenx-tee sim restart-pod')).toEqual(succeeds(/The pod has its key/))
+    const { call } = await startWallet()
+    expect([await call('GET', ''), await call('GET', '/alice')]).toEqual([['alice'], record])
+    const { signature } = await call('POST', '/alice/sign', { message: 'hello' })
+    expect(await verifyMessage({ address: record.address, message: 'hello', signature })).toBe(true)
+  })
+
+  test('websites cannot reach the chain', async () => {
+    const [, url = ''] = /ETH_RPC_URL='?([^'\n]+)/.exec(await stateFile('env')) ?? []
+    const request = { method: 'POST', headers: { origin: 'https://site.test' } }
+    expect((await fetch(url, request)).status).toBe(403)
+  })
+
+  test('without a quorum, restart-pod and upgrade fail', async () => {
+    expect(await run('eigenx-tee sim kill-operator')).toEqual(succeeds(/New pods get no key/))
+    expect(await run('eigenx-tee sim restart-pod')).toEqual({
+      code: 1,
+      output: expect.stringContaining('The pod has no key'),
+    })
+    expect((await run('eigenx-tee sim upgrade')).code).toBe(1)
+  })
+
+  const stateFile = (name: string) => readFile(join(folder, '.eigenx-sim', name), 'utf8')
+})
