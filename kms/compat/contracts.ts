@@ -1,4 +1,5 @@
 /** The contracts that a command line of eigenx-kms-go implies but does not name. @module */
+import { getContractAddress } from 'viem'
 import { lowerHex } from '../../sdk/bytes.ts'
 import { allocationManagerAbi } from '../../sdk/chain/abi/operator-set.ts'
 import { contractAt } from '../../sdk/chain/contract.ts'
@@ -13,21 +14,27 @@ import { usage } from '../errors.ts'
 export type Registries = Pick<OperatorContracts, 'allocationManager' | 'keyRegistrar'>
 
 /**
- * The AVS itself where it is our operator registry, else EigenLayer's contracts on this chain.
+ * The AVS itself where it is our operator registry, the simulator's registry on a devnet, else
+ * EigenLayer's contracts on this chain.
  * @throws EigenxError CONFIG_INVALID, CHAIN_*
  */
 export async function findRegistries(reader: ChainReader, avs: Address): Promise<Registries> {
   const block = await reader.latestBlock()
-  const place = { contract: 'AVS', address: avs, abi: allocationManagerAbi, block }
-  const registrar = await contractAt(reader, place)('getAVSRegistrar', [avs]).catch(
-    refusalAsNothing('CONTRACT_UNEXPECTED'),
-  )
-  if (registrar !== undefined) return { allocationManager: avs, keyRegistrar: avs }
+  const isDevnet = reader.chainId === DEVNET_CHAIN_ID
+  // The simulator's AVS is an account, whose second transaction deploys the registry.
+  const simulated = isDevnet ? [lowerHex(getContractAddress({ from: avs, nonce: 1n }))] : []
+  for (const address of [avs, ...simulated]) {
+    const ask = contractAt(reader, { contract: 'AVS', address, abi: allocationManagerAbi, block })
+    const registrar = await ask('getAVSRegistrar', [avs]).catch(
+      refusalAsNothing('CONTRACT_UNEXPECTED'),
+    )
+    if (registrar !== undefined) return { allocationManager: address, keyRegistrar: address }
+  }
   // Go's local chain is a fork of Sepolia.
   const network = [networks.mainnet, networks.sepolia].find(
     ({ chain }) => chain.chain_id === reader.chainId,
   )
-  const { contracts } = network ?? (reader.chainId === DEVNET_CHAIN_ID ? networks.sepolia : {})
+  const { contracts } = network ?? (isDevnet ? networks.sepolia : {})
   if (contracts === undefined)
     throw usage(
       `--avs-address is not an operator registry, and EigenLayer's addresses on chain ${reader.chainId} are not known. Pass --allocation-manager-address and --key-registrar-address`,

@@ -1,6 +1,6 @@
 /** The built `kms-client` and `kms-server` on a devnet, with Go's command lines. */
 import { execFile } from 'node:child_process'
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { devKey } from '../../../helper/sim/contracts/deploy.ts'
@@ -62,17 +62,22 @@ test('decrypts for the app’s admin alone', async () => {
   expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('NOT_APP_CREATOR (')])
 })
 
-test('kms-server joins with an empty store and a key from its environment', async () => {
+test('kms-server takes an operator’s place, with its key in the environment', async () => {
   const [first] = devnet.operators
   if (first === undefined) throw new Error('no operator')
   await first.stop()
+  const data = join(first.folder, 'kms-data')
+  await mkdir(data)
+  for (const name of await readdir(first.folder))
+    if (name.startsWith('store.db'))
+      await rename(join(first.folder, name), join(data, name.replace('store', 'operator')))
   const toml = await readFile(join(first.folder, 'operator.toml'), 'utf8')
   // The devnet's timing and trust roots have no flags.
   const sections = toml.split(/^(?=\[)/m)
   const base = sections.filter((text) => /^\[+(epoch|limits|development|attestation)/.test(text))
   await writeFile(join(first.folder, 'base.toml'), base.join(''))
   const { rpcUrl, avs, chainId, appController } = devnet.contracts
-  const line = `--operator-address ${first.address} --avs-address ${avs} --chain-id ${chainId} --rpc-url ${rpcUrl} --port ${first.port} --host 127.0.0.1 --config base.toml --enable-app-sign --verbose --redis-password ${first.signingKey}`
+  const line = `--operator-address ${first.address} --avs-address ${avs} --chain-id ${chainId} --rpc-url ${rpcUrl} --port ${first.port} --host 127.0.0.1 --config base.toml --store-key-file store-key.hex --enable-app-sign --verbose --redis-password ${first.signingKey}`
   const server = startProgram({
     name: 'kms-server',
     command: process.execPath,
@@ -86,11 +91,10 @@ test('kms-server joins with an empty store and a key from its environment', asyn
     process.kill(server.pid, 'SIGHUP')
     await server.waitFor((text) => text.includes('"needRestart":[]') || undefined)
     const isReady = async () => expect((await fetch(`${first.url}/health/ready`)).status).toBe(200)
-    await vi.waitFor(isReady, { timeout: 200_000, interval: 500 })
+    await vi.waitFor(isReady, { timeout: 30_000, interval: 500 })
     // Four partial keys include that of this server.
     const all = await client('decrypt --app-id my-app --encrypted-data encrypted.hex --threshold 4')
     expect(all.out).toContain(SECRET)
-    const data = join(first.folder, 'kms-data')
     const files = await Promise.all((await readdir(data)).map((name) => readFile(join(data, name))))
     const seen = Buffer.concat([...files, Buffer.from(commandLine + server.lines().join())])
     for (const encoding of ['utf8', 'hex'] as const)
@@ -98,7 +102,7 @@ test('kms-server joins with an empty store and a key from its environment', asyn
   } finally {
     await server.stop()
   }
-}, 300_000)
+}, 120_000)
 
 test('prints the master public key: of the EpochLog, or else that of the operators', async () => {
   const out = expect.stringMatching(
