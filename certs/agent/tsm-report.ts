@@ -9,6 +9,7 @@
  * @module
  */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { equalBytes, parseUtf8, utf8ToBytes } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { within } from '../../sdk/within.ts'
@@ -21,22 +22,35 @@ import type { TsmEntry, TsmReports } from './tsm-folder.ts'
 export type TsmOptions = {
   /** In milliseconds. The host decides how long the kernel waits for a quote. @default 30000 */
   timeoutMs?: number
+  /** Before asking a busy driver again. tdx-guest polls the host once a second. @default 1000 */
+  pauseMs?: number
 }
 
 const SOURCE = 'configfs-tsm'
 const DEFAULT_TIMEOUT_MS = 30_000
 const REPORT_DATA_LENGTH = 64
-/** Linux: TSM_REPORT_OUTBLOB_MAX. */
+/** TSM_REPORT_OUTBLOB_MAX of most kernels, and more than operators accept. */
 const BLOB_LIMIT = 32 * 1024
 const TEXT_LIMIT = 64
 const ATTEMPTS = 3
+/** An earlier quote is still with the host, the host throttles, or a signal ended the wait. */
+const TRANSIENT: ReadonlySet<string | undefined> = new Set(['EBUSY', 'EAGAIN', 'EINTR'])
+const QUOTE_SERVICE =
+  'On TDX the host must run a Quote Generation Service (QGS), and its VMM must be connected to it.'
+const HINTS: Readonly<Record<string, string>> = {
+  EBUSY: `The host has not answered an earlier quote request. ${QUOTE_SERVICE}`,
+  EIO: `The host or the firmware failed the request; see the kernel log. ${QUOTE_SERVICE}`,
+  ETIMEDOUT: `The host throttles requests or does not answer. ${QUOTE_SERVICE}`,
+  ENOTTY: 'sev-guest has disabled its VMPCK after a failed request. Restart the guest.',
+  EFBIG: 'The evidence is larger than this kernel supports.',
+}
 
 /**
  * @returns A source that throws EigenxError AGENT_UNREACHABLE, NOT_IN_TEE, AGENT_PROTOCOL, TIMEOUT.
  */
 export function createTsmSource(
   reports: TsmReports,
-  { timeoutMs = DEFAULT_TIMEOUT_MS }: TsmOptions = {},
+  { timeoutMs = DEFAULT_TIMEOUT_MS, pauseMs = 1000 }: TsmOptions = {},
 ): EvidenceSource {
   const patience = {
     afterMs: timeoutMs,
@@ -44,18 +58,25 @@ export function createTsmSource(
     message: `${SOURCE} did not answer within ${timeoutMs} ms`,
     stage: 'agent',
   } as const
+  // The kernel makes one report at a time, and each waiting read holds one of Node's four I/O threads.
+  let last: Promise<unknown> = Promise.resolve()
   return {
     collect: async (reportData, carrier = 'report') => {
       if (reportData.length !== REPORT_DATA_LENGTH)
         throw new RangeError(`report data is ${REPORT_DATA_LENGTH} bytes`)
       if (carrier === 'vtpm') throw broken('it reads no vTPM')
-      return await within(collect(reports, reportData), patience)
+      const waiting = new AbortController()
+      const evidence = last.then(() => collect(reports, reportData, pauseMs, waiting.signal))
+      last = evidence.catch(() => undefined)
+      return await within(evidence, patience).finally(() => waiting.abort())
     },
     teeName: async () => {
       const provider = await within(readProvider(reports), patience).catch((error: unknown) => {
         throw explain(error)
       })
-      return provider === 'tdx_guest' ? 'tdx' : 'snp'
+      if (provider === 'sev_guest') return 'snp'
+      if (provider === 'tdx_guest') return 'tdx'
+      throw unknownProvider()
     },
   }
 }
@@ -69,10 +90,17 @@ async function readProvider(reports: TsmReports): Promise<string> {
   }
 }
 
-async function collect(reports: TsmReports, reportData: Uint8Array): Promise<Evidence> {
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+async function collect(
+  reports: TsmReports,
+  reportData: Uint8Array,
+  pauseMs: number,
+  signal: AbortSignal,
+): Promise<Evidence> {
+  for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
+    signal.throwIfAborted()
     const blobs = await ask(reports, reportData).catch((error: unknown) => {
-      throw explain(error)
+      if (attempt === ATTEMPTS || !TRANSIENT.has(codeOf(error))) throw explain(error)
+      return sleep(pauseMs, undefined)
     })
     if (blobs !== undefined) return readEvidence(blobs, reportData)
   }
@@ -93,10 +121,6 @@ async function ask(reports: TsmReports, reportData: Uint8Array): Promise<Blobs |
     // Read last: after another process has written, the fields belong to another report.
     const after = await readNumber(entry, 'generation')
     return after === before + written ? { provider, outblob, auxblob } : undefined
-  } catch (error) {
-    const busy = codeOf(error) === 'EBUSY' || codeOf(error) === 'EAGAIN'
-    if (busy) return undefined
-    throw error
   } finally {
     await entry.remove().catch(() => undefined)
   }
@@ -122,7 +146,9 @@ function readEvidence({ provider, outblob, auxblob }: Blobs, reportData: Uint8Ar
 function parseEvidence(provider: string, outblob: Uint8Array, auxblob: Uint8Array): Evidence {
   try {
     if (provider === 'sev_guest') return parseSnp(outblob, auxblob)
-    if (provider !== 'tdx_guest') throw broken('its provider is none that operators know')
+    if (provider !== 'tdx_guest') throw unknownProvider()
+    // Older kernels ignore the status of a failed GetQuote.
+    if (outblob.length === 0) throw broken('the host returned no quote', { hint: QUOTE_SERVICE })
     const evidence: Evidence = { tee: 'tdx', quote: outblob }
     readSignedFields(evidence)
     return evidence
@@ -179,7 +205,8 @@ function explain(error: unknown): unknown {
     )
   if (code === 'EACCES' || code === 'EPERM' || code === 'EROFS')
     return unreachable('may not be used by this process', 'This program has to run as root.', error)
-  return broken(`the kernel refuses with ${code}`, { cause: error })
+  const hint = HINTS[code]
+  return broken(`the kernel refuses with ${code}`, { cause: error, ...(hint && { hint }) })
 }
 
 function codeOf(error: unknown): string | undefined {
@@ -195,6 +222,8 @@ function unreachable(problem: string, hint: string, cause: unknown): EigenxError
     { hint, cause },
   )
 }
+
+const unknownProvider = (): EigenxError => broken('its provider is neither sev_guest nor tdx_guest')
 
 const broken = (reason: string, more: { hint?: string; cause?: unknown } = {}) =>
   protocolError(reason, { ...more, source: SOURCE })

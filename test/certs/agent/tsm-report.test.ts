@@ -106,7 +106,8 @@ const tdx = async (reportData: Uint8Array): Promise<Fields> => ({
   outblob: (await issueTdx({ report: { reportData } })).quote,
 })
 
-const collect = (kernel: Kernel) => createTsmSource(kernelOf(kernel).reports).collect(RAW)
+const collect = (kernel: Kernel) =>
+  createTsmSource(kernelOf(kernel).reports, { pauseMs: 0 }).collect(RAW)
 
 describe('the source', () => {
   test('gives verifiable evidence of SEV-SNP with the leaf from the host, under VCEK and VLEK', async () => {
@@ -155,11 +156,48 @@ describe('the source', () => {
       kernelOf({ answer: milan, intrusions: 2 }),
       kernelOf({ answer: milan, fail: { on: 'outblob', code: 'EBUSY', times: 2 } }),
       kernelOf({ answer: milan, fail: { on: 'auxblob', code: 'EAGAIN', times: 2 } }),
+      kernelOf({ answer: tdx, fail: { on: 'outblob', code: 'EINTR', times: 2 } }),
     ]) {
-      const evidence = await createTsmSource(kernel.reports).collect(RAW)
+      const evidence = await createTsmSource(kernel.reports, { pauseMs: 0 }).collect(RAW)
       expect(readSignedFields(evidence).reportData).toEqual(RAW)
       expect([kernel.left(), kernel.made()]).toEqual([0, 3])
     }
+  })
+
+  test.each<[string, Partial<Kernel>, RegExp]>([
+    [
+      'a quote that stays with the host',
+      { fail: { on: 'outblob', code: 'EBUSY' } },
+      /earlier quote/,
+    ],
+    ['a disabled VMPCK', { fail: { on: 'outblob', code: 'ENOTTY' } }, /Restart the guest/],
+    ['evidence too large for the kernel', { fail: { on: 'outblob', code: 'EFBIG' } }, /larger/],
+    [
+      'an empty quote',
+      { edit: (at, value) => (at === 'outblob' ? new Uint8Array() : value) },
+      /QGS/,
+    ],
+  ])('names the cause of %s', async (_, kernel, hint) => {
+    await expect(collect({ answer: tdx, ...kernel })).rejects.toMatchObject({
+      code: 'AGENT_PROTOCOL',
+      hint: expect.stringMatching(hint),
+    })
+  })
+
+  test('does not call an unknown provider SEV-SNP', async () => {
+    const { reports } = kernelOf({
+      answer: async () => ({ provider: utf8ToBytes('arm_cca_guest\n') }),
+    })
+    await expect(createTsmSource(reports).teeName()).rejects.toMatchObject({
+      code: 'AGENT_PROTOCOL',
+    })
+  })
+
+  test('has one request with the kernel at a time, however many wait', async () => {
+    const kernel = kernelOf({ answer: () => new Promise(() => {}) })
+    const source = createTsmSource(kernel.reports, { timeoutMs: 20 })
+    await Promise.allSettled([source.collect(RAW), source.collect(RAW), source.collect(RAW)])
+    expect(kernel.made()).toBe(1)
   })
 
   test('notices a write that the kernel did not take', async () => {
