@@ -28,6 +28,7 @@ import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { parseSecretsRequest } from '../../sdk/wire/secrets.ts'
 import { type ExitCode, type Io, readInput, UsageError } from './io.ts'
 import { isEvidence, parseDate } from './verify.ts'
+import { decodeEvidence } from './verify-files.ts'
 
 /** A request with the largest evidence and initdata. */
 export const KEPT = { field: 'a kept request', maxBytes: 4 * 1024 * 1024 }
@@ -72,9 +73,10 @@ export async function verifyAsOperator(io: Io, input: AsOperatorInput): Promise<
 
 export async function judgeKept(
   deps: EvidenceDeps,
-  { file, bytes }: { file: string; bytes: Uint8Array },
+  { file, bytes: saved }: { file: string; bytes: Uint8Array },
   nowSeconds: number,
 ): Promise<OperatorVerdict> {
+  const bytes = decodeEvidence(saved) ?? saved
   const trail = startTrail()
   const known = { file, method: '' }
   try {

@@ -10,69 +10,82 @@ import {
 } from '../../certs/amd/anchors.ts'
 import { createSnpRevocationMemory, openSnpCrl } from '../../certs/amd/crl.ts'
 import { SNP_LISTS, type SnpListName, snpListFile } from '../../certs/amd/crl-names.ts'
+import { AWS_ANCHORS, parseAwsRoots } from '../../certs/aws/anchors.ts'
 import { INTEL_ANCHORS, parseTdxRoots, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
 import { COLLATERAL_LIMIT } from '../../certs/intel/collateral-bundle.ts'
 import { type OpenedCollateral, openCollateral } from '../../certs/intel/collateral-choice.ts'
 import { EVENT_LOG_LIMIT } from '../../certs/intel/event-log.ts'
-import type { Tee } from '../../certs/platforms.ts'
+import { AWS_METHOD, type Platform, PROCESSORS } from '../../certs/platforms.ts'
 import type { SnpRevocation } from '../../certs/verify.ts'
+import { CERTIFICATE_FILE, parseDerFile } from '../../certs/x509/certificate-file.ts'
 import { CRL_LIMIT } from '../../certs/x509/crl.ts'
-import { parseCertificatePem } from '../../certs/x509/pem.ts'
-import { parseUtf8 } from '../../sdk/bytes.ts'
+import { encodeCertificatePem } from '../../certs/x509/pem.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { type Io, listInput, readInput, readTextInput, UsageError } from './io.ts'
+import { decodeEvidence } from './verify-files.ts'
 
 const TRUST = {
   amd: 'amd',
   intel: 'intel',
+  aws: 'aws',
+  amdAndAws: 'amd and aws',
+  notAws: 'NOT AWS: roots given on the command line',
   notAmd: 'NOT AMD: roots given on the command line',
   notIntel: 'NOT INTEL: roots given on the command line',
 } as const
 export type Trust = (typeof TRUST)[keyof typeof TRUST]
 
-export type RootsInput = { snpRoots?: string; tdxRoots?: string }
+export type RootsInput = { snpRoots?: string; tdxRoots?: string; awsRoots?: string }
 
 /** A list of AMD by the name of its file. */
 type GivenCrl = SnpListName & { der: Uint8Array }
 
-const CERTIFICATES = { field: 'a chain of certificates', maxBytes: 64 * 1024 }
 const COLLATERAL = { field: 'collateral', maxBytes: COLLATERAL_LIMIT }
 const CRL = { field: 'a revocation list', maxBytes: CRL_LIMIT }
 const EVENT_LOG = { field: 'an event log', maxBytes: EVENT_LOG_LIMIT }
-const TDX_ROOTS = { field: 'a set of roots', maxBytes: 64 * 1024 }
 /** As many as an operator may keep. */
 const COLLATERAL_FILES = 32
-const PEM_BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g
 
 /** @throws UsageError; EigenxError CONFIG_INVALID for files that hold no roots */
-export async function readAuthorities(io: Io, { snpRoots, tdxRoots }: RootsInput) {
+export async function readAuthorities(io: Io, { snpRoots, tdxRoots, awsRoots }: RootsInput) {
   const amd = snpRoots === undefined ? undefined : await readTextInput(io, snpRoots, ROOTS_FILE)
-  const intel = tdxRoots === undefined ? undefined : await readTextInput(io, tdxRoots, TDX_ROOTS)
+  const pemOf = async (path: string): Promise<string> =>
+    parseDerFile(await readInput(io, path, CERTIFICATE_FILE), path)
+      .map(encodeCertificatePem)
+      .join('')
   return {
     snp: amd === undefined ? AMD_ANCHORS : parseSnpRoots(amd),
-    tdx: intel === undefined ? INTEL_ANCHORS : parseTdxRoots(intel),
+    tdx: tdxRoots === undefined ? INTEL_ANCHORS : parseTdxRoots(await pemOf(tdxRoots)),
+    aws: awsRoots === undefined ? AWS_ANCHORS : parseAwsRoots(await pemOf(awsRoots)),
   }
 }
 
-export function trustOf(tee: Tee, { snpRoots, tdxRoots }: RootsInput): Trust {
-  if (tee === 'snp') return snpRoots === undefined ? TRUST.amd : TRUST.notAmd
-  return tdxRoots === undefined ? TRUST.intel : TRUST.notIntel
+/** @param kind - `document` is a NitroTPM document without a report. */
+export function trustOf(kind: Platform | 'document', roots: RootsInput): Trust {
+  if (kind !== 'document' && PROCESSORS[kind] === 'tdx')
+    return roots.tdxRoots === undefined ? TRUST.intel : TRUST.notIntel
+  if (kind !== 'document' && roots.snpRoots !== undefined) return TRUST.notAmd
+  if (roots.awsRoots !== undefined) return TRUST.notAws
+  return kind === 'document' ? TRUST.aws : kind === AWS_METHOD ? TRUST.amdAndAws : TRUST.amd
 }
 
 export async function readCertificates(io: Io, paths: readonly string[]): Promise<Uint8Array[]> {
   const certificates: Uint8Array[] = []
-  for (const path of paths) {
-    const bytes = await readInput(io, path, CERTIFICATES)
-    // AMD's key server gives several PEM blocks in one file; anything else is DER.
-    const blocks = parseUtf8(bytes)?.match(PEM_BLOCK) ?? []
-    if (blocks.length === 0) certificates.push(bytes)
-    for (const block of blocks) {
-      const der = parseCertificatePem(block)
-      if (der === undefined) throw new UsageError(`${path}: a PEM block is not a certificate`)
-      certificates.push(der)
-    }
-  }
+  for (const path of paths)
+    certificates.push(...readDer(await readInput(io, path, CERTIFICATE_FILE), path))
   return certificates
+}
+
+/** A damaged PEM file is a usage error. Other bytes go on to the verifier, which refuses them. */
+function readDer(...file: Parameters<typeof parseDerFile>): Uint8Array[] {
+  try {
+    return parseDerFile(...file)
+  } catch (error) {
+    if (!isEigenxError(error)) throw error
+    const [bytes] = file
+    if (Buffer.from(bytes).includes('-----BEGIN')) throw new UsageError(error.shortMessage)
+    return [bytes]
+  }
 }
 
 /** Of a folder, the files that end so. */
@@ -102,7 +115,9 @@ export async function readCrls(io: Io, paths: readonly string[]): Promise<GivenC
         throw new UsageError(
           `--crl: ${file} has none of the names ${SNP_LISTS.map(snpListFile).join(', ')}`,
         )
-      return { ...list, der: await readInput(io, file, CRL) }
+      const [der, ...more] = readDer(await readInput(io, file, CRL), file, 'X509 CRL')
+      if (der === undefined || more.length > 0) throw new UsageError(`${file}: expected one CRL`)
+      return { ...list, der }
     }),
   )
 }
@@ -126,8 +141,9 @@ export function revocationBy(
   }
 }
 
-export function readEventLog(io: Io, path: string): Promise<Uint8Array> {
-  return readInput(io, path, EVENT_LOG)
+export async function readEventLog(io: Io, path: string): Promise<Uint8Array> {
+  const saved = await readInput(io, path, EVENT_LOG)
+  return decodeEvidence(saved) ?? saved
 }
 
 /**

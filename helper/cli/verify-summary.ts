@@ -1,6 +1,6 @@
 /** What `verify` tells: of evidence, of initdata, and of one against the other. @module */
 import type { AzureClaims } from '../../certs/azure/types.ts'
-import type { Check, Claims } from '../../certs/evidence/types.ts'
+import type { Check, Claims, NitroTpmClaims } from '../../certs/evidence/types.ts'
 import type { Finding } from '../../policy/types.ts'
 import { bytesToHex, isZero } from '../../sdk/bytes.ts'
 import type { EigenxErrorJson } from '../../sdk/errors.ts'
@@ -28,7 +28,7 @@ export type InitdataSummary = {
   findings: readonly Finding[]
 }
 
-export type EvidenceSummary = ReturnType<typeof summarise>
+export type EvidenceSummary = ReturnType<typeof summarise | typeof summariseDocument>
 
 export function summarise(claims: Claims | AzureClaims) {
   if (!('hardware' in claims)) return summariseHardware(claims)
@@ -50,6 +50,31 @@ export function summarise(claims: Claims | AzureClaims) {
   }
 }
 
+const DOCUMENT_ONLY = {
+  id: 'document-only',
+  message:
+    'A NitroTPM document alone does not show SEV-SNP. Operators also need the report that its user_data names.',
+}
+
+/** Of a NitroTPM document without its SNP report. */
+export function summariseDocument(claims: NitroTpmClaims) {
+  return { tee: 'nitrotpm', ...summariseNitroTpm(claims), advisories: [DOCUMENT_ONLY] } as const
+}
+
+function summariseNitroTpm({ instanceId, timestamp, pcrs, userData, nonce }: NitroTpmClaims) {
+  // Nothing in a boot extends 16 to 23.
+  const boot = [...pcrs.slice(0, 16).entries()].filter(([, value]) => !isZero(value))
+  return {
+    instanceId,
+    /** ISO 8601. */
+    signedAt: new Date(timestamp).toISOString(),
+    ...(userData && { userData: bytesToHex(userData) }),
+    ...(nonce && { nonce: bytesToHex(nonce) }),
+    /** Boot registers that are not zero. */
+    pcrs: Object.fromEntries(boot.map(([index, value]) => [index, bytesToHex(value)])),
+  }
+}
+
 function summariseHardware(claims: Claims) {
   const { tee, advisories } = claims
   const reportData = bytesToHex(claims.reportData)
@@ -65,6 +90,7 @@ function summariseHardware(claims: Claims) {
       reportData,
       hostData: bytesToHex(hostData),
       tcb: tcb.reported,
+      ...(claims.nitroTpm && { nitroTpm: summariseNitroTpm(claims.nitroTpm) }),
       advisories,
     }
   }

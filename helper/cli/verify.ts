@@ -6,16 +6,19 @@
 
 import { sha384 } from '@noble/hashes/sha2.js'
 import { DEFAULT_SNP_POLICY } from '../../certs/amd/policy.ts'
+import { AWS_ANCHORS } from '../../certs/aws/anchors.ts'
+import { verifyNitroTpm } from '../../certs/aws/verify.ts'
 import { azureNonce } from '../../certs/azure/binding.ts'
 import type { AzureClaims } from '../../certs/azure/types.ts'
+import { bindAwsInitdata } from '../../certs/binding/launch.ts'
 import { type CheckLog, createCheckLog } from '../../certs/evidence/checks.ts'
 import type { Check, Claims } from '../../certs/evidence/types.ts'
 import { parseCcel } from '../../certs/intel/ccel.ts'
 import { newestCollateral } from '../../certs/intel/collateral-choice.ts'
 import { checkReplay } from '../../certs/intel/event-log.ts'
 import type { TdxSources } from '../../certs/intel/verify.ts'
-import { type KeptEvidence, recogniseEvidence } from '../../certs/kinds.ts'
-import { type Platform, PROCESSORS } from '../../certs/platforms.ts'
+import type { KeptEvidence } from '../../certs/kinds.ts'
+import { AWS_METHOD, PROCESSORS } from '../../certs/platforms.ts'
 import {
   appraiseEvidence,
   bindEvidence,
@@ -24,12 +27,13 @@ import {
   type EvidenceTrust,
   verifyEvidence,
 } from '../../certs/verify.ts'
-import { MAX_INITDATA_ENCODED, parseInitdata } from '../../policy/initdata/parse.ts'
+import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { analyseFiles } from '../../policy/judge/judge.ts'
 import type { Initdata } from '../../policy/types.ts'
-import { bytesToHex, equalBytes, parseHex, parseUtf8, utf8ToBytes } from '../../sdk/bytes.ts'
+import { bytesToHex, equalBytes, parseHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
-import { type ExitCode, type Io, readInput, UsageError } from './io.ts'
+import { type ExitCode, type Io, UsageError } from './io.ts'
+import { decodeEvidence, type GivenFiles, readFiles } from './verify-files.ts'
 import { printVerification } from './verify-print.ts'
 import {
   readAuthorities,
@@ -40,7 +44,12 @@ import {
   revocationBy,
   trustOf,
 } from './verify-sources.ts'
-import { type InitdataSummary, summarise, type Verification } from './verify-summary.ts'
+import {
+  type InitdataSummary,
+  summarise,
+  summariseDocument,
+  type Verification,
+} from './verify-summary.ts'
 
 export type VerifyInput = {
   files: readonly string[]
@@ -55,12 +64,12 @@ export type VerifyInput = {
   eventLog?: string
   snpRoots?: string
   tdxRoots?: string
+  awsRoots?: string
   json: boolean
   /** Nothing cut short, and where each rule comes from. */
   explain: boolean
 }
 
-const DOCUMENT = { field: 'evidence or initdata', maxBytes: MAX_INITDATA_ENCODED }
 const REPORT_DATA_BYTES = 64
 
 export async function verifyFiles(io: Io, input: VerifyInput): Promise<ExitCode> {
@@ -80,16 +89,16 @@ export async function runVerification(
   const at = parseDate(input.at, io)
   const wanted = parseReportData(input.reportData)
   const certificates = await readCertificates(io, input.certificate ?? [])
-  const { evidence, initdata } = await readFiles(io, input.files, certificates)
-  demandFitting(input, evidence?.tee)
+  const files = await readFiles(io, input.files, certificates)
+  const { evidence, document } = files
+  demandFitting(input, files)
   const nowSeconds = Math.floor(at.getTime() / 1000)
   const { claims, ...result } = verifyAll({
-    evidence,
-    initdata,
+    ...files,
     wanted,
     ...(await readVerifier(io, input, nowSeconds)),
   })
-  const trust = trustOf(PROCESSORS[evidence?.tee ?? 'snp'], input)
+  const trust = trustOf(document === undefined ? (evidence?.tee ?? 'snp') : 'document', input)
   const verification: Verification = { ...result, at: at.toISOString(), trust }
   return { verification, claims, hasEvidence: evidence !== undefined }
 }
@@ -109,7 +118,7 @@ type Verifier = {
  * whether it is genuine.
  */
 async function readVerifier(io: Io, input: VerifyInput, nowSeconds: number): Promise<Verifier> {
-  const { snp, tdx } = await readAuthorities(io, input)
+  const { snp, tdx, aws } = await readAuthorities(io, input)
   const collateral = await readCollateral(io, input.collateral ?? [], tdx, nowSeconds)
   const crls = await readCrls(io, input.crl ?? [])
   const inspection = { ...DEFAULT_SNP_POLICY, minimumReportVersion: 2, vmpls: [input.vmpl ?? 0] }
@@ -120,6 +129,7 @@ async function readVerifier(io: Io, input: VerifyInput, nowSeconds: number): Pro
       anchors: snp,
       revocation: revocationBy(crls, snp, nowSeconds),
       tdx: { anchors: tdx, sources: { findCollateral } },
+      aws,
     },
     policy: {
       ...DEFAULT_EVIDENCE_POLICY,
@@ -136,10 +146,13 @@ async function readVerifier(io: Io, input: VerifyInput, nowSeconds: number): Pro
  * An option that would not be looked at is a mistake, and not knowing so could be taken for a check
  * that passed.
  */
-function demandFitting(input: VerifyInput, tee: Platform | undefined): void {
+function demandFitting(input: VerifyInput, { evidence, document }: GivenFiles): void {
+  const tee = evidence?.tee
   const first = (options: Readonly<Record<string, unknown>>) =>
     Object.keys(options).find((name) => options[name] !== undefined)
   const { certificate, collateral, crl, eventLog, reportData, snpRoots, tdxRoots } = input
+  if (input.awsRoots !== undefined && tee !== AWS_METHOD && document === undefined)
+    throw new UsageError('--aws-roots goes with a NitroTPM document')
   if (tee === undefined) {
     const stray = first({
       '--report-data': reportData,
@@ -148,7 +161,8 @@ function demandFitting(input: VerifyInput, tee: Platform | undefined): void {
       '--crl': crl,
       '--event-log': eventLog,
     })
-    if (stray !== undefined) throw new UsageError(`${stray} goes with an evidence file`)
+    const needed = document === undefined ? 'an evidence file' : 'the document’s SNP report'
+    if (stray !== undefined) throw new UsageError(`${stray} goes with ${needed}`)
     return
   }
   const foreign = first(
@@ -162,11 +176,7 @@ function demandFitting(input: VerifyInput, tee: Platform | undefined): void {
     throw new UsageError('--event-log: registers of a paravisor’s TD have no log')
 }
 
-type Verifiable = Verifier & {
-  evidence: KeptEvidence | undefined
-  initdata: Uint8Array | undefined
-  wanted: Uint8Array | undefined
-}
+type Verifiable = Verifier & GivenFiles & { wanted: Uint8Array | undefined }
 
 /** Checks run until one fails; what was learnt before it stays in the answer. */
 function verifyAll(input: Verifiable): Opened & Omit<Verification, 'at' | 'trust'> {
@@ -181,6 +191,10 @@ function verifyAll(input: Verifiable): Opened & Omit<Verification, 'at' | 'trust
       appraiseEvidence(claims, policy, input.nowSeconds, checks)
       if (input.wanted !== undefined) demandReportData(claims, input.wanted, checks)
     }
+    const { trust, nowSeconds } = input
+    const nitroTpm =
+      input.document && verifyNitroTpm(input.document, trust.aws ?? AWS_ANCHORS, nowSeconds, checks)
+    if (nitroTpm !== undefined) found.evidence = summariseDocument(nitroTpm)
     if (input.initdata !== undefined) {
       const document = parseInitdata(input.initdata)
       found.initdata = summariseInitdata(document)
@@ -188,6 +202,8 @@ function verifyAll(input: Verifiable): Opened & Omit<Verification, 'at' | 'trust
         found.binding = bindEvidence(claims, document, policy, checks).binding
         if (found.binding === 'report_data') demandGuestsWord(claims, document, checks)
       }
+      if (nitroTpm !== undefined)
+        found.binding = bindAwsInitdata(nitroTpm, document, { images: [] }, checks).binding
       demandPolicy(found.initdata)
     }
     return { accepted: true, checks, ...found }
@@ -263,33 +279,8 @@ function demandPolicy(initdata: InitdataSummary): void {
   )
 }
 
-async function readFiles(
-  io: Io,
-  paths: readonly string[],
-  certificates: readonly Uint8Array[],
-): Promise<Pick<Verifiable, 'evidence' | 'initdata'>> {
-  let evidence: KeptEvidence | undefined
-  let initdata: Uint8Array | undefined
-  for (const path of paths) {
-    const bytes = await readInput(io, path, DOCUMENT)
-    if (isEvidence(bytes)) {
-      if (evidence !== undefined) throw new UsageError('two evidence files: give one')
-      evidence = recogniseEvidence(bytes, certificates)
-    } else {
-      if (initdata !== undefined) throw new UsageError('two initdata files: give one')
-      initdata = bytes
-    }
-  }
-  return { evidence, initdata }
-}
-
-/**
- * Evidence is JSON or binary. Initdata is TOML or base64, so it neither begins with `{` nor holds
- * NUL.
- */
 export function isEvidence(bytes: Uint8Array): boolean {
-  const text = parseUtf8(bytes)
-  return text === undefined || text.includes('\0') || text.trimStart().startsWith('{')
+  return decodeEvidence(bytes) !== undefined
 }
 
 export function parseDate(text: string | undefined, io: Io): Date {

@@ -7,7 +7,10 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
   program
     .command('verify')
     .description('verify attestation evidence, initdata, or one against the other')
-    .argument('<files...>', 'evidence (JSON or binary report), initdata (TOML or base64), or both')
+    .argument(
+      '<files...>',
+      'evidence (JSON, binary, hex or base64), initdata (TOML or base64), or both',
+    )
     .option('--certificate <file...>', 'certificates of a binary report (DER or PEM)')
     .option('--report-data <hex>', 'require these 64 bytes of REPORT_DATA')
     .option('--vmpl <level>', 'required VMPL, 0 to 3', between('--vmpl', 'a number', 0, 3), 0)
@@ -34,19 +37,25 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
         'eventLog',
         'snpRoots',
         'tdxRoots',
+        'awsRoots',
       ]),
     )
     .option('--event-log <file>', 'CC event log (CCEL) that must replay to the quote’s RTMRs')
     .option('--snp-roots <file>', 'trust these roots INSTEAD of AMD’s: for devnets only')
     .option('--tdx-roots <file>', 'trust these roots INSTEAD of Intel’s: for devnets only')
+    .option(
+      '--aws-roots <file>',
+      'trust these roots INSTEAD of the AWS Nitro root: for devnets only',
+    )
     .option(...JSON_OPTION)
     .addOption(new Option('--eat', 'deprecated').conflicts(['json', 'config']).hideHelp())
     .option('--explain', 'show each check’s full inputs and the source of its rule', false)
     .addHelpText(
       'after',
       help(
-        'Works offline: the AMD and Intel roots are embedded. Evidence and initdata are recognised by content.',
+        'Works offline: the AMD, Intel and AWS roots are embedded. Evidence and initdata are recognised by content.',
         'Evidence is the Attestation Agent’s JSON in any of its forms (Azure included), the JSON of a /secrets request, a 1184-byte SNP report with --certificate, or a TDX quote. On Azure, --report-data requires the nonce derived from these bytes.',
+        'A NitroTPM attestation document is verified alone, or together with its SNP report. It expires after three hours, so older ones need --at.',
         'A TDX quote needs DCAP collateral, in the evidence or from --collateral. An event log must replay to the RTMRs. CRLs in SNP evidence are applied. With --crl, one of the files must be a current CRL for the report’s certificate.',
         'With --config the operator’s reference values, collateral and roots apply. A request (the body of POST /secrets) gets every check that needs no chain; bare evidence is checked for authenticity and an allowed platform. Exit code 1 if any file is refused.',
         '$ eigenx-tee verify evidence.json',
@@ -55,6 +64,7 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
         '$ eigenx-tee verify evidence.json --crl crl/ --explain',
         '$ eigenx-tee verify quote.bin --collateral collateral/ --at 2026-05-01',
         '$ eigenx-tee verify quote.bin --collateral collateral/ --event-log ccel.bin',
+        '$ eigenx-tee verify document.cbor --at 2026-02-03T10:12:02Z',
         '$ eigenx-tee verify --config operator.toml kept/*.json      what would this operator say?',
         `$ eigenx-tee verify evidence.json --json | jq '.checks[] | select(.result == "failed")'`,
       ),

@@ -1,0 +1,80 @@
+/** Tells evidence from initdata, and reads evidence as tools print and editors save it. @module */
+import { looksLikeNitroDocument } from '../../certs/aws/document.ts'
+import { decodeBinaryText } from '../../certs/evidence/binary-text.ts'
+import { type KeptEvidence, recogniseEvidence } from '../../certs/kinds.ts'
+import { AWS_METHOD } from '../../certs/platforms.ts'
+import { MAX_INITDATA_ENCODED } from '../../policy/initdata/parse.ts'
+import { utf8ToBytes } from '../../sdk/bytes.ts'
+import { isEigenxError } from '../../sdk/errors.ts'
+import { decodeText } from '../../sdk/node/text.ts'
+import { type Io, readInput, UsageError } from './io.ts'
+
+const DOCUMENT = { field: 'evidence or initdata', maxBytes: MAX_INITDATA_ENCODED }
+const GZIP = 0x1f
+
+export type GivenFiles = {
+  evidence?: KeptEvidence | undefined
+  /** A NitroTPM document that came without an SNP report. */
+  document?: Uint8Array | undefined
+  initdata?: Uint8Array | undefined
+}
+
+/** @throws UsageError */
+export async function readFiles(
+  io: Io,
+  paths: readonly string[],
+  certificates: readonly Uint8Array[],
+): Promise<GivenFiles> {
+  const found = new Map<'evidence' | 'NitroTPM document' | 'initdata', Uint8Array>()
+  for (const path of paths) {
+    const saved = await readInput(io, path, DOCUMENT)
+    if (textOf(saved)?.trimStart().startsWith('-----BEGIN'))
+      throw new UsageError(`${path} is a PEM file: give it with --certificate, --crl or as roots`)
+    const bytes = decodeEvidence(saved)
+    const isDocument = bytes !== undefined && looksLikeNitroDocument(bytes)
+    const kind = bytes === undefined ? 'initdata' : isDocument ? 'NitroTPM document' : 'evidence'
+    if (found.has(kind)) throw new UsageError(`two ${kind} files: give one`)
+    found.set(kind, bytes ?? saved)
+  }
+  const [bytes, document] = [found.get('evidence'), found.get('NitroTPM document')]
+  const evidence = bytes && recogniseEvidence(bytes, certificates)
+  const initdata = found.get('initdata')
+  return evidence && document
+    ? { evidence: withDocument(evidence, document), initdata }
+    : { evidence, document, initdata }
+}
+
+function withDocument(report: KeptEvidence, nitroTpm: Uint8Array): KeptEvidence {
+  return {
+    tee: AWS_METHOD,
+    parse: () => {
+      const evidence = report.parse()
+      if (evidence.tee !== 'snp')
+        throw new UsageError('a NitroTPM document goes only with plain SEV-SNP evidence')
+      return { ...evidence, tee: AWS_METHOD, nitroTpm }
+    },
+  }
+}
+
+/**
+ * Evidence is JSON or binary, either perhaps in hex or base64. Initdata is TOML, or base64 of gzip.
+ * @returns Binary evidence, or its JSON in UTF-8; `undefined` for anything else.
+ */
+export function decodeEvidence(saved: Uint8Array): Uint8Array | undefined {
+  const text = textOf(saved)?.trim()
+  if (text === undefined) return saved
+  if (text.startsWith('{')) return utf8ToBytes(text)
+  // jq prints a string with its quotes.
+  const bytes = decodeBinaryText(text.replace(/^"([^"]*)"$/, '$1'))
+  if (bytes === undefined || bytes[0] === GZIP) return undefined
+  return bytes.includes(0) || textOf(bytes)?.trimStart().startsWith('{') ? bytes : undefined
+}
+
+function textOf(bytes: Uint8Array): string | undefined {
+  try {
+    return decodeText(bytes, 'file')
+  } catch (error) {
+    if (!isEigenxError(error)) throw error
+    return undefined
+  }
+}
