@@ -109,7 +109,7 @@ export function podBodies(devnet: Devnet, recorded: SecretsRequest): () => strin
  * An RSA key that nobody can open anything with: a random odd modulus takes no time to make, and an
  * operator cannot tell it from a product of two primes.
  */
-function createKey(): { der: Uint8Array; pem: Uint8Array } {
+export function createKey(): { der: Uint8Array; pem: Uint8Array } {
   const modulus = randomBytes(SCALAR_BYTES)
   modulus[0] = (modulus[0] ?? 0) | 0x80
   modulus[SCALAR_BYTES - 1] = (modulus[SCALAR_BYTES - 1] ?? 0) | 1

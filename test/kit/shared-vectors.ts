@@ -15,7 +15,7 @@ import { join } from 'node:path'
  * out.
  */
 export function sharedVectors(
-  sub: 'evidence' | 'policy' | 'measure',
+  sub: 'evidence' | 'policy' | 'measure' | 'nitrotpm',
   // biome-ignore lint/style/noProcessEnv: the tests' own configuration
   configured = process.env.EIGENX_TEE_VECTORS,
 ): string | undefined {

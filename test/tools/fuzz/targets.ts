@@ -3,6 +3,7 @@
  * @module
  */
 import type { Target } from './kit.ts'
+import { AWS_TARGETS } from './targets-aws.ts'
 import { CHAIN_TARGETS } from './targets-chain.ts'
 import { CRYPTO_TARGETS } from './targets-crypto.ts'
 import { HELPER_TARGETS } from './targets-helper.ts'
@@ -23,6 +24,7 @@ export const TARGETS: readonly Target[] = [
   ...LAUNCH_TARGETS,
   ...TDX_TARGETS,
   ...VTPM_TARGETS,
+  ...AWS_TARGETS,
   ...KEPT_TARGETS,
   ...TOKEN_TARGETS,
   ...PROTOCOL_TARGETS,
