@@ -8,7 +8,8 @@ import { equalBytes } from '../../sdk/bytes.ts'
 import { DerReader, TAG } from '../x509/der.ts'
 import { badCertificate, type CertificateFields, parseCertificateFields } from '../x509/fields.ts'
 
-export type NitroCertificate = CertificateFields & {
+export type NitroCertificate = {
+  fields: CertificateFields
   /** basicConstraints says CA, and keyUsage has keyCertSign. */
   signsCertificates: boolean
   /** No CA, and keyUsage has digitalSignature. */
@@ -37,7 +38,7 @@ export function parseNitroCertificate(der: Uint8Array, label: string): NitroCert
   const { isCa, pathLength } = readConstraints(extensions.get(BASIC_CONSTRAINTS)?.value, label)
   const usage = readUsage(extensions.get(KEY_USAGE)?.value, label)
   return {
-    ...fields,
+    fields,
     signsCertificates: isCa && (usage & USAGE.keyCertSign) !== 0,
     signsDocuments: !isCa && (usage & USAGE.digitalSignature) !== 0,
     pathLength,

@@ -6,8 +6,8 @@
  * CRLs are not consulted.
  * @module
  */
-import { createHash, type KeyObject, verify } from 'node:crypto'
-import { equalBytes } from '../../sdk/bytes.ts'
+import { type KeyObject, verify } from 'node:crypto'
+import { bytesToHex, equalBytes } from '../../sdk/bytes.ts'
 import { LruMap } from '../../sdk/lru.ts'
 import type { CheckLog } from '../evidence/checks.ts'
 import { describeTime } from '../x509/certificate.ts'
@@ -23,7 +23,12 @@ const CACHED_AUTHORITIES = 1024
 
 /** A verified certificate. The period, in Unix seconds, is the one that its whole path shares. */
 type Link = { publicKey: KeyObject; notBefore: number; notAfter: number }
-type Authority = Link & { id: string; subject: Uint8Array; pathLength: number }
+type Authority = Link & {
+  der: Uint8Array
+  issuer: Authority | undefined
+  subject: Uint8Array
+  pathLength: number
+}
 
 const caches = new WeakMap<AwsTrustAnchors, LruMap<string, Authority>>()
 
@@ -38,14 +43,17 @@ export function verifyNitroChain(
   log: CheckLog,
 ): KeyObject {
   const [root = new Uint8Array(), ...intermediates] = cabundle
-  const isTrusted = anchors.roots.some((known) => equalBytes(known, root))
-  log.demand('aws.root', isTrusted, { sha256: idOf('', root) })
+  const isTrusted = anchors.roots.some((known) => Buffer.compare(known, root) === 0)
+  log.demand('aws.root', isTrusted, { trusted: anchors.roots.length })
 
   const cache = caches.get(anchors) ?? new LruMap<string, Authority>(CACHED_AUTHORITIES)
   caches.set(anchors, cache)
   const open = (der: Uint8Array, index: number, issuer?: Authority): Authority => {
-    const id = idOf(issuer?.id ?? '', der)
-    const authority = cache.get(id) ?? openAuthority(der, { id, index, issuer }, log)
+    const id = bytesToHex(der.subarray(-16))
+    const known = cache.get(id)
+    // The end of the signature only finds the entry. It counts for the same bytes under the same issuer.
+    if (known && known.issuer === issuer && Buffer.compare(known.der, der) === 0) return known
+    const authority = openAuthority(der, index, issuer, log)
     cache.set(id, authority)
     return authority
   }
@@ -74,7 +82,8 @@ export function verifyNitroChain(
 /** Logs failures only, so that a trace does not depend on what is cached. */
 function openAuthority(
   der: Uint8Array,
-  { id, index, issuer }: { id: string; index: number; issuer: Authority | undefined },
+  index: number,
+  issuer: Authority | undefined,
   log: CheckLog,
 ): Authority {
   const label = `nitro_tpm.cabundle[${index}]`
@@ -86,24 +95,23 @@ function openAuthority(
     log.demand('aws.chain-constraints', false, { certificate: label })
   return {
     ...linkOf(certificate, issuer, label),
-    id,
-    subject: Uint8Array.from(certificate.subject),
+    der,
+    issuer,
+    subject: certificate.fields.subject,
     pathLength: Math.min(certificate.pathLength, allowed - 1),
   }
 }
 
-function isIssuedBy({ issuer, signed, signature }: NitroCertificate, by: Authority): boolean {
+function isIssuedBy({ fields }: NitroCertificate, by: Authority): boolean {
+  const { issuer, signed, signature } = fields
   return equalBytes(issuer, by.subject) && verify('sha384', signed, by.publicKey, signature)
 }
 
 function linkOf(certificate: NitroCertificate, issuer: Link | undefined, label: string): Link {
-  const { notBefore, notAfter, spki } = certificate
+  const { notBefore, notAfter, spki } = certificate.fields
   return {
     publicKey: readKey(spki, label),
     notBefore: Math.max(notBefore, issuer?.notBefore ?? notBefore),
     notAfter: Math.min(notAfter, issuer?.notAfter ?? notAfter),
   }
 }
-
-const idOf = (issuerId: string, der: Uint8Array): string =>
-  createHash('sha256').update(issuerId).update(der).digest('hex')

@@ -93,7 +93,7 @@ export function parseIntelCertificate(der: Uint8Array, role: IntelRole, label: s
   if (tbs.issuerUniqueID !== undefined || tbs.subjectUniqueID !== undefined)
     throw bad(label, 'uniqueID')
   const spki = AsnConvert.serialize(tbs.subjectPublicKeyInfo)
-  const publicKey = readKey(spki, label)
+  const publicKey = readKey(new Uint8Array(spki), label)
   if (publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1') throw bad(label, 'publicKey')
   const extensions = readExtensions(tbs.extensions ?? [], label)
   requireKnown(extensions, role, label)

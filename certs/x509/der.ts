@@ -21,7 +21,7 @@ export const TAG = {
 
 const CONSTRUCTED = 0x20
 const MAX_DEPTH = 16
-const TIME = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/
+const TIME = /^\d{14}Z$/
 
 /** A cursor over consecutive elements. It returns views of its input, not copies. */
 export class DerReader {
@@ -128,11 +128,15 @@ export class DerReader {
     const isShort = this.tag === TAG.utcTime
     const text = this.ascii(isShort ? TAG.utcTime : TAG.generalizedTime)
     const full = isShort ? `${text < '50' ? '20' : '19'}${text}` : text
-    const iso = full.replace(TIME, '$1-$2-$3T$4:$5:$6.000Z')
-    const date = new Date(TIME.test(full) ? iso : Number.NaN)
-    // Date turns February 30 into a day of March.
-    if (date.toJSON() !== iso) throw this.#refusal()
-    return date.getTime() / 1000
+    if (!TIME.test(full)) throw this.#refusal()
+    const pair = (at: number): number => Number(full.slice(at, at + 2))
+    const [year, month, day] = [100 * pair(0) + pair(2), pair(4) - 1, pair(6)]
+    const [hour, minute, second] = [pair(8), pair(10), pair(12)]
+    const midnight = Date.UTC(year, month, day)
+    const isDate =
+      year >= 100 && month >= 0 && month < 12 && day >= 1 && midnight < Date.UTC(year, month + 1)
+    if (!isDate || hour > 23 || minute > 59 || second > 59) throw this.#refusal()
+    return midnight / 1000 + 3600 * hour + 60 * minute + second
   }
 
   #skip(tag: number, depth: number): void {

@@ -100,9 +100,13 @@ export function parseName(der: Uint8Array, refusal: () => Error): ReadonlyMap<st
   return values
 }
 
-export function readKey(spki: ArrayBuffer | Uint8Array, label: string): KeyObject {
+export function readKey({ buffer, byteOffset, length }: Uint8Array, label: string): KeyObject {
   try {
-    return createPublicKey({ key: Buffer.from(new Uint8Array(spki)), format: 'der', type: 'spki' })
+    return createPublicKey({
+      key: Buffer.from(buffer, byteOffset, length),
+      format: 'der',
+      type: 'spki',
+    })
   } catch {
     throw badCertificate(label, 'publicKey')
   }

@@ -149,6 +149,11 @@ describe('the chain', () => {
       () => ({ ...leaf, chain: leaf.chain.toSpliced(1, 1) }),
       signature,
     ],
+    [
+      'a changed CA with a cached one’s signature',
+      () => ({ ...leaf, chain: leaf.chain.map((der, at) => (at === 2 ? der.with(15, 2) : der)) }),
+      signature,
+    ],
     ['a leaf as issuer', () => below(leaf), constraints],
     [
       'a CA flag that is not set',

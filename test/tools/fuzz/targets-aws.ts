@@ -34,8 +34,8 @@ export const AWS_TARGETS: readonly Target[] = [
     prepare: () =>
       total(
         (der) => parseNitroCertificate(der, 'certificate'),
-        ({ signsCertificates, signsDocuments, notAfter }) =>
-          !(signsCertificates && signsDocuments) && Number.isInteger(notAfter),
+        ({ signsCertificates, signsDocuments, fields }) =>
+          !(signsCertificates && signsDocuments) && Number.isInteger(fields.notAfter),
       ),
     cost: 2,
   },
