@@ -33,6 +33,8 @@ export type VerifyAttestationInput = {
   appId: string
   /** 96 bytes, or 192 hex digits, of the app's operators, from a source that you trust. */
   masterPublicKey: Uint8Array | string
+  /** The key generation that you trust. Never take it from the attestation. @default 0 */
+  generation?: number | undefined
   /** What the pod sent, as parsed JSON. */
   attestation: unknown
   /** The VCEK (DER), where SNP evidence carries none: see `missingVceks` and `vcekUrl`. */

@@ -43,7 +43,8 @@ export function createAttester(
       })
     waiting++
     try {
-      const { appId, appKey } = identity
+      const { appId, appKey, generation } = identity
+      const signer = { appKey, appId, generation }
       const platform = (await findPlatform(source, { method, reportData: 'v2' })) ?? 'snp'
       const evidence = encodeEvidence(
         await anchoredEvidence(source, initdata).collect(
@@ -51,9 +52,9 @@ export function createAttester(
           carrierOf(platform),
         ),
       )
-      const signature = signKeyProof({ appKey, appId, kind: 'evidence', key: sha256(evidence) })
+      const signature = signKeyProof({ ...signer, kind: 'evidence', key: sha256(evidence) })
       const claim = { sha256: identity.environmentSha256, mnemonic: mnemonicSourceOf(identity) }
-      const claimed = signKeyProof({ appKey, appId, ...environmentStatement(evidence, claim) })
+      const claimed = signKeyProof({ ...signer, ...environmentStatement(evidence, claim) })
       return {
         data: bytesToHex(data),
         evidence: new TextDecoder().decode(evidence),

@@ -11,6 +11,7 @@ import type { AppIdentity } from '../../../helper/identity/identity.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { bytesToHex, toBase64, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Attestation } from '../../../sdk/client/types.ts'
+import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import { createTdxAuthority, type TdxAuthority } from '../../kit/evidence/tdx.ts'
 import { authorityOf, NOW } from '../../kit/snp-authority.ts'
 import { makeBody, makeInitdata as makePod } from '../../kms/kit.ts'
@@ -135,6 +136,16 @@ test('of a pod that only claims to be of the app is refused', async () => {
   const impostor = { ...identity, appKey: makeCluster(1).appKey }
   const claimed = await createAttester(pod, sources.snp)(impostor, data)
   expect(() => read(claimed)).toThrow(expect.objectContaining({ code: 'APP_ID_MISMATCH' }))
+})
+
+test('counts only for the key generation that the verifier names', async () => {
+  const rotated = { ...identity, generation: 1, appKey: partialSign(7n, APP_ID, 1) }
+  const attestation = await createAttester(pod, sources.snp)(rotated, data)
+  const masterPublicKey = publicShareOf(7n)
+  expect(read(attestation, { masterPublicKey, generation: 1 })).toMatchObject({ data })
+  const refusal = expect.objectContaining({ code: 'APP_ID_MISMATCH' })
+  expect(() => read(attestation, { masterPublicKey })).toThrow(refusal)
+  expect(() => read(said.snp, { generation: 1 })).toThrow(refusal)
 })
 
 test('more than sixteen at once are told to come again', async () => {
