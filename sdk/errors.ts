@@ -271,7 +271,9 @@ export class EigenxError<C extends ErrorCode = ErrorCode> extends Error {
 
   /** @deprecated Pass `requestId` to the constructor. */
   withRequestId(requestId: string): EigenxError<C> {
-    return new EigenxError({ ...this, message: this.shortMessage, cause: this.cause, requestId })
+    // A bundler renames a class that refers to itself, and stack traces show that name.
+    const Class = this.constructor as typeof EigenxError
+    return new Class({ ...this, message: this.shortMessage, cause: this.cause, requestId })
   }
 
   /** The cause is left out on purpose: it may quote an RPC URL or a peer's body. */
