@@ -15,6 +15,7 @@ export default defineConfig({
     // No module keeps state that a test could feel, and none is mocked; the twins, which exchange
     // modules, have a project of their own, and so workers of their own.
     isolate: false,
+    setupFiles: ['test/kit/seed.ts'],
     reporters: ['default', new CountReporter()],
     projects: [
       {
