@@ -1,21 +1,43 @@
 /** The documentation as a site, as `npm run docs` writes it. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it } from 'vitest'
 
 const ROOT = new URL('../', import.meta.url).pathname
 const out = mkdtempSync(join(tmpdir(), 'eigenx-site-'))
 afterAll(() => rmSync(out, { recursive: true }))
 
-it('is built without a dead link, with each listed page as text beside it', () => {
+beforeAll(() => {
   execFileSync('npx', ['vitepress', 'build', 'docs', '--outDir', out], { cwd: ROOT, stdio: 'pipe' })
-  const list = readFileSync(join(out, 'llms.txt'), 'utf8')
-  const pages = [...list.matchAll(/\]\((\/[^)]+\.md)\)/g)].map(([, path = '']) => path)
+}, 180_000)
+
+const read = (path: string) => readFileSync(join(out, path), 'utf8')
+
+it('has each listed page, also as text', () => {
+  const pages = [...read('llms.txt').matchAll(/\]\((\/[^)]+\.md)\)/g)].map(([, path = '']) => path)
   expect(pages).toContain('/docs/tutorial.md')
   for (const page of pages) {
-    expect(readFileSync(join(out, page), 'utf8')).toBe(readFileSync(join(ROOT, page), 'utf8'))
-    expect(readFileSync(join(out, page.replace(/md$/, 'html')), 'utf8')).toContain('<h1')
+    expect(read(page)).toBe(readFileSync(join(ROOT, page), 'utf8'))
+    expect(read(page.replace(/README\.md$/, 'index.md').replace(/md$/, 'html'))).toContain('<h1')
   }
-}, 180_000)
+})
+
+it('has no link to a page or a section that is missing', () => {
+  const pages = readdirSync(out, { recursive: true, encoding: 'utf8' }).filter((name) =>
+    name.endsWith('.html'),
+  )
+  const links = pages.flatMap((page) =>
+    [...read(page).matchAll(/<a [^>]*?href="([^"]+)"/g)]
+      .map(([, href = '']) => ({ page, url: new URL(href, `site:/${page}`) }))
+      .filter(({ url }) => url.protocol === 'site:'),
+  )
+  const dead = links.filter(({ url }) => {
+    const path = url.pathname.replace(/\/$/, '/index.html')
+    if (!existsSync(join(out, path))) return true
+    return url.hash !== '' && !read(path).includes(` id="${decodeURIComponent(url.hash.slice(1))}"`)
+  })
+  expect(links.length).toBeGreaterThan(1000)
+  expect(dead.map(({ page, url }) => `${page}: ${url.pathname}${url.hash}`)).toEqual([])
+})

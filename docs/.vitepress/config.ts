@@ -54,7 +54,30 @@ export default defineConfig({
   outDir: '../dist/site',
   cacheDir: '../node_modules/.vitepress',
   srcExclude: ['node_modules/**', 'test/**', 'policy/**', 'kms/**', 'helper/**', 'dist/**'],
-  rewrites: { 'README.md': 'index.md', 'docs/README.md': 'docs/index.md' },
+  rewrites: (path) => path.replace(/README\.md$/, 'index.md'),
+  markdown: {
+    // GitHub's anchors, so that one link works in the repository and on the site.
+    anchor: {
+      slugify: (title) =>
+        title
+          .toLowerCase()
+          .replace(/[^\p{L}\p{N}_ -]/gu, '')
+          .replaceAll(' ', '-'),
+    },
+    config: (markdown) => {
+      // `rewrites` renames the pages, but not the links to them.
+      const normalize = markdown.normalizeLink
+      markdown.normalizeLink = (url) =>
+        normalize(url.replace(/^([\w./-]*)README\.md/, '$1index.md'))
+    },
+  },
   buildEnd: ({ outDir }) => writeForReaders(outDir),
-  themeConfig: { sidebar: sections(), outline: 'deep', search: { provider: 'local' } },
+  themeConfig: {
+    sidebar: sections().map(({ text, items }) => ({
+      text,
+      items: items.map((item) => ({ ...item, link: item.link.replace(/README\.md$/, '') })),
+    })),
+    outline: 'deep',
+    search: { provider: 'local' },
+  },
 })
