@@ -14,12 +14,12 @@
 import { randomUUID } from 'node:crypto'
 import { type Context, Hono } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
-import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import { bytesToHex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import type { DoctorReport, InfoAnswer, VersionAnswer } from '../../sdk/client/types.ts'
 import { EigenxError, inputTooLarge, isEigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
+import { toOpenApi } from '../../sdk/openapi.ts'
 import { rememberBy } from '../../sdk/remember.ts'
 import type { HubRefusal } from '../broker/app.ts'
 import type { Attester } from '../identity/attest.ts'
@@ -28,10 +28,10 @@ import type { IdentityHolder } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import { createKeyring, type Keyring, originOf } from '../keys/keyring.ts'
 import type { RsaKeys } from '../keys/rsa-keys.ts'
+import { HELPER_API } from './api.ts'
 import { addDeprecatedRoutes } from './deprecated.ts'
-import openApi from './openapi.json' with { type: 'json' }
 import { type Endpoint, type EndpointRequest, requests } from './schemas.ts'
-import statuses from './statuses.json' with { type: 'json' }
+import { STATUSES } from './statuses.ts'
 
 export type HelperAppDeps = {
   identity: IdentityHolder
@@ -56,9 +56,6 @@ const API_VERSION = 1
 const HELPER_NAME = 'eigenx-tee helper'
 
 const MAX_BODY_BYTES = 16 * 1024
-
-/** Statuses other than 500; the code in the body is what programs look at. */
-const STATUS = new Map(Object.entries(statuses) as [string, ContentfulStatusCode][])
 
 type Ready = { identity: AppIdentity; keyring: Keyring }
 
@@ -143,9 +140,7 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
   route('Doctor', deps.doctor)
   route('Refresh', async () => describe(await deps.identity.refresh(), deps.version))
   route('Version', async () => version)
-  app.get('/openapi.json', (c) =>
-    c.json({ ...openApi, info: { ...openApi.info, version: deps.version } }),
-  )
+  app.get('/openapi.json', (c) => c.json(toOpenApi(HELPER_API, deps.version)))
   app.get('/health', (c) => {
     const state = deps.identity.state()
     return c.json({ ...state, hubRefusals: deps.hubRefusals }, state.status === 'ready' ? 200 : 503)
@@ -241,7 +236,7 @@ function answerProblem(
   const error = isEigenxError(thrown)
     ? thrown
     : new EigenxError('INTERNAL', 'the helper failed on this request', {}, { cause: thrown })
-  const httpStatus = status ?? STATUS.get(error.code) ?? 500
+  const httpStatus = status ?? STATUSES[error.code] ?? 500
   deps.log('request-refused', { requestId, path: c.req.path.slice(0, 128), code: error.code })
   const problem = {
     type: 'about:blank',

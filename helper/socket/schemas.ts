@@ -1,6 +1,6 @@
 /**
- * The requests of the socket API as data: the routes parse with these schemas. A test writes
- * `openapi.json` from them, so the document cannot drift from the code.
+ * The requests of the socket API as data: the routes parse with these schemas, and `api.ts` describes
+ * them.
  * @module
  */
 import * as z from 'zod'

@@ -4,6 +4,7 @@
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http'
 import type { AppIdentity } from '../../helper/identity/identity.ts'
 import type { KeyTable } from '../../helper/quorum/types.ts'
+import { HELPER_API } from '../../helper/socket/api.ts'
 import { createHelperApp, type HelperAppDeps } from '../../helper/socket/app.ts'
 import { encodeInitdata, parseInitdata } from '../../policy/initdata/parse.ts'
 import type { Initdata } from '../../policy/types.ts'
@@ -29,6 +30,7 @@ import {
 } from '../../sdk/wire/secrets.ts'
 import { encodeAaJson } from '../kit/evidence/agent-json.ts'
 import { encodeReport, healthyReport } from '../kit/evidence/snp-report.ts'
+import { holdToApi } from '../kit/openapi.ts'
 
 const { evaluatePolynomial, randomPolynomial } = sharingOver(blsGroup)
 
@@ -225,6 +227,7 @@ export function makeHelper(identity: AppIdentity, deps: Partial<HelperAppDeps> =
     log: (event, fields) => logged.push(`${event} ${JSON.stringify(fields)}`),
     ...deps,
   })
+  holdToApi(HELPER_API, app)
   return { app, logged }
 }
 

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { type Environment, openEnvironment } from '../../../helper/identity/environment.ts'
 import type { AppIdentity } from '../../../helper/identity/identity.ts'
 import { createKeyring } from '../../../helper/keys/keyring.ts'
+import { answers } from '../../../helper/socket/api.ts'
 import { verifyKeyProof } from '../../../sdk/browser.ts'
 import { bytesToHex, parseHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { PEER_KEY } from '../../../sdk/client/algorithms.ts'
@@ -12,7 +13,6 @@ import { encryptForApp } from '../../../sdk/crypto/ibe.ts'
 import { deriveMnemonic } from '../../../sdk/crypto/mnemonic.ts'
 import { storageKey } from '../../../sdk/crypto/tls-keys.ts'
 import { refusalOf } from '../../kit/errors.ts'
-import { answers } from '../../kit/helper-api.ts'
 import { APP_ID, makeCluster } from '../kit.ts'
 
 const cluster = makeCluster(3)
@@ -190,12 +190,14 @@ describe('keys', () => {
   })
 
   test('and all other answers have the form that openapi.json states', async () => {
-    answers.GetMnemonic.parse(ring.mnemonic({ scope: 'app' }))
-    answers.GetAddresses.parse(ring.addresses({ count: 3, start: 5 }))
-    answers.GetKey.parse(await ring.key({ algorithm: 'raw', path: 'a', scope: 'app' }))
-    answers.GetTlsKey.parse(ring.tlsKey({ kind: 'tls', domain: 'a.example', version: 0 }))
-    answers.GetStorageKey.parse(ring.storageKey({}))
-    answers.GetSecret.parse(ring.secret({}))
+    const fits = (schema: { parse(value: unknown): unknown }, value: unknown) =>
+      expect(schema.parse(value)).toEqual(value)
+    fits(answers.GetMnemonic, ring.mnemonic({ scope: 'app' }))
+    fits(answers.GetAddresses, ring.addresses({ count: 3, start: 5 }))
+    fits(answers.GetKey, await ring.key({ algorithm: 'raw', path: 'a', scope: 'app' }))
+    fits(answers.GetTlsKey, ring.tlsKey({ kind: 'tls', domain: 'a.example', version: 0 }))
+    fits(answers.GetStorageKey, ring.storageKey({}))
+    fits(answers.GetSecret, ring.secret({}))
   })
 })
 

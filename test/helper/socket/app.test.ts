@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { createIdentityHolder, type HolderState } from '../../../helper/identity/holder.ts'
 import type { AppIdentity } from '../../../helper/identity/identity.ts'
+import { answers } from '../../../helper/socket/api.ts'
 import type { HelperAppDeps } from '../../../helper/socket/app.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
-import { answers, createOpenApi } from '../../kit/helper-api.ts'
 import { APP_ID, identityOf, makeCluster, makeHelper } from '../kit.ts'
 
 const cluster = makeCluster(3)
@@ -278,14 +278,12 @@ describe('refusals', () => {
   })
 })
 
-test('openapi.json is what the schemas say, and names every endpoint', async () => {
-  const file = '../../../helper/socket/openapi.json'
-  await expect(`${JSON.stringify(createOpenApi(), null, 2)}\n`).toMatchFileSnapshot(file)
+test('openapi.json names every endpoint', async () => {
   const { app } = makeApp()
   const document = await (await app.request('/openapi.json')).json()
   expect(document.openapi).toBe('3.1.0')
   expect(Object.keys(document.paths)).toHaveLength(14)
-  expect(Object.keys(document.paths['/health'].get.responses)).toEqual(['200', '503'])
+  expect(Object.keys(document.paths['/health'].get.responses)).toEqual(['200', '503', 'default'])
   expect(
     document.paths['/GetTlsKey'].post.requestBody.content['application/json'].schema.properties
       .version.maximum,

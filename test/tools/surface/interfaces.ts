@@ -10,7 +10,7 @@ import type { Io } from '../../../helper/cli/io.ts'
 import { createProgram } from '../../../helper/cli/program.ts'
 import { DocumentSchema } from '../../../helper/config/eigenx-toml.ts'
 import { MANAGER_API } from '../../../helper/delegation/api.ts'
-import socketApi from '../../../helper/socket/openapi.json' with { type: 'json' }
+import { HELPER_API } from '../../../helper/socket/api.ts'
 import type { Flags } from '../../../kms/compat/flags.ts'
 import { SERVER_FLAGS } from '../../../kms/compat/server-flags.ts'
 import { ConfigSchema } from '../../../kms/config/schema.ts'
@@ -22,7 +22,7 @@ import { toOpenApi } from '../../../sdk/openapi.ts'
 
 const SERVERS = {
   kms: toOpenApi(OPERATOR_API, ''),
-  helper: socketApi,
+  helper: toOpenApi(HELPER_API, ''),
   delegation: toOpenApi(MANAGER_API, ''),
 }
 
