@@ -1,0 +1,185 @@
+/**
+ * Follows docs/how-to/production.md on an empty chain. Its placeholders are filled in, and what the
+ * untested blocks would leave behind is made up: a root file system, firmware, a kernel.
+ */
+import { createHash } from 'node:crypto'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
+import { prepareCliEntry } from '../../helper/sim/bundle.ts'
+import { createCleanup } from '../../helper/sim/cleanup.ts'
+import { devKey } from '../../helper/sim/contracts/deploy.ts'
+import { findFreePorts, isFree } from '../../helper/sim/operators.ts'
+import { bytesToHex } from '../../sdk/bytes.ts'
+import { makeFirmware, makeKernel } from '../certs/launch/kit.ts'
+import { makeElf, STOCK_KATA, writeFiles } from '../helper/image/kit.ts'
+import { callNode, startAnvil } from '../kit/anvil.ts'
+import { ROOT } from '../kit/child.ts'
+import { openTerminal, readSteps, saveFile, type Terminal } from '../kit/walkthrough.ts'
+
+const PAGE = readFileSync(join(ROOT, 'docs/how-to/production.md'), 'utf8')
+const CHAIN_ID = 4242
+const METRICS_OFFSET = 1464
+
+const cleanup = createCleanup()
+afterAll(() => cleanup.run())
+
+test('the page has at most 20 distinct commands and one file, and marks what is not run', () => {
+  const blocks = [...PAGE.matchAll(/([\s\S]*?)```(\w*)\n([\s\S]*?)```/g)]
+  const commands = blocks
+    .filter(([, , language]) => language === 'sh' || language === 'bash')
+    .flatMap(([, , , text = '']) => text.replace(/"\[[^"]*"|\\\n|\n +/g, ' ').trim().split('\n'))
+    .map((line) => line.replace(/^(\w+=(?!\$\()\S+ +)+/, ''))
+    .filter((line) => !line.startsWith('export '))
+    .map((line) => /^\S+( [a-z][a-z-]*){0,2}/.exec(line)?.[0])
+  expect(new Set(commands).size).toBe(20)
+  expect(blocks.filter(([, , language]) => language === 'yaml' || language === 'toml')).toHaveLength(1)
+  for (const [, before, language] of blocks)
+    if (language === 'bash') expect(before).toContain('(**untested**)')
+})
+
+test('an empty chain gets four operators with a key, and a published and upgraded app', async () => {
+  const home = mkdtempSync(join(tmpdir(), 'production-'))
+  cleanup.add(async () => rmSync(home, { recursive: true }))
+  const chain = await startAnvil({ blockTime: 0.5, folder: join(home, 'states') })
+  cleanup.add(chain.stop)
+  await callNode(chain.url, 'anvil_setChainId', [CHAIN_ID])
+  const registry = await startRegistry()
+  const path = await install(home)
+  writeFiles(join(home, 'rootfs'), { ...STOCK_KATA, '/lib/systemd/systemd': makeElf() })
+  writeFiles(join(home, 'opt'), {
+    '/node/bin/node': makeElf(),
+    '/kata/share/ovmf/AMDSEV.fd': makeFirmware(),
+    '/kata/share/kata-containers/vmlinuz.container': makeKernel(),
+  })
+  writeFileSync(join(home, 'owner.key'), devKey(0), { mode: 0o600 })
+  writeFileSync(join(home, 'app.key'), devKey(1), { mode: 0o600 })
+
+  const steps = readSteps(PAGE).map((step) => ({
+    ...step,
+    text: step.text.replaceAll(' /opt/', ` ${home}/opt/`).replace('registry.example.com', registry.host),
+  }))
+  const typed = steps.filter(({ kind }) => kind === 'type')
+  const unused = new Set(typed.slice(1))
+  expect(typed[0]?.text).toMatch(/^npm install --global .*\nexport EIGENX_RPC_URLS=.*\n$/)
+  const open = (folder: string): Terminal => {
+    const terminal = openTerminal({ PATH: path, HOME: home, EIGENX_RPC_URLS: chain.url, CMDLINE: 'console=hvc0' })
+    cleanup.add(async () => {
+      terminal.interrupt()
+      terminal.type('exit\n')
+      await terminal.ended
+      terminal.remove()
+    })
+    terminal.type(`cd ${folder}\n`)
+    return terminal
+  }
+  /** Types the last block that starts so, and waits for the output that the page shows after it. */
+  const follow = (terminal: Terminal, start: string, fill = (text: string): string => text) => {
+    const step = typed.findLast(({ text }) => text.startsWith(`eigenx-tee ${start}`))
+    if (step === undefined) throw new Error(`the page has no ${start}`)
+    unused.delete(step)
+    const next = steps[steps.indexOf(step) + 1]
+    return terminal.run(fill(step.text.trim()), next?.kind === 'read' ? next.text : undefined)
+  }
+
+  const main = open(home)
+  for (const step of steps) if (step.name === 'pod.yaml') saveFile(home, step)
+  await follow(main, 'image')
+  await follow(main, 'measure')
+  const rehearsal = /^`(--set .*)`$/m.exec(PAGE)?.[1]
+  await follow(main, 'network create', (text) => `${text} ${rehearsal}`)
+
+  const operators = await Promise.all(
+    (await planPorts()).map(async (port) => {
+      const folder = join(home, String(port))
+      mkdirSync(folder)
+      copyFileSync(join(home, 'network.toml'), join(folder, 'network.toml'))
+      const url = `http://127.0.0.1:${port}`
+      const terminal = open(folder)
+      const said = await follow(terminal, 'kms init', (text) => text.replace('https://kms.example', url))
+      return { folder, terminal, url, address: /The operator is (0x\w{40})/.exec(said)?.[1] }
+    }),
+  )
+  const addresses = operators.map(({ address }) => address).join(' ')
+  await follow(main, 'network allow', (text) => text.replace('0x…', addresses))
+  await Promise.all(operators.map(({ terminal }) => follow(terminal, 'kms serve')))
+  for (const report of await Promise.all(operators.map(({ folder }) => follow(open(folder), 'kms register'))))
+    expect(report).toMatch(/yes +its running process holds that share\nyes +the attestation policy admits/)
+
+  await follow(main, 'network update')
+  await follow(main, 'init')
+  const config = parseEigenxToml(readFileSync(join(home, 'eigenx.toml'), 'utf8'))
+  expect(config.chain).toMatchObject({ chainId: CHAIN_ID, rpcUrls: [] })
+  // As the pod's helper finds the operators.
+  const view = await createQuorumViewer(config)()
+  expect(view.threshold).toBe(3)
+  expect(view.operators.map(({ url }) => url).sort()).toEqual(operators.map(({ url }) => url).sort())
+  expect(readFileSync(join(home, 'network.toml'), 'utf8')).toContain(bytesToHex(view.masterPublicKey))
+  const [measurement] = /[0-9a-f]{96}/.exec(readFileSync(join(home, 'guest.txt'), 'utf8')) ?? []
+  expect(JSON.parse(readFileSync(join(home, 'release/release.json'), 'utf8')).publicEnv).toMatchObject({
+    EIGENX_TEE_MEASUREMENTS: measurement,
+    EIGENX_TEE_MIN_BINDING: 'launch',
+  })
+
+  // A member can describe the network too, and who joins later starts no DKG.
+  await main.run(`eigenx-tee network export --config ${operators[0]?.folder}/operator/operator.toml --out exported.toml
+eigenx-tee kms init late --network exported.toml`)
+  expect(readFileSync(join(home, 'exported.toml'), 'utf8')).toContain(bytesToHex(view.masterPublicKey))
+  expect(readFileSync(join(home, 'late/operator.toml'), 'utf8')).toContain('genesis = false')
+
+  registry.push()
+  const upgrading = open(home)
+  await follow(upgrading, 'release prepare')
+  expect(await upgrading.ended).toBe(1)
+  await callNode(chain.url, 'evm_increaseTime', [48 * 3600])
+  await callNode(chain.url, 'evm_mine')
+  expect(await main.run('eigenx-tee release publish release/ --key-file app.key')).toMatch(
+    /sent {2}release confirmed[\s\S]*Pods of release 1 .* get their key/,
+  )
+  expect([...unused]).toEqual([])
+}, 600_000)
+
+/** In place of `npm install --global`, which test/package.long.test.ts runs. @returns PATH */
+async function install(home: string): Promise<string> {
+  const cli = await prepareCliEntry(cleanup)
+  writeFiles(home, { '/bin/eigenx-tee': `#!/bin/sh\nexec ${process.execPath} ${cli} "$@"\n` })
+  return `${home}/bin:/usr/bin:/bin`
+}
+
+/** Four ports, each with the metrics port that `kms init` derives from it. */
+async function planPorts(): Promise<number[]> {
+  const ports = await findFreePorts(4)
+  const metrics = ports.map((port) => port + METRICS_OFFSET)
+  const free = await Promise.all(metrics.map(isFree))
+  return free.includes(false) || metrics.some((port) => ports.includes(port)) ? planPorts() : ports
+}
+
+/** Serves one image without layers under every tag. */
+async function startRegistry(): Promise<{ host: string; push: () => void }> {
+  const blobs = new Map<string, string>()
+  const keep = (content: object): { digest: string; size: number } => {
+    const text = JSON.stringify(content)
+    const digest = `sha256:${createHash('sha256').update(text).digest('hex')}`
+    blobs.set(digest, text)
+    return { digest, size: text.length }
+  }
+  const mediaType = 'application/vnd.oci.image.manifest.v1+json'
+  let latest = ''
+  const push = (): void => {
+    const config = keep({ os: 'linux', architecture: 'amd64', config: { Entrypoint: [`/wallet-${blobs.size}`] } })
+    latest = keep({ schemaVersion: 2, mediaType, config: { mediaType: 'application/vnd.oci.image.config.v1+json', ...config }, layers: [] }).digest
+  }
+  push()
+  const server = createServer(({ url = '' }, response) => {
+    response.setHeader('content-type', mediaType)
+    response.end(blobs.get(/sha256:\w+$/.exec(url)?.[0] ?? latest))
+  })
+  const [port = 0] = await findFreePorts(1)
+  await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))
+  cleanup.add(async () => void server.close())
+  return { host: `127.0.0.1:${port}`, push }
+}

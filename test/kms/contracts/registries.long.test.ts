@@ -1,0 +1,270 @@
+/** The deployable registries on a real EVM. */
+import fc from 'fast-check'
+import {
+  type Abi,
+  decodeErrorResult,
+  decodeFunctionResult,
+  encodeFunctionData,
+  numberToHex,
+  pad,
+  toEventSelector,
+  toFunctionSelector,
+} from 'viem'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import {
+  contracts,
+  type Devnet,
+  deployDevnet,
+  devAddress,
+  devKey,
+  releaseStruct,
+} from '../../../helper/sim/contracts/deploy.ts'
+import { deployOwnContracts, registrationCalls } from '../../../helper/sim/contracts/own.ts'
+import compiled from '../../../kms/contracts/registries.json' with { type: 'json' }
+import { APP_REGISTRY, operatorRegistry } from '../../../kms/network/registries.ts'
+import type { Hex } from '../../../sdk/bytes.ts'
+import { appControllerAbi, permissionsAbi } from '../../../sdk/chain/abi/app-controller.ts'
+import { appRegistryAbi, operatorRegistryAbi } from '../../../sdk/chain/abi/registries.ts'
+import { type ChainReader, createChainReader } from '../../../sdk/chain/reader.ts'
+import { readAppDecision } from '../../../sdk/chain/release.ts'
+import type { Address } from '../../../sdk/chain/types.ts'
+import { type Anvil, callNode, inOneBlock, startAnvil } from '../../kit/anvil.ts'
+import { privateKeyToAccount } from 'viem/accounts'
+
+const HOUR = 3600
+const DAY = 24 * HOUR
+const [REGISTRAR, OWNER, STRANGER, OPERATOR, OTHER] = [0, 1, 2, 3, 4].map(devAddress) as [Address, Address, Address, Address, Address]
+const APPS = compiled.TimelockAppRegistry.abi as Abi
+const OPERATORS = compiled.AllowlistOperatorRegistry.abi as Abi
+const ABI = [...APPS, ...OPERATORS]
+
+let anvil: Anvil
+let devnet: Devnet
+let reader: ChainReader
+/** Of the next block. */
+let clock = Math.floor(Date.now() / 1000) + DAY
+beforeAll(async () => {
+  anvil = await startAnvil()
+  devnet = await deployOwnContracts(await deployDevnet({ rpcUrl: anvil.url }), [OPERATOR, OTHER])
+  reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337, finality: 'latest' })
+  await callNode(anvil.url, 'anvil_autoImpersonateAccount', [true])
+})
+afterAll(async () => {
+  reader.close()
+  await anvil.stop()
+})
+
+function encode(functionName: string, args: readonly unknown[]): { to: Address; data: Hex } {
+  const isOfApps = APPS.some((item) => 'name' in item && item.name === functionName)
+  const data = encodeFunctionData({ abi: ABI, functionName, args })
+  return { to: isOfApps ? devnet.appController : devnet.avs, data }
+}
+
+const broadcast = (from: Address, call: object): Promise<unknown> =>
+  callNode(anvil.url, 'eth_sendTransaction', [{ from, ...call, gas: numberToHex(1_000_000) }])
+
+async function outcomeOf(hash: unknown): Promise<string> {
+  let receipt: unknown = null
+  while (receipt === null) receipt = await callNode(anvil.url, 'eth_getTransactionReceipt', [hash])
+  if (Object(receipt).status === '0x1') return 'ok'
+  const trace = await callNode(anvil.url, 'debug_traceTransaction', [hash, { tracer: 'callTracer' }])
+  return decodeErrorResult({ abi: ABI, data: Object(trace).output }).errorName
+}
+
+/** Mines it at `clock`. @returns `ok`, or the name of the error. */
+async function mine(from: Address, call: object): Promise<string> {
+  await callNode(anvil.url, 'evm_setNextBlockTimestamp', [clock++])
+  return outcomeOf(await broadcast(from, call))
+}
+
+const act = (from: Address, name: string, ...args: unknown[]): Promise<string> => mine(from, encode(name, args))
+
+async function read(functionName: string, ...args: unknown[]): Promise<unknown> {
+  const data = (await callNode(anvil.url, 'eth_call', [encode(functionName, args), 'latest'])) as Hex
+  const value = decodeFunctionResult({ abi: ABI, functionName, data })
+  return typeof value === 'string' ? value.toLowerCase() : value
+}
+
+const release = (id: number): unknown => releaseStruct({ imageDigest: `sha256:${String(id).padStart(64, '0')}` })
+
+async function createApp(delay: number): Promise<Address> {
+  const salt = pad(numberToHex(clock))
+  expect(await act(OWNER, 'createAppWithDelay', salt, release(0), delay)).toBe('ok')
+  return (await read('calculateAppId', OWNER, salt)) as Address
+}
+
+/** As operators decide. */
+const served = (app: Address): Promise<unknown> =>
+  readAppDecision(reader, devnet, app).then(
+    (decision) => Number(decision.release.imageDigest.slice(7)),
+    (error) => error.code,
+  )
+
+describe('the interface', () => {
+  it('has every function that commands and operators call, and the events of AppController', () => {
+    const functions = (abi: Abi) => abi.flatMap((item) => (item.type === 'function' ? toFunctionSelector(item) : []))
+    const events = (abi: Abi) => abi.flatMap((item) => (item.type === 'event' ? toEventSelector(item) : []))
+    expect(functions(APPS)).toEqual(expect.arrayContaining(functions([...appControllerAbi, ...permissionsAbi, ...appRegistryAbi])))
+    expect(functions(OPERATORS)).toEqual(expect.arrayContaining(functions(operatorRegistryAbi)))
+    expect(events(APPS).filter((topic) => events(contracts.AppRegistry.abi).includes(topic))).toHaveLength(5)
+  })
+
+  // App ids depend on the first address, and a repeated `network create` on the second.
+  it('stays at its addresses, whatever compiles it', () => {
+    expect(APP_REGISTRY.address).toBe('ADDRESS_1')
+    expect(operatorRegistry({ owner: REGISTRAR, operators: [], name: 'default' }).address).toBe('ADDRESS_2')
+  })
+})
+
+describe('an app', () => {
+  it('without a delay is upgraded at once, but not twice in a block', async () => {
+    const app = await createApp(0)
+    const hashes: unknown[] = []
+    await callNode(anvil.url, 'evm_setNextBlockTimestamp', [clock++])
+    await inOneBlock(anvil.url, async () => {
+      for (const id of [1, 2]) hashes.push(await broadcast(OWNER, encode('upgradeApp', [app, release(id)])))
+    })
+    expect(await Promise.all(hashes.map(outcomeOf))).toEqual(['ok', 'OneReleasePerBlock'])
+    expect(await served(app)).toBe(1)
+  })
+
+  it('can be stopped at once with its owner’s key, but serves new code only after the delay', async () => {
+    const app = await createApp(2 * DAY)
+    await act(OWNER, 'upgradeApp', app, release(1))
+    await act(OWNER, 'stopApp', app)
+    expect(await served(app)).toBe('APP_NOT_RUNNING')
+    await act(OWNER, 'startApp', app)
+    await act(OWNER, 'transferApp', app, STRANGER)
+    await act(STRANGER, 'acceptApp', app)
+    expect(await act(STRANGER, 'raiseDelay', app, 0)).toBe('InvalidDelay')
+    expect(await act(STRANGER, 'confirmUpgrade', app)).toBe('UpgradeNotReady')
+    expect(await served(app)).toBe(0)
+    clock += 2 * DAY
+    expect(await act(STRANGER, 'confirmUpgrade', app)).toBe('ok')
+    expect(await served(app)).toBe(1)
+  })
+
+  it('whose owner’s key is lost stays as it is: nobody else has a say', async () => {
+    const app = await createApp(HOUR)
+    await act(OWNER, 'upgradeApp', app, release(1))
+    clock += HOUR
+    for (const from of [STRANGER, REGISTRAR])
+      for (const [name, ...args] of [
+        ['upgradeApp', release(2)], ['confirmUpgrade'], ['stopApp'], ['startApp'], ['raiseDelay', DAY],
+        ['transferApp', from], ['acceptApp'], ['acceptAdmin'],
+      ] as const)
+        expect(await act(from, name, app, ...args), name).toBe('InvalidPermissions')
+    clock += 3650 * DAY
+    await act(STRANGER, 'confirmUpgrade', app)
+    expect(await served(app)).toBe(0)
+  })
+
+  it.each([
+    [HOUR - 1, 'UpgradeNotReady'],
+    [HOUR, 'ok'],
+    [HOUR + 14 * DAY, 'ok'],
+    [HOUR + 14 * DAY + 1, 'UpgradeExpired'],
+  ])('confirmed %i s after publication, with a delay of an hour: %s', async (after, outcome) => {
+    const app = await createApp(HOUR)
+    const publishedAt = clock
+    await act(OWNER, 'upgradeApp', app, release(1))
+    clock = publishedAt + after
+    expect(await act(OWNER, 'confirmUpgrade', app)).toBe(outcome)
+  })
+
+  it('waits anew when the pending release is swapped shortly before its time', async () => {
+    const app = await createApp(HOUR)
+    await act(OWNER, 'upgradeApp', app, release(1))
+    clock += HOUR - 10
+    const swappedAt = clock
+    await act(OWNER, 'upgradeApp', app, release(2))
+    expect(await read('getAppDelay', app)).toEqual([HOUR, BigInt(swappedAt + HOUR)])
+    clock += 20
+    expect(await act(OWNER, 'confirmUpgrade', app)).toBe('UpgradeNotReady')
+  })
+
+  it('has a delay of 30 days at most, and takes the acceptAdmin of earlier tools', async () => {
+    const app = await createApp(30 * DAY)
+    expect(await act(OWNER, 'raiseDelay', app, 30 * DAY + 1)).toBe('InvalidDelay')
+    expect(await act(OWNER, 'acceptAdmin', app)).toBe('ok')
+  })
+
+  it('never gets a release before its delay has passed, whatever is called', async () => {
+    const names = ['upgradeApp', 'confirmUpgrade', 'upgradeApp', 'confirmUpgrade', 'confirmUpgrade', 'raiseDelay', 'transferApp', 'acceptApp', 'stopApp', 'startApp']
+    const call = fc.record({
+      name: fc.constantFrom(...names),
+      byOwner: fc.constantFrom(true, true, true, false),
+      hours: fc.integer({ min: 0, max: 4 }),
+      pause: fc.constantFrom(0, HOUR - 2, HOUR, 2 * HOUR - 2, 15 * DAY),
+    })
+    let confirmations = 0
+    const property = fc.asyncProperty(fc.nat(2), fc.array(call, { minLength: 12, maxLength: 12 }), async (first, calls) => {
+      let [delay, owner, other, current] = [first * HOUR, OWNER, STRANGER, 0]
+      const app = await createApp(delay)
+      const publishedAt = new Map<unknown, number>()
+      for (const [index, { name, byOwner, hours, pause }] of calls.entries()) {
+        clock += pause
+        const now = clock
+        const from = byOwner === (name !== 'acceptApp') ? owner : other
+        const argument = { upgradeApp: [release(index + 1)], raiseDelay: [hours * HOUR], transferApp: [other] }[name]
+        if ((await act(from, name, app, ...(argument ?? []))) !== 'ok') continue
+        if (name === 'acceptApp') [owner, other] = [other, owner]
+        expect(from).toBe(owner)
+        if (name === 'upgradeApp') publishedAt.set(index + 1, now)
+        if (name === 'raiseDelay') delay = Math.max(delay, hours * HOUR)
+        const { release: found } = await readAppDecision(reader, devnet, app, { serveStopped: true })
+        const id = Number(found.imageDigest.slice(7))
+        if (id === current) continue
+        expect(now - (publishedAt.get(id) ?? Number.NaN)).toBeGreaterThanOrEqual(delay)
+        if (delay > 0) confirmations++
+        current = id
+      }
+    })
+    await fc.assert(property, { seed: 33, numRuns: 30 })
+    expect(confirmations).toBeGreaterThan(5)
+  }, 120_000)
+})
+
+describe('the operator registry', () => {
+  const set = (): object => ({ avs: devnet.avs, id: 0 })
+  const leaving = (operator: Address): object => ({ operator, avs: devnet.avs, operatorSetIds: [0] })
+
+  it('admits only listed operators, with a proof of possession, and only by their own call', async () => {
+    const [key, join] = registrationCalls(devnet, devKey(3), 'https://kms.example')
+    expect(await mine(STRANGER, registrationCalls(devnet, devKey(2), '')[0])).toBe('OperatorNotInAllowlist')
+    expect(await act(STRANGER, 'allowOperator', STRANGER)).toBe('OwnableUnauthorizedAccount')
+    expect(await mine(OPERATOR, join)).toBe('KeyNotRegistered')
+    const foreignProof = await privateKeyToAccount(devKey(4)).signMessage({ message: 'other' })
+    expect(await act(OPERATOR, 'registerKey', OPERATOR, set(), OTHER, foreignProof)).toBe('InvalidSignature')
+    expect([await mine(REGISTRAR, key), await mine(OPERATOR, key)]).toEqual(['InvalidCaller', 'ok'])
+    expect([await mine(REGISTRAR, join), await mine(OPERATOR, join)]).toEqual(['InvalidCaller', 'ok'])
+    expect(await act(REGISTRAR, 'updateSocket', OPERATOR, 'https://other.example')).toBe('InvalidCaller')
+    expect(await act(OPERATOR, 'updateSocket', OPERATOR, 'x'.repeat(513))).toBe('SocketTooLong')
+    expect(await read('getOperatorSocket', OPERATOR)).toBe('https://kms.example')
+    expect(await read('getMembers', { avs: devnet.avs, id: 1 })).toEqual([])
+  })
+
+  it('keeps a key for ever, and a removed operator out', async () => {
+    const [key, join] = registrationCalls(devnet, devKey(4), 'https://kms.example')
+    for (const call of [key, join]) await mine(OTHER, call)
+    expect(await act(OTHER, 'deregisterFromOperatorSets', leaving(OTHER))).toBe('ok')
+    expect([await mine(OTHER, key), await mine(OTHER, join)]).toEqual(['OperatorAlreadyRegistered', 'ok'])
+    expect(await act(STRANGER, 'removeOperator', OTHER)).toBe('OwnableUnauthorizedAccount')
+    expect(await act(REGISTRAR, 'removeOperator', OTHER)).toBe('ok')
+    expect(String(await read('getMembers', set())).toLowerCase()).not.toContain(OTHER)
+    expect(await mine(OTHER, join)).toBe('OperatorNotInAllowlist')
+  })
+
+  it('has 128 members at most', async () => {
+    let outcome = 'ok'
+    for (let index = 1; outcome === 'ok' && index <= 130; index++) {
+      const key = pad(numberToHex(index))
+      const { address } = privateKeyToAccount(key)
+      await callNode(anvil.url, 'anvil_setBalance', [address, numberToHex(10n ** 18n)])
+      await act(REGISTRAR, 'allowOperator', address)
+      for (const call of registrationCalls(devnet, key, '')) outcome = await mine(address, call)
+    }
+    expect(outcome).toBe('OperatorSetFull')
+    expect(await read('getMembers', set())).toHaveLength(128)
+  }, 120_000)
+})
