@@ -3,14 +3,23 @@
  * untested blocks would leave behind is made up: a root file system, firmware, a kernel.
  */
 import { createHash } from 'node:crypto'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { HELPER_PROGRAM } from '../../helper/image/helper-units.ts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
-import { prepareCliEntry } from '../../helper/sim/bundle.ts'
+import { loadBundler } from '../../helper/sim/bundle.ts'
 import { createCleanup } from '../../helper/sim/cleanup.ts'
 import { devKey } from '../../helper/sim/contracts/deploy.ts'
 import { findFreePorts, isFree } from '../../helper/sim/operators.ts'
@@ -32,12 +41,19 @@ test('the page has at most 20 distinct commands and one file, and marks what is 
   const blocks = [...PAGE.matchAll(/([\s\S]*?)```(\w*)\n([\s\S]*?)```/g)]
   const commands = blocks
     .filter(([, , language]) => language === 'sh' || language === 'bash')
-    .flatMap(([, , , text = '']) => text.replace(/"\[[^"]*"|\\\n|\n +/g, ' ').trim().split('\n'))
+    .flatMap(([, , , text = '']) =>
+      text
+        .replace(/"\[[^"]*"|\\\n|\n +/g, ' ')
+        .trim()
+        .split('\n'),
+    )
     .map((line) => line.replace(/^(\w+=(?!\$\()\S+ +)+/, ''))
     .filter((line) => !line.startsWith('export '))
     .map((line) => /^\S+( [a-z][a-z-]*){0,2}/.exec(line)?.[0])
   expect(new Set(commands).size).toBe(20)
-  expect(blocks.filter(([, , language]) => language === 'yaml' || language === 'toml')).toHaveLength(1)
+  expect(
+    blocks.filter(([, , language]) => language === 'yaml' || language === 'toml'),
+  ).toHaveLength(1)
   for (const [, before, language] of blocks)
     if (language === 'bash') expect(before).toContain('(**untested**)')
 })
@@ -61,13 +77,20 @@ test('an empty chain gets four operators with a key, and a published and upgrade
 
   const steps = readSteps(PAGE).map((step) => ({
     ...step,
-    text: step.text.replaceAll(' /opt/', ` ${home}/opt/`).replace('registry.example.com', registry.host),
+    text: step.text
+      .replaceAll(' /opt/', ` ${home}/opt/`)
+      .replace('registry.example.com', registry.host),
   }))
   const typed = steps.filter(({ kind }) => kind === 'type')
   const unused = new Set(typed.slice(1))
   expect(typed[0]?.text).toMatch(/^npm install --global .*\nexport EIGENX_RPC_URLS=.*\n$/)
   const open = (folder: string): Terminal => {
-    const terminal = openTerminal({ PATH: path, HOME: home, EIGENX_RPC_URLS: chain.url, CMDLINE: 'console=hvc0' })
+    const terminal = openTerminal({
+      PATH: path,
+      HOME: home,
+      EIGENX_RPC_URLS: chain.url,
+      CMDLINE: 'console=hvc0',
+    })
     cleanup.add(async () => {
       terminal.interrupt()
       terminal.type('exit\n')
@@ -100,15 +123,21 @@ test('an empty chain gets four operators with a key, and a published and upgrade
       copyFileSync(join(home, 'network.toml'), join(folder, 'network.toml'))
       const url = `http://127.0.0.1:${port}`
       const terminal = open(folder)
-      const said = await follow(terminal, 'kms init', (text) => text.replace('https://kms.example', url))
+      const said = await follow(terminal, 'kms init', (text) =>
+        text.replace('https://kms.example', url),
+      )
       return { folder, terminal, url, address: /The operator is (0x\w{40})/.exec(said)?.[1] }
     }),
   )
   const addresses = operators.map(({ address }) => address).join(' ')
   await follow(main, 'network allow', (text) => text.replace('0x…', addresses))
   await Promise.all(operators.map(({ terminal }) => follow(terminal, 'kms serve')))
-  for (const report of await Promise.all(operators.map(({ folder }) => follow(open(folder), 'kms register'))))
-    expect(report).toMatch(/yes +its running process holds that share\nyes +the attestation policy admits/)
+  for (const report of await Promise.all(
+    operators.map(({ folder }) => follow(open(folder), 'kms register')),
+  ))
+    expect(report).toMatch(
+      /yes +its running process holds that share\nyes +the attestation policy admits/,
+    )
 
   await follow(main, 'network update')
   await follow(main, 'init')
@@ -117,10 +146,16 @@ test('an empty chain gets four operators with a key, and a published and upgrade
   // As the pod's helper finds the operators.
   const view = await createQuorumViewer(config)()
   expect(view.threshold).toBe(3)
-  expect(view.operators.map(({ url }) => url).sort()).toEqual(operators.map(({ url }) => url).sort())
-  expect(readFileSync(join(home, 'network.toml'), 'utf8')).toContain(bytesToHex(view.masterPublicKey))
+  expect(view.operators.map(({ url }) => url).sort()).toEqual(
+    operators.map(({ url }) => url).sort(),
+  )
+  expect(readFileSync(join(home, 'network.toml'), 'utf8')).toContain(
+    bytesToHex(view.masterPublicKey),
+  )
   const [measurement] = /[0-9a-f]{96}/.exec(readFileSync(join(home, 'guest.txt'), 'utf8')) ?? []
-  expect(JSON.parse(readFileSync(join(home, 'release/release.json'), 'utf8')).publicEnv).toMatchObject({
+  expect(
+    JSON.parse(readFileSync(join(home, 'release/release.json'), 'utf8')).publicEnv,
+  ).toMatchObject({
     EIGENX_TEE_MEASUREMENTS: measurement,
     EIGENX_TEE_MIN_BINDING: 'launch',
   })
@@ -128,7 +163,9 @@ test('an empty chain gets four operators with a key, and a published and upgrade
   // A member can describe the network too, and who joins later starts no DKG.
   await main.run(`eigenx-tee network export --config ${operators[0]?.folder}/operator/operator.toml --out exported.toml
 eigenx-tee kms init late --network exported.toml`)
-  expect(readFileSync(join(home, 'exported.toml'), 'utf8')).toContain(bytesToHex(view.masterPublicKey))
+  expect(readFileSync(join(home, 'exported.toml'), 'utf8')).toContain(
+    bytesToHex(view.masterPublicKey),
+  )
   expect(readFileSync(join(home, 'late/operator.toml'), 'utf8')).toContain('genesis = false')
 
   registry.push()
@@ -145,7 +182,12 @@ eigenx-tee kms init late --network exported.toml`)
 
 /** In place of `npm install --global`, which test/package.long.test.ts runs. @returns PATH */
 async function install(home: string): Promise<string> {
-  const cli = await prepareCliEntry(cleanup)
+  const { bundleCli, bundleGuest } = await loadBundler()
+  symlinkSync(join(ROOT, 'node_modules'), join(home, 'node_modules'))
+  await bundleCli(join(home, 'package/cli'))
+  await bundleGuest(join(home, 'package/deploy/rootfs', HELPER_PROGRAM))
+  writeFileSync(join(home, 'package/package.json'), '{"type":"module"}')
+  const cli = join(home, 'package/cli/main.js')
   writeFiles(home, { '/bin/eigenx-tee': `#!/bin/sh\nexec ${process.execPath} ${cli} "$@"\n` })
   return `${home}/bin:/usr/bin:/bin`
 }
@@ -170,8 +212,17 @@ async function startRegistry(): Promise<{ host: string; push: () => void }> {
   const mediaType = 'application/vnd.oci.image.manifest.v1+json'
   let latest = ''
   const push = (): void => {
-    const config = keep({ os: 'linux', architecture: 'amd64', config: { Entrypoint: [`/wallet-${blobs.size}`] } })
-    latest = keep({ schemaVersion: 2, mediaType, config: { mediaType: 'application/vnd.oci.image.config.v1+json', ...config }, layers: [] }).digest
+    const config = keep({
+      os: 'linux',
+      architecture: 'amd64',
+      config: { Entrypoint: [`/wallet-${blobs.size}`] },
+    })
+    latest = keep({
+      schemaVersion: 2,
+      mediaType,
+      config: { mediaType: 'application/vnd.oci.image.config.v1+json', ...config },
+      layers: [],
+    }).digest
   }
   push()
   const server = createServer(({ url = '' }, response) => {

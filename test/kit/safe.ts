@@ -12,7 +12,9 @@ export type Safe = { address: Address; execute(batch: Batch): Promise<void> }
 const GAS = 12_000_000n
 
 const artifact = (path: string): { abi: Abi; bytecode: Hex } =>
-  createRequire(import.meta.url)(`@safe-global/safe-smart-account/build/artifacts/contracts/${path}.json`)
+  createRequire(import.meta.url)(
+    `@safe-global/safe-smart-account/build/artifacts/contracts/${path}.json`,
+  )
 
 /** @param account - The development account that owns it. */
 export async function deploySafe(rpcUrl: string, account: number): Promise<Safe> {
@@ -21,9 +23,13 @@ export async function deploySafe(rpcUrl: string, account: number): Promise<Safe>
     lowerHex((await send(rpcUrl, key, [{ data, gas: GAS }]))[0]?.contractAddress ?? zeroAddress)
   const { abi, bytecode } = artifact('Safe.sol/Safe')
   const singleton = await deploy(bytecode)
-  const address = await deploy(encodeDeployData({ ...artifact('proxies/SafeProxy.sol/SafeProxy'), args: [singleton] }))
+  const address = await deploy(
+    encodeDeployData({ ...artifact('proxies/SafeProxy.sol/SafeProxy'), args: [singleton] }),
+  )
   const call = (functionName: string, args: readonly unknown[]) =>
-    send(rpcUrl, key, [{ to: address, data: encodeFunctionData({ abi, functionName, args }), gas: GAS }])
+    send(rpcUrl, key, [
+      { to: address, data: encodeFunctionData({ abi, functionName, args }), gas: GAS },
+    ])
   await call('setup', [[owner], 1, zeroAddress, '0x', zeroAddress, zeroAddress, 0, zeroAddress])
   // Signature type 1: the owner is the sender.
   const approval = concat([pad(owner), pad('0x'), '0x01'])
@@ -31,7 +37,18 @@ export async function deploySafe(rpcUrl: string, account: number): Promise<Safe>
     address,
     execute: async ({ transactions }) => {
       for (const { to, value, data } of transactions)
-        await call('execTransaction', [to, BigInt(value), data, 0, 0, 0, 0, zeroAddress, zeroAddress, approval])
+        await call('execTransaction', [
+          to,
+          BigInt(value),
+          data,
+          0,
+          0,
+          0,
+          0,
+          zeroAddress,
+          zeroAddress,
+          approval,
+        ])
     },
   }
 }

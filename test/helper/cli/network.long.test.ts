@@ -4,7 +4,13 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { type Devnet, deployDevnet, devAddress, devKey, send } from '../../../helper/sim/contracts/deploy.ts'
+import {
+  type Devnet,
+  deployDevnet,
+  devAddress,
+  devKey,
+  send,
+} from '../../../helper/sim/contracts/deploy.ts'
 import { deployOwnContracts, registrationCalls } from '../../../helper/sim/contracts/own.ts'
 import { findFreePorts } from '../../../helper/sim/operators.ts'
 import { deployment } from '../../../kms/chain/log-contract.ts'
@@ -41,7 +47,8 @@ afterAll(async () => {
 const actAs = (account: number): unknown => vi.stubEnv('ECLOUD_PRIVATE_KEY', devKey(account))
 const sent = async (account = 0): Promise<number> =>
   Number(await callNode(anvil.url, 'eth_getTransactionCount', [devAddress(account), 'latest']))
-const networkOf = ({ files }: Checkout) => checkNetwork(parseTable(String(files['network.toml']), ''), '')
+const networkOf = ({ files }: Checkout) =>
+  checkNetwork(parseTable(String(files['network.toml']), ''), '')
 
 /** The chain goes on while a command waits for it. */
 async function run(project: Checkout, line: string): Promise<Result> {
@@ -62,7 +69,9 @@ describe('network create', () => {
     const before = await sent()
     const project = checkout()
     const first = await project.run('network create')
-    expect(first.text).toMatch(/^done {2}EpochLog.*\nsent {2}app registry.*\nsent {2}operator registry/)
+    expect(first.text).toMatch(
+      /^done {2}EpochLog.*\nsent {2}app registry.*\nsent {2}operator registry/,
+    )
     expect(first.said).toContain('allows no guest image')
     expect(networkOf(project).config.epoch).toMatchObject({ genesis: true, reshareSeconds: 86_400 })
     // Interrupted before the file was written, and continued by another payer.
@@ -71,7 +80,10 @@ describe('network create', () => {
     expect((await again.run(`network create --owner ${devAddress(0)}`)).code).toBe(0)
     expect(again.files['network.toml']).toBe(project.files['network.toml'])
     const other = await project.run('network create --name staging --json')
-    expect([other.code, JSON.parse(other.text).error.message]).toEqual([2, expect.stringContaining('another network')])
+    expect([other.code, JSON.parse(other.text).error.message]).toEqual([
+      2,
+      expect.stringContaining('another network'),
+    ])
     expect([await sent(), await sent(1)]).toEqual([before + 2, 0])
   })
 
@@ -93,7 +105,9 @@ describe('network create', () => {
 
   it('keeps API keys out of the file and of its output', async () => {
     const project = checkout()
-    const { code, text, said } = await project.run(`network create --rpc-url ${await startProxy(() => false)}/v2/s3cret`)
+    const { code, text, said } = await project.run(
+      `network create --rpc-url ${await startProxy(() => false)}/v2/s3cret`,
+    )
     expect(code).toBe(0)
     expect(`${text}${said}${project.files['network.toml']}`).not.toContain('s3cret')
   })
@@ -117,41 +131,62 @@ describe('the owner of a network', () => {
   it('allows and funds once, and removes nobody whom a reshare needs', async () => {
     const project = checkout()
     const accounts = [2, 3, 4, 5, 6]
-    await project.run(`network create ${accounts.map((one) => `--operator ${devAddress(one)}`).join(' ')}`)
+    await project.run(
+      `network create ${accounts.map((one) => `--operator ${devAddress(one)}`).join(' ')}`,
+    )
     const allowing = `network allow ${APP} ${APP} --fund 0.5`
     expect((await project.run(allowing)).text).toMatch(/^sent .*\nsent .*$/)
     expect((await project.run(allowing)).text).toMatch(/^done .*\ndone .*$/)
     expect(Number(await callNode(anvil.url, 'eth_getBalance', [APP, 'latest']))).toBe(5e17)
     const devnet = { ...standIns, ...networkOf(project).config.contracts }
-    for (const one of accounts) await send(anvil.url, devKey(one), registrationCalls(devnet, devKey(one), ''))
+    for (const one of accounts)
+      await send(anvil.url, devKey(one), registrationCalls(devnet, devKey(one), ''))
     expect((await project.run(`network remove ${devAddress(2)}`)).code).toBe(0)
-    expect(await project.run(`network remove ${devAddress(3)}`)).toMatchObject({ code: 1, said: expect.stringContaining('3 operators would remain') })
+    expect(await project.run(`network remove ${devAddress(3)}`)).toMatchObject({
+      code: 1,
+      said: expect.stringContaining('3 operators would remain'),
+    })
     expect((await project.run(`network remove ${devAddress(3)} --force`)).code).toBe(0)
     actAs(1)
-    expect((await project.run(`network allow ${devAddress(3)}`)).said).toContain(`owner is ${devAddress(0)}`)
+    expect((await project.run(`network allow ${devAddress(3)}`)).said).toContain(
+      `owner is ${devAddress(0)}`,
+    )
   })
 
   it('is told that there is no key yet, and can list guest images meanwhile', async () => {
     const value = 'ab'.repeat(48)
-    const project = checkout({ 'guest.txt': `\uFEFF[[attestation.measurements]]\r\nvalue = "${value}"\r\nEIGENX_TEE_MEASUREMENTS=${value}\r\n` })
+    const project = checkout({
+      'guest.txt': `\uFEFF[[attestation.measurements]]\r\nvalue = "${value}"\r\nEIGENX_TEE_MEASUREMENTS=${value}\r\n`,
+    })
     await project.run('network create')
     await mineBlocks(anvil.url, 3)
     for (const command of ['network update', 'init app'])
-      expect(JSON.parse((await project.run(`${command} --json`)).text).error.code).toBe('KEY_NOT_READY')
-    for (const _ of [1, 2]) expect((await project.run('network update --measurements guest.txt')).code).toBe(0)
-    expect(networkOf(project).config.attestation.measurements).toMatchObject([{ enforcesInitdata: true }])
+      expect(JSON.parse((await project.run(`${command} --json`)).text).error.code).toBe(
+        'KEY_NOT_READY',
+      )
+    for (const _ of [1, 2])
+      expect((await project.run('network update --measurements guest.txt')).code).toBe(0)
+    expect(networkOf(project).config.attestation.measurements).toMatchObject([
+      { enforcesInitdata: true },
+    ])
   })
 
   it('can be a Safe, from the creation on, and hands over in two steps', async () => {
     const safe = await deploySafe(anvil.url, 7)
     const project = checkout()
-    for (const command of ['network create', `network allow ${APP}`, `network transfer --to ${devAddress(1)}`]) {
+    for (const command of [
+      'network create',
+      `network allow ${APP}`,
+      `network transfer --to ${devAddress(1)}`,
+    ]) {
       const line = `${command} --from ${safe.address}`
       await safe.execute(JSON.parse((await project.run(line)).text))
       expect((await project.run(line)).text).toMatch(/^done/)
     }
     actAs(1)
-    expect((await project.run(`network remove ${APP}`)).said).toContain('OwnableUnauthorizedAccount')
+    expect((await project.run(`network remove ${APP}`)).said).toContain(
+      'OwnableUnauthorizedAccount',
+    )
     expect((await project.run(`network transfer --to ${devAddress(1)}`)).code).toBe(0)
     expect((await project.run(`network remove ${APP}`)).code).toBe(0)
   })
@@ -163,15 +198,21 @@ it('kms doctor fails an operator that is not allowed, or that would refuse every
   await mineBlocks(anvil.url, 3)
   const folder = mkdtempSync(join(tmpdir(), 'doctor-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
-  const [network = '', file = ''] = ['network.toml', 'operator.toml'].map((name) => join(folder, name))
+  const [network = '', file = ''] = ['network.toml', 'operator.toml'].map((name) =>
+    join(folder, name),
+  )
   writeFileSync(network, String(project.files['network.toml']))
   await initFolder(folder, { curve: 'ecdsa', network, publicUrl: await startProxy(() => true) })
   const doctor = async (): Promise<string> => {
     const lines: string[] = []
-    await expect(showWay(file, (text) => lines.push(text))).rejects.toMatchObject({ code: 'KEY_NOT_READY' })
+    await expect(showWay(file, (text) => lines.push(text))).rejects.toMatchObject({
+      code: 'KEY_NOT_READY',
+    })
     return lines.join('\n')
   }
-  expect(await doctor()).toMatch(/yes +the app registry[\s\S]*no +the operator is on the allowlist[\s\S]*no +the attestation policy admits a guest image/)
+  expect(await doctor()).toMatch(
+    /yes +the app registry[\s\S]*no +the operator is on the allowlist[\s\S]*no +the attestation policy admits a guest image/,
+  )
   writeFileSync(file, readFileSync(file, 'utf8').replace(APP_REGISTRY.address, APP))
   expect(await doctor()).toMatch(/no +the app registry/)
 })
@@ -183,7 +224,10 @@ describe('an app with a delay', () => {
   })
 
   async function newProject(from = '', contracts = devnet): Promise<Checkout> {
-    const project = checkout({ 'eigenx.toml': configOf(APP, contracts), 'eigenx.release.toml': PINS })
+    const project = checkout({
+      'eigenx.toml': configOf(APP, contracts),
+      'eigenx.release.toml': PINS,
+    })
     const { app } = JSON.parse((await project.run(`release app-id --json ${from}`)).text)
     project.files['eigenx.toml'] = configOf(app, contracts)
     await prepare(project, 0)
@@ -195,14 +239,21 @@ describe('an app with a delay', () => {
     expect((await project.prepare()).code).toBe(0)
   }
 
-  const statusOf = async (project: Checkout) => JSON.parse((await project.run('release status --json')).text)
+  const statusOf = async (project: Checkout) =>
+    JSON.parse((await project.run('release status --json')).text)
 
   /** The versions whose pods may start, as operators decide. */
   async function served(project: Checkout): Promise<number[]> {
     const reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337 })
     onTestFinished(() => reader.close())
-    const { release, previous } = await readAppDecision(reader, devnet, appAddress((await statusOf(project)).app))
-    return [release, await previous?.()].flatMap((one) => (one ? Number(one.imageDigest.slice(7)) : []))
+    const { release, previous } = await readAppDecision(
+      reader,
+      devnet,
+      appAddress((await statusOf(project)).app),
+    )
+    return [release, await previous?.()].flatMap((one) =>
+      one ? Number(one.imageDigest.slice(7)) : [],
+    )
   }
 
   it('of 48 hours is confirmed by the same command, and old pods restart for 24 hours more', async () => {
@@ -212,10 +263,17 @@ describe('an app with a delay', () => {
     const upgrade = 'release upgrade --keep-previous 24 --json'
     const first = await run(project, upgrade)
     const { status, readyAt, delaySeconds, owner } = JSON.parse(first.text)
-    expect([first.code, status, delaySeconds, owner]).toEqual([1, 'timelocked', 48 * HOUR, devAddress(0)])
+    expect([first.code, status, delaySeconds, owner]).toEqual([
+      1,
+      'timelocked',
+      48 * HOUR,
+      devAddress(0),
+    ])
     await pass(47 * HOUR)
     expect(JSON.parse((await run(project, upgrade)).text)).toMatchObject({ status, readyAt })
-    expect((await project.run('release status')).text).toMatch(/Upgrade delay: 48h\.\n.*timelocked until/)
+    expect((await project.run('release status')).text).toMatch(
+      /Upgrade delay: 48h\.\n.*timelocked until/,
+    )
     expect((await project.run('release status --check')).code).toBe(1)
     expect(await served(project)).toEqual([0])
     await pass(HOUR)
@@ -245,36 +303,57 @@ describe('an app with a delay', () => {
     await run(project, 'release upgrade')
     await pass(15 * 24 * HOUR)
     expect((await project.run('release status')).text).toContain('has to be published again')
-    expect(await run(project, 'release upgrade')).toMatchObject({ code: 1, text: expect.stringMatching(/^sent/) })
-    for (const command of ['rollback', 'stop', 'start']) expect((await run(project, `release ${command}`)).code).toBe(0)
+    expect(await run(project, 'release upgrade')).toMatchObject({
+      code: 1,
+      text: expect.stringMatching(/^sent/),
+    })
+    for (const command of ['rollback', 'stop', 'start'])
+      expect((await run(project, `release ${command}`)).code).toBe(0)
     const { current, pending } = await statusOf(project)
     expect(pending.imageDigest).toBe(current.imageDigest)
   })
 
   it('takes no release that bypasses it, and no lower delay', async () => {
     const project = await newProject()
-    for (const pins of ['', PINS.replace('"]', '", "ecdsa"]'), PINS.replace('launch', 'report_data')]) {
+    for (const pins of [
+      '',
+      PINS.replace('"]', '", "ecdsa"]'),
+      PINS.replace('launch', 'report_data'),
+    ]) {
       project.files['eigenx.release.toml'] = pins
       await prepare(project, 0)
-      expect(await run(project, 'release publish --delay 1h')).toMatchObject({ code: 2, said: expect.stringContaining('without the delay') })
+      expect(await run(project, 'release publish --delay 1h')).toMatchObject({
+        code: 2,
+        said: expect.stringContaining('without the delay'),
+      })
     }
     await run(project, 'release publish')
     project.files['eigenx.release.toml'] = PINS
     await prepare(project, 1)
     const added = await run(project, 'release upgrade --delay 7d')
-    expect([added.code, added.said]).toEqual([0, expect.stringMatching(/protects from now on[\s\S]*gets no window/)])
-    for (const delay of ['6d', '31d', '48', '1.5h']) expect((await run(project, `release upgrade --delay ${delay}`)).code).toBe(2)
+    expect([added.code, added.said]).toEqual([
+      0,
+      expect.stringMatching(/protects from now on[\s\S]*gets no window/),
+    ])
+    for (const delay of ['6d', '31d', '48', '1.5h'])
+      expect((await run(project, `release upgrade --delay ${delay}`)).code).toBe(2)
     project.files['eigenx.release.toml'] = ''
     await prepare(project, 2)
-    expect((await run(project, 'release upgrade --weaken-pin methods --weaken-pin min_binding')).code).toBe(2)
-    expect((await run(await newProject('', standIns), 'release publish --delay 1h')).said).toContain('has no timelock')
+    expect(
+      (await run(project, 'release upgrade --weaken-pin methods --weaken-pin min_binding')).code,
+    ).toBe(2)
+    expect(
+      (await run(await newProject('', standIns), 'release publish --delay 1h')).said,
+    ).toContain('has no timelock')
   })
 
   it('can belong to a Safe, which hands it over in two steps', async () => {
     const safe = await deploySafe(anvil.url, 7)
     const project = await newProject(`--from ${safe.address}`)
     const bySafe = async (command: string): Promise<void> =>
-      safe.execute(JSON.parse((await run(project, `release ${command} --from ${safe.address}`)).text))
+      safe.execute(
+        JSON.parse((await run(project, `release ${command} --from ${safe.address}`)).text),
+      )
     await bySafe('publish --delay 1h')
     await prepare(project, 1)
     await bySafe('upgrade')
@@ -283,9 +362,16 @@ describe('an app with a delay', () => {
     await bySafe(`transfer --to ${devAddress(0)}`)
     await mineBlocks(anvil.url, 3)
     expect(await served(project)).toEqual([1, 0])
-    expect(await statusOf(project)).toMatchObject({ owner: safe.address, pendingOwner: devAddress(0) })
+    expect(await statusOf(project)).toMatchObject({
+      owner: safe.address,
+      pendingOwner: devAddress(0),
+    })
     expect((await run(project, `release transfer --to ${devAddress(0)}`)).code).toBe(0)
-    expect(await statusOf(project)).toMatchObject({ owner: devAddress(0), pendingOwner: null, delaySeconds: HOUR })
+    expect(await statusOf(project)).toMatchObject({
+      owner: devAddress(0),
+      pendingOwner: null,
+      delaySeconds: HOUR,
+    })
   })
 })
 

@@ -10,6 +10,7 @@ import {
   toEventSelector,
   toFunctionSelector,
 } from 'viem'
+import { privateKeyToAccount } from 'viem/accounts'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
   contracts,
@@ -29,11 +30,16 @@ import { type ChainReader, createChainReader } from '../../../sdk/chain/reader.t
 import { readAppDecision } from '../../../sdk/chain/release.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { type Anvil, callNode, inOneBlock, startAnvil } from '../../kit/anvil.ts'
-import { privateKeyToAccount } from 'viem/accounts'
 
 const HOUR = 3600
 const DAY = 24 * HOUR
-const [REGISTRAR, OWNER, STRANGER, OPERATOR, OTHER] = [0, 1, 2, 3, 4].map(devAddress) as [Address, Address, Address, Address, Address]
+const [REGISTRAR, OWNER, STRANGER, OPERATOR, OTHER] = [0, 1, 2, 3, 4].map(devAddress) as [
+  Address,
+  Address,
+  Address,
+  Address,
+  Address,
+]
 const APPS = compiled.TimelockAppRegistry.abi as Abi
 const OPERATORS = compiled.AllowlistOperatorRegistry.abi as Abi
 const ABI = [...APPS, ...OPERATORS]
@@ -46,7 +52,12 @@ let clock = Math.floor(Date.now() / 1000) + DAY
 beforeAll(async () => {
   anvil = await startAnvil()
   devnet = await deployOwnContracts(await deployDevnet({ rpcUrl: anvil.url }), [OPERATOR, OTHER])
-  reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337, finality: 'latest' })
+  reader = createChainReader({
+    rpcUrls: [anvil.url],
+    quorum: 1,
+    chainId: 31337,
+    finality: 'latest',
+  })
   await callNode(anvil.url, 'anvil_autoImpersonateAccount', [true])
 })
 afterAll(async () => {
@@ -67,7 +78,10 @@ async function outcomeOf(hash: unknown): Promise<string> {
   let receipt: unknown = null
   while (receipt === null) receipt = await callNode(anvil.url, 'eth_getTransactionReceipt', [hash])
   if (Object(receipt).status === '0x1') return 'ok'
-  const trace = await callNode(anvil.url, 'debug_traceTransaction', [hash, { tracer: 'callTracer' }])
+  const trace = await callNode(anvil.url, 'debug_traceTransaction', [
+    hash,
+    { tracer: 'callTracer' },
+  ])
   return decodeErrorResult({ abi: ABI, data: Object(trace).output }).errorName
 }
 
@@ -77,15 +91,20 @@ async function mine(from: Address, call: object): Promise<string> {
   return outcomeOf(await broadcast(from, call))
 }
 
-const act = (from: Address, name: string, ...args: unknown[]): Promise<string> => mine(from, encode(name, args))
+const act = (from: Address, name: string, ...args: unknown[]): Promise<string> =>
+  mine(from, encode(name, args))
 
 async function read(functionName: string, ...args: unknown[]): Promise<unknown> {
-  const data = (await callNode(anvil.url, 'eth_call', [encode(functionName, args), 'latest'])) as Hex
+  const data = (await callNode(anvil.url, 'eth_call', [
+    encode(functionName, args),
+    'latest',
+  ])) as Hex
   const value = decodeFunctionResult({ abi: ABI, functionName, data })
   return typeof value === 'string' ? value.toLowerCase() : value
 }
 
-const release = (id: number): unknown => releaseStruct({ imageDigest: `sha256:${String(id).padStart(64, '0')}` })
+const release = (id: number): unknown =>
+  releaseStruct({ imageDigest: `sha256:${String(id).padStart(64, '0')}` })
 
 async function createApp(delay: number): Promise<Address> {
   const salt = pad(numberToHex(clock))
@@ -102,17 +121,27 @@ const served = (app: Address): Promise<unknown> =>
 
 describe('the interface', () => {
   it('has every function that commands and operators call, and the events of AppController', () => {
-    const functions = (abi: Abi) => abi.flatMap((item) => (item.type === 'function' ? toFunctionSelector(item) : []))
-    const events = (abi: Abi) => abi.flatMap((item) => (item.type === 'event' ? toEventSelector(item) : []))
-    expect(functions(APPS)).toEqual(expect.arrayContaining(functions([...appControllerAbi, ...permissionsAbi, ...appRegistryAbi])))
+    const functions = (abi: Abi) =>
+      abi.flatMap((item) => (item.type === 'function' ? toFunctionSelector(item) : []))
+    const events = (abi: Abi) =>
+      abi.flatMap((item) => (item.type === 'event' ? toEventSelector(item) : []))
+    expect(functions(APPS)).toEqual(
+      expect.arrayContaining(
+        functions([...appControllerAbi, ...permissionsAbi, ...appRegistryAbi]),
+      ),
+    )
     expect(functions(OPERATORS)).toEqual(expect.arrayContaining(functions(operatorRegistryAbi)))
-    expect(events(APPS).filter((topic) => events(contracts.AppRegistry.abi).includes(topic))).toHaveLength(5)
+    expect(
+      events(APPS).filter((topic) => events(contracts.AppRegistry.abi).includes(topic)),
+    ).toHaveLength(5)
   })
 
   // App ids depend on the first address, and a repeated `network create` on the second.
   it('stays at its addresses, whatever compiles it', () => {
-    expect(APP_REGISTRY.address).toBe('ADDRESS_1')
-    expect(operatorRegistry({ owner: REGISTRAR, operators: [], name: 'default' }).address).toBe('ADDRESS_2')
+    expect(APP_REGISTRY.address).toBe('0xf71570cac57793da38edd275d515cdfc2fed9e18')
+    expect(operatorRegistry({ owner: REGISTRAR, operators: [], name: 'default' }).address).toBe(
+      '0x4a302fcd30f1d6899f384debb202c1b57876b32e',
+    )
   })
 })
 
@@ -122,7 +151,8 @@ describe('an app', () => {
     const hashes: unknown[] = []
     await callNode(anvil.url, 'evm_setNextBlockTimestamp', [clock++])
     await inOneBlock(anvil.url, async () => {
-      for (const id of [1, 2]) hashes.push(await broadcast(OWNER, encode('upgradeApp', [app, release(id)])))
+      for (const id of [1, 2])
+        hashes.push(await broadcast(OWNER, encode('upgradeApp', [app, release(id)])))
     })
     expect(await Promise.all(hashes.map(outcomeOf))).toEqual(['ok', 'OneReleasePerBlock'])
     expect(await served(app)).toBe(1)
@@ -150,8 +180,14 @@ describe('an app', () => {
     clock += HOUR
     for (const from of [STRANGER, REGISTRAR])
       for (const [name, ...args] of [
-        ['upgradeApp', release(2)], ['confirmUpgrade'], ['stopApp'], ['startApp'], ['raiseDelay', DAY],
-        ['transferApp', from], ['acceptApp'], ['acceptAdmin'],
+        ['upgradeApp', release(2)],
+        ['confirmUpgrade'],
+        ['stopApp'],
+        ['startApp'],
+        ['raiseDelay', DAY],
+        ['transferApp', from],
+        ['acceptApp'],
+        ['acceptAdmin'],
       ] as const)
         expect(await act(from, name, app, ...args), name).toBe('InvalidPermissions')
     clock += 3650 * DAY
@@ -190,7 +226,18 @@ describe('an app', () => {
   })
 
   it('never gets a release before its delay has passed, whatever is called', async () => {
-    const names = ['upgradeApp', 'confirmUpgrade', 'upgradeApp', 'confirmUpgrade', 'confirmUpgrade', 'raiseDelay', 'transferApp', 'acceptApp', 'stopApp', 'startApp']
+    const names = [
+      'upgradeApp',
+      'confirmUpgrade',
+      'upgradeApp',
+      'confirmUpgrade',
+      'confirmUpgrade',
+      'raiseDelay',
+      'transferApp',
+      'acceptApp',
+      'stopApp',
+      'startApp',
+    ]
     const call = fc.record({
       name: fc.constantFrom(...names),
       byOwner: fc.constantFrom(true, true, true, false),
@@ -198,28 +245,38 @@ describe('an app', () => {
       pause: fc.constantFrom(0, HOUR - 2, HOUR, 2 * HOUR - 2, 15 * DAY),
     })
     let confirmations = 0
-    const property = fc.asyncProperty(fc.nat(2), fc.array(call, { minLength: 12, maxLength: 12 }), async (first, calls) => {
-      let [delay, owner, other, current] = [first * HOUR, OWNER, STRANGER, 0]
-      const app = await createApp(delay)
-      const publishedAt = new Map<unknown, number>()
-      for (const [index, { name, byOwner, hours, pause }] of calls.entries()) {
-        clock += pause
-        const now = clock
-        const from = byOwner === (name !== 'acceptApp') ? owner : other
-        const argument = { upgradeApp: [release(index + 1)], raiseDelay: [hours * HOUR], transferApp: [other] }[name]
-        if ((await act(from, name, app, ...(argument ?? []))) !== 'ok') continue
-        if (name === 'acceptApp') [owner, other] = [other, owner]
-        expect(from).toBe(owner)
-        if (name === 'upgradeApp') publishedAt.set(index + 1, now)
-        if (name === 'raiseDelay') delay = Math.max(delay, hours * HOUR)
-        const { release: found } = await readAppDecision(reader, devnet, app, { serveStopped: true })
-        const id = Number(found.imageDigest.slice(7))
-        if (id === current) continue
-        expect(now - (publishedAt.get(id) ?? Number.NaN)).toBeGreaterThanOrEqual(delay)
-        if (delay > 0) confirmations++
-        current = id
-      }
-    })
+    const property = fc.asyncProperty(
+      fc.nat(2),
+      fc.array(call, { minLength: 12, maxLength: 12 }),
+      async (first, calls) => {
+        let [delay, owner, other, current] = [first * HOUR, OWNER, STRANGER, 0]
+        const app = await createApp(delay)
+        const publishedAt = new Map<unknown, number>()
+        for (const [index, { name, byOwner, hours, pause }] of calls.entries()) {
+          clock += pause
+          const now = clock
+          const from = byOwner === (name !== 'acceptApp') ? owner : other
+          const argument = {
+            upgradeApp: [release(index + 1)],
+            raiseDelay: [hours * HOUR],
+            transferApp: [other],
+          }[name]
+          if ((await act(from, name, app, ...(argument ?? []))) !== 'ok') continue
+          if (name === 'acceptApp') [owner, other] = [other, owner]
+          expect(from).toBe(owner)
+          if (name === 'upgradeApp') publishedAt.set(index + 1, now)
+          if (name === 'raiseDelay') delay = Math.max(delay, hours * HOUR)
+          const { release: found } = await readAppDecision(reader, devnet, app, {
+            serveStopped: true,
+          })
+          const id = Number(found.imageDigest.slice(7))
+          if (id === current) continue
+          expect(now - (publishedAt.get(id) ?? Number.NaN)).toBeGreaterThanOrEqual(delay)
+          if (delay > 0) confirmations++
+          current = id
+        }
+      },
+    )
     await fc.assert(property, { seed: 33, numRuns: 30 })
     expect(confirmations).toBeGreaterThan(5)
   }, 120_000)
@@ -227,18 +284,31 @@ describe('an app', () => {
 
 describe('the operator registry', () => {
   const set = (): object => ({ avs: devnet.avs, id: 0 })
-  const leaving = (operator: Address): object => ({ operator, avs: devnet.avs, operatorSetIds: [0] })
+  const leaving = (operator: Address): object => ({
+    operator,
+    avs: devnet.avs,
+    operatorSetIds: [0],
+  })
 
   it('admits only listed operators, with a proof of possession, and only by their own call', async () => {
     const [key, join] = registrationCalls(devnet, devKey(3), 'https://kms.example')
-    expect(await mine(STRANGER, registrationCalls(devnet, devKey(2), '')[0])).toBe('OperatorNotInAllowlist')
+    expect(await mine(STRANGER, registrationCalls(devnet, devKey(2), '')[0])).toBe(
+      'OperatorNotInAllowlist',
+    )
     expect(await act(STRANGER, 'allowOperator', STRANGER)).toBe('OwnableUnauthorizedAccount')
     expect(await mine(OPERATOR, join)).toBe('KeyNotRegistered')
     const foreignProof = await privateKeyToAccount(devKey(4)).signMessage({ message: 'other' })
-    expect(await act(OPERATOR, 'registerKey', OPERATOR, set(), OTHER, foreignProof)).toBe('InvalidSignature')
+    expect(await act(OPERATOR, 'registerKey', OPERATOR, set(), OTHER, foreignProof)).toBe(
+      'InvalidSignature',
+    )
     expect([await mine(REGISTRAR, key), await mine(OPERATOR, key)]).toEqual(['InvalidCaller', 'ok'])
-    expect([await mine(REGISTRAR, join), await mine(OPERATOR, join)]).toEqual(['InvalidCaller', 'ok'])
-    expect(await act(REGISTRAR, 'updateSocket', OPERATOR, 'https://other.example')).toBe('InvalidCaller')
+    expect([await mine(REGISTRAR, join), await mine(OPERATOR, join)]).toEqual([
+      'InvalidCaller',
+      'ok',
+    ])
+    expect(await act(REGISTRAR, 'updateSocket', OPERATOR, 'https://other.example')).toBe(
+      'InvalidCaller',
+    )
     expect(await act(OPERATOR, 'updateSocket', OPERATOR, 'x'.repeat(513))).toBe('SocketTooLong')
     expect(await read('getOperatorSocket', OPERATOR)).toBe('https://kms.example')
     expect(await read('getMembers', { avs: devnet.avs, id: 1 })).toEqual([])
@@ -248,7 +318,10 @@ describe('the operator registry', () => {
     const [key, join] = registrationCalls(devnet, devKey(4), 'https://kms.example')
     for (const call of [key, join]) await mine(OTHER, call)
     expect(await act(OTHER, 'deregisterFromOperatorSets', leaving(OTHER))).toBe('ok')
-    expect([await mine(OTHER, key), await mine(OTHER, join)]).toEqual(['OperatorAlreadyRegistered', 'ok'])
+    expect([await mine(OTHER, key), await mine(OTHER, join)]).toEqual([
+      'OperatorAlreadyRegistered',
+      'ok',
+    ])
     expect(await act(STRANGER, 'removeOperator', OTHER)).toBe('OwnableUnauthorizedAccount')
     expect(await act(REGISTRAR, 'removeOperator', OTHER)).toBe('ok')
     expect(String(await read('getMembers', set())).toLowerCase()).not.toContain(OTHER)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import * as z from 'zod'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
-import openApi from '../../../kms/http/openapi.json' with { type: 'json' }
+import { OPERATOR_API } from '../../../kms/http/api.ts'
 
 const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
@@ -53,7 +53,7 @@ test('the pod of the chart fits the configuration that it runs with', () => {
     { name: 'metrics', containerPort: config.metrics?.port },
   ])
   for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) {
-    expect(Object.keys(openApi.paths)).toContain(httpGet.path)
+    expect(OPERATOR_API.routes.map(({ path }) => path)).toContain(httpGet.path)
     expect(httpGet.port).toBe('http')
   }
   // A Service leads only to what is ready, and who joins gets its share through one.
