@@ -104,13 +104,16 @@ export function checkNetwork(table: Table, path: string): Network {
       `${path}: ${['network', ...(issue?.path ?? [])].join('.')}: ${issue?.message}`,
     )
   }
+  if (rest.epoch?.members !== undefined)
+    throw configInvalid(
+      path,
+      `${path}: epoch.members is each operator's own allowlist: set it in operator.toml`,
+    )
   const asOperator = {
     ...rest,
     ...STAND_INS,
     chain: { ...NO_PROVIDER, ...chain },
     ...(delegation && { delegation: delegation.map((tenant) => ({ ...NO_PROVIDER, ...tenant })) }),
-    // An allowlist has to name its own operator, which a network does not have.
-    epoch: { ...rest.epoch, members: [] },
   }
   try {
     const config = parseKmsConfig(stringifyToml(asOperator))

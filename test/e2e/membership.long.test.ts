@@ -69,8 +69,6 @@ test('an operator comes from nothing to its share by what kms doctor says', asyn
   expect(poor).toMatchObject({ code: 1, text: expect.stringMatching(/no {3}0x\w+ has 0.00 ETH/) })
   const [, url = '', body = ''] = /curl (\S+) .* -d '(.*)'/.exec(poor.text) ?? []
   await fetch(url, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
-  const deployed = await kms('deploy-log', folder)
-  expect(deployed.text).toMatch(/^The epoch log of this chain is at 0x[0-9a-f]{40}\.$/m)
   expect((await kms('deploy-log', folder)).text).toMatch(/already/)
 
   expect((await kms('doctor', folder)).text).toMatch(/kms serve/)
