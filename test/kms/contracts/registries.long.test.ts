@@ -99,7 +99,7 @@ async function read(functionName: string, ...args: unknown[]): Promise<unknown> 
     encode(functionName, args),
     'latest',
   ])) as Hex
-  const value = decodeFunctionResult({ abi: ABI, functionName, data })
+  const value: unknown = decodeFunctionResult({ abi: ABI, functionName, data })
   return typeof value === 'string' ? value.toLowerCase() : value
 }
 
