@@ -15,9 +15,9 @@ import { ConfigSchema } from '../../../kms/config/schema.ts'
 const PAGE = '../../../docs/reference/operator-toml.md'
 const HEAD = `# operator.toml
 
-Unknown keys are errors. Secrets are paths to files, never values; paths count from the folder of the file.
-A check is what a verdict and the audit log name where an option decided: see [checks](checks.md).
-SIGHUP changes the options that say so in a running operator; the others wait for a restart.
+Unknown keys are errors. Secrets are given as file paths, never as values. Relative paths start at this file's folder.
+The Check column names the [check](checks.md) under which verdicts and the audit log report an option's result.
+SIGHUP reloads the options marked so; all others need a restart.
 `
 
 type Node = {
@@ -77,11 +77,11 @@ function formOf({ type, enum: words, items, properties, ...node }: Node): string
   const digits = /\[0-9a-f(?:A-F)?\]\{(\d+)\}\$$/.exec(node.pattern ?? '')?.[1]
   if (digits !== undefined)
     return `${node.pattern?.startsWith('^0x') ? '`0x` and ' : ''}${digits} hex digits`
-  return type === 'boolean' ? '`true`, `false`' : (node.format ?? 'text')
+  return type === 'boolean' ? '`true`, `false`' : (node.format ?? 'string')
 }
 
 function defaultOf(node: Node, isRequired: boolean): string {
-  if (isRequired) return 'needed'
+  if (isRequired) return 'required'
   if (node.default === undefined || node.properties !== undefined) return ''
   return Array.isArray(node.default)
     ? node.default.map(code).join(', ') || 'none'
@@ -121,7 +121,7 @@ function sectionOf(name: string, node: Node, reloads = node.reload === true): st
   const { text = '' } = written.get(name) ?? {}
   const columns = [
     'Key',
-    'Form',
+    'Type',
     'Default',
     'Meaning',
     'SIGHUP',
@@ -140,7 +140,7 @@ function sectionOf(name: string, node: Node, reloads = node.reload === true): st
     ...rows.map(({ names, cells }) => `| ${names.join(', ')} | ${cells} |`),
     ...(fixed.length === 0
       ? []
-      : [`\nAlways demanded: ${fixed.map((rule) => code(rule.name)).join(', ')}.`]),
+      : [`\nAlways enforced: ${fixed.map((rule) => code(rule.name)).join(', ')}.`]),
   ].join('\n')
 }
 
