@@ -14,9 +14,9 @@ import { startChain } from './start/chain.ts'
 import type { Context } from './start/context.ts'
 import { openKeys, runProtocols } from './start/keys.ts'
 import { startServers } from './start/servers.ts'
+import { startTokenService } from './start/tokens.ts'
 import { startVerifier } from './start/verifier.ts'
 import type { Log } from './telemetry/log.ts'
-import { startTokenService } from './tokens/start.ts'
 
 export type RunningOperator = {
   /** Where it listens. */

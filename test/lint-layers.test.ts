@@ -2,9 +2,17 @@
  * The import rules of biome.json really fire: each layer is offered an import it may not make.
  */
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
 
@@ -48,6 +56,25 @@ const ALLOWED: readonly Row[] = [
   ['the simulator imports kms', 'helper/sim/a.ts', '../../kms/http/app.ts'],
 ]
 
+/** The entries of kms/, lowest first. Those of one layer do not import each other. */
+const KMS_LAYERS: readonly (readonly string[])[] = [
+  ['errors.ts', 'allowance.ts', 'decision.ts'],
+  ['config', 'contracts', 'store'],
+  ['epoch'],
+  ['chain', 'upgrade'],
+  ['custody', 'network'],
+  ['membership', 'telemetry'],
+  ['audit', 'tokens'],
+  ['authorize'],
+  ['collateral', 'peer'],
+  ['http'],
+  ['threads'],
+  ['start'],
+  ['node.ts'],
+  ['commands', 'index.ts'],
+  ['compat', 'deprecated'],
+]
+
 const GLOBALS = ["Buffer.from('')", 'process.pid']
 
 const folder = mkdtempSync(join(tmpdir(), 'eigenx-tee-lint-'))
@@ -81,6 +108,19 @@ function findBroken(): Set<string> {
 const withPlace = ([layer, file, from]: Row) => ({ layer, place: put(file, `import '${from}'`) })
 const forbidden = FORBIDDEN.map(withPlace)
 const allowed = ALLOWED.map(withPlace)
+const inKms = (name: string): string => `kms/${name.endsWith('.ts') ? name : `${name}/b.ts`}`
+const ranked = KMS_LAYERS.flatMap((names, rank) =>
+  names.map((name) => ({ file: inKms(name), rank })),
+)
+const kmsImports = ranked.flatMap(({ file, rank }) =>
+  [...ranked, { file: 'sdk/chain/b.ts', rank: -1 }, { file: 'helper/b.ts', rank: 99 }]
+    .filter((to) => to.file !== file)
+    .map((to) => ({
+      name: `${file} -> ${to.file}`,
+      place: put(file, `import '${relative(dirname(file), to.file).replace(/^(?!\.)/, './')}'`),
+      isUpward: to.rank >= rank,
+    })),
+)
 const inBrowsers = GLOBALS.map((text) => put('sdk/wire/b.ts', text))
 const elsewhere = GLOBALS.map((text) => put('sdk/chain/b.ts', text))
 const broken = findBroken()
@@ -91,6 +131,18 @@ test.each(forbidden)('$layer: refused', ({ place }) => {
 
 test.each(allowed)('$layer: allowed', ({ place }) => {
   expect(broken).not.toContain(place)
+})
+
+test('in kms every import upward or sideways is refused, and no other', () => {
+  const wrong = kmsImports.filter(({ place, isUpward }) => broken.has(place) !== isUpward)
+  expect(wrong.map(({ name }) => name)).toEqual([])
+})
+
+test('every entry of kms with code has a layer', () => {
+  const entries = readdirSync(new URL('../kms', import.meta.url)).filter(
+    (name) => name !== 'deploy',
+  )
+  expect(entries.sort()).toEqual(KMS_LAYERS.flat().sort())
 })
 
 test('Buffer and process are refused in the browser-safe part of sdk only', () => {

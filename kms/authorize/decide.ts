@@ -37,8 +37,8 @@ import {
   type SecretsResponse,
 } from '../../sdk/wire/secrets.ts'
 import { KNOWN_METHODS, TPM_HINT, TPM_METHOD, TPM_REFUSAL } from '../config/attestation.ts'
+import type { GrantFacts, Step } from '../decision.ts'
 import { asEigenxError } from '../errors.ts'
-import type { Step } from '../http/go-answers.ts'
 import { demandAppraisal, demandMarks } from './appraisal.ts'
 import { demandFields, ECDSA_METHOD } from './fields.ts'
 import { demandGenerations, demandNoGenerations, fitsGenerations } from './generations.ts'
@@ -61,7 +61,7 @@ import {
   tokenPlatform,
 } from './token.ts'
 import { judgeTokenContainer } from './token-release.ts'
-import { type DecisionTrail, type GrantFacts, type Mark, note, startTrail } from './trail.ts'
+import { type DecisionTrail, type Mark, note, startTrail } from './trail.ts'
 import type { DecisionDeps, ReleaseEnv } from './types.ts'
 import { completeEvidence } from './vcek.ts'
 import { settingsAt } from './windows.ts'

@@ -8,22 +8,11 @@
 import type { Check } from '../../certs/evidence/types.ts'
 import type { Finding, GRANT_MARKS } from '../../policy/types.ts'
 import type { RsaPublicKey } from '../../sdk/wire/rsa-oaep.ts'
-import type { InitdataBinding } from '../../sdk/wire/secrets.ts'
-import type { Step } from '../http/go-answers.ts'
+import type { GrantFacts, Step } from '../decision.ts'
 import type { Reservation } from '../tokens/uses.ts'
 
 /** Facts about a grant that its receiver and the audit log must see. */
 export type Mark = (typeof GRANT_MARKS)[number]
-
-/** Who got a key, and for what: the facts by which an app's owner judges a grant. */
-export type GrantFacts = {
-  binding?: InitdataBinding | undefined
-  release?: { image: string /** The block that emitted it. */; block: string } | undefined
-  /** As `PlatformFacts` has it. */
-  machine?: string | undefined
-  /** Key generations, if the release pins them. */
-  generations?: readonly number[] | undefined
-}
 
 export type DecisionTrail = GrantFacts & {
   step: Step

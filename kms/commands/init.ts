@@ -9,8 +9,8 @@ import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import type { EigenxError } from '../../sdk/errors.ts'
 import { createBn254PrivateKey } from '../../sdk/protocol/bn254.ts'
+import { createStoreKey } from '../custody/store-key.ts'
 import { usage } from '../errors.ts'
-import { createStoreKey } from '../store/key-file.ts'
 import { type Curve, type InitOptions, OPEN, planConfig } from './init-config.ts'
 
 const FILES: Readonly<Record<Curve, readonly string[]>> = {

@@ -1,8 +1,8 @@
 /** What `kms serve` does. Loaded only when it runs. @module */
 import { setFlagsFromString } from 'node:v8'
+import { deprecatedSettings } from '../config/deprecated.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import { describeConfig, type KmsConfig } from '../config/operator-toml.ts'
-import { deprecatedSettings } from '../deprecated/settings.ts'
 import { startOperator } from '../node.ts'
 import { createLog, errorFields } from '../telemetry/log.ts'
 

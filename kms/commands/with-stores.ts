@@ -2,7 +2,7 @@ import type { Domain } from '../../sdk/protocol/types.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import { domainOf } from '../config/to-policy.ts'
 import type { BackupOwner, PlatformStore } from '../custody/backup.ts'
-import { openStore } from '../store/open.ts'
+import { openStore } from '../custody/open-store.ts'
 import type { Store } from '../store/store.ts'
 
 /** With the stores of all keys, each led by this process. */

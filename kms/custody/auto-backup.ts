@@ -5,11 +5,11 @@
  */
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Logger } from 'pino'
 import { lowerHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { replacePrivateFile, syncFolder } from '../../sdk/node/files.ts'
 import { blobHash } from '../../sdk/protocol/dealing.ts'
 import type { Store } from '../store/store.ts'
-import type { Log } from '../telemetry/log.ts'
 import { type BackupOwner, readKeyBackup } from './backup.ts'
 import { encryptBackup } from './backup-file.ts'
 import { type BackupNote, newestBackup, noteOf, recordBackup } from './backup-status.ts'
@@ -27,7 +27,7 @@ type BackupInput = {
   owner: BackupOwner
   settings: BackupSettings | undefined
   pollMs: number
-  log: Log
+  log: Logger
 }
 
 /** A manual backup can be made beside a running operator if the store is PostgreSQL. */

@@ -8,12 +8,12 @@ import { tryJson } from '../../sdk/bytes.ts'
 import { requestInvalid } from '../../sdk/errors.ts'
 import { type DelegateRequest, MAX_DELEGATIONS } from '../../sdk/wire/delegation.ts'
 import { parseSecretsRequest } from '../../sdk/wire/secrets.ts'
+import { createAllowance, rateLimited } from '../allowance.ts'
 import type { AuditBook, AuditedDecision } from '../audit/book.ts'
 import type { Delegations } from '../authorize/delegation.ts'
 import type { Metrics } from '../telemetry/metrics.ts'
 import { type Asked, json } from './answers.ts'
 import type { RouteHandler } from './guard.ts'
-import { createAllowance, rateLimited } from './limits.ts'
 
 export const MAX_DELEGATE_BODY = 128 * 1024
 

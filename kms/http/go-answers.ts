@@ -5,6 +5,7 @@
  * @module
  */
 import { type EigenxError, type ErrorCode, isEigenxError } from '../../sdk/errors.ts'
+import type { Step } from '../decision.ts'
 
 export type PlainAnswer = { status: 400 | 401 | 403 | 404 | 429 | 500 | 502 | 503; text: string }
 
@@ -53,6 +54,7 @@ const notProven = ({ shortMessage }: EigenxError, method: string): PlainAnswer =
   text: `Invalid attestation: verification failed with method '${method.slice(0, 64)}': ${shortMessage}`,
 })
 
+/** Go answers by step: whatever is wrong with a quote is a 401, with a release lookup a 404. */
 const BY_STEP = {
   limits: inOwnWords(400),
   parse: inOwnWords(400),
@@ -79,14 +81,7 @@ const BY_STEP = {
   registry: () => ({ status: 403, text: 'Registry mismatch - unauthorized image source' }),
   version: () => ({ status: 503, text: 'No valid key share' }),
   sign: () => ({ status: 500, text: 'Internal error' }),
-} as const satisfies Record<string, (error: EigenxError, method: string) => PlainAnswer>
-
-/**
- * The step of the pipeline that refused. On the compatible routes it decides the answer, because
- * Go answers by step: whatever is wrong with a quote is a 401, whatever is wrong with a release
- * lookup a 404.
- */
-export type Step = keyof typeof BY_STEP
+} as const satisfies Record<Step, (error: EigenxError, method: string) => PlainAnswer>
 
 /** What a Go operator answers on POST /secrets where this refusal arises. */
 export function answerAsGo(error: EigenxError, step: Step, method: string): PlainAnswer {

@@ -14,6 +14,7 @@ import type { Context, Handler, MiddlewareHandler } from 'hono'
 import { type ErrorCode, isEigenxError } from '../../sdk/errors.ts'
 import { TICKET_HEADER } from '../../sdk/wire/limits.ts'
 import { within } from '../../sdk/within.ts'
+import { type Allowance, createAllowance, rateLimited } from '../allowance.ts'
 import type { KmsConfig, RouteLimit } from '../config/operator-toml.ts'
 import { asEigenxError } from '../errors.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
@@ -30,18 +31,15 @@ import {
 import { createGate, type Gate, type Turn } from './gate.ts'
 import { answerAsGo } from './go-answers.ts'
 import {
-  type Allowance,
   type BodyReader,
   bodyTooLarge,
   callerKey,
-  createAllowance,
   createBodyReader,
   createPlaces,
   isTrusted,
   overloaded,
   type Places,
   type Proxies,
-  rateLimited,
 } from './limits.ts'
 
 /** Bodies that arrive at once on the routes of one class: they bound its memory. */

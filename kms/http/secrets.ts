@@ -22,11 +22,12 @@ import {
 } from '../audit/book.ts'
 import { authorizeSecrets, type Grounds } from '../authorize/decide.ts'
 import type { DecisionDeps } from '../authorize/types.ts'
+import type { Step } from '../decision.ts'
 import { asEigenxError } from '../errors.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
 import type { StepTime } from '../telemetry/metrics.ts'
 import { type Answer, type Asked, json, refuseAsGo } from './answers.ts'
-import { answerAsGo, type Step } from './go-answers.ts'
+import { answerAsGo } from './go-answers.ts'
 import { parseFailure, type Received, type RouteHandler } from './guard.ts'
 
 /** Go's cap on this route. */

@@ -13,12 +13,12 @@ import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { encodeCertifiedBody } from '../../sdk/protocol/output.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
+import { createAllowance, rateLimited } from '../allowance.ts'
 import type { KeyService } from '../epoch/key-versions.ts'
 import type { PeerHandler } from '../epoch/ports.ts'
 import { keyQuery } from '../peer/transport.ts'
 import { type Answer, json, plain } from './answers.ts'
 import type { RouteHandler } from './guard.ts'
-import { createAllowance, rateLimited } from './limits.ts'
 
 /** What is asked about one key, by anybody and by other operators. */
 export type KeyRoutes = {

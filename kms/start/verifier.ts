@@ -8,9 +8,9 @@ import { startSnpService, startTdxService } from '../collateral/start.ts'
 import { createVcekService } from '../collateral/vceks.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { decisionSettings } from '../config/to-policy.ts'
-import type { MetricsListenerInput } from '../telemetry/listen.ts'
 import { createThreads } from '../threads/threads.ts'
 import type { Context } from './context.ts'
+import type { MetricsListenerInput } from './metrics.ts'
 
 export type Verifier = Pick<MetricsListenerInput, 'anchors' | 'expiries'> & {
   depsOf: (config: KmsConfig) => EvidenceDeps

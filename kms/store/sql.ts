@@ -14,9 +14,9 @@ import type { Hash32 } from '../../sdk/chain/types.ts'
 import { EigenxError, isEigenxError, storeCorrupt } from '../../sdk/errors.ts'
 import { blobHash } from '../../sdk/protocol/dealing.ts'
 import { domainSeparator } from '../../sdk/protocol/digest.ts'
-import { KEEP_STORE_HINT } from '../upgrade/versions.ts'
 import type { Sealer, StoreOwner } from './seal.ts'
 import { MAX_LISTED, type SecretName, type Store, type Write } from './store.ts'
+import { KEEP_STORE_HINT } from './versions.ts'
 
 export const SCHEMA = `
   CREATE TABLE IF NOT EXISTS owner (id INTEGER PRIMARY KEY CHECK (id = 1), label TEXT NOT NULL, proof BLOB NOT NULL);

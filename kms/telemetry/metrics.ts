@@ -11,8 +11,8 @@ import type { RememberedCount } from '../../certs/x509/remembered.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import type { ErrorCode } from '../../sdk/errors.ts'
 import { KNOWN_METHODS } from '../config/attestation.ts'
+import type { Step } from '../decision.ts'
 import { PHASES } from '../epoch/rules/status.ts'
-import type { Step } from '../http/go-answers.ts'
 import table from './metrics.json' with { type: 'json' }
 import type { Expiry, KeyReport, StatusReport } from './report.ts'
 

@@ -12,9 +12,9 @@ import { gcm } from '@noble/ciphers/aes.js'
 import * as z from 'zod'
 import { equalBytes, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import { type EigenxError, requestInvalid } from '../../sdk/errors.ts'
+import { parseCertifiedV1 } from '../epoch/genesis/codec-v1.ts'
+import { matchShareV1 } from '../epoch/genesis/shares-v1.ts'
 import { address, bytes, writeJson } from '../epoch/memory/json-fields.ts'
-import { parseCertifiedV1 } from './codec-v1.ts'
-import { matchShareV1 } from './shares-v1.ts'
 
 /** Secret. */
 type Key = { how: string; passphrase?: string; key?: Uint8Array }

@@ -9,8 +9,8 @@
  */
 import type { Address } from '../../sdk/chain/types.ts'
 import type { SecretName, Store, Write } from '../store/store.ts'
+import { readStoreVersion } from '../store/versions.ts'
 import { migrateStoreV5 } from './store-v5.ts'
-import { readStoreVersion } from './versions.ts'
 
 /** Writes the next version's head, and may put and erase secrets. */
 type Migration = (store: Store, operator: Address, path?: string) => Promise<readonly Write[]>

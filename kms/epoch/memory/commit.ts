@@ -14,7 +14,7 @@ import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
 import { NO_OUTPUT } from '../../../sdk/protocol/terms.ts'
 import type { Domain } from '../../../sdk/protocol/types.ts'
 import type { Store, Write } from '../../store/store.ts'
-import { createGenesisGuard, type Origin } from '../../upgrade/genesis-guard.ts'
+import { createGenesisGuard, type Origin } from '../genesis/genesis-guard.ts'
 import { type ImportedShare, readImportedShare } from '../import/share.ts'
 import type {
   CheckpointPort,

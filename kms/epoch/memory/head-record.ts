@@ -12,7 +12,7 @@ import { type EigenxError, isEigenxError, storeCorrupt } from '../../../sdk/erro
 import type { LogState, Winner } from '../../../sdk/protocol/log.ts'
 import { parseCertifiedBody } from '../../../sdk/protocol/output.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
-import { KEEP_STORE_HINT, readStoreVersion, STORE_VERSION } from '../../upgrade/versions.ts'
+import { KEEP_STORE_HINT, readStoreVersion, STORE_VERSION } from '../../store/versions.ts'
 import {
   address,
   block,

@@ -11,7 +11,7 @@ import { tryJson } from '../../../sdk/bytes.ts'
 import type { Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
 import { storeCorrupt } from '../../../sdk/errors.ts'
 import type { SecretName, Store, Write } from '../../store/store.ts'
-import { KEEP_STORE_HINT } from '../../upgrade/versions.ts'
+import { KEEP_STORE_HINT } from '../../store/versions.ts'
 import type { NodeState } from '../rules/state.ts'
 import { address, block, count, hex, writeJson } from './json-fields.ts'
 

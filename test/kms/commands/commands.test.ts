@@ -13,7 +13,7 @@ import { loadKmsConfig } from '../../../kms/config/load.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { readKeyFile } from '../../../kms/custody/key-file.ts'
 import { readOperatorKeys } from '../../../kms/custody/signer.ts'
-import { readStoreKey } from '../../../kms/store/key-file.ts'
+import { readStoreKey } from '../../../kms/custody/store-key.ts'
 import { toHex } from '../../../sdk/bytes.ts'
 
 const SEPOLIA = { curve: 'ecdsa', network: 'sepolia' } as const

@@ -1,12 +1,7 @@
 import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
-import {
-  type Allowance,
-  callerKey,
-  createAllowance,
-  createBodyReader,
-  createProxies,
-} from '../../../kms/http/limits.ts'
+import { type Allowance, createAllowance } from '../../../kms/allowance.ts'
+import { callerKey, createBodyReader, createProxies } from '../../../kms/http/limits.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 
 async function codeOf(work: Promise<unknown>): Promise<string> {

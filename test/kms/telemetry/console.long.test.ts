@@ -1,6 +1,6 @@
 import { serve } from '@hono/node-server'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { createMetricsApp } from '../../../kms/telemetry/listen.ts'
+import { createMetricsApp } from '../../../kms/start/metrics.ts'
 import { createMetrics } from '../../../kms/telemetry/metrics.ts'
 import type { StatusReport } from '../../../kms/telemetry/report.ts'
 import { chromium, openPageAt, type Page } from '../../kit/browser.ts'

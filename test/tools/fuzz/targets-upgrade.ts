@@ -2,8 +2,8 @@
 
 import { parseDstackLog } from '../../../certs/deprecated/dstack-log.ts'
 import { parseAgentLog } from '../../../certs/deprecated/event-logs.ts'
+import { parseCertifiedV1 } from '../../../kms/epoch/genesis/codec-v1.ts'
 import { openBackupV1 } from '../../../kms/upgrade/backup-v1.ts'
-import { parseCertifiedV1 } from '../../../kms/upgrade/codec-v1.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { type Fixture, openFixture } from '../../kit/releases.ts'
 import { JSON_TOKENS, ofText, type Target, total, verifier } from './kit.ts'

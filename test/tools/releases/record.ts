@@ -151,7 +151,7 @@ async function recordPostgres(): Promise<void> {
     return query.apply(this, given)
   }
   const server = await startPostgres()
-  const { openStore } = await load('kms/store/open.ts')
+  const { openStore } = await load('kms/custody/open-store.ts')
   const owner = { operator: operators[0]?.address, domain: contracts }
   const keyFile = join(folder, 'operator-1/store-key.hex')
   const path = join(folder, 'operator-1/store.db')

@@ -1,9 +1,5 @@
-/**
- * This folder keeps the commands and settings of earlier releases working. This file warns of
- * settings that still parse but have no effect.
- * @module
- */
-import type { KmsConfig } from '../config/operator-toml.ts'
+/** Settings of earlier releases that still parse but have no effect. @module */
+import type { KmsConfig } from './operator-toml.ts'
 
 /** @returns One message for each setting, with its upgrade step. */
 export function deprecatedSettings({ attestation }: KmsConfig): string[] {

@@ -8,8 +8,8 @@ import type { TokenDeps } from '../authorize/types.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import type { Store } from '../store/store.ts'
 import type { Log } from '../telemetry/log.ts'
-import { createJwksSource, type JwksFailure, type JwksSource } from './jwks.ts'
-import { createTokenUses } from './uses.ts'
+import { createJwksSource, type JwksFailure, type JwksSource } from '../tokens/jwks.ts'
+import { createTokenUses } from '../tokens/uses.ts'
 
 export type TokenService = {
   deps: TokenDeps

@@ -6,11 +6,11 @@
 import { hostname } from 'node:os'
 import { randomBytes } from '@noble/hashes/utils.js'
 import type { KmsConfig } from '../config/operator-toml.ts'
-import { readSecretFile } from '../custody/key-file.ts'
+import type { StoreOwner } from '../store/seal.ts'
+import type { SharedStore, Store } from '../store/store.ts'
 import { migrated } from '../upgrade/migrate.ts'
-import { readStoreKey } from './key-file.ts'
-import type { StoreOwner } from './seal.ts'
-import type { SharedStore, Store } from './store.ts'
+import { readSecretFile } from './key-file.ts'
+import { readStoreKey } from './store-key.ts'
 
 const PASSWORD = { what: "the database's password", field: 'store.password_file', maxBytes: 1024 }
 
@@ -26,7 +26,7 @@ export async function openStore(
 ): Promise<OpenStore> {
   const owner = { ...whose, key: await readStoreKey(keyFile), rng: randomBytes }
   if (path !== undefined) {
-    const { openLibsqlStore } = await import('./libsql.ts')
+    const { openLibsqlStore } = await import('../store/libsql.ts')
     const { chainId, contract } = whose.domain.delegation ?? {}
     const own = contract === undefined ? path : `${path}.${chainId}-${contract}`
     return {
@@ -34,7 +34,7 @@ export async function openStore(
     }
   }
   const password = passwordFile && (await readSecretFile(passwordFile, PASSWORD)).trim()
-  const { openPostgresStore } = await import('./postgres.ts')
+  const { openPostgresStore } = await import('../store/postgres.ts')
   const shared = await openPostgresStore({ ...owner, url, password, name: hostname() })
   return { store: await migrated(shared, whose.operator), shared }
 }

@@ -16,9 +16,10 @@ import { type Env, plain, send } from '../http/answers.ts'
 import { requestId } from '../http/guard.ts'
 import { answerPage } from '../http/page.ts'
 import { type Listener, listen } from '../http/server.ts'
-import type { TokenService } from '../tokens/start.ts'
-import type { Metrics, MetricsSources } from './metrics.ts'
-import type { Expiry, StatusReport } from './report.ts'
+import { CONSOLE_PAGE } from '../telemetry/console.ts'
+import type { Metrics, MetricsSources } from '../telemetry/metrics.ts'
+import type { Expiry, StatusReport } from '../telemetry/report.ts'
+import type { TokenService } from './tokens.ts'
 
 export type MetricsListenerInput = {
   config: KmsConfig
@@ -63,7 +64,7 @@ export function createMetricsApp(metrics: Metrics, sources: MetricsSources): Hon
     })
   })
   app.get('/status', (c) => c.json(sources.report()))
-  app.get('/', (c) => answerPage(c, new URL('console.html', import.meta.url)))
+  app.get('/', (c) => answerPage(c, CONSOLE_PAGE))
   app.notFound((c) => send(c, plain(c, 404, '404 page not found')))
   app.onError((_thrown, c) => send(c, plain(c, 500, 'Internal error')))
   return app

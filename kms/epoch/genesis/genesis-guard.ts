@@ -6,13 +6,13 @@
  * proposes, accepts and posts only an epoch that imports it, whatever `epoch.genesis` says.
  * @module
  */
-import type { Hash32 } from '../../sdk/chain/types.ts'
-import { blsGroup } from '../../sdk/crypto/group.ts'
-import { isCertifiedInOtherVersion } from '../../sdk/protocol/codec.ts'
-import { importRoot } from '../../sdk/protocol/terms.ts'
-import type { LogEntry } from '../../sdk/protocol/types.ts'
-import { type ImportedShare, importedShareWrite } from '../epoch/import/share.ts'
-import type { EpochDeps } from '../epoch/memory/commit.ts'
+import type { Hash32 } from '../../../sdk/chain/types.ts'
+import { blsGroup } from '../../../sdk/crypto/group.ts'
+import { isCertifiedInOtherVersion } from '../../../sdk/protocol/codec.ts'
+import { importRoot } from '../../../sdk/protocol/terms.ts'
+import type { LogEntry } from '../../../sdk/protocol/types.ts'
+import { type ImportedShare, importedShareWrite } from '../import/share.ts'
+import type { EpochDeps } from '../memory/commit.ts'
 import { certifiedOutputV1, isNewerEntryOfOperator } from './existing-key.ts'
 import { matchShareV1, retainedShareName } from './shares-v1.ts'
 

@@ -5,8 +5,8 @@
 import { writeFile } from 'node:fs/promises'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import type { Rng } from '../../sdk/crypto/bls.ts'
-import { readKeyFile } from '../custody/key-file.ts'
-import { STORE_KEY_BYTES } from './seal.ts'
+import { STORE_KEY_BYTES } from '../store/seal.ts'
+import { readKeyFile } from './key-file.ts'
 
 /** @throws EigenxError CONFIG_INVALID */
 export function readStoreKey(path: string): Promise<Uint8Array> {

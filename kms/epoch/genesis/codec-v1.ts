@@ -5,11 +5,11 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
-import { concatBytes, frame, lowerHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
-import type { Address, Hash32, OperatorInfo } from '../../sdk/chain/types.ts'
-import { domainSeparator, isSignedBy } from '../../sdk/protocol/digest.ts'
-import * as field from '../../sdk/protocol/fields.ts'
-import type { Certificate, Domain, Leave, Output, Terms } from '../../sdk/protocol/types.ts'
+import { concatBytes, frame, lowerHex, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import type { Address, Hash32, OperatorInfo } from '../../../sdk/chain/types.ts'
+import { domainSeparator, isSignedBy } from '../../../sdk/protocol/digest.ts'
+import * as field from '../../../sdk/protocol/fields.ts'
+import type { Certificate, Domain, Leave, Output, Terms } from '../../../sdk/protocol/types.ts'
 
 type TermsV1 = Omit<Terms, 'admission' | 'leaves'> & { leaves: readonly Omit<Leave, 'saidAt'>[] }
 export type OutputV1 = TermsV1 & Omit<Output, keyof Terms>

@@ -6,11 +6,11 @@
  * it held, and the log selects the one to deal.
  * @module
  */
-import { equalBytes } from '../../sdk/bytes.ts'
-import type { Address, Hash32 } from '../../sdk/chain/types.ts'
-import { blsGroup } from '../../sdk/crypto/group.ts'
-import { unlessRefused } from '../../sdk/errors.ts'
-import type { SecretName } from '../store/store.ts'
+import { equalBytes } from '../../../sdk/bytes.ts'
+import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
+import { blsGroup } from '../../../sdk/crypto/group.ts'
+import { unlessRefused } from '../../../sdk/errors.ts'
+import type { SecretName } from '../../store/store.ts'
 import type { OutputV1 } from './codec-v1.ts'
 
 export function retainedShareName(output: Hash32): SecretName {

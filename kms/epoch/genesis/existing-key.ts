@@ -7,12 +7,12 @@
  * - a newer version, which cannot be verified, by a registered operator having posted it.
  * @module
  */
-import { lowerHex } from '../../sdk/bytes.ts'
-import type { Address, OperatorSet } from '../../sdk/chain/types.ts'
-import { thresholdOf } from '../../sdk/crypto/bls.ts'
-import { MAX_CONFIG_AGE_SECONDS } from '../../sdk/protocol/log.ts'
-import type { Domain, LogEntry } from '../../sdk/protocol/types.ts'
-import type { MembershipPort } from '../epoch/ports.ts'
+import { lowerHex } from '../../../sdk/bytes.ts'
+import type { Address, OperatorSet } from '../../../sdk/chain/types.ts'
+import { thresholdOf } from '../../../sdk/crypto/bls.ts'
+import { MAX_CONFIG_AGE_SECONDS } from '../../../sdk/protocol/log.ts'
+import type { Domain, LogEntry } from '../../../sdk/protocol/types.ts'
+import type { MembershipPort } from '../ports.ts'
 import { type OutputV1, outputHashV1, parseCertifiedV1, signersV1 } from './codec-v1.ts'
 
 /**
