@@ -76,7 +76,7 @@ async function list(archive: tar.Extract, wanted: readonly string[]): Promise<La
 }
 
 /**
- * Node 20 has no zstd. The library skips checksums and misreads distances of 64 MiB or more, so the
+ * Node 20 has no zstd. The library skips checksums and may misread distances above 32 MiB, so the
  * result is compared with the digest.
  */
 async function* decompressZstd(
