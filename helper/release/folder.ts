@@ -93,8 +93,10 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
   const demand = releaseDemand({ app: config.appId, ...content })
   const { findings, analysis } = judgePolicy({ initdata, demand, allowDigestOnly: false })
   const refusal = findings.find(({ severity }) => severity === 'refuse')
-  if (refusal !== undefined)
-    throw new UsageError(`${folder}: no pod of it would get a key. ${refusal.message}`)
+  if (refusal !== undefined) {
+    const cause = (await explainLineEnds(io, folder)) ?? refusal.message
+    throw new UsageError(`${folder}: no pod of it would get a key. ${cause}`)
+  }
   return {
     config,
     content,
@@ -103,6 +105,13 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     images: [...new Set(analysis?.containers.flatMap(({ image }) => image?.digest ?? []))],
     sameAppIdAs: [...sameAppIdAs, bytesToHex(initdata.sha384)],
   }
+}
+
+/** Initdata is hashed byte for byte, and Git on Windows converts line ends at checkout. */
+export async function explainLineEnds(io: Io, folder: string): Promise<string | undefined> {
+  const bytes = await readInput(io, join(folder, 'initdata.toml'), RELEASE_FILE)
+  if (!Buffer.from(bytes).includes('\r\n')) return undefined
+  return 'initdata.toml has CRLF line ends, which change its hash. Add "initdata.toml -text" to .gitattributes, and run "release prepare" again.'
 }
 
 /** Also refuses a folder whose pods would get their key but not their secrets. */

@@ -15,7 +15,7 @@ import { type EigenxConfig, parseEigenxToml } from '../config/eigenx-toml.ts'
 import { judgeAwsRelease } from './aws.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
-import { type ReleaseJson, readEigenxToml } from './folder.ts'
+import { explainLineEnds, type ReleaseJson, readEigenxToml } from './folder.ts'
 import { generationsPin } from './generations.ts'
 import { type ImageOptions, readImages } from './images.ts'
 import { type Io, readTextInput } from './io.ts'
@@ -154,7 +154,14 @@ async function judgeAgainst(io: Io, folder: string, prepared: PreparedRelease): 
   if (changes === undefined) return []
   const paths = [...new Set(changes.map(({ path }) => path))].slice(0, MAX_LISTED).join(', ')
   const message = `The pod is not the one prepared there, and would get no key. It differs in: ${paths || 'the layout of the initdata'}. Use the same values and options, or prepare with --out and publish again.`
-  return [makeFinding('refuse', 'RELEASE_DIFFERS', folder, message)]
+  return [
+    makeFinding(
+      'refuse',
+      'RELEASE_DIFFERS',
+      folder,
+      (await explainLineEnds(io, folder)) ?? message,
+    ),
+  ]
 }
 
 function judgeConfig(config: EigenxConfig | undefined): Finding[] {

@@ -20,6 +20,8 @@ export const MAX_YAML_TOKENS = 1024 * 1024
 
 /** Kubernetes cuts a file at these lines before it parses (apimachinery, util/yaml/decoder.go). */
 const SEPARATOR = /(?<=^|\n)---(?![^ \t\n#])/
+/** From web pages, where a space belongs. */
+const NO_BREAK_SPACE = /(?:^ *|[:-])\u00a0|\u00a0:/
 /** As `kubectl get` shows an object: with these, it could be applied only until it changes. */
 const SERVER_FIELDS = ['resourceVersion', 'uid']
 
@@ -73,8 +75,10 @@ export function readYaml(given: string, refuse: Refuse): YamlDocument[] {
     const context: TreeContext = {
       budget,
       onOverride: (key, offset) => overrides.push({ key, line: positionOf(offset).line }),
-      refuse: (why, offset, cause) => {
+      refuse: (why, offset, named) => {
         const { line, column } = positionOf(Math.min(offset, part.length))
+        const [written = ''] = source.slice(offset - column + 1).split('\n', 1)
+        const cause = NO_BREAK_SPACE.test(written) ? 'The line has a no-break space' : named
         return refuse(why, [`line ${line}, column ${column}`, cause].filter(Boolean).join('. '))
       },
     }

@@ -3,11 +3,18 @@ import { configInvalid } from '../errors.ts'
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 
+/** From web pages and word processors. */
+const PASTED = /[\u00a0\u200b\u2018\u2019\u201c\u201d]/
+/** A string or a comment. */
+const TOML_TEXT =
+  /"""(?:\\.|[^\\])*?(?:"{3,5}|\\?$)|'''.*?(?:'{3,5}|$)|"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|#[^\n]*/gs
+
 /**
  * Decodes UTF-8 or UTF-16, drops byte order marks and turns CRLF and CR into LF. Not for content
  * that must stay byte-exact, such as initdata or a secret's value.
  * @param name - Names the file in errors, which never quote its content.
- * @throws EigenxError CONFIG_INVALID for any other encoding, with the first bad line.
+ * @throws EigenxError CONFIG_INVALID for any other encoding, and for what pasting or merging left
+ *   behind, with the first bad line.
  */
 export function decodeText(bytes: Uint8Array, name: string): string {
   const encoding = detectEncoding(bytes)
@@ -31,7 +38,21 @@ export function decodeText(bytes: Uint8Array, name: string): string {
   }
   const nul = text.indexOf('\0')
   if (nul >= 0) throw refusal(text.slice(0, nul), 'a NUL byte; the file is binary or UTF-32')
-  return text.replace(/^\ufeff+/, '').replace(/\r\n?/g, '\n')
+  const clean = text.replace(/^\ufeff+/, '').replace(/\r\n?/g, '\n')
+  const [at, cause] = findDebris(clean, name) ?? []
+  if (cause === undefined) return clean
+  throw configInvalid(name, `${name}, line ${clean.slice(0, at).split('\n').length}: ${cause}`)
+}
+
+/** What a parser would refuse too, but for a reason that helps nobody. */
+function findDebris(text: string, name: string): [offset: number, cause: string] | undefined {
+  if (/^```\w* *\n/.test(text) && text.trimEnd().endsWith('\n```'))
+    return [0, 'a Markdown code fence; remove the first and the last line']
+  const conflict = text.search(/^<{7} /m)
+  if (conflict >= 0 && /^>{7} /m.test(text)) return [conflict, 'an unresolved merge conflict']
+  if (!name.endsWith('.toml') || !PASTED.test(text)) return undefined
+  const pasted = text.replace(TOML_TEXT, (token) => ' '.repeat(token.length)).search(PASTED)
+  return pasted < 0 ? undefined : [pasted, 'a no-break space or a curly quote; type it again']
 }
 
 /** By the byte order mark, or else by the zero byte of a leading ASCII character (YAML 1.2, 5.2). */
@@ -42,6 +63,5 @@ function detectEncoding([first, second]: Uint8Array): Encoding {
 }
 
 function withoutTomlComments(text: string): string {
-  const stringOrComment = /("""|'{3})[\s\S]*?(?:\1|$)|"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|#.*/g
-  return text.replace(stringOrComment, (token) => (token.startsWith('#') ? '' : token))
+  return text.replace(TOML_TEXT, (token) => (token.startsWith('#') ? '' : token))
 }

@@ -84,6 +84,14 @@ describe('prepare as a filter', () => {
     )
   })
 
+  it('takes the key of a team beside the default key of another project', async () => {
+    const own = checkout()
+    await own.run('secrets set OTHER --release other', 'x')
+    await own.run('secrets set TOKEN --key team.json', 'hunter2')
+    for (const key of ['', '--key team.json'])
+      expect((await own.run(`${PREPARE} ${key}`, chart(SEALED))).text).toContain('sealed.eyJ')
+  })
+
   it('prints no manifest where a placeholder names no secret', async () => {
     const { code, text, said } = await checkout().run(PREPARE, chart(SEALED))
     expect([code, text]).toEqual([1, ''])
@@ -122,6 +130,19 @@ describe('prepare as a filter', () => {
     expect((await own.run(`${PREPARE} --check nowhere`, chart())).code).toBe(2)
   })
 })
+
+it.each([`${PREPARE} --check release`, 'release publish release --dry-run'])(
+  '%s names the line ends that a checkout converted',
+  async (line) => {
+    const own = checkout()
+    await own.prepare()
+    own.files['release/initdata.toml'] = String(own.files['release/initdata.toml']).replaceAll(
+      '\n',
+      '\r\n',
+    )
+    expect((await own.run(line, podOf(0))).said).toContain('CRLF line ends')
+  },
+)
 
 it.each([
   ['a refused field', '', `${podOf(0)}  hostNetwork: true\n`, 2, 'CONFIG_INVALID'],

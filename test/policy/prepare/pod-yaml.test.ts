@@ -30,6 +30,7 @@ describe('the YAML of a pod', () => {
     ['a: 1\n---\n---\nhosts:\n- *.example.com', /line 5, column 3.*quote text that starts with \*/],
     ['a:\n\tb: 1', /line 2, column 1.*not tabs/],
     ['a: "C:\\dir"', /line 1, column 7.*unknown escape/],
+    ['a:\u00a0b\nc: d', /line 1.*no-break space/],
     ['a: b: c', /line 1.*quote text that contains/],
     ['a: {{ .Values.a }}', /line 1.*templates/],
     ['a: [chown, 1000:, /data]', /column 16.*quote this text/],

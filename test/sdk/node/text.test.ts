@@ -37,3 +37,17 @@ test('Latin-1 is tolerated in a TOML comment, but not in a value', () => {
   expect(() => decode('# é\na = "x # café"\n')).toThrow('f.toml, line 2')
   expect(() => decode('a = """\n# café\n"""')).toThrow('f.toml, line 2')
 })
+
+test.each([
+  ['a.json', '```json\r\n{}\r\n```\r\n', 'a.json, line 1: a Markdown code fence'],
+  ['a.json', '{\n<<<<<<< HEAD\n=======\n>>>>>>> main\n}', 'line 2: an unresolved merge conflict'],
+  ['a.toml', 'a = 1\nb\u00a0= 2', 'line 2: a no-break space'],
+  ['a.toml', '# “fine”\n\na = “b”', 'line 3: a no-break space or a curly quote'],
+])('names what pasting or merging left in %s (%#)', (name, text, cause) => {
+  expect(() => decodeText(Buffer.from(text), name)).toThrow(cause)
+})
+
+test('leaves such characters alone in the strings and comments of TOML', () => {
+  const text = `a = "“x”" # ’\nb = '\u00a0'\nc = """\\"""\n“""""\nd = '''\n’''''\ne = "’"\n`
+  expect(decodeText(Buffer.from(text), 'a.toml')).toBe(text)
+})
