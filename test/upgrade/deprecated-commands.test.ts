@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { encodeSnpRoots } from '../../certs/amd/anchors.ts'
+import { deprecatedSettings } from '../../kms/config/deprecated.ts'
+import { parseKmsConfig } from '../../kms/config/operator-toml.ts'
 import { createMetrics } from '../../kms/telemetry/metrics.ts'
 import { RULE_SETS } from '../../policy/rule-sets/known.ts'
 import { REVIEW_QUESTIONS, renderTable } from '../../policy/rule-sets/review.ts'
@@ -145,6 +147,23 @@ test('policy rules review writes the form that policy rules add takes', async ()
   })
   expect((await add(review)).files.get('table')).toContain('"fork"')
   expect((await add(review, '[]')).code).toBe(2)
+})
+
+test.each([
+  ['measurements', `value = "${'ab'.repeat(48)}"`],
+  [
+    'tdx.measurements',
+    ['mrtd', 'rtmr1', 'rtmr2'].map((name) => `${name} = "${'ab'.repeat(48)}"`).join(),
+  ],
+  ['azure.images', `pcr11 = "${'ab'.repeat(32)}"`],
+])('covers_image in %s parses, grants nothing and names the upgrade step', (list, fields) => {
+  const section = `[attestation]\n${list} = [{ ${fields}, covers_image = true }]`
+  const parsed = parseKmsConfig(operatorToml(undefined, section))
+  const { measurements, tdx, azure } = parsed.attestation
+  expect([...measurements, ...tdx.measurements, ...azure.images]).toMatchObject([
+    { enforcesInitdata: false },
+  ])
+  expect(deprecatedSettings(parsed)).toEqual([expect.stringMatching(`${list}.+image check`)])
 })
 
 test('the metric used_tokens is served', async () => {

@@ -10,16 +10,23 @@ import type { Hash32 } from '../../../sdk/chain/types.ts'
 import { blsGroup } from '../../../sdk/crypto/group.ts'
 import { isCertifiedInOtherVersion } from '../../../sdk/protocol/codec.ts'
 import { importRoot } from '../../../sdk/protocol/terms.ts'
-import type { LogEntry } from '../../../sdk/protocol/types.ts'
+import type { Domain, LogEntry } from '../../../sdk/protocol/types.ts'
+import type { Store } from '../../store/store.ts'
 import { type ImportedShare, importedShareWrite } from '../import/share.ts'
-import type { EpochDeps } from '../memory/commit.ts'
+import type { EpochReport, MembershipPort, SignerPort } from '../ports.ts'
 import { certifiedOutputV1, isNewerEntryOfOperator } from './existing-key.ts'
 import { matchShareV1, retainedShareName } from './shares-v1.ts'
 
 /** What the first epoch must follow, and this operator's share of it. */
 export type Origin = { root: Hash32; imported: ImportedShare | undefined }
 
-type GuardDeps = Pick<EpochDeps, 'domain' | 'membership' | 'store' | 'signer' | 'report'>
+type GuardDeps = {
+  domain: Domain
+  membership: MembershipPort
+  store: Store
+  signer: SignerPort
+  report: (report: EpochReport) => void
+}
 
 /** @returns A function that inspects log entries and updates `origin`. */
 export function createGenesisGuard(
