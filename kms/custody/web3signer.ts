@@ -122,7 +122,7 @@ function failed(reason: string): EigenxError<'SIGNER_FAILED'> {
     `The signing service did not sign: ${reason}.`,
     { reason },
     {
-      hint: 'See operator.web3signer_url and operator.web3signer_public_key in docs/reference/operator-toml.md.',
+      hint: 'See docs/how-to/use-a-web3signer.md.',
     },
   )
 }
