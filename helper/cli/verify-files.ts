@@ -4,7 +4,7 @@ import { decodeBinaryText } from '../../certs/evidence/binary-text.ts'
 import { type KeptEvidence, recogniseEvidence } from '../../certs/kinds.ts'
 import { AWS_METHOD } from '../../certs/platforms.ts'
 import { MAX_INITDATA_ENCODED } from '../../policy/initdata/parse.ts'
-import { utf8ToBytes } from '../../sdk/bytes.ts'
+import { parseUtf8, utf8ToBytes } from '../../sdk/bytes.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 import { type Io, readInput, UsageError } from './io.ts'
@@ -28,8 +28,7 @@ export async function readFiles(
   const found = new Map<'evidence' | 'NitroTPM document' | 'initdata', Uint8Array>()
   for (const path of paths) {
     const saved = await readInput(io, path, DOCUMENT)
-    if (textOf(saved)?.trimStart().startsWith('-----BEGIN'))
-      throw new UsageError(`${path} is a PEM file: give it with --certificate, --crl or as roots`)
+    refuseOtherText(path, textOf(saved)?.trimStart())
     const bytes = decodeEvidence(saved)
     const isDocument = bytes !== undefined && looksLikeNitroDocument(bytes)
     const kind = bytes === undefined ? 'initdata' : isDocument ? 'NitroTPM document' : 'evidence'
@@ -42,6 +41,14 @@ export async function readFiles(
   return evidence && document
     ? { evidence: withDocument(evidence, document), initdata }
     : { evidence, document, initdata }
+}
+
+function refuseOtherText(path: string, text: string | undefined): void {
+  if (text === '') throw new UsageError(`${path} is empty`)
+  if (text?.startsWith('-----BEGIN'))
+    throw new UsageError(`${path} is a PEM file: give it with --certificate, --crl or as roots`)
+  if (text?.startsWith('```'))
+    throw new UsageError(`${path} starts with a Markdown fence: remove it`)
 }
 
 function withDocument(report: KeptEvidence, nitroTpm: Uint8Array): KeptEvidence {
@@ -75,6 +82,7 @@ function textOf(bytes: Uint8Array): string | undefined {
     return decodeText(bytes, 'file')
   } catch (error) {
     if (!isEigenxError(error)) throw error
-    return undefined
+    // Text that is refused for its content is still not binary evidence.
+    return bytes.includes(0) ? undefined : parseUtf8(bytes)
   }
 }

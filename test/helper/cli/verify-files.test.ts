@@ -86,6 +86,17 @@ it('a truncated certificate is refused with file, line and cause', async () => {
   expect([code, err]).toEqual([2, expect.stringMatching(/leaf, line 2: .*truncated/)])
 })
 
+it.each([
+  ['', /file is empty/],
+  [' \r\n', /file is empty/],
+  ['```json\n{}\n```\n', /Markdown fence/],
+])('the file %j is refused with its cause', async (file, cause) => {
+  expect(await verify('file --certificate leaf', { file })).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(cause),
+  })
+})
+
 describe('a NitroTPM document', () => {
   const nitroTpm = { instanceId: SIMULATED_INSTANCE, pcrs: { 4: SIMULATED_PCR4 } }
 
