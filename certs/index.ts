@@ -36,7 +36,7 @@ export {
 } from './amd/crl.ts'
 export { missingVceks, type VcekId, vcekUrl } from './amd/vcek.ts'
 export { type AttestedData, type VerifyAttestationInput, verifyAttestation } from './attestation.ts'
-export { AWS_ANCHORS, type AwsTrustAnchors } from './aws/anchors.ts'
+export { AWS_ANCHORS, type AwsTrustAnchors, parseAwsRoots } from './aws/anchors.ts'
 export type { AllowedAwsImage, AwsPolicy } from './aws/policy.ts'
 export { verifyNitroTpm } from './aws/verify.ts'
 export { azureNonce } from './azure/binding.ts'

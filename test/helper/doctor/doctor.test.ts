@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { randomBytes } from '@noble/hashes/utils.js'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
 import { createAaClient } from '../../../certs/agent/rest.ts'
 import { fitDigest } from '../../../certs/binding/anchor.ts'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
@@ -357,6 +357,7 @@ describe('helper doctor', () => {
 
   test('exits with 1 where there is no initdata and where the agent is away', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'eigenx-doctor-'))
+    const written = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
     try {
       const absent = await runCli(['helper', 'doctor', '--initdata', join(folder, 'absent')])
       expect(absent.code).toBe(1)
@@ -367,7 +368,9 @@ describe('helper doctor', () => {
         1,
         ['KEY_NOT_READY: No key can be had like this; see the findings.'],
       ])
+      expect(written.mock.calls.join('\n')).toContain('AGENT_UNREACHABLE')
     } finally {
+      written.mockRestore()
       await rm(folder, { recursive: true })
     }
   })
