@@ -14,6 +14,7 @@ import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
 import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
+import { awsRows, fleetRows } from './fleet.ts'
 import { generationRows } from './generations.ts'
 import { herdModelRows, herdRows } from './herd.ts'
 import { logRows } from './log.ts'
@@ -41,6 +42,8 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   overload: inDevnet(FOUR, overloadRows),
   answers: inDevnet(ONE, answerRows),
   threads: inDevnet(ONE, threadRows),
+  fleet: alone(fleetRows),
+  aws: alone(awsRows),
   replicas: alone(replicaRows),
   reshare: alone(reshareRows),
   waiting: alone(waitingRows),
