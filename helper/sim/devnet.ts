@@ -11,7 +11,6 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { gunzipSync } from 'node:zlib'
 import { equalBytes, tryJson } from '../../sdk/bytes.ts'
 import { readFileBounded, replacePrivateFile } from '../../sdk/node/files.ts'
 import type { VcekSource } from './amd.ts'
@@ -22,6 +21,7 @@ import { type Cleanup, createCleanup, settleAll } from './cleanup.ts'
 import {
   type Devnet as DevnetContracts,
   deployDevnet,
+  readMembers,
   registerOperators,
   registryCall,
   send,
@@ -39,6 +39,7 @@ import {
   planOperators,
   startOperator,
 } from './operators.ts'
+import { saveChain } from './saved-chain.ts'
 import { createVendor, type SimulatedTee, type Vendor } from './vendor.ts'
 
 export type DevnetOptions = {
@@ -61,6 +62,8 @@ export type DevnetOptions = {
   ownContracts?: boolean | undefined
   /** Websites cannot reach the EVM node; see `AnvilOptions`. @default false */
   gated?: boolean | undefined
+  /** The program that operators run, such as another release's. @default this one */
+  operatorCli?: string
   /** Where it lives, with what an earlier one saved there. @default a temporary folder */
   folder?: string
   /** Puts the app on chain. @default the demonstration's */
@@ -102,8 +105,6 @@ const BLOCK_TIME_SECONDS = 1
 /** Operators pay for their posts to the log: 100 ether, in wei. */
 const OPERATOR_BALANCE = '0x56bc75e2d63100000'
 const MAX_OPERATORS = 10
-/** Of a chain that ran for days. */
-const MAX_STATE_BYTES = 512 * 1024 * 1024
 
 type Saved = { contracts: DevnetContracts; agentPort: number; operators: readonly OperatorSetup[] }
 
@@ -130,7 +131,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
   const folder = options.folder ?? (await mkdtemp(join(tmpdir(), 'eigenx-tee-devnet-')))
   if (options.folder === undefined) cleanup.add(() => rm(folder, { recursive: true, force: true }))
   const saved = await readSaved(folder)
-  const [vendor, cli, { chain, contracts, planned, agentPort }] = await settleAll(
+  const [vendor, cli, { chain, contracts, planned, agentPort, members }] = await settleAll(
     [
       createVendor(options.tee ?? 'snp', options.vcek),
       prepareCliEntry(cleanup),
@@ -149,7 +150,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
   const kds = await startKds(vendor.vceks ?? new Map())
   cleanup.add(kds.stop)
   const environment = {
-    cliPath: cli,
+    cliPath: options.operatorCli ?? cli,
     contracts,
     operatorCount: planned.length,
     trust: { ...(await vendor.equip(folder)), collateral: { amd_url: kds.url } },
@@ -178,7 +179,11 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     })
   const [genesis, early] = await settleAll(
     [
-      waitForGenesis(operators, undefined, signal).then((result) => {
+      waitForGenesis(
+        operators.filter(({ address }) => members.includes(address)),
+        undefined,
+        signal,
+      ).then((result) => {
         report({ step: 'genesis', genesis: result })
         return result
       }),
@@ -206,13 +211,10 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     app,
     machine,
     save: async () => {
-      // Pods ask who the operators were when they made their key, so the first states are kept.
-      const limit = { field: CHAIN, maxBytes: MAX_STATE_BYTES }
-      const before = await readFileBounded(join(folder, CHAIN), limit).catch(() => undefined)
-      const [packed] = await askAnvil(chain.url, [['anvil_dumpState', [before === undefined]]])
-      const state = Object(tryJson(gunzipSync(Buffer.from(String(packed).slice(2), 'hex'))))
-      if (before !== undefined) state.historical_states = Object(tryJson(before)).historical_states
-      await replacePrivateFile(join(folder, CHAIN), JSON.stringify(state))
+      await saveChain(contracts, join(folder, CHAIN), async (withPast) => {
+        const [packed] = await askAnvil(chain.url, [['anvil_dumpState', [withPast]]])
+        return packed
+      })
       const kept: Saved = { contracts, agentPort, operators: planned }
       await replacePrivateFile(join(folder, SAVED), `${JSON.stringify(kept, null, 2)}\n`)
     },
@@ -280,7 +282,7 @@ async function prepareChain(input: ChainInput) {
       contracts,
       planned.map(({ address, url }) => ({ address, socket: url, signingKey: { address } })),
     )
-  return { chain, contracts, planned, agentPort }
+  return { chain, contracts, planned, agentPort, members: planned.map(({ address }) => address) }
 }
 
 /** Of the chain, the agent and the operators; the same as before, where nobody has taken them. */
@@ -314,12 +316,16 @@ async function goOn({ folder, saved, chain, ports, agentPort, report }: SavedCha
     return { ...setup, port, url: `http://127.0.0.1:${port}`, folder: place }
   })
   await askAnvil(chain.url, [['evm_setTime', [Date.now()]]])
-  const moved = planned.filter(({ url }, index) => url !== saved.operators[index]?.url)
+  // An operator may have left since the first start.
+  const members = await readMembers(contracts)
+  const moved = planned.filter(
+    ({ address, url }, index) => members.includes(address) && url !== saved.operators[index]?.url,
+  )
   for (const { address, url, signingKey } of moved)
     await send(chain.url, signingKey, [registryCall(contracts, 'updateSocket', [address, url])])
   // Of blocks from before, the node answers no calls: what is final must be newer.
   await askAnvil(chain.url, [['anvil_mine', ['0x3']]])
-  return { chain, contracts, planned, agentPort }
+  return { chain, contracts, planned, agentPort, members }
 }
 
 type AnvilCall = readonly [method: string, params: readonly unknown[]]

@@ -3,26 +3,42 @@
  * serve.
  */
 import { execFile } from 'node:child_process'
-import { readFile, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { readMasterKey } from '../../helper/release/master-key.ts'
 import { DEMO_SECRET } from '../../helper/sim/app.ts'
 import { createCleanup } from '../../helper/sim/cleanup.ts'
 import { type Devnet, startDevnet } from '../../helper/sim/devnet.ts'
 import { findFreePorts } from '../../helper/sim/operators.ts'
 import { startProgram } from '../../helper/sim/program.ts'
 import { initFolder } from '../../kms/commands/init.ts'
+import { bytesToHex } from '../../sdk/bytes.ts'
 import { createClient } from '../../sdk/index.ts'
 
 const cleanup = createCleanup()
 let devnet: Devnet
 let before: Seen
 beforeAll(async () => {
-  devnet = await startDevnet({ operators: 3, bootstrap: true })
-  cleanup.add(devnet.stop)
+  const folder = await mkdtemp(join(tmpdir(), 'membership-'))
+  cleanup.add(() => rm(folder, { recursive: true }))
+  devnet = await startDevnet({ operators: 3, bootstrap: true, folder })
+  cleanup.add(() => devnet.stop())
   before = await bootPod()
-}, 120_000)
+  // The members then change in a later run than the first.
+  await restart()
+}, 180_000)
 afterAll(() => cleanup.run())
+
+/** As Ctrl-C and another `sim` do. */
+async function restart(): Promise<void> {
+  const { folder, app } = devnet
+  await devnet.save()
+  await devnet.stop()
+  devnet = await startDevnet({ folder, publish: async () => app })
+}
 
 const after = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
@@ -119,4 +135,13 @@ test('an operator leaves: it is dealt out, then deregisters, and is not missed',
     seen = await bootPod()
   }
   expect(seen).toEqual({ ...before, operators: 3, threshold: 2 })
+}, 150_000)
+
+test('the devnet restarts after both changes with the same key, and its log can be verified', async () => {
+  await restart()
+  expect(await bootPod()).toEqual({ ...before, operators: 3, threshold: 2 })
+  const config = parseEigenxToml(devnet.app.initdata.data['eigenx.toml'] ?? '')
+  expect(await readMasterKey(config, { rpcUrl: [devnet.chain.url] })).toBe(
+    bytesToHex(devnet.genesis.masterPublicKey),
+  )
 }, 150_000)

@@ -4,10 +4,14 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { prepareCliEntry } from '../../helper/sim/bundle.ts'
 import { createCleanup } from '../../helper/sim/cleanup.ts'
-import type { Initdata } from '../../policy/index.ts'
+import { devAddress, devKey } from '../../helper/sim/contracts/deploy.ts'
+import { startDevnet } from '../../helper/sim/devnet.ts'
+import { type Initdata, parseInitdata } from '../../policy/index.ts'
+import { createClient } from '../../sdk/index.ts'
+import { checkout, podOf } from '../helper/release/kit.ts'
 import { type Fixture, openFixture } from '../kit/releases.ts'
 import { type RecordedSet, resumeSet } from './recorded-set.ts'
 
@@ -102,6 +106,44 @@ test(
       shareHeld: true,
       platforms: [{ shareHeld: true }],
     })
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'old operators serve an app of the deployable registries, through a transfer and a timelock',
+  async () => {
+    await Promise.all(set.operators.map((operator) => operator.stop()))
+    const devnet = await startDevnet({ operators: 2, ownContracts: true, operatorCli: previous })
+    onTestFinished(devnet.stop)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    const project = checkout({
+      'eigenx.toml': devnet.app.initdata.data['eigenx.toml']?.replace(/^app_id.*\n/m, '') ?? '',
+      'eigenx.release.toml': '[pins]\nmethods = ["eigenx-snp"]\nmin_binding = "launch"',
+    })
+    const release = (account: number, line: string) => {
+      vi.stubEnv('ECLOUD_PRIVATE_KEY', devKey(account))
+      return project.run(`release ${line} --app-controller ${devnet.contracts.appController}`)
+    }
+    const boot = async (): Promise<string> => {
+      const initdata = parseInitdata(Buffer.from(project.files['release/initdata.toml'] ?? ''))
+      const pod = await devnet.machine.boot({ initdata })
+      return createClient({ endpoint: pod.socketPath }).getMnemonic().finally(pod.stop)
+    }
+    project.files['eigenx.toml'] =
+      `${(await release(2, 'app-id')).text}\n${project.files['eigenx.toml']}`
+    await project.prepare()
+    expect((await release(2, 'publish --delay 10s')).code).toBe(0)
+    const mnemonic = await boot()
+    for (const account of [2, 3])
+      expect((await release(account, `transfer --to ${devAddress(3)}`)).code).toBe(0)
+    project.files['pod.yaml'] = podOf(1)
+    await project.prepare()
+    expect((await release(2, 'upgrade')).said).toContain('InvalidPermissions')
+    expect((await release(3, 'upgrade')).said).toContain('The release is pending')
+    await expect(boot()).rejects.toThrow(/RELEASE_MISMATCH/)
+    expect((await release(3, 'upgrade --timeout 60')).code).toBe(0)
+    expect(await boot()).toBe(mnemonic)
   },
   TIMEOUT_MS,
 )

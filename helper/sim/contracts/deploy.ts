@@ -19,12 +19,14 @@ import { privateKeyToAccount } from 'viem/accounts'
 import {
   getChainId,
   getTransactionCount,
+  readContract,
   sendRawTransaction,
   waitForTransactionReceipt,
 } from 'viem/actions'
 import { deployment, EPOCH_LOG } from '../../../kms/chain/log-contract.ts'
 import compiled from '../../../kms/contracts/artifacts.json' with { type: 'json' }
 import { bytesToHex, type Hex, lowerHex, toHex } from '../../../sdk/bytes.ts'
+import { allocationManagerAbi } from '../../../sdk/chain/abi/operator-set.ts'
 import { releaseStruct as encodeRelease } from '../../../sdk/chain/app-releases.ts'
 import { EMPTY_POLICY } from '../../../sdk/chain/release-event.ts'
 import type { Address, ContainerPolicy, Hash32 } from '../../../sdk/chain/types.ts'
@@ -149,6 +151,16 @@ export async function registerOperators(
     ]),
   ])
   await send(devnet.rpcUrl, devnet.deployerKey, calls)
+}
+
+export async function readMembers(devnet: Devnet): Promise<Address[]> {
+  const members = await readContract(clientOf(devnet.rpcUrl), {
+    address: devnet.allocationManager,
+    abi: allocationManagerAbi,
+    functionName: 'getMembers',
+    args: [setOf(devnet)],
+  })
+  return members.map(lowerHex)
 }
 
 export type AppInput = {
