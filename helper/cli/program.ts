@@ -29,6 +29,9 @@ const START = [
   '  $ eigenx-tee verify evidence.json          verify attestation evidence offline',
 ]
 
+/** Commands that print either a result or, with `--json`, their error on standard output. */
+const JSON_ERRORS = /^(release|secrets|network|init|kms init)( |$)/
+
 const EXIT_CODES =
   'Exit codes: 0 done or accepted, 1 refused, 2 wrong command line, unreadable file or bad configuration, 3 a bug.'
 
@@ -43,8 +46,7 @@ export async function run(argv: readonly string[], io: Io): Promise<ExitCode> {
     return exitCode
   } catch (error) {
     const code = explainFailure(error, { err: (text) => io.err(printableLines(text)) })
-    const wantsJson =
-      ['release', 'secrets', 'network', 'init'].includes(argv[0] ?? '') && argv.includes('--json')
+    const wantsJson = JSON_ERRORS.test(argv.slice(0, 2).join(' ')) && argv.includes('--json')
     if (wantsJson && code !== 0) io.out(JSON.stringify({ error: errorJson(error, code) }, null, 2))
     return code
   }

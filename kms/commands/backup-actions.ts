@@ -35,7 +35,7 @@ export async function backup(options: BackupOptions): Promise<string> {
   })
   const worth =
     note === undefined
-      ? 'It holds no share of an epoch yet.'
+      ? 'It holds the encryption keys and any imported share, but no share of an epoch yet.'
       : `It holds epoch ${note.epoch}. After the next reshare, recovery needs backups of that epoch from ${note.threshold} members; configure [backup] to save every epoch.`
   const rest =
     names.length === 0

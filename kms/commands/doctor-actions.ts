@@ -19,6 +19,7 @@ import { usage } from '../errors.ts'
 import { checkJoin, REGISTER, type Step } from '../membership/membership.ts'
 import { readMembers } from '../membership/registration.ts'
 import { demandRunning, type OrderDeps } from '../membership/registration-order.ts'
+import { checkCollateral } from './doctor-collateral.ts'
 import { checkAllowlist, checkAppRegistry } from './doctor-contracts.ts'
 import { checkService } from './doctor-service.ts'
 import { withChain } from './with-chain.ts'
@@ -105,7 +106,18 @@ async function checkWay(deps: OrderDeps, config: KmsConfig, keys: OperatorKeys):
   const allowed = members.includes(keys.signer.operator)
     ? []
     : await checkAllowlist(deps, keys.signer.operator)
-  return [chain, log, ...apps, money, running, ...allowed, ...quorum, ...joining, ...service]
+  return [
+    chain,
+    log,
+    ...apps,
+    money,
+    running,
+    ...allowed,
+    ...quorum,
+    ...joining,
+    ...service,
+    ...(await checkCollateral(config)),
+  ]
 }
 
 async function attempt(text: string, work: () => Promise<unknown>): Promise<Step> {

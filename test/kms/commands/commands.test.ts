@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from '@commander-js/extra-typings'
 import { privateKeyToAccount } from 'viem/accounts'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { initFolder } from '../../../kms/commands/init.ts'
 import { registerKmsCommands } from '../../../kms/commands/kms.ts'
 import { showStatus } from '../../../kms/commands/status-actions.ts'
@@ -164,6 +164,11 @@ it('a key file may be readable by a group of this process, as Kubernetes mounts 
 })
 
 describe('kms status', () => {
+  beforeEach(() => {
+    const quiet = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
+    return () => quiet.mockRestore()
+  })
+
   async function answering(body: string, status = 200): Promise<string> {
     const server = createServer((_request, response) => response.writeHead(status).end(body))
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))

@@ -73,6 +73,6 @@ describe.skipIf(chromium === undefined)('the page for people, in an installed Ch
     await page.visit(url)
     const text = await page.waitFor(/Waiting:/)
     expect(text).toContain('Waiting: no key version is active yet')
-    expect(text).toContain('`eigenx-tee kms doctor` names the next step')
+    expect(text).toMatch(/eigenx-tee kms register.*eigenx-tee kms doctor names the next step/)
   })
 })
