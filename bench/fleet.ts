@@ -92,7 +92,8 @@ export function awsRows(): Promise<Row[]> {
     await extra(WARM_UP)
     const costs: number[] = []
     while (costs.length < 7) costs.push(await extra(BATCH))
-    const why = 'Three P-384 verifications (instance CA, leaf, document) and two new keys.'
+    const why =
+      'Three P-384 verifications (instance CA, leaf, document) are 3 units, and OpenSSL takes a quarter to a half to import each of two new keys.'
     return [{ ...rowOf(`/secrets ${AWS_METHOD}, new instance, above eigenx-snp`, costs, 4), why }]
   })
 }
