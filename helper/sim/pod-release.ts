@@ -177,7 +177,9 @@ export async function prepareOffline(
 ): Promise<PreparedRelease> {
   const config = { entrypoint: ['/of/the/image'] }
   const offline: Io = { ...io, readImage: async ({ digest = '' }) => ({ digest, config }) }
-  const { prepared, findings } = await preparePod(offline, input, podYaml)
+  // The simulator has no flag for exec probes, and runs none.
+  const options = { allowExecProbes: true, ...input }
+  const { prepared, findings } = await preparePod(offline, options, podYaml)
   const refusal = findings.find(({ severity }) => severity === 'refuse')
   if (refusal !== undefined) throw new UsageError(`${refusal.path}: ${refusal.message}`)
   return prepared
