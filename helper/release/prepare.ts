@@ -5,7 +5,7 @@
  */
 import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
-import { readYaml } from '../../policy/prepare/pod-yaml.ts'
+import type { Manifest } from '../../policy/prepare/pod.ts'
 import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
 import type { Finding } from '../../policy/types.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
@@ -91,7 +91,7 @@ export async function preparePod(
   checkPins(release, path)
   const findings = [
     ...prepared.findings,
-    ...judgeManifest(podYaml, runtimeClass ?? manifest.pod.runtimeClassName, resolved),
+    ...judgeManifest(manifest, runtimeClass ?? manifest.pod.runtimeClassName, resolved),
     ...judgeConfig(config),
     ...judgeAwsRelease({
       method: config?.attestation.method,
@@ -129,7 +129,7 @@ function checkPins(release: ReleaseJson, path: string): void {
 }
 
 function judgeManifest(
-  podYaml: string,
+  { overrides }: Manifest,
   runtimeClass: unknown,
   resolved: ReadonlyMap<string, string>,
 ): Finding[] {
@@ -141,7 +141,6 @@ function judgeManifest(
       'Without a runtime class the cluster starts the pod outside a TEE, where it gets no key. Set runtimeClassName, or pass --runtime-class, such as kata-qemu-snp, kata-qemu-tdx or kata-remote.'
     findings.push(makeFinding('warn', 'RUNTIME_CLASS_MISSING', 'spec.runtimeClassName', message))
   }
-  const overrides = readYaml(podYaml, (why) => new Error(why)).flatMap((one) => one.overrides)
   for (const { key, line } of overrides.slice(0, MAX_LISTED)) {
     const message = `${quote(key)} is set twice; as in Kubernetes, this later value counts.`
     findings.push(makeFinding('warn', 'YAML_KEY_TWICE', `line ${line}`, message))

@@ -27,6 +27,7 @@ export type Manifest = Resources & {
   isBarePod: boolean
   /** Whether its Job numbers its pods (`completionMode: Indexed`). */
   isIndexed: boolean
+  overrides: YamlDocument['overrides']
   /**
    * @param path - As in a refusal: `spec.containers[0].tty`, or `app.command` for a container by
    * its name.
@@ -71,6 +72,7 @@ export function parsePod(yaml: string, workload?: string, refuse?: Refuse): Mani
     annotations: asRecord(asRecord(template.metadata).annotations),
     isBarePod: title.startsWith('Pod/'),
     isIndexed,
+    overrides: documents.flatMap((one) => one.overrides),
     lineOf,
     write,
   }
