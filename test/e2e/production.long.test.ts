@@ -27,7 +27,7 @@ import { bytesToHex } from '../../sdk/bytes.ts'
 import { makeFirmware, makeKernel } from '../certs/launch/kit.ts'
 import { makeElf, STOCK_KATA, writeFiles } from '../helper/image/kit.ts'
 import { callNode, startAnvil } from '../kit/anvil.ts'
-import { ROOT } from '../kit/child.ts'
+import { isRunning, ROOT } from '../kit/child.ts'
 import { openTerminal, readSteps, saveFile, type Terminal } from '../kit/walkthrough.ts'
 
 const PAGE = readFileSync(join(ROOT, 'docs/how-to/production.md'), 'utf8')
@@ -92,8 +92,8 @@ test('an empty chain gets four operators with a key, and a published and upgrade
       CMDLINE: 'console=hvc0',
     })
     cleanup.add(async () => {
+      if (isRunning(terminal.pid)) terminal.type('exit\n')
       terminal.interrupt()
-      terminal.type('exit\n')
       await terminal.ended
       terminal.remove()
     })
@@ -161,7 +161,9 @@ test('an empty chain gets four operators with a key, and a published and upgrade
   })
 
   // A member can describe the network too, and who joins later starts no DKG.
-  await main.run(`eigenx-tee network export --config ${operators[0]?.folder}/operator/operator.toml --out exported.toml
+  await open(
+    home,
+  ).run(`eigenx-tee network export --config ${operators[0]?.folder}/operator/operator.toml --out exported.toml
 eigenx-tee kms init late --network exported.toml`)
   expect(readFileSync(join(home, 'exported.toml'), 'utf8')).toContain(
     bytesToHex(view.masterPublicKey),
@@ -174,7 +176,7 @@ eigenx-tee kms init late --network exported.toml`)
   expect(await upgrading.ended).toBe(1)
   await callNode(chain.url, 'evm_increaseTime', [48 * 3600])
   await callNode(chain.url, 'evm_mine')
-  expect(await main.run('eigenx-tee release publish release/ --key-file app.key')).toMatch(
+  expect(await open(home).run('eigenx-tee release publish release/ --key-file app.key')).toMatch(
     /sent {2}release confirmed[\s\S]*Pods of release 1 .* get their key/,
   )
   expect([...unused]).toEqual([])
