@@ -65,7 +65,8 @@ export function podVmDropIns(
 function requirePcr8(provision: Unit): string {
   const others = provision.values('Service.ExecStartPost').filter((one) => !extendsPcr8(one))
   const lines = ['', EXTEND_PCR_8, ...others].map((command) => `ExecStartPost=${command}\n`)
-  return `[Service]\n${lines.join('')}`
+  // Without a device, tpm2-tools would try TPM simulators over TCP.
+  return `[Service]\nEnvironment=TPM2TOOLS_TCTI=device:/dev/tpmrm0\n${lines.join('')}`
 }
 
 function compareInitdata(aa: Unit): string {

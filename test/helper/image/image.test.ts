@@ -80,6 +80,13 @@ describe('add-helper', () => {
     expect(commands).toEqual([expect.stringContaining('tpm2_pcrextend'), '/bin/mine --flag'])
   })
 
+  test('extends PCR 8 only in a TPM device', () => {
+    install(STOCK_PODVM)
+    expect(readUnit(root, 'process-user-data.service').values('Service.Environment')).toEqual([
+      'TPM2TOOLS_TCTI=device:/dev/tpmrm0',
+    ])
+  })
+
   test('repairs a Kata image of an earlier release', () => {
     const earlier = {
       '/usr/local/lib/eigenx-tee/helper.mjs': 'old',
