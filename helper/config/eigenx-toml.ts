@@ -356,6 +356,6 @@ function parseHttpUrl(text: string): URL | undefined {
 function invalid(path: string, problem: string): EigenxError<'CONFIG_INVALID'> {
   const place = path === 'eigenx.toml' ? path : `eigenx.toml: ${path}`
   return configInvalid(path, `${place} ${problem}`, {
-    hint: 'The file is the "eigenx.toml" entry of the [data] table in the pod\'s initdata.',
+    hint: 'docs/reference/eigenx-toml.md lists the settings. A pod reads this file from its initdata.',
   })
 }
