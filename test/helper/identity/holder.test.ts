@@ -1,4 +1,5 @@
 /** A running helper over time: retries, refreshes and restarts, as an app sees them. */
+import { createHash } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   CDH_WAIT_MS,
@@ -22,7 +23,7 @@ function identityWith(secrets: Record<string, string> = {}): AppIdentity {
     environment: new Map(
       Object.entries(secrets).map(([name, value]) => [name, { value, sealed: true }]),
     ),
-    environmentSha256: JSON.stringify(secrets),
+    environmentSha256: createHash('sha256').update(JSON.stringify(secrets)).digest('hex'),
   })
 }
 
