@@ -66,11 +66,15 @@ function gapRecord(lost: number): string {
   return `${JSON.stringify({ level: 'error', time, event: 'log-gap', lost, msg })}\n`
 }
 
+let standardOutput: DestinationStream | undefined
+
 /** One for the whole process. */
 export function createStandardOutput(): DestinationStream {
+  if (standardOutput !== undefined) return standardOutput
   // Who looks at `process.stdout` gets a pipe that refuses what it has no room for; else it blocks.
   const { fd } = process.stdout
   const output = createOutput((bytes) => writeSync(fd, bytes))
   process.once('exit', output.flush)
+  standardOutput = output
   return output
 }
