@@ -55,7 +55,7 @@ export const FINDING_TEXTS = {
   ),
   'COMMAND_NOT_PINNED:token': refuse(
     (args: string) =>
-      `Whoever started the VM chose the arguments ${args}: allow them in ContainerPolicy.args or cmdOverride.`,
+      `The VM’s creator chose the arguments ${args}: allow them in ContainerPolicy.args or cmdOverride.`,
   ),
   CONTAINER_POLICY_INEXPRESSIBLE: refuse(
     'A Kata policy cannot fix the restart policy; pin the initdata in EIGENX_TEE_INITDATA_SHA384 or leave the field empty.',
@@ -78,11 +78,11 @@ export const FINDING_TEXTS = {
   ),
   ENV_NOT_IN_RELEASE: refuse(
     (names: string) =>
-      `Whoever boots the pod chose these variables: ${names}. To fix them, set EIGENX_TEE_INITDATA_SHA384, or list those of the app in ContainerPolicy.env.`,
+      `The host chose these variables: ${names}. To fix them, set EIGENX_TEE_INITDATA_SHA384, or list those of the app in ContainerPolicy.env.`,
   ),
   'ENV_NOT_IN_RELEASE:token': refuse(
     (names: string) =>
-      `Whoever started the VM chose these variables: ${names}; allow them in ContainerPolicy.envOverride.`,
+      `The VM’s creator chose these variables: ${names}; allow them in ContainerPolicy.envOverride.`,
   ),
   ENV_OPEN: refuse((names: string) => `The host chooses the values of these variables: ${names}.`),
   ENV_OPENS_SECRET: refuse(
@@ -120,7 +120,7 @@ export const FINDING_TEXTS = {
     'Kata’s guests make evidence for containers only with agent.guest_components_rest_api=attestation on their kernel command line, which the launch measures: set it in kernel_params of the runtime’s configuration. Podvm images of peer pods need nothing.',
   ),
   GUEST_SETTING_NOT_PINNED: refuse(
-    'Only the developer may choose this value, in a document that the release pins by EIGENX_TEE_INITDATA_SHA384.',
+    'Only the developer may choose this value, in initdata that the release pins by EIGENX_TEE_INITDATA_SHA384.',
   ),
   GUEST_SETTING_REFUSED: refuse(
     'This is not on the list of settings that leave to the release what runs and what evidence says.',
@@ -177,7 +177,7 @@ export const FINDING_TEXTS = {
     (count: number, hash: string) =>
       `The release pins ${count} initdata document(s), and ${hash}… is none of them.`,
   ),
-  INITDATA_PINNED: info('The release pins this very document.'),
+  INITDATA_PINNED: info('The release pins this exact initdata.'),
   LAYERS_NOT_IN_RELEASE: refuse(
     'The release knows neither a digest nor the dm-verity roots of this image; it lists roots in EIGENX_TEE_LAYER_ROOTS.',
   ),
@@ -194,7 +194,7 @@ export const FINDING_TEXTS = {
       `The guest opens sealed values in ${where}, which others than the release may write.`,
   ),
   PIN_NOT_READ: warn(
-    'These operators run the Go implementation, which compares the image’s digest alone and reads no pin: whoever boots the pod chooses its command, its variables and its policy.',
+    'These operators run the Go implementation, which compares the image’s digest alone and reads no pin: the host chooses the pod’s command, variables and agent policy.',
   ),
   POLICY_COMMON_CHANGED: refuse(
     'The patterns that the rules are built on are not those of the release of the tool.',

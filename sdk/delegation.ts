@@ -1,10 +1,10 @@
 /**
- * `eigenx-tee-sdk/delegation`: data that is encrypted to a key which operators share, for platforms such
+ * `eigenx-tee-sdk/delegation`: data that is encrypted to a key which operators share, for tenants such
  * as iExec's Nox.
  *
- * A platform keeps the ciphertext, and decides who may read it. The operators then answer with the
+ * A tenant keeps the ciphertext, and decides who may read it. The operators then answer with the
  * secret of that one ciphertext, encrypted to an RSA key of the reader. The reader can ask that
- * each operator answers for itself, so that nobody on the way ever holds the secret.
+ * each operator answers for itself, so that no intermediary holds the secret.
  * @module
  */
 import { equalBytes, type Hex, parseHex, toHex, utf8ToBytes } from './bytes.ts'
@@ -31,7 +31,7 @@ const RSA_BITS = 3072
 const MAX_ANSWERS = 256
 const STANZA = 'eigenx-tee/delegation'
 
-/** What a platform keeps. */
+/** What a tenant keeps. */
 export type Delegable = {
   /** Names the ciphertext's secret, 33 bytes. */
   ephemeralPubKey: Hex
@@ -42,7 +42,7 @@ export type Delegable = {
 }
 
 export type EncryptForKeyInput = {
-  /** 33 bytes, compressed: what `kmsPublicKey()` of the platform's contract says. */
+  /** 33 bytes, compressed: what `kmsPublicKey()` of the tenant's contract says. */
   publicKey: Hex
   /** Text is encoded as UTF-8. */
   data: Uint8Array | string
@@ -67,7 +67,7 @@ export function encryptForKey({ publicKey, data }: EncryptForKeyInput): Delegabl
 export type CryptoKey = Awaited<ReturnType<typeof crypto.subtle.importKey>>
 
 export type DelegationKey = {
-  /** Goes to the platform with the request for a secret. */
+  /** Goes to the tenant with the request for a secret. */
   encryptionPubKey: string
   /** Of WebCrypto; it cannot be exported, but IndexedDB can hold it. */
   privateKey: CryptoKey
@@ -75,7 +75,7 @@ export type DelegationKey = {
 
 /**
  * The key to which secrets are encrypted for a reader.
- * @param options.sealed - Each operator answers for itself, and the platform's manager sees nothing.
+ * @param options.sealed - Each operator answers for itself, and the tenant's manager sees nothing.
  */
 export async function createDelegationKey(
   options: { sealed?: boolean | undefined } = {},
@@ -91,7 +91,7 @@ export async function createDelegationKey(
 }
 
 export type DecryptDelegatedInput = Pick<Delegable, 'iv' | 'ciphertext'> & {
-  /** The platform's answer for this ciphertext. */
+  /** The tenant's answer for this ciphertext. */
   encryptedSharedSecret: Hex
   privateKey: CryptoKey
   /**
@@ -104,7 +104,7 @@ export type DecryptDelegatedInput = Pick<Delegable, 'iv' | 'ciphertext'> & {
 export type Decrypted = {
   data: Uint8Array
   /**
-   * Operators in whose names there are wrong parts of the secret alone. The platform's manager can
+   * Operators in whose names there are wrong parts of the secret alone. The tenant's manager can
    * tell who sent them.
    */
   liars: readonly Address[]
@@ -200,7 +200,7 @@ export async function encryptStreamForKey({
 }
 
 /**
- * @param open - Gets the encrypted key of the file, has the platform delegate its secret, and
+ * @param open - Gets the encrypted key of the file, has the tenant delegate its secret, and
  *   returns what `decryptDelegated` makes of both.
  * @returns The data. Each part is authenticated before it is handed on, and a file that was cut off
  *   ends in an error.

@@ -21,18 +21,18 @@ export const ERRORS = {
   REQUEST_INVALID: ['request', 400, { path: 'string' }],
   /** An input is larger than its limit; sizes in bytes. */
   INPUT_TOO_LARGE: ['request', 413, { field: 'string', limit: 'number' }],
-  /** The caller asked too often. */
+  /** The client exceeded a rate limit. */
   RATE_LIMITED: ['request', 429, { retryAfterSeconds: 'number' }],
   /** The process is at its concurrency limit. */
   OVERLOADED: ['request', 503, { limit: 'number', retryAfterSeconds: 'number' }],
-  /** An operation did not end within its time; `afterMs` in milliseconds. */
+  /** An operation timed out; `afterMs` in milliseconds. */
   TIMEOUT: ['agent', 504, { what: 'string', afterMs: 'number' }],
-  /** A route or attestation method exists but is switched off in this operator's configuration. */
+  /** A route or attestation method exists but is disabled in this operator's configuration. */
   METHOD_DISABLED: ['request', 403, { method: 'string' }],
   /** No such attestation method. */
   METHOD_UNKNOWN: ['request', 400, { method: 'string' }],
   /**
-   * The method is enabled, but what it verifies with (an issuer's keys) is not loaded or too old.
+   * The method is enabled, but its trust material, such as an issuer's JWKS, is missing or expired.
    */
   METHOD_NOT_READY: ['evidence', 503, { method: 'string' }],
 
@@ -48,24 +48,24 @@ export const ERRORS = {
   EVIDENCE_INVALID: ['evidence', 401, { check: 'string' }],
   /** Evidence is authentic, but the operator's or the release's policy does not allow it. */
   EVIDENCE_NOT_ALLOWED: ['release', 403, { check: 'string' }],
-  /** Authentic evidence whose TCB lies below the demanded floor. */
+  /** Authentic evidence whose TCB is below the required minimum. */
   TCB_TOO_OLD: ['evidence', 403, { component: 'string', required: 'number', reported: 'number' }],
-  /** REPORT_DATA in the evidence is not the one this request demands. */
+  /** REPORT_DATA in the evidence does not bind this request. */
   REPORT_DATA_MISMATCH: ['evidence', 401, { version: 'number' }],
   /**
    * The freshness block is unknown, not canonical or too old; seconds behind the finalized view.
    */
   EVIDENCE_STALE: ['evidence', 401, { ageSeconds: 'number', limitSeconds: 'number' }],
-  /** Evidence that serves once has served already. */
+  /** Single-use evidence was used before. */
   EVIDENCE_REPLAYED: ['evidence', 401, { method: 'string' }],
-  /** The initdata is anchored less strongly than the operator or the release demands. */
+  /** The initdata is anchored less strongly than the operator or the release requires. */
   BINDING_TOO_WEAK: ['release', 403, { binding: 'string', required: 'string' }],
 
-  /** Initdata bytes are not one well-formed document. */
+  /** The initdata is malformed. */
   INITDATA_INVALID: ['initdata', 400, { reason: 'string' }],
   /** The launch-anchored digest in the evidence is not that of the initdata. */
   INITDATA_MISMATCH: ['initdata', 401, { anchor: 'string' }],
-  /** The policy in the initdata allows more than the release. `findings` lists each excess. */
+  /** The agent policy allows more than the release. `findings` lists each excess. */
   POLICY_TOO_PERMISSIVE: ['policy', 403, { findings: 'findings' }],
 
   /** The app id is not a 0x-prefixed 20-byte address where one is needed. */
@@ -85,16 +85,16 @@ export const ERRORS = {
   /** The pod does not run what the release says. */
   RELEASE_MISMATCH: ['policy', 403, { expected: 'string', actual: 'string' }],
   /**
-   * A delegation is not signed by the gateway that the platform's contract names, or the contract
+   * A delegation is not signed by the gateway that the tenant's contract names, or the contract
    * names another key than the operators'.
    */
   DELEGATION_REFUSED: ['chain', 401, { reason: 'string' }],
   /** The signer is not a current admin of the app (ecdsa method, grants). */
   NOT_APP_CREATOR: ['chain', 403, { appId: 'string' }],
 
-  /** Too few chain providers answered, or what they answered lies too far back to decide on. */
+  /** Too few RPC providers responded, or their view of the chain is too old. */
   CHAIN_UNAVAILABLE: ['chain', 503, { needed: 'number', got: 'number' }],
-  /** Chain providers contradict each other. */
+  /** RPC providers contradict each other. */
   CHAIN_DISAGREES: ['chain', 503, { what: 'string' }],
   /**
    * The providers agree, but a contract does not answer as its ABI says: a wrong address, not
@@ -102,27 +102,26 @@ export const ERRORS = {
    */
   CONTRACT_UNEXPECTED: ['chain', 503, { contract: 'string', call: 'string' }],
   /**
-   * The registered operator set cannot be worked with: empty, a duplicate, a member without key or
-   * usable socket.
+   * The registered operator set is unusable: it is empty, or has a duplicate or a member without a
+   * key or URL.
    */
   OPERATOR_SET_INVALID: ['chain', 503, { reason: 'string' }],
   /** A transaction failed or was not mined in time. */
   CHAIN_WRITE_FAILED: ['chain', 503, { what: 'string' }],
 
   /**
-   * Documents of Intel or AMD that a verdict needs are missing, run out, or cannot be fetched.
-   * `files` names them.
+   * DCAP collateral, a CRL or a VCEK is missing, expired or cannot be fetched. `files` names them.
    */
   COLLATERAL_UNAVAILABLE: ['evidence', 503, { files: 'string' }],
 
   /** This operator has no active key version yet. */
   KEY_NOT_READY: ['key', 503, {}],
-  /** No key version was active at the asked time (Unix seconds). */
+  /** No key version was active at the requested time (Unix seconds). */
   KEY_VERSION_NOT_FOUND: ['key', 404, { attestationTime: 'number' }],
-  /** This operator does not hold the share of the version in force. */
+  /** This operator does not hold a share of the active key version. */
   KEY_SHARE_MISSING: ['key', 503, { version: 'number' }],
 
-  /** Fewer good partials than the threshold. */
+  /** Fewer valid partial keys than the threshold. */
   QUORUM_NOT_REACHED: ['quorum', 503, { needed: 'number', got: 'number', refusals: 'refusals' }],
   /** Operators do not agree on a value that must be equal. */
   OPERATORS_DISAGREE: ['quorum', 502, { what: 'string' }],
@@ -144,10 +143,10 @@ export const ERRORS = {
   COMPLAINT_INVALID: ['protocol', 400, { reason: 'string' }],
   CANDIDATE_INVALID: ['protocol', 400, { reason: 'string' }],
   CERTIFICATE_INVALID: ['protocol', 400, { reason: 'string' }],
-  /** A body named by its hash cannot be had from any peer. */
+  /** No peer serves the message body with this hash. */
   BODY_UNAVAILABLE: ['protocol', 404, { hash: 'string' }],
 
-  /** A stored record does not open or does not parse; the process must not go on with it. */
+  /** A stored record cannot be decrypted or parsed; the process must stop. */
   STORE_CORRUPT: ['store', 500, { record: 'string' }],
   /** Records of a stored audit log are missing, moved or changed. */
   AUDIT_LOG_BROKEN: ['store', 500, {}],
@@ -157,7 +156,7 @@ export const ERRORS = {
   STORE_UNAVAILABLE: ['store', 503, { reason: 'string' }],
 
   /**
-   * The service that holds an operator's key does not answer, or not with a signature of that key.
+   * The remote signer is unreachable, or did not sign with the expected key.
    */
   SIGNER_FAILED: ['crypto', 503, { reason: 'string' }],
 
@@ -165,11 +164,11 @@ export const ERRORS = {
   AGENT_UNREACHABLE: ['agent', 502, { endpoint: 'string' }],
   /** There is no attestation agent or device here. */
   NOT_IN_TEE: ['agent', 500, {}],
-  /** The agent answered something that is not its contract. */
+  /** The helper or the Attestation Agent sent an unexpected response. */
   AGENT_PROTOCOL: ['agent', 502, { reason: 'string' }],
   /** The peer speaks an older or newer version. */
   VERSION_UNSUPPORTED: ['agent', 400, { needed: 'string', got: 'string' }],
-  /** No ACME authority gave a certificate; the message has its reason. */
+  /** The ACME CA issued no certificate; the message has its reason. */
   TLS_CERTIFICATE_UNAVAILABLE: ['agent', 502, { domain: 'string' }],
   /** An environment value is still sealed. */
   SEALED_VALUE: ['agent', 500, { name: 'string' }],

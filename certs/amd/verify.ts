@@ -137,7 +137,7 @@ function selectLeaf(
     { given: certificates.length, notAnAuthority: others.length },
     leaf === undefined
       ? 'the evidence carries no endorsement key certificate'
-      : 'the evidence carries more than one certificate that is not a trusted authority',
+      : 'the evidence carries more than one certificate that is not a trusted CA',
   )
   return leaf
 }

@@ -62,7 +62,7 @@ export function bindInitdata(
       value: hostData,
       expected: fitDigest(digest, hostData.length),
       inputs: { hostData },
-      refusal: 'the guest was launched with another initdata document',
+      refusal: 'the guest was launched with other initdata',
     },
     {
       ...worthOf(listed),
@@ -89,7 +89,7 @@ export function bindTdxInitdata(
       value: mrConfigId,
       expected: fitDigest(digest, mrConfigId.length),
       inputs: { mrConfigId },
-      refusal: 'the TD was launched with another initdata document',
+      refusal: 'the TD was launched with other initdata',
     },
     { ...worthOf(listed), inputs: { mrTd, ...isListed(listed) } },
     algorithm,
@@ -126,8 +126,8 @@ export function bindAzureInitdata(
       refusal:
         bytesToHex(register) === WITHOUT_INITDATA
           ? 'the VM was booted without initdata'
-          : 'the vTPM was extended with another initdata document',
-      hint: 'Start the pod with the annotation of its release, and send that document unchanged.',
+          : 'the vTPM was extended with other initdata',
+      hint: 'Start the pod with the annotation of its release, and send that initdata unchanged.',
     },
     {
       enforces: counts && enforces,
@@ -199,7 +199,7 @@ type Image = { enforces: boolean; binds: boolean; inputs: Inputs }
 function bind(anchor: Anchor, image: Image, algorithm: string, trace: Check[]): BoundInitdata {
   const log: CheckLog = createCheckLog(trace)
   const { value, expected, binding, refusal } = anchor
-  const { hint = 'Send the document that the guest was started with, unchanged.' } = anchor
+  const { hint = 'Send the initdata that the guest was started with, unchanged.' } = anchor
   const anchored = anchor.isRequired === true || !isZero(value)
   const inputs = { ...anchor.inputs, expected, algorithm }
   if (!anchored) log.skip(anchor.rule, inputs)

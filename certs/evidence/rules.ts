@@ -117,11 +117,11 @@ export const RULES = {
   'snp.crl.present': { source: OPERATOR, hint: 'The operator must load the current list.' },
   'snp.crl.seen-before': {
     source: 'RFC 5280, 5.3.1',
-    message: 'AMD revoked the authority that signed the certificate',
+    message: 'AMD revoked the CA that signed the certificate',
   },
   'snp.crl.current': {
     source: 'RFC 5280, 5.1.2.5',
-    message: 'the revocation list that this operator holds has run out',
+    message: 'this operator’s CRL has expired',
     hint: 'The operator must load the current list.',
   },
   'snp.report-signature': {
@@ -146,7 +146,7 @@ export const RULES = {
   },
   'snp.leaf-issuer': {
     source: AMD_LEAVES,
-    message: 'the certificate names no trusted authority as its issuer',
+    message: 'the certificate names no trusted CA as its issuer',
   },
   'snp.leaf-kind-equals-signer': { source: AMD_LEAVES },
   'snp.product': {
@@ -204,7 +204,7 @@ export const RULES = {
   },
   'tdx.pck-crl.of-platform-ca': {
     source: PCK_PROFILE,
-    message: 'the revocation list is of another authority than the PCK certificate',
+    message: 'the CRL is from another CA than the PCK certificate',
   },
   'tdx.qe-vendor': { source: QUOTE_FORMAT, message: "the quote is not of Intel's quoting enclave" },
   'tdx.qe-report-signature': {
@@ -253,11 +253,11 @@ export const RULES = {
   'tdx.tcb-status': { source: PCS_API },
   'tdx.root-crl.signature': {
     source: PCK_PROFILE,
-    message: 'the revocation list is not signed by its authority',
+    message: 'the CRL is not signed by its CA',
   },
   'tdx.pck-crl.signature': {
     source: PCK_PROFILE,
-    message: 'the revocation list is not signed by its authority',
+    message: 'the CRL is not signed by its CA',
   },
   'tdx.module-identity': { source: PCS_API, message: "the TDX module is not Intel's" },
   'tdx.event-log-replay': { source: 'Intel TDX Module ABI, TDG.MR.RTMR.EXTEND' },
@@ -347,8 +347,8 @@ export const RULES = {
   },
   '*.signature': {
     source: PCS_API,
-    message: 'the document is not signed by the TCB signing certificate',
+    message: 'the collateral is not signed by the TCB signing certificate',
   },
   '*.not-revoked': { source: 'RFC 5280, 6.3' },
-  '*.issuer': { source: PCK_PROFILE, message: 'the revocation list is of another authority' },
+  '*.issuer': { source: PCK_PROFILE, message: 'the CRL is from another CA' },
 } satisfies Record<string, RuleText>

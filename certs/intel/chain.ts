@@ -227,6 +227,6 @@ export function checkValidity(
       notAfter: describeTime(period.notAfter),
       now: describeTime(nowSeconds),
     },
-    nowSeconds < period.notBefore ? `${prefix} is not valid yet` : `${prefix} has run out`,
+    nowSeconds < period.notBefore ? `${prefix} is not valid yet` : `${prefix} has expired`,
   )
 }

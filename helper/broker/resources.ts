@@ -30,7 +30,7 @@ export function findResource(environment: Environment, appId: string, path: stri
   const name = path.startsWith('resource/')
     ? path.slice('resource/'.length)
     : path.replace(/^eigenx\//, VARIABLES)
-  if (!ENTRY.test(name)) throw unknown(path, 'a hub asks for kbs:///REPOSITORY/TYPE/TAG')
+  if (!ENTRY.test(name)) throw unknown(path, 'the CDH asks for kbs:///REPOSITORY/TYPE/TAG')
   if (isMnemonicName(name))
     throw unknown(name, 'the CDH never gets the mnemonic: call getMnemonic()')
   const value = environment.get(name)?.value
@@ -43,7 +43,7 @@ export function findResource(environment: Environment, appId: string, path: stri
       reason: `${name} is not base64`,
     })
   if (bytes.length > MAX_BYTES)
-    throw inputTooLarge('release', name, MAX_BYTES, `${name} is too large for a hub to pass on`)
+    throw inputTooLarge('release', name, MAX_BYTES, `${name} is too large for the CDH`)
   return bytes
 }
 

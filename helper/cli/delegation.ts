@@ -129,7 +129,7 @@ export async function check(io: Io, options: KeyOptions): Promise<ExitCode> {
   const needed: [boolean, string][] = [
     [publicKey === key, `the contract names the operators’ key, ${key}`],
     [gateway !== undefined && !/^0x0*$/.test(gateway), 'the contract names a gateway'],
-    [count >= threshold, `${count} operators have this key in force, ${threshold} are needed`],
+    [count >= threshold, `${count} operators have this key active, ${threshold} are needed`],
   ]
   const each = operators.map(({ address }, i) => [served[i], `operator ${address}`] as const)
   for (const [isSo, text] of [...needed, ...each]) io.out(`${isSo ? 'yes' : 'NO '}  ${text}`)

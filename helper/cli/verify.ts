@@ -258,9 +258,9 @@ function demandGuestsWord(claims: Claims | AzureClaims, document: Initdata, chec
     () =>
       new EigenxError(
         'INITDATA_MISMATCH',
-        'neither the launch nor REPORT_DATA names this document',
+        'neither the launch nor REPORT_DATA names this initdata',
         { anchor: 'report_data' },
-        { hint: 'The vTPM of an Azure VM names a document in register 8 alone.' },
+        { hint: 'The vTPM of an Azure VM anchors initdata only in PCR 8.' },
       ),
   )
 }
@@ -274,7 +274,7 @@ function demandPolicy(initdata: InitdataSummary): void {
     'the policy in the initdata admits more than the image of a release',
     { findings: excess.map(({ code, path, message }) => ({ code, path, message })) },
     {
-      hint: 'Only a release that pins this very document could be served. `eigenx-tee policy explain` lists what it admits.',
+      hint: 'Only a release that pins this exact initdata could be served. `eigenx-tee policy explain` lists what it admits.',
     },
   )
 }

@@ -201,7 +201,7 @@ function listIgnored(document: Document): string[] {
   const warnings: string[] = []
   if (document.platform_internal_api_key !== undefined)
     warnings.push(
-      'platform_internal_api_key is ignored: whoever runs the host can read initdata, so it holds no secrets',
+      'platform_internal_api_key is ignored: the host can read initdata, so it holds no secrets',
     )
   if (document.platform_secrets_url !== undefined)
     warnings.push('platform_secrets_url is ignored: secrets come with the release on chain')

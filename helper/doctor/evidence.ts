@@ -186,7 +186,7 @@ function describeBinding(
         }
       : {
           state: 'warn',
-          text: 'PCR 8 is zero: only the nonce of the quote names this initdata, and any guest of the image can name any document',
+          text: 'PCR 8 is zero: only the nonce of the quote names this initdata, and any guest of the image can claim any initdata',
           hint: 'Use a guest image whose agent extends PCR 8; else operators must allow self-asserted initdata, and the release must say EIGENX_TEE_MIN_BINDING=report_data.',
         }
   return isAnchored
@@ -197,7 +197,7 @@ function describeBinding(
       }
     : {
         state: 'warn',
-        text: `${field} is zero: only REPORT_DATA names this initdata, and any guest on such hardware can name any document`,
+        text: `${field} is zero: only REPORT_DATA names this initdata, and any guest on such hardware can claim any initdata`,
         hint: 'Operators must allow self-asserted initdata, and the release must say EIGENX_TEE_MIN_BINDING=report_data.',
       }
 }

@@ -16,7 +16,7 @@ const REMEDIES: ReadonlyMap<string, string> = new Map(
     'tcb-grace': 'the platform is out of date and will be refused soon; update its firmware',
     'report-data-v1': 'the evidence is not bound to a fresh block; boot a newer guest image',
     'digest-only':
-      'whoever boots the pod can choose its command; pin EIGENX_TEE_INITDATA_SHA384 in the release',
+      'the host can choose the pod’s command; pin EIGENX_TEE_INITDATA_SHA384 in the release',
     'previous-release':
       'the pod is of the release before, which gets no key once its window is over; deploy the current one',
   }),

@@ -65,9 +65,9 @@ export function anchoredEvidence(
       if (isAnchored && !equalBytes(anchor.value, anchorOf(evidence.tee, anchor, initdata.digest)))
         throw new EigenxError(
           'INITDATA_MISMATCH',
-          'this machine was launched with another initdata document than the one at hand',
+          'this machine was launched with other initdata than the helper has',
           { anchor: ANCHOR_NAMES[anchor.field] },
-          { hint: 'Give the helper the document that the pod was started with, unchanged.' },
+          { hint: 'Give the helper the initdata that the pod was started with, unchanged.' },
         )
       return evidence
     },

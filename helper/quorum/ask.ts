@@ -314,7 +314,7 @@ function explainDefeat(
       'the operators gave good partial keys, but different environments of the release',
       { what: 'environment of the release' },
       {
-        hint: 'A release that is just being confirmed looks like this for a minute; else an operator lies.',
+        hint: 'A release that is just being confirmed looks like this for a minute; otherwise an operator is faulty.',
       },
     )
   const got = largest(agree).length

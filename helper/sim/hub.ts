@@ -44,7 +44,7 @@ async function fetchResource(broker: string, address: string): Promise<Buffer> {
   const ask = async (path: string, headers: Record<string, string>, body?: object) => {
     const request = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
     const answer = await fetch(`${broker}/kbs/v0/${path}`, { ...request, headers })
-    if (!answer.ok) throw new Error(`the hub did not get ${address}: ${await answer.text()}`)
+    if (!answer.ok) throw new Error(`the CDH did not get ${address}: ${await answer.text()}`)
     return answer
   }
   const challenge = await ask('auth', {}, { version: '0.4.0', tee: 'sample', 'extra-params': '' })

@@ -71,7 +71,7 @@ const BLOCK_TIMES = { upgrade: 1, rest: 4 }
 const QUIET_MS = 5000
 const DEMO: PodSource = {
   yaml: `${DEMO_POD}        - { name: API_TOKEN, value: sealed.token }\n`,
-  secrets: { [DEMO_SECRET.name]: DEMO_SECRET.value, API_TOKEN: 'the hub opens this' },
+  secrets: { [DEMO_SECRET.name]: DEMO_SECRET.value, API_TOKEN: 'the CDH opens this' },
 }
 
 export async function runSim(io: Io, options: SimOptions): Promise<ExitCode> {

@@ -90,7 +90,7 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
           'METHOD_DISABLED',
           `a request needs the header ${REQUEST_HEADER}: true`,
           { method: 'header' },
-          { hint: 'It keeps whoever can only make an app fetch a URL from its keys.' },
+          { hint: 'The header protects the keys from SSRF.' },
         )
       return c.json(await answer(parseRequest(name, await readBody(c)), c))
     })

@@ -138,7 +138,7 @@ export function createPoster(config: PosterConfig): Poster {
       return sent
     },
     async readMoney() {
-      const what = 'the money of the account'
+      const what = 'the account’s balance'
       const [balances, { maxFeePerGas, maxPriorityFeePerGas }] = await Promise.all([
         askAll(context, 'eth_getBalance', [config.account.address, 'latest'], numbersOf(context)),
         readFees(context, what),

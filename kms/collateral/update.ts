@@ -108,7 +108,7 @@ async function updateSnp(folder: string, list: SnpListName, input: UpdateInput):
   const { config, anchors, nowSeconds } = input
   const der = await fetchSnpList(list, config.collateral, input.download)
   const { crl } = openSnpCrl({ ...list, der }, anchors.snp, new Map(), nowSeconds)
-  if (crl.nextUpdate < nowSeconds) throw new DownloadError('it has run out')
+  if (crl.nextUpdate < nowSeconds) throw new DownloadError('it has expired')
   return replace(join(folder, snpListFile(list)), der, (before) => {
     const held = tryTo(() => parseCrl(before, snpListName(list)))
     if (held !== undefined && held.number > crl.number)

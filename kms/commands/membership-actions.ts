@@ -43,7 +43,7 @@ export async function leave(options: LeaveOptions): Promise<string> {
   const now = Math.floor(Date.now() / 1000)
   return withChain(config, async (deps) => {
     if (options.takeBack)
-      return `${await takeBackLeave(deps, signer, now)} operators know that this one stays. It is dealt in again with an epoch to come.`
+      return `${await takeBackLeave(deps, signer, now)} operators know that this one stays. It gets a share again at a later reshare.`
     if (!options.check) {
       const { force } = options
       const heard = await announceLeave(deps, signer, { now, holdsSeconds: hours * 3600, force })
@@ -54,7 +54,7 @@ If this operator left or got a new encryption key within the last hour, that epo
     for (;;) {
       const epoch = await dealtOutIn(deps, signer)
       if (epoch !== undefined)
-        return `Epoch ${epoch} is in force without this operator. Run \`eigenx-tee kms deregister\` now, then stop it.`
+        return `Epoch ${epoch} is active without this operator. Run \`eigenx-tee kms deregister\` now, then stop it.`
       if (options.check || Date.now() >= deadline)
         throw new EigenxError(
           'KEY_NOT_READY',

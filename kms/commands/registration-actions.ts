@@ -57,7 +57,7 @@ export async function deregister(options: Common, print: Print): Promise<string 
     const steps = await plan()
     if (steps.some(isOpen) && !options.force) {
       const epoch = await demandDealtOut(deps, keys)
-      if (!options.dryRun) print(`Epoch ${epoch} is in force without this operator.`)
+      if (!options.dryRun) print(`Epoch ${epoch} is active without this operator.`)
     }
     if (options.dryRun) return describe(steps, config, print)
     await carryOut(posterConfig(config, keys), { steps, replan: plan, print })

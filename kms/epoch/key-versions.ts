@@ -103,7 +103,7 @@ export function createKeyService(deps: { keyRing(): KeyRing; clock: Clock }): Ke
     if (share === undefined)
       throw new EigenxError(
         'KEY_SHARE_MISSING',
-        'This operator does not hold a share of the version in force.',
+        'This operator does not hold a share of the active key version.',
         { version },
         { hint: 'Ask the other operators; this one takes part again from the next epoch.' },
       )

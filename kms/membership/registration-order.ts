@@ -31,7 +31,7 @@ export async function demandRunning(
   if (!(await answersAt(deps, { address: signer.operator, socket, signingKey })))
     throw refuse(
       'register',
-      `its process does not answer at ${socket}, so the others could not deal it in`,
+      `its process does not answer at ${socket}, so it could not receive a share`,
       'Start it with `eigenx-tee kms serve` first, and let that URL lead to it.',
     )
 }
@@ -58,8 +58,8 @@ export async function demandEnoughSharesToJoin(
   if (holders.length >= needed) return
   throw refuse(
     'register',
-    `clients would need ${needed} shares, and ${holders.length} operators hold one until it is dealt in`,
-    'Wait until those who registered before are dealt in; --force accepts the gap.',
+    `clients would need ${needed} shares, and ${holders.length} operators hold one until the next reshare`,
+    'Wait until the operators that registered earlier hold shares; --force accepts the gap.',
   )
 }
 
@@ -72,7 +72,7 @@ export async function demandDealtOut(
   if (epoch !== undefined) return epoch
   throw refuse(
     'deregister',
-    'no key is in force that was dealt without it, so clients would miss its share',
+    'no reshare without it is active yet, so clients would miss its share',
     'Run `eigenx-tee kms leave` first; it tells when this is possible.',
   )
 }

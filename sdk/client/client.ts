@@ -66,9 +66,9 @@ export type MnemonicOptions = { words?: 12 | 24 | undefined; scope?: KeyScope | 
 export type Client = {
   /** Whether a helper answers within 500 ms. Never throws. */
   isReachable(): Promise<boolean>
-  /** The app's BIP-39 words. */
+  /** The app's BIP-39 mnemonic. */
   getMnemonic(options?: MnemonicOptions): Promise<string>
-  /** The words with where they come from: derived, or imported by the release. */
+  /** The mnemonic and its source: derived, or imported by the release. */
   getMnemonicInfo(options?: MnemonicOptions): Promise<Mnemonic>
   /** EVM and Solana addresses of the mnemonic. */
   getAddresses(options?: {
@@ -95,7 +95,7 @@ export type Client = {
     },
   ): Promise<KeyProof>
   /**
-   * Has the processor vouch that a pod of this app says this now. Whoever reads it calls
+   * Gets attestation evidence over the data, signed by the hardware and the app key. Verifiers call
    * `verifyAttestation` of `eigenx-tee/verify`.
    * @param data - 1 to 4096 bytes; text is encoded as UTF-8. Put the reader's nonce into it.
    */
@@ -125,8 +125,8 @@ export type Client = {
    */
   doctor(): Promise<DoctorReport>
   /**
-   * Has the helper ask the operators anew, at most every ten seconds: then secrets are those of the
-   * newest release, and keys are the same as ever. @throws the operators' refusal; the app keeps
+   * Fetches the newest release's secrets from the operators, at most every ten seconds. Keys do
+   * not change. @throws the operators' refusal; the app keeps
    * what it has.
    */
   refresh(): Promise<InfoAnswer>

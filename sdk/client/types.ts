@@ -56,8 +56,8 @@ export type KeyAnswer = {
 export type KeyProofAnswer = { kind: string; key: string; signature: string; origin: KeyOrigin }
 
 /**
- * Evidence of the processor that a pod of this app said something: plain JSON, to be passed on as it
- * is. `verifyAttestation` of `eigenx-tee/verify` reads it.
+ * Attestation evidence over data that a pod of this app chose: plain JSON, to be passed on
+ * unchanged. `verifyAttestation` of `eigenx-tee/verify` reads it.
  */
 export type Attestation = {
   /** What was said, hex. */

@@ -22,7 +22,7 @@ groups:
         for: 15m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} holds no share of the key in force."
+          summary: "{{ $labels.instance }} holds no share of the active key."
           action: "`eigenx-tee kms doctor` tells whether a reshare provides one or the set needs recovery."
       - alert: BackupStale
         expr: eigenx_tee_backup_current == 0 and eigenx_tee_key_share_held == 1
@@ -44,7 +44,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Several attempts at an epoch came to nothing."
-          action: "Follow \"A stalled epoch\". The key in force keeps serving."
+          action: "Follow \"A stalled epoch\". The active key keeps serving."
       - alert: EpochOverdue
         expr: time() - eigenx_tee_protocol_epoch_due_timestamp_seconds > 3600
         for: 5m
@@ -65,7 +65,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The account of {{ $labels.instance }} pays for less than a month of epochs."
-          action: "`eigenx-tee kms doctor` names the account: send it money."
+          action: "`eigenx-tee kms doctor` names the account: send it ETH for gas."
       - alert: ChainNotFinal
         expr: eigenx_tee_chain_finality_lag_seconds > 1800
         for: 5m
@@ -85,7 +85,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A chain provider contradicts the others or serves another chain."
-          action: "Find out which one lies, and replace it."
+          action: "Find the faulty one, and replace it."
       - alert: RefusedForOwnFault
         expr: sum by (instance, code) (increase(eigenx_tee_decisions_total{verdict="refused",code=~"INTERNAL|STORE_.*|CHAIN_.*"}[15m])) > 0
         labels: { severity: warning }
@@ -110,11 +110,11 @@ groups:
         expr: eigenx_tee_trust_expiry_timestamp_seconds{kind=~"tdx-collateral|amd-crl"} - time() < 7 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.name }} runs out in {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.name }} expires in {{ $value | humanizeDuration }}."
           action: "`eigenx-tee kms collateral fetch`, or set collateral.refresh_hours."
       - alert: TrustRunsOut
         expr: eigenx_tee_trust_expiry_timestamp_seconds{kind!~"tdx-collateral|amd-crl"} - time() < 30 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.name }} runs out in {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.name }} expires in {{ $value | humanizeDuration }}."
           action: "Update eigenx-tee, or the settings that name it."

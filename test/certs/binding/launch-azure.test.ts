@@ -112,6 +112,6 @@ describe('register 8', () => {
     const bind = (text: string) => () =>
       bindAzureInitdata(guest({ initdataDigest: sha256(text) }), initdata, DEFAULT_AZURE_POLICY)
     expect(bind(toml)).toThrow('the VM was booted without initdata')
-    expect(bind('other')).toThrow('the vTPM was extended with another initdata document')
+    expect(bind('other')).toThrow('the vTPM was extended with other initdata')
   })
 })

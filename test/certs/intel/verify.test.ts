@@ -61,7 +61,7 @@ describe('honest TDX evidence', () => {
     const evidence = await issueTdx()
     const at = (now: number) => () => verifyTdx(evidence, anchors, now)
     expect(at(NOW - 2 * DAY)).toThrow('tdx.pck is not valid yet')
-    expect(at(NOW + 8 * 365 * DAY)).toThrow('tdx.pck has run out')
+    expect(at(NOW + 8 * 365 * DAY)).toThrow('tdx.pck has expired')
   })
 
   it('is judged by the clock also when it is known', async () => {

@@ -122,5 +122,5 @@ it('both ends of a validity count', () => {
     invalid('x.validity'),
   ])
   expect(check(1)).toThrow('x is not valid yet')
-  expect(check(4)).toThrow('x has run out')
+  expect(check(4)).toThrow('x has expired')
 })

@@ -244,7 +244,7 @@ describe('kms collateral fetch', () => {
     expect(await fetched()).toEqual([
       failed(`tdx-${other}.json`, 'it is of another kind of platform'),
       failed(LIST, /^EVIDENCE_INVALID/),
-      failed('vlek-milan.crl', 'it has run out'),
+      failed('vlek-milan.crl', 'it has expired'),
     ])
     const lookAlike = await (await tdxAuthority('look-alike')).issue()
     vendors.platforms.set(other.toUpperCase(), lookAlike.collateral)

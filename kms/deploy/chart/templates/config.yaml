@@ -3,7 +3,7 @@
 {{- fail "config: [store] path must be \"/var/lib/eigenx-tee/operator.db\", the only place that outlives the pod; or name a database with url" }}
 {{- end }}
 {{- if not (regexMatch "(?s)\\n\\[listen\\][^\\[]*\"0\\.0\\.0\\.0\"" $config) }}
-{{- fail "config: [listen] host must be \"0.0.0.0\", or nobody reaches the pod" }}
+{{- fail "config: [listen] host must be \"0.0.0.0\", or the pod is unreachable" }}
 {{- end }}
 apiVersion: v1
 kind: ConfigMap
