@@ -159,7 +159,7 @@ describe('files that are too large', () => {
     )
     const options = { config, out: file('b'), from: file('backup') }
     await expect(backup({ ...options, passphraseFile: file('big') })).rejects.toEqual(
-      usage(/passphrase .*big has more than 4096 bytes/),
+      usage(/passphrase .*big has more than 1024 bytes/),
     )
     await expect(restore({ ...options, partFile: [file('big')] })).rejects.toEqual(
       usage(/custodian's part .*big has more than 1024 bytes/),
@@ -171,7 +171,7 @@ describe('files that are too large', () => {
       usage(/zero is larger than 262144 bytes/),
     )
     await writeFile(file('store.key'), 'ab'.repeat(2049))
-    await expect(withStore(async () => undefined)).rejects.toEqual(usage(/more than 1024 bytes/))
+    await expect(withStore(async () => undefined)).rejects.toEqual(usage(/more than 4096 bytes/))
   })
 })
 
