@@ -7,7 +7,11 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 
 const isBuilt = existsSync('dist/eigenx-tee-sdk/package.json')
-if (!isBuilt && existsSync('node_modules/tsx')) {
+// biome-ignore lint/style/noProcessEnv: npm says here how it was called
+const { npm_command: command, INIT_CWD: calledIn } = process.env
+// The demo and the tests need no package, and building one takes a minute.
+const isCheckoutSetup = command === 'ci' && calledIn === process.cwd()
+if (!isBuilt && !isCheckoutSetup && existsSync('node_modules/tsx')) {
   const build = ['--import', 'tsx', 'scripts/build.ts']
   process.exitCode = spawnSync(process.execPath, build, { stdio: 'inherit' }).status ?? 1
 }
