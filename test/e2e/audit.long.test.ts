@@ -88,5 +88,5 @@ test('the app’s owner sees each start of a pod, and nobody else does', async (
   for (const { operators } of starts) expect(operators.length).toBeGreaterThanOrEqual(3)
   const stranger = await ask(2)
   expect([stranger.code, stranger.out]).toEqual([1, ['[]']])
-  expect(stranger.err[0]).toContain('not signed by the app')
+  expect(stranger.err[0]).toContain('not signed by an admin of the app')
 })
