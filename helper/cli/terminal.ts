@@ -3,6 +3,5 @@ export {
   createPaint,
   describeFindings,
   type Paint,
-  type Style,
   shorten,
 } from '../release/terminal.ts'

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import { POD_SYSCTL } from '../read/eigenx-data.ts'
 import { allContainers, HOOKS, type Pod, type PodContainer, PROBES, podSpec } from './pod-spec.ts'
 import { readYaml, type YamlDocument } from './pod-yaml.ts'
@@ -107,13 +106,6 @@ function readSpec(written: unknown, lineOf: Manifest['lineOf'], refuse: Refuse |
 function dropNulls(spec: unknown): unknown {
   const text = JSON.stringify(spec ?? {}, (_, value: unknown) => value ?? undefined)
   return JSON.parse(text)
-}
-
-/** @returns The refusal of a field with the line that it stands in; anything else as it is. */
-export function withLine(error: unknown, lineOf: Manifest['lineOf']): unknown {
-  if (!isEigenxError(error, 'CONFIG_INVALID')) return error
-  const { shortMessage, details, hint } = error
-  return configInvalid(details.path, `${shortMessage} (line ${lineOf(details.path)})`, { hint })
 }
 
 const REFUSALS = {
