@@ -65,7 +65,7 @@ test('the SDK finds it by its endpoint: the mnemonic stays, and secrets for the 
 test('sim run passes plain and sealed variables, and returns the exit code', async () => {
   const script = 'test -S "$EIGENX_SIMULATOR_ENDPOINT" -a "$NETWORK $API_TOKEN" = "$0" && exit 7'
   const run = (...rest: string[]) => runCli(['sim', 'run', '--state', state, ...rest])
-  const { code, err } = await run('--', 'sh', '-c', script, 'devnet the hub opens this')
+  const { code, err } = await run('--', 'sh', '-c', script, 'devnet the CDH opens this')
   expect([code, err]).toEqual([7, []])
   expect((await run('--container', 'x', 'true')).err).toEqual([
     'no such container; the pod has wallet',
