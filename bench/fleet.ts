@@ -3,7 +3,7 @@
  * request has an RSA key and a report of its own.
  * @module
  */
-import { constants, createPrivateKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
+import { constants, createPrivateKey, type KeyObject, sign } from 'node:crypto'
 import { encodeEvidence, parseAgentEvidence } from '../certs/agent/evidence.ts'
 import { parseAaSnpEvidence } from '../certs/amd/agent-json.ts'
 import type { SnpEvidence } from '../certs/amd/verify.ts'
@@ -23,6 +23,7 @@ import { prepareRelease } from '../policy/prepare/prepare.ts'
 import type { Initdata } from '../policy/types.ts'
 import { utf8ToBytes } from '../sdk/bytes.ts'
 import type { Hash32 } from '../sdk/chain/types.ts'
+import { createKeyPair } from '../sdk/node/key-pair.ts'
 import { encodeSecretsRequest } from '../sdk/wire/secrets.ts'
 import { createKey, postAll } from './answers.ts'
 import { cpuSecondsOf, median, ONE } from './devnet.ts'
@@ -192,7 +193,7 @@ function createChip(
   model: SnpEvidence,
 ): (reportData: Uint8Array, digest: Uint8Array) => Uint8Array {
   ask ??= createPrivateKey({ key: authorityKey, format: 'jwk' })
-  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-384' })
+  const { publicKey, privateKey } = createKeyPair('ec', { namedCurve: 'P-384' })
   const vcek = Uint8Array.from(pick(model.certificates, 0))
   const { spki, signed, signature } = parseCertificateFields(vcek, 'vcek')
   spki.set(publicKey.export({ type: 'spki', format: 'der' }))

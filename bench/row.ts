@@ -1,4 +1,5 @@
-import { generateKeyPairSync, randomBytes, sign, verify } from 'node:crypto'
+import { randomBytes, sign, verify } from 'node:crypto'
+import { createKeyPair } from '../sdk/node/key-pair.ts'
 
 /** One line of the benchmark table. */
 export type Row = {
@@ -35,7 +36,7 @@ export function measureUnits(run: () => unknown, repeat?: Repeat): number {
  * another process takes it before and after, since a shared machine is not always as fast.
  */
 export function measureUnit(): number {
-  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-384' })
+  const { publicKey, privateKey } = createKeyPair('ec', { namedCurve: 'P-384' })
   // As long as the signed part of an SEV-SNP report.
   const data = randomBytes(672)
   const signature = sign('sha384', data, privateKey)

@@ -4,7 +4,6 @@
  * @module
  */
 import { spawn } from 'node:child_process'
-import { generateKeyPairSync } from 'node:crypto'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DEMO_SECRET } from '../helper/sim/app.ts'
@@ -14,6 +13,7 @@ import { encodeInitdata } from '../policy/initdata/parse.ts'
 import { bundleGuest } from '../scripts/bundle.ts'
 import { toHex } from '../sdk/bytes.ts'
 import { createClient } from '../sdk/index.ts'
+import { createKeyPair } from '../sdk/node/key-pair.ts'
 import { cpuSecondsOf, cpuSecondsOfChildren, median } from './devnet.ts'
 import { measureUnit, type Row } from './row.ts'
 
@@ -154,7 +154,7 @@ function runProgram({ argv, stdin = '', expect }: Run): Promise<void> {
  * to two.
  */
 function fixedKey(): string {
-  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 3072 })
+  const { privateKey } = createKeyPair('rsa', { modulusLength: 3072 })
   const pem = JSON.stringify(privateKey.export({ type: 'pkcs8', format: 'pem' }))
   return `data:text/javascript,${encodeURIComponent(`
 import crypto from 'node:crypto'

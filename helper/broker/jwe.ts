@@ -13,11 +13,11 @@ import {
   createHash,
   createPublicKey,
   diffieHellman,
-  generateKeyPairSync,
   type KeyObject,
   randomBytes,
 } from 'node:crypto'
 import { concatBytes, toBase64Url, uintBE, utf8ToBytes } from '../../sdk/bytes.ts'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 
 /** The public key that a guest's agent makes for one request. */
 export type HubKey = { crv: 'P-256' | 'P-521'; x: string; y: string }
@@ -42,7 +42,7 @@ export function importHubKey({ crv, x, y }: HubKey): KeyObject | undefined {
  */
 export function encryptForHub(key: KeyObject, plaintext: Uint8Array): HubAnswer {
   const namedCurve = key.asymmetricKeyDetails?.namedCurve ?? ''
-  const ephemeral = generateKeyPairSync('ec', { namedCurve })
+  const ephemeral = createKeyPair('ec', { namedCurve })
   const { crv, x, y } = ephemeral.publicKey.export({ format: 'jwk' })
   const header = JSON.stringify({ alg: ALGORITHM, enc: 'A256GCM', epk: { crv, kty: 'EC', x, y } })
   const sealed = toBase64Url(utf8ToBytes(header))

@@ -12,12 +12,12 @@ import {
   createHash,
   createPublicKey,
   diffieHellman,
-  generateKeyPairSync,
   type JsonWebKey,
   type KeyObject,
 } from 'node:crypto'
 import { compactVerify } from 'jose'
 import { concatBytes, toBase64Url, uintBE, utf8ToBytes } from '../../sdk/bytes.ts'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import type { HubAnswer } from '../broker/jwe.ts'
 
 type Json = Record<string, unknown>
@@ -40,7 +40,7 @@ export async function openSealed(broker: string, sealed: string): Promise<string
 }
 
 async function fetchResource(broker: string, address: string): Promise<Buffer> {
-  const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const { privateKey, publicKey } = createKeyPair('ec', { namedCurve: 'P-256' })
   const ask = async (path: string, headers: Record<string, string>, body?: object) => {
     const request = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
     const answer = await fetch(`${broker}/kbs/v0/${path}`, { ...request, headers })

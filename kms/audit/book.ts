@@ -7,7 +7,7 @@
  * the store follows within a moment, and a signed head every hour.
  * @module
  */
-import { generateKeyPairSync, sign } from 'node:crypto'
+import { sign } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Check } from '../../certs/evidence/types.ts'
 import type { Finding } from '../../policy/types.ts'
@@ -15,6 +15,7 @@ import { concatBytes, lowerHex, toBase64, toHex, tryJson, utf8ToBytes } from '..
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import type { ErrorCode } from '../../sdk/errors.ts'
 import { canonicalJson } from '../../sdk/json.ts'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { hashRecord } from '../../sdk/node/receipt.ts'
 import { auditHeadStatement, encodeAuditHead } from '../../sdk/protocol/audit.ts'
 import type { Receipt } from '../../sdk/wire/secrets.ts'
@@ -93,7 +94,7 @@ export async function openAuditBook(deps: AuditBookDeps) {
   const { domain, log, store, signer, clock, replica } = deps
   const END: SecretName = { kind: 'audit-log', epoch: 0, id: replica ?? '' }
   const operator = lowerHex(signer.operator)
-  const { privateKey, publicKey } = generateKeyPairSync('ed25519')
+  const { privateKey, publicKey } = createKeyPair('ed25519')
   const receiptKey = toHex(publicKey.export({ format: 'der', type: 'spki' }).subarray(-32))
   // Whatever level the operator's log has: a decision about a key is always on record, and whole,
   // since it is hashed.

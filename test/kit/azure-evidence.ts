@@ -6,7 +6,7 @@
  * RSA-2048 key of this process. Every part can be made to lie before or after it is signed.
  * @module
  */
-import { constants, createHash, generateKeyPairSync, type KeyObject, sign } from 'node:crypto'
+import { constants, createHash, type KeyObject, sign } from 'node:crypto'
 import type {
   AzureSnpEvidence,
   AzureTdxEvidence,
@@ -15,6 +15,7 @@ import type {
 import { encodeTdxCollateral, type TdxCollateral } from '../../certs/intel/collateral-bundle.ts'
 import { encodeCertificatePem } from '../../certs/x509/pem.ts'
 import { bytesToHex, toBase64Url, utf8ToBytes } from '../../sdk/bytes.ts'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import {
   type AzureFields,
   encodeHcl,
@@ -100,8 +101,8 @@ export function createAzureTdxMachine(authority: TdxAuthority): AzureTdxMachine 
 }
 
 function createVtpm(): Vtpm {
-  const endorsement = generateKeyPairSync('rsa', { modulusLength: 2048 }).publicKey
-  return { ...generateKeyPairSync('rsa', { modulusLength: 2048 }), endorsement }
+  const endorsement = createKeyPair('rsa', { modulusLength: 2048 }).publicKey
+  return { ...createKeyPair('rsa', { modulusLength: 2048 }), endorsement }
 }
 
 function describe(vtpm: Vtpm, changes: Partial<AzureFields>, options: AzureIssueOptions) {

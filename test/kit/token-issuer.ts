@@ -2,10 +2,11 @@
  * An issuer of Confidential Space tokens with keys of its own: the smallest token that passes, each
  * test changes one thing.
  */
-import { createHash, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
+import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { CompactSign } from 'jose'
 import type { TokenProvider } from '../../certs/tokens/claims.ts'
 import { TOKEN_ISSUERS } from '../../certs/tokens/verify.ts'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 
 export type Json =
   | string
@@ -33,7 +34,7 @@ export type TokenRequest = {
 }
 
 export function makeIssuerKey(kid: string, alg = 'RS256', bits = 2048): IssuerKey {
-  return { kid, alg, privateKey: generateKeyPairSync('rsa', { modulusLength: bits }).privateKey }
+  return { kid, alg, privateKey: createKeyPair('rsa', { modulusLength: bits }).privateKey }
 }
 
 export function publicJwk({ kid, alg, privateKey }: IssuerKey): JsonObject {

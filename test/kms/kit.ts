@@ -2,7 +2,7 @@
  * What tests of the operator share: a sharing made locally, a pod with real evidence of a
  * throw-away authority, and the smallest request that succeeds. Each test changes one thing.
  */
-import { constants, generateKeyPairSync, type KeyObject, privateDecrypt } from 'node:crypto'
+import { constants, type KeyObject, privateDecrypt } from 'node:crypto'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { stringify as stringifyToml } from 'smol-toml'
@@ -18,6 +18,7 @@ import type { Address, Hash32, Release } from '../../sdk/chain/types.ts'
 import { operatorX, publicShareOf, thresholdOf } from '../../sdk/crypto/bls.ts'
 import { blsGroup } from '../../sdk/crypto/group.ts'
 import { sharingOver } from '../../sdk/crypto/shamir.ts'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { DEVNET_ADMISSION } from '../../sdk/protocol/admission.ts'
 import type { Domain, Output } from '../../sdk/protocol/types.ts'
 import type { IssueOptions, SnpAuthority } from '../kit/evidence/snp.ts'
@@ -41,7 +42,7 @@ export const DOMAIN: Domain = {
 export type RsaPair = { pem: Uint8Array; spkiDer: Uint8Array; privateKey: KeyObject }
 
 export function makeRsa(bits = 2048): RsaPair {
-  const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: bits })
+  const { publicKey, privateKey } = createKeyPair('rsa', { modulusLength: bits })
   return {
     pem: utf8ToBytes(publicKey.export({ type: 'spki', format: 'pem' }).toString()),
     spkiDer: new Uint8Array(publicKey.export({ type: 'spki', format: 'der' })),

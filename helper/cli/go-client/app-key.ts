@@ -3,7 +3,7 @@
  * use the helper's quorum round, which verifies the key against the master public key.
  * @module
  */
-import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
@@ -13,6 +13,7 @@ import { usage } from '../../../kms/errors.ts'
 import { concatBytes, toHex, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { type HttpExchange, requestBytes } from '../../../sdk/client/node-http.ts'
 import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { unwrapPartial } from '../../../sdk/wire/rsa-oaep.ts'
 import { encodeSecretsRequest } from '../../../sdk/wire/secrets.ts'
 import { askQuorum } from '../../quorum/ask.ts'
@@ -87,7 +88,7 @@ function signRoute({ attestationTime }: Operators, appId: string): Route {
 }
 
 function adminRoute({ attestationTime, isGo }: Operators, appId: string, key: Uint8Array): Route {
-  const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 })
+  const rsa = createKeyPair('rsa', { modulusLength: 2048 })
   const rsaPublicKey = Buffer.from(rsa.publicKey.export({ type: 'spki', format: 'pem' }))
   const none = new Uint8Array()
   const signed = {

@@ -3,7 +3,7 @@
  * vault has a key of its own, encrypted with age to each recipient.
  * @module
  */
-import { generateKeyPairSync, hkdfSync, randomBytes } from 'node:crypto'
+import { hkdfSync, randomBytes } from 'node:crypto'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { bech32 } from '@scure/base'
@@ -11,6 +11,7 @@ import { Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
 import * as z from 'zod'
 import { toBase64, tryJson } from '../../../sdk/bytes.ts'
 import { readEnvironment } from '../../../sdk/client/node-http.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../io.ts'
 
 export const SECRETS_KEY = join(homedir(), '.config/eigenx-tee/secrets-key.json')
@@ -66,7 +67,7 @@ export async function ensureDeveloperKey(io: Io, path?: string): Promise<Develop
 }
 
 export function newVaultKey(): VaultKey {
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
   return VaultKey.parse({
     signing: privateKey.export({ format: 'jwk' }),
     storage: randomBytes(32).toString('hex'),

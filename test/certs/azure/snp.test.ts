@@ -1,10 +1,10 @@
-import { generateKeyPairSync } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import type { AzureSnpEvidence } from '../../../certs/azure/agent-json.ts'
 import { parseHclReport, parseHclRuntimeData } from '../../../certs/azure/hcl.ts'
 import { verifyAzureSnp } from '../../../certs/azure/verify.ts'
 import type { Check } from '../../../certs/evidence/types.ts'
 import { bytesToHex, concatBytes, toBase64Url, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import type { AzureSnpOptions } from '../../kit/azure-evidence.ts'
 import type { AzureFields } from '../../kit/azure-vm.ts'
 import { refusalOf } from '../../kit/errors.ts'
@@ -186,7 +186,7 @@ const refusals: Refusal[] = [
   },
   {
     name: 'a quote by another key',
-    options: { signingKey: generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey },
+    options: { signingKey: createKeyPair('rsa', { modulusLength: 2048 }).privateKey },
     expect: invalid('azure.quote-signature'),
   },
   {

@@ -3,7 +3,7 @@
  * genuine under throw-away roots, each with a VCEK or a PCK of its own, and forgeries without end.
  * Entries are counted, not bytes: the heap of a process is never the same twice.
  */
-import { constants, generateKeyPairSync, KeyObject, sign, X509Certificate } from 'node:crypto'
+import { constants, KeyObject, sign, X509Certificate } from 'node:crypto'
 import { expect, it } from 'vitest'
 import type { SnpTrustAnchors } from '../../../certs/amd/anchors.ts'
 import { countRememberedLeaves } from '../../../certs/amd/chain.ts'
@@ -16,6 +16,7 @@ import { createCrlMemory } from '../../../certs/x509/newest-crl.ts'
 import { encodeCertificatePem } from '../../../certs/x509/pem.ts'
 import { SIM_PCK } from '../../../helper/sim/intel.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { refusalOf } from '../../kit/errors.ts'
 import { sealReport } from '../../kit/evidence/snp.ts'
 import { authorityOf, NOW } from '../../kit/snp-authority.ts'
@@ -84,7 +85,7 @@ async function snpChips(): Promise<(number: number) => SnpEvidence> {
   const [leaf = new Uint8Array()] = certificates
   const chipId = report.subarray(0x1a0, 0x1e0)
   const ask = KeyObject.from(authority.keys.ask.privateKey)
-  const pair = generateKeyPairSync('ec', { namedCurve: 'P-384' })
+  const pair = createKeyPair('ec', { namedCurve: 'P-384' })
   const point = (key: KeyObject) =>
     Uint8Array.from(key.export({ format: 'der', type: 'spki' }).subarray(-97))
   const padding = constants.RSA_PKCS1_PSS_PADDING

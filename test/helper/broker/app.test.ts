@@ -1,4 +1,4 @@
-import { createPrivateKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
+import { createPrivateKey, type KeyObject } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { FlattenedEncrypt } from 'jose'
 import { describe, expect, it, test } from 'vitest'
@@ -6,6 +6,7 @@ import { type BrokerDeps, createBrokerApp } from '../../../helper/broker/app.ts'
 import type { HubAnswer } from '../../../helper/broker/jwe.ts'
 import { openAnswer } from '../../../helper/sim/hub.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 
 type Recorded = { from: string; line: string; headers: readonly string[]; body?: string }
 type Vectors = {
@@ -16,7 +17,7 @@ type Vectors = {
 const vectors: Vectors = JSON.parse(
   readFileSync(new URL('../../vectors/broker/requests.json', import.meta.url), 'utf8'),
 )
-const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+const { privateKey, publicKey } = createKeyPair('ec', { namedCurve: 'P-256' })
 
 const PASSWORD = 'correct horse battery staple'
 const SECRETS: Readonly<Record<string, string>> = {
@@ -117,7 +118,7 @@ test('each kind of recorded request is answered', async () => {
   const { app } = start()
   for (const from of [/^denied/, /^initdata/])
     expect((await ask(app, 'eigenx/DB_PASSWORD', recorded(/attest/, from))).status).toBe(200)
-  const large = generateKeyPairSync('ec', { namedCurve: 'P-521' })
+  const large = createKeyPair('ec', { namedCurve: 'P-521' })
   const answer = await ask(app, 'eigenx/DB_PASSWORD', recorded(/attest/, /^p521/), large.publicKey)
   expect(await opened(answer, large.privateKey)).toBe(PASSWORD)
   for (const { line } of vectors.requests.filter((one) => one.line.startsWith('GET'))) {

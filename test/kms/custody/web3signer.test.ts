@@ -1,4 +1,3 @@
-import { generateKeyPairSync } from 'node:crypto'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,6 +11,7 @@ import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { readOperatorKeys } from '../../../kms/custody/signer.ts'
 import { createWeb3Signer } from '../../../kms/custody/web3signer.ts'
 import { concatBytes, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { signItself } from '../../../sdk/node/self-signed.ts'
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
 import { type FakeWeb3Signer, signAsWeb3Signer, startWeb3Signer } from '../../kit/web3signer.ts'
@@ -148,7 +148,7 @@ describe('a Web3Signer that', () => {
 
 describe('a Web3Signer that requires a client certificate', async () => {
   const identity = async () => {
-    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+    const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
     const cert = await signItself(privateKey, { type: 'ip', value: '127.0.0.1' })
     return { cert, key: String(privateKey.export({ type: 'pkcs8', format: 'pem' })) }
   }

@@ -2,10 +2,11 @@
  * The RSA key of a request that nothing can be encrypted to: Go's answer, and only for callers
  * whose evidence is good.
  */
-import { createPublicKey, generateKeyPairSync } from 'node:crypto'
+import { createPublicKey } from 'node:crypto'
 import { privateKeyToAddress } from 'viem/accounts'
 import { describe, expect, it } from 'vitest'
 import { lowerHex, toBase64, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { APP, makeBody, type SecretsBody, signedByOwner } from '../kit.ts'
 import { KNOWN_IMAGE, makeWorld, PROBLEM, post, WIDE_LIMITS, type World } from '../world.ts'
 
@@ -15,7 +16,7 @@ const TOML = `${WIDE_LIMITS}
 methods = ["eigenx-snp", "ecdsa"]
 ${KNOWN_IMAGE}`
 
-const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
+const { publicKey } = createKeyPair('rsa', { modulusLength: 2048 })
 const spki = { type: 'spki', format: 'pem' } as const
 
 /** OpenSSL reads it, and fails to encrypt to it. */
@@ -30,7 +31,7 @@ function evenModulus() {
 const KEYS = {
   'no PEM': 'hello',
   'in PKCS#1': publicKey.export({ type: 'pkcs1', format: 'pem' }),
-  'of 1024 bits': generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey.export(spki),
+  'of 1024 bits': createKeyPair('rsa', { modulusLength: 1024 }).publicKey.export(spki),
   'with an even modulus': evenModulus(),
 }
 

@@ -1,14 +1,13 @@
 /** The client and the genuine helper: each method gets what its type says. */
-import { generateKeyPairSync } from 'node:crypto'
+
 import { expect, test } from 'vitest'
 import type { Client } from '../../../sdk/client/client.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { clientOf, identityOf, makeCluster, makeHelper } from '../../helper/kit.ts'
 
-const { privateKey, publicKey } = generateKeyPairSync('rsa', {
-  modulusLength: 2048,
-  privateKeyEncoding: { type: 'pkcs8', format: 'der' },
-  publicKeyEncoding: { type: 'spki', format: 'der' },
-})
+const pair = createKeyPair('rsa', { modulusLength: 2048 })
+const privateKey = pair.privateKey.export({ type: 'pkcs8', format: 'der' })
+const publicKey = pair.publicKey.export({ type: 'spki', format: 'der' })
 const identity = identityOf({
   ...makeCluster(3),
   environment: new Map([['DB', { value: 'hunter2', sealed: true }]]),

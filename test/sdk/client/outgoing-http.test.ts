@@ -1,4 +1,3 @@
-import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type RequestListener, type Server } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
@@ -10,6 +9,7 @@ import { DEFAULT_RETRY, parseRetryAfter, retryDelayMs } from '../../../sdk/clien
 import { type HttpRequest, requestBytes } from '../../../sdk/client/node-http.ts'
 import { proxyFor } from '../../../sdk/client/proxy.ts'
 import { requestWithRetry } from '../../../sdk/client/retry.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { signItself } from '../../../sdk/node/self-signed.ts'
 
 const get = (url: string): HttpRequest => ({
@@ -66,7 +66,7 @@ describe('a request behind a proxy', () => {
     certifiedAddress = '127.0.0.2',
     status = 200,
   ): Promise<IncomingMessage[]> {
-    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+    const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
     const cert = await signItself(privateKey, { type: 'ip', value: certifiedAddress })
     const key = privateKey.export({ type: 'pkcs8', format: 'pem' })
     const origin = createTlsServer({ key, cert }, (_, response) => response.end())

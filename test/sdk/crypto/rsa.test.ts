@@ -3,7 +3,6 @@ import {
   constants,
   createPrivateKey,
   createPublicKey,
-  generateKeyPairSync,
   privateDecrypt,
   publicEncrypt,
   sign,
@@ -13,6 +12,7 @@ import { createSecureContext } from 'node:tls'
 import * as x509 from '@peculiar/x509'
 import { describe, expect, test } from 'vitest'
 import { rsaSeed } from '../../../sdk/crypto/rsa-seed.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { toPkcs12 } from '../../../sdk/pkcs12.ts'
 import { expectKnown, makeRsa, RSA_CASES } from './rsa-cases.ts'
 import { hex } from './vectors.ts'
@@ -75,7 +75,7 @@ describe('PKCS#12', () => {
     expect(() => toPkcs12({ ...good, password: '' })).toThrow(refused('password'))
     for (const bad of [new Uint8Array(), pair.publicKey, pair.privateKey.slice(0, -1)])
       expect(() => toPkcs12({ ...good, privateKey: bad })).toThrow(refused('privateKey'))
-    const other = generateKeyPairSync('rsa', { modulusLength: 2048 })
+    const other = createKeyPair('rsa', { modulusLength: 2048 })
     for (const bad of [[], ['no'], [await selfSigned(other.privateKey, other.publicKey)]])
       expect(() => toPkcs12({ ...good, certificates: bad })).toThrow(refused('certificates'))
   })

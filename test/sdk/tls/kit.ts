@@ -1,7 +1,8 @@
 /** A pod's TLS keys by key generation, and certificates for them. */
-import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto'
+import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto'
 import { encodeCertificatePem } from '../../../certs/x509/pem.ts'
 import { makeCertificate, makeKeys } from '../../../helper/sim/certificates.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import type { TlsClient } from '../../../sdk/tls.ts'
 
 export const HOUR_MS = 3_600_000
@@ -13,7 +14,7 @@ export function createApp(): (...generations: number[]) => TlsClient {
   const clientOf = (generation: number, listed: number[]): TlsClient => ({
     getTlsKey: async (request) => {
       const label = JSON.stringify([generation, request])
-      const { privateKey: fresh } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+      const { privateKey: fresh } = createKeyPair('ec', { namedCurve: 'P-256' })
       const privateKey = keys.get(label) ?? `${fresh.export({ type: 'pkcs8', format: 'pem' })}`
       keys.set(label, privateKey)
       return { kind: 'kind' in request ? request.kind : 'tls', privateKey, publicKey: '', origin }

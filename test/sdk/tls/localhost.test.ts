@@ -1,17 +1,15 @@
 /** A laptop has no domain: the app signs its certificate itself. */
-import { generateKeyPairSync } from 'node:crypto'
+
 import { once } from 'node:events'
 import { createServer, get } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { expect, test } from 'vitest'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { getTlsCertificate } from '../../../sdk/tls.ts'
 
 test('an app serves https at localhost without an authority', async () => {
-  const { privateKey } = generateKeyPairSync('ec', {
-    namedCurve: 'P-256',
-    privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
-    publicKeyEncoding: { type: 'spki', format: 'pem' },
-  })
+  const pair = createKeyPair('ec', { namedCurve: 'P-256' })
+  const privateKey = String(pair.privateKey.export({ type: 'pkcs8', format: 'pem' }))
   const origin = { appId: '', masterPublicKey: '', threshold: 2, operators: 3 }
   const getTlsKey = async () => ({ kind: 'tls' as const, privateKey, publicKey: '', origin })
   const tls = await getTlsCertificate({ getTlsKey }, { domain: 'localhost' })

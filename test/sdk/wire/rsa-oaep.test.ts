@@ -1,13 +1,8 @@
-import {
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-  publicEncrypt,
-  randomBytes,
-} from 'node:crypto'
+import { createPublicKey, type KeyObject, publicEncrypt, randomBytes } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { partialSign } from '../../../sdk/crypto/bls.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import {
   parseRsaPublicKeyDer,
   parseRsaPublicKeyPem,
@@ -16,7 +11,7 @@ import {
 } from '../../../sdk/wire/rsa-oaep.ts'
 import { encodeWrappedPartial } from '../../../sdk/wire/secrets.ts'
 
-const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
+const { privateKey, publicKey } = createKeyPair('rsa', { modulusLength: 2048 })
 const pemOf = (key: KeyObject, type: 'spki' | 'pkcs1' = 'spki') =>
   key.export({ type, format: 'pem' }).toString()
 const pem = utf8ToBytes(pemOf(publicKey))
@@ -46,7 +41,7 @@ describe('a partial key on its way to the pod', () => {
 
   test('does not open with another key, cut, longer or changed', () => {
     const sealed = wrapPartial(parseRsaPublicKeyPem(pem), { partial })
-    const other = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey
+    const other = createKeyPair('rsa', { modulusLength: 2048 }).privateKey
     const failed = expect.objectContaining({ code: 'CIPHERTEXT_INVALID' })
     expect(() => unwrapPartial(other, sealed)).toThrow(failed)
     for (const bad of [sealed.slice(1), new Uint8Array(), sealed.with(7, (sealed[7] ?? 0) ^ 1)])
@@ -130,8 +125,8 @@ describe('the pod’s RSA key', () => {
   })
 
   test('PKCS#1, other kinds, private keys and text that is no PEM are refused', () => {
-    const ec = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey
-    const pss = generateKeyPairSync('rsa-pss', { modulusLength: 2048 }).publicKey
+    const ec = createKeyPair('ec', { namedCurve: 'P-256' }).publicKey
+    const pss = createKeyPair('rsa-pss', { modulusLength: 2048 }).publicKey
     const secret = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
     const bad = [
       pemOf(publicKey, 'pkcs1'),
@@ -151,7 +146,7 @@ describe('the pod’s RSA key', () => {
   })
 
   test('short moduli, strange exponents and oversize texts are refused', () => {
-    const short = generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey
+    const short = createKeyPair('rsa', { modulusLength: 1024 }).publicKey
     expect(() => parseRsaPublicKeyPem(utf8ToBytes(pemOf(short)))).toThrow(keyInvalid)
     const { n } = publicKey.export({ format: 'jwk' })
     for (const exponent of ['AQ', 'Ag', 'AQAAAAE']) {

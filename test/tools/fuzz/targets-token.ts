@@ -2,7 +2,7 @@
  * Tokens of Confidential Space, their keys, and the RSA key of a pod.
  * @module
  */
-import { generateKeyPairSync } from 'node:crypto'
+
 import { parseTokenClaims } from '../../../certs/tokens/claims.ts'
 import { parseJwks } from '../../../certs/tokens/jwks.ts'
 import {
@@ -10,6 +10,7 @@ import {
   verifyConfidentialSpaceToken,
 } from '../../../certs/tokens/verify.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { parseRsaPublicKeyPem } from '../../../sdk/wire/rsa-oaep.ts'
 import {
   type IssuerKey,
@@ -48,7 +49,7 @@ export const TOKEN_TARGETS: readonly Target[] = [
     seeds: () =>
       [2048, 3072].map((modulusLength) =>
         utf8ToBytes(
-          generateKeyPairSync('rsa', { modulusLength })
+          createKeyPair('rsa', { modulusLength })
             .publicKey.export({ format: 'pem', type: 'spki' })
             .toString(),
         ),
