@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { CountReporter } from './kit/count-reporter.ts'
+import { DeadlineReporter } from './kit/deadline-reporter.ts'
 import { twinsInVitest } from './twin/swap.ts'
 
 export default defineConfig({
@@ -16,7 +17,8 @@ export default defineConfig({
     // modules, have a project of their own, and so workers of their own.
     isolate: false,
     setupFiles: ['test/kit/seed.ts'],
-    reporters: ['default', new CountReporter()],
+    // The slowest file takes under five minutes on two cores.
+    reporters: ['default', new CountReporter(), new DeadlineReporter(12 * 60_000)],
     projects: [
       {
         extends: true,

@@ -151,11 +151,9 @@ for (const [title, attacks] of Object.entries(TABLE))
   })
 
 describe('the table', () => {
-  it('has one name per attack, and tells how many there are', () => {
+  it('has one name per attack', () => {
     const names = Object.values(TABLE).flatMap((attacks) => attacks.map((attack) => attack.name))
     expect(new Set(names).size).toBe(names.length)
-    const counts = Object.entries(TABLE).map(([title, attacks]) => `${title} ${attacks.length}`)
-    process.stdout.write(`attack table: ${names.length} attacks refused (${counts.join(', ')})\n`)
     expect(names.length).toBeGreaterThan(200)
   })
 

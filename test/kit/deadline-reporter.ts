@@ -1,0 +1,43 @@
+/**
+ * A vitest reporter that fails the run when one file takes too long, and names the file.
+ *
+ * Vitest's own timeouts are timers in the worker. They cannot fire while its thread is blocked, and
+ * none covers a file's imports. This timer runs in the main process.
+ * @module
+ */
+import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node'
+
+export class DeadlineReporter implements Reporter {
+  readonly #limitMs: number
+  readonly #timers = new Map<string, NodeJS.Timeout>()
+  readonly #lastEnded = new Map<string, string>()
+  #vitest: Vitest | undefined
+
+  constructor(limitMs: number) {
+    this.#limitMs = limitMs
+  }
+
+  onInit(vitest: Vitest): void {
+    this.#vitest = vitest
+  }
+
+  onTestModuleQueued(module: TestModule): void {
+    this.#timers.set(module.id, setTimeout(() => this.#abort(module), this.#limitMs).unref())
+  }
+
+  onTestCaseResult(test: TestCase): void {
+    this.#lastEnded.set(test.module.id, test.fullName)
+  }
+
+  onTestModuleEnd(module: TestModule): void {
+    clearTimeout(this.#timers.get(module.id))
+  }
+
+  #abort(module: TestModule): void {
+    const last = this.#lastEnded.get(module.id) ?? 'none'
+    const message = `${module.relativeModuleId} did not end within ${this.#limitMs / 1000} s. Last reported test: ${last}`
+    this.#vitest?.state.catchError(new Error(message), 'Stuck Test File')
+    // The first request asks the workers to stop; the second kills them.
+    for (let i = 0; i < 2; i++) void this.#vitest?.cancelCurrentRun('test-failure')
+  }
+}
