@@ -4,7 +4,12 @@
  * @module
  */
 import { mkdir, readdir, stat } from 'node:fs/promises'
-import { collectBounded, readFileBounded, writePrivateFile } from '../../sdk/node/files.ts'
+import {
+  collectBounded,
+  readFileBounded,
+  rewriteFile,
+  writePrivateFile,
+} from '../../sdk/node/files.ts'
 import type { Io } from './io.ts'
 import { run } from './program.ts'
 
@@ -20,6 +25,7 @@ const io: Io = {
   // What this program writes may be a secret that it decrypted, also into a file that was there
   // before.
   writeFile: writePrivateFile,
+  rewriteFile,
   makeFolder: async (path) => void (await mkdir(path, { recursive: true })),
   withLock: async (path, work) => (await import('../release/lock.ts')).withLock(path, work),
   readImage: async (reference) =>

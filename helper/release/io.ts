@@ -21,6 +21,8 @@ export type Io = {
   readStdin: (limit: ReadLimit) => Promise<Uint8Array>
   /** Whole or not at all, readable by nobody else. */
   writeFile: (path: string, content: string | Uint8Array) => Promise<void>
+  /** Changes a file that exists, whole or not at all. Its permissions stay. */
+  rewriteFile: (path: string, content: string) => Promise<void>
   /** With its parents; one that is there is fine. */
   makeFolder: (path: string) => Promise<void>
   /** Runs `work` while no other command holds the lock for `path`. */
@@ -101,6 +103,15 @@ export async function writeOutput(
 ): Promise<void> {
   try {
     await io.writeFile(path, content)
+  } catch (cause) {
+    throw new UsageError(`cannot write ${path}: ${systemReason(cause)}`)
+  }
+}
+
+/** A file of the user's that holds no secret, such as a configuration. @throws UsageError */
+export async function rewriteInput(io: Io, path: string, content: string): Promise<void> {
+  try {
+    await io.rewriteFile(path, content)
   } catch (cause) {
     throw new UsageError(`cannot write ${path}: ${systemReason(cause)}`)
   }

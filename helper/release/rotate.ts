@@ -12,7 +12,7 @@ import {
 import { type EigenxConfig, parseEigenxToml } from '../config/eigenx-toml.ts'
 import { setKeyGenerations } from '../config/set-generations.ts'
 import { readEigenxToml } from './folder.ts'
-import { type Io, readInput, UsageError, writeOutput } from './io.ts'
+import { type Io, readInput, rewriteInput, UsageError } from './io.ts'
 import { type NewWallet, rotateSecrets, type SecretsFiles } from './secrets/edit.ts'
 import { isMnemonicName } from './secrets/entries.ts'
 import { listStored } from './secrets/listing.ts'
@@ -47,7 +47,7 @@ export async function rotateKey(io: Io, options: RotateOptions): Promise<Rotatio
   if (stored.jwe !== undefined || stored.encryptedEnv !== '' || options.wallet !== undefined)
     await rotateSecrets(io, options, { before, after, wallet: options.wallet })
   const hasCrLf = (await readInput(io, options.config, CONFIG)).includes(CARRIAGE_RETURN)
-  await writeOutput(io, options.config, hasCrLf ? edited.replaceAll('\n', '\r\n') : edited)
+  await rewriteInput(io, options.config, hasCrLf ? edited.replaceAll('\n', '\r\n') : edited)
   const names = listStored(stored).map(({ name }) => name)
   return { generations, exposed: names.filter((name) => !isMnemonicName(name)) }
 }

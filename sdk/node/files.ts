@@ -5,7 +5,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
-import { open, realpath, rename, stat, unlink, writeFile } from 'node:fs/promises'
+import { type FileHandle, open, realpath, rename, stat, unlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { concatBytes } from '../bytes.ts'
 import { inputTooLarge } from '../errors.ts'
@@ -55,6 +55,7 @@ export async function collectBounded(
 }
 
 type FileContent = string | Uint8Array | AsyncIterable<Uint8Array>
+type Owner = { uid: number; gid: number }
 
 /**
  * Puts a file of mode 600 in the place of whatever lies there: written beside, then renamed, so
@@ -67,11 +68,17 @@ export function replacePrivateFile(path: string, content: FileContent): Promise<
 }
 
 /** As `replacePrivateFile`, for what others may read. @throws Error of the file system */
-export async function replaceFile(path: string, content: FileContent, mode: number): Promise<void> {
+export async function replaceFile(
+  path: string,
+  content: FileContent,
+  mode: number,
+  owner?: Owner,
+): Promise<void> {
   const temporary = join(dirname(path), `.${randomUUID()}.tmp`)
   const flags = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW
   const file = await open(temporary, flags, mode)
   try {
+    if (owner !== undefined) await handOver(file, owner)
     // Whatever the process's umask takes away.
     await file.chmod(mode)
     await writeFile(file, content)
@@ -84,6 +91,25 @@ export async function replaceFile(path: string, content: FileContent, mode: numb
     throw error
   }
   await syncFolder(dirname(path))
+}
+
+/** Only root may give a file away; others may still set a group that they belong to. */
+async function handOver(file: FileHandle, { uid, gid }: Owner): Promise<void> {
+  await file
+    .chown(uid, gid)
+    .catch(() => file.chown(-1, gid))
+    .catch(() => undefined)
+}
+
+/**
+ * Atomically changes a file that exists. It follows links, and keeps the mode and, as far as the
+ * process may, the owner and group.
+ * @throws Error of the file system
+ */
+export async function rewriteFile(path: string, content: string): Promise<void> {
+  const found = await stat(path)
+  if (found.isFile()) await replaceFile(await realpath(path), content, found.mode & 0o777, found)
+  else await writeFile(path, content)
 }
 
 /** Makes a rename or removal in `path` survive a power loss. @throws Error of the file system */

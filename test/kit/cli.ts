@@ -42,6 +42,7 @@ export async function runCli(
       demandWritable()
       result.files.set(path, content)
     },
+    rewriteFile: (path, content) => io.writeFile(path, content),
     makeFolder: async () => demandWritable(),
     withLock: (_path, work) => work(),
     readImage: async ({ digest = `sha256:${'ee'.repeat(32)}` }) =>

@@ -13,7 +13,14 @@ import {
 } from '../../../kms/network/file.ts'
 import { arePublic } from '../../../kms/network/providers.ts'
 import { refusalAsNothing } from '../../../sdk/errors.ts'
-import { type Io, readIfThere, readTextInput, UsageError, writeOutput } from '../io.ts'
+import {
+  type Io,
+  readIfThere,
+  readTextInput,
+  rewriteInput,
+  UsageError,
+  writeOutput,
+} from '../io.ts'
 import {
   type NetworkOptions,
   readNetwork,
@@ -41,7 +48,7 @@ export async function updateNetwork(
     : reading)
   const network = facts === undefined ? edited : withFacts(edited, facts, path)
   if (formatNetwork(network) !== formatNetwork(before))
-    await writeOutput(io, path, formatNetwork(network))
+    await rewriteInput(io, path, formatNetwork(network))
   return { network, facts }
 }
 

@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process'
 import {
   chmod,
+  chown,
   lstat,
   mkdir,
   mkdtemp,
@@ -15,7 +16,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { readFileBounded, replacePrivateFile, writePrivateFile } from '../../../sdk/node/files.ts'
+import {
+  readFileBounded,
+  replacePrivateFile,
+  rewriteFile,
+  writePrivateFile,
+} from '../../../sdk/node/files.ts'
 
 let folder: string
 beforeEach(async () => {
@@ -94,6 +100,31 @@ test('a link is replaced where the program chose the path, and followed where a 
   await replacePrivateFile(link, 'own')
   expect((await lstat(link)).isFile()).toBe(true)
   expect(await readFile(target, 'utf8')).toBe('newer')
+})
+
+describe('rewriteFile', () => {
+  test.each([0o644, 0o664, 0o600])('keeps mode %o and the link to the file', async (mode) => {
+    const [target, link] = [join(folder, 'target'), join(folder, 'link')]
+    await writeFile(target, 'older')
+    await chmod(target, mode)
+    await symlink('target', link)
+    await rewriteFile(link, 'newer')
+    expect((await lstat(link)).isSymbolicLink()).toBe(true)
+    expect([await readFile(target, 'utf8'), await modeOf(target)]).toEqual(['newer', mode])
+  })
+
+  test.runIf(process.getuid?.() === 0)('leaves a file to its owner when root runs it', async () => {
+    const path = join(folder, 'theirs')
+    await writeFile(path, 'older')
+    await chown(path, 1234, 5678)
+    await rewriteFile(path, 'newer')
+    expect(await stat(path)).toMatchObject({ uid: 1234, gid: 5678 })
+  })
+
+  test('creates nothing', async () => {
+    await expect(rewriteFile(join(folder, 'none'), 'x')).rejects.toMatchObject({ code: 'ENOENT' })
+    expect(await readdir(folder)).toEqual([])
+  })
 })
 
 test('a pipe is written to and stays a pipe', async () => {
