@@ -8,10 +8,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
+import { runsWith } from './system-programs.ts'
 
-/** `undefined` where there is none; suites say so. */
-export const chromium = findChromium()
-if (chromium === undefined) process.stderr.write('LEFT OUT: no chromium on PATH\n')
+/** `undefined` where there is none, except in CI, which must not skip. */
+export const chromium = findChromium() ?? (runsWith('chromium') ? 'chromium' : undefined)
 
 function findChromium(): string | undefined {
   try {
