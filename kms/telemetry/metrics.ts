@@ -13,7 +13,7 @@ import type { ErrorCode } from '../../sdk/errors.ts'
 import { KNOWN_METHODS } from '../config/attestation.ts'
 import type { Step } from '../decision.ts'
 import { PHASES } from '../epoch/rules/status.ts'
-import table from './metrics.json' with { type: 'json' }
+import { METRICS, type MetricRow } from './metric-table.ts'
 import type { Expiry, KeyReport, StatusReport } from './report.ts'
 
 /** Read when somebody asks for the metrics. */
@@ -97,16 +97,15 @@ function methodLabel(method: string): string {
   return method === 'none' || KNOWN_METHODS.some((known) => known === method) ? method : 'other'
 }
 
-/** The options of one metric, as `metrics.json` has them: its help, then the names of its labels. */
-function described(name: string, [help = '', ...labelNames]: readonly string[], to: Registry) {
+function described(name: string, [help, ...labelNames]: MetricRow, to: Registry) {
   return { name: `${PREFIX}${name}`, help, labelNames, registers: [to] }
 }
 
 function createEvents(registry: Registry) {
-  const counter = (name: keyof typeof table.counters) =>
-    new Counter(described(name, table.counters[name], registry))
-  const histogram = (name: keyof typeof table.histograms) =>
-    new Histogram({ ...described(name, table.histograms[name], registry), buckets: SECONDS })
+  const counter = (name: keyof typeof METRICS.counters) =>
+    new Counter(described(name, METRICS.counters[name], registry))
+  const histogram = (name: keyof typeof METRICS.histograms) =>
+    new Histogram({ ...described(name, METRICS.histograms[name], registry), buckets: SECONDS })
   return {
     decisions: counter('decisions_total'),
     marks: counter('grant_marks_total'),
@@ -124,7 +123,7 @@ function createEvents(registry: Registry) {
 function readState(sources: MetricsSources, usedTokens: Value): Registry {
   const registry = new Registry()
   for (const [name, values] of Object.entries(valuesOf(sources, usedTokens))) {
-    const gauge = new Gauge(described(name, table.gauges[name as GaugeName], registry))
+    const gauge = new Gauge(described(name, METRICS.gauges[name as GaugeName], registry))
     // What is not known is absent, not zero: an alarm on a value must not fire for it.
     const series: Series[] = Array.isArray(values) ? values : [[values]]
     for (const [value, labels = {}] of series)
@@ -134,7 +133,7 @@ function readState(sources: MetricsSources, usedTokens: Value): Registry {
   return registry
 }
 
-type GaugeName = keyof typeof table.gauges
+type GaugeName = keyof typeof METRICS.gauges
 type Value = number | null | undefined
 type Series = [value: Value, labels?: Record<string, string>]
 

@@ -15,7 +15,7 @@ import type { Flags } from '../../../kms/compat/flags.ts'
 import { SERVER_FLAGS } from '../../../kms/compat/server-flags.ts'
 import { ConfigSchema } from '../../../kms/config/schema.ts'
 import { OPERATOR_API } from '../../../kms/http/api.ts'
-import metrics from '../../../kms/telemetry/metrics.json' with { type: 'json' }
+import { METRICS, type MetricRow } from '../../../kms/telemetry/metric-table.ts'
 import manifest from '../../../package.json' with { type: 'json' }
 import { ERRORS } from '../../../sdk/errors.ts'
 import { toOpenApi } from '../../../sdk/openapi.ts'
@@ -41,8 +41,8 @@ export function interfaceLines(): string[] {
     ...Object.entries(SERVERS).flatMap(([server, document]) => routeLines(server, document)),
     ...settingLines('operator.toml', ConfigSchema),
     ...settingLines('eigenx.toml', DocumentSchema),
-    ...Object.entries(metrics).flatMap(([kind, rows]) =>
-      Object.entries<string[]>(rows).flatMap(([name, [, ...labels]]) => [
+    ...Object.entries(METRICS).flatMap(([kind, rows]) =>
+      Object.entries<MetricRow>(rows).flatMap(([name, [, ...labels]]) => [
         `metric ${name} in ${kind}`,
         ...labels.map((label) => `metric ${name}{${label}}`),
       ]),

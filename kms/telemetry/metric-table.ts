@@ -1,0 +1,64 @@
+/** The operator's metrics by name, without their prefix. @module */
+
+export type MetricRow = readonly [help: string, ...labelNames: string[]]
+
+export const METRICS = {
+  counters: {
+    decisions_total: ['Decisions about partial keys.', 'route', 'method', 'verdict', 'code'],
+    grant_marks_total: ['Grants that carry this mark.', 'mark'],
+    requests_refused_total: ['Requests refused before a decision.', 'route', 'code'],
+    peer_calls_total: ['Calls to other operators.', 'operator', 'call', 'result'],
+    chain_alarms_total: ['Chain providers that contradict the others.', 'kind'],
+    collateral_updates_total: [
+      'Files of collateral fetched in the background.',
+      'vendor',
+      'result',
+    ],
+    jwks_looks_total: ['Looks at the keys of token issuers.', 'method', 'result'],
+  },
+  histograms: {
+    secrets_duration_seconds: ['From body to answer of POST /secrets.', 'verdict'],
+    secrets_stage_duration_seconds: ['Time in each step of a decision.', 'stage'],
+  },
+  gauges: {
+    ready: ['1 when this operator can serve keys.'],
+    uptime_seconds: ['Since the process started to serve.'],
+    key_version_timestamp_seconds: ['Activation time of the key in force.', 'platform'],
+    key_epoch: ['Epoch of the key in force.', 'platform'],
+    key_newest_activation_timestamp_seconds: [
+      'Activation time of the newest settled output; ahead of now while one is pending.',
+    ],
+    key_share_held: ['1 when the share of the key in force is here.', 'platform'],
+    key_threshold: ['Partial keys that recombine.', 'platform'],
+    key_participants: ['Operators that share the key in force.', 'platform'],
+    backup_current: [
+      '1 when the newest backup has the active key share and backups do not fail.',
+      'platform',
+    ],
+    database_up: ['1 when PostgreSQL is available.'],
+    leads: ['1 for the process that leads the epochs, where an operator runs as several.'],
+    protocol_next_epoch: ['The epoch that the protocol works on next.', 'platform'],
+    protocol_phase: ['1 for the phase that the epoch under way is in.', 'phase'],
+    protocol_epoch_open_seconds: ['Since the epoch under way was opened.'],
+    protocol_stalled: ['1 when several attempts at an epoch came to nothing.', 'platform'],
+    protocol_epoch_due_timestamp_seconds: ['From when the next epoch is due by the interval.'],
+    protocol_dealings: ['Dealings here for the newest attempt.'],
+    protocol_dealings_needed: ['Dealings that an output takes.'],
+    protocol_signatures: ['Signatures here for the newest attempt.'],
+    protocol_signatures_needed: ['Signatures that a certificate takes.'],
+    account_ether: ['What the account for transactions has.'],
+    account_year_ether: ['What a year of epochs costs it now.'],
+    protocol_late: ['1 for an operator whose part is missing now.', 'operator'],
+    chain_finalized_block: ['Newest final block seen.'],
+    chain_finality_lag_seconds: ['Age of the newest final block seen.'],
+    chain_last_read_age_seconds: ['Since the epoch log was last read.'],
+    used_tokens: ['Deprecated. Used attestation tokens on record.'],
+    jwks_age_seconds: ['Since the keys of a token issuer were last loaded.', 'method'],
+    remembered_entries: ['Verified chains and collateral kept in memory.', 'kind'],
+    trust_expiry_timestamp_seconds: [
+      'When something that trust rests on runs out.',
+      'kind',
+      'name',
+    ],
+  },
+} as const satisfies Record<string, Record<string, MetricRow>>
