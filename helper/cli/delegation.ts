@@ -2,7 +2,9 @@
 import { randomBytes } from '@noble/hashes/utils.js'
 import { encodeFunctionData } from 'viem'
 import { carryOut, printSteps, type Step } from '../../kms/chain/steps.ts'
+import { readOperator } from '../../kms/commands/read-operator.ts'
 import { splitKey } from '../../kms/epoch/import/split-key.ts'
+import { lookPastActivation } from '../../kms/membership/active-output.ts'
 import { createPeerTransport } from '../../kms/peer/transport.ts'
 import { type Hex, lowerHex, parseHex, toHex } from '../../sdk/bytes.ts'
 import { noxComputeAbi } from '../../sdk/chain/abi/nox-compute.ts'
@@ -10,6 +12,7 @@ import { readPlatform } from '../../sdk/chain/nox-compute.ts'
 import { readOperatorSet } from '../../sdk/chain/operators.ts'
 import { createChainReader } from '../../sdk/chain/reader.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
+import { sleep } from '../../sdk/client/retry.ts'
 import { createHelperTransport } from '../../sdk/client/transport.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
 import { POINT_BYTES } from '../../sdk/crypto/delegation.ts'
@@ -122,9 +125,19 @@ export async function publish(io: Io, options: PublishKeyOptions & KeyOptions): 
 }
 
 export async function check(io: Io, options: KeyOptions): Promise<ExitCode> {
-  const { key, operators, threshold, readContract, isServedBy } = await openPlatform(options)
+  const look = async () => {
+    const opened = await openPlatform(options)
+    return { ...opened, versions: await Promise.all(opened.operators.map(opened.fetchVersion)) }
+  }
+  // An operator may have activated an output that entered the log after this command read it.
+  const { key, operators, threshold, readContract, versions, logged } = await lookPastActivation(
+    { sleep },
+    look,
+    (seen) => seen.versions.some((version = 0) => version > Math.max(...seen.logged)),
+  )
   const { publicKey, gateway } = await readContract()
-  const served = await Promise.all(operators.map(isServedBy))
+  // One may be a version behind or ahead.
+  const served = versions.map((version) => version !== undefined && logged.includes(version))
   const count = served.filter(Boolean).length
   const needed: [boolean, string][] = [
     [publicKey === key, `the contract names the operators’ key, ${key}`],
@@ -155,19 +168,19 @@ async function openPlatform({ folder, platform: name, rpc, ...options }: KeyOpti
       reader.close()
     }
   }
-  const isServedBy = async ({ address, url }: AskedOperator): Promise<boolean> => {
-    const request = { ...OUTPUT, method: 'GET', peer: `operator ${address}` } as const
-    const answer = await requestBytes({
-      ...request,
+  const fetchVersion = async ({ address, url }: AskedOperator): Promise<number | undefined> => {
+    const answer = await readOperator({
+      ...OUTPUT,
+      peer: `operator ${address}`,
       url: `${url}/v2/output?key=${epochSetId(domain)}`,
     }).catch(refusalAsNothing())
     const { output } =
       unlessRefused(() => parseCertifiedBody(answer?.body ?? new Uint8Array())) ?? {}
-    // One may be a version behind or ahead.
-    return tables.some(({ version }) => version === output?.activateAt)
+    return output?.activateAt
   }
   const key = keyOf(masterPublicKey)
-  return { platform, providers, key, operators, threshold, readContract, isServedBy }
+  const logged = tables.map(({ version }) => version)
+  return { platform, providers, key, operators, threshold, logged, readContract, fetchVersion }
 }
 
 /** Points of the protocol have room for those of another curve. */

@@ -1,11 +1,11 @@
 /** What `kms status` does. Loaded only when it runs. @module */
 import { tryJson } from '../../sdk/bytes.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { describeMoney, isLow } from '../chain/money.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import { usage } from '../errors.ts'
 import { type KeyReport, StatusReport } from '../telemetry/report.ts'
+import { readOperator } from './read-operator.ts'
 
 const STATUS_TIMEOUT_MS = 10_000
 const MAX_REPORT_BYTES = 262_144
@@ -42,8 +42,7 @@ export async function fetchReport(
   url: string,
   timeoutMs = STATUS_TIMEOUT_MS,
 ): Promise<StatusReport> {
-  const { body } = await requestBytes({
-    method: 'GET',
+  const { body } = await readOperator({
     url: `${url}/health/ready`,
     timeoutMs,
     maxBytes: MAX_REPORT_BYTES,

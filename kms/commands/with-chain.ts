@@ -4,7 +4,7 @@
  */
 import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
 import type { OperatorInfo } from '../../sdk/chain/types.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
+import { sleep } from '../../sdk/client/retry.ts'
 import { createMembershipPort } from '../chain/epoch-log-port.ts'
 import type { KmsConfig, PlatformConfig } from '../config/operator-toml.ts'
 import { domainOf } from '../config/to-policy.ts'
@@ -12,6 +12,7 @@ import { MAX_BLOB_BYTES } from '../epoch/ports.ts'
 import type { OwnReport } from '../membership/membership.ts'
 import type { OrderDeps } from '../membership/registration-order.ts'
 import { createPeerTransport, keyQuery } from '../peer/transport.ts'
+import { readOperator } from './read-operator.ts'
 import { fetchReport } from './status-actions.ts'
 
 export async function withChain<T>(
@@ -26,12 +27,12 @@ export async function withChain<T>(
     return {
       domain,
       reader,
+      sleep,
       contracts: config.contracts,
       membership: createMembershipPort(reader, config.contracts),
       peers: createPeerTransport({ timeoutMs: peerTimeoutMs, domain }),
       fetchOutput: async (peer: OperatorInfo) => {
-        const { status, body } = await requestBytes({
-          method: 'GET',
+        const { status, body } = await readOperator({
           url: `${peer.socket}/v2/output${keyQuery(domain)}`,
           timeoutMs: peerTimeoutMs,
           maxBytes: MAX_BLOB_BYTES,

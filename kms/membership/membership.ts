@@ -11,22 +11,24 @@
  */
 import type { Address, OperatorInfo, OperatorSet } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
-import { EigenxError, refusalAsNothing, requestInvalid, unlessRefused } from '../../sdk/errors.ts'
+import { EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/errors.ts'
 import { encodeLeave, leaveStatement, MAX_LEAVE_SECONDS } from '../../sdk/protocol/leave.ts'
-import { outputHash, parseCertifiedBody } from '../../sdk/protocol/output.ts'
-import type { CertifiedOutput, Domain, Leave } from '../../sdk/protocol/types.ts'
+import type { Domain, Leave } from '../../sdk/protocol/types.ts'
 import type { OperatorKeys } from '../custody/signer.ts'
 import type { MembershipPort, PeerPort, SignerPort } from '../epoch/ports.ts'
+import {
+  DISAGREEMENT_HINT,
+  lookPastActivation,
+  type OutputDeps,
+  outputInForce,
+  outputsTold,
+  pollOutput,
+  type ToldOutput,
+} from './active-output.ts'
 
-export type MembershipDeps = {
-  domain: Domain
+export type MembershipDeps = OutputDeps & {
   membership: MembershipPort
   peers: Pick<PeerPort, 'push'>
-  /**
-   * The certified body that an operator calls the one in force; `undefined` when it has none or
-   * does not answer.
-   */
-  fetchOutput(peer: OperatorInfo): Promise<Uint8Array | undefined>
   /**
    * What this operator's own process says at its socket. @throws EigenxError when it does not
    * answer
@@ -49,37 +51,6 @@ export type OwnReport = {
   } | null
 }
 
-/**
- * The output in force, as a threshold of the registered operators tell it. All that follow the log
- * tell the same, also those that hold no share.
- */
-export async function outputInForce(
-  deps: MembershipDeps,
-  set: OperatorSet,
-): Promise<ToldOutput | undefined> {
-  const told = await outputsTold(deps, set)
-  const needed = thresholdOf(set.operators.length)
-  return told.find(({ hash }) => told.filter((other) => other.hash === hash).length >= needed)
-}
-
-type ToldOutput = Pick<CertifiedOutput, 'output' | 'hash'>
-
-async function outputsTold(
-  { domain, fetchOutput }: MembershipDeps,
-  { operators }: OperatorSet,
-): Promise<ToldOutput[]> {
-  const bodies = await Promise.all(
-    operators.map((operator) => fetchOutput(operator).catch(() => undefined)),
-  )
-  return bodies.flatMap((body) => (body && readOutput(domain, body)) ?? [])
-}
-
-function readOutput(domain: Domain, body: Uint8Array): ToldOutput | undefined {
-  // An operator that answers nonsense is one that does not answer.
-  const output = unlessRefused(() => parseCertifiedBody(body).output)
-  return output && { output, hash: outputHash(domain, output) }
-}
-
 /** One step of the way to a share, and what to do where it is not done. */
 export type Step = {
   done: boolean
@@ -100,8 +71,11 @@ export async function checkJoin(deps: MembershipDeps, keys: OperatorKeys): Promi
   const keyMatches = info !== undefined && sameKey(info.signingKey, keys.signingKey)
   const shares = await Promise.all(
     keysOf(deps).map(async (key) => {
-      const inForce = set && (await outputInForce(key, set))
-      return checkShare(key.domain, operator, inForce, await ownReport(key, info))
+      const look = async (): Promise<ShareFacts> => ({
+        active: set && (await pollOutput(key, set)),
+        report: await ownReport(key, info),
+      })
+      return checkShare(key.domain, operator, await lookPastActivation(key, look, isSplit))
     }),
   )
   return [
@@ -122,12 +96,20 @@ export async function checkJoin(deps: MembershipDeps, keys: OperatorKeys): Promi
 /** The apps' key comes first. */
 const keysOf = (deps: MembershipDeps) => [deps, ...(deps.platforms ?? [])]
 
+type ShareFacts = { active: ToldOutput | 'split' | undefined; report: OwnReport | undefined }
+
+/** The operators differ among themselves, or this one differs from the others. */
+function isSplit({ active, report }: ShareFacts): boolean {
+  if (active === 'split') return true
+  return active !== undefined && report !== undefined && report.outputHash !== active.hash
+}
+
 function checkShare(
   { delegation }: Domain,
   operator: Address,
-  inForce: ToldOutput | undefined,
-  report: OwnReport | undefined,
+  { active, report }: ShareFacts,
 ): Step[] {
+  const inForce = active === 'split' ? undefined : active
   const dealtIn = inForce?.output.members.some(({ address }) => address === operator) ?? false
   // An output names also the member that has lost its disk since: only the process knows what it
   // holds.
@@ -137,7 +119,10 @@ function checkShare(
     {
       done: dealtIn,
       text: `member: the active epoch${whose} has a key share for this operator`,
-      next: describeWait(report, operator, delegation === undefined ? 'epoch' : 'delegation'),
+      next:
+        active === 'split'
+          ? `The operators report different active epochs. ${DISAGREEMENT_HINT}`
+          : describeWait(report, operator, delegation === undefined ? 'epoch' : 'delegation'),
     },
     {
       done: dealtIn && holds,
@@ -188,7 +173,7 @@ export type LeaveInput = {
  * Announces a leave to all operators, this one's own node among them.
  * @returns How many took it.
  * @throws EigenxError REQUEST_INVALID when it would hurt clients, QUORUM_NOT_REACHED when too few
- *   heard it.
+ *   heard it, OPERATORS_DISAGREE.
  */
 export async function announceLeave(
   deps: MembershipDeps,
@@ -255,7 +240,7 @@ async function announce(
  *
  * Two that announce a leave in the same moment do not know of each other; one that comes later
  * does.
- * @throws EigenxError REQUEST_INVALID
+ * @throws EigenxError REQUEST_INVALID, OPERATORS_DISAGREE
  */
 async function demandEnoughSharesToLeave(
   deps: MembershipDeps,
@@ -286,7 +271,7 @@ export async function dealtOutIn(
   signer: SignerPort,
 ): Promise<number | undefined> {
   const set = await deps.membership.current()
-  const inForce = await outputInForce(deps, set)
+  const inForce = await outputInForce(deps, set).catch(refusalAsNothing('OPERATORS_DISAGREE'))
   if (inForce === undefined) return undefined
   const told = await Promise.all(
     (deps.platforms ?? []).map((platform) => outputsTold(platform, set)),

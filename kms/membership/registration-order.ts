@@ -12,7 +12,8 @@ import { type EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/er
 import { answersAt } from '../custody/owner.ts'
 import type { OperatorKeys } from '../custody/signer.ts'
 import type { PeerPort } from '../epoch/ports.ts'
-import { dealtOutIn, type MembershipDeps, outputInForce } from './membership.ts'
+import { outputInForce } from './active-output.ts'
+import { dealtOutIn, type MembershipDeps } from './membership.ts'
 import type { RegistrationDeps } from './registration.ts'
 
 export type OrderDeps = MembershipDeps &
@@ -40,7 +41,7 @@ export async function demandRunning(
  * With one more member registered, clients may need more shares than there are until the next
  * epoch.
  * @param registered - The members so far, lower case.
- * @throws EigenxError REQUEST_INVALID
+ * @throws EigenxError REQUEST_INVALID, OPERATORS_DISAGREE
  */
 export async function demandEnoughSharesToJoin(
   deps: MembershipDeps,

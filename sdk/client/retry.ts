@@ -6,18 +6,20 @@ import { type HttpAnswer, type HttpRequest, isTransientFailure, requestBytes } f
 /**
  * Retries 408, 429, 500, 502, 503, 504, reset connections and truncated bodies. `timeoutMs` applies
  * to each attempt, and a timeout is final.
+ * @param isRetryable - Replaces the list of statuses.
  * @returns The last response, whatever its status.
  * @throws EigenxError as `requestBytes`
  */
 export async function requestWithRetry(
   request: HttpRequest,
   policy: RetryPolicy = DEFAULT_RETRY,
+  isRetryable = ({ status }: HttpAnswer): boolean => isRetryableStatus(status),
 ): Promise<HttpAnswer> {
   for (let attempt = 1; ; attempt++) {
     let delayMs: number | undefined
     try {
       const answer = await requestBytes(request)
-      if (!isRetryableStatus(answer.status)) return answer
+      if (!isRetryable(answer)) return answer
       delayMs = retryDelayMs(policy, attempt, answer.retryAfter, Math.random())
       if (delayMs === undefined) return answer
     } catch (error) {

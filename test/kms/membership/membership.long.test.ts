@@ -1,13 +1,13 @@
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import type { OperatorKeys } from '../../../kms/custody/signer.ts'
+import { outputInForce } from '../../../kms/membership/active-output.ts'
 import {
   announceLeave,
   checkJoin,
   dealtOutIn,
   type MembershipDeps,
   type OwnReport,
-  outputInForce,
 } from '../../../kms/membership/membership.ts'
 import {
   demandDealtOut,
@@ -38,6 +38,7 @@ function depsOf(world: World): MembershipDeps {
   return {
     domain: DOMAIN,
     membership: world.chain.membership,
+    sleep: async () => undefined,
     peers: {
       push: async (peer, message) =>
         (await nodeOf(peer.address)?.node?.handler.receive(message)) ?? 'later',

@@ -1,0 +1,26 @@
+/** A command's GET request to an operator. @module */
+import { DEFAULT_RETRY } from '../../sdk/client/backoff.ts'
+import type { HttpAnswer, HttpRequest } from '../../sdk/client/node-http.ts'
+import { requestWithRetry } from '../../sdk/client/retry.ts'
+import { EigenxError } from '../../sdk/errors.ts'
+
+/** A 503 without Retry-After is an answer: the operator has no key yet. */
+const isBusy = ({ status, retryAfter }: HttpAnswer): boolean =>
+  status === 429 || (status === 503 && retryAfter !== undefined)
+
+/**
+ * Waits out the operator's rate and concurrency limits, so that a busy operator is not taken for
+ * one without a key share.
+ * @throws EigenxError AGENT_UNREACHABLE if it stays busy; otherwise as `requestBytes`
+ */
+export async function readOperator(request: Omit<HttpRequest, 'method'>): Promise<HttpAnswer> {
+  const policy = { ...DEFAULT_RETRY, maxDelayMs: request.timeoutMs }
+  const answer = await requestWithRetry({ ...request, method: 'GET' }, policy, isBusy)
+  if (!isBusy(answer)) return answer
+  throw new EigenxError(
+    'AGENT_UNREACHABLE',
+    `${request.peer} is rate limiting or overloaded (status ${answer.status}).`,
+    { endpoint: request.peer },
+    { hint: 'Try again later, or raise `limits.read` in its operator.toml.' },
+  )
+}
