@@ -9,6 +9,8 @@ export default defineConfig({
     root: new URL('..', import.meta.url).pathname,
     testTimeout: 60_000,
     hookTimeout: 60_000,
+    // Polls wait for something that must happen. Their default of one second is a race on a busy machine.
+    expect: { poll: { timeout: 30_000 } },
     // Many tests wait for blocks and processes: on two cores one worker would leave a core idle.
     maxWorkers: Math.max(2, availableParallelism() - 1),
     typecheck: { enabled: false },

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { S3 } from '@aws-sdk/client-s3'
+import { findFreePorts } from '../../helper/sim/operators.ts'
 import { startProgram } from '../../helper/sim/program.ts'
-import { freePorts } from './system-programs.ts'
 
 export type Seaweed = Awaited<ReturnType<typeof startSeaweed>>
 
@@ -17,7 +17,7 @@ const SERVICES = ['master', 'volume', 'filer', 's3'].flatMap((name) => [
 
 export async function startSeaweed() {
   const folder = await mkdtemp(join(tmpdir(), 'seaweedfs-'))
-  const ports = await freePorts(SERVICES.length)
+  const ports = await findFreePorts(SERVICES.length)
   const [accessKey, secretKey, bucket] = ['development', 'development-secret', 'app-state']
   const identity = { name: 'app', credentials: [{ accessKey, secretKey }], actions: ['Admin'] }
   await writeFile(join(folder, 's3.json'), JSON.stringify({ identities: [identity] }))

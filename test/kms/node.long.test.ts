@@ -1,6 +1,5 @@
 /** Whole operators in one process: a real chain, real stores, genesis over HTTP, then keys. */
 import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { randomBytes } from '@noble/hashes/utils.js'
@@ -22,6 +21,7 @@ import {
   send,
 } from '../../helper/sim/contracts/deploy.ts'
 import { SIM_MRTD } from '../../helper/sim/intel.ts'
+import { findFreePorts } from '../../helper/sim/operators.ts'
 import { showWay } from '../../kms/commands/doctor-actions.ts'
 import { showStatus } from '../../kms/commands/status-actions.ts'
 import { loadKmsConfig } from '../../kms/config/load.ts'
@@ -120,7 +120,7 @@ beforeAll(async () => {
       containerPolicy: { args: COMMAND },
     },
   })
-  setups = await Promise.all(Array.from({ length: N }, (_, index) => prepare(index)))
+  setups = await Promise.all((await findFreePorts(N)).map(prepare))
   await Promise.all(setups.map(({ info }) => fund(info.address)))
   await registerOperators(
     devnet,
@@ -139,12 +139,11 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-async function prepare(index: number): Promise<Setup> {
+async function prepare(port: number, index: number): Promise<Setup> {
   const home = join(folder, `operator-${index}`)
   await mkdir(home)
   const signingKey = generatePrivateKey()
   const address = lower(privateKeyToAccount(signingKey).address)
-  const port = await freePort()
   await writeFile(join(home, 'signing.key'), signingKey.slice(2), { mode: 0o600 })
   await createStoreKey(join(home, 'store.key'), randomBytes)
   await writeFile(join(home, 'roots.json'), encodeSnpRoots(authority.anchors))
@@ -276,16 +275,6 @@ async function rpc(method: string, params: readonly unknown[]): Promise<void> {
   const response = await fetch(anvil.url, { method: 'POST', headers, body })
   const answer: { error?: unknown } = await response.json()
   if (answer.error !== undefined) throw new Error(`${method} failed`)
-}
-
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer()
-    server.listen(0, '127.0.0.1', () => {
-      const bound = server.address()
-      server.close(() => resolve(typeof bound === 'object' && bound !== null ? bound.port : 0))
-    })
-  })
 }
 
 const lower = (address: string): Address => `0x${address.slice(2).toLowerCase()}`

@@ -128,7 +128,7 @@ function requestOf(cluster: Cluster): Omit<QuorumRequest, 'operators'> {
     environment: undefined,
     allowPlainHttp: false,
     body,
-    timeoutMs: 5000,
+    timeoutMs: 30_000,
   }
 }
 
@@ -425,7 +425,7 @@ describe('lying operators are named and cost the others nothing', () => {
           problem(403, 'RELEASE_MISMATCH', 'no'),
           problem(403, 'RELEASE_MISMATCH', 'no'),
         ],
-        timeoutMs: 700,
+        timeoutMs: code === 'TIMEOUT' ? 700 : 30_000,
       }),
     )
     expect(alone.find(({ operator }) => operator === addressOf(cluster, 0))?.code).toBe(code)

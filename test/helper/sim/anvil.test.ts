@@ -58,7 +58,7 @@ describe('a node', () => {
     await new Promise((resolve) => child.once('close', resolve))
     const pid = Number(output)
     expect(pid).toBeGreaterThan(1)
-    await expect.poll(() => isAlive(pid), { timeout: 5000 }).toBe(false)
+    await expect.poll(() => isAlive(pid)).toBe(false)
   })
 
   it('does not keep its process from ending, nor leave its guard behind', async () => {

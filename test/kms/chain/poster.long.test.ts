@@ -121,9 +121,7 @@ describe('scenario 37: a transaction that is not mined', () => {
     const posted = port.post(entryOf(1))
     await expect.poll(async () => (await pooled(7)).length).toBe(1)
     const [first] = await pooled(7)
-    await expect
-      .poll(async () => (await pooled(7))[0]?.hash, { timeout: 5000 })
-      .not.toBe(first?.hash)
+    await expect.poll(async () => (await pooled(7))[0]?.hash).not.toBe(first?.hash)
     const pool = await pooled(7)
     expect(pool).toHaveLength(1)
     expect(BigInt(pool[0]?.maxFeePerGas ?? 0)).toBeGreaterThan(BigInt(first?.maxFeePerGas ?? 0))
@@ -141,7 +139,7 @@ describe('scenario 37: a transaction that is not mined', () => {
     const [first] = await pooled(7)
     await callNode(anvil.url, 'anvil_dropAllTransactions', [])
     expect(await pooled(7)).toEqual([])
-    await expect.poll(async () => (await pooled(7))[0]?.hash, { timeout: 5000 }).toBe(first?.hash)
+    await expect.poll(async () => (await pooled(7))[0]?.hash).toBe(first?.hash)
     await mineBlocks(anvil.url, 1)
     await posted
     expect(await epochsOf(port)).toEqual([1])
@@ -170,7 +168,7 @@ describe('scenario 37: a transaction that is not mined', () => {
     const { port } = openPort({ rpcUrls: [proxy.url], maxFeePerGas: 3n * GWEI }, devKey(8))
     const failed = expect(port.post(entryOf(1))).rejects.toThrow(/another transaction took its/)
     const sent = () => proxy.calls.filter(({ method }) => method === 'eth_sendRawTransaction')
-    await expect.poll(() => sent().length, { timeout: 5000 }).toBeGreaterThan(0)
+    await expect.poll(() => sent().length).toBeGreaterThan(0)
     await mineBlocks(anvil.url, 1)
     await failed
     expect(await pooled(8)).toEqual([])
@@ -193,7 +191,7 @@ describe('scenario 37: a transaction that is not mined', () => {
     opened.push(proxy)
     const { port } = openPort({ rpcUrls: [proxy.url] })
     const posted = port.post(entryOf(1))
-    await expect.poll(() => sent, { timeout: 5000 }).toBeGreaterThan(2)
+    await expect.poll(() => sent).toBeGreaterThan(2)
     await mineBlocks(anvil.url, 1)
     await posted
     expect(await epochsOf(port)).toEqual([1])

@@ -38,13 +38,14 @@ describe('request ids and limits', () => {
     const blocked = new Promise<void>((resolve) => {
       release = resolve
     })
+    const demandFresh = vi.fn(() => blocked)
     const world = await makeWorld({
       toml: '[limits]\nsecrets = { concurrent = 1 }',
-      chain: { demandFresh: () => blocked },
+      chain: { demandFresh },
     })
     const body = await makeBody(world.authority, { rsa: world.rsa })
     const first = post(world, '/secrets', body)
-    await new Promise((resolve) => setTimeout(resolve, 50))
+    await expect.poll(() => demandFresh).toHaveBeenCalled()
     const busy = await post(world, '/secrets', body)
     expect(busy.headers.get('eigenx-ticket')).toMatch(/^1\.[\w-]{43}$/)
     await expectPlain(busy, 503, 'service unavailable')
@@ -78,7 +79,7 @@ describe('request ids and limits', () => {
         ),
       )
     const held = [1, 2, 3, 4].map(() => postFrom('198.51.100.1'))
-    await vi.waitFor(() => expect(atWork).toBe(4))
+    await expect.poll(() => atWork).toBe(4)
     await expectPlain(await postFrom('198.51.100.1'), 503, 'service unavailable')
     const other = postFrom('198.51.100.2')
     release()
@@ -116,10 +117,10 @@ describe('request ids and limits', () => {
       return (await world.app.request('/secrets', request, connectionFrom('10.0.0.1', body))).status
     }
     const held = [theirs, ...Array.from({ length: 8 }, () => mine)].map(ask)
-    await vi.waitFor(() => expect(atWork).toBe(9))
+    await expect.poll(() => atWork).toBe(9)
     expect(await ask(mine)).toBe(503)
     const next = ask(theirs)
-    await vi.waitFor(() => expect(atWork).toBe(10))
+    await expect.poll(() => atWork).toBe(10)
     release()
     await Promise.all([next, ...held])
   })

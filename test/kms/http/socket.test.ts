@@ -1,7 +1,7 @@
 /** What holds on a real socket before a handler runs. */
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { connect, type Socket } from 'node:net'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
 import { type Listener, listen } from '../../../kms/http/server.ts'
 import { makeBody } from '../kit.ts'
 import { makeWorld, type World, type WorldOptions } from '../world.ts'
@@ -174,7 +174,7 @@ describe('the socket of an operator', () => {
     socket.destroy()
     await new Promise((resolve) => setTimeout(resolve, 100))
     release()
-    await vi.waitFor(() => expect(world.log()).toContain('"verdict":"refused"'))
+    await expect.poll(world.log).toContain('"verdict":"refused"')
     expect(world.log()).toContain('"code":"TIMEOUT"')
   })
 
@@ -293,14 +293,13 @@ describe('the socket of an operator', () => {
   })
 
   it('cuts what does not end within the shutdown time', async () => {
-    const { listener, port } = await serve()
+    // No other timeout could close the socket before the test's own.
+    const { listener, port } = await serve({ toml: PATIENT.replaceAll('= 30000', '= 120000') })
     const { socket, closed } = open(port)
     socket.write('GET /hea')
     await new Promise((resolve) => setTimeout(resolve, 30))
-    const started = Date.now()
     await listener.close()
-    await closed
-    expect(Date.now() - started).toBeLessThan(1500)
+    expect(await closed).toBe('')
   })
 
   it('says that a port is taken, as a configuration error', async () => {

@@ -44,7 +44,7 @@ async function honest(handler: PeerHandler): Promise<OperatorInfo> {
   return peerAt(listener.url)
 }
 
-const transport = createPeerTransport({ timeoutMs: 300 })
+const transport = createPeerTransport({ timeoutMs: 30_000 })
 const MESSAGE = new Uint8Array([1, 2, 3])
 
 describe('the peer transport', () => {
@@ -80,8 +80,6 @@ describe('the peer transport', () => {
       blob: async (hash) => (hash === HASH ? MESSAGE : undefined),
       encryptionKey: async () => MESSAGE,
     })
-    // The first request of a process on a busy machine takes its time.
-    const transport = createPeerTransport({ timeoutMs: 30_000 })
     expect(await transport.push(peer, MESSAGE)).toBe('later')
     expect(received).toEqual([MESSAGE])
     expect(await transport.fetchBlob(peer, HASH)).toEqual(MESSAGE)
@@ -125,7 +123,9 @@ describe('the peer transport', () => {
     ['hangs up', (request) => void request.socket.destroy(), 'AGENT_UNREACHABLE'],
   ])('gives up on a peer that %s', async (_name, handler, code) => {
     const peer = await rogue(handler)
-    for (const call of [() => transport.push(peer, MESSAGE), () => transport.fetchBlob(peer, HASH)])
+    const { push, fetchBlob } =
+      code === 'TIMEOUT' ? createPeerTransport({ timeoutMs: 300 }) : transport
+    for (const call of [() => push(peer, MESSAGE), () => fetchBlob(peer, HASH)])
       await expect(call()).rejects.toMatchObject({ code })
   })
 

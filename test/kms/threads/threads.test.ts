@@ -113,7 +113,7 @@ it('share what one app may have of all places, also when one of them ends', asyn
   const fill = async () => {
     shares.mockClear()
     const answers = ['app b', 'app a', 'app a', 'app a', 'app a'].map(ask)
-    await vi.waitFor(() => expect(shares).toHaveBeenCalledTimes(5))
+    await expect.poll(() => shares).toHaveBeenCalledTimes(5)
     expect(await ask('app a')).toBe('OVERLOADED')
     return { answers }
   }

@@ -1,8 +1,9 @@
 import { createServer, type Server } from 'node:http'
-import { afterEach, expect, it } from 'vitest'
+import { afterEach, expect, it, vi } from 'vitest'
 import { createProvider, type Provider } from '../../../sdk/chain/provider.ts'
+import { freezeTimers } from '../../kit/frozen-timers.ts'
 
-const TIMEOUT_MS = 400
+const TIMEOUT_MS = 30_000
 const servers: Server[] = []
 afterEach(() => {
   for (const server of servers.splice(0)) server.closeAllConnections()
@@ -12,7 +13,7 @@ afterEach(() => {
  * It knows its chain and the newest block.
  * @param said - Its answer to everything else; none by default.
  */
-async function startStalled(said?: object, timeoutMs = TIMEOUT_MS): Promise<Provider> {
+async function startStalled(said?: object): Promise<Provider> {
   const server = createServer((request, response) => {
     const chunks: Buffer[] = []
     request.on('data', (chunk: Buffer) => chunks.push(chunk))
@@ -32,7 +33,7 @@ async function startStalled(said?: object, timeoutMs = TIMEOUT_MS): Promise<Prov
   return createProvider({
     url: `http://127.0.0.1:${address.port}`,
     chainId: 1,
-    timeoutMs,
+    timeoutMs: TIMEOUT_MS,
     maxResponseBytes: 1024,
     maxConcurrent: 1,
   })
@@ -42,24 +43,29 @@ const timeout = { kind: 'fault', fault: 'timeout' }
 
 it('a request has its time, the wait for its turn included', async () => {
   const provider = await startStalled()
-  const start = performance.now()
-  const answers = await Promise.all([1, 2, 3, 4].map(() => provider.request('eth_call', [])))
-  expect(answers).toEqual([timeout, timeout, timeout, timeout])
-  expect(performance.now() - start).toBeLessThan(2 * TIMEOUT_MS)
+  await provider.request('eth_chainId', [])
+  freezeTimers()
+  const answers = Promise.all([1, 2, 3, 4].map(() => provider.request('eth_call', [])))
+  await vi.advanceTimersByTimeAsync(TIMEOUT_MS)
+  expect(await answers).toEqual([timeout, timeout, timeout, timeout])
 })
 
 it('one in the lane of heads waits behind none of the others', async () => {
   const provider = await startStalled()
+  freezeTimers()
   const stalled = [1, 2].map(() => provider.request('eth_call', []))
   expect(await provider.request('eth_getBlockByNumber', ['latest', false], [], 'head')).toEqual({
     kind: 'value',
     value: '0x1',
   })
+  await vi.advanceTimersByTimeAsync(TIMEOUT_MS)
   expect(await Promise.all(stalled)).toEqual([timeout, timeout])
 })
 
 it('one whose caller goes away leaves the queue', async () => {
   const provider = await startStalled()
+  await provider.request('eth_chainId', [])
+  freezeTimers()
   const first = provider.request('eth_call', [])
   const controller = new AbortController()
   const second = provider.request('eth_chainId', [], [controller.signal])
@@ -68,6 +74,7 @@ it('one whose caller goes away leaves the queue', async () => {
   const cancelled = { kind: 'fault', fault: 'cancelled' }
   expect(await Promise.race([first, second])).toEqual(cancelled)
   expect(await third).toEqual(cancelled)
+  await vi.advanceTimersByTimeAsync(TIMEOUT_MS)
   expect(await first).toEqual(timeout)
   expect(await provider.request('eth_chainId', [])).toMatchObject({ kind: 'value' })
 })
@@ -101,7 +108,7 @@ it.each([
   async (_n, message) => {
     const behind = { error: { code: -32000, message } }
     const said: { error?: object; result?: string } = { ...behind }
-    const provider = await startStalled(said, 3000)
+    const provider = await startStalled(said)
     const answer = provider.request('eth_call', [])
     setTimeout(() => Object.assign(said, { error: undefined, result: '0x02' }), 300)
     expect(await answer).toEqual({ kind: 'value', value: '0x02' })

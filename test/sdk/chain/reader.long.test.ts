@@ -11,6 +11,7 @@ import { readAppDecision } from '../../../sdk/chain/release.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 import { type Anvil, callNode, finalise, mineBlocks, startAnvil } from '../../kit/anvil.ts'
+import { freezeTimers } from '../../kit/frozen-timers.ts'
 import { type RpcProxy, startRpcProxy, type Tamper } from '../../kit/rpc-proxy.ts'
 
 const SECRET = 'key-never-to-be-seen-8213'
@@ -56,7 +57,7 @@ async function setUp(
     rpcUrls: proxies.map((proxy) => proxy.url),
     quorum,
     chainId: 31337,
-    timeoutMs: TIMEOUT_MS,
+    timeoutMs: tampers.includes(hanging) ? TIMEOUT_MS : 30_000,
     onAlarm: (alarm) => alarms.push(alarm),
     ...config,
   })
@@ -163,24 +164,22 @@ describe('2 of 3 providers', () => {
   it('do not wait for one that keeps hanging', async () => {
     const setup = await setUp([hanging, honest, honest], 2)
     await decide(setup)
-    const start = performance.now()
+    freezeTimers()
     expect(await decide(setup)).toBe('STARTED')
-    expect(performance.now() - start).toBeLessThan(TIMEOUT_MS)
   })
 
   it('do not wait for one that hangs at times, and refuses at others', async () => {
     let mood: 'hang' | 'refuse' = 'hang'
     const moody: Tamper = () =>
       mood === 'hang' ? 'hang' : { error: { code: -32005, message: 'limit' } }
-    const { reader } = await setUp([moody, honest, honest], 2)
-    await reader.latestBlock()
+    const { reader } = await setUp([moody, honest, honest], 2, { timeoutMs: TIMEOUT_MS })
+    const block = await reader.latestBlock()
     mood = 'refuse'
     await reader.latestBlock()
     await new Promise((resolve) => setTimeout(resolve, TIMEOUT_MS / 2))
     mood = 'hang'
-    const start = performance.now()
-    await reader.latestBlock()
-    expect(performance.now() - start).toBeLessThan(TIMEOUT_MS / 2)
+    freezeTimers()
+    expect(await reader.latestBlock()).toEqual(block)
   })
 
   it('know the newest block at once while one leaves other questions unanswered', async () => {
@@ -191,10 +190,9 @@ describe('2 of 3 providers', () => {
       const place = i.toString(16).padStart(2, '0')
       return `0x${'c0'.repeat(19)}${place}`
     })
+    freezeTimers()
     await Promise.all(questions.map((to) => reader.call({ to, data: '0x', block })))
-    const start = performance.now()
-    await reader.latestBlock()
-    expect(performance.now() - start).toBeLessThan(TIMEOUT_MS / 2)
+    expect(await reader.latestBlock()).toEqual(block)
     const asked = proxies[2]?.calls.filter(({ method }) => method === 'eth_call')
     expect(asked?.length).toBeGreaterThanOrEqual(16)
   })

@@ -127,6 +127,7 @@ describe('loadMasterPublicKey', () => {
     ['silence', () => {}, 'TIMEOUT'],
   ])('refuses %s', async (_, handler, code) => {
     const url = await serve(handler)
-    await expect(loadMasterPublicKey({ url, pin, timeoutMs: 500 })).rejects.toMatchObject({ code })
+    const timeoutMs = code === 'TIMEOUT' ? 500 : 30_000
+    await expect(loadMasterPublicKey({ url, pin, timeoutMs })).rejects.toMatchObject({ code })
   })
 })

@@ -397,7 +397,8 @@ describe('over real sockets', () => {
     ]
     for (const [index, [handler, code]] of cases.entries()) {
       const endpoint = await helperAt(join(folder, `${index}.sock`), handler)
-      expect(await codeOf(createClient({ endpoint, timeoutMs: 1500 }).version()), code).toBe(code)
+      const timeoutMs = code === 'TIMEOUT' ? 100 : 30_000
+      expect(await codeOf(createClient({ endpoint, timeoutMs }).version()), code).toBe(code)
     }
   })
 

@@ -12,6 +12,7 @@ import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import acme from 'acme-client'
 import { afterAll, beforeAll, describe, test, vi } from 'vitest'
+import { findFreePorts } from '../../../helper/sim/operators.ts'
 import { type Program, startProgram } from '../../../helper/sim/program.ts'
 import { signItself } from '../../../sdk/node/self-signed.ts'
 import { openAcme } from '../../../sdk/tls/acme.ts'
@@ -21,13 +22,14 @@ import {
   type TlsCertificate,
   type TlsCertificateOptions,
 } from '../../../sdk/tls.ts'
-import { freePorts, runsWith } from '../../kit/system-programs.ts'
+import { runsWith } from '../../kit/system-programs.ts'
 import { certificateFor, createApp, tlsKeyOf } from './kit.ts'
 
 const PATIENCE = { timeout: 50_000, interval: 100 }
 
 describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
-  const [acmePort, management, httpPort = 0, tlsPort, dnsPort, records, closed] = await freePorts(7)
+  const [acmePort, management, httpPort = 0, tlsPort, dnsPort, records, closed] =
+    await findFreePorts(7)
   const directoryUrl = `https://localhost:${acmePort}/dir`
   const externalAccountBinding = { kid: 'kid-1', hmacKey: randomBytes(32).toString('base64url') }
   const over = new AbortController()
@@ -107,7 +109,7 @@ describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
 
   test('replicas order once, and any of them answers the challenge', async ({ expect }) => {
     const pod = createApp()()
-    const [asked = 0, other] = await freePorts(2)
+    const [asked = 0, other] = await findFreePorts(2)
     const options = optionsFor('replicas.example.test')
     routes.set(options.domain, asked)
     const [first, second] = await Promise.all([
@@ -210,7 +212,7 @@ describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
 
   test('an old pod answers for a newer key generation, but not the reverse', async ({ expect }) => {
     const podWith = createApp()
-    const [oldPort = 0, newPort = 0, thirdPort] = await freePorts(3)
+    const [oldPort = 0, newPort = 0, thirdPort] = await findFreePorts(3)
     const options = optionsFor('rotation.example.test')
     routes.set(options.domain, oldPort)
     const old = await getTlsCertificate(podWith(0, 1), { ...options, port: oldPort })

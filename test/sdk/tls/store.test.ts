@@ -1,14 +1,14 @@
 /** What is served from a store that others can write to, while the CA is unreachable. */
 import { once } from 'node:events'
 import { afterAll, expect, test } from 'vitest'
+import { findFreePorts } from '../../../helper/sim/operators.ts'
 import { signItself } from '../../../sdk/node/self-signed.ts'
 import { renewalIdOf, validityOf } from '../../../sdk/tls/certificate.ts'
 import { openEntries } from '../../../sdk/tls/entries.ts'
 import { getAcmeAccountUrl, getTlsCertificate } from '../../../sdk/tls.ts'
-import { freePorts } from '../../kit/system-programs.ts'
 import { certificateFor, createApp, tlsKeyOf } from './kit.ts'
 
-const [closed, port] = await freePorts(2)
+const [closed, port] = await findFreePorts(2)
 const directoryUrl = `http://127.0.0.1:${closed}/directory`
 const domain = 'app.example.test'
 const podWith = createApp()

@@ -1,0 +1,8 @@
+/** Replaces stopwatches: work that ends while timers are frozen waited for no timeout. @module */
+import { onTestFinished, vi } from 'vitest'
+
+/** Until the test ends, `setTimeout` fires only through `vi.advanceTimersByTime`. I/O goes on. */
+export function freezeTimers(): void {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+}
