@@ -101,21 +101,19 @@ export async function writeOutput(
   path: string,
   content: string | Uint8Array,
 ): Promise<void> {
-  try {
-    await io.writeFile(path, content)
-  } catch (cause) {
-    throw new UsageError(`cannot write ${path}: ${systemReason(cause)}`)
-  }
+  await io.writeFile(path, content).catch(cannotWrite(path))
 }
 
 /** A file of the user's that holds no secret, such as a configuration. @throws UsageError */
 export async function rewriteInput(io: Io, path: string, content: string): Promise<void> {
-  try {
-    await io.rewriteFile(path, content)
-  } catch (cause) {
+  await io.rewriteFile(path, content).catch(cannotWrite(path))
+}
+
+const cannotWrite =
+  (path: string) =>
+  (cause: unknown): never => {
     throw new UsageError(`cannot write ${path}: ${systemReason(cause)}`)
   }
-}
 
 export async function makeOutputFolder(io: Io, path: string): Promise<void> {
   try {

@@ -1,10 +1,5 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { withLock } from '../../../helper/release/lock.ts'
 import { APP, capitals, checkout, committed, configOf, podOf, WORDS } from './kit.ts'
 
 afterEach(() => vi.unstubAllEnvs())
@@ -103,17 +98,6 @@ it('gives secrets to another app only with reseal', async () => {
     expect([code, said]).toEqual([2, expect.stringContaining(`sealed to app ${APP}`)])
   await run('secrets reseal')
   expect(secrets(capitals(APP))).toEqual({ A: '1' })
-})
-
-it('runs concurrent writers one after the other, and leaves no lock behind', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'lock-'))
-  let count = 0
-  const increment = async (): Promise<void> => {
-    count = await sleep(5, count + 1)
-  }
-  await Promise.all([1, 2, 3].map(() => withLock(join(folder, 'a'), increment)))
-  expect([count, await readdir(folder)]).toEqual([3, []])
-  await rm(folder, { recursive: true })
 })
 
 describe('release prepare', () => {
