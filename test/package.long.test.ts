@@ -40,7 +40,7 @@ let tarball = ''
 beforeAll(async () => {
   project = await mkdtemp(join(tmpdir(), 'eigenx-tee-package-'))
   outside = await mkdtemp(join(tmpdir(), 'eigenx-tee-installs-'))
-  tarball = await pack(ROOT, join(outside, 'packed'))
+  tarball = await pack(outside)
   const { stdout } = await run('npm', ['pack', '--pack-destination', project], {
     cwd: join(ROOT, 'dist/eigenx-tee-sdk'),
   })

@@ -18,6 +18,7 @@ export default defineConfig({
     // No module keeps state that a test could feel, and none is mocked; the twins, which exchange
     // modules, have a project of their own, and so workers of their own.
     isolate: false,
+    globalSetup: ['test/kit/run-folder.ts'],
     setupFiles: ['test/kit/seed.ts'],
     // The slowest file takes under five minutes on two cores.
     reporters: ['default', new CountReporter(), new DeadlineReporter(12 * 60_000)],

@@ -16,8 +16,7 @@ import type { Devnet } from '../../helper/sim/devnet.ts'
 import { createClient } from '../../sdk/client/client.ts'
 import { readEnvironment } from '../../sdk/client/node-http.ts'
 import { writeFiles } from '../helper/image/kit.ts'
-import { ROOT } from '../kit/child.ts'
-import { install, pack, run, snapshotCheckout } from '../kit/installed.ts'
+import { install, pack, run } from '../kit/installed.ts'
 import { startSwtpm } from '../kit/swtpm.ts'
 import {
   encodeField,
@@ -44,7 +43,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     folder = await mkdtemp(join(tmpdir(), 'eigenx-boot-'))
     cleanup.add(() => rm(folder, { recursive: true, force: true }))
     const project = join(folder, 'project')
-    await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await packCopy()))
+    await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
     const devnet = await startInstalledDevnet(project)
     const { contracts, genesis, machine, operators } = devnet
     const bootstrapUrls = operators.map(({ url }) => url)
@@ -95,14 +94,6 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     const pcr8 = createHash('sha384').update(extended).digest('hex')
     await expectBoot('podvm', rootfs, { ...expected, pcr8 }, tpm.control)
   })
-
-  /** Of a copy, since other tests use the checkout's dist/ meanwhile. */
-  async function packCopy(): Promise<string> {
-    await snapshotCheckout(join(folder, 'copy.git'))
-    await run('git', ['clone', '--quiet', 'copy.git', 'copy'], folder)
-    await symlink(join(ROOT, 'node_modules'), join(folder, 'copy/node_modules'))
-    return await pack(join(folder, 'copy'), join(folder, 'packed'))
-  }
 
   async function startInstalledDevnet(project: string): Promise<Devnet> {
     const file = join(project, 'node_modules/eigenx-tee/dist/helper/sim/devnet.js')

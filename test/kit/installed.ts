@@ -3,15 +3,30 @@ import { execFile } from 'node:child_process'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import lockfile from 'proper-lockfile'
+import { BUILD_CACHE } from '../../helper/sim/bundle.ts'
+import { readEnvironment } from '../../sdk/client/node-http.ts'
 import { ROOT } from './child.ts'
 
 export const run = (command: string, args: readonly string[], cwd: string) =>
   promisify(execFile)(command, args, { cwd, maxBuffer: 16 * 1024 * 1024 })
 
-/** `npm pack`, which builds `checkout` first. @returns The tarball, in the new folder `into`. */
-export async function pack(checkout: string, into: string): Promise<string> {
+/**
+ * `npm pack`, which builds the checkout's dist/ first, once for all tests of a run.
+ * @param scratch - Takes the tarball where the run shares no builds.
+ * @returns The tarball's path.
+ */
+export async function pack(scratch: string): Promise<string> {
+  const into = join(readEnvironment(BUILD_CACHE) ?? scratch, 'packed')
   await mkdir(into, { recursive: true })
-  await run('npm', ['pack', '--silent', '--pack-destination', into], checkout)
+  const retries = { retries: 1200, factor: 1, minTimeout: 500 }
+  const unlock = await lockfile.lock(into, { stale: 600_000, retries })
+  try {
+    if ((await readdir(into)).length === 0)
+      await run('npm', ['pack', '--silent', '--pack-destination', into], ROOT)
+  } finally {
+    await unlock()
+  }
   const [name = ''] = await readdir(into)
   return join(into, name)
 }
