@@ -7,8 +7,9 @@ import { twinsInVitest } from './twin/swap.ts'
 export default defineConfig({
   test: {
     root: new URL('..', import.meta.url).pathname,
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    // Only against hangs: a busy machine makes a test three to six times slower.
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
     // Polls wait for something that must happen. Their default of one second is a race on a busy machine.
     expect: { poll: { timeout: 30_000 } },
     // Many tests wait for blocks and processes: on two cores one worker would leave a core idle.
@@ -20,7 +21,6 @@ export default defineConfig({
     isolate: false,
     globalSetup: ['test/kit/run-folder.ts'],
     setupFiles: ['test/kit/seed.ts'],
-    // The slowest file takes under five minutes on two cores.
     reporters: ['default', new CountReporter(), new DeadlineReporter(12 * 60_000)],
     projects: [
       {

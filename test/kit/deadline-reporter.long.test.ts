@@ -3,8 +3,11 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import type { TestCase, TestModule, Vitest } from 'vitest/node'
 import { isRunning } from './child.ts'
+import { DeadlineReporter } from './deadline-reporter.ts'
+import { freezeTimers } from './frozen-timers.ts'
 
 const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.url))
 const RECORD_PID = `(await import('node:fs')).writeFileSync('pid', String(process.pid))`
@@ -35,11 +38,27 @@ test.for([
   ['an import that never ends', 'await new Promise(() => {})'],
 ] as const)('%s fails the run, is named, and leaves no worker', async ([, source]) => {
   const { code, text, worker } = await runVitest(source, 5000)
-  expect(text).toContain('a.test.mjs did not end within 5 s')
+  expect(text).toContain('a.test.mjs made no progress for 5 s')
   expect(code).toBe(1)
   await expect.poll(() => isRunning(worker), { timeout: 20_000 }).toBe(false)
 })
 
 test('a file that ends passes, and the run does not wait for its deadline', async () => {
   expect((await runVitest(`test('quick', () => expect(1).toBe(1))`, 600_000)).code).toBe(0)
+})
+
+test('a slow file goes on for as long as its tests end', () => {
+  freezeTimers()
+  const catchError = vi.fn()
+  const reporter = new DeadlineReporter(1000)
+  const module = { id: 'a', relativeModuleId: 'a' } as TestModule
+  reporter.onInit({ state: { catchError }, cancelCurrentRun: vi.fn() } as unknown as Vitest)
+  reporter.onTestModuleQueued(module)
+  for (const fullName of ['first', 'second', 'third']) {
+    vi.advanceTimersByTime(999)
+    reporter.onTestCaseResult({ module, fullName } as TestCase)
+  }
+  expect(catchError).not.toHaveBeenCalled()
+  vi.advanceTimersByTime(1000)
+  expect(String(catchError.mock.lastCall)).toContain('Last reported test: third')
 })

@@ -1,5 +1,5 @@
 /**
- * A vitest reporter that fails the run when one file takes too long, and names the file.
+ * A vitest reporter that fails the run when one file makes no progress, and names the file.
  *
  * Vitest's own timeouts are timers in the worker. They cannot fire while its thread is blocked, and
  * none covers a file's imports. This timer runs in the main process.
@@ -22,20 +22,26 @@ export class DeadlineReporter implements Reporter {
   }
 
   onTestModuleQueued(module: TestModule): void {
-    this.#timers.set(module.id, setTimeout(() => this.#abort(module), this.#limitMs).unref())
+    this.#restart(module)
   }
 
   onTestCaseResult(test: TestCase): void {
     this.#lastEnded.set(test.module.id, test.fullName)
+    this.#restart(test.module)
   }
 
   onTestModuleEnd(module: TestModule): void {
     clearTimeout(this.#timers.get(module.id))
   }
 
+  #restart(module: TestModule): void {
+    clearTimeout(this.#timers.get(module.id))
+    this.#timers.set(module.id, setTimeout(() => this.#abort(module), this.#limitMs).unref())
+  }
+
   #abort(module: TestModule): void {
     const last = this.#lastEnded.get(module.id) ?? 'none'
-    const message = `${module.relativeModuleId} did not end within ${this.#limitMs / 1000} s. Last reported test: ${last}`
+    const message = `${module.relativeModuleId} made no progress for ${this.#limitMs / 1000} s. Last reported test: ${last}`
     this.#vitest?.state.catchError(new Error(message), 'Stuck Test File')
     // The first request asks the workers to stop; the second kills them.
     for (let i = 0; i < 2; i++) void this.#vitest?.cancelCurrentRun('test-failure')

@@ -300,7 +300,7 @@ describe('the socket of an operator', () => {
     await new Promise((resolve) => setTimeout(resolve, 30))
     await listener.close()
     expect(await closed).toBe('')
-  })
+  }, 60_000)
 
   it('says that a port is taken, as a configuration error', async () => {
     const { world, port } = await serve()

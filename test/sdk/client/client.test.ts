@@ -397,7 +397,8 @@ describe('over real sockets', () => {
     ]
     for (const [index, [handler, code]] of cases.entries()) {
       const endpoint = await helperAt(join(folder, `${index}.sock`), handler)
-      const timeoutMs = code === 'TIMEOUT' ? 100 : 30_000
+      // The client retries a lost connection until its time is over.
+      const timeoutMs = ['TIMEOUT', 'AGENT_UNREACHABLE'].includes(code) ? 1500 : 30_000
       expect(await codeOf(createClient({ endpoint, timeoutMs }).version()), code).toBe(code)
     }
   })
