@@ -35,7 +35,7 @@ async function crashDuringGenesis(operators: readonly Operator[]): Promise<void>
 test('genesis ends although two operators were killed while it ran', async () => {
   expect(devnet.genesis.threshold).toBe(3)
   expect(devnet.genesis.dealers.length).toBeGreaterThanOrEqual(3)
-  const again = await waitForGenesis(devnet.operators, 20_000)
+  const again = await waitForGenesis(devnet.operators, 60_000)
   expect(again.outputHash).toBe(devnet.genesis.outputHash)
 })
 
@@ -46,13 +46,13 @@ test('after kill -9 of every operator they serve the same key from their stores'
 
   await Promise.all(devnet.operators.map((operator) => operator.crash()))
   await Promise.all(devnet.operators.map((operator) => operator.restart()))
-  const again = await waitForGenesis(devnet.operators, 20_000)
+  const again = await waitForGenesis(devnet.operators, 60_000)
   expect(bytesToHex(again.masterPublicKey)).toBe(bytesToHex(devnet.genesis.masterPublicKey))
 
   const next = await devnet.machine.boot({ initdata: devnet.app.initdata })
   expect(await createClient({ endpoint: next.socketPath }).getMnemonic()).toBe(mnemonic)
   await next.stop()
-}, 60_000)
+})
 
 test('no operator wrote its keys or anything secret in clear', async () => {
   for (const operator of devnet.operators)

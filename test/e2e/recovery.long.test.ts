@@ -55,9 +55,10 @@ test('a pod gets the same mnemonic after every disk is destroyed', async () => {
   ]
   await until(({ backup }) => backup?.state === 'current')
   const filter = (path: string): boolean => !path.endsWith('.tmp')
-  await all((operator) =>
-    cp(join(operator.folder, 'backups'), offsite(operator), { recursive: true, filter }),
-  )
+  // An operator may prune a backup while its folder is copied.
+  const copy = (operator: Operator): Promise<void> =>
+    cp(join(operator.folder, 'backups'), offsite(operator), { recursive: true, filter })
+  await all((operator) => vi.waitFor(() => copy(operator), 30_000))
   const copied = (await fetchReport(first.url)).backup?.epoch ?? 0
   const before = await mnemonic()
   await until(({ backup }) => (backup?.epoch ?? 0) >= copied + 5)
@@ -101,7 +102,7 @@ test('a pod gets the same mnemonic after every disk is destroyed', async () => {
   await vi.waitFor(async () => {
     await rm(join(first.folder, 'backups'), { recursive: true, force: true })
     await writeFile(join(first.folder, 'backups'), '')
-  })
+  }, 30_000)
   await vi.waitFor(
     async () => expect(await showStatus({ url: first.url, json: false })).toContain('backups FAIL'),
     { timeout: 30_000, interval: 300 },

@@ -125,4 +125,4 @@ test('an app keeps its mnemonic when it moves to a pod prepared with the helper'
 
   const { annotations } = parse(String(files.get('r/pod.yaml'))).metadata
   expect(await mnemonicOf(String(Object.values(annotations)[0]))).toBe(before)
-}, 60_000)
+})

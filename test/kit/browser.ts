@@ -4,7 +4,8 @@
  * @module
  */
 import { execFileSync, spawn } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable, Writable } from 'node:stream'
@@ -52,6 +53,9 @@ export async function openPageAt(url: string): Promise<Page> {
   const folder = mkdtempSync(join(tmpdir(), 'chromium-'))
   const child = spawn(chromium ?? '', [...FLAGS, `--user-data-dir=${folder}`], {
     stdio: ['ignore', 'ignore', 'ignore', 'pipe', 'pipe'],
+    // biome-ignore lint/style/noProcessEnv: the browser gets the test's environment
+    env: { ...process.env, TMPDIR: folder },
+    detached: true,
   })
   const ended = new Promise<void>((resolve) => child.once('close', () => resolve()))
   const [, , , to, from] = child.stdio as unknown as [null, null, null, Writable, Readable]
@@ -104,10 +108,10 @@ export async function openPageAt(url: string): Promise<Page> {
       return Buffer.from(data, 'base64')
     },
     close: async () => {
-      child.kill()
+      // The whole process group: Chromium's children outlive it, and would write to the folder.
+      if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL')
       await ended
-      // Its other processes may still write.
-      rmSync(folder, { recursive: true, force: true, maxRetries: 10 })
+      await rm(folder, { recursive: true, force: true, maxRetries: 10 })
     },
   }
 }

@@ -145,7 +145,7 @@ describe('a release', () => {
     await coordinateApp(devnet, appOf(app), 'confirmUpgrade')
     expect((await ending).code).toBe(0)
     expect((await run(['release', 'upgrade', '--keep-previous', '0'], a)).out[0]).toMatch(/^done/)
-  }, 60_000)
+  })
 
   it('is printed for another wallet, not sent, and waited for once that wallet has sent it', async () => {
     const app = await newApp()

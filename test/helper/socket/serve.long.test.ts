@@ -144,7 +144,7 @@ describe('a running helper', () => {
     server.close()
     const client = createClient({ endpoint: `http://127.0.0.1:${port}` })
     expect(await client.getMnemonic()).toBe(deriveMnemonic(cluster.appKey))
-  }, 60_000)
+  })
 
   test('makes an RSA key in a thread, answers others meanwhile, and remembers it', async () => {
     const helper = await serve({})

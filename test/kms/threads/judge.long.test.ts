@@ -75,4 +75,4 @@ it('grants and refuses the same, and writes one log', async () => {
   for (const record of records) log.add(record)
   expect(log.end(new Map())).toMatchObject({ problems: [] })
   expect(records.filter(({ verdict }) => verdict === 'granted').length).toBeGreaterThanOrEqual(34)
-}, 60_000)
+})

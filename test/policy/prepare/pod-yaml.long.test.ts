@@ -6,4 +6,4 @@ it('refuses YAML of too many tokens, over all its documents', () => {
   expect(() => readYaml(`${half}---\n${half}`, (why) => new Error(why))).toThrow(
     expect.objectContaining({ code: 'INPUT_TOO_LARGE' }),
   )
-}, 60_000)
+})
