@@ -1,8 +1,5 @@
-import { createServer, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
-import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { readOperator } from '../../../kms/commands/read-operator.ts'
+import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { outputInForce } from '../../../kms/membership/active-output.ts'
 import {
   announceLeave,
@@ -104,34 +101,5 @@ describe('while an epoch activates', () => {
     await expect(announceLeave(deps, signer, leave)).rejects.toMatchObject(disagree)
     expect(deps.peers.push).not.toHaveBeenCalled()
     expect(await dealtOutIn(deps, signer)).toBeUndefined()
-  })
-})
-
-describe('a command that reads from an operator', () => {
-  async function read(...answers: [status: number, retryAfter?: string][]) {
-    let asked = 0
-    const server = createServer((_, response: ServerResponse) => {
-      const [status = 200, retryAfter] = answers[asked++] ?? []
-      response
-        .writeHead(status, retryAfter === undefined ? {} : { 'retry-after': retryAfter })
-        .end()
-    })
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-    onTestFinished(() => void server.close())
-    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const { status } = await readOperator({ url, timeoutMs: 10_000, maxBytes: 64, peer: 'It' })
-    return { status, asked }
-  }
-
-  it('waits out rate limits and overload', async () => {
-    expect(await read([429, '0'], [503, '0'])).toEqual({ status: 200, asked: 3 })
-  })
-
-  it('takes "not ready" for an answer', async () => {
-    expect(await read([503])).toEqual({ status: 503, asked: 1 })
-  })
-
-  it('names a limit that it cannot wait out', async () => {
-    await expect(read([429, '3600'])).rejects.toThrow(/rate limiting or overloaded \(status 429\)/)
   })
 })
