@@ -9,6 +9,7 @@ import { prepareCliEntry } from '../../helper/sim/bundle.ts'
 import { createCleanup } from '../../helper/sim/cleanup.ts'
 import { devAddress, devKey } from '../../helper/sim/contracts/deploy.ts'
 import { startDevnet } from '../../helper/sim/devnet.ts'
+import { fetchReport } from '../../kms/commands/status-actions.ts'
 import { type Initdata, parseInitdata } from '../../policy/index.ts'
 import { createClient } from '../../sdk/index.ts'
 import { checkout, podOf } from '../helper/release/kit.ts'
@@ -61,7 +62,9 @@ test(
   'old operators serve old and new helpers',
   async () => {
     await Promise.all(set.operators.map((operator) => operator.start(previous, RESHARING)))
-    await set.converge()
+    const { operator } = await set.converge()
+    // As today's `kms status` and `kms doctor` read it.
+    expect(await fetchReport(set.operators[0].url)).toMatchObject({ operator })
     await expectBothHelpersServed()
   },
   TIMEOUT_MS,
