@@ -40,6 +40,7 @@ async function acquire(path: string, onCompromised: () => void): Promise<Unlock>
   const options = { realpath: false, stale: Number.POSITIVE_INFINITY, update: HEARTBEAT_MS }
   const startMs = performance.now()
   let last: { mtimeMs: number; seenMs: number } | undefined
+  // Jitter keeps waiters that started together from breaking a stale lock at the same moment.
   for (; ; await sleep(POLL_MS * (1 + Math.random()))) {
     try {
       return await lockfile.lock(path, { ...options, onCompromised })
