@@ -14,28 +14,20 @@
  * 6. `quorum/response.ts` decrypts and checks each partial key. `quorum/round.ts` combines a
  *    threshold of them into the app key, and verifies that against the master public key.
  * 7. `keys/keyring.ts` derives keys from the app key, and `socket/app.ts` serves them to the app.
- *
- * The guest gets this program as a single file, so it also serves as its own RSA worker thread.
  * @module
  */
-import { isMainThread } from 'node:worker_threads'
 import { Command } from '@commander-js/extra-typings'
 import { isEigenxError } from '../sdk/errors.ts'
 import { VERSION } from '../sdk/version.ts'
 import { registerHelperCommands } from './commands.ts'
 
-if (isMainThread) await main()
-else await import('./keys/rsa-worker.ts')
-
-async function main(): Promise<void> {
-  const program = new Command('helper').version(VERSION)
-  registerHelperCommands(program)
-  try {
-    await program.parseAsync(['helper', ...process.argv.slice(2)], { from: 'user' })
-  } catch (error) {
-    if (!isEigenxError(error)) throw error
-    process.stderr.write(`${error.code}: ${error.shortMessage}\n`)
-    if (error.hint !== undefined) process.stderr.write(`  ${error.hint}\n`)
-    process.exitCode = 1
-  }
+const program = new Command('helper').version(VERSION)
+registerHelperCommands(program)
+try {
+  await program.parseAsync(['helper', ...process.argv.slice(2)], { from: 'user' })
+} catch (error) {
+  if (!isEigenxError(error)) throw error
+  process.stderr.write(`${error.code}: ${error.shortMessage}\n`)
+  if (error.hint !== undefined) process.stderr.write(`  ${error.hint}\n`)
+  process.exitCode = 1
 }

@@ -22,8 +22,8 @@ export const PROGRAMS = {
 /** The programs of the operator's image, which has them at the same paths. */
 const OPERATOR_PROGRAMS = { main: 'kms/main.ts', 'kms-server': PROGRAMS['kms-server'] }
 
+/** Threads are started from a file of this name beside the chunks. */
 const KMS_WORKER = { worker: 'kms/threads/worker.ts' }
-const RSA_WORKER = 'helper/keys/rsa-worker.ts'
 const CONSOLE_PAGE = 'kms/telemetry/console.html'
 
 /** Packages with native parts: they must stay where npm put them. */
@@ -107,8 +107,6 @@ const commandsApart = (commands: Map<string, string>): Plugin => ({
 
 type Layout = {
   programs: Record<string, string>
-  /** Threads are started from files of these names beside the chunks. */
-  workers: Record<string, string>
   /** Groups of commands and workers whose start-up time matters. They share no files with others. */
   alone: readonly (readonly string[])[]
   /** Lie beside the chunks that read them. */
@@ -121,7 +119,6 @@ const SERVE = ['commands-serve', ...Object.keys(KMS_WORKER)]
 export function bundleCli(folder: string): Promise<Contents> {
   return bundlePrograms(folder, {
     programs: PROGRAMS,
-    workers: { ...KMS_WORKER, 'rsa-worker': RSA_WORKER },
     alone: [SERVE, ['cli-sealing'], ['unseal-run']],
     pages: [CONSOLE_PAGE, 'toolkit/sim/simulator.html'],
   })
@@ -131,16 +128,15 @@ export function bundleCli(folder: string): Promise<Contents> {
 export function bundleOperator(folder: string): Promise<Contents> {
   return bundlePrograms(folder, {
     programs: OPERATOR_PROGRAMS,
-    workers: KMS_WORKER,
     alone: [SERVE],
     pages: [CONSOLE_PAGE],
   })
 }
 
 async function bundlePrograms(folder: string, layout: Layout): Promise<Contents> {
-  const { programs, workers, alone, pages } = layout
+  const { programs, alone, pages } = layout
   const options = { outdir: folder, external: EXTERNAL, ...SMALLER }
-  const modules = new Map(Object.entries(workers))
+  const modules = new Map(Object.entries(KMS_WORKER))
   const plugins = [quickStart, commandsApart(modules)]
   const results = [await bundle({ ...options, entryPoints: programs, plugins })]
   const others = [...modules.keys()].filter((name) => !alone.flat().includes(name)).sort()
@@ -170,12 +166,6 @@ export async function bundleGuest(file: string): Promise<Contents> {
   await mkdir(dirname(file), { recursive: true })
   await writeFile(file, textOf(result) + asComment(noticesOf(contents.packages)))
   return contents
-}
-
-/** The RSA worker as a data URL, for code that runs from source. */
-export async function bundleRsaWorker(): Promise<URL> {
-  const result = await bundle({ entryPoints: [RSA_WORKER], write: false, banner: BUILTINS_ONLY })
-  return new URL(`data:text/javascript;base64,${Buffer.from(textOf(result)).toString('base64')}`)
 }
 
 const textOf = ({ outputFiles = [] }: BuildResult): string =>

@@ -5,7 +5,6 @@
  */
 import forge from 'node-forge'
 import { requestInvalid } from './crypto/invalid.ts'
-import { toDer } from './crypto/rsa.ts'
 
 export type Pkcs12Input = {
   /** PKCS#8 DER of an RSA key, as `getKey` gives it. */
@@ -51,4 +50,9 @@ function parsePart<T>(path: string, parse: () => T): T {
 
 function fromDer(der: Uint8Array): forge.asn1.Asn1 {
   return forge.asn1.fromDer(Buffer.from(der).toString('latin1'))
+}
+
+/** node-forge has bytes as text of the characters 0 to 255. */
+function toDer(asn1: forge.asn1.Asn1): Uint8Array {
+  return Uint8Array.from(forge.asn1.toDer(asn1).getBytes(), (char) => char.charCodeAt(0))
 }

@@ -1,7 +1,7 @@
 /**
  * All keys that an app can request, derived from the app key and the release's environment
  * (docs/explanation/protocol.md, Keys). There is no I/O here; only RSA keys are generated
- * elsewhere, in worker threads.
+ * asynchronously.
  *
  * A release can import a mnemonic as the sealed secret MNEMONIC, so that an app keeps its wallets.
  * Otherwise the mnemonic is derived from the app key. Addresses, TLS keys and the unnamed storage

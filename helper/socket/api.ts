@@ -134,7 +134,7 @@ const SUMMARIES: Readonly<Record<Endpoint, string>> = {
   GetMnemonic: 'The app’s BIP-39 mnemonic, the same in all its pods',
   GetAddresses: "EVM (m/44'/60'/0'/0/i) and Solana (m/44'/501'/i'/0') addresses of the mnemonic",
   GetKey:
-    'A key pair for a label, independent of the mnemonic. The first derivation of an RSA key takes seconds to minutes',
+    'A key pair for a label, independent of the mnemonic. The first derivation of an RSA key can take seconds',
   ProveKey:
     'A public key or address, with a signature by the app key that anybody can verify offline',
   Attest: 'Attestation evidence over the app’s data. Operators grant no key for it',

@@ -143,7 +143,8 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
     })
   const stop = async (): Promise<void> => {
     holder.stop()
-    await Promise.all([rsa.stop(), ...servers.map(closeServer)])
+    rsa.stop()
+    await Promise.all(servers.map(closeServer))
   }
   try {
     await prepareSocket(socketPath)

@@ -13,7 +13,6 @@ const here = dirname(fileURLToPath(import.meta.url))
 const REPLACED = new Map(
   Object.entries({
     'toolkit/built/programs.ts': 'programs.ts',
-    'helper/keys/rsa-thread.ts': 'rsa-thread.ts',
     'kms/threads/threads.ts': 'threads.ts',
   }).map(([module, standIn]) => [resolve(here, '../..', module), join(here, standIn)]),
 )

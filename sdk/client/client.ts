@@ -77,7 +77,7 @@ export type Client = {
   }): Promise<AddressesAnswer>
   /**
    * A key pair for a label. The same label, algorithm and scope give the same key. The helper needs
-   * seconds to minutes to generate an RSA key for the first time, so request it early.
+   * a few seconds to generate an RSA key for the first time, so request it early.
    */
   getKey(
     path: string,

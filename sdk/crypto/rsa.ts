@@ -1,77 +1,112 @@
 /**
- * A deterministic RSA key pair from the app key.
+ * A deterministic RSA key pair from the app key. Node only.
  *
- * node:crypto cannot generate from a seed, so the key pair is what node-forge's PRIMEINC search
- * (random start on 30k + 1, next candidates coprime to 30, e = 65537) makes of this byte stream;
- * that algorithm is part of the derivation:
+ * node:crypto cannot generate a key from a seed. The key is the one that node-forge's PRIMEINC
+ * search finds in this byte stream, and the tests compare the two:
  *   seed = HKDF of the label, 32 bytes (`rsa-seed.ts`)
  *   block i = HKDF-Expand-SHA-256(seed, uint32(i), 8160)
- * Known answers pin it, so a change in the library shows. Pure JavaScript: a second or two for 2048
- * bits, far longer for 4096; the search takes a time that depends on the key. Node only.
+ *
+ * Every step that reads the stream or rejects a prime is part of the derivation, and must not
+ * change. OpenSSL tests the candidates on Node's thread pool, so the search does not block the
+ * event loop. Its duration depends on the key.
  * @module
  */
-import { checkPrimeSync } from 'node:crypto'
+import { checkPrime, createPrivateKey, createPublicKey } from 'node:crypto'
+import { promisify } from 'node:util'
+import { invert } from '@noble/curves/abstract/modular.js'
+import { bitLen, numberToVarBytesBE } from '@noble/curves/utils.js'
 import { expand } from '@noble/hashes/hkdf.js'
 import { sha256 } from '@noble/hashes/sha2.js'
-import type Forge from 'node-forge'
-// The package's main module would add TLS, X.509 and PKCS#7 to the guest.
-import forge from 'node-forge/lib/forge.js'
-import 'node-forge/lib/rsa.js'
-import { uintBE } from '../bytes.ts'
-import { EigenxError } from '../errors.ts'
+import { concatBytes, fromUintBE, toBase64Url, uintBE } from '../bytes.ts'
 import type { RsaBits, RsaKeyPair } from './rsa-seed.ts'
 
-const PUBLIC_EXPONENT = 0x10001
+const PUBLIC_EXPONENT = 0x10001n
 const BLOCK_BYTES = 255 * 32
+/** Trial division by these saves five of six primality tests. It does not affect the result. */
+const SMALL_DIVISORS = Array.from({ length: 500 }, (_, i) => BigInt(2 * i + 3))
+
+const isPrime = promisify<bigint, boolean>(checkPrime)
+
+/** Returns the next `count` bytes. */
+export type ByteStream = (count: number) => Uint8Array
 
 /**
- * Keeps its thread busy for seconds to minutes.
  * @param seed - Of `rsaSeed`.
+ * @throws The signal's reason.
  */
-export function rsaKeyPair(seed: Uint8Array, bits: RsaBits): RsaKeyPair {
-  // The types name no `prng`, which the documentation has; without it node:crypto would be used.
-  const options = { bits, e: PUBLIC_EXPONENT, prng: createStream(seed) }
-  const { privateKey, publicKey } = forge.pki.rsa.generateKeyPair(options)
-  // node-forge's own test takes random bases; this one is independent of it.
-  if (!isPrime(privateKey.p) || !isPrime(privateKey.q))
-    throw new EigenxError(
-      'INTERNAL',
-      'the key search ended on a composite number',
-      {},
-      { stage: 'key' },
-    )
-  const pkcs8 = forge.pki.wrapRsaPrivateKey(forge.pki.privateKeyToAsn1(privateKey))
-  return {
-    privateKey: toDer(pkcs8),
-    publicKey: toDer(forge.pki.publicKeyToAsn1(publicKey)),
+export function rsaKeyPair(
+  seed: Uint8Array,
+  bits: RsaBits,
+  signal?: AbortSignal,
+): Promise<RsaKeyPair> {
+  return searchRsaKey(createStream(seed), bits, signal)
+}
+
+/** @param bits - A multiple of 16. */
+export async function searchRsaKey(
+  read: ByteStream,
+  bits: number,
+  signal?: AbortSignal,
+): Promise<RsaKeyPair> {
+  let p = await findFactor(read, bits / 2, signal)
+  for (;;) {
+    const next = await findFactor(read, bits / 2, signal)
+    const q = next < p ? next : p
+    // If the modulus is one bit short, the larger prime is kept.
+    if (next > p) p = next
+    if (bitLen(p * q) === bits) return encodePair(p, q)
   }
 }
 
-/** The endless byte stream behind node-forge's `prng` option. */
-function createStream(seed: Uint8Array): { getBytesSync: (count: number) => string } {
-  let block = new Uint8Array()
-  let used = 0
+/** A prime of exactly `bits` bits, for which the public exponent has an inverse. */
+async function findFactor(read: ByteStream, bits: number, signal?: AbortSignal): Promise<bigint> {
+  for (;;) {
+    // The first byte is read and dropped.
+    const random = fromUintBE(read(bits / 8 + 1).subarray(1)) | (1n << BigInt(bits - 1))
+    const prime = await nextPrime(random + 31n - (random % 30n), 1n << BigInt(bits), signal)
+    if (prime !== undefined && prime % PUBLIC_EXPONENT !== 1n) return prime
+  }
+}
+
+/** The smallest prime from the odd number `start` on, if there is one below `limit`. */
+async function nextPrime(
+  start: bigint,
+  limit: bigint,
+  signal?: AbortSignal,
+): Promise<bigint | undefined> {
+  for (let candidate = start; candidate < limit; candidate += 2n) {
+    signal?.throwIfAborted()
+    if (SMALL_DIVISORS.some((divisor) => candidate % divisor === 0n)) continue
+    if (await isPrime(candidate)) return candidate
+  }
+  return undefined
+}
+
+function encodePair(p: bigint, q: bigint): RsaKeyPair {
+  // Modulo Euler's totient. Carmichael's function would give another valid d, and other bytes.
+  const d = invert(PUBLIC_EXPONENT, (p - 1n) * (q - 1n))
+  const [dp, dq, qi] = [d % (p - 1n), d % (q - 1n), invert(q, p)]
+  const fields = Object.entries({ n: p * q, e: PUBLIC_EXPONENT, d, p, q, dp, dq, qi }).map(
+    ([name, value]) => [name, toBase64Url(numberToVarBytesBE(value))] as const,
+  )
+  const key = createPrivateKey({
+    format: 'jwk',
+    key: { kty: 'RSA', ...Object.fromEntries(fields) },
+  })
+  return {
+    privateKey: Uint8Array.from(key.export({ type: 'pkcs8', format: 'der' })),
+    publicKey: Uint8Array.from(createPublicKey(key).export({ type: 'spki', format: 'der' })),
+  }
+}
+
+export function createStream(seed: Uint8Array): ByteStream {
+  let unread: Uint8Array = new Uint8Array()
   let counter = 0
-  return {
-    getBytesSync: (count) => {
-      let out = ''
-      for (let taken = 0; taken < count; taken++) {
-        if (used === block.length) {
-          block = expand(sha256, seed, uintBE(counter++, 4), BLOCK_BYTES)
-          used = 0
-        }
-        out += String.fromCharCode(block[used++] ?? 0)
-      }
-      return out
-    },
+  return (count) => {
+    while (unread.length < count)
+      unread = concatBytes(unread, expand(sha256, seed, uintBE(counter++, 4), BLOCK_BYTES))
+    const bytes = unread.subarray(0, count)
+    unread = unread.subarray(count)
+    return bytes
   }
-}
-
-function isPrime(value: Forge.jsbn.BigInteger): boolean {
-  return checkPrimeSync(BigInt(`0x${value.toString(16)}`))
-}
-
-/** node-forge has bytes as text of the characters 0 to 255. */
-export function toDer(asn1: Forge.asn1.Asn1): Uint8Array {
-  return Uint8Array.from(forge.asn1.toDer(asn1).getBytes(), (char) => char.charCodeAt(0))
 }

@@ -1,7 +1,6 @@
 import { createPublicKey } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { createRsaKeys } from '../../../helper/keys/rsa-keys.ts'
-import { type RsaJob, type RsaThread, startRsaThread } from '../../../helper/keys/rsa-thread.ts'
 import { type RsaKeyPair, rsaSeed } from '../../../sdk/crypto/rsa-seed.ts'
 import { hex, readCases } from '../../sdk/crypto/vectors.ts'
 
@@ -11,11 +10,10 @@ const pairOf = (byte: number): RsaKeyPair => ({
   publicKey: Uint8Array.of(byte, byte),
 })
 
-/** Threads that find what their seed's first byte says, when the test lets them. */
-function fakeThreads() {
+/** Searches that find what their seed's first byte says, when the test lets them. */
+function fakeSearches() {
   const started: { byte: number; finish: () => void; fail: () => void }[] = []
-  let stopped = 0
-  const start = async ({ seed }: RsaJob): Promise<RsaThread> => {
+  const search = (seed: Uint8Array, _bits: number, signal?: AbortSignal) => {
     const byte = seed[0] ?? 0
     const { promise, resolve, reject } = withResolvers<RsaKeyPair>()
     promise.catch(() => undefined)
@@ -24,15 +22,11 @@ function fakeThreads() {
       finish: () => resolve(pairOf(byte)),
       fail: () => reject(new Error('broken')),
     })
-    return {
-      pair: promise,
-      stop: async () => {
-        stopped++
-        reject(new Error('stopped'))
-      },
-    }
+    const stop = () => reject(new Error('stopped'))
+    signal?.addEventListener('abort', stop)
+    return promise.finally(() => signal?.removeEventListener('abort', stop))
   }
-  return { started, start, stopped: () => stopped }
+  return { started, search }
 }
 
 function withResolvers<T>() {
@@ -49,8 +43,8 @@ const turn = () => new Promise((resolve) => setImmediate(resolve))
 
 describe('RSA keys', () => {
   test('are generated with bounded concurrency and a bounded queue', async () => {
-    const { started, start } = fakeThreads()
-    const rsa = createRsaKeys({ width: 2, start })
+    const { started, search } = fakeSearches()
+    const rsa = createRsaKeys({ width: 2, search })
     const first = Array.from({ length: 18 }, (_, i) => rsa.make({ seed: seedOf(i), bits: 2048 }))
     const refused = seedOf(99)
     await expect(rsa.make({ seed: refused, bits: 2048 })).rejects.toMatchObject({
@@ -78,8 +72,8 @@ describe('RSA keys', () => {
   })
 
   test('are cached, and generated once for concurrent requests; a failure is not cached', async () => {
-    const { started, start } = fakeThreads()
-    const rsa = createRsaKeys({ width: 2, start })
+    const { started, search } = fakeSearches()
+    const rsa = createRsaKeys({ width: 2, search })
     const both = [1, 2].map(() => rsa.make({ seed: seedOf(7), bits: 3072 }))
     await turn()
     started[0]?.finish()
@@ -100,8 +94,8 @@ describe('RSA keys', () => {
   })
 
   test('end with the helper: generation stops, queued requests fail, keys are overwritten', async () => {
-    const { started, start, stopped } = fakeThreads()
-    const rsa = createRsaKeys({ width: 1, start })
+    const { started, search } = fakeSearches()
+    const rsa = createRsaKeys({ width: 1, search })
     const done = rsa.make({ seed: seedOf(1), bits: 2048 })
     await turn()
     started[0]?.finish()
@@ -110,12 +104,12 @@ describe('RSA keys', () => {
     const waiting = rsa.make({ seed: seedOf(3), bits: 2048 })
     running.catch(() => undefined)
     await turn()
+    rsa.stop()
     await Promise.all([
-      rsa.stop(),
       expect(running).rejects.toThrow('stopped'),
       expect(waiting).rejects.toMatchObject({ code: 'KEY_NOT_READY' }),
     ])
-    expect(stopped()).toBe(1)
+    expect(started).toHaveLength(2)
     expect(pair.privateKey).toEqual(Uint8Array.of(0))
     await expect(rsa.make({ seed: seedOf(4), bits: 2048 })).rejects.toMatchObject({
       code: 'KEY_NOT_READY',
@@ -123,14 +117,14 @@ describe('RSA keys', () => {
   })
 })
 
-describe('an RSA worker thread', () => {
+describe('the real search', () => {
   type RsaCase = { appKey: string; scope: string; bits: 2048 | 3072 | 4096; path: string }
   const [known] = readCases<RsaCase & { expect: { modulus: string } }>('derivation/rsa.json')
 
   test('generates the known key without blocking the main thread', async () => {
     if (known === undefined) throw new Error('no cases')
     const seed = rsaSeed(hex(known.appKey), known)
-    const { pair } = await startRsaThread({ seed, bits: known.bits })
+    const pair = createRsaKeys().make({ seed, bits: known.bits })
     let turns = 0
     const count = () => void turns++
     const timer = setInterval(count, 1)
@@ -142,12 +136,10 @@ describe('an RSA worker thread', () => {
     expect(Buffer.from(n, 'base64url').toString('hex')).toBe(known.expect.modulus)
   })
 
-  test('rejects its request when it fails or is stopped', async () => {
-    const seed = 'none' as unknown as Uint8Array
-    const broken = await startRsaThread({ seed, bits: 2048 })
-    await expect(broken.pair).rejects.toMatchObject({ code: 'INTERNAL' })
-    const stopped = await startRsaThread({ seed: seedOf(1), bits: 4096 })
-    await stopped.stop()
-    await expect(stopped.pair).rejects.toMatchObject({ code: 'INTERNAL' })
+  test('rejects its request when the helper stops', async () => {
+    const rsa = createRsaKeys()
+    const pair = rsa.make({ seed: seedOf(1), bits: 4096 })
+    rsa.stop()
+    await expect(pair).rejects.toMatchObject({ code: 'KEY_NOT_READY' })
   })
 })

@@ -159,7 +159,7 @@ describe('a running helper', () => {
     expect(await client.getMnemonic()).toBe(deriveMnemonic(cluster.appKey))
   })
 
-  test('generates an RSA key in a thread, serves other requests meanwhile, and caches it', async () => {
+  test('generates an RSA key, serves other requests meanwhile, and caches it', async () => {
     const helper = await serve({})
     const client = createClient({ endpoint: helper.socketPath })
     await client.info()

@@ -1,6 +1,8 @@
 import 'reflect-metadata'
 import {
+  checkPrimeSync,
   constants,
+  createHmac,
   createPrivateKey,
   createPublicKey,
   privateDecrypt,
@@ -11,15 +13,17 @@ import {
 import { createSecureContext } from 'node:tls'
 import * as x509 from '@peculiar/x509'
 import { describe, expect, test } from 'vitest'
+import { uintBE } from '../../../sdk/bytes.ts'
+import { createStream, searchRsaKey } from '../../../sdk/crypto/rsa.ts'
 import { rsaSeed } from '../../../sdk/crypto/rsa-seed.ts'
 import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { toPkcs12 } from '../../../sdk/pkcs12.ts'
-import { expectKnown, makeRsa, RSA_CASES } from './rsa-cases.ts'
+import { expectKnown, makeRsa, RSA_CASES, searchWithForge } from './rsa-cases.ts'
 import { hex } from './vectors.ts'
 
 const [first] = RSA_CASES
 if (first === undefined) throw new Error('no cases')
-const pair = makeRsa(first)
+const pair = await makeRsa(first)
 const privateKey = createPrivateKey({
   key: Buffer.from(pair.privateKey),
   format: 'der',
@@ -49,6 +53,49 @@ describe('deterministic RSA', () => {
     expect(() => rsaSeed(hex(first.appKey), { bits: 4096, path: 'x', scope: 'other' })).toThrow(
       refused('scope'),
     )
+  })
+})
+
+describe('the RSA search finds the key of node-forge', () => {
+  const seedOf = (byte: number) => new Uint8Array(32).fill(byte)
+  /** Gives these 256-bit starting points first. */
+  const streamOf = (seed: number, starts: readonly bigint[]) => {
+    const [queue, rest] = [starts.map((start) => uintBE(start, 33)), createStream(seedOf(seed))]
+    return (count: number) => queue.shift() ?? rest(count)
+  }
+  const compare = async (seed: number, starts: readonly bigint[] = []) =>
+    expect(await searchRsaKey(streamOf(seed, starts), 512)).toEqual(
+      searchWithForge(streamOf(seed, starts), 512),
+    )
+  /** The first prime from `from` on that is `remainder` modulo `modulus`. */
+  const primeFrom = (from: bigint, modulus: bigint, remainder: bigint) => {
+    let prime = from - (from % modulus) + modulus + remainder
+    while (!checkPrimeSync(prime)) prime += modulus
+    return prime
+  }
+  const [LOW, HIGH] = [1n << 255n, 15n << 252n]
+
+  test('for 20 seeds', async () => {
+    for (let seed = 0; seed < 20; seed++) await compare(seed)
+  })
+
+  test.each([
+    ['no prime follows the start within the bit length', [(1n << 256n) - 100n]],
+    ['the public exponent divides p - 1', [primeFrom(HIGH, 30n * 65537n, 1n) - 10n]],
+    ['the modulus is too short, with the larger prime first', [LOW + (1n << 250n), LOW]],
+    ['the modulus is too short, with the larger prime second', [LOW, LOW + (1n << 250n)]],
+    ['the start is just below a prime 30k + 1', [primeFrom(HIGH, 30n, 1n) - 1n]],
+    ['the start is a prime', [primeFrom(HIGH, 30n, 7n)]],
+    ['the first candidate is a prime', [primeFrom(HIGH, 30n, 1n) - 31n]],
+  ])('when %s', (_, starts) => compare(1, starts))
+
+  test('the stream continues with the next HKDF block', () => {
+    const read = createStream(seedOf(1))
+    const before = read(8150)
+    const block = (i: number) =>
+      createHmac('sha256', seedOf(1)).update(uintBE(i, 4)).update(Uint8Array.of(1)).digest()
+    expect(Buffer.from(before.subarray(0, 32))).toEqual(block(0))
+    expect(Buffer.from(read(42).subarray(10))).toEqual(block(1))
   })
 })
 
