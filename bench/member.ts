@@ -85,7 +85,7 @@ export async function measureMember(n: number) {
   const made = node.keyRing().outputs[1]
   if (made === undefined) throw new Error('the reshare left no output')
   const units = (2 * seconds) / (before + measureUnit())
-  return { units, bytes: sent.bytes, dealingBytes: sent.dealing, output: made }
+  return { units, seconds, bytes: sent.bytes, dealingBytes: sent.dealing, output: made }
 }
 
 /** A key that all operators of a set share, as an output of epoch 0 that is in force. */

@@ -11,13 +11,14 @@ import { type Devnet, type DevnetProgress, startDevnet } from '../toolkit/sim/de
 import type { Operator } from '../toolkit/sim/operators.ts'
 import { cpuSecondsOf, median } from './devnet.ts'
 import { measureMember } from './member.ts'
-import { measureUnit, type Row } from './row.ts'
+import type { Row } from './row.ts'
 
 const BUDGET_SECONDS = 300
 const BUDGET_RATIO = 3
 /** From the DKG's activation to the reshare: time to measure, and to kill a third. */
 const REST_SECONDS = 20
 const DEFAULT_POLL_MS = 6000
+const IN_PROCESS_RUNS = 3
 
 /** The time, and each process's CPU seconds. */
 type Reading = { at: number; cpu: readonly number[] }
@@ -32,7 +33,10 @@ export async function largeSetRows(n = 30): Promise<Row[]> {
   await startMcl()
   // The first run pays for compiling.
   await measureMember(7)
-  const inProcess = (await measureMember(n)).units
+  const runs: number[] = []
+  while (runs.length < IN_PROCESS_RUNS) runs.push((await measureMember(n)).seconds)
+  // In seconds: a unit that is measured beside the running operators is up to half too long.
+  const inProcess = median(runs)
   const { devnet, dkg } = await generateKey(n)
   try {
     const { members, threshold } = devnet.genesis
@@ -40,7 +44,7 @@ export async function largeSetRows(n = 30): Promise<Row[]> {
     const down = members.filter((_, i) => i % 3 === 1).slice(0, n - threshold)
     const reshare = await reshareWithout(devnet, down)
     return [
-      { name: `reshare, n = ${n}: one operator, in process`, value: inProcess, unit: 'units' },
+      { name: `reshare, n = ${n}: one operator, in process`, value: inProcess, unit: 's' },
       ...rowsOf(`DKG, ${n} processes`, dkg, inProcess),
       ...rowsOf(`reshare, ${n} processes with ${down.length} down`, reshare, inProcess),
     ]
@@ -94,7 +98,6 @@ async function servesAfter(url: string, epoch: number): Promise<boolean> {
 function rowsOf(name: string, { from, to }: Phase, inProcess: number): Row[] {
   const seconds = to.cpu.map((cpu, i) => cpu - (from.cpu[i] ?? 0))
   const most = Math.max(...seconds)
-  const unit = median(Array.from({ length: 9 }, measureUnit))
   return [
     {
       name: `${name}: until all serve the new output`,
@@ -104,7 +107,7 @@ function rowsOf(name: string, { from, to }: Phase, inProcess: number): Row[] {
     },
     {
       name: `${name}: CPU of the busiest, against the in-process reshare`,
-      value: most / unit / inProcess,
+      value: most / inProcess,
       unit: 'times',
       budget: BUDGET_RATIO,
       note: `${most.toFixed(1)} s; median ${median(seconds).toFixed(1)} s`,
