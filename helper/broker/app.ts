@@ -18,8 +18,6 @@
  * @module
  */
 import { randomBytes } from 'node:crypto'
-import { type Context, Hono } from 'hono'
-import { bodyLimit } from 'hono/body-limit'
 import * as z from 'zod'
 import { parseAnyBase64, parseUtf8, toBase64Url, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
@@ -27,6 +25,7 @@ import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { within } from '../../sdk/within.ts'
 import { CDH_WAIT_MS } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
+import { type App, type AppRequest, type AppResponse, json } from '../socket/http.ts'
 import { encryptForCdh, importCdhKey } from './jwe.ts'
 import { findResource } from './resources.ts'
 
@@ -60,42 +59,39 @@ const attest = z.union([
 ])
 const token = z.object({ key: key.optional(), refusal: z.string().optional() })
 
-export function createBrokerApp(deps: BrokerDeps): Hono {
-  const app = new Hono()
-  app.use(async (c, next) => {
-    const host = c.req.header('host') ?? ''
-    if (!isLoopbackHost(host.replace(/:\d+$/, '')))
-      return errorResponse(c, 403, 'Forbidden', 'this key broker serves only loopback')
-    return await next()
-  })
-  app.use(
-    bodyLimit({
-      maxSize: MAX_BODY_BYTES,
-      onError: (c) => errorResponse(c, 413, 'TooLarge', 'the request is too large'),
-    }),
-  )
-  app.post('/kbs/v0/auth', async (c) => {
-    const body = auth.safeParse(await readJson(c))
-    if (!body.success) return errorResponse(c, 400, 'BadRequest', 'not a valid KBS request')
-    c.header('set-cookie', `${COOKIE}=${body.data.version}`)
-    // An empty string keeps the default hash, SHA-384, and is the only form that 0.2.0 clients
-    // parse.
-    return c.json({ nonce: randomBytes(32).toString('base64'), 'extra-params': '' })
-  })
-  app.post('/kbs/v0/attest', async (c) => {
-    const body = attest.safeParse(await readJson(c))
-    if (!body.success) return errorResponse(c, 400, 'BadRequest', 'not a valid KBS request')
-    const publicKey =
-      'runtime-data' in body.data
-        ? body.data['runtime-data']['tee-pubkey']
-        : body.data['tee-pubkey']
-    const version = new RegExp(`${COOKIE}=([0-9.]+)`).exec(c.req.header('cookie') ?? '')?.[1]
-    return c.json({ token: writeToken(checkClient(version ?? 'unknown', publicKey)) })
-  })
-  app.get('/kbs/v0/*', (c) => serveResource(c, deps))
-  app.notFound((c) => errorResponse(c, 404, 'NotFound', 'not a path of the KBS protocol'))
-  app.onError((_, c) => errorResponse(c, 500, 'Internal', 'unexpected failure'))
-  return app
+export function createBrokerApp(deps: BrokerDeps): App {
+  return {
+    maxBodyBytes: MAX_BODY_BYTES,
+    handle: (request) =>
+      dispatch(request, deps).catch(() => errorResponse(500, 'Internal', 'unexpected failure')),
+  }
+}
+
+async function dispatch(request: AppRequest, deps: BrokerDeps): Promise<AppResponse> {
+  const { method, path, header, body } = request
+  if (!isLoopbackHost((header('host') ?? '').replace(/:\d+$/, '')))
+    return errorResponse(403, 'Forbidden', 'this key broker serves only loopback')
+  if (body === undefined) return errorResponse(413, 'TooLarge', 'the request is too large')
+  if (method === 'POST' && path === '/kbs/v0/auth') return serveNonce(body)
+  if (method === 'POST' && path === '/kbs/v0/attest') return serveToken(body, header('cookie'))
+  if (method === 'GET' && path.startsWith('/kbs/v0/')) return await serveResource(request, deps)
+  return errorResponse(404, 'NotFound', 'not a path of the KBS protocol')
+}
+
+function serveNonce(body: string): AppResponse {
+  const { data } = auth.safeParse(tryJson(body))
+  if (data === undefined) return errorResponse(400, 'BadRequest', 'not a valid KBS request')
+  // An empty string keeps the default hash, SHA-384, and is the only form that 0.2.0 clients parse.
+  const challenge = { nonce: randomBytes(32).toString('base64'), 'extra-params': '' }
+  return json(challenge, 200, { 'set-cookie': `${COOKIE}=${data.version}` })
+}
+
+function serveToken(body: string, cookies = ''): AppResponse {
+  const { data } = attest.safeParse(tryJson(body))
+  if (data === undefined) return errorResponse(400, 'BadRequest', 'not a valid KBS request')
+  const publicKey = ('runtime-data' in data ? data['runtime-data'] : data)['tee-pubkey']
+  const version = new RegExp(`${COOKIE}=([0-9.]+)`).exec(cookies)?.[1]
+  return json({ token: writeToken(checkClient(version ?? 'unknown', publicKey)) })
 }
 
 type Token = z.infer<typeof token>
@@ -123,23 +119,21 @@ function writeToken(content: Token): string {
   return `e30.${toBase64Url(utf8ToBytes(JSON.stringify(content)))}.e30`
 }
 
-function readToken(c: Context): Token | undefined {
-  const payload = /^Bearer e30\.([A-Za-z0-9_-]+)\.e30$/.exec(
-    c.req.header('authorization') ?? '',
-  )?.[1]
+function readToken({ header }: AppRequest): Token | undefined {
+  const payload = /^Bearer e30\.([A-Za-z0-9_-]+)\.e30$/.exec(header('authorization') ?? '')?.[1]
   const text = parseUtf8(parseAnyBase64(payload ?? '') ?? new Uint8Array()) ?? ''
   return token.safeParse(tryJson(text)).data
 }
 
-async function serveResource(c: Context, deps: BrokerDeps): Promise<Response> {
-  const path = c.req.path.slice('/kbs/v0/'.length)
-  const presented = readToken(c)
+async function serveResource(request: AppRequest, deps: BrokerDeps): Promise<AppResponse> {
+  const path = request.path.slice('/kbs/v0/'.length)
+  const presented = readToken(request)
   const cdhKey = presented?.key && importCdhKey(presented.key)
   if (cdhKey === undefined) {
     const reason = presented?.refusal
-    if (reason === undefined) return errorResponse(c, 401, 'Unauthorized', 'request a token first')
+    if (reason === undefined) return errorResponse(401, 'Unauthorized', 'request a token first')
     deps.onRefusal({ path, reason })
-    return errorResponse(c, 403, 'Refused', reason)
+    return errorResponse(403, 'Refused', reason)
   }
   try {
     const { appId, environment } = await within(deps.identity(), {
@@ -149,27 +143,22 @@ async function serveResource(c: Context, deps: BrokerDeps): Promise<Response> {
       stage: 'quorum',
       hint: '`client.doctor()` in the app, or `eigenx-tee helper doctor`, tells what is missing.',
     })
-    return c.json(encryptForCdh(cdhKey, findResource(environment, appId, path)))
+    return json(encryptForCdh(cdhKey, findResource(environment, appId, path)))
   } catch (error) {
     if (!isEigenxError(error)) throw error
     const { code, shortMessage, hint } = error
     deps.onRefusal({ path, reason: `${code}: ${shortMessage}` })
     const detail = `${code}: ${shortMessage}${hint === undefined ? '' : `. ${hint}`}`
-    return errorResponse(c, code === 'SECRET_NOT_FOUND' ? 404 : 500, code, detail)
+    return errorResponse(code === 'SECRET_NOT_FOUND' ? 404 : 500, code, detail)
   }
 }
 
 /** The KBS error format. Clients show the reason only for errors in this format. */
 function errorResponse(
-  c: Context,
   status: 400 | 401 | 403 | 404 | 413 | 500,
   name: string,
   detail: string,
-): Response {
+): AppResponse {
   const type = `https://github.com/confidential-containers/kbs/errors/${name}`
-  return c.json({ type, detail }, status)
-}
-
-async function readJson(c: Context): Promise<unknown> {
-  return tryJson(await c.req.text())
+  return json({ type, detail }, status)
 }

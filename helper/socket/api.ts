@@ -1,7 +1,7 @@
 /** The helper's routes with their responses, from which `/openapi.json` is generated. @module */
 import * as z from 'zod'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
-import { type Api, type ApiResponse, type ApiRoute, json } from '../../sdk/openapi.ts'
+import { type Api, type ApiResponse, type ApiRoute, json, toOpenApi } from '../../sdk/openapi.ts'
 import { GET_ENDPOINTS } from './deprecated.ts'
 import { type Endpoint, healthResponse, requests } from './schemas.ts'
 
@@ -183,6 +183,8 @@ export const HELPER_API: Api = {
     },
   ],
 }
+
+export const describeHelperApi = (version: string): object => toOpenApi(HELPER_API, version)
 
 function routesOf(name: Endpoint): ApiRoute[] {
   const path = `/${name}`

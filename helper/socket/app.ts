@@ -12,15 +12,12 @@
  * @module
  */
 import { randomUUID } from 'node:crypto'
-import { type Context, Hono } from 'hono'
-import { bodyLimit } from 'hono/body-limit'
 import { bytesToHex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import type { DoctorReport, InfoAnswer, VersionAnswer } from '../../sdk/client/types.ts'
 import { EigenxError, inputTooLarge, isEigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { memoize } from '../../sdk/memoize.ts'
-import { toOpenApi } from '../../sdk/openapi.ts'
 import type { CdhRefusal } from '../broker/app.ts'
 import type { Attester } from '../identity/attest.ts'
 import { generationsOf, withGeneration } from '../identity/generations.ts'
@@ -29,8 +26,8 @@ import type { AppIdentity } from '../identity/identity.ts'
 import { createKeyring, type Keyring, originOf } from '../keys/keyring.ts'
 import type { RsaKeys } from '../keys/rsa-keys.ts'
 import type { VolumeStatus } from '../volume/status.ts'
-import { HELPER_API } from './api.ts'
-import { addDeprecatedRoutes } from './deprecated.ts'
+import { rewriteDeprecated } from './deprecated.ts'
+import { type App, type AppRequest, type AppResponse, json } from './http.ts'
 import { type Endpoint, type EndpointRequest, requests } from './schemas.ts'
 import { STATUSES } from './statuses.ts'
 
@@ -59,48 +56,70 @@ const API_VERSION = 1
 const HELPER_NAME = 'eigenx-tee helper'
 
 const MAX_BODY_BYTES = 16 * 1024
+const HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' }
 
 type AppKeys = { identity: AppIdentity; keyring: Keyring }
 
-export function createHelperApp(deps: HelperAppDeps): Hono {
-  const app = new Hono()
+/** By path. */
+type Endpoints = Map<string, (request: AppRequest) => Promise<object>>
+
+export function createHelperApp(deps: HelperAppDeps): App {
+  const endpoints = createEndpoints(deps)
+  return {
+    maxBodyBytes: MAX_BODY_BYTES,
+    handle: async (request) => {
+      const response = await dispatch(deps, endpoints, request).catch((error: unknown) =>
+        problemResponse(deps, request, error),
+      )
+      return { ...response, headers: { ...response.headers, ...HEADERS } }
+    },
+  }
+}
+
+async function dispatch(
+  deps: HelperAppDeps,
+  endpoints: Endpoints,
+  received: AppRequest,
+): Promise<AppResponse> {
+  if (deps.carrier === 'loopback') refuseForeignHost(received)
+  if (received.body === undefined) {
+    const message = `the request is larger than ${MAX_BODY_BYTES} bytes`
+    throw inputTooLarge('request', 'body', MAX_BODY_BYTES, message)
+  }
+  const servesDeprecated = deps.carrier === 'socket' && deps.allowSocketGet !== false
+  const request = servesDeprecated ? rewriteDeprecated(received) : received
+  const { method, path } = request
+  if (method === 'GET' && path === '/health') return healthResponse(deps)
+  if (method === 'GET' && path === '/openapi.json')
+    // Loaded on demand, because the response schemas take memory and only describe.
+    return json((await import('./api.ts')).describeHelperApi(deps.version))
+  const endpoint = endpoints.get(path)
+  if (endpoint === undefined) {
+    const hint = '/openapi.json lists the endpoints.'
+    const error = requestInvalid(path.slice(0, 128), 'no such endpoint', { hint })
+    return problemResponse(deps, request, error, 404)
+  }
+  if (method !== 'POST')
+    return problemResponse(deps, request, requestInvalid(path, 'an endpoint takes POST'), 405)
+  requireRequestHeader(request)
+  return json(await endpoint(request))
+}
+
+function healthResponse({ identity, hubRefusals, volumeStatus }: HelperAppDeps): AppResponse {
+  const state = identity.state()
+  const health = { ...state, hubRefusals, volume: volumeStatus?.() }
+  return json(health, state.status === 'ready' ? 200 : 503)
+}
+
+function createEndpoints(deps: HelperAppDeps): Endpoints {
+  const endpoints: Endpoints = new Map()
   const ready = cacheKeyrings(deps)
   const version: VersionAnswer = { name: HELPER_NAME, version: deps.version, api: API_VERSION }
-
-  app.use(async (c, next) => {
-    c.header('cache-control', 'no-store')
-    c.header('x-content-type-options', 'nosniff')
-    if (deps.carrier === 'loopback') refuseForeignHost(c)
-    await next()
-  })
-  app.use(
-    bodyLimit({
-      maxSize: MAX_BODY_BYTES,
-      onError: () => {
-        const message = `the request is larger than ${MAX_BODY_BYTES} bytes`
-        throw inputTooLarge('request', 'body', MAX_BODY_BYTES, message)
-      },
-    }),
-  )
-  if (deps.carrier === 'socket' && deps.allowSocketGet !== false) addDeprecatedRoutes(app)
   const route = <E extends Endpoint>(
     name: E,
-    handle: (request: EndpointRequest<E>, c: Context) => Promise<object>,
+    handle: (request: EndpointRequest<E>, http: AppRequest) => Promise<object>,
   ): void => {
-    app.post(`/${name}`, async (c) => {
-      if (c.req.header(REQUEST_HEADER) !== 'true')
-        throw new EigenxError(
-          'METHOD_DISABLED',
-          `a request needs the header ${REQUEST_HEADER}: true`,
-          { method: 'header' },
-          { hint: 'The header protects the keys from SSRF.' },
-        )
-      return c.json(await handle(parseRequest(name, await readBody(c)), c))
-    })
-    app.all(`/${name}`, (c) => {
-      c.header('allow', 'POST')
-      return problemResponse(c, requestInvalid(`/${name}`, 'an endpoint takes POST'), 405, deps)
-    })
+    endpoints.set(`/${name}`, (http) => handle(parseRequest(name, parseBody(http)), http))
   }
   /** A route that needs the app key. Responses that depend on the mnemonic identify the wallet. */
   const keyRoute = <E extends Endpoint>(
@@ -108,8 +127,8 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
     handle: (keys: AppKeys, request: EndpointRequest<E>) => object | Promise<object>,
     usesWallet: (request: EndpointRequest<E>) => boolean = () => false,
   ): void =>
-    route(name, async (request, c) => {
-      const keys = await ready(preferredWaitMs(c), request)
+    route(name, async (request, http) => {
+      const keys = await ready(preferredWaitMs(http), request)
       const body = await handle(keys, request)
       return usesWallet(request) ? { ...body, walletId: keys.keyring.walletId() } : body
     })
@@ -143,36 +162,18 @@ export function createHelperApp(deps: HelperAppDeps): Hono {
   route('Doctor', deps.doctor)
   route('Refresh', async () => describe(await deps.identity.refresh(), deps.version))
   route('Version', async () => version)
-  app.get('/openapi.json', (c) => c.json(toOpenApi(HELPER_API, deps.version)))
-  app.get('/health', (c) => {
-    const state = deps.identity.state()
-    const health = { ...state, hubRefusals: deps.hubRefusals, volume: deps.volumeStatus?.() }
-    return c.json(health, state.status === 'ready' ? 200 : 503)
-  })
-  app.notFound((c) =>
-    problemResponse(
-      c,
-      requestInvalid(c.req.path.slice(0, 128), 'no such endpoint', {
-        hint: '/openapi.json lists the endpoints.',
-      }),
-      404,
-      deps,
-    ),
-  )
-  app.onError((error, c) => problemResponse(c, error, undefined, deps))
-  return app
+  return endpoints
 }
 
 /** From `Prefer: wait=SECONDS` (RFC 7240). */
-function preferredWaitMs(c: Context): number | undefined {
-  const seconds = /\bwait=(\d{1,6})\b/.exec(c.req.header('prefer') ?? '')?.[1]
+function preferredWaitMs({ header }: AppRequest): number | undefined {
+  const seconds = /\bwait=(\d{1,6})\b/.exec(header('prefer') ?? '')?.[1]
   return seconds === undefined ? undefined : 1000 * Number(seconds)
 }
 
 /** An empty body selects the defaults; anything else must be one JSON object. */
-async function readBody(c: Context): Promise<unknown> {
-  const text = await c.req.text()
-  const value = text === '' ? {} : tryJson(text)
+function parseBody({ body }: AppRequest): unknown {
+  const value = body ? tryJson(body) : {}
   if (value === undefined) throw invalidRequest('', 'the body is not JSON')
   return value
 }
@@ -220,8 +221,18 @@ function describe(identity: AppIdentity, version: string): InfoAnswer {
   }
 }
 
-function refuseForeignHost(c: Context): void {
-  const host = c.req.header('host')?.replace(/:[0-9]+$/, '')
+function requireRequestHeader({ header }: AppRequest): void {
+  if (header(REQUEST_HEADER) === 'true') return
+  throw new EigenxError(
+    'METHOD_DISABLED',
+    `a request needs the header ${REQUEST_HEADER}: true`,
+    { method: 'header' },
+    { hint: 'The header protects the keys from SSRF.' },
+  )
+}
+
+function refuseForeignHost({ header }: AppRequest): void {
+  const host = header('host')?.replace(/:[0-9]+$/, '')
   if (host !== undefined && isLoopbackHost(host.toLowerCase())) return
   throw new EigenxError(
     'METHOD_DISABLED',
@@ -231,17 +242,17 @@ function refuseForeignHost(c: Context): void {
 }
 
 function problemResponse(
-  c: Context,
+  { log }: HelperAppDeps,
+  { path }: AppRequest,
   thrown: unknown,
-  status: 404 | 405 | undefined,
-  deps: HelperAppDeps,
-): Response {
+  status?: 404 | 405,
+): AppResponse {
   const requestId = randomUUID()
   const error = isEigenxError(thrown)
     ? thrown
     : new EigenxError('INTERNAL', 'the helper failed on this request', {}, { cause: thrown })
   const httpStatus = status ?? STATUSES[error.code] ?? 500
-  deps.log('request-refused', { requestId, path: c.req.path.slice(0, 128), code: error.code })
+  log('request-refused', { requestId, path: path.slice(0, 128), code: error.code })
   const problem = {
     type: 'about:blank',
     title: error.shortMessage,
@@ -249,7 +260,10 @@ function problemResponse(
     ...error.toJSON(),
     requestId,
   }
-  return c.body(JSON.stringify(problem), httpStatus, { 'content-type': 'application/problem+json' })
+  return json(problem, httpStatus, {
+    'content-type': 'application/problem+json',
+    ...(status === 405 && { allow: 'POST' }),
+  })
 }
 
 function invalidRequest(path: string, problem: string): EigenxError<'REQUEST_INVALID'> {

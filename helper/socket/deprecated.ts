@@ -4,11 +4,11 @@
  * the app could send them.
  * @module
  */
-import type { Context, Hono } from 'hono'
 import { tryJson } from '../../sdk/bytes.ts'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import { isRecord } from '../../sdk/client/problem.ts'
 import { requestInvalid } from '../../sdk/errors.ts'
+import type { AppRequest } from './http.ts'
 import type { Endpoint } from './schemas.ts'
 
 export const GET_ENDPOINTS: readonly Endpoint[] = [
@@ -24,22 +24,28 @@ export const GET_ENDPOINTS: readonly Endpoint[] = [
 /** A query carries these as decimal text. */
 const NUMERIC_FIELDS: readonly string[] = ['words', 'count', 'start', 'version', 'generation']
 
-/** Call it before the current routes are added. */
-export function addDeprecatedRoutes(app: Hono): void {
-  for (const name of GET_ENDPOINTS)
-    app.on(['GET', 'POST'], `/${name}`, async (c, next) => {
-      const isPost = c.req.method === 'POST'
-      if (isPost && c.req.header(REQUEST_HEADER) !== undefined) return await next()
-      const text = isPost ? await c.req.text() : JSON.stringify(readQuery(c))
-      const headers = { [REQUEST_HEADER]: 'true' }
-      return await app.request(`/${name}`, { method: 'POST', headers, body: withNumbers(text) })
-    })
+/** @returns The request in its current form. Any other than a deprecated one is unchanged. */
+export function rewriteDeprecated(request: AppRequest): AppRequest {
+  const { method, path, query, header, body } = request
+  const isDeprecated =
+    method === 'GET' || (method === 'POST' && header(REQUEST_HEADER) === undefined)
+  if (!isDeprecated || !GET_ENDPOINTS.some((name) => path === `/${name}`)) return request
+  const text = method === 'POST' ? body : JSON.stringify(readQuery(query))
+  return {
+    ...request,
+    method: 'POST',
+    header: (name) => (name === REQUEST_HEADER ? 'true' : header(name)),
+    body: text && withNumbers(text),
+  }
 }
 
-function readQuery(c: Context): Record<string, string> {
-  for (const [name, values] of Object.entries(c.req.queries()))
-    if (values.length > 1) throw requestInvalid(name.slice(0, 64), 'a parameter is given twice')
-  return c.req.query()
+function readQuery(query: URLSearchParams): Record<string, string> {
+  const fields = new Map<string, string>()
+  for (const [name, value] of query) {
+    if (fields.has(name)) throw requestInvalid(name.slice(0, 64), 'a parameter is given twice')
+    fields.set(name, value)
+  }
+  return Object.fromEntries(fields)
 }
 
 function withNumbers(text: string): string {

@@ -9,8 +9,6 @@ import { chmod, lstat, mkdir, unlink } from 'node:fs/promises'
 import type { Server } from 'node:http'
 import { connect } from 'node:net'
 import { dirname } from 'node:path'
-import { createAdaptorServer } from '@hono/node-server'
-import type { Hono } from 'hono'
 import { brokerPort } from '../../policy/judge/guest-files.ts'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
 import type { DoctorReport } from '../../sdk/client/types.ts'
@@ -26,11 +24,11 @@ import { createQuorumCache } from '../quorum/round.ts'
 import { createVolumeKeyApp } from '../volume/keys.ts'
 import { readVolumeStatus } from '../volume/status.ts'
 import { createHelperApp, type HelperAppDeps } from './app.ts'
+import { type App, createAppServer } from './http.ts'
 import { listenOnLoopback, type PortWarning } from './loopback-port.ts'
 
 /** Longest path that fits a `sockaddr_un`. */
 const MAX_SOCKET_PATH = 107
-const MAX_CONNECTIONS = 256
 /** How many refused CDH requests `/health` lists, newest first. */
 const MAX_CDH_REFUSALS = 10
 
@@ -100,9 +98,8 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
     return (await attester)(identity, data)
   }
   const servers: Server[] = []
-  const addServer = (app: Pick<Hono, 'fetch'>): Server => {
-    const fetch = (request: Request) => app.fetch(withCopyableBody(request))
-    const server = asHttpServer(createAdaptorServer({ fetch, overrideGlobalObjects: false }))
+  const addServer = (app: App): Server => {
+    const server = createAppServer(app)
     servers.push(server)
     return server
   }
@@ -180,17 +177,6 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   }
 }
 
-/**
- * Hono's `bodyLimit` copies a request that has no Content-Length, and Node's `Request` constructor
- * cannot copy the adaptor's lightweight one.
- */
-function withCopyableBody(request: Request): Request {
-  const { url, method, headers, body } = request
-  if (body === null || headers.has('content-length')) return request
-  const init = { method, headers, body, duplex: 'half' } as const
-  return new Request(url, init)
-}
-
 function logAttempt(log: HelperLog, state: HolderState): void {
   const { attempts } = state
   if (state.status === 'ready') log('info', 'identity-ready', { attempts })
@@ -237,15 +223,6 @@ export async function listenOnSocket(server: Server, path: string, mode: number)
     process.umask(previousUmask)
   })
   await chmod(path, mode)
-}
-
-/** The adaptor is typed for HTTP/2 as well; without TLS options it makes a plain HTTP server. */
-export function asHttpServer(server: ReturnType<typeof createAdaptorServer>): Server {
-  if (!('requestTimeout' in server)) throw new TypeError('expected an HTTP/1.1 server')
-  server.requestTimeout = 10_000
-  server.headersTimeout = 5_000
-  server.maxConnections = MAX_CONNECTIONS
-  return server
 }
 
 async function closeServer(server: Server): Promise<void> {

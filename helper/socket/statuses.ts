@@ -1,8 +1,7 @@
 /** HTTP statuses of the helper's errors; any other code is 500. Programs should read the code. @module */
-import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import type { ErrorCode } from '../../sdk/errors.ts'
 
-export const STATUSES: Readonly<Partial<Record<ErrorCode, ContentfulStatusCode>>> = {
+export const STATUSES: Readonly<Partial<Record<ErrorCode, number>>> = {
   REQUEST_INVALID: 400,
   METHOD_DISABLED: 403,
   SECRET_NOT_FOUND: 404,

@@ -4,7 +4,6 @@
  * decrypt any copy of the disk.
  * @module
  */
-import { Hono } from 'hono'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { requestDirect } from '../../sdk/client/node-http.ts'
 import { deriveKey } from '../../sdk/crypto/derive.ts'
@@ -13,6 +12,7 @@ import { isEigenxError } from '../../sdk/errors.ts'
 import type { VolumeConfig } from '../config/volume.ts'
 import { generationsOf, withGeneration } from '../identity/generations.ts'
 import type { IdentityHolder } from '../identity/holder.ts'
+import { type App, json } from '../socket/http.ts'
 import type { VolumeKeys } from './label.ts'
 
 export type VolumeAccess = { config: VolumeConfig; keys: VolumeKeys }
@@ -26,22 +26,26 @@ export function deriveVolumeKey(appKey: Uint8Array, name: string): Uint8Array {
 }
 
 /** The request has no parameters: the attested configuration alone selects the keys. */
-export function createVolumeKeyApp(
-  config: VolumeConfig,
-  holder: Pick<IdentityHolder, 'get'>,
-): Hono {
-  return new Hono()
-    .post('/', async (c) => {
-      const identity = await holder.get(0)
-      const keys = generationsOf(identity).map((generation): [number, string] => {
-        const { appKey } = withGeneration(identity, generation)
-        return [generation, bytesToHex(deriveVolumeKey(appKey, config.name))]
-      })
-      return c.json({ config, keys } satisfies KeyResponse)
+export function createVolumeKeyApp(config: VolumeConfig, holder: Pick<IdentityHolder, 'get'>): App {
+  const readKeys = async (): Promise<KeyResponse> => {
+    const identity = await holder.get(0)
+    const keys = generationsOf(identity).map((generation): [number, string] => {
+      const { appKey } = withGeneration(identity, generation)
+      return [generation, bytesToHex(deriveVolumeKey(appKey, config.name))]
     })
-    .onError((error, c) =>
-      c.text(isEigenxError(error) ? `${error.code}: ${error.shortMessage}` : 'INTERNAL', 503),
-    )
+    return { config, keys }
+  }
+  return {
+    maxBodyBytes: 0,
+    handle: async ({ method, path }) => {
+      if (method !== 'POST' || path !== '/') return { status: 404, headers: {}, body: 'not found' }
+      return await readKeys().then(json, (error: unknown) => ({
+        status: 503,
+        headers: { 'content-type': 'text/plain; charset=UTF-8' },
+        body: isEigenxError(error) ? `${error.code}: ${error.shortMessage}` : 'INTERNAL',
+      }))
+    },
+  }
 }
 
 /** @throws Error that says why the helper has no key */

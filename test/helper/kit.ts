@@ -31,6 +31,7 @@ import {
 import { encodeAaJson } from '../kit/evidence/agent-json.ts'
 import { encodeReport, healthyReport } from '../kit/evidence/snp-report.ts'
 import { holdToApi } from '../kit/openapi.ts'
+import { inProcess } from './socket/in-process.ts'
 
 const { evaluatePolynomial, randomPolynomial } = sharingOver(blsGroup)
 
@@ -198,35 +199,37 @@ export function identityOf(
 /** The helper's own routes, without a socket, and what they log. */
 export function makeHelper(identity: AppIdentity, deps: Partial<HelperAppDeps> = {}) {
   const logged: string[] = []
-  const app = createHelperApp({
-    identity: {
-      get: async () => identity,
-      refresh: async () => identity,
-      state: () => ({ status: 'ready', attempts: 1, marks: [] }),
-      stop: () => {},
-    },
-    rsa: { make: () => Promise.reject(new Error('no RSA key was asked for')) },
-    attest: async ({ appId, generation = 0 }, data) => ({
-      data: bytesToHex(data),
-      evidence: '{}',
-      initdata: { algorithm: 'sha384', digest: '00'.repeat(48) },
-      signature: '00'.repeat(96),
-      origin: {
-        appId,
-        masterPublicKey: bytesToHex(identity.masterPublicKey),
-        generation,
-        threshold: 2,
-        operators: 3,
+  const app = inProcess(
+    createHelperApp({
+      identity: {
+        get: async () => identity,
+        refresh: async () => identity,
+        state: () => ({ status: 'ready', attempts: 1, marks: [] }),
+        stop: () => {},
       },
+      rsa: { make: () => Promise.reject(new Error('no RSA key was asked for')) },
+      attest: async ({ appId, generation = 0 }, data) => ({
+        data: bytesToHex(data),
+        evidence: '{}',
+        initdata: { algorithm: 'sha384', digest: '00'.repeat(48) },
+        signature: '00'.repeat(96),
+        origin: {
+          appId,
+          masterPublicKey: bytesToHex(identity.masterPublicKey),
+          generation,
+          threshold: 2,
+          operators: 3,
+        },
+      }),
+      requestSession: async (publicPem) => `{"rsa_pubkey_tmp":${publicPem.length}}`,
+      doctor: async () => ({ healthy: true, findings: [] }),
+      version: '1.2.3',
+      carrier: 'socket',
+      hubRefusals: [],
+      log: (event, fields) => logged.push(`${event} ${JSON.stringify(fields)}`),
+      ...deps,
     }),
-    requestSession: async (publicPem) => `{"rsa_pubkey_tmp":${publicPem.length}}`,
-    doctor: async () => ({ healthy: true, findings: [] }),
-    version: '1.2.3',
-    carrier: 'socket',
-    hubRefusals: [],
-    log: (event, fields) => logged.push(`${event} ${JSON.stringify(fields)}`),
-    ...deps,
-  })
+  )
   holdToApi(HELPER_API, app)
   return { app, logged }
 }

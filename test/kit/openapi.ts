@@ -37,7 +37,7 @@ export async function findMisfit(
 }
 
 /** Makes `app.request` throw for a response that does not fit. */
-export function holdToApi<E extends Env>(api: Api, app: Hono<E>): void {
+export function holdToApi<E extends Env>(api: Api, app: Pick<Hono<E>, 'request'>): void {
   const { request } = app
   app.request = async (input, init, ...rest) => {
     const response = await request(input, init, ...rest)

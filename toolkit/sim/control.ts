@@ -9,12 +9,8 @@ import type { AddressInfo } from 'node:net'
 import { join, resolve } from 'node:path'
 import { createAdaptorServer } from '@hono/node-server'
 import { Hono } from 'hono'
-import {
-  asHttpServer,
-  isListening,
-  listenOnSocket,
-  prepareSocket,
-} from '../../helper/socket/serve.ts'
+import { asHttpServer } from '../../helper/socket/http.ts'
+import { isListening, listenOnSocket, prepareSocket } from '../../helper/socket/serve.ts'
 import { servePage } from '../../kms/http/page.ts'
 import { equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'

@@ -7,6 +7,7 @@ import type { FlattenedJwe } from '../../../helper/broker/jwe.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
 import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { openAnswer } from '../../../toolkit/sim/hub.ts'
+import { inProcess } from '../socket/in-process.ts'
 
 type Recorded = { from: string; line: string; headers: readonly string[]; body?: string }
 type Vectors = {
@@ -42,10 +43,10 @@ function start(changes: Partial<BrokerDeps> = {}) {
   const refused: string[] = []
   const onRefusal: BrokerDeps['onRefusal'] = ({ path, reason }) =>
     void refused.push(`${path} ${reason}`)
-  return { app: createBrokerApp({ identity, onRefusal, ...changes }), refused }
+  return { app: inProcess(createBrokerApp({ identity, onRefusal, ...changes })), refused }
 }
 
-type App = ReturnType<typeof createBrokerApp>
+type App = ReturnType<typeof inProcess>
 
 /** Sends a recorded request; `key` takes the place of the one that the agent made. */
 async function send(app: App, recorded: Recorded, extra: Record<string, string>, key?: KeyObject) {

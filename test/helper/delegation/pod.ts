@@ -13,6 +13,7 @@ import { parseRsaPublicKeyPem } from '../../../sdk/wire/rsa-oaep.ts'
 import type { SnpAuthority } from '../../kit/evidence/snp.ts'
 import { annotated, makeInitdata } from '../../kms/kit.ts'
 import { makeCluster } from '../kit.ts'
+import { inProcess } from '../socket/in-process.ts'
 
 export type PodInput = {
   authority: SnpAuthority
@@ -72,7 +73,7 @@ export function helperOf(input: PodInput): Transport {
   })
   return async ({ path, body }) => {
     const headers = { [REQUEST_HEADER]: 'true' }
-    const answer = await app.request(path, { method: 'POST', headers, body })
+    const answer = await inProcess(app).request(path, { method: 'POST', headers, body })
     return { status: answer.status, body: await answer.text() }
   }
 }

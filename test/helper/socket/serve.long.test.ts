@@ -22,6 +22,7 @@ import {
   operatorHandler,
   singleOperatorToml,
 } from '../kit.ts'
+import { startPodServers } from './pod.ts'
 
 const cluster = makeCluster(1)
 let folder: string
@@ -35,18 +36,9 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-/** A pod with one operator: everything is real but the hardware and the chain. */
 async function writePod(): Promise<string> {
-  const agent = await startAttestationAgent({ getEvidence: evidenceJson })
-  const [address] = cluster.addresses
-  if (address === undefined) throw new Error('no operator')
-  const operator = await listen(
-    operatorHandler(cluster, address, { publicEnv: '{"A":"1"}', marks: ['tcb-grace'] }),
-  )
-  running.push(agent, operator)
   const path = join(folder, 'initdata')
-  const toml = singleOperatorToml({ kmsUrl: operator.url, aaUrl: agent.url, cluster })
-  await writeFile(path, initdataToml(toml))
+  running.push(...(await startPodServers(cluster, path)))
   return path
 }
 

@@ -8,6 +8,7 @@ import { healthResponse } from '../../../helper/socket/schemas.ts'
 import { startHelper } from '../../../helper/socket/serve.ts'
 import { createVolumeKeyApp } from '../../../helper/volume/keys.ts'
 import { identityOf, initdataToml, makeCluster, makeHelper, singleOperatorToml } from '../kit.ts'
+import { inProcess } from '../socket/in-process.ts'
 import { FIXTURE } from './disk-image.ts'
 
 const cluster = makeCluster(1)
@@ -48,7 +49,7 @@ describe('the volume’s socket', () => {
       [0, appKey],
     ])
     const identity = identityOf({ ...cluster, generation: 5, keys })
-    const app = createVolumeKeyApp(config, { get: async () => identity })
+    const app = inProcess(createVolumeKeyApp(config, { get: async () => identity }))
     const response = await app.request('/?name=other', { method: 'POST', body: '{"name":"other"}' })
     expect(await response.json()).toEqual({
       config,
