@@ -76,7 +76,11 @@ export async function epochRows(): Promise<Row[]> {
 /** What a reshare costs one of its operators. */
 function memberRows(
   n: number,
-  { units, bytes, dealingBytes }: Omit<Awaited<ReturnType<typeof measureMember>>, 'output'>,
+  {
+    units,
+    bytes,
+    dealingBytes,
+  }: Omit<Awaited<ReturnType<typeof measureMember>>, 'output' | 'seconds'>,
   gas: number,
 ): Row[] {
   return [
