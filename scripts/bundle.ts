@@ -62,6 +62,23 @@ const quickStart: Plugin = {
   },
 }
 
+/**
+ * Loads each of Node's modules when the code that needs it first runs. An `import` would load all
+ * of them at the start and read every export, and those of node:http include Node's web stack.
+ */
+const lazyBuiltins: Plugin = {
+  name: 'lazy built-ins',
+  setup: ({ onLoad, onResolve }) => {
+    const namespace = 'builtin'
+    onResolve({ filter: /^node:/ }, ({ kind, path }) =>
+      kind === 'import-statement' ? { path, namespace } : undefined,
+    )
+    onLoad({ filter: /./, namespace }, ({ path }) => ({
+      contents: `module.exports = require('${path}')`,
+    }))
+  },
+}
+
 /** Changes to the source of libraries. */
 const REWRITES = [
   // mcl decodes its WebAssembly character by character, which takes four fifths of its start.
@@ -160,7 +177,13 @@ async function bundlePrograms(folder: string, layout: Layout): Promise<Contents>
  * licence notices, so that they reach every image that has the file.
  */
 export async function bundleGuest(file: string): Promise<Contents> {
-  const result = await bundle({ entryPoints: ['helper/main.ts'], minify: true, write: false })
+  const result = await bundle({
+    entryPoints: ['helper/main.ts'],
+    minify: true,
+    write: false,
+    plugins: [quickStart, lazyBuiltins],
+    banner: BUILTINS_ONLY,
+  })
   requireRewrites(result)
   const contents = readContents([result])
   await mkdir(dirname(file), { recursive: true })

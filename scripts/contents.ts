@@ -30,6 +30,8 @@ export function readContents(
     .flatMap(({ metafile }) => Object.values(metafile?.outputs ?? {}))
     .flatMap((output) => Object.entries(output.inputs))
     .flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? path : []))
+    // `lazyBuiltins` stands in for Node's own modules.
+    .filter((path) => !path.startsWith('builtin:'))
     // A JSON module is named with its import attributes.
     .map((path) => path.replace(/ with \{.*$/, ''))
   const folderOf = (path: string) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0]
