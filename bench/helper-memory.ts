@@ -1,68 +1,149 @@
-/** The memory of the helper, started as its unit in a guest does, and what saving it costs. @module */
+/** The memory of the helper, started as its unit in a guest does, and the cost of its boot. @module */
 import { readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeInitdata } from '../policy/initdata/parse.ts'
 import { bundleGuest } from '../scripts/bundle.ts'
-import { createClient } from '../sdk/index.ts'
-import { MALLOC_SETTINGS, NODE_FLAGS } from '../toolkit/image/helper-units.ts'
+import { startMcl } from '../sdk/crypto/mcl.ts'
+import { type Client, createClient } from '../sdk/index.ts'
+import { initdataToml } from '../test/helper/kit.ts'
+import { createAgedLog } from '../test/kit/aged-log.ts'
+import { startPodNetwork } from '../test/kit/pod-network.ts'
+import { checkOutRelease } from '../test/kit/release-source.ts'
+import { MALLOC_SETTINGS, nodeFlags } from '../toolkit/image/node-settings.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
-import { startProgram } from '../toolkit/sim/program.ts'
+import { type Program, startProgram } from '../toolkit/sim/program.ts'
 import { cpuSecondsOf, median } from './devnet.ts'
 import type { Row } from './row.ts'
 import { fixedKey } from './start.ts'
 
-const RUNS = 5
-/** V8 shrinks an idle heap after about ten seconds. */
-const REST_MS = 30_000
+/** The last release whose guests ran Node with its defaults. No boot may cost more than its own. */
+const BASELINE = 'e124e422'
+const BOOTS = 21
+const RESTS = 3
+/** V8 shrinks an idle heap within about 30 seconds. */
+const REST_MS = 40_000
+const LARGE_SET = 30
+
+const TUNED = [...MALLOC_SETTINGS, process.execPath, ...nodeFlags(process.versions.node)]
+
+type Helper = { program: Program; client: Client }
+type Memory = { peak: number; anonymous: number }
 
 export async function helperMemoryRows({ app, folder, machine }: Devnet): Promise<Row[]> {
   // The simulated firmware gives evidence of the pod that it started last.
   await (await machine.boot({ initdata: app.initdata })).stop()
-  const at = (name: string): string => join(folder, name)
-  await bundleGuest(at('helper.mjs'))
-  await writeFile(at('initdata'), encodeInitdata(app.initdata.toml))
-  const plain = [process.execPath]
-  const settings = Object.entries(MALLOC_SETTINGS).map((pair) => pair.join('='))
-  const tuned = [...settings, process.execPath, ...NODE_FLAGS]
-
-  async function afterBoot<T>(
-    node: readonly string[],
-    read: (helper: ReturnType<typeof startProgram>) => T | Promise<T>,
-  ): Promise<T> {
-    const options = ['--kbs', '0', '--initdata', at('initdata'), '--socket', at('eigenx.sock')]
-    const args = [...node, at('helper.mjs'), 'serve', ...options]
-    const helper = startProgram({ name: 'helper', command: 'env', args })
-    try {
-      await helper.waitFor((line) => line.includes('"socket"') || undefined, 30_000)
-      await createClient({ endpoint: at('eigenx.sock') }).getMnemonic()
-      return await read(helper)
-    } finally {
-      await helper.stop()
-    }
-  }
+  const [current, earlier] = [join(folder, 'helper.mjs'), join(folder, 'earlier.mjs')]
+  await bundleGuest(current)
+  const runNode = await checkOutRelease(BASELINE, join(folder, BASELINE))
+  await runNode(
+    '-e',
+    "import('./scripts/bundle.ts').then((b) => b.bundleGuest(process.argv[1]))",
+    earlier,
+  )
+  const initdata = join(folder, 'initdata')
+  await writeFile(initdata, encodeInitdata(app.initdata.toml))
 
   const key = ['--import', fixedKey()]
-  const cpuOf = (node: readonly string[]): Promise<number> =>
-    afterBoot([...node, ...key], (helper) => cpuSecondsOf({ program: () => helper }))
+  const cpuOf = (command: readonly string[]): Promise<number> =>
+    afterBoot(command, initdata, ({ program }) => cpuSecondsOf({ program: () => program }))
   const ratios: number[] = []
-  while (ratios.length < RUNS) ratios.push((await cpuOf(tuned)) / (await cpuOf(plain)))
-  const status = await afterBoot(tuned, async ({ pid }) => {
-    await sleep(REST_MS)
-    return readFileSync(`/proc/${pid}/status`, 'utf8')
-  })
-  const mib = (field: string): number =>
-    Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1]) / 1024
+  while (ratios.length < BOOTS)
+    ratios.push(
+      (await cpuOf([...TUNED, ...key, current])) /
+        (await cpuOf([process.execPath, ...key, earlier])),
+    )
+  const command = [...TUNED, current]
+  const small = await restingMemory(command, initdata)
   return [
-    { name: 'helper memory, peak', value: mib('VmHWM'), unit: 'MiB', budget: 80 },
-    { name: 'helper memory, anonymous at rest', value: mib('RssAnon'), unit: 'MiB', budget: 25 },
+    { name: 'helper memory, peak', value: small.peak, unit: 'MiB', budget: 80 },
+    { name: 'helper memory, anonymous at rest', value: small.anonymous, unit: 'MiB', budget: 25 },
     {
       name: 'helper, CPU time of a boot',
       value: median(ratios),
-      unit: 'times Node’s defaults',
+      unit: `times that of ${BASELINE}`,
       budget: 1,
       note: 'without the search for its RSA key',
     },
+    ...(await rsaRows(command, initdata)),
+    ...(await largeSetRows(command, join(folder, 'initdata-large'))),
   ]
+}
+
+function rsaRows(command: readonly string[], initdata: string): Promise<Row[]> {
+  return afterBoot(command, initdata, async ({ program, client }) => {
+    const seconds: number[] = []
+    for (const label of 'abcde') {
+      const started = performance.now()
+      await client.getKey(label, { algorithm: 'rsa-4096' })
+      seconds.push((performance.now() - started) / 1000)
+    }
+    const note = `slowest of ${seconds.length}: ${Math.max(...seconds).toFixed(1)} s`
+    return [
+      { name: 'helper, a new RSA key of 4096 bits', value: median(seconds), unit: 's', note },
+      { name: 'helper memory, peak with those keys', value: memoryOf(program).peak, unit: 'MiB' },
+    ]
+  })
+}
+
+/** Provider, operators and Attestation Agent are stand-ins. */
+async function largeSetRows(command: readonly string[], initdata: string): Promise<Row[]> {
+  await startMcl()
+  const network = await startPodNetwork(createAgedLog({ n: LARGE_SET }), 0, 0)
+  try {
+    await writeFile(initdata, initdataToml(network.toml()))
+    const { peak, anonymous } = await restingMemory(command, initdata)
+    const name = `helper memory with ${LARGE_SET} operators`
+    return [
+      { name: `${name}, peak`, value: peak, unit: 'MiB' },
+      { name: `${name}, anonymous at rest`, value: anonymous, unit: 'MiB' },
+    ]
+  } finally {
+    await network.stop()
+  }
+}
+
+/** The worst of several helpers. Each boots while the earlier ones rest. */
+function restingMemory(
+  command: readonly string[],
+  initdata: string,
+  count = RESTS,
+): Promise<Memory> {
+  return afterBoot(command, initdata, async ({ program }) => {
+    const others =
+      count > 1 ? [await restingMemory(command, initdata, count - 1)] : await sleep(REST_MS, [])
+    const all = [memoryOf(program), ...others]
+    const worst = (field: keyof Memory): number => Math.max(...all.map((one) => one[field]))
+    return { peak: worst('peak'), anonymous: worst('anonymous') }
+  })
+}
+
+/** In MiB. */
+function memoryOf({ pid }: Program): Memory {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+  const mib = (field: string): number =>
+    Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1]) / 1024
+  return { peak: mib('VmHWM'), anonymous: mib('RssAnon') }
+}
+
+let boots = 0
+
+/** @param command - The arguments of `env`, up to the helper's file. */
+async function afterBoot<T>(
+  command: readonly string[],
+  initdata: string,
+  use: (helper: Helper) => T | Promise<T>,
+): Promise<T> {
+  const endpoint = `${initdata}.${boots++}.sock`
+  const args = [...command, 'serve', '--kbs', '0', '--initdata', initdata, '--socket', endpoint]
+  const program = startProgram({ name: 'helper', command: 'env', args })
+  try {
+    await program.waitFor((line) => line.includes('"socket"') || undefined, 30_000)
+    const client = createClient({ endpoint })
+    await client.getMnemonic()
+    return await use({ program, client })
+  } finally {
+    await program.stop()
+  }
 }

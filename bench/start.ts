@@ -11,7 +11,7 @@ import { bundleGuest } from '../scripts/bundle.ts'
 import { toHex } from '../sdk/bytes.ts'
 import { createClient } from '../sdk/index.ts'
 import { createKeyPair } from '../sdk/node/key-pair.ts'
-import { NODE_FLAGS } from '../toolkit/image/helper-units.ts'
+import { nodeFlags } from '../toolkit/image/node-settings.ts'
 import { DEMO_SECRET } from '../toolkit/sim/app.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import { startProgram } from '../toolkit/sim/program.ts'
@@ -173,7 +173,7 @@ async function socketRows({ app, folder }: Devnet, guest: string): Promise<Row[]
   ]
   await writeFile(initdata, encodeInitdata(app.initdata.toml))
   const args = [
-    ...NODE_FLAGS,
+    ...nodeFlags(process.versions.node),
     guest,
     'serve',
     '--kbs',

@@ -1,9 +1,5 @@
 /** Rolling upgrades from earlier releases, each built from git history with its own dependencies. */
-import { execFile } from 'node:child_process'
-import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { fetchReport } from '../../kms/commands/status-actions.ts'
 import { type Initdata, parseInitdata } from '../../policy/index.ts'
@@ -12,24 +8,17 @@ import { createClient } from '../../sdk/index.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { devAddress, devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { startDevnet } from '../../toolkit/sim/devnet.ts'
-import { type Fixture, openFixture } from '../kit/releases.ts'
+import { checkOutRelease } from '../kit/release-source.ts'
+import { type Fixture, openFixture, type Release } from '../kit/releases.ts'
 import { checkout, podOf } from '../toolkit/release/kit.ts'
 import { type RecordedSet, resumeSet } from './recorded-set.ts'
 
 const TIMEOUT_MS = 400_000
 
-/** Needs a clone with history. @returns The path of the release's program. */
-async function buildRelease(release: string, cwd: string): Promise<string> {
-  const run = promisify(execFile)
-  const root = fileURLToPath(new URL('../..', import.meta.url))
-  mkdirSync(cwd)
-  await run('git', ['archive', '--output', join(cwd, 'source.tar'), release], { cwd: root })
-  await run('tar', ['-xf', 'source.tar'], { cwd })
-  await run('npm', ['ci', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit'], {
-    cwd,
-  })
-  const script = release === '30861f9' ? 'helper/sim/build.ts' : 'scripts/build.ts'
-  await run(process.execPath, ['--import', 'tsx', script, 'cli'], { cwd })
+/** @returns The path of the release's program. */
+async function buildRelease(release: Release, cwd: string): Promise<string> {
+  const runNode = await checkOutRelease(release, cwd)
+  await runNode(release === '30861f9' ? 'helper/sim/build.ts' : 'scripts/build.ts', 'cli')
   return join(cwd, 'dist/helper/cli/main.js')
 }
 

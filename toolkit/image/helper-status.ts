@@ -19,7 +19,7 @@ export function judgeHelper(root: Rootfs, layout: Layout): HelperStatus {
 
   // The port unit would start the helper only at an app's first request: too late for the CDH.
   const started = startedBy(root, BOOT_TARGET[layout], ({ name }) => name !== HELPER_PORT_UNIT)
-  for (const name of Object.keys(helperUnits(layout, NODE_PATH)))
+  for (const name of Object.keys(helperUnits(layout, { path: NODE_PATH })))
     if (!readUnit(root, name).exists) problems.push(`${name} is missing or masked`)
     else if (!started.has(name)) problems.push(`${BOOT_TARGET[layout]} does not start ${name}`)
   if (layout === 'kata' && unit.dependencies('Before').includes(AGENT_UNIT))

@@ -3,6 +3,7 @@
  * @module
  */
 import { AA_UNIT, AGENT_UNIT, CDH_UNIT, type Layout, PROVISION_UNIT } from './layout.ts'
+import { MALLOC_SETTINGS, nodeFlags } from './node-settings.ts'
 
 export const HELPER_PROGRAM = '/usr/local/lib/eigenx-tee/helper.mjs'
 export const HELPER_UNIT = 'eigenx-helper.service'
@@ -20,19 +21,11 @@ export const PROGRAM_FOLDERS = [
 ]
 const VOLUME_SOCKET = '/run/eigenx/volume.sock'
 
-/** V8 keeps its young generation small, and collects it on the main thread. A guest has few vCPUs. */
-export const NODE_FLAGS = ['--max-semi-space-size=2', '--v8-pool-size=1', '--no-parallel-scavenge']
-/** glibc's malloc uses one arena, and returns freed memory to the kernel. */
-export const MALLOC_SETTINGS = {
-  MALLOC_ARENA_MAX: '1',
-  MALLOC_MMAP_THRESHOLD_: '65536',
-  MALLOC_TRIM_THRESHOLD_: '65536',
-}
+/** The guest's Node.js. Its version is unknown if the file is a launcher or a script. */
+export type GuestNode = { path: string; version?: string | undefined }
 
 const NODE_SERVICE = `Type=exec
-Environment=${Object.entries(MALLOC_SETTINGS)
-  .map((pair) => pair.join('='))
-  .join(' ')}
+Environment=${MALLOC_SETTINGS.join(' ')}
 Restart=always
 RestartSec=1
 LimitCORE=0
@@ -120,8 +113,8 @@ StandardOutput=tty
 ${NODE_SERVICE}
 `
 
-const helperCommand = (node: string, program: string): string =>
-  `${node} ${NODE_FLAGS.join(' ')} ${program}`
+const helperCommand = ({ path, version }: GuestNode, program: string): string =>
+  `${path} ${nodeFlags(version).join(' ')} ${program}`
 const serve = (command: string): string => `${command} serve --port 8010`
 
 /**
@@ -132,8 +125,9 @@ const serve = (command: string): string => `${command} serve --port 8010`
 export function extensionUnits(
   folder: string,
   libraries: readonly string[],
+  version: GuestNode['version'],
 ): Record<string, string> {
-  const command = helperCommand(`${folder}/node`, `${folder}/helper.mjs`)
+  const command = helperCommand({ path: `${folder}/node`, version }, `${folder}/helper.mjs`)
   const withLibraries = (unit: string): string =>
     libraries.length === 0
       ? unit
@@ -146,14 +140,14 @@ export function extensionUnits(
 }
 
 /** @returns Unit files by name. */
-export function helperUnits(layout: Layout, node: string): Record<string, string> {
+export function helperUnits(layout: Layout, node: GuestNode): Record<string, string> {
   const command = serve(helperCommand(node, HELPER_PROGRAM))
   if (layout === 'kata') return { [HELPER_UNIT]: kataService(command) }
   return { [HELPER_UNIT]: podVmService(command), [HELPER_PORT_UNIT]: PODVM_PORT }
 }
 
 /** For a Kata image; peer pods cannot have a volume. Only the path unit is to be enabled. */
-export function volumeUnits(node: string): { path: string; service: string } {
+export function volumeUnits(node: GuestNode): { path: string; service: string } {
   return {
     path: VOLUME_PATH,
     service: volumeService(helperCommand(node, HELPER_PROGRAM), PROGRAM_FOLDERS),

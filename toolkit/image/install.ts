@@ -7,6 +7,7 @@ import { posix } from 'node:path'
 import { DENY_ALL, deniesEverything, readDefaultPolicy } from './agent-config.ts'
 import { checkOutdated, checkRootfs, type ImageReport } from './check.ts'
 import {
+  type GuestNode,
   HELPER_PORT_UNIT,
   HELPER_PROGRAM,
   HELPER_UNIT,
@@ -34,7 +35,7 @@ import {
   usesNitroTpm,
   validateNitroProgram,
 } from './nitro-tpm.ts'
-import { findNode, inspectNode, NODE_PATH } from './node-runtime.ts'
+import { findNode, inspectNode, NODE_PATH, versionIn } from './node-runtime.ts'
 import {
   type AnchorChoice,
   DROP_IN,
@@ -103,8 +104,8 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   const changes = denyByDefault(root)
   if (options.node !== undefined) root.write(node.path, options.node, 0o755)
   root.write(HELPER_PROGRAM, options.program)
-  changes.push(...enableHelper(root, layout ?? 'podvm', node.path))
-  if (layout === 'kata') changes.push(enableVolume(root, node.path))
+  changes.push(...enableHelper(root, layout ?? 'podvm', node))
+  if (layout === 'kata') changes.push(enableVolume(root, node))
   for (const [unit, text] of layout === 'kata' ? [] : Object.entries(dropIns)) {
     root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
     changes.push(`Added a drop-in to ${unit}`)
@@ -117,7 +118,7 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   return { programs, changes, warnings, report }
 }
 
-function chooseNode(root: Rootfs, given?: Buffer): { path: string; isInspected: boolean } {
+function chooseNode(root: Rootfs, given?: Buffer): GuestNode & { isInspected: boolean } {
   const path = given ? NODE_PATH : (findNode(root) ?? NODE_PATH)
   const binary = given ?? root.bytes(path)
   if (binary === undefined) throw invalidImage('the image has no Node.js', NODE_HINT)
@@ -129,7 +130,7 @@ function chooseNode(root: Rootfs, given?: Buffer): { path: string; isInspected: 
       problems.join('; '),
       'Install missing libraries in the image (Debian and Ubuntu: libatomic1, libstdc++6), or pass another build with --node.',
     )
-  return { path, isInspected: problems !== undefined }
+  return { path, version: versionIn(binary), isInspected: problems !== undefined }
 }
 
 function denyByDefault(root: Rootfs): string[] {
@@ -140,7 +141,7 @@ function denyByDefault(root: Rootfs): string[] {
   return [`Replaced ${path} with a deny-all policy (original: ${posix.basename(path)}.orig)`]
 }
 
-function enableHelper(root: Rootfs, layout: Layout, node: string): string[] {
+function enableHelper(root: Rootfs, layout: Layout, node: GuestNode): string[] {
   // Earlier releases installed the podVM units into every image.
   for (const name of [HELPER_UNIT, HELPER_PORT_UNIT]) {
     root.remove(`${UNIT_FOLDER}/${name}`)
@@ -151,7 +152,7 @@ function enableHelper(root: Rootfs, layout: Layout, node: string): string[] {
   )
 }
 
-function enableVolume(root: Rootfs, node: string): string {
+function enableVolume(root: Rootfs, node: GuestNode): string {
   const { path, service } = volumeUnits(node)
   root.write(`${UNIT_FOLDER}/${VOLUME_UNIT}`, service)
   return enableUnit(root, 'kata', VOLUME_PATH_UNIT, path)

@@ -8,10 +8,13 @@ import { parse } from 'smol-toml'
 import tar from 'tar-stream'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { buildExtension } from '../../../toolkit/cli/extension.ts'
+import { deniesEverything } from '../../../toolkit/image/agent-config.ts'
 import { checkCmdline } from '../../../toolkit/image/extension/cmdline.ts'
+import { addHelperFiles } from '../../../toolkit/image/extension/contents.ts'
 import { writeDisk } from '../../../toolkit/image/extension/disk.ts'
 import { encodeErofs } from '../../../toolkit/image/extension/erofs.ts'
 import { parseKataConfig } from '../../../toolkit/image/extension/kata-config.ts'
+import { readTree } from '../../../toolkit/image/extension/read-tree.ts'
 import { Tree } from '../../../toolkit/image/extension/tree.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
@@ -153,6 +156,27 @@ describe('image extension', () => {
     writeFiles(folder, { '/kata.toml': KATA_CONFIG.replace(/overhead_memory.*/, '') })
     await build()
     expect(read('out/50-eigenx.toml')).not.toContain('overhead_memory')
+  })
+
+  test('without initdata everything is denied: the drop-in names a deny-all policy on the disk', async () => {
+    await build()
+    const [, path = ''] =
+      /KATA_AGENT_POLICY_FILE=\/run\/kata-extensions\/coco\/([^ "]+)/.exec(
+        read('out/50-eigenx.toml'),
+      ) ?? []
+    const tree = await readTree(at('coco'), at('spool'))
+    addHelperFiles(tree, { node: makeElf(), program: Buffer.from('helper'), added: new Map() })
+    expect(deniesEverything(tree.text(path) ?? 'default CreateContainerRequest := true')).toBe(true)
+  })
+
+  test.each([
+    ['v22.20.0', false],
+    ['v24.0.0', true],
+    ['unknown', false],
+  ])('with Node.js %s, the units leave optimization to Maglev: %s', async (version, isLeft) => {
+    writeFiles(folder, { '/node': makeElf({ text: `/download/release/${version}/` }) })
+    await build()
+    expect(read('out/eigenx-coco.img').includes(' --no-opt ')).toBe(isLeft)
   })
 
   test('an added library is put on the helper’s search path', async () => {

@@ -57,6 +57,14 @@ const snapshot = () =>
     .sort()
     .map((path) => [path, root.text(path)])
 
+test.each([
+  ['v22.20.0', false],
+  ['v26.1.0', true],
+])('with Node.js %s, the unit leaves optimization to Maglev: %s', (version, isLeft) => {
+  install(STOCK_KATA, { node: makeElf({ text: `/download/release/${version}/` }) })
+  expect(root.text(`${UNITS}/eigenx-helper.service`)?.includes(' --no-opt ')).toBe(isLeft)
+})
+
 describe('support for volumes', () => {
   const PROGRAMS: Files = Object.fromEntries(
     ['sbin/dmsetup', 'sbin/mke2fs', 'bin/mount', 'bin/umount', 'bin/sync', 'bin/rm'].map((path) => [

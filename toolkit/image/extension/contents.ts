@@ -12,7 +12,7 @@ import { DENY_ALL } from '../agent-config.ts'
 import { judgeExtension, MANIFEST, Manifest } from '../anchors.ts'
 import { parseElf } from '../elf.ts'
 import { extensionUnits, HELPER_UNIT, VOLUME_PATH_UNIT, VOLUME_UNIT } from '../helper-units.ts'
-import { checkVersion } from '../node-runtime.ts'
+import { checkVersion, versionIn } from '../node-runtime.ts'
 import { type Content, chunksOf, invalidInput, splitPath, type Tree } from './tree.ts'
 
 const MOUNT_POINT = '/run/kata-extensions/coco'
@@ -86,7 +86,7 @@ export function addHelperFiles(
     start: START,
     'helper.mjs': program,
     'deny.rego': `${DENY_ALL}\n`,
-    ...extensionUnits(`${MOUNT_POINT}/eigenx`, folders),
+    ...extensionUnits(`${MOUNT_POINT}/eigenx`, folders, versionIn(node)),
   }
   for (const [name, data] of Object.entries(own)) {
     const content = typeof data === 'string' ? Buffer.from(data) : data
