@@ -24,13 +24,13 @@ describe('a quorum round for generations 1 and 0', async () => {
   await startMcl()
   const key = await createRequestKey()
   const recipient = parseRsaPublicKeyPem(key.publicPem)
-  type Sent = { generations: number[]; unbound?: number }
+  type Sent = { generations: number[]; unbound?: number; replayed?: number }
 
   /** The first `count` operators send `odd`. */
   function ask(odd: Sent, count: number) {
     const exchange: HttpExchange = async ({ url }) => {
       const index = cluster.addresses.findIndex((address) => url.includes(address))
-      const { generations, unbound }: Sent = index < count ? odd : { generations: [1, 0] }
+      const { generations, unbound, replayed }: Sent = index < count ? odd : { generations: [1, 0] }
       const answer = { encryptedEnv: '', publicEnv: '', version: 1 }
       const [encryptedPartialSig = new Uint8Array(), ...otherPartialSigs] = generations.map(
         (generation) =>
@@ -40,7 +40,12 @@ describe('a quorum round for generations 1 and 0', async () => {
               APP_ID,
               generation,
             ),
-            ...(generation !== unbound && { responseHash: hashResponse('', answer) }),
+            ...(generation !== unbound && {
+              responseHash: hashResponse(
+                '',
+                generation === replayed ? { ...answer, publicEnv: '{}' } : answer,
+              ),
+            }),
           }),
       )
       const body = encodeSecretsResponse({ ...answer, encryptedPartialSig, otherPartialSigs })
@@ -75,6 +80,7 @@ describe('a quorum round for generations 1 and 0', async () => {
     ['more than a pod can hold', { generations: [1, 0, 2, 3, 4] }],
     ['wrong in the second place', { generations: [1, 2] }],
     ['not bound to the answer', { generations: [1, 0], unbound: 0 }],
+    ['bound to another response', { generations: [1, 0], replayed: 0 }],
     ['from a Go operator', { generations: [0], unbound: 0 }],
   ])('skips partial keys that are %s', async (_, odd) => {
     const { appKey, otherKeys, refusals } = await ask(odd, 1)
