@@ -148,7 +148,7 @@ test.each([
   const { dependencies } = JSON.parse(await readFile(join(whole, 'dist/sbom.cdx.json'), 'utf8'))
   const { dependsOn } = dependencies.find(({ ref }: { ref: string }) => ref === product)
   const unbundled = libsqlPackages().map(idOf)
-  expect(dependsOn).toContain(`node-forge@${manifest.dependencies['node-forge']}`)
+  expect(dependsOn).toContain(`@noble/curves@${manifest.dependencies['@noble/curves']}`)
   for (const id of dependsOn) if (!unbundled.includes(id)) expect(notices).toContain(`\n${id}, `)
 })
 
