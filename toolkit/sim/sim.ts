@@ -250,7 +250,7 @@ async function createSimulator(
       for (const { value } of app.prepared.sealed) await openSealed(pod.brokerUrl, value)
       return [
         ...report,
-        `The pod has its key, from ${quorum.map(nameOf).join(' and ')}.`,
+        `The pod has its key, from ${new Intl.ListFormat('en').format(quorum.map(nameOf))}.`,
         ...explain(refusals),
       ]
     } catch (error) {
