@@ -114,9 +114,12 @@ const CLIENTS: Record<string, (identity: Identity) => Promise<unknown>> = {
   },
   ACME: async (identity) => {
     const directoryUrl = `https://127.0.0.1:${await listen(httpsServer(identity))}`
-    onTestFinished(() => {
+    // The agent keeps its trust store, and test files share the library's defaults.
+    const dropAgent = () => {
       acme.axios.defaults.httpsAgent = undefined
-    })
+    }
+    dropAgent()
+    onTestFinished(dropAgent)
     await openAcme(identity.key, { directoryUrl })
     return acme.axios.get(directoryUrl)
   },
