@@ -89,7 +89,7 @@ async function dispatch(
   const servesDeprecated = deps.carrier === 'socket' && deps.allowSocketGet !== false
   const request = servesDeprecated ? rewriteDeprecated(received) : received
   const { method, path } = request
-  if (method === 'GET' && path === '/health') return healthResponse(deps)
+  if (method === 'GET' && path === '/health') return serveHealth(deps)
   if (method === 'GET' && path === '/openapi.json')
     // Loaded on demand, because the response schemas take memory and only describe.
     return json((await import('./api.ts')).describeHelperApi(deps.version))
@@ -105,7 +105,7 @@ async function dispatch(
   return json(await endpoint(request))
 }
 
-function healthResponse({ identity, hubRefusals, volumeStatus }: HelperAppDeps): AppResponse {
+function serveHealth({ identity, hubRefusals, volumeStatus }: HelperAppDeps): AppResponse {
   const state = identity.state()
   const health = { ...state, hubRefusals, volume: volumeStatus?.() }
   return json(health, state.status === 'ready' ? 200 : 503)
