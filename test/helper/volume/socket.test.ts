@@ -58,6 +58,9 @@ describe('the volume’s socket', () => {
         [0, FIXTURE.volumeKey],
       ],
     })
+    // A URL alone, as in an SSRF bug, gets nothing.
+    expect((await app.request('/')).status).toBe(404)
+    expect((await app.request('/other', { method: 'POST' })).status).toBe(404)
   })
 })
 
