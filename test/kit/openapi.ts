@@ -12,6 +12,7 @@ export async function findMisfit(
   url: string,
   response: Response,
 ): Promise<string | undefined> {
+  if (!URL.canParse(url, 'http://localhost')) return undefined
   const { pathname } = new URL(url, 'http://localhost')
   const route = api.routes.find(
     (one) =>

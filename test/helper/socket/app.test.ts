@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { createIdentityHolder, type HolderState } from '../../../helper/identity/holder.ts'
 import type { AppIdentity } from '../../../helper/identity/identity.ts'
@@ -279,6 +280,45 @@ describe('refusals', () => {
     expect(logged[0]).toContain('SECRET_NOT_FOUND')
     expect(logged[0]).not.toContain(SECRET)
   })
+})
+
+test('no garbage request on loopback gets a secret or status 500', async () => {
+  const { app } = makeApp({ carrier: 'loopback' })
+  const pieces = [
+    '/',
+    'GetSecret',
+    '..',
+    '%',
+    '%2F',
+    '%ff',
+    '?',
+    '#',
+    'name=DB',
+    '\\',
+    'http://',
+    'é',
+  ]
+  const target = fc.string({ unit: fc.constantFrom(...pieces), maxLength: 6 })
+  const body = fc.oneof(fc.string({ unit: 'binary' }), fc.json(), fc.constant('{"name":"DB"}'))
+  const method = fc.constantFrom('GET', 'HEAD', 'POST', 'PUT')
+  await fc.assert(
+    fc.asyncProperty(
+      fc.constantFrom('', '/', '/GetSecret'),
+      target,
+      method,
+      body,
+      async (start, rest, method, body) => {
+        const response = await app.request(start + rest, {
+          method,
+          body,
+          headers: { host: 'localhost' },
+        })
+        expect([400, 403, 404, 405]).toContain(response.status)
+        expect(await response.text()).not.toContain(SECRET)
+      },
+    ),
+    { numRuns: 500 },
+  )
 })
 
 test('openapi.json names every endpoint', async () => {
