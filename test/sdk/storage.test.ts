@@ -165,19 +165,24 @@ describe('a folder', () => {
 })
 
 describe('a map', () => {
-  const kept = new Map<string, string>()
-  const map = storage.map(kept)
-
   test('keeps texts, of which the host sees neither name nor content', async () => {
-    await map.set('token', 'grün')
-    expect(await map.get('token')).toBe('grün')
-    expect([...kept].join()).not.toMatch(/token|gr/)
-    await map.delete('token')
-    expect(await map.get('token')).toBeUndefined()
+    const kept = new Map<string, string>()
+    const map = storage.map(kept)
+    // Both are long enough that random ciphertext does not contain them by chance.
+    const [name, content] = ['session-token', 'a-green-bicycle, grün']
+    await map.set(name, content)
+    expect(await map.get(name)).toBe(content)
+    const stored = [...kept].flat().flatMap((field) => field.split('.'))
+    const decoded = stored.map((part) => Buffer.from(part, 'base64url').toString())
+    expect([...stored, ...decoded].join()).not.toMatch(/session-token|a-green-bicycle/)
+    await map.delete(name)
+    expect(await map.get(name)).toBeUndefined()
     expect(kept.size).toBe(0)
   })
 
   test('refuses what the host puts there', async () => {
+    const kept = new Map<string, string>()
+    const map = storage.map(kept)
     await map.set('balance', '1')
     const [[place, value] = ['', '']] = kept
     await map.set('debt', '1000')
