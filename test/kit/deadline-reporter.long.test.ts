@@ -62,3 +62,16 @@ test('a slow file goes on for as long as its tests end', () => {
   vi.advanceTimersByTime(1000)
   expect(String(catchError.mock.lastCall)).toContain('Last reported test: third')
 })
+
+test('a result that arrives after the end of its file starts no deadline', () => {
+  freezeTimers()
+  const catchError = vi.fn()
+  const reporter = new DeadlineReporter(1000)
+  const module = { id: 'a', relativeModuleId: 'a' } as TestModule
+  reporter.onInit({ state: { catchError }, cancelCurrentRun: vi.fn() } as unknown as Vitest)
+  reporter.onTestModuleQueued(module)
+  reporter.onTestModuleEnd(module)
+  reporter.onTestCaseResult({ module, fullName: 'late' } as TestCase)
+  vi.advanceTimersByTime(2000)
+  expect(catchError).not.toHaveBeenCalled()
+})

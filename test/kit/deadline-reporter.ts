@@ -26,12 +26,15 @@ export class DeadlineReporter implements Reporter {
   }
 
   onTestCaseResult(test: TestCase): void {
+    // Vitest reports batches of results concurrently, so a result can follow the end of its file.
+    if (!this.#timers.has(test.module.id)) return
     this.#lastEnded.set(test.module.id, test.fullName)
     this.#restart(test.module)
   }
 
   onTestModuleEnd(module: TestModule): void {
     clearTimeout(this.#timers.get(module.id))
+    this.#timers.delete(module.id)
   }
 
   #restart(module: TestModule): void {
