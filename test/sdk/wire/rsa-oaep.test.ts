@@ -44,7 +44,9 @@ describe('a partial key on its way to the pod', () => {
     const other = createKeyPair('rsa', { modulusLength: 2048 }).privateKey
     const failed = expect.objectContaining({ code: 'CIPHERTEXT_INVALID' })
     expect(() => unwrapPartial(other, sealed)).toThrow(failed)
-    for (const bad of [sealed.slice(1), new Uint8Array(), sealed.with(7, (sealed[7] ?? 0) ^ 1)])
+    // Cut at the end: without a leading zero byte it would be the same number.
+    const [cut, longer] = [sealed.slice(0, -1), Uint8Array.of(...sealed, 0)]
+    for (const bad of [cut, longer, new Uint8Array(), sealed.with(7, (sealed[7] ?? 0) ^ 1)])
       expect(() => unwrapPartial(privateKey, bad)).toThrow(failed)
   })
 

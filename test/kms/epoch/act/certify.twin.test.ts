@@ -56,7 +56,9 @@ describe('a dealing', () => {
   it('is not used if it is publicly invalid', async () => {
     const {
       members: [, b],
-    } = await withDealing(({ possession }) => ({ possession: possession.with(0, 1) }))
+    } = await withDealing(({ possession }) => ({
+      possession: possession.with(0, (possession[0] ?? 0) ^ 1),
+    }))
     await b.work('check')
     expect(statusesOf(b)).toEqual(['bad'])
     const { attemptId, dealings } = attemptOf(b)

@@ -117,7 +117,6 @@ it('a queued message is not sent if the state no longer supports it', async () =
     return answer
   }
   const state = runtime.state()
-  const { attemptId } = attemptOf(speaker)
   for (const [change, left] of [
     [{ candidates: [] }, ['proposal', 'dealing', 'acks']],
     [
@@ -129,7 +128,7 @@ it('a queued message is not sent if the state no longer supports it', async () =
       ['proposal', 'dealing', 'candidate', 'signature'],
     ],
     [{ dealings: state.attempts[0]?.dealings.slice(1) }, ['proposal', 'candidate', 'signature']],
-    [{ attemptId: `0x${attemptId.slice(2, -2)}00` }, []],
+    [{ attemptId: `0x${'00'.repeat(32)}` }, []],
   ] as const) {
     const deliveries = await createOutbox(speaker.cache).pending(effects)
     answer = 'later'

@@ -226,7 +226,7 @@ describe('a complaint', () => {
       letter('dealing', dealer),
       ({ shares, possession }) => ({
         shares: spoilShare(shares, 1),
-        possession: nonce === 0 ? possession : possession.with(0, nonce),
+        possession: possession.with(0, (possession[0] ?? 0) ^ nonce),
       }),
     )
   const complaintBy = ({ sim, address }: Member, bytes: Uint8Array) => {

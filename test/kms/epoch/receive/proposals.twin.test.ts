@@ -198,7 +198,7 @@ describe('the operator set that a proposal names is read', () => {
     const [a, b, , d] = set.members
     const count = countQuestions(d)
     const bytes = await propose(set, a)
-    expect(await d.hear(bytes.with(-1, 0))).toBe('later')
+    expect(await d.hear(bytes.with(-1, (bytes.at(-1) ?? 0) ^ 0x80))).toBe('later')
     const { signer } = b.sim.identity
     const inItsName = { ...a, sim: { ...a.sim, identity: { ...a.sim.identity, signer } } }
     expect(await d.hear(await propose(set, inItsName))).toBe('later')
