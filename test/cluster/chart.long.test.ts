@@ -8,7 +8,14 @@ import { ROOT } from '../kit/child.ts'
 import { run } from '../kit/installed.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
 import { runsCluster } from './namespaces.ts'
-import { addVolume, getFrom, OPERATORS, operatorImage, prepareSet } from './operator-set.ts'
+import {
+  addVolume,
+  getFrom,
+  OPERATORS,
+  operatorImage,
+  type PreparedSet,
+  prepareSet,
+} from './operator-set.ts'
 import { isReady } from './released.ts'
 
 const TIMEOUT_MS = 600_000
@@ -20,6 +27,7 @@ const CA = { name: 'NODE_EXTRA_CA_CERTS', value: '/etc/eigenx-tee/ca.crt' }
 const cleanup = createCleanup()
 afterAll(() => cleanup.run())
 let cluster: Cluster
+let set: PreparedSet
 let key: Awaited<ReturnType<typeof servedKey>> | undefined
 
 const shell = (command: string) => cluster.runClient(['bash', '-ec', command])
@@ -55,7 +63,7 @@ describe.runIf(runsCluster)('the operator chart', { timeout: TIMEOUT_MS }, () =>
     cluster = await startCluster()
     cleanup.add(cluster.stop)
     const cli = await locateCli()
-    await prepareSet(cluster, cli, cleanup)
+    set = await prepareSet(cluster, cli, cleanup)
     const image = await operatorImage(cluster.folder)
     // The earlier chart cannot set a variable.
     const Env = [image.config.Env, `${CA.name}=${CA.value}`].flat()
@@ -122,6 +130,8 @@ describe.runIf(runsCluster)('the operator chart', { timeout: TIMEOUT_MS }, () =>
   })
 
   test('restores an emptied volume from a backup during maintenance', async () => {
+    // A restore adds an encryption key. The reshare that follows would replace the restored share.
+    await set.preventReshares()
     await waitFor('a backup', () =>
       shell(`kubectl exec three-0 -- sh -c 'ls /var/lib/eigenx-tee/backups/*.age'`),
     )
@@ -144,7 +154,6 @@ describe.runIf(runsCluster)('the operator chart', { timeout: TIMEOUT_MS }, () =>
       uid,
       ownerReferences: [{ kind: 'StatefulSet' }],
     })
-    // The restore above replaced an encryption key, so a reshare follows at some point.
-    expect((await servedKey('four')).masterPublicKey).toEqual(key?.masterPublicKey)
+    expect(await servedKey('four')).toEqual(key)
   })
 })

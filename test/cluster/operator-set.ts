@@ -28,12 +28,21 @@ const CHAIN_PORT = 8545
 const GUEST = `[[attestation.measurements]]\nvalue = "${'5d'.repeat(48)}"`
 const portOf = (operator: string): number => 8441 + OPERATORS.indexOf(operator)
 
-/** Without reshares, an operator that lost its share does not get a new one. */
+/** No proactive reshares: the epoch changes only if a member or one of its keys does. */
 const EPOCHS =
   'reshare_seconds=0 veto_seconds=0 activation_delay_seconds=0 post_seconds=5 poll_ms=1000'
 
+export type PreparedSet = {
+  /** Takes the operators' funds away, so that they cannot post another epoch. */
+  preventReshares(): Promise<void>
+}
+
 /** Leaves a folder for each operator in `cluster.folder`, and `identity.txt` for their backups. */
-export async function prepareSet(cluster: Cluster, cli: string, cleanup: Cleanup): Promise<void> {
+export async function prepareSet(
+  cluster: Cluster,
+  cli: string,
+  cleanup: Cleanup,
+): Promise<PreparedSet> {
   const chain = await startAnvil({ blockTime: 0.5, folder: join(cluster.folder, 'states') })
   cleanup.add(chain.stop)
   // Operators apply their production rules to every chain but the simulator's.
@@ -70,6 +79,12 @@ export async function prepareSet(cluster: Cluster, cli: string, cleanup: Cleanup
     }),
   )
   await eigenxTee(`network allow ${addresses.join(' ')} --fund 1 --key-file owner.key`)
+  return {
+    preventReshares: async () => {
+      for (const address of addresses)
+        await callNode(chain.url, 'anvil_setBalance', [address, '0x0'])
+    },
+  }
 }
 
 /** In place of an ingress controller, or of an RPC provider's front end. */
