@@ -1,5 +1,5 @@
 /** Four operators in a real cluster, by the steps of docs/how-to/deploy-an-operator.md. */
-import { appendFile, writeFile } from 'node:fs/promises'
+import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { locateCli } from '../../scripts/checkout/programs.ts'
@@ -136,10 +136,13 @@ describe.runIf(runsCluster)('the operator chart', { timeout: TIMEOUT_MS }, () =>
       shell(`kubectl exec three-0 -- sh -c 'ls /var/lib/eigenx-tee/backups/*.age'`),
     )
     await upgrade('three', '--set maintenance=true --wait')
+    const guide = await readFile(join(ROOT, 'docs/how-to/deploy-an-operator.md'), 'utf8')
+    const [, receiver] = /^kubectl exec -i operator-0 -- (.*) < identity.txt$/m.exec(guide) ?? []
+    // The identity arrives late, as it does over a slow connection.
     await shell(`kubectl cp three-0:/var/lib/eigenx-tee/backups backups
       kubectl exec three-0 -- sh -c 'rm -r /var/lib/eigenx-tee/*'
       kubectl cp backups three-0:/dev/shm/
-      kubectl exec -i three-0 -- sh -c 'umask 077; cat > /dev/shm/identity.txt' < identity.txt`)
+      (sleep 2; cat identity.txt) | kubectl exec -i three-0 -- ${receiver}`)
     await kms('three', 'restore --from /dev/shm/backups --identity-file /dev/shm/identity.txt')
     await upgrade('three', '--set maintenance=false --wait')
     expect(await servedKey('three')).toEqual(key)
