@@ -47,13 +47,19 @@ test('a file that ends passes, and the run does not wait for its deadline', asyn
   expect((await runVitest(`test('quick', () => expect(1).toBe(1))`, 600_000)).code).toBe(0)
 })
 
-test('a slow file goes on for as long as its tests end', () => {
+/** A reporter with a deadline of one second, and one queued file. */
+function queueFile() {
   freezeTimers()
   const catchError = vi.fn()
   const reporter = new DeadlineReporter(1000)
   const module = { id: 'a', relativeModuleId: 'a' } as TestModule
   reporter.onInit({ state: { catchError }, cancelCurrentRun: vi.fn() } as unknown as Vitest)
   reporter.onTestModuleQueued(module)
+  return { reporter, module, catchError }
+}
+
+test('a slow file goes on for as long as its tests end', () => {
+  const { reporter, module, catchError } = queueFile()
   for (const fullName of ['first', 'second', 'third']) {
     vi.advanceTimersByTime(999)
     reporter.onTestCaseResult({ module, fullName } as TestCase)
@@ -64,12 +70,7 @@ test('a slow file goes on for as long as its tests end', () => {
 })
 
 test('a result that arrives after the end of its file starts no deadline', () => {
-  freezeTimers()
-  const catchError = vi.fn()
-  const reporter = new DeadlineReporter(1000)
-  const module = { id: 'a', relativeModuleId: 'a' } as TestModule
-  reporter.onInit({ state: { catchError }, cancelCurrentRun: vi.fn() } as unknown as Vitest)
-  reporter.onTestModuleQueued(module)
+  const { reporter, module, catchError } = queueFile()
   reporter.onTestModuleEnd(module)
   reporter.onTestCaseResult({ module, fullName: 'late' } as TestCase)
   vi.advanceTimersByTime(2000)
