@@ -24,7 +24,7 @@ beforeAll(async () => {
   cli = await locateCli()
 }, 120_000)
 afterAll(() => cleanup.run())
-describe.each(['30861f9', 'e124e422'] as const)('data of %s', (release) => {
+describe.each(['30861f9', 'e124e422', '445e1523'] as const)('data of %s', (release) => {
   beforeEach(() => {
     fixture = openFixture(release, true)
   })

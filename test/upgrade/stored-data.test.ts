@@ -17,6 +17,7 @@ import { readImportedShare } from '../../kms/epoch/import/share.ts'
 import { encodeHead, type NodeState, parseHead } from '../../kms/epoch/memory/head-record.ts'
 import { loadOperatorSets } from '../../kms/epoch/memory/operator-sets.ts'
 import { checkNetwork, formatNetwork, parseTable } from '../../kms/network/file.ts'
+import { openReleaseStore, parsePlace } from '../../kms/releases/store.ts'
 import type { Store } from '../../kms/store/store.ts'
 import { judgePolicy, parseInitdata, releaseDemand } from '../../policy/index.ts'
 import { bytesToHex, parseHex, parseUtf8, tryJson } from '../../sdk/bytes.ts'
@@ -31,6 +32,9 @@ import { collectCheckpoint } from '../../sdk/protocol/checkpoint-quorum.ts'
 import { applyEvent, EMPTY_LOG } from '../../sdk/protocol/log.ts'
 import { openStorage } from '../../sdk/storage.ts'
 import { openEntries } from '../../sdk/tls/entries.ts'
+import { checkCmdline } from '../../toolkit/image/extension/cmdline.ts'
+import { parseKataConfig } from '../../toolkit/image/extension/kata-config.ts'
+import { parseRecipe } from '../../toolkit/image/extension/recipe.ts'
 import { parseSettings } from '../../toolkit/release/settings.ts'
 import { clientOf, identityOf, makeHelper } from '../helper/kit.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
@@ -121,9 +125,10 @@ describe.each(RELEASES)('data of %s', (release) => {
     expect(parseEigenxToml(`${fixture.read('eigenx.toml')}`).appId).toBe(fixture.expected.appId)
   })
 
-  test('a prepared release is accepted, unless its rule set was withdrawn', () => {
-    const initdata = parseInitdata(fixture.read('release/initdata.toml'))
-    const pins = JSON.parse(`${fixture.read('release/release.json')}`)
+  const folders = release === '445e1523' ? ['release', 'volume/release'] : ['release']
+  test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
+    const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))
+    const pins = JSON.parse(`${fixture.read(`${folder}/release.json`)}`)
     const containerPolicy = { ...EMPTY_POLICY, ...pins.containerPolicy }
     const facts = { app: fixture.expected.appId, registry: '', ...pins, containerPolicy }
     const { findings } = judgePolicy({
@@ -317,5 +322,31 @@ describe.each(RELEASES)('data of %s', (release) => {
       pem: 'a certificate',
       storedAt: 7,
     })
+  })
+
+  // The following formats came with 445e1523.
+  if (release === 'e124e422') return
+
+  test('stored releases load, each with the events of its block', () =>
+    fixture.withStore(1, async (store) => {
+      const releases = await openReleaseStore(store)
+      const places = releases.list('').map((name) => parsePlace(name) ?? expect.unreachable())
+      expect(places.map(({ app }) => app)).toContain(fixture.expected.appId.toLowerCase())
+      for (const place of places)
+        expect(await releases.load(place)).toContainEqual(
+          expect.objectContaining({ blockHash: place.blockHash }),
+        )
+    }))
+
+  test('the command line of an extension disk still matches its recipe', () => {
+    const { verity } = parseRecipe(`${fixture.read('extension/out/recipe.json')}`, 'recipe.json')
+    const { baseVerity } = parseKataConfig(`${fixture.read('extension/kata.toml')}`)
+    expect(`${fixture.read('extension/out/50-eigenx.toml')}`).toContain(verity.root_hash)
+    expect(checkCmdline(`${fixture.read('extension/cmdline')}`, baseVerity, verity)).toEqual([])
+  })
+
+  test('the helper reads the volume of a release', () => {
+    const { data } = parseInitdata(fixture.read('volume/release/initdata.toml'))
+    expect(parseEigenxToml(data['eigenx.toml'] ?? '').volume).toMatchObject({ name: 'data' })
   })
 })

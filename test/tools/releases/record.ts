@@ -29,6 +29,7 @@ import { DEMO_POD } from '../../../toolkit/sim/app.ts'
 import { askAnvil, type Devnet } from '../../../toolkit/sim/devnet.ts'
 import { startPostgres } from '../../kit/postgres.ts'
 import { pack, serialize } from './archive.ts'
+import { recordBranches, recordExtension, recordVolumeRelease } from './record-guest.ts'
 import { IMAGE_CONFIG, recordNetwork, recordRotatedApp, recordSimulator } from './record-network.ts'
 
 const [checkout = '', name = ''] = process.argv.slice(2)
@@ -40,6 +41,8 @@ const load = (path: string) => import(resolve(checkout, path))
 const program = resolve(checkout, 'dist/helper/cli/main.js')
 /** From e124e422 on. */
 const hasNetworks = has('kms/network/file.ts')
+/** From 445e1523 on. */
+const hasVolumes = has('helper/volume')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -67,6 +70,7 @@ try {
   const keys = await recordPod(app.initdata)
   await recordDeveloperFiles()
   const rotated = hasNetworks ? await recordNetworkFormats() : undefined
+  if (hasVolumes) await recordGuestFormats()
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
@@ -91,6 +95,13 @@ async function recordNetworkFormats(): Promise<Record<string, string>> {
   await recordNetwork(recording)
   await recordCertificateEntry()
   return recordPod(await recordRotatedApp(recording, recipient), 'rotated/')
+}
+
+async function recordGuestFormats(): Promise<void> {
+  const recording = { devnet, write, cli }
+  await recordExtension(recording, load)
+  await recordVolumeRelease(recording, resolve(checkout, 'docs/examples/postgres/postgres.yaml'))
+  await recordBranches(recording, recipient)
 }
 
 async function recordCertificateEntry(): Promise<void> {
@@ -200,6 +211,7 @@ async function recordPostgres(): Promise<void> {
   const store: Store = (await openStore({ store: { path, keyFile } }, owner)).store
   const writes: Write[] = [{ type: 'setHead', head: (await store.head()) ?? new Uint8Array() }]
   const kinds: SecretName['kind'][] = ['encryption-key', 'share', 'operator-set', 'audit-log']
+  if (hasVolumes) kinds.push('release', 'removals')
   for (const name of (await Promise.all(kinds.map((kind) => store.secretNames(kind)))).flat())
     writes.push({ type: 'putSecret', name, value: (await store.secret(name)) ?? new Uint8Array() })
   for (const hash of await store.blobHashes())
