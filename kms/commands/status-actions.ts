@@ -150,6 +150,10 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
       'registry',
       protocol.registered === false ? 'NOT REGISTERED: run `eigenx-tee kms register`' : '',
     ],
+    ...(protocol.failures ?? []).map(
+      ({ what, code, count, since }) =>
+        ['FAILING', `${what}: ${code}, ${count} times since ${isoTime(since)}`] as const,
+    ),
     ['recovery', describeRecovery(protocol)],
     ...(protocol.recovery?.offers ?? []).map(
       ({ operator, oldestEpoch, newestEpoch }) =>

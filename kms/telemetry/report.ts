@@ -91,6 +91,11 @@ const Protocol = z.object({
     })
     .optional(),
   registered: z.boolean().optional(),
+  /** Steps that keep failing, other than for the network. `since` is in Unix seconds. */
+  failures: z
+    .array(z.object({ what: line, code: line, count: z.number(), since: z.number() }))
+    .readonly()
+    .optional(),
   recovery: z
     .object({
       requested: z.boolean(),
