@@ -160,6 +160,7 @@ function statusOf(cache: EpochCache): EpochStatus {
     },
     registered: set && operatorsByAddress(set.operators).has(self.operator),
     recovery: recoveryStatus(cache),
+    failures: cache.failures.list(),
   }
 }
 
@@ -179,6 +180,8 @@ type Runner = {
   /** The number of tasks that are running or delayed. */
   waiting(): number
 }
+
+const stepOf = (key: string): string => key.split('/')[0] ?? ''
 
 /** Runs each due effect once at a time, and backs off after failures. */
 function createRunner(cache: EpochCache, outbox: Outbox): Runner {
@@ -200,6 +203,7 @@ function createRunner(cache: EpochCache, outbox: Outbox): Runner {
     if (running.has(lane) || isDelayed(lane) || isDelayed(key)) return
     const task = work()
       .then((done) => {
+        if (done) cache.failures.clear(stepOf(key))
         if (done || key !== lane) waits.delete(lane)
         if (!done || rest > 0) wait(key, done ? rest : undefined)
       })
@@ -230,11 +234,7 @@ function createRunner(cache: EpochCache, outbox: Outbox): Runner {
   }
 
   const reportFailure = (key: string, error: unknown): void => {
-    const detail = {
-      what: key.split('/')[0] ?? '',
-      code: isEigenxError(error) ? error.code : 'INTERNAL',
-    }
-    deps.report({ level: 'debug', event: 'temporary failure, will retry', detail })
+    cache.failures.noteError(stepOf(key), error)
   }
 
   const startAll = async (): Promise<void> => {

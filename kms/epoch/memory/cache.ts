@@ -24,6 +24,7 @@ import type { Output } from '../../../sdk/protocol/types.ts'
 import type { Write } from '../../store/store.ts'
 import type { AttemptContext, DealingVerdict, OpenedDealing } from '../arithmetic/check-dealings.ts'
 import { createComplaintVerifier } from '../arithmetic/verify-complaints.ts'
+import { createFailures } from '../failures.ts'
 import { createRecoveryState, planAfter } from '../recovery/state.ts'
 import type { AttemptEvent } from '../rules/attempt.ts'
 import type { Attempt, Millis } from '../rules/state.ts'
@@ -81,6 +82,10 @@ export function createCache(
     lostSequence: -1,
     /** Newest verified encryption key of each peer. */
     peerKeys: new Map<Address, KnownKey>(),
+    /** The key that each peer's URL served last, and the hash of the last output at that time. */
+    servedKeys: new Map<Address, { encryptionKey: Uint8Array; after: Hash32 | undefined }>(),
+    /** A key that a peer signed and a proposal named, but that the peer's URL did not serve. */
+    doubtedKeys: new Map<Address, { encryptionKey: Uint8Array; at: Millis }>(),
     /** Chain reads that proposals caused, by proposer and attempt id. Used to rate limit them. */
     setLookups: new Map<Address, Map<Hash32, SetLookup>>(),
     /**
@@ -105,6 +110,7 @@ export function createCache(
     contexts: new Map<Hash32, { context: AttemptContext; members: readonly OperatorInfo[] }>(),
     complaintVerifier: createComplaintVerifier(runtime.deps),
     recovery: createRecoveryState(),
+    failures: createFailures(runtime.deps),
     /** As `MembershipPort.at`. */
     operatorsAt: async (block: BlockRef): Promise<OperatorSet | undefined> => {
       const known = sets.get(block.hash)

@@ -5,6 +5,7 @@
  */
 import type { Address } from '../../../sdk/chain/types.ts'
 import { lastWinner } from '../../../sdk/protocol/log.ts'
+import type { RepeatedFailure } from '../failures.ts'
 import type { RecoveryStatus } from '../recovery/state.ts'
 import { removalStatus } from './removals.ts'
 import {
@@ -28,6 +29,7 @@ export type EpochStatus = ReturnType<typeof epochStatus> & {
   /** Whether this operator is in the on-chain operator set; absent until that has been read. */
   registered?: boolean | undefined
   recovery?: RecoveryStatus | undefined
+  failures?: readonly RepeatedFailure[] | undefined
 }
 
 /** An epoch counts as stalled after this many attempt timeouts. */
