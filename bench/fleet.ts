@@ -71,8 +71,8 @@ export function awsRows(): Promise<Row[]> {
     methods: [METHODS.snp, AWS_METHOD],
     allow_self_asserted_initdata: true,
     self_asserted_needs_opt_in: false,
-    measurements: [{ value: SIMULATED_MEASUREMENT, enforces_initdata: true }],
-    aws: { images: [{ pcr4: SIMULATED_PCR4, enforces_initdata: true }] },
+    measurements: [{ value: SIMULATED_MEASUREMENT, enforces_initdata: true, hardened_boot: true }],
+    aws: { images: [{ pcr4: SIMULATED_PCR4, enforces_initdata: true, hardened_boot: true }] },
   }
   return withDevnet({ tee: 'aws', config: { attestation } }, async (devnet) => {
     const app = pick(await createApps(devnet, 1, `${METHODS.snp},${AWS_METHOD}`), 0)

@@ -124,7 +124,12 @@ export const GRANT_MARKS = [
   'confidential-space',
   /** The pod is of the release before, which the current one keeps valid for a while. */
   'previous-release',
+  /** The operator does not list the guest image with `hardened_boot`: its host may run code in it. */
+  'unhardened-boot',
 ] as const
+
+/** In `/v2/info` of operators that know the mark. The others refuse a release that names it. */
+export const HARDENED_BOOT_FEATURE = 'hardened-boot'
 
 /**
  * What the release demands of the pod; `policy/judge/release.ts` makes it from the on-chain

@@ -18,7 +18,7 @@ import {
   type PolicyOf,
   rulesFrom,
 } from '../evidence/appraisal.ts'
-import { imageFields, isWindow, WINDOW_ORDER } from '../evidence/images.ts'
+import { imageFields, isWindow, strongest, WINDOW_ORDER } from '../evidence/images.ts'
 import type { Check, NitroTpmClaims, SnpClaims } from '../evidence/types.ts'
 import { awsInitdataRegister } from './binding.ts'
 
@@ -46,6 +46,7 @@ const image = z
     pcr12: pcr.optional(),
     pcr13: pcr.optional(),
     enforcesInitdata: imageFields.enforcesInitdata,
+    hardenedBoot: imageFields.hardenedBoot,
     from: imageFields.from,
     until: imageFields.until,
   })
@@ -81,13 +82,13 @@ export function appraiseAws(
   return appraise(AWS_RULES, policy, claims, trace)
 }
 
-/** Of the entries that fit, one that enforces initdata if there is any. */
+/** Of the entries that fit, the one that vouches for most. */
 export function findAwsImage(
   pcrs: Pcrs,
   images: readonly AllowedAwsImage[],
 ): AllowedAwsImage | undefined {
   const fitting = withKernel(pcrs, images).filter((entry) => differences(pcrs, entry).length === 0)
-  return fitting.find(({ enforcesInitdata }) => enforcesInitdata) ?? fitting[0]
+  return strongest(fitting)
 }
 
 /** An empty list is open and vouches for nothing. An operator does not start with one. */

@@ -25,7 +25,7 @@ import { azureInitdataRegister } from '../azure/binding.ts'
 import { type AzurePolicy, findAzureImage, isKnownParavisor, registersOf } from '../azure/policy.ts'
 import type { AzureGuest } from '../azure/types.ts'
 import { type CheckLog, createCheckLog, type Inputs, type RuleName } from '../evidence/checks.ts'
-import { strongest } from '../evidence/images.ts'
+import { hasHardenedBoot, type ImageGuarantees, strongest } from '../evidence/images.ts'
 import type { Check, NitroTpmClaims, SnpClaims, TdxClaims } from '../evidence/types.ts'
 import { type AllowedTdxMeasurement, findMeasurement } from '../intel/policy.ts'
 import { fitDigest, INITDATA_PCR } from './anchor.ts'
@@ -39,6 +39,8 @@ export type BoundInitdata = {
    * The launch measurement is known to be one of an image that runs nothing without valid initdata.
    */
   imageEnforcesInitdata: boolean
+  /** Present if that image is also listed with `hardenedBoot`. */
+  imageHasHardenedBoot?: true
   /**
    * Who vouches for the initdata: `launch`, a known image started with it; `image`, a known image
    * in which nothing else can assert it; `self`, only the sender of the request.
@@ -116,7 +118,6 @@ export function bindAzureInitdata(
   const paravisor = isKnownParavisor(claims, policy)
   const listed = findAzureImage(claims, policy.images)
   const registers = listed === undefined ? [] : [...registersOf(listed).keys()]
-  const { enforces, binds } = guaranteesOf(listed)
   const isTrusted = paravisor && registers.length > 0
   return bind(
     {
@@ -132,8 +133,7 @@ export function bindAzureInitdata(
       hint: 'Start the pod with the annotation of its release, and send that initdata unchanged.',
     },
     {
-      enforces: isTrusted && enforces,
-      binds: isTrusted && binds,
+      ...guaranteesOf(isTrusted ? listed : undefined),
       inputs: {
         registers: registers.join(', '),
         ...isListed(listed),
@@ -170,7 +170,7 @@ export function bindAwsInitdata(
         : 'PCR 8 of the NitroTPM was extended with other initdata, or more than once',
       hint: 'Boot an image built with `image add-helper --nitro-tpm-attest`, and send the initdata that it was started with, unchanged.',
     },
-    { enforces: listed?.enforcesInitdata === true, binds: false, inputs: isListed(listed) },
+    { ...guaranteesOf(listed), binds: false, inputs: isListed(listed) },
     algorithm,
     trace,
   )
@@ -196,7 +196,7 @@ type Anchor = {
 }
 
 /** What the operator knows about the guest image. */
-type Image = { enforces: boolean; binds: boolean; inputs: Inputs }
+type Image = { enforces: boolean; binds: boolean; isHardened: boolean; inputs: Inputs }
 
 function bind(anchor: Anchor, image: Image, algorithm: string, trace: Check[]): BoundInitdata {
   const log: CheckLog = createCheckLog(trace)
@@ -222,14 +222,19 @@ function bind(anchor: Anchor, image: Image, algorithm: string, trace: Check[]): 
   return {
     binding: anchored ? binding : 'report_data',
     imageEnforcesInitdata: enforces,
+    ...(image.isHardened && { imageHasHardenedBoot: true }),
     vouchedBy: enforces && anchored ? 'launch' : binds ? 'image' : 'self',
     checks: log.checks,
   }
 }
 
-function guaranteesOf(entry: { enforcesInitdata: boolean; bindsInitdata: boolean } | undefined) {
+function guaranteesOf(entry: ImageGuarantees | undefined): Omit<Image, 'inputs'> {
   const enforces = entry?.enforcesInitdata === true
-  return { enforces, binds: enforces && entry.bindsInitdata }
+  return {
+    enforces,
+    binds: enforces && entry.bindsInitdata === true,
+    isHardened: hasHardenedBoot(entry),
+  }
 }
 
 const isListed = (entry: object | undefined) => ({ listed: entry !== undefined })

@@ -12,6 +12,12 @@ import { date, flag } from './appraisal.ts'
 export const imageFields = {
   enforcesInitdata: flag(false),
   bindsInitdata: flag(false),
+  /**
+   * The host cannot run its own code under this measurement: the firmware starts only what is
+   * measured, a failed or changed read stops the guest, and the host's ACPI bytecode does not run.
+   * Counts only with `enforcesInitdata`.
+   */
+  hardenedBoot: z.boolean().optional(),
   /** @deprecated Ignored: it claimed less than `enforcesInitdata`, so it cannot imply it. */
   coversImage: z.boolean().optional(),
   from: date.optional(),
@@ -23,10 +29,18 @@ export const isWindow = ({ from, until }: Days) =>
   from === undefined || until === undefined || from <= until
 export const WINDOW_ORDER = { message: 'from must not be after until', path: ['until'] }
 
-type Trust = { enforcesInitdata: boolean; bindsInitdata: boolean }
+export type ImageGuarantees = {
+  enforcesInitdata: boolean
+  bindsInitdata?: boolean
+  hardenedBoot?: boolean | undefined
+}
+
+export const hasHardenedBoot = (image: ImageGuarantees | undefined): boolean =>
+  image?.enforcesInitdata === true && image.hardenedBoot === true
+
 /** Of several entries that fit a guest, the one that vouches for most. */
-export function strongest<T extends Trust>(fitting: readonly T[]): T | undefined {
-  const worth = ({ enforcesInitdata, bindsInitdata }: Trust) =>
-    enforcesInitdata ? (bindsInitdata ? 2 : 1) : 0
+export function strongest<T extends ImageGuarantees>(fitting: readonly T[]): T | undefined {
+  const worth = ({ enforcesInitdata, bindsInitdata, hardenedBoot }: ImageGuarantees) =>
+    enforcesInitdata ? 1 + (hardenedBoot ? 1 : 0) + (bindsInitdata ? 2 : 0) : 0
   return fitting.toSorted((a, b) => worth(b) - worth(a))[0]
 }

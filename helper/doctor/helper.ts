@@ -16,6 +16,8 @@ const REMEDIES: ReadonlyMap<string, string> = new Map(
       'the initdata is asserted only by the guest; boot an image that they list with enforces_initdata',
     'unvouched-image':
       'operators do not vouch for the guest image; use one that passes "eigenx-tee image check", and ask them to list its measurement',
+    'unhardened-boot':
+      'the host may be able to run code in this guest; boot an image that operators list with hardened_boot',
     'tcb-grace': 'the platform is out of date and will be refused soon; update its firmware',
     'report-data-v1': 'the evidence is not bound to a fresh block; boot a newer guest image',
     'digest-only':

@@ -54,6 +54,7 @@ export function verifyPod(
   trail.binding = bound.binding
   if (bound.vouchedBy === 'self') requireSelfAssertedAllowed(settings, ANCHORS[tee], trail)
   if (!bound.imageEnforcesInitdata) trail.marks.push('unvouched-image')
+  if (!bound.imageHasHardenedBoot) requireUnhardenedAllowed(settings, trail)
   return { initdata, vouchedBy: bound.vouchedBy, ...factsOf(claims) }
 }
 
@@ -156,6 +157,32 @@ function requireSelfAssertedAllowed(
       ),
   )
   trail.marks.push('self-asserted-initdata')
+}
+
+/** @throws EigenxError EVIDENCE_NOT_ALLOWED */
+function requireUnhardenedAllowed(
+  { requireHardenedBoot: required }: EvidenceDeps['settings'],
+  trail: DecisionTrail,
+): void {
+  const rule = {
+    name: 'operator.hardened-boot',
+    source: 'attestation.require_hardened_boot of this operator',
+  }
+  trail.expect(
+    rule,
+    !required,
+    { hardenedBoot: false, required },
+    () =>
+      new EigenxError(
+        'EVIDENCE_NOT_ALLOWED',
+        'the guest image is not listed with hardened_boot, which this operator requires',
+        { check: rule.name },
+        {
+          hint: 'Rebuild and measure the guest, and ask the operators to list it: docs/how-to/reference-values.md#hardened-boot.',
+        },
+      ),
+  )
+  trail.marks.push('unhardened-boot')
 }
 
 export function factsOf(claims: Claims | AzureClaims): Omit<PlatformFacts, 'method'> {

@@ -25,10 +25,19 @@ export async function checkService(
     text: 'the attestation policy admits a guest image',
     next: `Every pod is refused, because ${refusal}. Then reload the operator (SIGHUP).`,
   }
-  if (report === undefined) return { quorum: [], service: [allowed] }
+  const warnings = (config.warnings ?? []).map(
+    (text): ChecklistItem => ({
+      done: false,
+      optional: true,
+      text,
+      next: 'Rebuild, measure and list these guests again: docs/how-to/reference-values.md#hardened-boot.',
+    }),
+  )
+  if (report === undefined) return { quorum: [], service: [allowed, ...warnings] }
   const quorum: ChecklistItem[] = []
   const service: ChecklistItem[] = [
     allowed,
+    ...warnings,
     {
       done: report.status === 'ready',
       text: 'the process is ready',

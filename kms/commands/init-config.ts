@@ -51,6 +51,7 @@ const GUEST_IMAGE = `
 # [[attestation.measurements]]
 # value = "<96 hex digits>"
 # enforces_initdata = true
+# hardened_boot = true    # only if "eigenx-tee measure" prints it
 `
 
 const SEPOLIA_CONTROLLERS = `# Fill in avs. app_controller is the one of EigenCompute's customers. The operators of eigenx-kms-go

@@ -44,6 +44,7 @@ export async function serveWith(
   })
   log.info({ event: 'starting', config: describeConfig(config) }, 'operator starting')
   for (const message of deprecatedSettings(config)) log.warn({ event: 'deprecated' }, message)
+  for (const message of config.warnings ?? []) log.warn({ event: 'config-warning' }, message)
   const outdated = runtimeWarning()
   if (outdated !== undefined) log.warn({ event: 'runtime' }, outdated)
   // SIGHUP is ignored during the start: the file has just been read.

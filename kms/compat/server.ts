@@ -42,6 +42,7 @@ async function runIn(folder: string, terminal: Terminal, given: ServerOptions): 
   const refusal = whyAllRequestsAreRefused(config, Date.now() / 1000)
   for (const warning of [
     ...warnings,
+    ...(config.warnings ?? []),
     ...(refusal === undefined ? [] : [`${refusal}; pass that file with --config`]),
     ...(isNew && !config.epoch.genesis
       ? [

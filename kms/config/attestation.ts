@@ -68,6 +68,7 @@ export const attestationSection = z
     methods: z.array(method).min(1).max(8).default(['eigenx-snp']).meta(FIXED),
     allowSelfAssertedInitdata: flag(false),
     selfAssertedNeedsOptIn: flag(true),
+    requireHardenedBoot: flag(false),
     acceptReportDataV1: flag(true),
     freshnessSeconds: count(10, 86_400).default(600),
     ...snpOptions,

@@ -12,6 +12,7 @@ import { bytesToHex } from '../../sdk/bytes.ts'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
+import { findUnhardenedImages } from './guest-images.ts'
 import { ConfigSchema } from './schema.ts'
 
 /** By chain id, the intervals of the Go operators; 600 on all other chains. */
@@ -30,6 +31,8 @@ type Parsed = z.output<typeof ConfigSchema>
 export type KmsConfig = Omit<Parsed, 'chain' | 'epoch'> & {
   chain: Filled<Parsed['chain'], 'quorum' | 'maxLagSeconds'>
   epoch: Filled<Parsed['epoch'], 'postSeconds' | 'slotMs' | 'sessionMs' | 'reshareSeconds'>
+  /** Settings that are valid, but weaker than they look. Absent if there are none. */
+  warnings?: readonly string[]
 }
 type Filled<T, K extends keyof T> = Omit<T, K> & { [P in K]: number }
 export type RouteLimit = KmsConfig['limits']['secrets']
@@ -53,13 +56,18 @@ export function parseKmsConfig(text: string): KmsConfig {
   if (!parsed.success) throw refuseIssues(parsed.error.issues)
   const config = withDefaults(parsed.data)
   checkConsistency(config)
-  return deepFreeze(config)
+  return deepFreeze(withWarnings(config))
+}
+
+export function withWarnings({ warnings: _, ...config }: KmsConfig): KmsConfig {
+  const warnings = findUnhardenedImages(config.attestation)
+  return warnings.length === 0 ? config : { ...config, warnings }
 }
 
 /**
  * The configuration as it may be printed: RPC URLs can carry API keys, so only their hosts stay.
  */
-export function describeConfig(config: KmsConfig): Record<string, unknown> {
+export function describeConfig({ warnings: _, ...config }: KmsConfig): Record<string, unknown> {
   const hostOf = (url: string) => {
     const { protocol, hostname } = new URL(url)
     return `${protocol}//${hostname}/…`

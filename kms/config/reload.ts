@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
-import { checkConsistency, type KmsConfig, snakeCase } from './operator-toml.ts'
+import { checkConsistency, type KmsConfig, snakeCase, withWarnings } from './operator-toml.ts'
 import { ConfigSchema } from './schema.ts'
 
 type Section = { reload?: boolean | undefined; properties?: Readonly<Record<string, Section>> }
@@ -17,8 +17,8 @@ type Table = Readonly<Record<string, unknown>>
  * @throws EigenxError CONFIG_INVALID if the merged configuration is inconsistent.
  */
 export function reloadConfig(
-  current: KmsConfig,
-  next: KmsConfig,
+  { warnings: _before, ...current }: KmsConfig,
+  { warnings: _after, ...next }: KmsConfig,
 ): { config: KmsConfig; needRestart: readonly string[] } {
   const needRestart: string[] = []
   const merge = (section: Section, before: unknown, after: unknown, path: string[]): unknown => {
@@ -37,7 +37,7 @@ export function reloadConfig(
   const schema = z.toJSONSchema(ConfigSchema, { io: 'input' }) as Section
   const config = merge(schema, current, next, []) as KmsConfig
   checkConsistency(config)
-  return { config, needRestart }
+  return { config: withWarnings(config), needRestart }
 }
 
 const isTable = (value: unknown): value is Table =>

@@ -10,7 +10,7 @@ export type ConfigChange = {
 }
 
 /** Trust flags of a list entry. Turning one on accepts more. */
-const FLAGS = ['enforces_initdata', 'binds_initdata'] as const
+const FLAGS = ['enforces_initdata', 'binds_initdata', 'hardened_boot'] as const
 /** Sections that count only where their method is enabled. */
 const OPTIONAL_SECTIONS = ['attestation.gcp', 'attestation.intel']
 

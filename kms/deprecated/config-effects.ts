@@ -31,6 +31,7 @@ const RULES: Readonly<Record<string, Kind>> = {
   'attestation.methods': 'choices',
   'attestation.allow_self_asserted_initdata': 'on-is-more',
   'attestation.self_asserted_needs_opt_in': 'on-is-less',
+  'attestation.require_hardened_boot': 'on-is-less',
   'attestation.accept_report_data_v1': 'on-is-more',
   'attestation.freshness_seconds': 'ceiling',
   'attestation.minimum_report_version': 'floor',

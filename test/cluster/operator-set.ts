@@ -25,7 +25,7 @@ import type { Image } from './registry.ts'
 
 export const OPERATORS: readonly string[] = ['one', 'two', 'three', 'four']
 const CHAIN_PORT = 8545
-const GUEST = `[[attestation.measurements]]\nvalue = "${'5d'.repeat(48)}"`
+const GUEST = `[[attestation.measurements]]\nvalue = "${'5d'.repeat(48)}"\nhardened_boot = true`
 const portOf = (operator: string): number => 8441 + OPERATORS.indexOf(operator)
 
 /** No proactive reshares: the epoch changes only if a member or one of its keys does. */

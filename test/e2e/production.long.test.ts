@@ -168,6 +168,7 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
   ).toMatchObject({
     EIGENX_TEE_MEASUREMENTS: `${measurement},${'1'.padStart(96, '0')}`,
     EIGENX_TEE_MIN_BINDING: 'launch',
+    EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot',
   })
 
   // A member can describe the network too, and who joins later starts no DKG.

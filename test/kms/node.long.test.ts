@@ -198,6 +198,7 @@ reshare_seconds = 12
 [[attestation.measurements]]
 value = "${MEASUREMENT}"
 enforces_initdata = true
+hardened_boot = true
 [attestation]
 methods = ["eigenx-snp", "eigenx-tdx"]
 [attestation.tdx]
@@ -207,6 +208,7 @@ mrtd = "${bytesToHex(SIM_MRTD)}"
 rtmr1 = "${'a1'.repeat(48)}"
 rtmr2 = "${'a2'.repeat(48)}"
 enforces_initdata = true
+hardened_boot = true
 [development]
 snp_roots_file = "roots.json"
 tdx_roots_file = "roots.pem"

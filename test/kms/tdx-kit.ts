@@ -83,7 +83,7 @@ export async function makeTdxBody(pod: TdxPod): Promise<SecretsBody> {
 export const repeated = (byte: string) => byte.repeat(48)
 const IMAGE_ENTRY = `mrtd = "${repeated('7d')}", rtmr1 = "${repeated('a1')}", rtmr2 = "${repeated('a2')}"`
 /** The simulated launch as one that covers the guest image. */
-export const COVERING = `measurements = [{ ${IMAGE_ENTRY}, enforces_initdata = true }]`
+export const COVERING = `measurements = [{ ${IMAGE_ENTRY}, enforces_initdata = true, hardened_boot = true }]`
 
 export type TdxSetup = {
   anchors?: TdxTrustAnchors

@@ -100,7 +100,8 @@ ${extra}
  */
 export const KNOWN_IMAGE = `[[attestation.measurements]]
 value = "${SIMULATED_MEASUREMENT}"
-enforces_initdata = true`
+enforces_initdata = true
+hardened_boot = true`
 
 /** Limits that do not get in the way of a test. */
 export const WIDE_LIMITS = `

@@ -39,7 +39,7 @@ export async function create(io: Io, options: CreateOptions & Json): Promise<voi
     io.err(
       `note: your RPC URLs may hold API keys, so the file names none. Other commands need --rpc-url or ${RPC_VARIABLE}.`,
     )
-  warnIfUseless(io, result.network)
+  warnAboutImages(io, result.network)
   const { chain, contracts } = config
   if (options.json)
     printJson(io, { status: 'created', file: options.out, chainId: chain.chainId, contracts })
@@ -132,10 +132,12 @@ function printRecorded(io: Io, file: string, { network, facts }: Recorded, { jso
     )
   }
   if (facts?.caveat !== undefined) io.err(`warning: ${facts.caveat}`)
-  warnIfUseless(io, network)
+  warnAboutImages(io, network)
 }
 
-function warnIfUseless(io: Io, { config }: Network): void {
+function warnAboutImages(io: Io, { config }: Network): void {
+  for (const warning of config.warnings ?? [])
+    io.err(`warning: ${warning}. See docs/how-to/reference-values.md#hardened-boot.`)
   if (whyAllRequestsAreRefused(config, io.now().getTime() / 1000) !== undefined)
     io.err(
       'warning: the file allows no guest image, so operators set up from it refuse every pod. Add one with "network update --measurements".',

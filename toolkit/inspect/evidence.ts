@@ -33,7 +33,12 @@ export type VerifyEvidence = (
   signer: Signer,
   attestation: Readonly<Record<string, unknown>>,
 ) => Promise<
-  Pick<AttestedData, 'data' | 'vouchedBy'> & { enforcesInitdata: boolean; details: Detail[] }
+  Pick<AttestedData, 'data' | 'vouchedBy'> & {
+    enforcesInitdata: boolean
+    /** `refused`: the image is not listed with `hardened_boot`, and the network requires that. */
+    boot: 'hardened' | 'unhardened' | 'refused'
+    details: Detail[]
+  }
 >
 
 type Crl = Parameters<typeof openSnpCrl>[0]
@@ -96,8 +101,16 @@ export function createEvidenceVerifier(
         ['hardware', TEE_NAMES[platformOfClaims(claims)]],
         ...(measurement === undefined ? [] : [['measurement', measurement] as const]),
       ]
-      const enforcesInitdata = bindEvidence(claims, initdata, policy).imageEnforcesInitdata
-      return { data, vouchedBy, enforcesInitdata, details }
+      const bound = bindEvidence(claims, initdata, policy)
+      const otherwise = policy.requireHardenedBoot ? 'refused' : 'unhardened'
+      const boot = bound.imageHasHardenedBoot ? 'hardened' : otherwise
+      return {
+        data,
+        vouchedBy,
+        enforcesInitdata: bound.imageEnforcesInitdata,
+        boot,
+        details,
+      } as const
     }
     try {
       return verify([])

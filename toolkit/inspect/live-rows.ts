@@ -7,6 +7,7 @@ import { tlsProofKey } from '../../sdk/crypto/key-proof.ts'
 import { isEigenxError, unlessRefused } from '../../sdk/errors.ts'
 import { nonceStatement } from '../../sdk/well-known.ts'
 import { activeOf } from '../release/generations.ts'
+import { refusesUnhardenedBoot } from '../release/pins.ts'
 import type { AppFacts } from './chain-rows.ts'
 import type { Signer, VerifyEvidence } from './evidence.ts'
 import type { Assessed } from './releases.ts'
@@ -144,10 +145,16 @@ async function liveRow(
     const reason = 'The network file does not list this guest image as enforcing its initdata.'
     return required('Live', 'unknown', reason, { details })
   }
-  const warnings =
-    running === facts.served[0]
-      ? []
-      : [`Release ${running.id} is the previous one, and still in its rollout window.`]
+  const warnings: string[] = []
+  if (attested.boot !== 'hardened') {
+    const unhardened = 'The network file does not list this guest image with hardened_boot'
+    if (attested.boot === 'refused') return fail(`${unhardened}, which the network requires.`)
+    if (refusesUnhardenedBoot(running.release?.publicEnv ?? {}))
+      return fail(`${unhardened}, which release ${running.id} requires.`)
+    warnings.push(`${unhardened}, so its host may be able to run code in it and get the app key.`)
+  }
+  if (running !== facts.served[0])
+    warnings.push(`Release ${running.id} is the previous one, and still in its rollout window.`)
   const reason = `Fresh evidence from a listed guest image shows a pod of release ${running.id}.`
   return required('Live', 'passed', reason, { details, warnings })
 }

@@ -4,16 +4,18 @@ import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { withBootstrapViews } from '../../helper/quorum/bootstrap.ts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import type { OperatorEndpoint, QuorumView } from '../../helper/quorum/types.ts'
+import { HARDENED_BOOT_FEATURE } from '../../policy/types.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { type ChainOptions, withProviders } from './app-chain.ts'
+import { refusesUnhardenedBoot } from './pins.ts'
 
 const TIMEOUT_MS = 10_000
 const MAX_INFO_BYTES = 64 * 1024
-const Info = z.object({ features: z.array(z.string()) })
+const Info = z.object({ features: z.array(z.string()).default([]) })
 
 /**
  * Older operators refuse a release with the pin of key generations.
@@ -24,11 +26,51 @@ export async function checkGenerationsServed(
   options: ChainOptions,
 ): Promise<void> {
   if (config.keyGenerations === undefined) return
-  const check = (view: QuorumView): Promise<void> => demandFeature(config, view)
+  await withView(config, options, (view) => demandFeature(config, view))
+}
+
+/**
+ * Older operators also refuse a release whose pin names a mark that they do not know. `init` writes
+ * that pin by default, so only operators that are known to be too old stop the publication.
+ * @throws EigenxError QUORUM_NOT_REACHED
+ */
+export async function checkRefusedMarksServed(
+  config: EigenxConfig,
+  publicEnv: Readonly<Record<string, string>>,
+  options: ChainOptions,
+): Promise<void> {
+  if (!refusesUnhardenedBoot(publicEnv)) return
+  const view = await withView(config, options, async (found) => found).catch(refusalAsNothing())
+  if (view === undefined) return
+  const { operators, threshold: needed } = view
+  const features = await Promise.all(operators.map((one) => readFeatures(one, config.isTest)))
+  const outdated = operators
+    .filter((_, index) => features[index]?.includes(HARDENED_BOOT_FEATURE) === false)
+    .map(({ address }) => address)
+  const got = operators.length - outdated.length
+  if (got >= needed) return
+  const message = 'does not know the mark unhardened-boot'
+  throw new EigenxError(
+    'QUORUM_NOT_REACHED',
+    `at most ${got} of ${needed} needed operators know the mark unhardened-boot, so no pod of this release would get its key`,
+    {
+      needed,
+      got,
+      refusals: outdated.map((operator) => ({ operator, code: 'OPERATOR_PROTOCOL', message })),
+    },
+    { hint: `Remove it from refuse_marks until these operators upgrade: ${outdated.join(', ')}.` },
+  )
+}
+
+async function withView<T>(
+  config: EigenxConfig,
+  options: ChainOptions,
+  use: (view: QuorumView) => Promise<T>,
+): Promise<T> {
   if (config.operators.bootstrapUrls !== undefined)
-    return withBootstrapViews({ exchange: requestBytes }, config, check)
+    return withBootstrapViews({ exchange: requestBytes }, config, use)
   const operators = { ...config.operators, appController: undefined }
-  await check(await createQuorumViewer({ ...withProviders(config, options), operators })())
+  return use(await createQuorumViewer({ ...withProviders(config, options), operators })())
 }
 
 async function demandFeature(config: EigenxConfig, view: QuorumView): Promise<void> {
@@ -50,11 +92,18 @@ async function demandFeature(config: EigenxConfig, view: QuorumView): Promise<vo
   )
 }
 
-export async function announces(
-  { address, url }: Pick<OperatorEndpoint, 'address' | 'url'>,
+type Endpoint = Pick<OperatorEndpoint, 'address' | 'url'>
+
+export async function announces(operator: Endpoint, isTest: boolean): Promise<boolean> {
+  return (await readFeatures(operator, isTest))?.includes(GENERATIONS_FEATURE) === true
+}
+
+/** @returns `undefined` if the operator is unreachable, or is a Go operator. */
+async function readFeatures(
+  { address, url }: Endpoint,
   isTest: boolean,
-): Promise<boolean> {
-  if (!isTest && !isSecureUrl(url)) return false
+): Promise<readonly string[] | undefined> {
+  if (!isTest && !isSecureUrl(url)) return undefined
   const response = await requestBytes({
     method: 'GET',
     url: `${url}/v2/info`,
@@ -62,6 +111,7 @@ export async function announces(
     maxBytes: MAX_INFO_BYTES,
     peer: `operator ${address}`,
   }).catch(refusalAsNothing())
-  const info = response?.status === 200 ? Info.safeParse(tryJson(response.body)).data : undefined
-  return info?.features.includes(GENERATIONS_FEATURE) === true
+  return response?.status === 200
+    ? Info.safeParse(tryJson(response.body)).data?.features
+    : undefined
 }

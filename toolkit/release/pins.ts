@@ -17,6 +17,9 @@ export const pinName = (name: string): string => (isPin(name) ? name : PREFIX + 
 export const pinItems = (value: string | undefined): string[] =>
   value?.split(',').map((item) => item.trim().toLowerCase().replace(/^0x/, '')) ?? []
 
+export const refusesUnhardenedBoot = (publicEnv: Readonly<Record<string, string>>): boolean =>
+  pinItems(publicEnv[PIN_KEYS.refusedMarks]).includes('unhardened-boot')
+
 export function isWeaker(
   pin: string,
   before: string | undefined,

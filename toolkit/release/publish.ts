@@ -38,7 +38,7 @@ import { readFolderConfig, readPublishableFolder } from './folder.ts'
 import { activeOf, windowAfterRotation } from './generations.ts'
 import { checkMasterKey } from './master-key.ts'
 import { checkNeighbours } from './neighbours.ts'
-import { checkGenerationsServed } from './operator-features.ts'
+import { checkGenerationsServed, checkRefusedMarksServed } from './operator-features.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
 import type { Plan } from './plan.ts'
 import { planPublication, planRollback } from './plan-app.ts'
@@ -122,6 +122,7 @@ export async function publishFolder(
     const lines = describeProbe(bootstrap)
     if (lines.length > 0) io.err(printableLines(`warning: ${lines.join('\n')}`))
     if (isNew) await checkGenerationsServed(folder.config, options)
+    if (isNew) await checkRefusedMarksServed(folder.config, content.publicEnv, options)
     const named = { ...chain, name: folder.label.name }
     return { ...(await apply(io, named, releases, { content, changes }, options)), bootstrap }
   })

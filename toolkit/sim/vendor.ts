@@ -65,7 +65,7 @@ async function amdVendor(now: number, vcek?: VcekSource): Promise<Vendor> {
       return {
         attestation: {
           methods: [METHODS.snp],
-          measurements: [{ ...SIMULATED_IMAGES.snp, enforces_initdata: true }],
+          measurements: [{ ...SIMULATED_IMAGES.snp, enforces_initdata: true, hardened_boot: true }],
         },
         development: { snp_roots_file: roots },
       }
@@ -93,7 +93,7 @@ async function awsVendor(now: number): Promise<Vendor> {
       return {
         attestation: {
           methods: [AWS_METHOD],
-          aws: { images: [{ pcr4: SIMULATED_PCR4, enforces_initdata: true }] },
+          aws: { images: [{ pcr4: SIMULATED_PCR4, enforces_initdata: true, hardened_boot: true }] },
         },
         development: { snp_roots_file: snpRoots, aws_roots_file: awsRoots },
       }
@@ -121,7 +121,9 @@ async function intelVendor(now: number): Promise<Vendor> {
           methods: [METHODS.tdx],
           tdx: {
             collateral_dir: collateralFolder,
-            measurements: [{ ...SIMULATED_IMAGES.tdx, enforces_initdata: true }],
+            measurements: [
+              { ...SIMULATED_IMAGES.tdx, enforces_initdata: true, hardened_boot: true },
+            ],
           },
         },
         development: { tdx_roots_file: roots },

@@ -68,6 +68,7 @@ const KNOWN_IMAGE = `
 [[attestation.measurements]]
 value = "${bytesToHex(healthyReport('Milan', 'VCEK').measurement)}"
 enforces_initdata = true
+hardened_boot = true
 [attestation]
 methods = ["eigenx-snp", "eigenx-tdx", "az-snp-vtpm", "az-tdx-vtpm"]
 [[attestation.tdx.measurements]]
@@ -75,10 +76,11 @@ mrtd = "${'7d'.repeat(48)}"
 rtmr1 = "${bytesToHex(SIM_BOOT_RTMRS[1])}"
 rtmr2 = "${bytesToHex(SIM_BOOT_RTMRS[2])}"
 enforces_initdata = true
+hardened_boot = true
 [attestation.azure]
 id_key_digests = ["${'1d'.repeat(48)}"]
 mrtds = ["${'7d'.repeat(48)}"]
-images = [{ pcr4 = "${'44'.repeat(32)}", pcr11 = "${'bb'.repeat(32)}", pcr12 = "${'00'.repeat(32)}", enforces_initdata = true }]
+images = [{ pcr4 = "${'44'.repeat(32)}", pcr11 = "${'bb'.repeat(32)}", pcr12 = "${'00'.repeat(32)}", enforces_initdata = true, hardened_boot = true }]
 `
 
 let authority: SnpAuthority

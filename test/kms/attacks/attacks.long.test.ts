@@ -84,7 +84,7 @@ describe('what is granted', () => {
     const grant = await expectGrant('lenient', body)
     expect(grant).toMatchObject({
       binding: 'report_data',
-      marks: ['self-asserted-initdata', 'unvouched-image'],
+      marks: ['self-asserted-initdata', 'unvouched-image', 'unhardened-boot'],
     })
   })
 

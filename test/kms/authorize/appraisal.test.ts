@@ -47,6 +47,62 @@ async function askTdx(setup: TdxSetup, issue = {}) {
   return ask(world, await makeTdxBody({ authority: await tdxAuthority(), rsa: RSA, issue }))
 }
 
+describe('a guest image without hardened_boot', () => {
+  const earlier = KNOWN_IMAGE.replace('\nhardened_boot = true', '')
+  const refusing = { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' }
+  const required = 'require_hardened_boot = true\n'
+  const byRelease = '403 EVIDENCE_NOT_ALLOWED release.refused-marks'
+  const byOperator = '401 EVIDENCE_NOT_ALLOWED operator.hardened-boot'
+  const selfAsserted = { EIGENX_TEE_MIN_BINDING: 'report_data' }
+  const notEnforcing = `allow_self_asserted_initdata = true\n${KNOWN_IMAGE.replace('enforces_initdata = true', '')}`
+
+  it.each([
+    ['is served', {}, earlier, 'granted'],
+    [
+      'is served to a release that refuses other marks',
+      { EIGENX_TEE_REFUSE_MARKS: 'unvouched-image' },
+      earlier,
+      'granted',
+    ],
+    ['can be refused by a release', refusing, earlier, byRelease],
+    ['can be refused by an operator', {}, required + earlier, byOperator],
+    ['passes both once it has the flag', refusing, required + KNOWN_IMAGE, 'granted'],
+    [
+      'passes both with a second entry',
+      refusing,
+      `${required}${earlier}\n${KNOWN_IMAGE}`,
+      'granted',
+    ],
+    [
+      'gains nothing from an expired entry',
+      refusing,
+      `${earlier}\n${KNOWN_IMAGE}\nuntil = "2020-01-01"`,
+      byRelease,
+    ],
+    [
+      'gains nothing from the flag alone',
+      { ...refusing, ...selfAsserted },
+      notEnforcing,
+      byRelease,
+    ],
+    [
+      'includes an unlisted one',
+      selfAsserted,
+      `${required}allow_self_asserted_initdata = true`,
+      byOperator,
+    ],
+  ])('%s', async (_name, publicEnv, toml, expected) => {
+    expect(await askSnp(publicEnv, toml)).toBe(expected)
+  })
+
+  it('can be refused on TDX', async () => {
+    const release = { publicEnv: refusing }
+    expect(await askTdx({ release })).toBe('granted')
+    const tdx = COVERING.replace(', hardened_boot = true', '')
+    expect(await askTdx({ tdx, release })).toBe(byRelease)
+  })
+})
+
 describe('a release narrows what its operators allow', () => {
   it.each([
     ['by method, which fits', { EIGENX_TEE_METHODS: 'eigenx-tdx,eigenx-snp' }, 'granted'],

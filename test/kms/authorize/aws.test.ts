@@ -64,7 +64,7 @@ const reportDataFor = (method: string) =>
   })
 
 const BOTH = `methods = ["eigenx-snp", "${AWS_METHOD}"]`
-const image = (more = 'enforces_initdata = true') =>
+const image = (more = 'enforces_initdata = true\nhardened_boot = true') =>
   `[[attestation.aws.images]]\npcr4 = "${SIMULATED_PCR4}"\n${more}`
 const OPT_IN = { EIGENX_TEE_METHODS: AWS_METHOD, EIGENX_TEE_MIN_BINDING: 'launch' }
 const configOf = (toml: string) => parseKmsConfig(operatorToml(undefined, `[attestation]\n${toml}`))
@@ -134,7 +134,7 @@ it.each<[string, Case]>([
     'a listed command line',
     {
       document: { pcrs: pcrs.with(12, OTHER) },
-      toml: `${BOTH}\n${image(`enforces_initdata = true\npcr12 = "${OTHER_HEX}"`)}`,
+      toml: `${BOTH}\n${image(`enforces_initdata = true\nhardened_boot = true\npcr12 = "${OTHER_HEX}"`)}`,
     },
   ],
   ['a pin of PCR 4', { publicEnv: { ...OPT_IN, EIGENX_TEE_MEASUREMENTS: SIMULATED_PCR4 } }],

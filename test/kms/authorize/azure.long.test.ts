@@ -333,7 +333,7 @@ describe.each(['snp', 'tdx'] as const)('a grant on evidence of an Azure VM, %s',
     const answer = await ask(world, await azureBody(platform, { anchored: false }))
     expectGrant(world, answer)
     expect(answer.binding).toBe('report_data')
-    expect(answer.marks).toEqual(['self-asserted-initdata', 'unvouched-image'])
+    expect(answer.marks).toEqual(['self-asserted-initdata', 'unvouched-image', 'unhardened-boot'])
   })
 
   it('goes to an image that binds its initdata', async () => {

@@ -294,7 +294,7 @@ describe('a grant on TDX evidence', () => {
     const answer = await ask(world, await tdxBody({ anchored: false }))
     expectGrant(world, answer)
     expect(answer.binding).toBe('report_data')
-    expect(answer.marks).toEqual(['self-asserted-initdata', 'unvouched-image'])
+    expect(answer.marks).toEqual(['self-asserted-initdata', 'unvouched-image', 'unhardened-boot'])
   })
 
   it('goes to an image that binds its initdata', async () => {

@@ -5,6 +5,7 @@ import { afterAll, expect, it } from 'vitest'
 import { initFolder } from '../../../kms/commands/init.ts'
 import { whyAllRequestsAreRefused } from '../../../kms/config/guest-images.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
+import { reloadConfig } from '../../../kms/config/reload.ts'
 import { backupStateOf } from '../../../kms/custody/backup-status.ts'
 import { describeOutage } from '../../../kms/telemetry/dependencies.ts'
 import { reportStatus } from '../../../kms/telemetry/report.ts'
@@ -33,6 +34,35 @@ it.each([
   expect(whyAllRequestsAreRefused(parseKmsConfig(fresh + more), 1_800_000_000) === undefined).toBe(
     serves,
   )
+})
+
+const enforcing = `${image}enforces_initdata = true\n`
+
+it('an operator that requires a hardened boot can serve only images with that flag', () => {
+  const requiring = fresh.replace('[attestation]', '$&\nrequire_hardened_boot = true')
+  const refusal = (more: string) => whyAllRequestsAreRefused(parseKmsConfig(requiring + more), 1e9)
+  expect(refusal(enforcing)).toContain('hardened_boot = true')
+  expect(refusal(`${enforcing}hardened_boot = true`)).toBeUndefined()
+})
+
+it('warns of images without hardened_boot, until a reload adds the flag', () => {
+  const before = parseKmsConfig(fresh + enforcing)
+  expect(before.warnings).toEqual([expect.stringContaining('unhardened-boot')])
+  const after = parseKmsConfig(`${fresh}${enforcing}hardened_boot = true`)
+  expect(after.warnings).toBeUndefined()
+  expect(reloadConfig(before, after)).toEqual({ config: after, needRestart: [] })
+  expect(reloadConfig(after, before)).toEqual({ config: before, needRestart: [] })
+})
+
+it.each([
+  ['neither rtmr0 nor hardened_boot', '', true],
+  ['rtmr0', `rtmr0 = "${'7d'.repeat(48)}"`, false],
+  ['hardened_boot', 'hardened_boot = true', false],
+])('says whether the host chooses the ACPI tables of a TDX image with %s', (_, more, warns) => {
+  const registers = ['mrtd', 'rtmr1', 'rtmr2'].map((name) => `${name} = "${'7d'.repeat(48)}"\n`)
+  const entry = `[[attestation.tdx.measurements]]\n${registers.join('')}enforces_initdata = true\n`
+  const { warnings = [] } = parseKmsConfig(fresh + entry + more)
+  expect(warnings.join().includes('ACPI')).toBe(warns)
 })
 
 it('kms init copies a member’s delegations without genesis, and never its backup recipients', async () => {

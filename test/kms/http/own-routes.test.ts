@@ -125,7 +125,7 @@ describe('/v2', () => {
       chainId: 31337,
       methods: ['eigenx-snp'],
       reportDataVersions: [1, 2],
-      features: ['key-generations'],
+      features: ['key-generations', 'hardened-boot'],
       key: { version: KEY_VERSION, threshold: 3 },
     })
   })

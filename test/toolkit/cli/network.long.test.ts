@@ -185,6 +185,35 @@ describe('the owner of a network', () => {
     ])
   })
 
+  it('requires a hardened boot in a new network, unless told otherwise, and never in an old file', async () => {
+    const guest = `[[attestation.measurements]]\nvalue = "${'ab'.repeat(48)}"\n`
+    const requires = (project: Checkout) =>
+      networkOf(project).config.attestation.requireHardenedBoot
+    const project = checkout({ 'old.txt': guest, 'new.txt': `${guest}hardened_boot = true\n` })
+    const { said } = await project.run('network create --measurements old.txt')
+    expect(requires(project)).toBe(true)
+    expect(said).toContain('their pods are refused')
+    expect((await project.run('network create --measurements new.txt')).said).not.toContain(
+      'warning',
+    )
+    expect(networkOf(project).config.attestation.measurements).toMatchObject([
+      { hardenedBoot: true },
+    ])
+
+    const earlier = String(project.files['network.toml']).replace(
+      'require_hardened_boot = true',
+      '',
+    )
+    project.files['network.toml'] = earlier
+    await project.run('network create')
+    expect(requires(project)).toBe(false)
+    for (const setting of ['require_hardened_boot=false', 'allow_self_asserted_initdata=true']) {
+      const other = checkout()
+      await other.run(`network create --set attestation.${setting}`)
+      expect(requires(other)).toBe(false)
+    }
+  })
+
   it('can be a Safe, from the creation on, and hands over in two steps', async () => {
     const safe = await deploySafe(anvil.url, 7)
     const project = checkout()

@@ -72,8 +72,10 @@ function verifierOf(attestation: object = {}) {
       intel_root_crl_url: vendors.url + ROOT_CRL_PATH,
     },
     attestation: {
-      measurements: [{ ...SIMULATED_IMAGES.snp, enforces_initdata: true }],
-      tdx: { measurements: [{ ...SIMULATED_IMAGES.tdx, enforces_initdata: true }] },
+      measurements: [{ ...SIMULATED_IMAGES.snp, enforces_initdata: true, hardened_boot: true }],
+      tdx: {
+        measurements: [{ ...SIMULATED_IMAGES.tdx, enforces_initdata: true, hardened_boot: true }],
+      },
       ...attestation,
     },
   }
@@ -142,6 +144,20 @@ test('a pod of the previous release passes in its window, with a warning', async
   const { releases } = appOf([envOf(initdata), envOf(other)])
   const [live] = await rowsOf({ facts: { releases, served: releases.toReversed() } })
   expect(live).toMatchObject({ result: 'passed', warnings: [expect.stringContaining('previous')] })
+})
+
+test('an image without hardened_boot gets a warning, and fails where it is refused', async () => {
+  const measurements = [{ ...SIMULATED_IMAGES.snp, enforces_initdata: true }]
+  const verify = verifierOf({ measurements })
+  const facts = appOf([envOf(initdata, { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' })])
+  expect((await rowsOf({ facts }))[0]).toMatchObject({ result: 'passed', warnings: [] })
+  expect((await rowsOf({ verify }))[0]).toMatchObject({
+    result: 'passed',
+    warnings: [expect.stringContaining('hardened_boot')],
+  })
+  expect((await rowsOf({ verify, facts }))[0]).toMatchObject(says('failed', 'release 0 requires'))
+  const requiring = verifierOf({ measurements, require_hardened_boot: true })
+  expect((await rowsOf({ verify: requiring }))[0]).toMatchObject(says('failed', 'network requires'))
 })
 
 test('a proxy with another key fails, even with that key attested by the app', async () => {

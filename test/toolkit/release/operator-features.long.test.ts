@@ -1,6 +1,9 @@
 import { afterAll, expect, it } from 'vitest'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
-import { checkGenerationsServed } from '../../../toolkit/release/operator-features.ts'
+import {
+  checkGenerationsServed,
+  checkRefusedMarksServed,
+} from '../../../toolkit/release/operator-features.ts'
 import { createAgedLog } from '../../kit/aged-log.ts'
 import { startPodNetwork } from '../../kit/pod-network.ts'
 
@@ -33,3 +36,18 @@ it.each([
     await check(0, network.toml(urls))
   },
 )
+
+it('a release that refuses unhardened-boot is stopped only by operators known to be too old', async () => {
+  const config = parseEigenxToml(network.toml([`${network.url}/a`]))
+  const checkMarks = (outdated: number, marks = 'tcb-grace, unhardened-boot') => {
+    const old = log.members.slice(0, outdated).map(({ address }) => `/${address}/v2/info`)
+    network.tamper = (path, honest) => {
+      if (!path.endsWith('/v2/info')) return honest
+      return { body: old.includes(path) ? '{"features":["key-generations"]}' : 'unreadable' }
+    }
+    return checkRefusedMarksServed(config, { EIGENX_TEE_REFUSE_MARKS: marks }, {})
+  }
+  await checkMarks(1)
+  await checkMarks(4, 'tcb-grace')
+  await expect(checkMarks(2)).rejects.toMatchObject({ details: { needed: 3, got: 2 } })
+})

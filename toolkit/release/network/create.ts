@@ -54,7 +54,8 @@ export async function createNetwork(
   const contracts = await chooseContracts(io, founding, { chainId, rpcUrls })
   const existing = await readExisting(io, out, chainId, contracts.operators.address)
   const document = existing?.document ?? describe(chainId, rpcUrls, contracts)
-  const network = checkNetwork(await applySettings(io, document, options), out)
+  const edited = checkNetwork(await applySettings(io, document, options), out)
+  const network = existing === undefined ? requireHardenedBoot(edited, out) : edited
   return withNetworkChain(network, rpcUrls, async ({ config, reader }) => {
     await demandFinality(reader)
     await requireSupportedChain(reader)
@@ -138,6 +139,14 @@ function describe(
     },
     epoch: { genesis: true, reshare_seconds: RESHARE_SECONDS },
   }
+}
+
+/** The default of a new network, unless `--set` decides otherwise or admits stock images. */
+function requireHardenedBoot(network: Network, path: string): Network {
+  const { document, config } = network
+  if (config.attestation.allowSelfAssertedInitdata) return network
+  const attestation = { require_hardened_boot: true, ...document.attestation }
+  return checkNetwork({ ...document, attestation }, path)
 }
 
 async function demandFinality(reader: ChainReader): Promise<void> {

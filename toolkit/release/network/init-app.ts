@@ -114,6 +114,7 @@ function pinsOf({ attestation }: KmsConfig, methods: readonly string[]): Table {
   return {
     ...(methods.length > 0 && { methods }),
     ...(!attestation.allowSelfAssertedInitdata && { min_binding: 'launch' }),
+    ...(attestation.requireHardenedBoot && { refuse_marks: ['unhardened-boot'] }),
     ...(isPinnable && {
       measurements: [...new Set(lists.flat().map((value) => bytesToHex(value)))],
     }),

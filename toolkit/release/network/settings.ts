@@ -51,17 +51,14 @@ function addMeasurements(io: Io, document: Table, text: string, path: string): T
       `warning: ${path} has a measurement with enforces_initdata = false, and it is listed so. "measure" writes that for a value that covers the firmware alone: measure again with --kernel and --cmdline.`,
     )
   const extended = (section: Table, entries: readonly unknown[]): Table => {
-    // An entry that was listed as enforcing would outrank its correction.
-    const isCorrected = (one: unknown): boolean =>
-      Object(one).enforces_initdata === true &&
-      entries.some((entry) =>
-        isDeepStrictEqual({ ...Object(entry) }, { ...Object(one), enforces_initdata: false }),
-      )
-    const before = listAt(section, 'measurements').filter((one) => !isCorrected(one))
-    const added = entries
-      .map((entry) => ({ enforces_initdata: true, ...Object(entry) }))
-      .filter((entry) => !before.some((one) => isDeepStrictEqual({ ...Object(one) }, entry)))
-    return { measurements: [...before, ...added] }
+    const listed = [...listAt(section, 'measurements')]
+    for (const entry of entries) {
+      const added = { enforces_initdata: true, ...Object(entry) }
+      // Of two entries for one guest the stronger would count, so a correction replaces the old one.
+      const index = listed.findIndex((one) => isDeepStrictEqual(guestOf(one), guestOf(entry)))
+      listed[index < 0 ? listed.length : index] = added
+    }
+    return { measurements: listed }
   }
   const methods = new Set(listAt(known, 'methods'))
   // An operator's default, which a list replaces.
@@ -73,6 +70,12 @@ function addMeasurements(io: Io, document: Table, text: string, path: string): T
     ...(tdx.length > 0 && { tdx: extended(tableAt(known, 'tdx'), tdx) }),
   }
   return mergeTables(document, { attestation })
+}
+
+/** An entry without what `measure` says about it. */
+function guestOf(entry: unknown): Table {
+  const { enforces_initdata: _enforces, hardened_boot: _hardened, ...guest } = Object(entry)
+  return guest
 }
 
 function tableAt(table: Table, key: string): Table {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { hasHardenedBoot, type ImageGuarantees } from '../../../certs/evidence/images.ts'
 import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import type { Network, Table } from '../../../kms/network/file.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
@@ -50,6 +51,7 @@ export function operatorSettings(network: Network, release: Release): ConfigOver
       ...SIMULATED_IMAGES[tee === 'tdx' ? 'tdx' : 'snp'],
       enforces_initdata: image.enforcesInitdata,
       binds_initdata: image.bindsInitdata,
+      hardened_boot: hasHardenedBoot(image),
     },
   ]
   const images: Table = tee === 'tdx' ? { tdx: { measurements } } : { measurements }
@@ -57,13 +59,14 @@ export function operatorSettings(network: Network, release: Release): ConfigOver
     attestation: {
       allow_self_asserted_initdata: attestation.allowSelfAssertedInitdata,
       self_asserted_needs_opt_in: attestation.selfAssertedNeedsOptIn,
+      require_hardened_boot: attestation.requireHardenedBoot,
       accept_report_data_v1: attestation.acceptReportDataV1,
       ...(measurements && images),
     },
   }
 }
 
-type Image = { enforcesInitdata: boolean; bindsInitdata: boolean }
+type Image = ImageGuarantees & { bindsInitdata: boolean }
 
 /**
  * The network's images that the release admits, the most trusted first.
@@ -81,5 +84,9 @@ function listImages({ config }: Network, { env, platform }: Release): Image[] | 
   if (listed.length === 0) return [{ enforcesInitdata: false, bindsInitdata: false }]
   return listed
     .filter(({ value }) => pinned.length === 0 || pinned.includes(bytesToHex(value)))
-    .sort((a, b) => Number(b.enforcesInitdata) - Number(a.enforcesInitdata))
+    .sort(
+      (a, b) =>
+        Number(b.enforcesInitdata) - Number(a.enforcesInitdata) ||
+        Number(hasHardenedBoot(b)) - Number(hasHardenedBoot(a)),
+    )
 }
