@@ -37,7 +37,8 @@ async function readSettings(file: string): Promise<unknown> {
   // Its errors name the file.
   await loadKmsConfig(file)
   const limit = { field: 'operator.toml', maxBytes: MAX_CONFIG_BYTES }
-  return asWritten(parseKmsConfig(await readTextFileBounded(file, limit)))
+  const { warnings: _, ...settings } = parseKmsConfig(await readTextFileBounded(file, limit))
+  return asWritten(settings)
 }
 
 function asWritten(value: unknown, key = ''): unknown {

@@ -11,9 +11,10 @@ import {
   snpMeasurement,
 } from '../../certs/launch/snp.ts'
 import { tdxBootRegisters, tdxMrTd } from '../../certs/launch/tdx.ts'
-import { bytesToHex } from '../../sdk/bytes.ts'
+import { bytesToHex, parseHex } from '../../sdk/bytes.ts'
 import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
 import type { References } from './extension.ts'
+import { findSnpGaps, findTdxGaps, type MeasuredBoot } from './measure-hardening.ts'
 
 const FIRMWARE = { field: 'firmware', maxBytes: FIRMWARE_LIMIT }
 const KERNEL = { field: 'a kernel', maxBytes: 256 * 1024 * 1024 }
@@ -42,7 +43,8 @@ export async function measureSnp(io: Io, input: SnpMeasureInput): Promise<ExitCo
   const named = Object.entries(CPU_SIGNATURES).find(([name]) => name === input.cpu)
   const cpuSignature = named?.[1] ?? wholeNumber('--cpu', input.cpu, 0xffffffff)
   const { kernel, initrd, commandLine } = await readBoot(io, input)
-  const firmware = readSnpFirmware(await readInput(io, input.firmware, FIRMWARE))
+  const firmwareBytes = await readInput(io, input.firmware, FIRMWARE)
+  const firmware = readSnpFirmware(firmwareBytes)
   const boot = kernel && {
     kernel: sha256(kernel),
     initrd: sha256(initrd ?? new Uint8Array()),
@@ -61,30 +63,40 @@ export async function measureSnp(io: Io, input: SnpMeasureInput): Promise<ExitCo
       }),
     ),
   )
+  const gaps = boot && findSnpGaps(firmwareBytes, describeBoot(input))
   io.out('# operator.toml')
   for (const [i, value] of values.entries()) {
     io.out(`[[attestation.measurements]]    # ${counts[i]} vCPUs\nvalue = "${value}"`)
     // In the file itself, since `network create` would otherwise list it as enforcing.
-    if (boot === undefined)
+    if (gaps === undefined)
       io.out('enforces_initdata = false    # covers the firmware alone, which can boot any disk')
+    else printHardening(io, gaps)
   }
   printPin(io, values)
-  if (boot === undefined)
+  if (gaps === undefined)
     io.err('These values cover the firmware alone: any disk can be started with it.')
+  else warnOfGaps(io, gaps)
   return 0
 }
 
-export async function measureTdx(io: Io, input: BootFiles): Promise<ExitCode> {
+export async function measureTdx(io: Io, input: BootFiles & { rtmr0?: string }): Promise<ExitCode> {
   if (!(await passesCheck(io, input))) return 1
+  const rtmr0 = input.rtmr0 === undefined ? undefined : parseHex(input.rtmr0, 48)
+  if (input.rtmr0 !== undefined && rtmr0 === undefined)
+    throw new UsageError('--rtmr0: expected 96 hex digits')
   const { kernel, initrd, commandLine } = await readBoot(io, input)
   const mrTd = bytesToHex(tdxMrTd(await readInput(io, input.firmware, FIRMWARE)))
   io.out(`# operator.toml\n[[attestation.tdx.measurements]]\nmrtd = "${mrTd}"`)
+  if (rtmr0 !== undefined) io.out(`rtmr0 = "${bytesToHex(rtmr0)}"`)
   if (kernel === undefined)
     io.err('MRTD covers the firmware alone: any disk can be started with it.')
   else {
     const registers = tdxBootRegisters({ kernel, ...(initrd && { initrd }), commandLine })
     for (const [name, value] of Object.entries(registers))
       io.out(`${name} = "${bytesToHex(value)}"`)
+    const gaps = findTdxGaps(describeBoot(input), rtmr0 !== undefined)
+    printHardening(io, gaps)
+    warnOfGaps(io, gaps)
   }
   printPin(io, [mrTd])
   return 0
@@ -98,6 +110,22 @@ async function passesCheck(io: Io, input: BootFiles): Promise<boolean> {
   const findings = findCmdlineProblems(input.cmdline, input)
   for (const finding of findings) io.err(describeFinding(finding))
   return findings.length === 0
+}
+
+function describeBoot({ cmdline = '', initrd, recipe }: BootFiles): MeasuredBoot {
+  return { commandLine: cmdline, hasInitrd: initrd !== undefined, hasRecipe: recipe !== undefined }
+}
+
+/** A comment and not `false`, because operators before 0.4.0 refuse the key. */
+function printHardening(io: Io, gaps: readonly string[]): void {
+  io.out(gaps.length === 0 ? 'hardened_boot = true' : '# not known to have a hardened boot')
+}
+
+function warnOfGaps(io: Io, gaps: readonly string[]): void {
+  if (gaps.length === 0) return
+  io.err('warning: the host may be able to run its own code under this measurement:')
+  for (const gap of gaps) io.err(`  - ${gap}`)
+  io.err('New networks refuse such a guest. See docs/how-to/reference-values.md#hardened-boot.')
 }
 
 function printPin(io: Io, values: readonly string[]): void {

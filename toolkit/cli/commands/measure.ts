@@ -17,7 +17,10 @@ export function addMeasureCommands(program: Command, { io, exit }: Context): voi
       .option('--kernel <file>', 'kernel, for direct boot')
       .option('--initrd <file>', 'initrd')
       .option('--cmdline <text>', 'kernel command line, exactly as the hypervisor passes it')
-      .option('--recipe <file>', 'first check --cmdline, as "image check --cmdline" does')
+      .option(
+        '--recipe <file>',
+        'first check --cmdline, as "image check --cmdline" does; required for hardened_boot = true',
+      )
       .option('--kata-config <file>', 'with --recipe: your own copy of Kata’s configuration')
 
   command('snp', 'MEASUREMENT of an AMD SEV-SNP guest')
@@ -38,6 +41,10 @@ export function addMeasureCommands(program: Command, { io, exit }: Context): voi
     .action(async (options) => exit(await (await handlers()).measureSnp(io, options)))
 
   command('tdx', 'MRTD, RTMR1 and RTMR2 of an Intel TDX guest')
+    .option(
+      '--rtmr0 <hex>',
+      'RTMR0 of a boot whose ACPI tables you have reviewed; it is copied into the entry',
+    )
     .addHelpText(
       'after',
       help(

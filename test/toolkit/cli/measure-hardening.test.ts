@@ -1,0 +1,85 @@
+import { expect, test, vi } from 'vitest'
+import { checkNetwork } from '../../../kms/network/file.ts'
+import { ACPI_PARAMETER, VERITY_OPTIONS } from '../../../toolkit/image/extension/hardening.ts'
+import type { Io } from '../../../toolkit/io.ts'
+import { applySettings } from '../../../toolkit/release/network/settings.ts'
+import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
+import { runCli } from '../../kit/cli.ts'
+
+// The real firmware and a recipe take minutes to build, and have tests of their own.
+const known = vi.hoisted(() => ({ firmware: true }))
+vi.mock('../../../toolkit/image/firmware/known.ts', async (original) => ({
+  ...(await original<object>()),
+  isHardenedFirmware: () => known.firmware,
+}))
+vi.mock('../../../toolkit/cli/extension.ts', () => ({
+  describeFinding: String,
+  findCmdlineProblems: () => [],
+}))
+
+const files = { 'OVMF.fd': makeFirmware(), vmlinuz: makeKernel(), initrd: 'initrd' }
+const ROOT = `root=/dev/dm-0 dm-mod.create="dm-verity,,,ro,0 8000 verity 1 /dev/vda1 /dev/vda2 4096 4096 1000 0 sha256 ${'ab'.repeat(32)} cd ${VERITY_OPTIONS}"`
+const RECIPE = ['--recipe', 'recipe.json', '--kata-config', 'kata.toml']
+const RTMR0 = '7d'.repeat(48)
+const HARDENED = { firmware: true, cmdline: `${ROOT} ${ACPI_PARAMETER}`, more: RECIPE }
+
+async function measure(tee: string, changes: Partial<typeof HARDENED>) {
+  const { firmware, cmdline, more } = { ...HARDENED, ...changes }
+  known.firmware = firmware
+  const boot = ['--firmware', 'OVMF.fd', '--kernel', 'vmlinuz', '--cmdline', cmdline, ...more]
+  const vcpus = tee === 'snp' ? ['--vcpus', '1', '2'] : []
+  const { code, out, err } = await runCli(['measure', tee, ...boot, ...vcpus], files)
+  expect(code).toBe(0)
+  const address = `0x${'ab'.repeat(20)}`
+  const names = ['allocation_manager', 'key_registrar', 'app_controller', 'epoch_log', 'avs']
+  const contracts = {
+    ...Object.fromEntries(names.map((name) => [name, address])),
+    operator_set_id: 0,
+  }
+  const empty = { network: { version: 1 }, chain: { chain_id: 31337 }, contracts }
+  const io = { readFile: async () => Buffer.from(out.join('\n')) } as unknown as Io
+  const document = await applySettings(io, empty, { measurements: ['guest.txt'] })
+  const { measurements, tdx } = checkNetwork(document, 'network.toml').config.attestation
+  return { listed: [...measurements, ...tdx.measurements], warning: err.join('\n') }
+}
+
+test.each([
+  ['snp', 'all three conditions', {}, [{}, {}]],
+  ['tdx', 'any firmware', { firmware: false }, [{}]],
+  [
+    'tdx',
+    'RTMR0 in place of the parameter',
+    { cmdline: ROOT, more: [...RECIPE, '--rtmr0', RTMR0] },
+    [{ rtmr0: new Uint8Array(48).fill(0x7d) }],
+  ],
+])('a network lists a guest of %s with %s as hardened', async (tee, _, changes, entries) => {
+  expect(await measure(tee, changes)).toMatchObject({
+    listed: entries.map((entry) => ({ ...entry, hardenedBoot: true })),
+    warning: '',
+  })
+})
+
+const lenient = HARDENED.cmdline.replace(` ${VERITY_OPTIONS}`, '')
+test.each([
+  ['snp', 'firmware', { firmware: false }],
+  ['snp', 'ACPI', { cmdline: ROOT }],
+  ['tdx', '--rtmr0', { cmdline: ROOT }],
+  ['snp', 'disk read', { cmdline: lenient }],
+  ['tdx', 'disk read', { cmdline: lenient, more: [...RECIPE, '--rtmr0', RTMR0] }],
+  ['snp', '--recipe', { more: [] }],
+  ['tdx', 'initrd', { more: ['--initrd', 'initrd'] }],
+])('a guest of %s is not hardened, and the warning names %s', async (tee, gap, changes) => {
+  const { listed, warning } = await measure(tee, changes)
+  expect(new Set(listed.map(({ hardenedBoot }) => hardenedBoot))).toEqual(new Set([undefined]))
+  expect(warning.split('\n').filter((line) => line.startsWith('  - '))).toEqual([
+    expect.stringContaining(gap),
+  ])
+})
+
+test('a malformed --rtmr0 is a usage error', async () => {
+  const { code, out } = await runCli(
+    ['measure', 'tdx', '--firmware', 'OVMF.fd', '--rtmr0', '7d'],
+    files,
+  )
+  expect([code, out]).toEqual([2, []])
+})
