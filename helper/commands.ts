@@ -1,5 +1,5 @@
 /**
- * `eigenx-tee helper serve`, `volume`, `unseal` and `doctor`.
+ * `eigenx-tee helper serve`, `volume`, `guard`, `logs`, `unseal` and `doctor`.
  *
  * Flags select only local paths and ports. The app, the operators and the chain come from the
  * attested initdata. Each command loads its own modules on demand.
@@ -10,8 +10,10 @@ import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-
 import { readEnvironment } from '../sdk/environment.ts'
 import { EigenxError } from '../sdk/errors.ts'
 import { help, JSON_OPTION } from '../sdk/node/commands.ts'
+import { CDI_FOLDER, GUARD_FOLDER } from './containers/paths.ts'
 
 const INITDATA = ['--initdata <path...>', 'the pod’s initdata; the first file that exists'] as const
+const FOLDER = ['--folder <path>', 'the container guard’s folder', GUARD_FOLDER] as const
 
 export function registerHelperCommands(program: Command): void {
   const group = program
@@ -32,6 +34,10 @@ export function registerHelperCommands(program: Command): void {
     .option(
       '--volume-socket <path>',
       'if the pod has a volume, serve its key to "helper volume" on this Unix socket',
+    )
+    .option(
+      '--guard-file <path>',
+      'if the pod requires the container guard, wait for this file (default: the guard’s CDI file)',
     )
     .option(...INITDATA)
     .option('--wait-for-initdata', 'wait until the initdata exists (Kata’s agent writes it late)')
@@ -55,8 +61,8 @@ export function registerHelperCommands(program: Command): void {
         socketPath: socket,
         kbsPort: kbs,
         initdataPaths: initdata,
-        // systemd opens this socket in the pod's network namespace (sd_listen_fds(3)).
-        portSocket: readEnvironment('LISTEN_PID') === String(process.pid) ? 3 : undefined,
+        // systemd opens this socket in the pod's network namespace.
+        portSocket: socketOfSystemd(),
         version: program.version() ?? 'unknown',
         log: writeLog,
       })
@@ -76,6 +82,50 @@ export function registerHelperCommands(program: Command): void {
       ),
     )
     .action(async ({ socket }) => (await import('./volume/run.ts')).runVolume(socket, writeLog))
+
+  group
+    .command('guard')
+    .description(
+      'refuse a container with a value that is still sealed, and choose where its output goes',
+    )
+    .requiredOption('--pid <number>', 'the process that holds kata-agent’s pipes', parseNumber)
+    .requiredOption(
+      '--reason-fd <number>',
+      'kata-agent’s pipe for the reason of a refusal',
+      parseNumber,
+    )
+    .option(...FOLDER)
+    .option('--cdi-folder <path>', 'where kata-agent reads CDI devices', CDI_FOLDER)
+    .option(...INITDATA)
+    .addHelpText(
+      'after',
+      help(
+        'Only for a Kata guest, which runs it in the bundle of each new container.',
+        '$ eigenx-tee helper guard --pid $$ --reason-fd "$CWFD_FD"',
+      ),
+    )
+    .action(async (options) => {
+      const output = await (await import('./containers/guard.ts')).runGuard(options)
+      if (output === undefined)
+        throw new EigenxError('KEY_NOT_READY', 'the container is refused', {})
+      process.stdout.write(`${output}\n`)
+    })
+
+  group
+    .command('logs')
+    .description('encrypt the containers’ output to the recipients of "release prepare --logs-to"')
+    .option(...FOLDER)
+    .addHelpText(
+      'after',
+      help(
+        'Only for a Kata guest, where the unit eigenx-logs.service runs it. To read logs, use "eigenx-tee logs".',
+        '$ eigenx-tee helper logs',
+      ),
+    )
+    .action(async ({ folder }) => {
+      const { runLogUnit } = await import('./logs/unit.ts')
+      await once(runLogUnit(folder, socketOfSystemd()), 'close')
+    })
 
   group
     .command('unseal')
@@ -126,6 +176,15 @@ function writeLog(
 ): void {
   const line = JSON.stringify({ time: new Date().toISOString(), level, event, ...fields })
   process.stderr.write(`${line}\n`)
+}
+
+/** sd_listen_fds(3) */
+const socketOfSystemd = (): number | undefined =>
+  readEnvironment('LISTEN_PID') === String(process.pid) ? 3 : undefined
+
+function parseNumber(text: string): number {
+  if (!/^[0-9]{1,9}$/.test(text)) throw new InvalidArgumentError('expected a number')
+  return Number(text)
 }
 
 function parseMode(text: string): number {

@@ -16,6 +16,7 @@ import { CA_PIN_SYNTAX, hasValidCaPins } from '../../sdk/client/ca-pins.ts'
 import { isGenerationList, MAX_GENERATION } from '../../sdk/crypto/generation.ts'
 import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { isAgentUrl } from '../../sdk/loopback.ts'
+import { ContainerGuardSchema } from './container-guard.ts'
 import { upgradeDeprecatedKeys } from './deprecated.ts'
 import { findEndpointProblem, withLiteralLoopback } from './endpoints.ts'
 import { findTomlLine } from './toml-line.ts'
@@ -98,6 +99,7 @@ export const DocumentSchema = z.strictObject({
     })
     .prefault({}),
   volume: VolumeSchema.optional(),
+  container_guard: ContainerGuardSchema.optional(),
   // The Go helper has no tables.
   ...OPERATOR_KEYS,
   stack_id: appId.optional(),
@@ -189,6 +191,8 @@ function readConfig(document: Document) {
     },
     /** The pod's persistent volume, if it has one. */
     volume: document.volume && readVolume(document.volume),
+    /** Present if the pod may run only in a guest with the container guard. */
+    containerGuard: document.container_guard && { logsTo: document.container_guard.logs_to },
     /** Deprecated, ignored or risky settings, to be logged. */
     warnings: listIgnored(document),
   }

@@ -74,7 +74,7 @@ export function requirePinnedConfig({ initdata, path }: PodConfig, sha256: strin
 }
 
 /** A decoded document that is too large for a key request is compressed like the annotation. */
-function parseFound(bytes: Uint8Array): Initdata {
+export function parseFound(bytes: Uint8Array): Initdata {
   return parseInitdata(
     bytes.length <= MAX_INITDATA_ENCODED ? bytes : utf8ToBytes(encodeInitdata(bytes)),
   )

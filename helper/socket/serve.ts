@@ -16,6 +16,7 @@ import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { type CdhRefusal, createBrokerApp } from '../broker/app.ts'
 import { findInitdata, waitForInitdata } from '../config/find-initdata.ts'
 import { parsePod, requirePinnedConfig } from '../config/initdata-file.ts'
+import { waitForGuard } from '../containers/required.ts'
 import { createAttempts } from '../identity/attempts.ts'
 import type { Attester } from '../identity/attest.ts'
 import { CDH_WAIT_MS, createIdentityHolder, type HolderState } from '../identity/holder.ts'
@@ -53,6 +54,8 @@ export type HelperOptions = {
   kbsPort?: number | undefined
   /** Unix socket for `helper volume`. It is opened only if the pod has a volume. */
   volumeSocket?: string | undefined
+  /** The file that shows that the guest runs the container guard. @default its CDI file */
+  guardFile?: string | undefined
   /** Where to look for initdata. `anchored.ts` verifies the document against the launch digest. */
   initdataPaths?: readonly string[] | undefined
   /** Wait until the initdata exists, instead of failing. */
@@ -82,7 +85,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   if (options.configSha256 !== undefined) requirePinnedConfig(pod, options.configSha256)
   for (const warning of pod.config.warnings) log('warn', 'config-warning', { warning })
   const memory = createQuorumCache()
-  const obtain = createAttempts(pod, memory)
+  const obtain = createAttempts(pod, memory, options.guardFile)
   const holder = createIdentityHolder({
     obtain: async (signal) => {
       const identity = await obtain(signal)
@@ -130,6 +133,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
       allowSocketGet: pod.config.allowSocketGet,
       requestSession: async (publicPem) => {
         const { requestSession } = await import('../identity/obtain.ts')
+        await waitForGuard(pod.config, options.guardFile)
         return await requestSession(pod, publicPem, memory)
       },
       version,

@@ -111,6 +111,8 @@ async function startPod(
     args: [
       ...[input.cliPath, 'helper', 'serve', '--kbs', '0'],
       ...['--initdata', initdataPath, '--socket', socketPath],
+      // The simulator runs no containers, so there is nothing to guard.
+      ...['--guard-file', initdataPath],
     ],
     cwd: folder,
     env,

@@ -1,0 +1,11 @@
+/** The `[container_guard]` table of eigenx.toml, which `release prepare` writes. @module */
+import * as z from 'zod'
+import { MAX_LOG_RECIPIENTS } from '../../policy/container-guard.ts'
+import { isRecipient } from '../logs/age.ts'
+
+export const ContainerGuardSchema = z.strictObject({
+  logs_to: z
+    .array(z.string().refine(isRecipient, 'expected an X25519 age recipient (age1…)'))
+    .max(MAX_LOG_RECIPIENTS)
+    .default([]),
+})

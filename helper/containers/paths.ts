@@ -1,0 +1,13 @@
+/** The files by which the parts of the container guard find each other in a guest. @module */
+
+export const GUARD_FOLDER = '/run/eigenx-guard'
+export const CDI_FOLDER = '/run/cdi'
+
+/** In the CDI folder. It exists once kata-agent has run the guard of a pod that requires it. */
+export const GUARD_CDI_FILE = 'eigenx-guard.json'
+
+// In the guard's folder.
+export const LOG_SOCKET = 'logs.sock'
+export const FIFO_SUFFIX = '.fifo'
+/** Exists if the release lets the host read plain output. */
+export const PLAIN_OUTPUT_FILE = 'plain-output'
