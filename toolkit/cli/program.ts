@@ -9,6 +9,7 @@ import { addDelegationCommands } from './commands/delegation.ts'
 import { addEncryptCommand } from './commands/encrypt.ts'
 import { addImageCommands } from './commands/image.ts'
 import { addInspectCommand } from './commands/inspect.ts'
+import { addLogsCommand } from './commands/logs.ts'
 import { addMeasureCommands } from './commands/measure.ts'
 import { addNetworkCommands } from './commands/network.ts'
 import { addPolicyCommands } from './commands/policy.ts'
@@ -55,6 +56,7 @@ export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Comma
   addSimCommands(program, context)
   addEncryptCommand(program, context)
   addSecretsCommands(program, context)
+  addLogsCommand(program, context)
   addVerifyCommand(program, context)
   addInspectCommand(program, context)
   addMeasureCommands(program, context)

@@ -1,0 +1,28 @@
+/** `logs`. @module */
+import type { Command } from '@commander-js/extra-typings'
+import { help } from '../../../sdk/node/commands.ts'
+import type { Context } from './context.ts'
+import { SECRETS_KEY_OPTION } from './secrets.ts'
+
+export function addLogsCommand(program: Command, { io, exit }: Context): void {
+  program
+    .command('logs')
+    .description('decrypt the logs of a pod that was prepared with --logs-to')
+    .argument(
+      '[file]',
+      'output of kubectl logs, or an export of a log store; - is standard input',
+      '-',
+    )
+    .option(...SECRETS_KEY_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'Prefixes and timestamps are kept, and lines that are not encrypted pass unchanged. Gaps are reported on standard error. Exit code 1 if a line cannot be decrypted, or if the input has only other lines.',
+        '$ kubectl logs wallet --follow | eigenx-tee logs',
+        '$ kubectl logs wallet --previous --timestamps | eigenx-tee logs --key identity.txt',
+      ),
+    )
+    .action(async (file, { key }) =>
+      exit(await (await import('../logs.ts')).decryptLogs(io, file, key)),
+    )
+}
