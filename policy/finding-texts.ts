@@ -204,6 +204,31 @@ export const FINDING_TEXTS = {
     (limit: number) =>
       `A variable or argument makes a policy line longer than ${limit} bytes. Kata before 3.30 cannot load this policy.`,
   ),
+  LOGS_DENIED: info(
+    '"kubectl logs" will show nothing. Pass --logs-to for logs that only your team can read, or --allow-logs for logs that the host reads too. On a guest image built before eigenx-tee 0.4.0, a container without --allow-logs can block after 64 KiB of output.',
+  ),
+  'LOGS_DENIED:no-guard': warn(
+    '"kubectl logs" will show nothing, and in a guest without the container guard a container can block after 64 KiB of output. Redirect its output to /dev/null, or pass --allow-logs, with which the host reads it.',
+  ),
+  LOG_RECIPIENT: warn(
+    (recipient: string) =>
+      `The holder of the age key ${recipient} can read the output of the containers.`,
+  ),
+  GUARD_REQUIRED: info(
+    `The pod starts and gets its key only in a Kata guest with the container guard: one built with eigenx-tee 0.4.0 or later.`,
+  ),
+  SEALED_IN_PROBE: warn(
+    (names: string) =>
+      `Kata unseals no variable for exec probes and lifecycle hooks, so they get the public text sealed.… in ${names}. They must not use these variables.`,
+  ),
+  SEALED_UNGUARDED: warn(
+    (names: string, guard: string) =>
+      `On a guest image built before eigenx-tee 0.4.0, the host can make unsealing fail, and the container then starts with the public text sealed.… in ${names}. Pass --require-guard to exclude such guests, or begin the container’s shell command with: ${guard}`,
+  ),
+  'SEALED_UNGUARDED:peer-pod': warn(
+    (names: string, guard: string) =>
+      `In a peer pod the host can make unsealing fail, and the container then starts with the public text sealed.… in ${names}. Read the value with the SDK’s env(), or begin the container’s shell command with: ${guard}`,
+  ),
   LOGS_READABLE: refuse(
     'The host may read the output of the containers; a release allows that by EIGENX_TEE_ALLOW_LOGS=true.',
   ),

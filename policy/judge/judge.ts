@@ -44,6 +44,7 @@ import {
   checkEnvironment,
   isPause,
 } from './container.ts'
+import { checkContainerGuard, listLogRecipients } from './container-guard.ts'
 import { checkGuestFiles, opensSecrets } from './guest-files.ts'
 import { PIN_KEYS } from './release.ts'
 import { checkVolume } from './volume.ts'
@@ -67,10 +68,14 @@ export function analyseFiles(
   find = findRuleSet,
 ): Pick<PolicyVerdict, 'analysis' | 'findings'> {
   const rego = data[POLICY_FILE]
-  const analysis = rego === undefined ? undefined : analysePolicy(rego, find)
+  const read = rego === undefined ? undefined : analysePolicy(rego, find)
+  // The policy lets the host read the streams, but a guest that gets the key writes only ciphertext.
+  const analysis =
+    read && listLogRecipients(data).length > 0 ? { ...read, logsReadable: false } : read
   const findings = [
     ...checkGuestFiles(data),
     ...checkVolume(data),
+    ...checkContainerGuard(data),
     ...(analysis?.findings ?? [finding('POLICY_MISSING', `${INITDATA_PATH}#data`)]),
   ]
   // Sealed values are public in the manifest. A host that can set a variable or upload a file to
@@ -170,9 +175,10 @@ function downgradeToWarning(found: Finding): Finding {
 
 /**
  * Harmless if the developer pinned them. Chosen by the deployer, they can make a pinned command run
- * other files, or expose the guest's loopback ports.
+ * other files, or expose its output or the guest's loopback ports.
  */
 const ONLY_IF_PINNED: ReadonlySet<string> = new Set([
+  'LOG_RECIPIENT',
   'PERSISTENT_VOLUME',
   'SCRATCH_MOUNT',
   'SYSCTL',
@@ -182,7 +188,8 @@ const ONLY_IF_PINNED: ReadonlySet<string> = new Set([
 
 function refuseUnlessPinned(found: Finding): Finding {
   if (!ONLY_IF_PINNED.has(found.code)) return found
-  const message = `${found.message} Nothing in the release fixes that, and it can change what the command runs: set ${PIN_KEYS.initdata}.`
+  const effect = found.code === 'LOG_RECIPIENT' ? '' : ', and it can change what the command runs'
+  const message = `${found.message} Nothing in the release fixes that${effect}: set ${PIN_KEYS.initdata}.`
   return { ...found, severity: 'refuse', message }
 }
 

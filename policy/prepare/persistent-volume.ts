@@ -109,15 +109,24 @@ function runsBeside(pod: Pod, container: PodContainer, first: PodContainer): boo
   return container.restartPolicy === 'Always'
 }
 
+export const isPeerPod = (pod: Pod): boolean =>
+  /^kata-remote\b/.test(String(pod.runtimeClassName)) ||
+  allContainers(pod).some(
+    ({ resources }) => resources?.limits?.['kata.peerpods.io/vm'] !== undefined,
+  )
+
 function checkGuest(manifest: Manifest, path: string, context: VolumeContext): void {
-  const { configOf, hasSidecar, refuse } = context
-  const containers = allContainers(manifest.pod)
-  const isPeerPod =
-    /^kata-remote\b/.test(String(manifest.pod.runtimeClassName)) ||
-    containers.some(({ resources }) => resources?.limits?.['kata.peerpods.io/vm'] !== undefined)
-  if (isPeerPod) refuse('claim-peer-pod', path)
-  if (hasSidecar) refuse('claim-helper-sidecar', path)
-  for (const container of containers) {
+  if (isPeerPod(manifest.pod)) context.refuse('claim-peer-pod', path)
+  if (context.hasSidecar) context.refuse('claim-helper-sidecar', path)
+  refuseCdiVariable(manifest, context)
+}
+
+/** kata-agent reads only the first variable of that name. */
+export function refuseCdiVariable(
+  manifest: Manifest,
+  { configOf, refuse }: Pick<VolumeContext, 'configOf' | 'refuse'>,
+): void {
+  for (const container of allContainers(manifest.pod)) {
     const ofImage = configOf(container)?.env ?? []
     const { fixed, open } = makeEnvironment(manifest, container, [], () => {})
     if (ofImage.some((item) => item.startsWith(`${CDI_VARIABLE}=`)))

@@ -11,6 +11,7 @@
 
 import { bytesToHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { inputTooLarge } from '../../sdk/errors.ts'
+import { GUARD_TABLE } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import {
   encodeInitdata,
@@ -35,11 +36,22 @@ import type {
   ReleaseDemand,
 } from '../types.ts'
 import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
+import {
+  describeGuard,
+  judgeSealedVariables,
+  reportDeniedLogs,
+  requestGuardDevice,
+} from './container-guard.ts'
 import { guestFiles, judgeCredentials, REGISTRY_CREDENTIALS, usesNitroTpm } from './guest-config.ts'
 import { addHelper, HELPER_NEEDS } from './helper.ts'
 import { findHostScripts } from './host-scripts.ts'
 import { judgeSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
-import { describeVolume, markPlaceholders, planPersistentVolume } from './persistent-volume.ts'
+import {
+  describeVolume,
+  markPlaceholders,
+  planPersistentVolume,
+  refuseCdiVariable,
+} from './persistent-volume.ts'
 import { checkPod, type Manifest, type ManifestEdit, parsePod } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
 import { createRefusalReport, type Refuse, WHOLE_FILE } from './refusals.ts'
@@ -60,6 +72,10 @@ export type PrepareInput = {
   appContainer?: string
   /** The host may read the containers' output (`kubectl logs`). */
   allowLogs?: boolean
+  /** age recipients to whom the guest encrypts the containers' output. Implies `requireGuard`. */
+  logsTo?: readonly string[]
+  /** The pod starts only in a guest that refuses containers with values that are still sealed. */
+  requireGuard?: boolean
   /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
   allowExecProbes?: boolean
   /**
@@ -178,7 +194,10 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     { ...parsed, pod: edited },
     { configOf, convert, hasSidecar, refuse },
   )
-  const own = volume?.pod ?? edited
+  const guardTable = describeGuard(edited, input, refuse)
+  const isGuarded = guardTable !== ''
+  if (isGuarded && !volume) refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
+  const own = isGuarded ? requestGuardDevice(volume?.pod ?? edited) : (volume?.pod ?? edited)
   const pod = hasSidecar ? addHelper(own, helperImage, input.files['eigenx.toml'] ?? '') : own
   const written = allContainers(pod)
   if (new Set(written.map(({ name }) => name)).size !== written.length)
@@ -210,7 +229,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   const table = volume && describeVolume(volume, containers, input.volumeCreate !== false)
   const files = {
     ...guestFiles({ broker, credentials: hasCredentials && !hasSidecar }),
-    ...appendVolumeTable(input.files, table?.toml ?? '', refuse),
+    ...appendTables(input.files, (table?.toml ?? '') + guardTable, refuse),
   }
   const opensSealed = opensSecrets(files) || (broker && sealed.length > 0)
 
@@ -222,6 +241,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     return { ...data, mounts: volume ? markPlaceholders(volume, name, mounts, refuse) : mounts }
   })
   const imageCount = new Set(containers.map(({ imageDigest }) => imageDigest)).size
+  const allowsReading = input.allowLogs === true || (input.logsTo ?? []).length > 0
   const allowsSwap = imageCount > 1 && input.allowImageSwap === true
   return {
     manifest: { ...parsed, pod: final },
@@ -231,12 +251,14 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     app,
     sealed,
     data: {
-      ...policyData(pod, entries, input.allowLogs === true),
+      ...policyData(pod, entries, allowsReading),
       shared_scratch: volumes.isShared,
       ...(allowsSwap && { image_swap: true }),
     },
     findings: [
       ...containers.flatMap((container) => container.findings),
+      ...containers.flatMap((container) => judgeSealedVariables(pod, container, isGuarded)),
+      ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar)]),
       ...volumes.findings,
       ...(volume?.findings ?? []),
       ...(table?.findings ?? []),
@@ -250,14 +272,16 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   }
 }
 
-function appendVolumeTable(
+function appendTables(
   files: PrepareInput['files'],
-  table: string,
+  tables: string,
   refuse: Refuse,
 ): PrepareInput['files'] {
-  if (readHelperConfig(files).volume !== undefined) refuse('volume-table', WHOLE_FILE)
+  const written = readHelperConfig(files)
+  if (written.volume !== undefined) refuse('volume-table', WHOLE_FILE)
+  if (written[GUARD_TABLE] !== undefined) refuse('guard-table', WHOLE_FILE)
   const config = files['eigenx.toml']
-  return config === undefined ? files : { ...files, 'eigenx.toml': config + table }
+  return config === undefined ? files : { ...files, 'eigenx.toml': config + tables }
 }
 
 const ownValue = <T>(

@@ -41,11 +41,11 @@ const REFUSALS = {
   'capability-unknown': (name: string) =>
     text(`Linux has no capability ${name}.`, 'Check its spelling.'),
   'cdi-variable': fixed(
-    'This variable selects the mounts of the persistent volume, and "release prepare" sets it.',
+    'This variable selects the persistent volume and the container guard, and "release prepare" sets it.',
     'Remove the variable.',
   ),
   'cdi-variable-of-image': fixed(
-    'The image sets VISIBLE_CDI_DEVICES, which selects the mounts of the persistent volume.',
+    'The image sets VISIBLE_CDI_DEVICES, which selects the persistent volume and the container guard.',
     'Rebuild the image without the variable.',
   ),
   'claim-beside-disk': fixed(
@@ -314,6 +314,27 @@ const REFUSALS = {
   'volume-of-host': fixed(
     'The host could read and change everything in this volume.',
     USE_OWN_VOLUME,
+  ),
+  'guard-table': fixed(
+    'eigenx.toml has a [container_guard] table, which "release prepare" writes.',
+    'Remove the table from eigenx.toml, and pass --require-guard or --logs-to.',
+  ),
+  'guard-unavailable': fixed(
+    '--require-guard and --logs-to need the container guard, which peer pods and guests without the helper do not have.',
+    'Use a Kata guest with the helper, or omit these options.',
+  ),
+  'guard-without-config': fixed(
+    '--require-guard and --logs-to are written into eigenx.toml.',
+    'Pass --config.',
+  ),
+  'log-recipients': (most: number) =>
+    text(
+      `--logs-to takes up to ${most} X25519 age recipients.`,
+      'Pass what "secrets public-key" or "age-keygen -y" prints.',
+    ),
+  'logs-twice': fixed(
+    '--allow-logs shows the output to the host, and --logs-to hides it.',
+    'Pass only one of them.',
   ),
   'volume-table': fixed(
     'eigenx.toml has a [volume] table, which "release prepare" derives from the pod’s claim.',

@@ -154,9 +154,16 @@ async function checkLive(
   return liveRows({ ...seen, visit, masterPublicKey, wallets, verify })
 }
 
-function stateOf(facts: AppFacts, { members }: SetFacts): AppState {
+export function stateOf(facts: AppFacts, { members }: SetFacts): AppState {
   const { owner, status, timelock, current, pending } = facts
-  const brief = ({ id, images }: Assessed) => ({ id: String(id), images })
+  const brief = ({ id, images, pins, workloads }: Assessed) => ({
+    id: String(id),
+    images,
+    logRecipients:
+      workloads.length === 0 || workloads.length < pins.length
+        ? null
+        : [...new Set(workloads.flatMap(({ logRecipients }) => logRecipients))],
+  })
   return {
     owner,
     pendingOwner: timelock?.pendingOwner ?? null,

@@ -1,5 +1,6 @@
 /** What each release of an app runs, and whether it left another way to the key. Pure. @module */
 import { parseInitdata } from '../../policy/initdata/parse.ts'
+import { listLogRecipients } from '../../policy/judge/container-guard.ts'
 import { pinnedGenerations } from '../../policy/judge/generations.ts'
 import { analyseFiles } from '../../policy/judge/judge.ts'
 import { PIN_KEYS, releaseDemand } from '../../policy/judge/release.ts'
@@ -22,6 +23,7 @@ export type Workload = {
   received: Uint8Array
   hasKnownRules: boolean
   containers: readonly PolicyContainer[]
+  logRecipients: readonly string[]
   findings: readonly Finding[]
 }
 
@@ -49,6 +51,7 @@ export function toWorkload({ sha384, algorithm, digest, received, data }: Initda
     hasKnownRules:
       analysis?.rules !== undefined && !findings.some(({ code }) => code === 'RULES_UNREVIEWED'),
     containers: analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? [],
+    logRecipients: listLogRecipients(data),
     findings,
   }
 }

@@ -54,14 +54,21 @@ export type ImageSource = {
   workflow: string
 }
 
+type ReleaseState = {
+  id: string
+  images: readonly string[]
+  /** Who can read the containers' output; `null` unless all its initdata is known. */
+  logRecipients?: readonly string[] | null
+}
+
 /** What `--since` compares. */
 export type AppState = {
   owner: string
   pendingOwner: string | null
   status: string
   delaySeconds: number | null
-  current: { id: string; images: readonly string[] } | null
-  pending: { id: string; images: readonly string[]; readyAt: number | null } | null
+  current: ReleaseState | null
+  pending: (ReleaseState & { readyAt: number | null }) | null
   /** The newest release, even if it was cancelled. */
   newest: string | null
   members: readonly string[]

@@ -6,7 +6,11 @@ import { formatDuration } from '../release/delay.ts'
 import { formatTime } from '../release/status.ts'
 import type { AppState } from './report.ts'
 
-const release = z.object({ id: z.string(), images: z.array(z.string()) })
+const release = z.object({
+  id: z.string(),
+  images: z.array(z.string()),
+  logRecipients: z.array(z.string()).nullable().default([]),
+})
 const Earlier = z.object({
   version: z.literal(1),
   app: z.string(),
@@ -43,12 +47,12 @@ export function changesSince(before: AppState, now: AppState): string[] {
   if (current?.id !== before.current?.id)
     changes.push(
       ...changed('current release', before.current?.id ?? null, current?.id ?? null),
-      ...listChanges('image', before.current?.images, current?.images),
+      ...compareReleases(before.current, current),
     )
   if (pending && (pending.id !== before.pending?.id || pending.readyAt !== before.pending.readyAt))
     changes.push(
       `Release ${pending.id} is pending${pending.readyAt === null ? '' : `, readyAt ${formatTime(pending.readyAt)}`}.`,
-      ...listChanges('image', current?.images, pending.images),
+      ...compareReleases(current, pending),
     )
   if (before.pending && ![pending?.id, current?.id].includes(before.pending.id))
     changes.push(`Release ${before.pending.id} is no longer pending.`)
@@ -60,6 +64,15 @@ export function changesSince(before: AppState, now: AppState): string[] {
     ...changed('upgrade delay', delayOf(before), delayOf(now)),
     ...changed('status', before.status, now.status),
     ...listChanges('operator', before.members, now.members),
+  ]
+}
+
+function compareReleases(old: AppState['current'], next: AppState['current']): string[] {
+  return [
+    ...listChanges('image', old?.images, next?.images),
+    ...(next?.logRecipients === null
+      ? []
+      : listChanges('log recipient', old?.logRecipients ?? [], next?.logRecipients)),
   ]
 }
 

@@ -13,6 +13,7 @@ export type HostAccess = { id: string; text: string }
 /** By finding, for a release whose initdata is not at hand. */
 const KINDS: ReadonlyMap<string, string> = new Map([
   ['LOGS_READABLE', 'The host may read the output of the containers (logs).'],
+  ['LOG_RECIPIENT', 'The holder of an age key can read the output of the containers.'],
   ['EXEC_ALLOWED', 'The host may run a command in a container.'],
   ['ENV_OPEN', 'The host chooses the values of some variables.'],
   ['ENV_PATTERN', 'The control plane may add environment variables.'],

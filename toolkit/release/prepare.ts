@@ -5,6 +5,7 @@
  */
 
 import { type EigenxConfig, parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { isRecipient } from '../../helper/logs/age.ts'
 import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
 import type { Manifest } from '../../policy/prepare/pod.ts'
@@ -13,7 +14,7 @@ import type { Finding } from '../../policy/types.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
-import { type Io, readTextInput } from '../io.ts'
+import { type Io, readTextInput, UsageError } from '../io.ts'
 import { judgeAwsRelease } from './aws.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
@@ -21,7 +22,7 @@ import { explainLineEnds, type ReleaseJson, readEigenxToml } from './folder.ts'
 import { generationsPin } from './generations.ts'
 import { type ImageOptions, readImages } from './images.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
-import { readDeveloperKey } from './secrets/keys.ts'
+import { parseRecipient, readDeveloperKey } from './secrets/keys.ts'
 import { isDevnet, isKnownFingerprint } from './secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from './secrets/listing.ts'
 import { readSecrets, type StoredSecrets } from './secrets/store.ts'
@@ -39,6 +40,8 @@ export type PrepareOptions = ImageOptions & {
   cdh?: string
   appContainer?: string
   allowLogs?: boolean
+  logsTo?: readonly string[]
+  requireGuard?: boolean
   allowExecProbes?: boolean
   allowImageSwap?: boolean
   volumeCreate?: boolean
@@ -83,6 +86,8 @@ export async function preparePod(
     resources: Object.keys(secrets.listing?.summary.entries ?? {}),
     allowExecProbes: options.allowExecProbes === true,
     allowImageSwap: options.allowImageSwap === true,
+    logsTo: (options.logsTo ?? []).flatMap((list) => list.split(',')).map(parseLogRecipient),
+    requireGuard: options.requireGuard === true,
     volumeCreate: options.volumeCreate !== false,
     convertVolumes: options.convertVolumes === true,
     editPod: (pod) =>
@@ -116,6 +121,13 @@ export async function preparePod(
   const isRefused = findings.some(({ severity }) => severity === 'refuse')
   if (out !== undefined && !isRefused) await writeRelease(io, out, prepared, release, options.key)
   return { prepared, release, findings, isRefused }
+}
+
+/** @throws UsageError, which never quotes the text: it may be a private key. */
+function parseLogRecipient(given: string): string {
+  const recipient = parseRecipient(given)
+  if (isRecipient(recipient)) return recipient
+  throw new UsageError('--logs-to takes only X25519 recipients, which have 62 characters')
 }
 
 async function readGuestFiles(

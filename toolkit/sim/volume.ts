@@ -34,7 +34,9 @@ export async function openVolume(
   const folder = join(parent, volume.name)
   await mkdir(folder, { recursive: true, mode: 0o700 })
   const localize = ({ [CDI_VARIABLE]: device, ...variables }: Variables): Variables => {
-    const mounts = volume.mounts.filter(({ container }) => volumeCdiDevice(container) === device)
+    const mounts = volume.mounts.filter(({ container }) =>
+      device?.split(':').includes(volumeCdiDevice(container)),
+    )
     if (mounts.length === 0) return variables
     const moved = Object.entries(variables).map(([name, value]) => {
       const mount = mounts.find(({ path }) => `${value}/`.startsWith(`${path}/`))

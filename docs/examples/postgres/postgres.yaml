@@ -19,6 +19,11 @@ spec:
       containers:
         - name: postgres
           image: docker.io/library/postgres:17
+          # The image's own command, after a check for guests without the container guard.
+          command:
+            - sh
+            - -c
+            - 'case "$POSTGRES_PASSWORD" in sealed.*) exit 1 ;; esac; exec docker-entrypoint.sh postgres'
           env:
             - { name: PGDATA, value: /var/lib/postgresql/data }
             - { name: POSTGRES_PASSWORD, value: sealed.DB_PASSWORD }

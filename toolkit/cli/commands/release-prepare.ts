@@ -88,6 +88,15 @@ const addSourceOptions = (command: Command) =>
     )
     .option('--allow-logs', 'let the host read the containers’ output')
     .option(
+      '--logs-to <recipient>',
+      'encrypt the containers’ output to this age recipient (repeatable); implies --require-guard',
+      (recipient: string, earlier: string[] | undefined) => [...(earlier ?? []), recipient],
+    )
+    .option(
+      '--require-guard',
+      'start only in a guest that refuses containers whose variables are still sealed (0.4.0 and later)',
+    )
+    .option(
       '--convert-volumes',
       'for a pod with a new claim: set its volumeMode to Block, and move emptyDirs into memory',
     )

@@ -1,0 +1,70 @@
+/**
+ * Makes a pod require the guest's container guard, or warns of what a guest without it allows.
+ *
+ * The requirement is in two places that the initdata pins. Each container requests a CDI device that
+ * only the guard publishes, so kata-agent creates none without it. And eigenx.toml gets a table, with
+ * which an earlier helper does not start, and a current one requests no key until the guard has run.
+ * @module
+ */
+import { GUARD_CDI_DEVICE, GUARD_TABLE, MAX_LOG_RECIPIENTS } from '../container-guard.ts'
+import { finding } from '../findings.ts'
+import type { Finding } from '../types.ts'
+import { CDI_VARIABLE } from '../volume-device.ts'
+import type { PreparedContainer } from './container.ts'
+import { isPeerPod } from './persistent-volume.ts'
+import { mapContainers, type Pod } from './pod-spec.ts'
+import type { PrepareInput } from './prepare.ts'
+import { type Refuse, WHOLE_FILE } from './refusals.ts'
+import { isSealed } from './resources.ts'
+
+/** @returns The table for eigenx.toml; empty if the release does not require the guard. */
+export function describeGuard(pod: Pod, input: PrepareInput, refuse: Refuse): string {
+  const recipients = [...new Set(input.logsTo)].sort()
+  if (input.requireGuard !== true && recipients.length === 0) return ''
+  if (isPeerPod(pod) || input.helperImage !== undefined) refuse('guard-unavailable', WHOLE_FILE)
+  if (input.files['eigenx.toml'] === undefined) refuse('guard-without-config', WHOLE_FILE)
+  if (recipients.length > 0 && input.allowLogs === true) refuse('logs-twice', WHOLE_FILE)
+  const isValid = recipients.every((recipient) => /^age1[02-9ac-hj-np-z]{58}$/.test(recipient))
+  if (!isValid || recipients.length > MAX_LOG_RECIPIENTS)
+    refuse('log-recipients', WHOLE_FILE, MAX_LOG_RECIPIENTS)
+  const list = recipients.map((recipient) => `  ${JSON.stringify(recipient)},\n`).join('')
+  return `\n[${GUARD_TABLE}]\n${list && `logs_to = [\n${list}]\n`}`
+}
+
+/** @param pod - Only its persistent volume may have set the variable so far. */
+export function requestGuardDevice(pod: Pod): Pod {
+  return mapContainers(pod, (container) => {
+    const env = container.env ?? []
+    const ofVolume = env.find(({ name }) => name === CDI_VARIABLE)
+    const value = [...(ofVolume ? [ofVolume.value] : []), GUARD_CDI_DEVICE].join(':')
+    const others = env.filter((one) => one !== ofVolume)
+    return { ...container, env: [...others, { name: CDI_VARIABLE, value }] }
+  })
+}
+
+const shellCheck = (name: string): string => `case "$${name}" in sealed.*) exit 1 ;; esac`
+
+export function judgeSealedVariables(
+  pod: Pod,
+  { name, env, commands: [command = [], ...probes] }: PreparedContainer,
+  isGuardRequired: boolean,
+): Finding[] {
+  const sealed = Object.keys(env).filter((variable) => isSealed(env[variable] ?? ''))
+  const path = `pod.yaml#${name}.env`
+  const unchecked = sealed.filter((one) => !command.some((word) => word.includes(shellCheck(one))))
+  const kind = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : 'SEALED_UNGUARDED'
+  return [
+    ...(isGuardRequired || unchecked.length === 0
+      ? []
+      : [finding(kind, path, unchecked.join(', '), unchecked.map(shellCheck).join('; '))]),
+    ...(sealed.length > 0 && probes.length > 0
+      ? [finding('SEALED_IN_PROBE', path, sealed.join(', '))]
+      : []),
+  ]
+}
+
+/** For a release whose policy denies the host all output. */
+export function reportDeniedLogs(pod: Pod, hasSidecar: boolean): Finding {
+  const kind = isPeerPod(pod) || hasSidecar ? 'LOGS_DENIED:no-guard' : 'LOGS_DENIED'
+  return finding(kind, 'policy.rego#policy_data.request_defaults.ReadStreamRequest')
+}
