@@ -9,7 +9,13 @@
  */
 import { bundleFromJSON } from '@sigstore/bundle'
 import { TrustedRoot } from '@sigstore/protobuf-specs'
-import { type Signer, toSignedEntity, toTrustMaterial, Verifier } from '@sigstore/verify'
+import {
+  type SignedEntity,
+  type Signer,
+  toSignedEntity,
+  toTrustMaterial,
+  Verifier,
+} from '@sigstore/verify'
 import { fromBER, Utf8String } from 'asn1js'
 import PUBLIC_ROOT from '../../certs/roots/sigstore-trusted-root.json' with { type: 'json' }
 import { UsageError } from '../io.ts'
@@ -22,16 +28,16 @@ const EXTENSIONS = { issuer: 8, workflow: 9, runner: 11, repository: 12, commit:
 /** @returns Who signed the bundle's statement, or why the bundle is refused. */
 export type VerifyBundle = (bundle: unknown) => Omit<ImageSource, 'image'> | string
 
-/** @param root - A parsed `trusted_root.json`. @throws UsageError */
-export function createBundleVerifier(root: unknown = PUBLIC_ROOT): VerifyBundle {
-  const verifier = openRoot(root)
+/** @param roots - A parsed `trusted_root.json`, or a list of which any may vouch. @throws UsageError */
+export function createBundleVerifier(roots: unknown = PUBLIC_ROOT): VerifyBundle {
+  const verifiers = (Array.isArray(roots) && roots.length > 0 ? roots : [roots]).map(openRoot)
   return (bundle) => {
     let signer: Signer
     try {
       const parsed = bundleFromJSON(bundle)
       // A message signature beside the envelope would be verified in its place.
       if (parsed.content.$case !== 'dsseEnvelope') return 'its Sigstore bundle signs no statement'
-      signer = verifier.verify(toSignedEntity(parsed))
+      signer = verifyWithAny(verifiers, toSignedEntity(parsed))
     } catch (error) {
       return `its Sigstore bundle is invalid (${error instanceof Error ? error.message : error})`
     }
@@ -48,11 +54,27 @@ export function createBundleVerifier(root: unknown = PUBLIC_ROOT): VerifyBundle 
   }
 }
 
+function verifyWithAny(verifiers: readonly Verifier[], entity: SignedEntity): Signer {
+  const problems = new Set<unknown>()
+  for (const verifier of verifiers)
+    try {
+      return verifier.verify(entity)
+    } catch (error) {
+      problems.add(error instanceof Error ? error.message : error)
+    }
+  throw new Error([...problems].join('; '))
+}
+
+/** GitHub's instance for private repositories has a timestamp authority, but no logs. */
 function openRoot(root: unknown): Verifier {
   try {
     const material = toTrustMaterial(TrustedRoot.fromJSON(root))
     if (material.certificateAuthorities.length === 0) throw new RangeError('no authority')
-    return new Verifier(material, { tlogThreshold: 1, ctlogThreshold: 1, timestampThreshold: 1 })
+    return new Verifier(material, {
+      tlogThreshold: Math.min(material.tlogs.length, 1),
+      ctlogThreshold: Math.min(material.ctlogs.length, 1),
+      timestampThreshold: 1,
+    })
   } catch {
     throw new UsageError('--sigstore-root: expected a Sigstore trusted_root.json')
   }

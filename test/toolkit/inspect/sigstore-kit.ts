@@ -4,6 +4,7 @@ import { createHash, sign } from 'node:crypto'
 import { initializeCA } from '@sigstore/mock/dist/fulcio/ca.js'
 import { initializeCTLog } from '@sigstore/mock/dist/fulcio/ctlog.js'
 import { initializeTLog } from '@sigstore/mock/dist/rekor/tlog.js'
+import { initializeTSA } from '@sigstore/mock/dist/timestamp/tsa.js'
 import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { listen } from '../../helper/kit.ts'
 
@@ -22,11 +23,14 @@ const sha256 = (data: string | Buffer) => createHash('sha256').update(data).dige
 const spkiOf = ({ publicKey }: ReturnType<typeof newKeys>) =>
   publicKey.export({ type: 'spki', format: 'der' })
 
-export async function createSigstore() {
+/** @param isPrivate - As GitHub's own instance, it has a timestamp authority in place of both logs. */
+export async function createSigstore(isPrivate = false) {
   const [ctKeys, logKeys] = [newKeys(), newKeys()]
   // The mock's root certificate is valid from the moment of its creation, so signing must be later.
   const clock = new Date((Math.floor(Date.now() / 1000) + 3600) * 1000)
-  const ca = await initializeCA(newKeys(), await initializeCTLog(ctKeys, clock), clock)
+  const ctLog = isPrivate ? undefined : await initializeCTLog(ctKeys, clock)
+  const ca = await initializeCA(newKeys(), ctLog, clock)
+  const tsa = isPrivate ? await initializeTSA(newKeys(), clock) : undefined
   const log = await initializeTLog('https://rekor.example', logKeys, clock)
   const validFor = { start: '2020-01-01T00:00:00Z' }
   const logOf = (keys: typeof ctKeys) => ({
@@ -35,11 +39,15 @@ export async function createSigstore() {
     publicKey: { rawBytes: base64(spkiOf(keys)), keyDetails: 'PKIX_ECDSA_P256_SHA_256', validFor },
     logId: { keyId: base64(sha256(spkiOf(keys))) },
   })
-  const certChain = { certificates: [{ rawBytes: base64(ca.rootCertificate) }] }
+  const authority = (...chain: ArrayBufferView[]) => ({
+    certChain: { certificates: chain.map((one) => ({ rawBytes: base64(one) })) },
+    validFor,
+  })
   const root = {
-    tlogs: [logOf(logKeys)],
-    ctlogs: [logOf(ctKeys)],
-    certificateAuthorities: [{ certChain, validFor }],
+    tlogs: tsa ? [] : [logOf(logKeys)],
+    ctlogs: tsa ? [] : [logOf(ctKeys)],
+    certificateAuthorities: [authority(ca.rootCertificate)],
+    timestampAuthorities: tsa ? [authority(tsa.intCertificate, tsa.rootCertificate)] : [],
   }
   /** @param changes - Values of Fulcio's extensions, by their last OID number. */
   const attest = async (
@@ -84,11 +92,21 @@ export async function createSigstore() {
       },
       canonicalizedBody: entry.body,
     }
+    const stamp = await tsa?.timestamp({
+      artifactHash: sha256(Buffer.from(sig, 'base64')),
+      hashAlgorithmOID: '2.16.840.1.101.3.4.2.1',
+      nonce: 1,
+      policyOID: '1.2.3',
+      certReq: false,
+    })
     return {
       mediaType: BUNDLE_TYPE,
       verificationMaterial: {
         certificate: { rawBytes: base64(certificate) },
-        tlogEntries: [tlogEntry],
+        tlogEntries: stamp ? [] : [tlogEntry],
+        ...(stamp && {
+          timestampVerificationData: { rfc3161Timestamps: [{ signedTimestamp: base64(stamp) }] },
+        }),
       },
       dsseEnvelope: { payloadType, payload: base64(payload), signatures: [{ sig }] },
     }
