@@ -1,0 +1,43 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { judgeVcpus } from '../../../toolkit/release/vcpus.ts'
+
+const CLASS = 'kata-qemu-snp-runtime-rs'
+const limit = (cpu: string | number, more = {}) => ({ resources: { limits: { cpu } }, ...more })
+
+test.each([
+  [1, { containers: [{}] }],
+  [1, { containers: [limit('600m')] }],
+  [2, { containers: [limit('601m')] }],
+  [3, { containers: [limit(2)] }],
+  [2, { containers: [limit('0.8'), limit('800m'), {}] }],
+  [5, { initContainers: [limit(4)], containers: [limit(1)] }],
+  [4, { initContainers: [limit(2, { restartPolicy: 'Always' })], containers: [limit(1)] }],
+  [9, limit(8, { containers: [limit(1)] })],
+])('the guest has %i vCPUs for %j', (count, pod) => {
+  expect(judgeVcpus(pod, CLASS, false)).toMatchObject([
+    { severity: 'info', message: expect.stringContaining(`--vcpus ${count}"`) },
+  ])
+})
+
+test('warns only if a pinned release has more than one vCPU, and knows only one class', () => {
+  const severity = (cpu: number, name = CLASS) =>
+    judgeVcpus({ containers: [limit(cpu)] }, name, true)[0]?.severity
+  expect([severity(1), severity(0.5), severity(1, 'kata-remote')]).toEqual([
+    'warn',
+    'info',
+    undefined,
+  ])
+})
+
+test.each([
+  'examples/postgres/postgres.yaml',
+  'how-to/helm-and-kustomize.md',
+  'how-to/seal-secrets.md',
+  'how-to/use-a-persistent-volume.md',
+])('%s uses the RuntimeClass that the production guide sets up', (page) => {
+  const read = (path: string) =>
+    readFileSync(new URL(`../../../docs/${path}`, import.meta.url), 'utf8')
+  const [, shim] = /shims\.([\w-]+)\.dropIn/.exec(read('how-to/production.md')) ?? []
+  expect(new Set(read(page).match(/kata-qemu[\w-]*/g))).toEqual(new Set([`kata-${shim}`]))
+})

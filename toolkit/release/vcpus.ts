@@ -1,0 +1,36 @@
+/**
+ * The number of vCPUs of a pod under Kata's Rust runtime. Each number has its own SEV-SNP measurement.
+ * Sources: Kata 4.1, `resource/src/cpu_mem/initial_size.rs`; Kubernetes, `PodLimits`.
+ * @module
+ */
+import { makeFinding } from '../../policy/findings.ts'
+import { asRecord } from '../../policy/prepare/resources.ts'
+import type { Finding } from '../../policy/types.ts'
+
+/** The default of `overhead_vcpus` in the confidential classes. */
+const OVERHEAD_MILLICORES = 400
+
+/** @param isPinned - The release names its measurements, so another one needs a new release. */
+export function judgeVcpus(pod: unknown, runtimeClass: unknown, isPinned: boolean): Finding[] {
+  if (!/^kata-qemu-snp-runtime-rs/.test(String(runtimeClass))) return []
+  const count = Math.ceil((podLimit(pod) + OVERHEAD_MILLICORES) / 1000)
+  const listers = isPinned ? 'Operators and EIGENX_TEE_MEASUREMENTS' : 'Operators'
+  const message = `The guest has ${count} vCPU${count === 1 ? '' : 's'}: the pod’s CPU limits plus 0.4, rounded up. ${listers} must list the measurement of "measure snp --vcpus ${count}".`
+  return [makeFinding(isPinned && count > 1 ? 'warn' : 'info', 'GUEST_VCPUS', 'spec', message)]
+}
+
+function podLimit(pod: unknown): number {
+  const listOf = (key: string): unknown[] => [asRecord(pod)[key] ?? []].flat()
+  let [running, peak] = [0, 0]
+  for (const container of listOf('initContainers')) {
+    peak = Math.max(peak, running + millicores(container))
+    if (asRecord(container).restartPolicy === 'Always') running += millicores(container)
+  }
+  for (const container of listOf('containers')) running += millicores(container)
+  return millicores(pod) || Math.max(peak, running)
+}
+
+function millicores(owner: unknown): number {
+  const text = String(asRecord(asRecord(asRecord(owner).resources).limits).cpu)
+  return Math.round(text.endsWith('m') ? Number(text.slice(0, -1)) : Number(text) * 1000) || 0
+}
