@@ -36,6 +36,7 @@ export function printReport(io: Io, report: ImageReport): void {
     'Volumes',
     volumeProblems.length === 0 ? 'supported' : `not supported: ${volumeProblems.join('; ')}`,
   )
+  row('Hardened', 'unknown: it depends on the firmware and the kernel command line')
   const enforced = ANCHORS.filter(({ anchor }) => anchors[anchor] === undefined)
   io.out(
     findings.length > 0

@@ -1,7 +1,8 @@
 /** `image extension` and `image check --cmdline`. @module */
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
-import { isAbsolute, join, relative, resolve } from 'node:path'
+import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
+import { refusal } from '../../policy/findings.ts'
 import { parseImageReference } from '../../policy/image.ts'
 import type { Finding } from '../../policy/types.ts'
 import { CDI_KERNEL_PARAMETER } from '../../policy/volume-device.ts'
@@ -12,10 +13,15 @@ import { decodeText } from '../../sdk/node/text.ts'
 import { VERSION } from '../../sdk/version.ts'
 import { checkCmdline } from '../image/extension/cmdline.ts'
 import { addHelperFiles } from '../image/extension/contents.ts'
+import { copiedFiles } from '../image/extension/dependencies.ts'
 import { type Verity, writeDisk } from '../image/extension/disk.ts'
 import { encodeErofs } from '../image/extension/erofs.ts'
+import { DISK_PARAMETER, reviewCmdlineHardening } from '../image/extension/hardening.ts'
 import {
-  checkInitdataEnabled,
+  checkRuntimeClass,
+  findHotPlugSettings,
+  isForTdx,
+  type KataConfig,
   makeDropIn,
   parseKataConfig,
   requiredParameters,
@@ -29,6 +35,7 @@ import {
   splitPath,
   type Tree,
 } from '../image/extension/tree.ts'
+import { FIRMWARE_FILE, isHardenedFirmware } from '../image/firmware/known.ts'
 import { versionIn } from '../image/node-runtime.ts'
 import { MAX_BINARY_BYTES } from '../image/rootfs.ts'
 import type { ExitCode, Io } from '../io.ts'
@@ -38,6 +45,7 @@ import { readProgram } from './add-helper.ts'
 const DISK = 'eigenx-coco.img'
 const REGISTRY = 'docker://'
 const MAX_TEXT_BYTES = 1024 * 1024
+const MAX_FIRMWARE_BYTES = 16 * 1024 * 1024
 
 type BuildOptions = {
   coco: string
@@ -47,6 +55,8 @@ type BuildOptions = {
   add?: readonly string[]
   installPath?: string
   expect?: string
+  firmware?: string
+  allowAcpi?: boolean
 }
 export type References = { recipe?: string | undefined; kataConfig?: string | undefined }
 
@@ -79,7 +89,9 @@ async function build(
     throw invalidInput('--out must not be inside --coco: the next build would contain this one')
   const configText = readText('--kata-config', options.kataConfig)
   const config = parseKataConfig(configText)
-  checkInitdataEnabled(config)
+  checkRuntimeClass(config)
+  const firmware =
+    options.firmware === undefined ? undefined : readFirmware(options.firmware, config)
   const expected = options.expect === undefined ? undefined : readRecipe('--expect', options.expect)
   const added = parseAdded(options.add ?? [])
   const node = readBytes('--node', options.node, MAX_BINARY_BYTES)
@@ -93,31 +105,59 @@ async function build(
 
   fs.mkdirSync(out, { recursive: true })
   const verity = saveDisk(tree, join(out, DISK))
-  const extra = [...added].map(([path, content]) => [`add:${path}`, sha256(content)])
+  const extra = [
+    ...[...added].map(([path, content]) => [`add:${path}`, sha256(content)]),
+    ...copiedFiles(tree, added).map(([path, content]) => [`coco:${path}`, sha256(content)]),
+  ]
   const recipe: Recipe = {
     format: 1,
     version: VERSION,
     inputs: { coco, node: sha256(node), helper: sha256(program), ...Object.fromEntries(extra) },
     kata_config: sha256(Buffer.from(configText)),
+    ...(firmware && { firmware: sha256(firmware) }),
     verity,
-    kernel_params: requiredParameters(verity),
+    kernel_params: [...requiredParameters(verity), DISK_PARAMETER],
   }
-  fs.writeFileSync(join(out, '50-eigenx.toml'), makeDropIn(config, installPath, verity))
+  const { allowAcpi } = options
+  const boot = { allowAcpi, firmware: firmware && join(dirname(installPath), FIRMWARE_FILE) }
+  if (firmware) fs.writeFileSync(join(out, FIRMWARE_FILE), firmware)
+  fs.writeFileSync(join(out, '50-eigenx.toml'), makeDropIn(config, installPath, verity, boot))
   fs.writeFileSync(join(out, 'recipe.json'), `${JSON.stringify(recipe, null, 2)}\n`)
   io.out(printable(`Wrote ${DISK}, 50-eigenx.toml and recipe.json to ${out}`))
   io.out(printable(`Every node needs the disk at ${installPath}`))
-  if (!added.has('eigenx/bin/dmsetup'))
-    io.out(
-      'Persistent volumes need dmsetup. If Kata’s image lacks it: --add eigenx/bin/dmsetup=FILE',
-    )
+  if (firmware) io.out(printable(`Every node needs the firmware at ${boot.firmware}`))
   io.out(`Root hash  ${verity.root_hash}`)
 
   const version = versionIn(node)
   const outdated = version && runtimeWarning(version)
   if (outdated) io.err(`Warning: In the disk, ${outdated}.`)
+  if (!firmware && !isForTdx(config))
+    io.err(
+      'Warning: Without --firmware, the guest is not hardened. Build it with "eigenx-tee image firmware".',
+    )
+  if (allowAcpi)
+    io.err(
+      'Warning: With --allow-acpi, the host’s ACPI bytecode runs in the guest and can read its keys.',
+    )
+  else
+    for (const setting of findHotPlugSettings(config))
+      io.err(
+        `Warning: ${setting} in --kata-config relies on ACPI hot plug, which the drop-in turns off.`,
+      )
   if (config.hypervisor.qemu.guest_extension_images.some(({ name }) => name !== 'coco'))
     io.err('Warning: --kata-config has further extensions, which "image check --cmdline" refuses.')
   return expected === undefined ? 0 : reportComparison(io, recipe, expected)
+}
+
+function readFirmware(path: string, config: KataConfig): Buffer {
+  if (isForTdx(config))
+    throw invalidInput('--firmware is for SEV-SNP, but --kata-config is for TDX')
+  const bytes = readBytes('--firmware', path, MAX_FIRMWARE_BYTES)
+  if (isHardenedFirmware(bytes)) return bytes
+  throw invalidInput(
+    `--firmware ${path} is not a known build of our firmware`,
+    'Build it with "eigenx-tee image firmware".',
+  )
 }
 
 /** @returns The folder or archive, downloaded if `source` names an image in a registry. */
@@ -169,10 +209,15 @@ function parseAdded(pairs: readonly string[]): Map<string, Content> {
   return new Map([...added].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-export function runCmdlineCheck(io: Io, file: string, references: References): ExitCode {
+export function runCmdlineCheck(
+  io: Io,
+  file: string,
+  references: References & { firmware?: string | undefined },
+): ExitCode {
   // Only what the shell's "$(cat FILE)" removes: the line that is checked must be the one measured.
   const line = readBytes('--cmdline', file).toString('latin1').replace(/\n+$/, '')
   const findings = findCmdlineProblems(line, references)
+  const gaps = findHardeningGaps(line, references.firmware)
   for (const finding of findings) io.out(describeFinding(finding))
   if (!line.split(' ').includes(CDI_KERNEL_PARAMETER))
     io.err(
@@ -183,14 +228,41 @@ export function runCmdlineCheck(io: Io, file: string, references: References): E
       ? 'This command line does not qualify for enforces_initdata = true.'
       : 'This command line boots Kata’s base image with the recipe’s disk. Its measurement qualifies for enforces_initdata = true.',
   )
-  return findings.length > 0 ? 1 : 0
+  if (findings.length > 0) return 1
+  for (const gap of gaps) io.out(`Not known to be hardened: ${gap}.`)
+  if (gaps.length === 0)
+    io.out(
+      'With Kata’s kernel and no initrd, the guest is hardened: its firmware starts only hashed files, a failed read stops it, and it runs no ACPI bytecode.',
+    )
+  return 0
+}
+
+function findHardeningGaps(line: string, firmware: string | undefined): string[] {
+  const { stopsOnFailedRead, blocksAcpiBytecode } = reviewCmdlineHardening(line)
+  const gaps = []
+  if (firmware === undefined) gaps.push('the firmware was not checked; pass --firmware')
+  else if (!isHardenedFirmware(readBytes('--firmware', firmware, MAX_FIRMWARE_BYTES)))
+    gaps.push('the firmware is not a known build of "eigenx-tee image firmware"')
+  if (!stopsOnFailedRead) gaps.push('a failed read of the extension disk does not stop the guest')
+  if (!blocksAcpiBytecode) gaps.push('the host’s ACPI bytecode runs in the guest')
+  return gaps
 }
 
 export function findCmdlineProblems(line: string, { recipe, kataConfig }: References): Finding[] {
   if (recipe === undefined || kataConfig === undefined)
     throw invalidInput('checking a kernel command line requires both --recipe and --kata-config')
   const { baseVerity } = parseKataConfig(readText('--kata-config', kataConfig))
-  return checkCmdline(line, baseVerity, readRecipe('--recipe', recipe).verity)
+  const { verity, kernel_params } = readRecipe('--recipe', recipe)
+  const findings = checkCmdline(line, baseVerity, verity)
+  if (line.includes(DISK_PARAMETER) && !kernel_params.includes(DISK_PARAMETER))
+    findings.push(
+      refusal(
+        'PARAMETER_VALUE',
+        DISK_PARAMETER,
+        'The recipe’s disk is older than 0.4.0, and does not stop the guest on a failed read. Build it again.',
+      ),
+    )
+  return findings
 }
 
 export function describeFinding({ code, path, message }: Finding): string {

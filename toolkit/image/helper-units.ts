@@ -38,6 +38,13 @@ ProtectSystem=strict
 ProtectHome=yes
 PrivateTmp=yes`
 
+/** Kata has one proxy parameter. The helper also uses it for `http:` URLs. */
+const KATA_PROXY = `\
+ExecStartPre=/bin/sh -c 'for word in $$(cat /proc/cmdline); do case $$word in \
+agent.https_proxy=*) echo "https_proxy=$\${word#*=}"; echo "http_proxy=$\${word#*=}";; \
+agent.no_proxy=*) echo "no_proxy=$\${word#*=}";; esac; done > /run/eigenx/proxy.env'
+EnvironmentFile=-/run/eigenx/proxy.env`
+
 const kataService = (command: string): string => `\
 # kata-agent writes the initdata and configures the network, so the helper starts beside it.
 [Unit]
@@ -45,6 +52,7 @@ Description=eigenx-tee helper
 
 [Service]
 ExecStart=${command} --wait-for-initdata --volume-socket ${VOLUME_SOCKET}
+${KATA_PROXY}
 ${SERVICE}
 
 [Install]

@@ -1,5 +1,5 @@
 /** Inputs of `image extension`, in the forms of Kata 4 and guest-components. @module */
-import { BIN, type Files } from './kit.ts'
+import { BIN, type Files, makeElf } from './kit.ts'
 
 export const MANIFEST_PATH = '/etc/kata-extensions/components.toml'
 export const MANIFEST = `schema_version = 1
@@ -35,6 +35,8 @@ export const COCO: Files = {
   [`${BIN}/attestation-agent`]: '#!/bin/sh\n',
   [`${BIN}/confidential-data-hub`]: '#!/bin/sh\n',
   [`${BIN}/api-server-rest`]: '#!/bin/sh\n',
+  // Not in the genuine image. It saves each test an --add.
+  '/usr/local/bin/dmsetup': makeElf(),
 }
 
 export const BASE_HASH = 'ab'.repeat(32)
@@ -59,12 +61,17 @@ export function parametersOf(dropIn: string): string[] {
   return [value('kernel_params'), `kata.extension.coco.verity_params=${value('verity_params')}`]
 }
 
+/** Both runtimes end the base image's dm-verity table with this text. */
+export function saltOf(dropIn: string): string {
+  return /^kernel_verity_params = .*salt=([^,]*)/m.exec(dropIn)?.[1] ?? BASE_SALT
+}
+
 /** As the Rust runtime composes it. */
 export function cmdlineOf(dropIn: string): string {
   return [
     'reboot=k panic=1 systemd.unit=kata-containers.target',
     'systemd.mask=systemd-networkd.service systemd.mask=systemd-networkd.socket',
-    `dm-mod.create="dm-verity,,,ro,0 8000 verity 1 /dev/vda1 /dev/vda2 4096 4096 1000 0 sha256 ${BASE_HASH} ${BASE_SALT}"`,
+    `dm-mod.create="dm-verity,,,ro,0 8000 verity 1 /dev/vda1 /dev/vda2 4096 4096 1000 0 sha256 ${BASE_HASH} ${saltOf(dropIn)}"`,
     'root=/dev/dm-0 rootflags=ro rootfstype=erofs',
     'agent.cdh_api_timeout=50 agent.launch_process_timeout=6 selinux=0',
     ...parametersOf(dropIn),

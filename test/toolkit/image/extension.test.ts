@@ -37,6 +37,11 @@ const inCoco = (files: Files): Files =>
   Object.fromEntries(Object.entries(files).map(([path, content]) => [`/coco${path}`, content]))
 const manifest = (from: string | RegExp, to: string): Files =>
   inCoco({ [MANIFEST_PATH]: MANIFEST.replace(from, to) })
+const extension = (name: string): string =>
+  `[[hypervisor.qemu.guest_extension_images]]\nname = "${name}"\npath = "/${name}.img"\n`
+const setting = (line: string): Files => ({
+  '/kata.toml': KATA_CONFIG.replace('\n', `\n${line}\n`),
+})
 
 beforeEach(() => {
   folder = fs.mkdtempSync(join(tmpdir(), 'eigenx-extension-test-'))
@@ -73,10 +78,28 @@ async function archive(...extra: tar.Headers[]): Promise<Buffer> {
 }
 
 describe('image extension', () => {
-  test('says how to add dmsetup, and the volume’s unit looks for it there', async () => {
-    expect((await build()).text).toContain('--add eigenx/bin/dmsetup=FILE')
-    expect((await build({ add: [`eigenx/bin/dmsetup=${at('node')}`] })).text).not.toMatch(/dmsetup/)
-    expect(read('out/eigenx-coco.img')).toContain('PATH=/run/kata-extensions/coco/eigenx/bin:')
+  test('takes dmsetup and a library from --add, else from --coco, and lists them in the recipe', async () => {
+    const [ours, theirs] = [makeElf({ text: 'V_1\0added' }), makeElf()]
+    const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex')
+    writeFiles(folder, {
+      '/node': makeElf({ needs: 'libstdc++.so.6' }),
+      '/ours': ours,
+      '/coco/usr/local/lib/libstdc++.so.6': theirs,
+      '/coco/usr/local/lib/libother.so.1': theirs,
+    })
+    const paths = ['eigenx/bin/dmsetup', 'eigenx/lib/libstdc++.so.6']
+    for (const [source, bytes] of [
+      ['coco', theirs],
+      ['add', ours],
+    ] as const) {
+      await build({ add: source === 'add' ? paths.map((path) => `${path}=${at('ours')}`) : [] })
+      expect(Object.entries(recipe().inputs).slice(3)).toEqual(
+        paths.map((path) => [`${source}:${path}`, sha256(bytes)]),
+      )
+      const disk = read('out/eigenx-coco.img')
+      expect(disk).toContain('Environment=LD_LIBRARY_PATH=/run/kata-extensions/coco/eigenx/lib\n')
+      expect(disk).toContain('PATH=/run/kata-extensions/coco/eigenx/bin:')
+    }
   })
 
   test('the disk format is stable', () => {
@@ -134,12 +157,15 @@ describe('image extension', () => {
   })
 
   test('the drop-in keeps existing parameters and extensions, and raises the overhead', async () => {
-    const gpu = '[[hypervisor.qemu.guest_extension_images]]\nname = "gpu"\npath = "/gpu.img"\n'
-    writeFiles(folder, { '/kata.toml': `\ufeff${KATA_CONFIG}${gpu}`.replaceAll('\n', '\r\n') })
+    const more = extension('more')
+    writeFiles(folder, { '/kata.toml': `\ufeff${KATA_CONFIG}${more}`.replaceAll('\n', '\r\n') })
     expect((await build({ installPath: '/opt/e.img' })).text).toContain('further extensions')
     expect(Object(parse(read('out/50-eigenx.toml'))).hypervisor.qemu).toEqual({
       kernel_params:
-        'cgroup_no_v1=all systemd.unified_cgroup_hierarchy=1 systemd.setenv=KATA_AGENT_POLICY_FILE=/run/kata-extensions/coco/eigenx/deny.rego agent.visible_cdi_devices=true',
+        'cgroup_no_v1=all systemd.unified_cgroup_hierarchy=1 systemd.setenv=KATA_AGENT_POLICY_FILE=/run/kata-extensions/coco/eigenx/deny.rego agent.visible_cdi_devices=true systemd.import_credentials=no eigenx.disk_errors=panic initcall_blacklist=acpi_init,erst_init pci=lastbus=1 quiet',
+      kernel_verity_params: expect.stringMatching(
+        /^root_hash=(ab){32},salt=(cd){32} 2 panic_on_corruption panic_on_error,data_blocks=1000,/,
+      ),
       overhead_memory: 512,
       guest_extension_images: [
         {
@@ -147,9 +173,35 @@ describe('image extension', () => {
           path: '/opt/e.img',
           verity_params: expect.stringContaining(recipe().verity.root_hash),
         },
-        { name: 'gpu', path: '/gpu.img' },
+        { name: 'more', path: '/more.img' },
       ],
     })
+  })
+
+  test('a configuration that already has the drop-in’s settings gives the same drop-in', async () => {
+    await build()
+    const dropIn = read('out/50-eigenx.toml')
+    writeFiles(folder, {
+      '/kata.toml': dropIn.replace('kernel_params', 'enable_annotations = [".*"]\n$&'),
+    })
+    await build()
+    expect(read('out/50-eigenx.toml')).toBe(dropIn)
+  })
+
+  test('--allow-acpi leaves ACPI on and says what that costs; otherwise hot plug gets a warning', async () => {
+    writeFiles(folder, setting('block_device_driver = "virtio-blk-pci"'))
+    expect((await build()).text).toMatch(/block_device_driver .* relies on ACPI hot plug/)
+    expect((await build({ allowAcpi: true })).text).toContain('can read its keys')
+    expect(read('out/50-eigenx.toml')).not.toMatch(/acpi|lastbus/)
+  })
+
+  test('warns without our firmware, and refuses another one, or any for TDX', async () => {
+    await expectRefusal(/not a known build/, { firmware: at('node') })
+    expect((await build()).text).toContain('Without --firmware')
+    fs.rmSync(at('out'), { recursive: true })
+    writeFiles(folder, setting('tdx_quote_generation_service_socket_port = 4050'))
+    await expectRefusal(/is for TDX/, { firmware: at('node') })
+    expect((await build()).text).not.toContain('firmware')
   })
 
   test('the drop-in for the Go runtime has no overhead_memory', async () => {
@@ -222,6 +274,39 @@ describe('image extension', () => {
       'a missing library',
       { '/node': makeElf({ needs: 'libatomic.so.1' }) },
       /--add \S+libatomic.so.1=/,
+    ],
+    [
+      'a disk without libstdc++ and dmsetup',
+      {
+        '/node': makeElf({ needs: 'libstdc++.so.6' }),
+        ...inCoco({ [`${BIN}/dmsetup`]: undefined }),
+      },
+      /--add eigenx\/bin\/dmsetup=FILE --add eigenx\/lib\/libstdc\+\+.so.6=FILE/,
+    ],
+    [
+      'a library that is too old',
+      {
+        '/node': makeElf({ needs: 'libx.so', version: 'V_2' }),
+        '/coco/usr/lib/libx.so': makeElf(),
+      },
+      /needs a newer libx.so, with "V_2"/,
+    ],
+    [
+      'dmsetup for ARM',
+      inCoco({ [`${BIN}/dmsetup`]: makeElf({ machine: 183 }) }),
+      /dmsetup is for/,
+    ],
+    [
+      'a library that dmsetup lacks',
+      inCoco({ [`${BIN}/dmsetup`]: makeElf({ needs: 'libx.so' }) }),
+      /needs libx.so/,
+    ],
+    ['a GPU extension', { '/kata.toml': KATA_CONFIG + extension('gpu') }, /GPU class/],
+    ['a GPU image', setting('image = "/opt/kata-containers-nvidia-gpu.img"'), /GPU class/],
+    [
+      'a GPU parameter',
+      { '/kata.toml': KATA_CONFIG.replace('=all', '=all nvrc.smi.srs=1') },
+      /GPU class/,
     ],
     ['another hypervisor', { '/kata.toml': '[hypervisor.clh]' }, /only QEMU/],
     [
@@ -299,7 +384,12 @@ describe('image check --cmdline', () => {
   const COCO_KEY = 'kata.extension.coco.verity_params'
   test.each<[string | RegExp, string, string[]]>([
     [BASE_HASH, '00'.repeat(32), ['VALUE dm-mod.create']],
-    ['cd"', 'cd 1 ignore_corruption"', ['VALUE dm-mod.create']],
+    ['panic_on_corruption', 'ignore_corruption', ['VALUE dm-mod.create']],
+    [/ 2 panic[^"]*/, '', ['VALUE dm-mod.create']],
+    [/ 2 panic[^"]*/, ' 1 panic_on_corruption', ['VALUE dm-mod.create']],
+    [/ 2 panic[^"]*/, ' 1 panic_on_error', ['VALUE dm-mod.create']],
+    ['systemd.import_credentials=no', '', ['MISSING systemd.import_credentials']],
+    ['erst_init', 'dm_init_init', ['VALUE initcall_blacklist']],
     ['/dev/vda1', '/dev/vda1 agent.debug_console', ['VALUE dm-mod.create']],
     [/dm-mod.create=".*"/, '', ['MISSING dm-mod.create']],
     ['/dev/dm-0', '/dev/vda1', ['VALUE root']],
@@ -351,6 +441,29 @@ describe('image check --cmdline', () => {
       expect(await warnings(line.replace('agent.visible_cdi_devices=true', other))).toMatch(
         /Without agent.visible_cdi_devices=true/,
       )
+  })
+
+  test('names each reason why the guest is not known to be hardened', async () => {
+    const run = async (text: string, ...more: string[]) => {
+      writeFiles(folder, { '/cmdline': text })
+      const { code, out } = await runCli([
+        'image',
+        'check',
+        '--cmdline',
+        at('cmdline'),
+        ...references(),
+        ...more,
+      ])
+      return [code, ...out.slice(1)].join('\n')
+    }
+    expect(await run(line)).toMatch(/^0\nNot known to be hardened: .*pass --firmware\.$/)
+    const weak = line.replace(/initcall\S+/, '').replace(/eigenx\.disk\S+/, '')
+    expect(await run(weak, '--firmware', at('node'))).toMatch(
+      /^0\n.*not a known build.*\n.*failed read.*\n.*ACPI bytecode runs in the guest\.$/,
+    )
+    // The line claims what an earlier disk does not do.
+    writeFiles(folder, { '/out/recipe.json': JSON.stringify({ ...recipe(), kernel_params: [] }) })
+    expect(await run(line)).toMatch(/^1\n/)
   })
 
   test('exits 0, or 1 with each finding, or 2 for wrong usage', async () => {

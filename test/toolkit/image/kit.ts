@@ -37,7 +37,12 @@ export const STOCK_KATA: Files = {
   '/etc/kata-opa/default-policy.rego': { link: 'allow-all.rego' },
   [`${UNITS}/kata-containers.target`]:
     '[Unit]\nRequires=basic.target tmp.mount kata-agent.service\nAfter=basic.target\nAllowIsolate=yes\n',
-  ...service('kata-agent', 'FailureAction=poweroff', 'ExecStart=/usr/bin/kata-agent'),
+  ...service(
+    'kata-agent',
+    'FailureAction=poweroff',
+    'StandardOutput=tty',
+    'ExecStart=/usr/bin/kata-agent',
+  ),
 }
 
 export const STOCK_PODVM: Files = {

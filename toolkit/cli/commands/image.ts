@@ -20,16 +20,18 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     .requiredOption('--out <folder>', 'for eigenx-coco.img, 50-eigenx.toml and recipe.json')
     .option(
       '--add <path=file>',
-      'add a file to the disk, such as a library for Node.js; repeatable',
+      'add a file to the disk, such as dmsetup or a library for Node.js; repeatable',
       (pair: string, earlier: string[] = []) => [...earlier, pair],
     )
+    .option('--firmware <file>', 'SEV-SNP: the output of "image firmware", for the drop-in to name')
+    .option('--allow-acpi', 'keep ACPI hot plug; the host can then run its own code in the guest')
     .option('--install-path <file>', 'the disk’s path on the nodes; by default its path here')
     .option('--expect <recipe>', 'fail unless the disk is the one of this recipe.json')
     .addHelpText(
       'after',
       help(
         'The same inputs give the same disk on any machine. Needs neither root nor Docker.',
-        '$ eigenx-tee image extension --coco coco.tar --node node-v24/bin/node --kata-config configuration-qemu-snp-runtime-rs.toml --out guest/',
+        '$ eigenx-tee image extension --coco coco.tar --node node-v24/bin/node --add eigenx/bin/dmsetup=dmsetup --firmware eigenx-snp.fd --kata-config configuration-qemu-snp-runtime-rs.toml --out guest/',
       ),
     )
     .action(async (options) =>
@@ -81,6 +83,10 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     )
     .option('--recipe <file>', 'with --cmdline: recipe.json of your own build')
     .option('--kata-config <file>', 'with --cmdline: your own copy of Kata’s configuration')
+    .option(
+      '--firmware <file>',
+      'with --cmdline: the guest’s firmware, to tell whether it is hardened',
+    )
     .addHelpText(
       'after',
       help(
@@ -89,10 +95,10 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
       ),
     )
     .action(async (rootfs, options, command) => {
-      const { cmdline, recipe, kataConfig } = options
+      const { cmdline, recipe, kataConfig, firmware } = options
       if (rootfs === undefined && cmdline !== undefined)
         return exit((await import('../extension.ts')).runCmdlineCheck(io, cmdline, options))
-      if (rootfs === undefined || (cmdline ?? recipe ?? kataConfig) !== undefined)
+      if (rootfs === undefined || (cmdline ?? recipe ?? kataConfig ?? firmware) !== undefined)
         return command.error(
           'error: pass either <rootfs>, or --cmdline, --recipe and --kata-config',
         )

@@ -10,10 +10,9 @@
 import { quote, refusal } from '../../../policy/findings.ts'
 import type { Finding } from '../../../policy/types.ts'
 import type { Verity } from './disk.ts'
+import { ACPI_PARAMETER, MAX_CMDLINE_LENGTH, VERITY_OPTIONS } from './hardening.ts'
 import { requiredParameters } from './kata-config.ts'
 
-/** x86 Linux ignores what follows 2,047 bytes, and the firmware can append to the line. */
-const MAX_LENGTH = 2000
 const DEVICE = String.raw`(?:/dev/(?:vd[a-z]|pmem\dp)[12]|PARTUUID=[0-9a-fA-F-]{11,36})`
 const FLAG = ''
 const NUMBER = String.raw`=\d+`
@@ -39,11 +38,13 @@ const ALLOWED = new Map(
     console: '=hvc[01]',
     'cryptomgr.notests': FLAG,
     'dm-mod.waitfor': `=${DEVICE}(?:,${DEVICE})?`,
+    'eigenx.disk_errors': '=panic',
     fips: '=1',
     'i8042.direct': '=1',
     'i8042.dumbkbd': '=1',
     'i8042.noaux': '=1',
     'i8042.nopnp': '=1',
+    initcall_blacklist: ACPI_PARAMETER.slice(nameOf(ACPI_PARAMETER).length),
     intel_iommu: '=on',
     iommu: '=pt',
     'net.ifnames': '=0',
@@ -51,7 +52,7 @@ const ALLOWED = new Map(
     'noreplace-smp': FLAG,
     nr_cpus: NUMBER,
     panic: '=1',
-    pci: '=(?:lastbus=0|realloc|nocrs|assign-busses)',
+    pci: '=(?:lastbus=[01]|realloc|nocrs|assign-busses)',
     quiet: FLAG,
     'rcupdate.rcu_expedited': '=1',
     reboot: '=k',
@@ -82,8 +83,8 @@ export function checkCmdline(line: string, base: Verity, extension: Verity): Fin
     return unreadable(
       'It must be one line of printable ASCII, without a byte order mark, tab or carriage return.',
     )
-  if (line.length > MAX_LENGTH)
-    return unreadable(`It exceeds ${MAX_LENGTH} bytes, so the kernel could ignore its end.`)
+  if (line.length > MAX_CMDLINE_LENGTH)
+    return unreadable(`It exceeds ${MAX_CMDLINE_LENGTH} bytes, so the kernel could ignore its end.`)
 
   const required = requiredPatterns(base, extension)
   const findings: Finding[] = []
@@ -95,7 +96,8 @@ export function checkCmdline(line: string, base: Verity, extension: Verity): Fin
     const refuse = (code: string, message: string): void =>
       void findings.push(refusal(code, name, message))
     const key = LISTS.includes(name) ? parameter : name
-    if (seen.has(key)) refuse('PARAMETER_REPEATED', 'It occurs more than once.')
+    // The Go runtime and our drop-in both add `quiet`.
+    if (seen.has(key) && key !== 'quiet') refuse('PARAMETER_REPEATED', 'It occurs more than once.')
     seen.add(key)
     if (pattern === undefined)
       refuse(
@@ -130,15 +132,15 @@ function requiredPatterns(
       return [name, { text, pattern: text.slice(name.length).replaceAll('.', '\\.') }]
     }),
   )
-  // Any device will do, because the root hash fixes its contents. No option may follow the salt:
+  // Any device will do, because the root hash fixes its contents. No other option may follow:
   // `ignore_corruption` is one.
   const { data_blocks, data_block_size, hash_block_size, root_hash, salt } = base
   const table = [
     `dm-verity,,,ro,0 ${(data_blocks * data_block_size) / 512} verity 1 ${DEVICE} ${DEVICE}`,
-    `${data_block_size} ${hash_block_size} ${data_blocks} 0 sha256 ${root_hash} ${salt}`,
+    `${data_block_size} ${hash_block_size} ${data_blocks} 0 sha256 ${root_hash} ${salt} ${VERITY_OPTIONS}`,
   ]
   return patterns.set('dm-mod.create', {
     pattern: `="${table.join(' ')}"`,
-    text: `one dm-verity table without options, with the kernel_verity_params of --kata-config (root hash ${root_hash})`,
+    text: `one dm-verity table with the kernel_verity_params of --kata-config (root hash ${root_hash}) that ends in "${VERITY_OPTIONS}", as the drop-in of "image extension" gives it`,
   })
 }

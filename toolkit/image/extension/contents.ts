@@ -4,24 +4,19 @@
  * Source: kata-agent 4.1, `src/agent/src/{main,guest_extension_image}.rs`.
  * @module
  */
-import { posix } from 'node:path'
 import { parse } from 'smol-toml'
 import { z } from 'zod'
 import { quote } from '../../../policy/findings.ts'
 import { DENY_ALL } from '../agent-config.ts'
 import { judgeExtension, MANIFEST, Manifest } from '../anchors.ts'
-import { parseElf } from '../elf.ts'
-import { extensionUnits, HELPER_UNIT, VOLUME_PATH_UNIT, VOLUME_UNIT } from '../helper-units.ts'
-import { checkVersion, versionIn } from '../node-runtime.ts'
+import { extensionUnits } from '../helper-units.ts'
+import { versionIn } from '../node-runtime.ts'
+import { addDependencies } from './dependencies.ts'
+import { GATE, MOUNT_POINT, startScript } from './start.ts'
 import { type Content, chunksOf, invalidInput, splitPath, type Tree } from './tree.ts'
 
-const MOUNT_POINT = '/run/kata-extensions/coco'
 export const POLICY_FILE = `${MOUNT_POINT}/eigenx/deny.rego`
-const VERIFIED = '/run/eigenx-extension-verified'
 const EM_X86_64 = 62
-/** glibc, libstdc++ and libgcc, which Kata's base image has. */
-const BASE_LIBRARY =
-  /^(?:ld-linux[\w-]*\.so\.\d|lib(?:c|m|dl|rt|pthread|util|resolv|gcc_s|stdc\+\+)\.so\.\d)$/
 
 /** It comes last, so the Attestation Agent has compared the initdata before the helper reads it. */
 const MANIFEST_ENTRY = `
@@ -29,26 +24,8 @@ const MANIFEST_ENTRY = `
 id = "eigenx"
 level = 1
 path = "eigenx/start"
-wait_socket = "${VERIFIED}"
+wait_socket = "${GATE}"
 timeout_secs = "60"
-`
-
-const START = `\
-#!/bin/sh
-set -eu
-trap 'systemctl --force poweroff' EXIT
-mkdir -p /run/systemd/system
-for unit in ${HELPER_UNIT} ${VOLUME_UNIT} ${VOLUME_PATH_UNIT}; do
-  cat ${MOUNT_POINT}/eigenx/$unit > /run/systemd/system/$unit
-done
-systemctl start --no-block ${HELPER_UNIT} ${VOLUME_PATH_UNIT}
-# dm-verity checks a block only when it is read. Read them all before kata-agent serves requests.
-while read -r device target _; do
-  if [ "$target" = ${MOUNT_POINT} ]; then disk=$device; fi
-done < /proc/mounts
-cat "$disk" > /dev/null
-: > ${VERIFIED}
-trap - EXIT
 `
 
 const FullManifest = Manifest.extend({
@@ -80,13 +57,14 @@ export function addHelperFiles(
   }
   const programs = resolvePaths(tree, manifest)
   const problem = judgeExtension(tree) ?? judgeRestServer(manifest)
-  const folders = findLibraries(node, machineOf(programs), added)
+  const folders = addDependencies(tree, node, machineOf(programs), added)
+  const units = extensionUnits(`${MOUNT_POINT}/eigenx`, folders, versionIn(node))
   const own = {
     node,
-    start: START,
+    start: startScript(Object.keys(units), folders),
     'helper.mjs': program,
     'deny.rego': `${DENY_ALL}\n`,
-    ...extensionUnits(`${MOUNT_POINT}/eigenx`, folders, versionIn(node)),
+    ...units,
   }
   for (const [name, data] of Object.entries(own)) {
     const content = typeof data === 'string' ? Buffer.from(data) : data
@@ -166,33 +144,4 @@ function machineOf(programs: readonly Content[]): number {
   if (head === undefined) return EM_X86_64
   const bytes = Buffer.from(head, 'latin1')
   return bytes[5] === 1 ? bytes.readUInt16LE(18) : bytes.readUInt16BE(18)
-}
-
-/** @returns The guest's folders with added libraries that Node.js loads. */
-function findLibraries(node: Buffer, machine: number, added: Additions['added']): string[] {
-  const hint = 'Pass an official Linux binary of Node.js 20.19 or newer with --node.'
-  const [tooOld] = checkVersion(node)
-  if (tooOld !== undefined) throw invalidInput(tooOld, hint)
-  const folders = new Set<string>()
-  const loaded = new Map<string, Uint8Array>([['--node', node]])
-  for (const [name, bytes] of loaded) {
-    const elf = parseElf(bytes)
-    if (elf === undefined) throw invalidInput(`${name} is not a complete 64-bit Linux binary`, hint)
-    if (elf.machine !== machine)
-      throw invalidInput(`${name} is for another CPU architecture than the guest components`, hint)
-    if (elf.interpreter !== undefined && !BASE_LIBRARY.test(posix.basename(elf.interpreter)))
-      throw invalidInput(`${name} is not built for glibc`, hint)
-    for (const library of elf.libraries.keys()) {
-      if (BASE_LIBRARY.test(library) || loaded.has(library)) continue
-      const found = [...added].find(([path]) => posix.basename(path) === library)
-      if (found === undefined || !/^[\w./+-]+$/.test(found[0]))
-        throw invalidInput(
-          `${name} needs ${quote(library)}, which Kata’s base image may lack`,
-          `Add it with --add eigenx/lib/${library}=FILE.`,
-        )
-      folders.add(posix.join(MOUNT_POINT, posix.dirname(found[0])))
-      loaded.set(library, Buffer.concat([...chunksOf(found[1])]))
-    }
-  }
-  return [...folders].sort()
 }

@@ -9,17 +9,27 @@ import { quote } from '../../../policy/findings.ts'
 import { CDI_KERNEL_PARAMETER } from '../../../policy/volume-device.ts'
 import { POLICY_FILE } from './contents.ts'
 import { formatVerity, type Verity } from './disk.ts'
+import { ACPI_PARAMETER, DISK_PARAMETER, VERITY_OPTIONS } from './hardening.ts'
 import { invalidInput } from './tree.ts'
 
 /** Replaces the base image's allow-all policy. Without the disk, kata-agent aborts. */
 export const POLICY_PARAMETER = `systemd.setenv=KATA_AGENT_POLICY_FILE=${POLICY_FILE}`
-/** For volumes. */
+/** Otherwise systemd takes units and passwords from the host's SMBIOS tables or fw_cfg. */
+export const CREDENTIALS_PARAMETER = 'systemd.import_credentials=no'
+/**
+ * Without ACPI's description of the PCI root, Linux scans the buses only if the last one is above 0.
+ * The Go runtime sets 0, and the later value wins.
+ */
+export const WITHOUT_ACPI = [ACPI_PARAMETER, 'pci=lastbus=1']
 /** For the kernel, the agents, the helper and a small unpacked image. Kata's default is 128. */
 const OVERHEAD_MEMORY_MIB = 512
 
 const Config = z.object({
   hypervisor: z.object({
     qemu: z.object({
+      image: z.string().default(''),
+      tdx_quote_generation_service_socket_port: z.number().optional(),
+      block_device_driver: z.string().default('virtio-scsi'),
       kernel_params: z.string().default(''),
       kernel_verity_params: z.string().default(''),
       enable_annotations: z.array(z.string()).default([]),
@@ -30,10 +40,14 @@ const Config = z.object({
   agent: z
     .record(z.string(), z.object({ visible_cdi_devices: z.boolean().optional() }))
     .default({}),
+  runtime: z.object({ static_sandbox_resource_mgmt: z.boolean().optional() }).default({}),
 })
 const BaseVerity = z.object({
   root_hash: z.string().regex(/^[0-9a-f]{64}$/),
-  salt: z.string().regex(/^[0-9a-f]+$/),
+  salt: z
+    .string()
+    .transform((text) => text.replace(` ${VERITY_OPTIONS}`, ''))
+    .pipe(z.string().regex(/^[0-9a-f]+$/)),
   data_blocks: z.coerce.number().int().positive(),
   data_block_size: z.coerce.number().int().positive(),
   hash_block_size: z.coerce.number().int().positive(),
@@ -66,30 +80,79 @@ export function parseKataConfig(text: string): KataConfig {
   return { ...data, baseVerity }
 }
 
-export function checkInitdataEnabled({ hypervisor }: KataConfig): void {
-  if (!hypervisor.qemu.enable_annotations.some((name) => ['cc_init_data', '.*'].includes(name)))
+/** @throws EigenxError CONFIG_INVALID if no pod of this RuntimeClass would get its key. */
+export function checkRuntimeClass({ hypervisor }: KataConfig): void {
+  const { image, kernel_params, guest_extension_images, enable_annotations } = hypervisor.qemu
+  const hasGpuDisk = guest_extension_images.some(({ name }) => name === 'gpu')
+  if (hasGpuDisk || /nvidia[^/]*$/.test(image) || /(?:^| )nvrc\./.test(kernel_params))
+    throw invalidInput(
+      '--kata-config is for a GPU class (kata-qemu-nvidia-…), whose guest has no systemd to start the helper',
+      'Use the configuration of kata-qemu-snp-runtime-rs or kata-qemu-tdx-runtime-rs.',
+    )
+  if (!enable_annotations.some((name) => ['cc_init_data', '.*'].includes(name)))
     throw invalidInput(
       '--kata-config lacks cc_init_data in enable_annotations, so no pod would get its initdata',
       'Use the configuration of a confidential RuntimeClass.',
     )
 }
 
+export function isForTdx({ hypervisor }: KataConfig): boolean {
+  return hypervisor.qemu.tdx_quote_generation_service_socket_port !== undefined
+}
+
+/** @returns The settings with which the runtime relies on ACPI hot plug. */
+export function findHotPlugSettings({ hypervisor, runtime }: KataConfig): string[] {
+  return [
+    ...(hypervisor.qemu.block_device_driver === 'virtio-scsi' ? [] : ['block_device_driver']),
+    ...(runtime.static_sandbox_resource_mgmt === false ? ['static_sandbox_resource_mgmt'] : []),
+  ]
+}
+
 export function requiredParameters(verity: Verity): string[] {
-  return [POLICY_PARAMETER, `kata.extension.coco.verity_params=${formatVerity(verity)}`]
+  return [
+    POLICY_PARAMETER,
+    CREDENTIALS_PARAMETER,
+    `kata.extension.coco.verity_params=${formatVerity(verity)}`,
+  ]
+}
+
+export type BootOptions = {
+  /** The path of our firmware on the nodes. */
+  firmware?: string | undefined
+  allowAcpi?: boolean | undefined
 }
 
 /** A drop-in replaces strings and arrays whole, so it repeats the existing entries. */
-export function makeDropIn(config: KataConfig, path: string, verity: Verity): string {
+export function makeDropIn(
+  config: KataConfig,
+  path: string,
+  verity: Verity,
+  { firmware, allowAcpi }: BootOptions = {},
+): string {
   const { kernel_params, overhead_memory, guest_extension_images } = config.hypervisor.qemu
   const existing = (kernel_params.match(/(?:[^\s"]|"[^"]*")+/g) ?? []).filter(
     (one) => !/^(?:systemd\.setenv=KATA_AGENT_POLICY_FILE|agent\.visible_cdi_devices)=/.test(one),
   )
   // With this setting, the runtime adds the parameter itself.
   const hasCdi = Object.values(config.agent).some((agent) => agent.visible_cdi_devices)
+  const ours = [
+    POLICY_PARAMETER,
+    ...(hasCdi ? [] : [CDI_KERNEL_PARAMETER]),
+    CREDENTIALS_PARAMETER,
+    DISK_PARAMETER,
+    ...(allowAcpi ? [] : WITHOUT_ACPI),
+    // Keeps the addresses of crashed processes off the host's console.
+    'quiet',
+  ]
+  const { baseVerity } = config
   const qemu = {
-    kernel_params: [...existing, POLICY_PARAMETER, ...(hasCdi ? [] : [CDI_KERNEL_PARAMETER])].join(
-      ' ',
-    ),
+    ...(firmware === undefined ? {} : { firmware }),
+    kernel_params: [...existing.filter((one) => !ours.includes(one)), ...ours].join(' '),
+    // Both runtimes copy the salt as text to the end of the dm-verity table.
+    kernel_verity_params: formatVerity({
+      ...baseVerity,
+      salt: `${baseVerity.salt} ${VERITY_OPTIONS}`,
+    }),
     // Only the Rust runtime has this setting.
     ...(overhead_memory === undefined
       ? {}

@@ -8,10 +8,12 @@ const Sha256 = z.string().regex(/^[0-9a-f]{64}$/)
 const Recipe = z.object({
   format: z.literal(1),
   version: z.string(),
-  /** `helper`, `coco`, `node`, and `add:PATH` for each added file. */
+  /** `helper`, `coco`, `node`, `add:PATH` for each added file, and `coco:PATH` for each copy from `coco`. */
   inputs: z.record(z.string(), Sha256),
   /** It affects only the drop-in. */
   kata_config: Sha256,
+  /** The firmware that the drop-in names, if it names one. */
+  firmware: Sha256.optional(),
   verity: z.object({
     root_hash: Sha256,
     salt: Sha256,
@@ -33,7 +35,7 @@ export function parseRecipe(text: string, name: string): Recipe {
   }
 }
 
-/** @returns The first difference that affects the disk. */
+/** @returns The first difference that affects the disk or the firmware. */
 export function compareRecipes(ours: Recipe, theirs: Recipe): string | undefined {
   if (ours.version !== theirs.version)
     return `the version of eigenx-tee differs: ${ours.version} here, ${quote(theirs.version)} expected`
@@ -44,6 +46,8 @@ export function compareRecipes(ours: Recipe, theirs: Recipe): string | undefined
   }
   if (formatVerity(ours.verity) !== formatVerity(theirs.verity))
     return 'the inputs are the same, but the expected disk was not built from them'
+  if (ours.firmware !== theirs.firmware)
+    return `the firmware differs: ${ours.firmware ?? 'none'} here, ${theirs.firmware ?? 'none'} expected`
   if (ours.kernel_params.join(' ') !== theirs.kernel_params.join(' '))
     return 'the required kernel parameters differ'
   return undefined
