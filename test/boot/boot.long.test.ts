@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -15,17 +15,17 @@ import { readEnvironment } from '../../sdk/environment.ts'
 import { BOOT_TARGET, type Layout } from '../../toolkit/image/layout.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import type { Devnet } from '../../toolkit/sim/devnet.ts'
-import { install, pack, run } from '../kit/installed.ts'
+import { install, pack } from '../kit/installed.ts'
 import { startSwtpm } from '../kit/swtpm.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
-import { buildExtensionGuest, CHANGE_PORT, changeByte, changeLater } from './extension.ts'
+import { copyBaseWithPackages } from './base.ts'
+import { buildExtensionGuest, CHANGE_PORT, UNUSED } from './extension.ts'
+import { addAcpiMarker, changeLater } from './faults.ts'
 import { startFirmware } from './firmware.ts'
-import { BASE, boot, type Machine } from './qemu.ts'
+import { PROXIED_HOST, startProxy } from './proxy.ts'
+import { BASE, BOOT_MS, bootForResults, type Machine } from './qemu.ts'
 import { eigenxTee, PASSWORD, releasePod } from './release.ts'
 import { FIRMWARE_PORT, type Launch, NITRO_TPM_ATTEST, standIns } from './stand-ins.ts'
-
-/** Generous: emulation is slow on a busy machine. */
-const BOOT_MS = 900_000
 
 describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', () => {
   const cleanup = createCleanup()
@@ -41,7 +41,8 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
     const devnet = await startInstalledDevnet(project)
     const { contracts, genesis, machine, operators } = devnet
-    const bootstrapUrls = operators.map(({ url }) => url)
+    const proxied = `http://${PROXIED_HOST}:${operators[0]?.port}`
+    const bootstrapUrls = [...operators.map(({ url }) => url), proxied]
     const released = await releasePod(project, {
       ...{ contracts, bootstrapUrls, signal: cleanup.signal },
       masterPublicKey: genesis.masterPublicKey,
@@ -62,9 +63,6 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
 
   test('of Kata gets its mnemonic and its sealed variable', { timeout: 2 * BOOT_MS }, async () => {
     const rootfs = await buildRootfs('kata')
-    // As Kata's rootfs builder does.
-    await rm(join(rootfs, 'var/tmp'), { recursive: true })
-    await symlink('/tmp', join(rootfs, 'var/tmp'))
     await eigenxTee(launch.project, 'image', 'add-helper', rootfs, '--node', process.execPath)
     await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', 'host_data')
     await expectBoot('kata', rootfs, expected)
@@ -92,39 +90,39 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     await expectBoot('podvm', rootfs, { ...expected, pcr8 }, tpm.control)
   })
 
-  describe('of Kata with an extension disk', { timeout: 2 * BOOT_MS }, () => {
-    let guest: Awaited<ReturnType<typeof buildExtensionGuest>>
-    beforeAll(async () => {
-      guest = await buildExtensionGuest(join(folder, 'extension'), launch)
-    }, BOOT_MS)
-    const bootWith = (disks: Record<string, string>) =>
-      bootGuest({ ...guest, disks, target: BOOT_TARGET.kata })
-
-    test('gets its secrets, restarts a killed helper, and cannot read a block changed later', async () => {
-      const { disk, socketPath, stop } = await changeLater(guest.disk)
-      onTestFinished(stop)
-      forwards.set(CHANGE_PORT, `UNIX-CONNECT:${socketPath}`)
-      expectResults(await bootWith({ 'extension-coco': disk }), {
-        ...expected,
-        serving: 'yes',
-        trigger: 'active',
-        again: expected.mnemonic,
-        killed: '1',
-        changed: 'Input/output error',
-      })
+  test('of Kata with an extension disk and 768 MiB gets its secrets through a proxy, and stops at a block changed later', {
+    timeout: 2 * BOOT_MS,
+  }, async () => {
+    const proxy = await startProxy(launch.ports)
+    onTestFinished(proxy.stop)
+    const port = Number(new URL(proxy.url).port)
+    forwards.set(port, `TCP:127.0.0.1:${port}`)
+    const guest = await buildExtensionGuest(
+      join(folder, 'extension'),
+      { ...launch, ports: [port] },
+      { parameters: `agent.https_proxy=${proxy.url} agent.no_proxy=.cluster.local` },
+    )
+    const { disk, socketPath, stop } = await changeLater(guest.disk, UNUSED)
+    onTestFinished(stop)
+    forwards.set(CHANGE_PORT, `UNIX-CONNECT:${socketPath}`)
+    const acpi = await addAcpiMarker(guest.folder)
+    const booted = await bootGuest({
+      ...guest,
+      target: BOOT_TARGET.kata,
+      memoryMib: 768,
+      disks: { 'extension-coco': disk },
+      options: acpi.options,
     })
-
-    test('starts no container without the disk', async () => {
-      const { log, results } = await bootWith({})
-      expect(results, log).toEqual({})
-      expect(log).toContain('cannot read the default policy')
+    expectResults(booted, {
+      ...expected,
+      serving: 'yes',
+      trigger: 'active',
+      again: expected.mnemonic,
+      killed: '1',
+      image: 'fits',
     })
-
-    test('starts no container with a changed byte, even in a file that nothing uses', async () => {
-      const { log, results } = await bootWith({ 'extension-coco': await changeByte(guest.disk) })
-      expect(results, log).toEqual({})
-      expect(log).toMatch(/verity: .* data block \d+ is corrupted/)
-    })
+    expect(booted.log).toMatch(/Kernel panic.*dm-verity device corrupted/)
+    expect(await acpi.read()).toBe('')
   })
 
   async function startInstalledDevnet(project: string): Promise<Devnet> {
@@ -139,8 +137,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
 
   async function buildRootfs(layout: Layout): Promise<string> {
     const rootfs = join(folder, layout, 'rootfs')
-    await mkdir(join(folder, layout))
-    await run('cp', ['-a', join(BASE, 'rootfs'), rootfs], folder)
+    await copyBaseWithPackages(rootfs)
     writeFiles(rootfs, await standIns(layout, launch))
     return rootfs
   }
@@ -150,12 +147,8 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     expectResults(await bootGuest({ rootfs, tpm, target, folder: join(folder, layout) }), wanted)
   }
 
-  async function bootGuest(machine: Omit<Machine, 'forwards' | 'signal'>) {
-    const signal = AbortSignal.any([cleanup.signal, AbortSignal.timeout(BOOT_MS)])
-    const { console: log, results } = await boot({ ...machine, forwards, signal })
-    expect(signal.aborted, `the guest did not power off:\n${log}`).toBe(false)
-    const found = [...results.matchAll(/^(\w+)=([^\r\n]*)/gm)].map((match) => match.slice(1))
-    return { log, results: Object.fromEntries(found) }
+  function bootGuest(machine: Omit<Machine, 'forwards' | 'signal'>) {
+    return bootForResults({ ...machine, forwards, signal: cleanup.signal })
   }
 
   function expectResults({ log, results }: { log: string; results: object }, wanted: object) {

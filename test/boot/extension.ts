@@ -3,11 +3,16 @@
  * components, and the disk of `image extension`. The mount unit and kata-agent are stand-ins.
  * @module
  */
-import { copyFile, mkdir, open, readFile, rm, symlink, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { run } from '../kit/installed.ts'
-import { COCO, KATA_CONFIG, MANIFEST_PATH, parametersOf } from '../toolkit/image/extension-kit.ts'
+import { formatVerity } from '../../toolkit/image/extension/disk.ts'
+import {
+  COCO,
+  KATA_CONFIG,
+  MANIFEST_PATH,
+  parametersOf,
+  saltOf,
+} from '../toolkit/image/extension-kit.ts'
 import {
   AA_SOCKET,
   BIN,
@@ -17,44 +22,48 @@ import {
   service,
   writeFiles,
 } from '../toolkit/image/kit.ts'
-import { BASE, GATEWAY } from './qemu.ts'
+import { ADDED, buildRootDisk, copyBase, type RootDisk } from './base.ts'
+import { padded } from './faults.ts'
+import { GATEWAY } from './qemu.ts'
 import { eigenxTee } from './release.ts'
 import { type Launch, runContainer, script, standIns } from './stand-ins.ts'
 
-const MOUNT_POINT = '/run/kata-extensions/coco'
-const INITDATA = '/run/confidential-containers/initdata/initdata.toml'
-const LIBRARIES = '/usr/lib/x86_64-linux-gnu'
-const UNUSED = 'Nothing in the guest opens this file.'
+export const MOUNT_POINT = '/run/kata-extensions/coco'
+export const INITDATA = '/run/confidential-containers/initdata/initdata.toml'
+/** In the disk's file `NOTICE`. */
+export const UNUSED = 'Nothing in the guest opens this file.'
 
 const MOUNT = script(`\
-modprobe -a virtio_pci virtio_blk dm-verity erofs
-[ "$(cat /sys/block/vda/serial)" = extension-coco ]
+disk=/dev/$(grep -l '^extension-coco$' /sys/block/*/serial | cut -d/ -f4)
 eval "$(sed 's/.*kata.extension.coco.verity_params=//; s/ .*//; s/,/ /g' /proc/cmdline)"
-veritysetup open /dev/vda1 extension-coco /dev/vda2 $root_hash --no-superblock --salt $salt \\
+veritysetup open \${disk}1 extension-coco \${disk}2 $root_hash --no-superblock --salt $salt \\
   --data-blocks $data_blocks --data-block-size $data_block_size --hash-block-size $hash_block_size
 mkdir -p ${MOUNT_POINT}
 mount -t erofs -o ro /dev/mapper/extension-coco ${MOUNT_POINT}`)
 
-/** As the genuine agent, it serves even if it has launched nothing because a path is missing. */
-const agent = (launch: Launch): string =>
+/**
+ * As the genuine agent, it serves even if it has launched nothing because a path is missing.
+ * @param writeInitdata - Commands that run first.
+ * @param serve - Commands in place of the containers.
+ */
+export const agent = (writeInitdata: string, serve: string): string =>
   script(`\
 policy=$(cat "\${KATA_AGENT_POLICY_FILE:-/etc/kata-opa/default-policy.rego}") ||
-  { echo 'cannot read the default policy' > /dev/console; exit 1; }
+  { echo 'cannot read the default policy'; exit 1; }
 [ "$policy" = 'package agent_policy' ] || echo 'default=allows' > /dev/ttyS1
 mkdir -p "$(dirname ${INITDATA})"
-base64 -d /launch/initdata | gzip -d > ${INITDATA}
+${writeInitdata}
 aa_attestation_socket=${AA_SOCKET} cdh_socket=${CDH_SOCKET}
 plan=$(awk -F'"' '/^\\[\\[process/ { n++ } /^path =/ { p[n] = $2 } /^wait_socket/ { w[n] = $2 }
   END { for (i = 1; i <= n; i++) print p[i] ":" w[i] }' ${MOUNT_POINT}${MANIFEST_PATH}) || plan=
 for entry in $plan; do [ -e "${MOUNT_POINT}/\${entry%:*}" ] || plan=; done
-export PATH=$PATH:${MOUNT_POINT}/eigenx LD_LIBRARY_PATH=${MOUNT_POINT}/eigenx/lib
 for entry in $plan; do
   "${MOUNT_POINT}/\${entry%:*}" --initdata-toml ${INITDATA} &
   eval "socket=\${entry#*:}"
   [ -z "$socket" ] || timeout 60 sh -c "until [ -e $socket ]; do sleep 0.1; done"
 done
 echo serving=yes > /dev/ttyS1
-${runContainer(launch, '', `${KILL_HELPER}\n${READ_CHANGED}`)}`)
+${serve}`)
 
 const KILL_HELPER = `\
 echo "trigger=$(systemctl is-active eigenx-volume.path)"
@@ -63,44 +72,26 @@ until [ "$(systemctl show -P NRestarts eigenx-helper)" = 1 ] && [ -S /run/eigenx
 DB_PASSWORD=$value node /launch/app.mjs | sed -n s/^mnemonic=/again=/p
 echo "killed=$(systemctl show -P NRestarts eigenx-helper)"`
 
+const FILL_RUN = `\
+fallocate -l $(awk '/^MemTotal/ { print int($2 / 2) }' /proc/meminfo)KiB /run/image && echo 'image=fits'
+rm -f /run/image`
+
 /** A connection to this port of GATEWAY ends once the host has changed the disk. */
 export const CHANGE_PORT = 3
 
 const READ_CHANGED = `\
 socat -u TCP:${GATEWAY}:${CHANGE_PORT} /dev/null
+sleep 1
 echo 1 > /proc/sys/vm/drop_caches
-echo "changed=$(cat ${MOUNT_POINT}/NOTICE 2>&1 > /dev/null | sed 's/.*: //')"`
+cat ${MOUNT_POINT}/NOTICE > /dev/null || true
+echo 'changed=survived'`
 
-export async function buildExtensionGuest(folder: string, launch: Launch) {
-  const at = (name: string): string => join(folder, name)
-  const files = Object.entries(await standIns('kata', launch))
-  const part = (isComponent: boolean): Files =>
-    Object.fromEntries(files.filter(([path]) => path.startsWith(BIN) === isComponent))
-  await mkdir(folder)
-  writeFiles(at('coco'), {
-    ...COCO,
-    ...part(true),
-    [`${BIN}/api-server-rest`]: script(''),
-    // In blocks of its own, beyond what the kernel reads ahead for its neighbours.
-    '/NOTICE': `${' '.repeat(1 << 20)}${UNUSED}${' '.repeat(1 << 20)}`,
-  })
-  await writeFile(at('kata.toml'), KATA_CONFIG)
-  await eigenxTee(
-    launch.project,
-    ...['image', 'extension', '--coco', at('coco'), '--node', process.execPath],
-    ...['--add', `eigenx/lib/libatomic.so.1=${BASE}/rootfs${LIBRARIES}/libatomic.so.1`],
-    ...['--kata-config', at('kata.toml'), '--out', at('out')],
-  )
-
-  const rootfs = at('rootfs')
-  await run('cp', ['-a', join(BASE, 'rootfs'), rootfs], folder)
-  await rm(join(rootfs, 'var/tmp'), { recursive: true })
-  await symlink('/tmp', join(rootfs, 'var/tmp'))
+/** @param files - The stand-ins, apart from the mount unit. */
+export async function buildKataRoot(folder: string, files: Files): Promise<RootDisk> {
+  const rootfs = join(folder, 'rootfs')
+  await copyBase(rootfs)
   writeFiles(rootfs, {
-    ...part(false),
-    [`${LIBRARIES}/libatomic.so.1`]: undefined,
     '/usr/bin/mount-extension': MOUNT,
-    '/usr/bin/kata-agent': agent(launch),
     // Kata's unit also powers off when it fails. Without that, the test shows that the agent stops.
     ...service(
       'extension',
@@ -109,29 +100,72 @@ export async function buildExtensionGuest(folder: string, launch: Launch) {
       'ExecStart=mount-extension',
     ),
     ...enable('extension.service', 'kata-containers'),
+    ...files,
   })
-  const kernelOptions = parametersOf(await readFile(at('out/50-eigenx.toml'), 'utf8'))
-  return { folder, rootfs, kernelOptions, disk: at('out/eigenx-coco.img') }
+  return await buildRootDisk(rootfs, join(folder, 'root.img'))
 }
 
-/** @returns The path of a changed copy. */
-export async function changeByte(disk: string): Promise<string> {
-  const bytes = await readFile(disk)
-  bytes.write('n', bytes.indexOf(UNUSED))
-  await writeFile(`${disk}.changed`, bytes)
-  return `${disk}.changed`
+/** Kata's configuration for this root disk. */
+export function kataConfigOf({ verity }: RootDisk, parameters = ''): string {
+  return KATA_CONFIG.replace(/root_hash=[^"]*/, formatVerity(verity)).replace(
+    'kernel_params = "',
+    `$&${parameters} `,
+  )
 }
 
-/** @returns A copy of the disk, in which a byte changes when somebody connects to the socket. */
-export async function changeLater(original: string) {
-  const [disk, socketPath] = [`${original}.later`, `${original}.sock`]
-  await copyFile(original, disk)
-  const offset = (await readFile(disk)).indexOf(UNUSED)
-  const server = createServer(async (socket) => {
-    const file = await open(disk, 'r+')
-    await file.write('n', offset)
-    await file.close()
-    socket.on('error', () => undefined).end()
-  }).listen(socketPath)
-  return { disk, socketPath, stop: (): void => void server.close() }
+/** What the runtime makes of a drop-in. */
+export function applyDropIn(root: RootDisk, dropIn: string) {
+  return { rootfs: { ...root, tableEnd: saltOf(dropIn) }, kernelOptions: parametersOf(dropIn) }
+}
+
+export type GuestOptions = {
+  /** They replace files of the base image, such as `/usr/bin/kata-agent`. */
+  files?: Files
+  /** For `kernel_params` of Kata's configuration. */
+  parameters?: string
+  /** Further arguments of `image extension`. */
+  args?: readonly string[]
+}
+
+export async function buildExtensionGuest(
+  folder: string,
+  launch: Launch,
+  options: GuestOptions = {},
+) {
+  const at = (name: string): string => join(folder, name)
+  const files = Object.entries(await standIns('kata', launch))
+  const part = (isComponent: boolean): Files =>
+    Object.fromEntries(files.filter(([path]) => path.startsWith(BIN) === isComponent))
+  await mkdir(folder)
+  const root = await buildKataRoot(folder, {
+    ...part(false),
+    // For the stand-ins of the CDH and the app.
+    [`${BIN}/node`]: script(
+      `LD_LIBRARY_PATH=${MOUNT_POINT}/eigenx/lib exec ${MOUNT_POINT}/eigenx/node "$@"`,
+    ),
+    '/usr/bin/kata-agent': agent(
+      `base64 -d /launch/initdata | gzip -d > ${INITDATA}`,
+      runContainer(launch, '', [KILL_HELPER, FILL_RUN, READ_CHANGED].join('\n')),
+    ),
+    ...options.files,
+  })
+  const libraries = await Promise.all(
+    ADDED.libraries.map(async ({ name, file }) => [`/usr/local/lib/${name}`, await readFile(file)]),
+  )
+  writeFiles(at('coco'), {
+    ...COCO,
+    ...part(true),
+    ...Object.fromEntries(libraries),
+    [`${BIN}/api-server-rest`]: script(''),
+    '/NOTICE': padded(UNUSED),
+  })
+  await writeFile(at('kata.toml'), kataConfigOf(root, options.parameters))
+  await eigenxTee(
+    launch.project,
+    ...['image', 'extension', '--coco', at('coco'), '--node', process.execPath],
+    ...['--add', `eigenx/bin/dmsetup=${ADDED.dmsetup}`, ...(options.args ?? [])],
+    ...['--kata-config', at('kata.toml'), '--out', at('out')],
+  )
+  const dropIn = await readFile(at('out/50-eigenx.toml'), 'utf8')
+  return { folder, ...applyDropIn(root, dropIn), disk: at('out/eigenx-coco.img') }
 }

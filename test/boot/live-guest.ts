@@ -3,33 +3,29 @@
  * @module
  */
 import { once } from 'node:events'
-import { mkdir, rm, symlink } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { WITHOUT_ACPI } from '../../toolkit/image/extension/kata-config.ts'
 import { installHelper } from '../../toolkit/image/install.ts'
 import { BOOT_TARGET } from '../../toolkit/image/layout.ts'
 import { Rootfs } from '../../toolkit/image/rootfs.ts'
-import { run } from '../kit/installed.ts'
-import { type Files, STOCK_KATA, UNITS, writeFiles } from '../toolkit/image/kit.ts'
-import { BASE, GATEWAY, type Machine, startQemu } from './qemu.ts'
-import { script } from './stand-ins.ts'
+import { type Files, STOCK_KATA, writeFiles } from '../toolkit/image/kit.ts'
+import { copyBaseWithPackages } from './base.ts'
+import { GATEWAY, type Machine, startQemu } from './qemu.ts'
+import { HELPER_LOG, script } from './stand-ins.ts'
 
 const SHELL_PORT = 2
 const END = '@@exit '
 /** By the guest's clock, which stands still while the host is busy. */
 const WAIT_SECONDS = 120
 
-/** As in Kata's image. */
-const WITHOUT_UDEV = ['d.service', 'd-control.socket', 'd-kernel.socket', '-trigger.service'].map(
-  (unit) => `systemd.mask=systemd-udev${unit}`,
-)
-
 /** In place of kata-agent. Kata's kernel has these drivers built in. */
 const SHELL_AGENT = script(`\
 # Policy support is recognised by this path: /etc/kata-opa/default-policy.rego
-modprobe -a virtio_pci virtio_net virtio_scsi sd_mod dm-crypt dm-integrity
+modprobe -a dm-crypt dm-integrity
 ip address add 10.0.2.15/24 dev eth0
 ip link set eth0 up
 exec socat TCP:${GATEWAY}:${SHELL_PORT},nodelay EXEC:sh`)
@@ -38,13 +34,10 @@ export type LiveGuest = Awaited<ReturnType<typeof startLiveGuest>>
 
 /** The base image after `image add-helper`. @param program - The helper's bundle. */
 export async function buildLiveRootfs(rootfs: string, program: Uint8Array, node: Buffer) {
-  await mkdir(rootfs, { recursive: true })
-  await run('cp', ['-aT', join(BASE, 'rootfs'), rootfs], rootfs)
-  await rm(join(rootfs, 'var/tmp'), { recursive: true })
-  await symlink('/tmp', join(rootfs, 'var/tmp'))
+  await copyBaseWithPackages(rootfs)
   const files: Files = {
     ...STOCK_KATA,
-    [`${UNITS}/tmp.mount`]: { link: '/usr/share/systemd/tmp.mount' },
+    ...HELPER_LOG,
     '/usr/bin/kata-agent': SHELL_AGENT,
   }
   writeFiles(rootfs, files)
@@ -61,7 +54,7 @@ export async function startLiveGuest(machine: Omit<Machine, 'target'>) {
     ...machine,
     target: BOOT_TARGET.kata,
     forwards: new Map([...machine.forwards, [SHELL_PORT, `UNIX-CONNECT:${shellPath}`]]),
-    kernelOptions: [...WITHOUT_UDEV, ...(machine.kernelOptions ?? [])],
+    kernelOptions: [...WITHOUT_ACPI, ...(machine.kernelOptions ?? [])],
     options: [
       ...['-qmp', `unix:${monitorPath},server=on,wait=off`, '-device', 'virtio-scsi-pci,id=scsi'],
       ...(machine.options ?? []),

@@ -45,6 +45,11 @@ file=$(mktemp)
 tpm2_pcrread --tcti device:/dev/tpm0 --output "$file" sha384:8
 od -An -v -tx1 "$file" | tr -d ' \\n' > /run/eigenx/pcr8`)
 
+/** The base has no journal, so the helper's log would go nowhere. */
+export const HELPER_LOG: Files = {
+  [`${UNITS}/eigenx-helper.service.d/log.conf`]: '[Service]\nStandardOutput=tty\n',
+}
+
 const HUB = `
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -66,13 +71,13 @@ console.log('variable=' + createClient().env('DB_PASSWORD'))`
 export async function standIns(layout: Layout, launch: Launch): Promise<Files> {
   const hostData = bytesToHex(fitDigest(launch.initdata.digest, 32))
   const common: Files = {
+    ...HELPER_LOG,
     '/launch/initdata': encodeInitdata(launch.initdata.toml),
     '/launch/hub.mjs': await bundle(HUB, ROOT),
     '/launch/app.mjs': await bundle(APP, launch.project),
     [`${BIN}/attestation-agent`]: script(`\
 while [ "$1" != --initdata-toml ]; do shift; done
 [ "$(${launch.initdata.algorithm}sum "$2" | head -c64)" = ${hostData} ]
-modprobe -a virtio_pci virtio_net
 ip address add 10.0.2.15/24 dev eth0
 ip link set eth0 up
 mkdir -p "$(dirname ${AA_SOCKET})"
@@ -88,7 +93,6 @@ function kata(launch: Launch): Files {
   const initdata = '/run/confidential-containers/initdata/initdata.toml'
   return {
     ...STOCK_KATA,
-    [`${UNITS}/tmp.mount`]: { link: '/usr/share/systemd/tmp.mount' },
     '/usr/bin/kata-agent': script(`\
 mkdir -p "$(dirname ${initdata})"
 base64 -d /launch/initdata | gzip -d > ${initdata}
@@ -114,11 +118,11 @@ touch cdh.toml aa.toml`),
   }
 }
 
-/** Writes `name=value` lines to the second serial port, and powers off. */
+/** Writes `name=value` lines to the second serial port, and ends the guest. */
 export function runContainer({ sealed, ports }: Launch, enterPod: string, then = ''): string {
   return `\
 # Policy support is recognised by this path: /etc/kata-opa/default-policy.rego
-trap 'sleep 1; systemctl poweroff -ff' EXIT
+trap 'sleep 1; systemctl reboot -ff' EXIT
 (
   sleep ${NETWORK_DELAY_SECONDS}
   for port in ${ports.join(' ')}; do

@@ -159,7 +159,7 @@ insert into t select generate_series(1, 100)`)
         const response = await guest.sh(request('POST', '/', 'volume.sock'))
         const keys = `${table} ${response}`.match(/[0-9a-f]{64}/g) ?? []
         expect(keys).toHaveLength(4)
-        const texts = await guest.sh(`cat ${CDI_FILE} ${STATUS}; dmesg; journalctl; ${GET_HEALTH}`)
+        const texts = await guest.sh(`cat ${CDI_FILE} ${STATUS}; dmesg; ${GET_HEALTH}`)
         const { console: log } = await guest.output()
         for (const key of keys) expect(texts + log).not.toContain(key)
         expect(texts).not.toContain('INTEGRITY AEAD ERROR')
