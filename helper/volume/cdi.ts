@@ -13,9 +13,9 @@ export const MOUNT_POINT = `${VOLUME_FOLDER}/mount`
 export const DATA_FOLDER = `${MOUNT_POINT}/data`
 
 /**
- * The Go runtime unplugs the disk right after this hook. The hook cannot close the volume, because
- * the agent still holds the container's mount namespace. Remounting leaves ext4 clean, but fails
- * while a process has a file open for writing, so `sync` comes first.
+ * Kata's runtime unplugs the disk right after this hook (the Rust runtime since 4.4). The hook cannot
+ * close the volume, because the agent still holds the container's mount namespace. Remounting leaves
+ * ext4 clean, but fails while a process has a file open for writing, so `sync` comes first.
  */
 const POSTSTOP = {
   hookName: 'poststop',

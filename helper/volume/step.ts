@@ -8,7 +8,7 @@
  * @module
  */
 
-/** The Go runtime unplugs the disk just after the hook. Reopening it meanwhile would be wasted. */
+/** Kata's runtime unplugs the disk just after the hook. Reopening it meanwhile would be wasted. */
 export const UNPLUG_WAIT_MS = 2000
 /** The same disks are tried again: the key may arrive, and a new disk is listed before it opens. */
 const FIRST_RETRY_MS = 200
