@@ -60,7 +60,7 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
     minDelay: options.minDelay,
     initdata: await Promise.all((options.initdata ?? []).map((path) => readWorkload(io, path))),
     bundles: bundle && (await Promise.all(bundle.map((path) => readJsonLines(io, path)))).flat(),
-    sigstoreRoot: sigstoreRoot && (await readJsonLines(io, sigstoreRoot))[0],
+    sigstoreRoot: sigstoreRoot && (await readJsonLines(io, sigstoreRoot)),
     earlier:
       since === undefined
         ? undefined
