@@ -94,7 +94,7 @@ const REFUSALS = {
     ),
   'claim-peer-pod': fixed(
     'Peer pods (kata-remote) cannot attach a persistent volume.',
-    `Use a runtime class with a local VM, such as kata-qemu-snp, or ${USE_STORAGE}.`,
+    `Use a runtime class with a local VM, such as kata-qemu-snp-runtime-rs, or ${USE_STORAGE}.`,
   ),
   'claim-read-only': (name: string) =>
     text(

@@ -27,6 +27,7 @@ import { isDevnet, isKnownFingerprint } from './secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from './secrets/listing.ts'
 import { readSecrets, type StoredSecrets } from './secrets/store.ts'
 import { readSettings, settingsPath } from './settings.ts'
+import { judgeVcpus } from './vcpus.ts'
 
 const DEFAULT_FOLDER = 'release'
 const MAX_LISTED = 16
@@ -105,6 +106,11 @@ export async function preparePod(
   const findings = [
     ...prepared.findings,
     ...judgeManifest(manifest, runtimeClass ?? manifest.pod.runtimeClassName, resolved),
+    ...judgeVcpus(
+      manifest.pod,
+      runtimeClass ?? manifest.pod.runtimeClassName,
+      'EIGENX_TEE_MEASUREMENTS' in release.publicEnv,
+    ),
     ...judgeConfig(config),
     ...judgeAwsRelease({
       method: config?.attestation.method,
@@ -160,7 +166,7 @@ function judgeManifest(
   )
   if (!runtimeClass) {
     const message =
-      'Without a runtime class the cluster starts the pod outside a TEE, where it gets no key. Set runtimeClassName, or pass --runtime-class, such as kata-qemu-snp, kata-qemu-tdx or kata-remote.'
+      'Without a runtime class the cluster starts the pod outside a TEE, where it gets no key. Set runtimeClassName, or pass --runtime-class, such as kata-qemu-snp-runtime-rs, kata-qemu-tdx-runtime-rs or kata-remote.'
     findings.push(makeFinding('warn', 'RUNTIME_CLASS_MISSING', 'spec.runtimeClassName', message))
   }
   for (const { key, line } of overrides.slice(0, MAX_LISTED)) {

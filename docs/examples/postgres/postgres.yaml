@@ -11,7 +11,7 @@ spec:
     metadata:
       labels: { app: postgres }
     spec:
-      runtimeClassName: kata-qemu-snp
+      runtimeClassName: kata-qemu-snp-runtime-rs
       automountServiceAccountToken: false
       enableServiceLinks: false
       # The user "postgres" of the image. It becomes the owner of the volume.

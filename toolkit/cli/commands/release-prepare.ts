@@ -75,7 +75,11 @@ const addSourceOptions = (command: Command) =>
     )
     .option('--app-container <name>', 'main container of the release (default: the first)')
     .option('--workload <name>', 'workload to use if the file has several')
-    .option('--runtime-class <name>', 'set runtimeClassName, such as kata-qemu-snp', runtimeClass)
+    .option(
+      '--runtime-class <name>',
+      'set runtimeClassName, such as kata-qemu-snp-runtime-rs',
+      runtimeClass,
+    )
     .option('--resolve-tags', 'replace image tags by their digests (default for standard input)')
     .option('--no-resolve-tags', 'refuse an image without a digest (default for a file)')
     .option(
