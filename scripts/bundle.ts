@@ -137,7 +137,12 @@ export function bundleCli(folder: string): Promise<Contents> {
   return bundlePrograms(folder, {
     programs: PROGRAMS,
     alone: [SERVE, ['cli-sealing'], ['unseal-run']],
-    pages: [CONSOLE_PAGE, 'toolkit/sim/simulator.html'],
+    pages: [
+      CONSOLE_PAGE,
+      'toolkit/sim/simulator.html',
+      'toolkit/image/firmware/VerifiedBoot.c',
+      'toolkit/image/firmware/VerifiedBoot.inf',
+    ],
   })
 }
 

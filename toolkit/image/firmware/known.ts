@@ -5,7 +5,9 @@ import { createHash } from 'node:crypto'
 export const FIRMWARE_FILE = 'eigenx-snp.fd'
 
 /** The SHA-256 of each released build of `eigenx-tee image firmware`, oldest first. */
-export const FIRMWARE_BUILDS: readonly string[] = []
+export const FIRMWARE_BUILDS: readonly string[] = [
+  '45f8f2998894d5cdec923e57b09e4e03fb0e55342501e478160f5712af914bcf',
+]
 
 export function isHardenedFirmware(bytes: Uint8Array): boolean {
   return FIRMWARE_BUILDS.includes(createHash('sha256').update(bytes).digest('hex'))
