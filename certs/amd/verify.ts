@@ -332,6 +332,11 @@ function readReportClaims(
     reportVersion: version,
     tcb: readTcbs(report, product),
     ...facts,
-    advisories: adviseSnp({ product, reportVersion: version, platformInfo: facts.platformInfo }),
+    advisories: adviseSnp({
+      product,
+      reportVersion: version,
+      platformInfo: facts.platformInfo,
+      policy: facts.policy.raw,
+    }),
   }
 }

@@ -388,7 +388,26 @@ describe('advisories', () => {
 
   it('name what no check of a report can undo', async () => {
     for (const version of [3, 5] as const)
-      expect(await idsOf('Genoa', { version })).toEqual(['CVE-2024-56161', 'CVE-2025-0033'])
+      expect(await idsOf('Genoa', { version })).toEqual([
+        ...['CVE-2024-56161', 'CVE-2025-0033', 'CVE-2025-29943', 'CVE-2025-54510'],
+        ...['CVE-2025-61971', 'CVE-2025-54509', 'CVE-2026-0462', 'CVE-2026-40671', 'AMD-SB-3021'],
+      ])
+  })
+
+  it('name StackWarp only on a host with SMT', async () => {
+    expect(await idsOf('Genoa', { platformInfo: 0x21n })).toContain('CVE-2025-29943')
+    expect(await idsOf('Genoa', { platformInfo: 0x20n })).not.toContain('CVE-2025-29943')
+  })
+
+  it('name ciphertext side channels unless the guest policy hides the ciphertext', async () => {
+    for (const policy of [0x30000n, 0x2030000n])
+      expect(await idsOf('Turin', { policy, platformInfo: 0x31n })).toContain('AMD-SB-3021')
+    expect(await idsOf('Turin', { policy: 0x1030000n })).not.toContain('AMD-SB-3021')
+  })
+
+  it('name CacheWarp on Milan only', async () => {
+    expect(await idsOf('Milan', {})).toContain('CVE-2023-20592')
+    expect(await idsOf('Genoa', {})).not.toContain('CVE-2023-20592')
   })
 
   it('name aliased memory unless the report says that it was looked for', async () => {
