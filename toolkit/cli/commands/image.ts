@@ -39,6 +39,22 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     )
 
   image
+    .command('firmware')
+    .description('build the reproducible SEV-SNP firmware, which starts only the measured kernel')
+    .requiredOption('--out <folder>', 'for eigenx-snp.fd')
+    .option('--source <file>', 'Debian’s edk2_2025.02.orig.tar.xz; by default it is downloaded')
+    .addHelpText(
+      'after',
+      help(
+        'Needs the compilers of Debian 12 for amd64, but not root. Exit code 0: the result is the released firmware, byte for byte. See docs/how-to/build-the-firmware.md.',
+        '$ eigenx-tee image firmware --out guest/',
+      ),
+    )
+    .action(async (options) =>
+      exit(await (await import('../firmware.ts')).buildFirmware(io, options)),
+    )
+
+  image
     .command('add-helper')
     .description('install the helper into a Kata or podVM image, and harden the image')
     .argument('<rootfs>', 'folder with the image’s root file system')
