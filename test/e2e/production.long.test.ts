@@ -151,6 +151,7 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
 
   await follow(main, 'network update')
   await follow(main, 'init')
+  await follow(main, 'release publish')
   const config = parseEigenxToml(readFileSync(join(home, 'eigenx.toml'), 'utf8'))
   expect(config.chain).toMatchObject({ chainId: CHAIN_ID, rpcUrls: [] })
   // As the pod's helper finds the operators.
