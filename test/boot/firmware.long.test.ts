@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { isHardenedFirmware } from '../../toolkit/image/firmware/known.ts'
+import { runCli } from '../kit/cli.ts'
 import { firmwareMarkers, markerProgram } from './firmware-markers.ts'
 import {
   type BootFiles,
@@ -88,6 +89,20 @@ describe.skipIf(!hasFirmware() && !readEnvironment('CI'))('firmware', { timeout:
     firmware.writeUInt8(firmware.readUInt8(0) ^ 1, 0)
     expect(isHardenedFirmware(firmware)).toBe(false)
     expect(isHardenedFirmware(readFileSync(GENERAL_FIRMWARE))).toBe(false)
+  })
+
+  test('measure snp reads it, and warns only of another firmware', async () => {
+    const measure = (firmware: Buffer) =>
+      runCli('measure snp --firmware fd --kernel kernel --cmdline quiet --vcpus 1'.split(' '), {
+        fd: firmware,
+        kernel: readFileSync(measured.kernel),
+      })
+    const ours = await measure(readFileSync(FIRMWARE))
+    expect(ours.code).toBe(0)
+    expect(ours.out.join('\n')).toMatch(/value = "[0-9a-f]{96}"/)
+    expect(ours.err.join('\n')).not.toContain('the firmware is not')
+    const changed = await measure(readFileSync(FIRMWARE).fill(1, 0, 1))
+    expect(changed.err.join('\n')).toContain('the firmware is not')
   })
 
   test('starts the measured kernel', async () => {
