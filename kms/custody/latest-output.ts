@@ -19,6 +19,7 @@ import { parseComplaint } from '../../sdk/protocol/complaint.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import { claimsOf, inChainOrder, type LogEvents } from '../../sdk/protocol/log.ts'
 import { parseCertifiedBody } from '../../sdk/protocol/output.ts'
+import { parseRepudiation } from '../../sdk/protocol/repudiation.ts'
 import { countSigners } from '../../sdk/protocol/signers.ts'
 import type { CertifiedOutput, Domain, Output } from '../../sdk/protocol/types.ts'
 
@@ -69,7 +70,9 @@ function lastTwo(
 ): readonly [CertifiedOutput, CertifiedOutput] | 'contested' | undefined {
   let latest: CertifiedOutput | undefined
   for (const { entry, complaint } of inChainOrder(events).reverse()) {
-    if (complaint && unlessRefused(() => parseComplaint(complaint.body))) return 'contested'
+    const parsers = [parseComplaint, parseRepudiation]
+    if (complaint && parsers.some((parse) => unlessRefused(() => parse(complaint.body))))
+      return 'contested'
     // Malformed or late: it cannot win, whatever came before.
     if (entry === undefined || claimsOf(domain, [entry]).length === 0) continue
     const claim = { ...parseCertifiedBody(entry.body), hash: entry.outputHash }

@@ -7,6 +7,7 @@
  * - `memory/`: the stored state and the caches
  * - `receive/`: turns peer messages and chain reads into events
  * - `act/`: runs effects
+ * - `succession/`: verifies a successor before a share is erased, or repudiates it
  * - `genesis/`, `import/`, `recovery/`: continue an existing key from an older log, another set or
  *   backups
  *
@@ -36,6 +37,7 @@ import { type EpochDeps, loadRuntime } from './memory/commit.ts'
 import { loadOperatorSets } from './memory/operator-sets.ts'
 import {
   eraseEncryptionKeys,
+  hasInvalidShare,
   isRotationDue,
   loadEncryptionKeys,
   retiredKeys,
@@ -48,10 +50,18 @@ import { isRecovering, negotiate, recoveryStatus } from './recovery/negotiate.ts
 import { readRequest } from './recovery/request.ts'
 import { offeredTable } from './recovery/state.ts'
 import { due, type NodeEffect } from './rules/epoch.ts'
+import { retainedSince, servedWinners } from './rules/erasure.ts'
 import { type Progress, trackProgress } from './rules/progress.ts'
-import { retainedSince } from './rules/retention.ts'
 import { type EpochOptions, isSettled, type View } from './rules/state.ts'
 import { type EpochStatus, epochStatus } from './rules/status.ts'
+import {
+  confirm,
+  isConfirming,
+  isImportUnverified,
+  unconfirmedMembers,
+  unverifiedLink,
+} from './succession/confirm.ts'
+import { verifyOrRepudiate } from './succession/repudiate.ts'
 
 export type EpochNode = {
   handler: PeerHandler
@@ -143,8 +153,8 @@ export function createEpochNode({ cache, runner }: EpochParts): EpochNode {
   }
 }
 
-function viewOf({ runtime, recovery }: EpochCache): View {
-  return { ...runtime.view(), recovery: recovery.plan }
+function viewOf({ runtime, recovery, confirmations }: EpochCache): View {
+  return { ...runtime.view(), recovery: recovery.plan, confirmations }
 }
 
 function statusOf(cache: EpochCache): EpochStatus {
@@ -161,6 +171,8 @@ function statusOf(cache: EpochCache): EpochStatus {
     registered: set && operatorsByAddress(set.operators).has(self.operator),
     recovery: recoveryStatus(cache),
     failures: cache.failures.list(),
+    unverifiedEpoch: unverifiedLink(cache)?.successor.output.epoch,
+    unconfirmed: unconfirmedMembers(cache),
   }
 }
 
@@ -250,10 +262,7 @@ function createRunner(cache: EpochCache, outbox: Outbox): Runner {
         const rest = delayAfter(effect, self.options)
         return { key, lane: key, rest, work: () => perform(cache, effect) }
       })
-    if (isRecovering(cache)) {
-      const rest = Math.max(RETRY_MS, self.options.patienceMs / 4)
-      works.push({ key: 'recovery', lane: 'recovery', rest, work: () => negotiate(cache) })
-    }
+    works.push(...roundsOf(cache))
     for (const task of works) start(task)
     const deliveries = await outbox.pending(batchAcks(effects.filter(isSend), state.attempts, now))
     for (const { key, lane, run } of deliveries) start({ key, lane, rest: 0, work: run })
@@ -286,6 +295,24 @@ function createRunner(cache: EpochCache, outbox: Outbox): Runner {
   return { nudge, idle, close, waiting: () => running.size + waits.size }
 }
 
+/** Exchanges with peers that are repeated for as long as they are needed. */
+function roundsOf(cache: EpochCache): Task[] {
+  const { patienceMs } = cache.runtime.self.options
+  const rounds = [
+    ['recovery', isRecovering(cache), patienceMs / 4, negotiate],
+    ['confirm', isConfirming(cache), patienceMs, confirm],
+    ['repudiate', unverifiedLink(cache) !== undefined, patienceMs, verifyOrRepudiate],
+  ] as const
+  return rounds
+    .filter(([, isNeeded]) => isNeeded)
+    .map(([key, , rest, run]) => ({
+      key,
+      lane: key,
+      rest: Math.max(RETRY_MS, rest),
+      work: () => run(cache),
+    }))
+}
+
 /** A transaction takes time to appear in the log, so posts are not repeated at once. */
 function delayAfter(effect: NodeEffect, options: EpochOptions): number {
   if (effect.type === 'learnKeys') return LEARN_KEYS_MS
@@ -305,14 +332,15 @@ async function maintain(
   const state = runtime.state()
   const { pending } = runtime.view()
   const isOld = isRotationDue(cache.keys, state, self.options.keyRotationSeconds, deps.clock())
-  if (isOld || cache.lostSequence >= cache.keys.record.sequence) {
+  const isLost = cache.lostSequence >= cache.keys.record.sequence
+  if (isOld || isLost || hasInvalidShare(cache.keys, state)) {
     cache.keys = await rotateEncryptionKey(deps, cache.keys, cache.lostSequence)
     deps.report({ level: 'info', event: 'new encryption key announced' })
   }
   const retired = retiredKeys(cache.keys, state, pending)
   if (retired.length > 0) cache.keys = await eraseEncryptionKeys(deps, cache.keys, retired)
   const settled = state.log.winners.find((winner) => isSettled(winner, state))
-  if (settled && runtime.imported !== undefined && !done.forgotten) {
+  if (settled && runtime.imported !== undefined && !done.forgotten && !isImportUnverified(cache)) {
     await eraseImportedShares(deps, runtime.imported, settled.output.mpk)
     done.forgotten = true
   }
@@ -330,10 +358,12 @@ async function loadShares(cache: EpochCache): Promise<void> {
 
 function keyRingOf({ runtime, shares }: EpochCache): KeyRing {
   const state = runtime.state()
+  const { options } = runtime.self
+  const now = runtime.deps.clock()
   return {
-    outputs: state.log.winners.filter((winner) => isSettled(winner, state)),
+    outputs: servedWinners(options, state, now).filter((winner) => isSettled(winner, state)),
     shares,
-    retainedSince: retainedSince(runtime.self.options, state, runtime.deps.clock()),
+    retainedSince: retainedSince(options, state, now),
   }
 }
 

@@ -36,8 +36,11 @@ export type EpochLogPort = {
 
 /** What a node needs to start from its peers' checkpoint. */
 export type CheckpointPort = {
-  /** A node that is further behind the final block than this requests a checkpoint. */
-  lagSeconds: number
+  /**
+   * A node that is further behind the final block than this requests a checkpoint. `undefined`: it
+   * always replays the log, and uses checkpoints only as confirmations.
+   */
+  lagSeconds: number | undefined
   /** From the configuration. With it, the start of the log is not needed. */
   masterPublicKey?: Uint8Array | undefined
   /** Reads the log forwards from its first post. */

@@ -10,6 +10,7 @@ import { CHECKPOINT_LAG_SECONDS, collectCheckpoint } from '../protocol/checkpoin
 import { epochSetId } from '../protocol/digest.ts'
 import { EMPTY_LOG, type LogState, lastWinner } from '../protocol/log.ts'
 import { findOrigin, type OriginSearch } from '../protocol/origin.ts'
+import { doubtfulLinks, isPartOf } from '../protocol/repudiation.ts'
 import type { Domain, LogPosition } from '../protocol/types.ts'
 import { type EpochLogSource, isCanonical, readLogHead } from './log-pages.ts'
 import { createLogStream, type LogStream } from './log-stream.ts'
@@ -99,11 +100,14 @@ async function catchUp(input: FollowInput): Promise<FollowedLog> {
       readSetAt: (block) => readOperatorSetAt(reader, contracts, block),
     })
     const first = Math.max(0, activeIndex(resolved, through.timestamp) - 1)
-    const log = { ...resolved, winners: resolved.winners.slice(first) }
+    const doubtful = doubtfulLinks(resolved.winners)
+    // A later repudiation may return to one of these.
+    const winners = resolved.winners.filter((one, i) => i >= first || isPartOf(doubtful, one))
     work.sets = new Map([...work.sets].slice(-MAX_CACHED_SETS))
     // Providers that fell behind do not move the state back.
     if (known === undefined || through.number > known.through.number)
-      memory.known = { log, through }
+      memory.known = { log: { ...resolved, winners }, through }
+    const log = { ...resolved, winners: resolved.winners.slice(first) }
     if (partial === undefined) return { log, finalized, latest }
   }
 }

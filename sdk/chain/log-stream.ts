@@ -11,6 +11,7 @@ import { isCertifiedInOtherVersion } from '../protocol/codec.ts'
 import { parseComplaint } from '../protocol/complaint.ts'
 import type { LogEvents } from '../protocol/log.ts'
 import { parseCertifiedBody } from '../protocol/output.ts'
+import { parseRepudiation } from '../protocol/repudiation.ts'
 import type { LogSnapshot } from '../protocol/types.ts'
 import { type Heads, readHeads } from './heads.ts'
 import {
@@ -211,5 +212,5 @@ function isWellFormed({ kind, epoch, body }: Post): boolean {
   if (epoch === undefined) return false
   return kind === 'entry'
     ? unlessRefused(() => parseCertifiedBody(body))?.output.epoch === epoch
-    : unlessRefused(() => parseComplaint(body)) !== undefined
+    : [parseComplaint, parseRepudiation].some((parse) => unlessRefused(() => parse(body)))
 }

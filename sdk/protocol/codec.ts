@@ -27,6 +27,7 @@ const KINDS = {
   checkpoint: 13,
   recoveryOffer: 16,
   shareTable: 17,
+  repudiation: 18,
 } as const
 
 export type MessageKind = keyof typeof KINDS

@@ -5,7 +5,8 @@
  * Entries and complaints are taken in chain order. An entry wins its epoch when, at its position in
  * the log,
  *   - it follows the last winner that was not voided (`prev`), or starts the log as a fresh or an
- *     imported key, in an epoch that no winner had before, voided ones included;
+ *     imported key, in an epoch that no winner had before, voided ones included, and that
+ *     skips at most 1,024 numbers;
  *   - it was posted in time: after the veto window of the output it follows, and no later than its
  *     own `postBy`;
  *   - its members are those that the rules of admission give for the chain's operator set at its
@@ -15,7 +16,8 @@
  *   - it carries a valid certificate.
  * A valid complaint against one of its dealings, in a block up to its `vetoBy`, voids a winner: its
  * epoch stays used, its predecessor is the last winner again, and the accused dealer's dealings do
- * not count for eight epochs, or a day. Everything else in the log is ignored.
+ * not count for eight epochs, or a day. A valid repudiation (`repudiation.ts`) drops a doubtful
+ * winner and all later ones. Everything else in the log is ignored.
  *
  * An output's polynomial degree and master public key are not verified here, but wherever the
  * output is used (`verifyOutput`).
@@ -27,10 +29,12 @@ import { thresholdOf } from '../crypto/bls.ts'
 import { isEigenxError, unlessRefused } from '../errors.ts'
 import { admittedOperators, type Tenures, tenuresAfter } from './admission.ts'
 import { type Changes, changesAfter, changesWithout } from './changes.ts'
+import { messageKind } from './codec.ts'
 import { accusedDealing, parseComplaint, verifyComplaint } from './complaint.ts'
 import { blobHash } from './dealing.ts'
 import { outputHash, parseCertifiedBody, verifyCertificate } from './output.ts'
 import { type Removals, removalsAfter } from './removals.ts'
+import { repudiatedLink } from './repudiation.ts'
 import { isGenesis, isOrigin } from './terms.ts'
 import type {
   Certificate,
@@ -52,6 +56,13 @@ const BARRED_EPOCHS = 8
 const BARRED_SECONDS = 86_400
 /** Longest time from the config block to the entry, so that a past operator set cannot certify. */
 export const MAX_CONFIG_AGE_SECONDS = 21_600
+/** Honest entries skip none. Without a limit, one forged entry could take the last number. */
+const MAX_SKIPPED_EPOCHS = 1024
+/**
+ * A repudiation is recorded as a conviction of this address. Checkpoints of every release carry it,
+ * and their readers then do not resume before it (`isReachedBy`).
+ */
+const NOBODY: Address = `0x${'00'.repeat(20)}`
 
 export type Winner = CertifiedOutput & {
   /** The entry's bytes, as others fetch and verify them. */
@@ -66,8 +77,8 @@ export type Winner = CertifiedOutput & {
 
 export type LogState = {
   /**
-   * Winners that were not voided, oldest first, each following the one before. May be trimmed at
-   * the front.
+   * Winners that were not voided, oldest first. Readers drop old ones, so there may be gaps before
+   * the active one.
    */
   winners: readonly Winner[]
   /** The lowest number that the next epoch may have. */
@@ -149,9 +160,10 @@ export function applyEvent(
   event: LogEvent,
   sets: OperatorSets,
 ): LogState {
-  return event.entry === undefined
-    ? applyComplaint(domain, state, event.complaint)
-    : applyEntry(domain, state, event.entry, sets)
+  if (event.entry !== undefined) return applyEntry(domain, state, event.entry, sets)
+  const apply =
+    messageKind(event.complaint.body) === 'repudiation' ? applyRepudiation : applyComplaint
+  return apply(domain, state, event.complaint)
 }
 
 function comparePositions(a: LogPosition, b: LogPosition): number {
@@ -235,8 +247,9 @@ function eligibleClaim(
   const isEligible =
     (previous === undefined
       ? isOrigin(output)
-      : output.prev === previous.hash && comesAfter(output, entry, previous.output)) &&
-    continuesKey(state, output, previous?.output)
+      : output.prev === previous.hash &&
+        output.epoch <= state.nextEpoch + MAX_SKIPPED_EPOCHS &&
+        comesAfter(output, entry, previous.output)) && continuesKey(state, output, previous?.output)
   return isEligible ? claim : undefined
 }
 
@@ -358,6 +371,19 @@ function applyComplaint(domain: Domain, state: LogState, event: LogComplaint): L
       epoch: accused.output.epoch,
       at: event.block.timestamp,
     }),
+  }
+}
+
+function applyRepudiation(domain: Domain, state: LogState, event: LogComplaint): LogState {
+  const at = event.block.timestamp
+  const link = repudiatedLink(domain, state.winners, event.body, at)
+  if (link === undefined) return state
+  const { output, at: posted } = link.successor
+  return {
+    ...state,
+    winners: state.winners.slice(0, state.winners.indexOf(link.successor)),
+    changes: state.changes.filter(([, since]) => since < posted.block.timestamp),
+    convictions: new Map(state.convictions).set(NOBODY, { epoch: output.epoch, at }),
   }
 }
 

@@ -22,7 +22,7 @@ async function buildRelease(release: Release, cwd: string): Promise<string> {
   return join(cwd, 'dist/helper/cli/main.js')
 }
 
-describe.each(['30861f9', 'e124e422'] as const)('from %s', (from) => {
+describe.each(['30861f9', 'e124e422', '445e1523'] as const)('from %s', (from) => {
   const cleanup = createCleanup()
   let fixture: Fixture
   let set: RecordedSet
@@ -73,6 +73,11 @@ describe.each(['30861f9', 'e124e422'] as const)('from %s', (from) => {
       await expect
         .poll(async () => (await fetchReport(set.operators[0].url)).set?.keys)
         .toMatchObject([{ serving: 4 }, { serving: 4 }])
+      // The old operators confirm their shares with their checkpoints.
+      if (from !== '30861f9')
+        await expect
+          .poll(async () => (await fetchReport(set.operators[0].url)).protocol)
+          .toMatchObject({ unconfirmed: [] })
       await expectBothHelpersServed()
     },
     TIMEOUT_MS,
@@ -110,7 +115,7 @@ describe.each(['30861f9', 'e124e422'] as const)('from %s', (from) => {
     TIMEOUT_MS,
   )
 
-  // The fixture of e124e422 is on the deployable registries already.
+  // Later fixtures are on the deployable registries already.
   if (from !== '30861f9') return
 
   test(

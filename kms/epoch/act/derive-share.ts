@@ -22,12 +22,13 @@ import {
 import {
   applyToAttempt,
   type EpochCache,
-  fetchBlob,
   findAttempt,
   isOpened,
   storedBlob,
   tryParseDealing,
 } from '../memory/cache.ts'
+import { bodyUnavailable } from '../memory/commit.ts'
+import { fetchBlobs } from '../memory/fetch-blobs.ts'
 import type { NodeEvent } from '../rules/epoch.ts'
 
 /**
@@ -126,10 +127,13 @@ export async function deriveShare(
   inAttempt: boolean,
 ): Promise<bigint | 'bad'> {
   const { runtime } = cache
-  const hashes = output.dealings.map(({ hash }) => hash)
+  const named = output.dealings.map(({ hash }) => hash)
+  const fetched = await fetchBlobs(cache, named, peers)
+  const hashes: Hash32[] = []
   const blobs: Uint8Array[] = []
   for (const dealing of output.dealings) {
-    const blob = await fetchBlob(cache, dealing.hash, peers)
+    const blob = fetched.get(dealing.hash)
+    if (blob === undefined) continue
     const write: Write = { type: 'putBlob', bytes: blob }
     if (inAttempt) {
       if (!isRecorded(cache, context, dealing)) {
@@ -139,8 +143,10 @@ export async function deriveShare(
     }
     // The log references these blobs, so they are retained as long as the winner.
     else await runtime.deps.store.commit([write])
+    hashes.push(dealing.hash)
     blobs.push(blob)
   }
+  // A withheld dealing must not delay the complaint about another.
   const verdicts = await verifyDealingBlobs(cache, context, hashes, blobs)
   const opened = openedIfAllValid(verdicts)
   if (opened === undefined) {
@@ -148,6 +154,8 @@ export async function deriveShare(
       if (verdict.verdict === 'badShare') await complainAgainst(cache, context, hashes[i] as Hash32)
     return 'bad'
   }
+  const withheld = named.find((hash) => !hashes.includes(hash))
+  if (withheld !== undefined) throw bodyUnavailable(withheld)
   const isOwn = cache.ownCandidate === outputHash(context.domain, output)
   try {
     const share = isOwn

@@ -14,7 +14,8 @@ import type {
   OperatorSet,
 } from '../../../sdk/chain/types.ts'
 import { EigenxError, unlessRefused } from '../../../sdk/errors.ts'
-import { blobHash, type Dealing, parseDealing } from '../../../sdk/protocol/dealing.ts'
+import { type Dealing, parseDealing } from '../../../sdk/protocol/dealing.ts'
+import type { Vote } from '../../../sdk/protocol/repudiation.ts'
 import {
   attemptIdOf,
   type EncryptionKeyRecord,
@@ -27,8 +28,9 @@ import { createComplaintVerifier } from '../arithmetic/verify-complaints.ts'
 import { createFailures } from '../failures.ts'
 import { createRecoveryState, planAfter } from '../recovery/state.ts'
 import type { AttemptEvent } from '../rules/attempt.ts'
-import type { Attempt, Millis } from '../rules/state.ts'
-import { bodyUnavailable, type Runtime } from './commit.ts'
+import { NO_CONFIRMATIONS } from '../rules/erasure.ts'
+import { type Attempt, isWinner, type Millis } from '../rules/state.ts'
+import type { Runtime } from './commit.ts'
 import type { EncryptionKeys } from './own-keys.ts'
 
 /** A peer's verified encryption key record. */
@@ -39,6 +41,9 @@ export type KnownKey = EncryptionKeyRecord & {
 }
 
 export type KeyFloor = Pick<EncryptionKeyRecord, 'sequence' | 'encryptionKey'>
+
+/** The votes to repudiate a doubtful output. `quorumAt`: since when they reach the threshold. */
+export type Ballot = { output: Hash32; votes: Map<Address, Vote>; quorumAt?: Millis | undefined }
 
 export type EpochCache = ReturnType<typeof createCache>
 
@@ -111,6 +116,11 @@ export function createCache(
     complaintVerifier: createComplaintVerifier(runtime.deps),
     recovery: createRecoveryState(),
     failures: createFailures(runtime.deps),
+    /** Replaced as a whole. */
+    confirmations: NO_CONFIRMATIONS,
+    /** The members that have proved their share, by output. */
+    shareProofs: new Map<Hash32, Set<Address>>(),
+    ballot: undefined as Ballot | undefined,
     /** As `MembershipPort.at`. */
     operatorsAt: async (block: BlockRef): Promise<OperatorSet | undefined> => {
       const known = sets.get(block.hash)
@@ -137,6 +147,8 @@ export function trimCache(cache: EpochCache): void {
   const { attempts, log, shares } = cache.runtime.state()
   const held = new Set(shares.map((share) => share.output))
   for (const output of cache.shares.keys()) if (!held.has(output)) cache.shares.delete(output)
+  for (const output of cache.shareProofs.keys())
+    if (!isWinner(log, output)) cache.shareProofs.delete(output)
   const attemptIds = new Set(attempts.map((attempt) => attempt.attemptId))
   for (const [message, attemptId] of cache.acceptedMessages)
     if (!attemptIds.has(attemptId)) cache.acceptedMessages.delete(message)
@@ -259,24 +271,6 @@ export function withCurrentUrls(
 ): readonly OperatorInfo[] {
   const now = operatorsByAddress(cache.runtime.view().operators?.operators ?? [])
   return members.map((member) => now.get(member.address.toLowerCase() as Address) ?? member)
-}
-
-/** The blob from the store, or else from any of the peers. @throws BODY_UNAVAILABLE */
-export async function fetchBlob(
-  cache: EpochCache,
-  hash: Hash32,
-  peers: readonly OperatorInfo[],
-): Promise<Uint8Array> {
-  const { deps, self } = cache.runtime
-  const stored = await deps.store.blob(hash)
-  if (stored !== undefined) return stored
-  for (const peer of peers) {
-    if (peer.address.toLowerCase() === self.operator) continue
-    // A Byzantine, slow or unreachable peer must not prevent trying the next.
-    const body = await deps.peers.fetchBlob(peer, hash).catch(() => undefined)
-    if (body !== undefined && blobHash(body) === hash) return body
-  }
-  throw bodyUnavailable(hash)
 }
 
 /** @returns `undefined` if the blob is not a well-formed dealing. */

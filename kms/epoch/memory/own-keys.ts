@@ -3,7 +3,7 @@
  *
  * Dealings are public, so an attacker who later obtains an encryption key can decrypt every share
  * that was dealt to it. For forward secrecy the key is rotated. An old key is erased once the
- * newest settled output deals to its successor, and no open attempt, retained output or pending
+ * newest settled output deals to a newer one, and no open attempt, retained output or pending
  * output names it.
  *
  * A key's sequence number is the Unix time of its creation, so an operator that lost its disk
@@ -13,8 +13,9 @@
  * @module
  */
 import { equalBytes, type Hex, parseHex, toHex } from '../../../sdk/bytes.ts'
+import type { Address } from '../../../sdk/chain/types.ts'
 import { storeCorrupt } from '../../../sdk/errors.ts'
-import type { LogState } from '../../../sdk/protocol/log.ts'
+import type { LogState, Winner } from '../../../sdk/protocol/log.ts'
 import {
   parseRistrettoScalar,
   randomRistrettoScalar,
@@ -130,24 +131,44 @@ export function retiredKeys(
   state: NodeState,
   pending: LogState,
 ): readonly Hex[] {
-  if (!isInUse(keys, state)) return []
-  const { operator, encryptionKey } = keys.record
+  const { operator } = keys.record
+  const inUse = keyInUse(operator, state)
+  const floor = inUse && keys.secrets.get(toHex(inUse))?.sequence
+  if (floor === undefined) return []
   const named = [
     ...state.attempts.map((attempt) => attempt.terms),
     ...state.log.winners.map((winner) => winner.output),
     ...pending.winners.map((winner) => winner.output),
   ].flatMap((terms) => terms.members.filter((member) => member.address === operator))
   const needed = new Set(named.map((member) => toHex(member.encryptionKey)))
-  return [...keys.secrets.keys()].filter(
-    (publicKey) => publicKey !== toHex(encryptionKey) && !needed.has(publicKey),
-  )
+  return [...keys.secrets]
+    .filter(([publicKey, { sequence }]) => sequence < floor && !needed.has(publicKey))
+    .map(([publicKey]) => publicKey)
+}
+
+/**
+ * Whether the newest settled output dealt an invalid share to the announced key, which happens if
+ * this operator missed the veto window. A new key makes the set reshare.
+ */
+export function hasInvalidShare(keys: Pick<EncryptionKeys, 'record'>, state: NodeState): boolean {
+  const { hash } = newestSettled(state) ?? {}
+  const isMissing = state.shares.some(({ output, status }) => output === hash && status !== 'held')
+  return isMissing && isInUse(keys, state)
 }
 
 /** Whether the newest settled output deals to the announced key. */
 function isInUse({ record }: Pick<EncryptionKeys, 'record'>, state: NodeState): boolean {
-  const settled = state.log.winners.findLast((winner) => isSettled(winner, state))
-  const member = settled?.output.members.find(({ address }) => address === record.operator)
-  return member !== undefined && equalBytes(member.encryptionKey, record.encryptionKey)
+  const inUse = keyInUse(record.operator, state)
+  return inUse !== undefined && equalBytes(inUse, record.encryptionKey)
+}
+
+function keyInUse(operator: Address, state: NodeState): Uint8Array | undefined {
+  return newestSettled(state)?.output.members.find(({ address }) => address === operator)
+    ?.encryptionKey
+}
+
+function newestSettled(state: NodeState): Winner | undefined {
+  return state.log.winners.findLast((winner) => isSettled(winner, state))
 }
 
 async function readScalar(store: Store, name: SecretName): Promise<bigint> {

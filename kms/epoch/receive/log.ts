@@ -6,47 +6,31 @@
  * slice per poll, and takes part in no epoch until it has reached the head.
  * @module
  */
-import { mayBePruned, mayLackHistory } from '../../../sdk/chain/pruned.ts'
-import type { Address, BlockRef, Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
-import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
+import { mayLackHistory } from '../../../sdk/chain/pruned.ts'
+import type { Address, BlockRef, OperatorSet } from '../../../sdk/chain/types.ts'
+import { EigenxError } from '../../../sdk/errors.ts'
 import { sortByAddress } from '../../../sdk/protocol/codec.ts'
 import { isActiveLeaveOf } from '../../../sdk/protocol/leave.ts'
-import {
-  applyEvent,
-  decidingBlock,
-  inChainOrder,
-  type LogState,
-  lastWinner,
-  type OperatorSets,
-} from '../../../sdk/protocol/log.ts'
-import type { OriginSearch } from '../../../sdk/protocol/origin.ts'
+import { type LogState, lastWinner } from '../../../sdk/protocol/log.ts'
 import { operatorsByAddress } from '../../../sdk/protocol/terms.ts'
-import type { Leave, LogEntry, LogSnapshot } from '../../../sdk/protocol/types.ts'
+import type { Leave, LogEntry } from '../../../sdk/protocol/types.ts'
 import { type FetchedCheckpoint, fetchCheckpoint } from '../checkpoints.ts'
 import type { EpochCache } from '../memory/cache.ts'
 import type { Runtime } from '../memory/commit.ts'
 import { afterWrites, operatorSetWrites } from '../memory/operator-sets.ts'
 import { dropOldWinners } from '../rules/retention.ts'
-import { canSkip, type SkipContext } from './unreadable.ts'
+import { isSettled } from '../rules/state.ts'
+import { advance } from '../succession/confirm.ts'
+import { type PendingResolver, resolve } from './evaluate.ts'
+import { quotaFor } from './junk.ts'
 
-/** Posts evaluated between two pauses. Each entry costs a certificate verification. */
-const POSTS_AT_ONCE = 4
+export { createPendingResolver } from './evaluate.ts'
+
 /** Honest peers see a post within two polls of each other. Waiting is cheaper than a replay. */
 const CHECKPOINT_POLLS = 3
 
-type Events = Pick<LogSnapshot, 'entries' | 'complaints'> & SkipContext
-
 export const CATCHING_UP =
   'Catching up with the EpochLog: no checkpoint is available, so it is replayed'
-
-export type PendingResolver = {
-  /** Whether the last poll left entries unevaluated. */
-  isBehind: boolean
-  /** Polls spent waiting for peers to agree on a checkpoint. */
-  waited: number
-  origin: OriginSearch
-  resolve(cache: EpochCache, start: LogState, events: Events): Promise<LogState>
-}
 
 export async function readLog(cache: EpochCache, heads: PendingResolver): Promise<void> {
   const { runtime } = cache
@@ -69,7 +53,9 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   cache.final = snapshot.finalized.number
   heads.isBehind = true
   const finalTime = snapshot.finalized.timestamp
+  const quota = snapshot.partial === undefined ? quotaFor(cache, snapshot.entries) : undefined
   const events = {
+    quota,
     entries: snapshot.entries.filter(isFinal),
     complaints: snapshot.complaints.filter(isFinal),
     today: operators,
@@ -78,23 +64,28 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   const progress: { log: LogState; block?: BlockRef } = { log }
   let final: LogState
   try {
-    final = await resolve(cache, log, events, new Map(), (part, block) => {
-      progress.log = dropOldWinners(runtime.self.options, part, finalTime, deps.clock())
+    final = await resolve(cache, log, events, heads.finalSets, (part, block) => {
+      const state = { ...runtime.state(), log: part, finalTime }
+      progress.log = dropOldWinners(runtime.self.options, state, deps.clock(), cache.confirmations)
       progress.block = block
       return progress.log
     })
   } catch (error) {
     // An entry that cannot be evaluated yet blocks only later ones. Store the progress, so that the
     // next poll resumes there.
+    if (quota === undefined) heads.finalSets.clear()
     if (progress.block !== undefined) await follow(cache, progress.log, progress.block)
     throw error
   }
+  const isProvisional = quota?.hasDeferred === true
+  if (!isProvisional) heads.finalSets.clear()
   if (snapshot.partial !== undefined) {
     if (snapshot.partial.through !== undefined) await follow(cache, final, snapshot.partial.through)
     throw new EigenxError('CHAIN_UNAVAILABLE', CATCHING_UP, { needed: 1, got: 0 })
   }
   const [pending] = await Promise.allSettled([
     heads.resolve(cache, final, {
+      quota,
       today: operators,
       entries: snapshot.entries.filter((entry) => !isFinal(entry)),
       complaints: snapshot.complaints.filter((complaint) => !isFinal(complaint)),
@@ -110,10 +101,11 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
       leaves: leavesFor(cache, operators),
       keys: newestKeys(cache),
     })
-  await follow(cache, final, snapshot.finalized)
+  if (!isProvisional) await follow(cache, final, snapshot.finalized)
+  else if (progress.block !== undefined) await follow(cache, progress.log, progress.block)
   // Thrown last, so that a pending entry that cannot be evaluated does not block final ones.
   if (pending.status === 'rejected') throw pending.reason
-  heads.isBehind = false
+  heads.isBehind = isProvisional
   heads.waited = 0
 }
 
@@ -130,11 +122,10 @@ async function skipToCheckpoint(
   heads: PendingResolver,
 ): Promise<'undecided' | undefined> {
   const { deps, state } = cache.runtime
-  const { checkpoints } = deps
+  const lagSeconds = deps.checkpoints?.lagSeconds
   const { finalTime } = state()
-  if (checkpoints === undefined) return undefined
-  const isDue = (seconds: number): boolean =>
-    heads.isBehind || seconds - finalTime > checkpoints.lagSeconds
+  if (lagSeconds === undefined) return undefined
+  const isDue = (seconds: number): boolean => heads.isBehind || seconds - finalTime > lagSeconds
   // The clock only saves a request; the chain decides. The read that follows reports a failure.
   if (!isDue(deps.clock() / 1000)) return undefined
   const today = await deps.membership.current().catch(() => undefined)
@@ -155,10 +146,18 @@ async function adopt(
   for (const set of checkpoint.sets)
     if (set.block.number <= final.number) cache.sets.set(set.block.hash, set)
   if (checkpoint.through.number <= through || checkpoint.log.nextEpoch < log.nextEpoch) return
-  // Known predecessors stay, so that their shares serve for the rest of the grace period.
   const [active] = checkpoint.log.winners
-  const kept = log.winners.findIndex(({ hash }) => hash === active?.output.prev) + 1
-  const winners = [...log.winners.slice(0, kept), ...checkpoint.log.winners]
+  if (active === undefined) return
+  // Known predecessors stay, until the usual rules erase their shares. Outputs after the one that
+  // the checkpoint follows were voided or repudiated.
+  const parent = log.winners.findIndex(({ hash }) => hash === active.output.prev)
+  const kept = log.winners.filter((winner, i) =>
+    parent >= 0
+      ? i <= parent
+      : winner.output.epoch < active.output.epoch && isSettled(winner, state()),
+  )
+  const winners = [...kept, ...checkpoint.log.winners]
+  advance(cache, 'verifiedEpoch', active)
   await follow(cache, { ...checkpoint.log, winners }, checkpoint.through)
   const detail = {
     block: Number(checkpoint.through.number),
@@ -177,6 +176,7 @@ async function follow(cache: EpochCache, log: LogState, block: BlockRef): Promis
     log,
     through: block.number,
     finalTime: block.timestamp,
+    confirmations: cache.confirmations,
   }
   const writes = operatorSetWrites({ log, attempts }, cache.sets, cache.storedSets)
   const verdict = await runtime.apply([event], writes)
@@ -206,120 +206,6 @@ function newestKeys({ keys, peerKeys }: EpochCache): ReadonlyMap<Address, Uint8A
       encryptionKey,
     ]),
   )
-}
-
-/**
- * Caches the operator sets at the config blocks that posts name; `set` is `undefined` if the block
- * has none. `postBlock` is the block of the latest such post. While it is canonical, so are its
- * ancestors, and the result stays valid.
- */
-type SetCache = Map<string, { set: OperatorSet | undefined; postBlock: Hash32 }>
-
-/**
- * Evaluates the pending entries only when they have changed, since most polls return the same
- * events. When there are new ones, the operator sets of the older ones come from the cache.
- */
-export function createPendingResolver(): PendingResolver {
-  let known: { start: LogState; events: string; result: LogState } | undefined
-  const setCache: SetCache = new Map()
-  return {
-    isBehind: false,
-    waited: 0,
-    origin: {},
-    resolve: async (cache, start, { entries, complaints, today }) => {
-      const events = [...entries, ...complaints]
-        .map(({ block, logIndex }) => `${block.hash}/${logIndex}`)
-        .join()
-      if (known?.start === start && known.events === events) return known.result
-      const postBlocks = new Set(entries.map(({ block }) => block.hash))
-      for (const [block, { postBlock }] of setCache)
-        if (!postBlocks.has(postBlock)) setCache.delete(block)
-      const result = await resolve(cache, start, { entries, complaints, today }, setCache)
-      known = { start, events, result }
-      return result
-    },
-  }
-}
-
-/**
- * @param covered - Called after the last event of each block. Evaluation continues from the state
- * that it returns.
- */
-async function resolve(
-  cache: EpochCache,
-  start: LogState,
-  events: Events,
-  setCache: SetCache,
-  covered: (part: LogState, block: BlockRef) => LogState = (part) => part,
-): Promise<LogState> {
-  const { deps } = cache.runtime
-  const ordered = inChainOrder(events)
-  const lookup: Lookup = { ...events, setCache, failures: new Map() }
-  let state = start
-  for (const [i, event] of ordered.entries()) {
-    const sets =
-      event.entry === undefined ? NO_SETS : await setFor(cache, state, event.entry, lookup)
-    state = applyEvent(deps.domain, state, event, sets)
-    const { block } = event.at
-    if (ordered[i + 1]?.at.block.number !== block.number) state = covered(state, block)
-    if (i % POSTS_AT_ONCE === POSTS_AT_ONCE - 1) await deps.pause()
-  }
-  return state
-}
-
-/** `failures`: blocks whose state could not be read in this pass, by name. */
-type Lookup = SkipContext & { setCache: SetCache; failures: Map<string, unknown> }
-
-const NO_SETS: OperatorSets = new Map()
-
-/**
- * The operator set against which an entry is verified. Anyone can flood the log, so each config
- * block is read at most once: per poll for final entries, and for pending entries for as long as
- * one of them names it.
- */
-async function setFor(
-  cache: EpochCache,
-  state: LogState,
-  entry: LogEntry,
-  { setCache, failures, ...evidence }: Lookup,
-): Promise<OperatorSets> {
-  const block = decidingBlock(cache.runtime.deps.domain, state, entry)
-  if (block === undefined) return NO_SETS
-  const name = `${block.hash}/${block.number}/${block.timestamp}`
-  const known = setCache.get(name)
-  let set = known?.set
-  try {
-    if (failures.has(name)) throw failures.get(name)
-    if (known === undefined) set = await cache.operatorsAt(block)
-  } catch (error) {
-    failures.set(name, error)
-    if (mayBePruned(error) && canSkip(cache, state, entry, evidence)) return NO_SETS
-    reportUnreadable(cache, entry, block, error)
-    throw error
-  }
-  setCache.set(name, { set, postBlock: entry.block.hash })
-  if (set === undefined) return NO_SETS
-  const { hash, number, timestamp } = set.block
-  return new Map([[hash, { number, timestamp, operators: set.operators }]])
-}
-
-function reportUnreadable(
-  cache: EpochCache,
-  entry: LogEntry,
-  block: BlockRef,
-  error: unknown,
-): void {
-  const code = isEigenxError(error) ? error.code : 'INTERNAL'
-  cache.runtime.deps.report({
-    level: 'warn',
-    event: 'an EpochLog entry cannot be verified: the operator set of its block cannot be read',
-    epoch: entry.epoch,
-    detail: { code, block: Number(block.number), ...hintOf(error) },
-  })
-}
-
-function hintOf(error: unknown): { hint?: string } {
-  return isEigenxError(error) && error.hint !== undefined ? { hint: error.hint } : {}
 }
 
 function reportNewWinner(runtime: Runtime, before: LogState, after: LogState): void {

@@ -29,6 +29,7 @@ import { receiveOffer } from '../recovery/negotiate.ts'
 import type { AttemptEvent } from '../rules/attempt.ts'
 import type { NodeEvent } from '../rules/epoch.ts'
 import type { Attempt } from '../rules/state.ts'
+import { receiveVote } from '../succession/repudiate.ts'
 import { receiveAuditHead } from './audit-heads.ts'
 import { receiveEncryptionKey } from './peer-keys.ts'
 import { receiveProposal } from './proposals.ts'
@@ -69,6 +70,7 @@ const RECEIVERS: Partial<
   leave: receiveLeave,
   auditHead: receiveAuditHead,
   recoveryOffer: receiveOffer,
+  repudiation: receiveVote,
 }
 
 async function apply(cache: EpochCache, event: NodeEvent, ...writes: Write[]): Promise<PushResult> {

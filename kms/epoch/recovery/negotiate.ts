@@ -3,9 +3,11 @@ import { equalBytes } from '../../../sdk/bytes.ts'
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
 import { lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
 import { operatorsByAddress } from '../../../sdk/protocol/terms.ts'
-import { type EpochCache, fetchBlob } from '../memory/cache.ts'
+import type { EpochCache } from '../memory/cache.ts'
+import { fetchBlob } from '../memory/fetch-blobs.ts'
 import type { PushResult } from '../ports.ts'
 import { otherOperators } from '../receive/peer-keys.ts'
+import { unverifiedLinks } from '../rules/erasure.ts'
 import { isSettled } from '../rules/state.ts'
 import {
   encodeOffer,
@@ -78,8 +80,10 @@ export async function negotiate(cache: EpochCache): Promise<boolean> {
   return true
 }
 
-async function eraseFinishedRequest({ runtime, recovery }: EpochCache): Promise<void> {
+async function eraseFinishedRequest(cache: EpochCache): Promise<void> {
+  const { runtime, recovery } = cache
   const state = runtime.state()
+  if (unverifiedLinks(state.log, cache.confirmations).length > 0) return
   const epoch = state.log.winners.findLast((winner) => isSettled(winner, state))?.output.epoch
   if (epoch === undefined || epoch <= (recovery.request?.latestEpoch ?? epoch)) return
   await runtime.deps.store.commit([ERASE_REQUEST])

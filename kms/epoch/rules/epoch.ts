@@ -31,6 +31,7 @@ import {
   stepAttempt,
 } from './attempt.ts'
 import { abandon, exceedsAbandonedQuota } from './candidates.ts'
+import type { Confirmations } from './erasure.ts'
 import { attemptToEvict, hasLiveCandidate, hasOpenAttempt } from './eviction.ts'
 import { isDeferred, timeoutOf } from './progress.ts'
 import { mayPropose, removalsPermitDealing } from './removals.ts'
@@ -57,7 +58,13 @@ import {
 export type NodeEvent =
   | { type: 'tick'; view: View }
   /** The final part of the log has grown; `log` extends the state's log. */
-  | { type: 'log'; log: LogState; through: bigint; finalTime: number }
+  | {
+      type: 'log'
+      log: LogState
+      through: bigint
+      finalTime: number
+      confirmations?: Confirmations
+    }
   /** A verified proposal. */
   | { type: 'proposal'; attemptId: Hash32; terms: Terms; proposer: Address; proposal: Hash32 }
   | { type: 'attempt'; attemptId: Hash32; event: AttemptEvent }
@@ -129,7 +136,7 @@ function tick(
     isEpochDue(self, state, view, now) &&
     (state.opened?.epoch !== next.epoch || state.opened.prev !== next.prev)
   const opened = opens ? { ...next, at: now } : state.opened
-  const pruned = prune(self.options, { ...state, opened }, now)
+  const pruned = prune(self.options, { ...state, opened }, now, view.confirmations)
   return opens || pruned.dropped || state !== before
     ? valid(pruned.state, ...pruned.writes)
     : skip('nothing to do')
@@ -197,7 +204,7 @@ function followLog(
   const { log, through, finalTime } = event
   if (through <= state.through) return skip('nothing new is final')
   const grown = { ...state, log, through, finalTime }
-  const pruned = prune(self.options, grown, now)
+  const pruned = prune(self.options, grown, now, event.confirmations)
   const blobs = pruned.state.log.winners
     .filter((winner) => !isWinner(state.log, winner.hash))
     .map((winner): Write => ({ type: 'putBlob', bytes: winner.body }))

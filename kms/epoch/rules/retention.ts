@@ -8,6 +8,7 @@ import { MAX_LEAVE_SECONDS } from '../../../sdk/protocol/leave.ts'
 import { type LogState, lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
 import type { Write } from '../../store/store.ts'
 import { dropExpiredCandidates } from './candidates.ts'
+import { type Confirmations, NO_CONFIRMATIONS, retainedWinners } from './erasure.ts'
 import {
   type EpochOptions,
   isSettled,
@@ -20,49 +21,16 @@ import {
 } from './state.ts'
 
 /**
- * Every version that was active at this time (Unix seconds) or later is retained. Chain time caps
- * the local clock, because a fast clock would erase the active share. A slow clock only retains
- * shares for longer.
- */
-export function retainedSince(
-  { graceSeconds }: Pick<EpochOptions, 'graceSeconds'>,
-  { finalTime }: Pick<NodeState, 'finalTime'>,
-  now: Millis,
-): number {
-  return Math.min(now / 1000, finalTime) - graceSeconds
-}
-
-/**
- * Index of the oldest winner to retain: the newest one that has been active for the whole grace
- * period.
- */
-function oldestRetainedIndex(
-  options: Pick<EpochOptions, 'graceSeconds'>,
-  { log, finalTime }: Pick<NodeState, 'log' | 'finalTime'>,
-  now: Millis,
-): number {
-  const graceEnd = retainedSince(options, { finalTime }, now)
-  const index = log.winners.findLastIndex(
-    (winner) => winner.output.activateAt <= graceEnd && isSettled(winner, { finalTime }),
-  )
-  return Math.max(0, index)
-}
-
-/**
  * Drops old winners during a replay, which after a year's outage has fifty thousand entries. The
  * last two winners always stay, because a later complaint can void the last.
  */
 export function dropOldWinners(
   options: Pick<EpochOptions, 'graceSeconds'>,
-  log: LogState,
-  finalTime: number,
+  state: NodeState,
   now: Millis,
+  confirmations: Confirmations = NO_CONFIRMATIONS,
 ): LogState {
-  const first = Math.min(
-    oldestRetainedIndex(options, { log, finalTime }, now),
-    log.winners.length - 2,
-  )
-  return { ...log, winners: log.winners.slice(Math.max(0, first)) }
+  return { ...state.log, winners: retainedWinners(options, state, confirmations, now, 2) }
 }
 
 /** Drops the state, and erases the secrets and blobs, that no rule needs any more. */
@@ -70,10 +38,11 @@ export function prune(
   { graceSeconds }: Pick<EpochOptions, 'graceSeconds'>,
   state: NodeState,
   now: Millis,
+  confirmations: Confirmations = NO_CONFIRMATIONS,
 ): { state: NodeState; writes: readonly Write[]; dropped: boolean } {
   const { nextEpoch: open } = state.log
-  const first = oldestRetainedIndex({ graceSeconds }, state, now)
-  const log = { ...state.log, winners: state.log.winners.slice(first) }
+  const winners = retainedWinners({ graceSeconds }, state, confirmations, now)
+  const log = { ...state.log, winners }
   const last = lastWinner(log)
   const undecided = state.attempts.filter((attempt) => attempt.terms.epoch >= open)
   const attempts = undecided.map((attempt) => dropExpiredCandidates(attempt, state.finalTime))
@@ -100,7 +69,9 @@ export function prune(
   }
   const lists = ['attempts', 'abandoned', 'complaints', 'shares', 'leaves'] as const
   const dropped =
-    first > 0 || expired.size > 0 || lists.some((list) => kept[list].length < state[list].length)
+    winners.length < state.log.winners.length ||
+    expired.size > 0 ||
+    lists.some((list) => kept[list].length < state[list].length)
   if (!dropped) return { state, writes: [], dropped }
   const closed = state.attempts.map(({ terms }) => terms.epoch).filter((epoch) => epoch < open)
   const writes: Write[] = [

@@ -13,6 +13,7 @@ import { NO_ENCRYPTION_KEY } from '../../../sdk/protocol/terms.ts'
 import type { Admission, Leave, Output, Terms } from '../../../sdk/protocol/types.ts'
 import type { Write } from '../../store/store.ts'
 import type { Attempt, CandidateRecord, NodeState } from '../memory/head-record.ts'
+import type { Confirmations } from './erasure.ts'
 import type { Progress } from './progress.ts'
 
 export type { Attempt, CandidateRecord, NodeState }
@@ -48,6 +49,8 @@ export type View = {
   keys: ReadonlyMap<Address, Uint8Array>
   /** Set once enough members have agreed to follow the output `after` with a recovery. */
   recovery?: { after: Hash32; since: Millis } | undefined
+  /** Absent: nothing is verified or confirmed. */
+  confirmations?: Confirmations | undefined
   /** Absent: no attempt has made progress since it was opened. */
   progress?: Progress | undefined
 }

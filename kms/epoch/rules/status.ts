@@ -30,6 +30,10 @@ export type EpochStatus = ReturnType<typeof epochStatus> & {
   registered?: boolean | undefined
   recovery?: RecoveryStatus | undefined
   failures?: readonly RepeatedFailure[] | undefined
+  /** The oldest output in the log that may be forged. */
+  unverifiedEpoch?: number | undefined
+  /** Members that have not confirmed their share, so that this operator keeps an older one. */
+  unconfirmed?: readonly Address[] | undefined
 }
 
 /** An epoch counts as stalled after this many attempt timeouts. */

@@ -14,13 +14,15 @@
  *   I8   who answers for a time answers with the share of the version in force then, or refuses
  *   I9   somebody who may be asked has every body of the newest output
  *   I10  replaced shares and closed epochs' dealing seeds are gone from disk and memory after the
- *        grace window, and no share before
+ *        grace window, and no share before (`erased.ts`)
  *   I14  an output has the least number of members, and no more newcomers among them than it bears
  *        liars; nobody else that is registered and does not leave is left out
  *   I15  no honest operator deals under a lowered threshold, or to members that break the removal
  *        limit (`dealing-limits.ts`)
  *   I16  after a command has removed operators, a threshold of running, registered members has a
  *        share of every output that still counts on the removed ones (`commands.ts`)
+ *   I18  the honest operators hold a threshold of shares from which the set can continue
+ *        (`survival.ts`)
  *
  * The others are what runs are made of. I11: runs end with everybody at the newest output, also who
  * had no share to deal (lost disks, newcomers). I12: clocks are off by an hour, stop, and leap, and
@@ -40,8 +42,10 @@ import {
 } from '../../../sdk/protocol/output.ts'
 import { isAbsent, isOrigin, operatorsByAddress } from '../../../sdk/protocol/terms.ts'
 import type { LogComplaint, LogEntry, Output } from '../../../sdk/protocol/types.ts'
+import { assertErased } from './erased.ts'
 import { GROUP, publicShareOf } from './group.ts'
 import { DOMAIN } from './sim-chain.ts'
+import { assertSurvival } from './survival.ts'
 import { assertObtainable, assertTranscripts } from './transcripts.ts'
 import { clockOf, keyServiceOf, ringOf, type SimNode, type World } from './world.ts'
 
@@ -55,6 +59,7 @@ export function assertInvariants(world: World): void {
   }
   const running = world.nodes.filter((sim) => sim.node !== undefined)
   for (const sim of running) assertHistory(world, sim, fail)
+  assertSurvival(world, fail)
   assertTranscripts(world, (output) => previousOf(world, output), fail)
   assertObtainable(world, fail)
   for (const sim of running) {
@@ -77,6 +82,7 @@ function assertHistory(world: World, sim: SimNode, fail: Fail): void {
   const { settled, winners } = world.witness
   const { outputs } = ringOf(sim)
   for (const [i, { output, hash }] of outputs.entries()) {
+    if (world.witness.forged.has(hash)) continue
     const known = winners.get(output.epoch)
     if (known !== undefined && known !== hash) fail(`I7: two winners of epoch ${output.epoch}`)
     const before = outputs[i - 1]
@@ -244,6 +250,8 @@ function isNeeded(world: World, hash: Hash32): boolean {
 function assertService(world: World, sim: SimNode, fail: Fail): void {
   const service = keyServiceOf(world, sim)
   const { outputs, retainedSince } = ringOf(sim)
+  // It holds no share of a forged output, and refuses until that is repudiated.
+  if (outputs.some(({ hash }) => world.witness.forged.has(hash))) return
   const now = Math.floor(clockOf(world, sim) / 1000)
   const trueTime = Math.floor(world.clock / 1000)
   const seesAll = !sim.rpc.down && sim.rpc.behind === 0
@@ -326,42 +334,3 @@ function convictedBy(world: World, { body, epoch }: LogComplaint): Address | und
 
 const isUsedIn = (output: Output, dealing: Hash32): boolean =>
   output.dealings.some((used) => used.hash === dealing)
-
-/**
- * I10, on disk and in memory. A share may be there at one look past its time, not at two: what a
- * node has erased it can take up once more from the view of the log that it had before, and erases
- * again at its next look.
- */
-function assertErased(world: World, sims: readonly SimNode[], fail: Fail): void {
-  const overdue = new Set(sims.flatMap((sim) => overdueOf(world, sim)))
-  for (const left of overdue) if (world.witness.overdue.has(left)) fail(`I10: ${left}`)
-  world.witness.overdue = overdue
-  for (const sim of sims)
-    for (const { name } of diskOf(sim))
-      if (name.kind === 'dealer-seed' && name.epoch < (sim.node?.status().nextEpoch ?? 0))
-        fail(`I10: ${addressOf(sim)} keeps its seed of epoch ${name.epoch}`)
-}
-
-/** A process that follows has no say about the store. */
-function diskOf({ node, medium }: SimNode) {
-  return node?.lease?.().isOurs === false ? [] : [...medium.secrets.values()]
-}
-
-function overdueOf(world: World, sim: SimNode): readonly string[] {
-  const { outputs, shares } = ringOf(sim)
-  const seen = Math.min(clockOf(world, sim) / 1000, sim.node?.status().finalTime ?? 0)
-  const graceEnd = seen - world.options.graceSeconds
-  // The newest version that has replaced all before it for the whole grace window.
-  const floor = outputs.findLast(({ output }) => output.activateAt <= graceEnd)?.output.epoch ?? 0
-  const stored = diskOf(sim).flatMap(({ name }) => {
-    if (name.kind !== 'share') return []
-    const winner = outputs.find(({ output }) => output.epoch === name.epoch)
-    const lost = winner !== undefined && winner.hash !== name.id
-    return name.epoch < floor || lost ? [`keeps a share of epoch ${name.epoch}, ${name.id}`] : []
-  })
-  const remembered = [...shares.keys()].flatMap((hash) => {
-    const epoch = world.witness.settled.get(hash)?.epoch
-    return epoch !== undefined && epoch < floor ? [`remembers a share of epoch ${epoch}`] : []
-  })
-  return [...stored, ...remembered].map((left) => `${addressOf(sim)} ${left}`)
-}

@@ -213,13 +213,26 @@ describe('the invariants of a simulated run', () => {
         options: { ...world.options, graceSeconds: 0 },
       }),
     ],
+    [
+      'an erasure that leaves too few shares',
+      /I18/,
+      () => {
+        const [first, second] = [nodeAt(world, 0), nodeAt(world, 1)]
+        const medium = { ...first.medium, secrets: new Map() }
+        const { hash } = world.witness.history.at(-1) ?? {}
+        const erased = new Set([`${first.identity.info.address} ${hash}`])
+        const witness = { ...createWitness(), erased }
+        return { ...world, nodes: [{ ...first, medium }, second], witness }
+      },
+    ],
   ])('catch %s', (_what, complaint, plant) => {
     const spoilt = plant()
-    const lookTwice = () => {
-      assertInvariants(spoilt)
-      assertInvariants(spoilt)
+    // Members have some seconds to confirm their shares.
+    const lookAWhile = () => {
+      for (let look = 0; look < 5; look++)
+        assertInvariants({ ...spoilt, clock: spoilt.clock + 5_000 * look })
     }
-    expect(lookTwice).toThrow(complaint)
+    expect(lookAWhile).toThrow(complaint)
   })
 
   it('detect, for every kind of message, that it was sent before its state was stored', async () => {

@@ -18,10 +18,9 @@ import { forbiddenDealing } from './dealing-limits.ts'
 import { emptyPromise, noteStored } from './promises.ts'
 import { DOMAIN } from './sim-chain.ts'
 import { checkpointsOf } from './sim-checkpoints.ts'
+import { noteErasures } from './survival.ts'
 import { clockOf, later, type Moment, type SimNode, type World } from './world.ts'
 
-/** What a node waits for a peer that does not answer. */
-const TIMEOUT_MS = 5_000
 const REPEATED_WITHIN_MS = 60_000
 
 export class Crash extends Error {}
@@ -85,6 +84,7 @@ export function depsOf(world: World, sim: SimNode): EpochDeps {
     burn(sim, { at: 'commit', when })
   })
   const commit: Store['commit'] = async (writes) => {
+    noteErasures(world, sim, writes)
     await memory.commit(writes)
     noteStored(medium, writes)
   }
@@ -106,7 +106,7 @@ export function depsOf(world: World, sim: SimNode): EpochDeps {
         await chain.log.complain(complaint)
       },
     },
-    checkpoints: world.checkpoints && checkpointsOf(world, sim),
+    checkpoints: checkpointsOf(world, sim),
     membership: chain.membership,
     peers: peersOf(world, sim, alive),
     signer: sim.identity.signer,
@@ -151,7 +151,7 @@ function peersOf(world: World, sim: SimNode, alive: () => void): PeerPort {
     if (world.dice.chance(world.loss)) throw new Error('lost')
     await travel()
     if (!other.hangs) return other
-    await later(world, TIMEOUT_MS)
+    await later(world, world.peerTimeoutMs)
     throw new Error('timed out')
   }
   /** The answer can get lost too: then the request comes twice. */
@@ -185,6 +185,11 @@ function peersOf(world: World, sim: SimNode, alive: () => void): PeerPort {
     fetchBlob: async (peer, hash) => {
       alive()
       const other = await reach(peer)
+      if (other.isSlow) {
+        other.lied += 1
+        await later(world, world.peerTimeoutMs)
+        throw new Error('timed out')
+      }
       return answered(other.withholds ? undefined : await other.node?.handler.blob(hash))
     },
     fetchEncryptionKey: async (peer) => {

@@ -58,6 +58,8 @@ export type SimNode = {
   isActing: boolean
   /** Accepts connections and never answers. */
   hangs: boolean
+  /** Lets every request for a blob time out, and answers the rest. */
+  isSlow: boolean
   /** What it says to peers is lost on the way; it hears, fetches and writes to the chain. */
   muted: boolean
   /** What its clock shows beyond the world's, milliseconds. */
@@ -89,8 +91,8 @@ export type Witness = {
   /** Settled outputs that were not compared with their dealings yet, and how many were. */
   unread: Hash32[]
   compared: number
-  /** Shares found past their time at the last look. */
-  overdue: ReadonlySet<string>
+  /** Shares found past their time at the last look: since when, and at how many looks. */
+  overdue: ReadonlyMap<string, { since: number; looks: number }>
   /** Complaints of the log that were judged. */
   judged: Set<string>
   /** Dealers that complaints of the log prove to have lied, and in which epoch last. */
@@ -105,6 +107,10 @@ export type Witness = {
   looks: number
   /** Outputs whose shares a test destroyed, and the earlier ones that their successor may deal. */
   destroyed: Map<Hash32, readonly Output[]>
+  /** Outputs that a coalition posted and nobody dealt. They are not part of the history. */
+  forged: Set<Hash32>
+  /** Shares that were erased since the last step, as operator and output. */
+  erased: Set<string>
   /** Removals and deregistrations that a command's guard has let pass, with the chain's time. */
   commands: { epoch: number; at: number; remaining: ReadonlySet<Address> }[]
 }
@@ -118,13 +124,15 @@ export function createWitness(): Witness {
     shares: new Map(),
     unread: [],
     compared: 0,
-    overdue: new Set(),
+    overdue: new Map(),
     judged: new Set(),
     convicted: new Map(),
     dealt: new Set(),
     violations: [],
     looks: 0,
     destroyed: new Map(),
+    forged: new Set(),
+    erased: new Set(),
     commands: [],
   }
 }
@@ -150,6 +158,10 @@ export type World = {
   reports: (EpochReport & { node: Address })[]
   /** Who has ever lied: nobody else may be convicted. */
   liars: Set<Address>
+  /** Operators whose shares the set cannot count on, even while they follow the protocol. */
+  coalition: Set<Address>
+  /** How long a node waits for a peer that does not answer. */
+  peerTimeoutMs: number
   /** Operators that deal whatever the removal limit says, as earlier releases do. */
   unlimited: Set<Address>
   /** What liars can build on: they talk to each other. */

@@ -46,6 +46,7 @@ import {
   parseOutput,
   verifyCertificate,
 } from '../../../sdk/protocol/output.ts'
+import { encodeRepudiation, parseRepudiation } from '../../../sdk/protocol/repudiation.ts'
 import {
   attemptIdOf,
   encodeEncryptionKey,
@@ -151,8 +152,14 @@ const offer = {
   signature: auditHead.signature,
 }
 
+const repudiation = {
+  output: offer.after,
+  votes: [{ operator: offer.operator, expiresAt: offer.expiresAt, proof: new Uint8Array(64) }],
+}
+
 export const PROTOCOL_TARGETS: readonly Target[] = [
   message('share-table', [table], encodeShareTable, parseShareTable),
+  message('repudiation', [repudiation], encodeRepudiation, parseRepudiation),
   message('recovery-offer', [offer], encodeOffer, parseOffer),
   {
     ...message('checkpoint', [], encodeEndorsement, parseEndorsement),

@@ -172,6 +172,7 @@ export function beginFault(world: World, fault: Fault, ledger: Ledger): Undo | u
     ledger.liars.add(member)
     if (isWandering) ledger.wandering.set(member, { until: Number.POSITIVE_INFINITY, outputs: 0 })
     const reform = corrupt(world, member, kind)
+    member.isSlow = fault.amount % 2 === 0
     const isProvable = kind.startsWith('deals wrong shares')
     if (isProvable) ledger.suspect(member)
     return () => {
@@ -184,6 +185,7 @@ export function beginFault(world: World, fault: Fault, ledger: Ledger): Undo | u
           outputs: world.witness.history.length + 2,
         })
       ledger.liars.delete(member)
+      member.isSlow = false
       reform()
     }
   }

@@ -110,6 +110,7 @@ function birth(plan: Plan, isDetailed: boolean): Life {
     },
   })
   world.checkpoints = 'honest'
+  if (plan.hasProductionRatio) world.peerTimeoutMs = (world.options.vetoSeconds * 1000) / 30
   const ledger = createLedger(world)
   const told = new Map<string, number>()
   for (const sim of world.nodes.slice(0, plan.n)) ledger.registered.add(sim)

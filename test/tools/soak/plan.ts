@@ -59,6 +59,7 @@ export const REGISTRAR_KINDS = [
   'removal by command',
   'removal by command while a replacement is down',
   'removals over the limit',
+  'forged output',
 ] as const
 /** What a node meets that asks for a checkpoint. They accompany losses and membership changes. */
 export const CHECKPOINT_KINDS = [
@@ -106,6 +107,8 @@ export type Plan = {
   keyRotationSeconds: number
   /** The period of the newcomer and removal limits; absent: neither applies. */
   newcomerSeconds?: number
+  /** The peer timeout is a thirtieth of the veto window, as in production. Absent: a third. */
+  hasProductionRatio?: boolean
   faults: readonly Fault[]
 }
 
@@ -164,6 +167,7 @@ export function planOf(seed: number, slots: number): Plan {
     graceSeconds: pick([10, 40]),
     keyRotationSeconds: pick([0, 0, 200]),
     ...(isLimited && { newcomerSeconds: NEWCOMER_SECONDS }),
+    hasProductionRatio: diceOf(seed, 'timeout').chance(0.5),
     faults: faults
       .map((fault) => (n >= 4 ? orRegistrarFault(fault, registrar) : fault))
       .flatMap(withCheckpointFault),
@@ -172,9 +176,12 @@ export function planOf(seed: number, slots: number): Plan {
 
 /** The loss of every disk has a slot to itself, which the registrar takes two times in three. */
 function orRegistrarFault(fault: Fault, dice: Dice): Fault {
-  const kind = REGISTRAR_KINDS[dice.below(REGISTRAR_KINDS.length)]
+  const kind = REGISTRAR_KINDS[dice.below(REGISTRAR_KINDS.length - 1)]
   if (fault.kind !== 'every disk lost' || kind === undefined || dice.chance(1 / 3)) return fault
-  return { ...fault, kind, span: 10 + dice.below(70), who: dice.below(1000) }
+  const [span, who] = [10 + dice.below(70), dice.below(1000)]
+  // Every other breach of the limit comes with a forged output.
+  const isForged = kind === 'removals over the limit' && who % 2 === 0
+  return { ...fault, kind: isForged ? 'forged output' : kind, span, who }
 }
 
 export function isRegistrarFault(fault: Fault): fault is Fault & { kind: RegistrarKind } {

@@ -1,4 +1,5 @@
 /** What the owner of the operator registry does: through `network remove`, and past it. */
+import { collude, postForgedOutput, setRegistry } from '../../kms/epoch/coalition.ts'
 import { networkRemove } from '../../kms/epoch/commands.ts'
 import type { SimNode, World } from '../../kms/epoch/world.ts'
 import type { Undo } from './faults.ts'
@@ -23,6 +24,7 @@ export async function beginRegistrarFault(
   )
   if (member === undefined || !isAtRest) return undefined
   if (kind === 'removals over the limit') return purge(world, ledger)
+  if (kind === 'forged output') return forge(world, member, ledger)
   // Only the command decides whether the removal is safe.
   const remove = async (): Promise<void> => {
     if ((await networkRemove(world, [member])) === undefined) ledger.registered.delete(member)
@@ -61,4 +63,20 @@ function purge(world: World, ledger: Ledger): Undo | undefined {
   if (removed.length < count) return undefined
   world.chain.members = world.chain.members.filter(({ address }) => !removed.includes(address))
   return () => register(world, ledger)
+}
+
+/** Leaves one member registered, which then certifies a successor alone and posts it. */
+function forge(world: World, member: SimNode, ledger: Ledger): Undo | undefined {
+  const established = member.node?.status().removals?.established ?? []
+  if (established.length < 4 || !established.includes(member.identity.info.address))
+    return undefined
+  setRegistry(world, [member])
+  return async () => {
+    collude(world, [member])
+    const previous = world.witness.history.at(-1)
+    const epoch = member.node?.status().nextEpoch ?? 0
+    if (previous !== undefined) await postForgedOutput(world, previous, [member], { epoch })
+    world.coalition.clear()
+    register(world, ledger)
+  }
 }

@@ -20,6 +20,7 @@ const SEEDS: readonly [seed: number, slots: number][] = [
   [15, 8],
   // Under the newcomer and removal limits.
   [21, 15],
+  [70, 8],
 ]
 
 describe('a soak', () => {

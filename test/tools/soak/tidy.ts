@@ -11,18 +11,27 @@ import type { SimNode } from '../../kms/epoch/world.ts'
  */
 export function surplusOf({ node, medium, identity }: SimNode, pool: number): string | undefined {
   if (node === undefined || node.status().attempts.length > 0) return undefined
-  const { outputs } = node.keyRing()
+  const { outputs, shares } = node.keyRing()
+  /** Replaced shares that await a confirmation. I10 limits them. */
+  const kept = [...shares.keys()].filter((hash) => outputs.every((one) => one.hash !== hash)).length
   /** Bodies that the outputs it keeps name, and their own. */
-  const named = outputs.reduce((sum, { output }) => sum + output.dealings.length + 1, 0)
+  const named = outputs.reduce(
+    (sum, { output }) => sum + output.dealings.length + 1,
+    kept * (pool + 1),
+  )
   // Generous: what grows by one with each epoch of a life passes any such line soon.
   const held: [what: string, count: number, most: number][] = [
     // Those of the epoch before, and of one that is posted and not final.
     ['bodies', medium.blobs.size, named + 3 * (pool + 1)],
     // A share of each output, and some encryption keys that they name.
-    ['secrets', medium.secrets.size, outputs.length + 12],
+    ['secrets', medium.secrets.size, outputs.length + 3 * kept + 12],
     // Of each operator the last two changes by its word, for an hour, and its last conviction.
     ['bytes of a head', medium.head?.length ?? 0, 2000 + 400 * named + 300 * pool],
-    ['things in memory', node.countEntries?.() ?? Number.POSITIVE_INFINITY, 12 * pool + 36],
+    [
+      'things in memory',
+      node.countEntries?.() ?? Number.POSITIVE_INFINITY,
+      (12 + kept) * pool + 36,
+    ],
   ]
   const [worst] = held.filter(([, count, most]) => count > most)
   if (worst === undefined) return undefined

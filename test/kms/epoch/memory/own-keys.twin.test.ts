@@ -101,5 +101,7 @@ describe('key rotation', () => {
     const newest = await rotateEncryptionKey(deps, current, 0)
     const inUse = stateOf([before])
     expect(retiredKeys(newest, inUse, inUse.log)).toEqual([])
+    // Rotation at every epoch: the announced key is never the one in use.
+    expect(retiredKeys(newest, open, open.log)).toEqual([nameOf(old)])
   })
 })

@@ -1,6 +1,7 @@
 /** What the caches keep while an epoch is open, and what goes. */
 import { expect, it } from 'vitest'
-import { contextOf, fetchBlob, trimCache } from '../../../../kms/epoch/memory/cache.ts'
+import { contextOf, trimCache } from '../../../../kms/epoch/memory/cache.ts'
+import { fetchBlob } from '../../../../kms/epoch/memory/fetch-blobs.ts'
 import type { Hash32, OperatorSet } from '../../../../sdk/chain/types.ts'
 import { attemptIdOf } from '../../../../sdk/protocol/terms.ts'
 import { DOMAIN } from '../kit.ts'

@@ -132,7 +132,7 @@ export function winnerOf(epoch: number, change: Partial<Output> = {}): Winner {
   return {
     output,
     hash: hashOf(`output ${epoch}`),
-    certificate: { signatures: [] },
+    certificate: { signatures: signedBy(A, B, C) },
     body: Uint8Array.of(epoch),
     blob: hashOf(`body ${epoch}`),
     at: { block: { ...CONFIG_BLOCK, timestamp: start }, logIndex: 0 },

@@ -29,7 +29,7 @@ describe('a superseded output', () => {
     ])
     expect(pruned.writes).toEqual(gone.map((hash) => ({ type: 'deleteBlob', hash })))
     // While the log is read, a complaint further on can still void the last one.
-    expect(epochsOf(dropOldWinners(OPTIONS, state.log, finalTime, now * 1000))).toEqual(
+    expect(epochsOf(dropOldWinners(OPTIONS, state, now * 1000))).toEqual(
       kept.length === 1 ? [1, 2] : kept,
     )
   })
@@ -41,8 +41,8 @@ describe('a superseded output', () => {
   })
 
   it.each([0, 1])('is never dropped from a log of %i winners', (count) => {
-    const { log } = stateOf(WINNERS.slice(0, count))
-    expect(dropOldWinners(OPTIONS, log, 9_000, 9_000_000)).toEqual(log)
+    const state = stateOf(WINNERS.slice(0, count), { finalTime: 9_000 })
+    expect(dropOldWinners(OPTIONS, state, 9_000_000)).toEqual(state.log)
   })
 })
 

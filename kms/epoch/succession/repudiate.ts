@@ -1,0 +1,121 @@
+/**
+ * Verifies a doubtful output, and otherwise votes to repudiate it. Votes are kept in memory only,
+ * because peers repeat them. See docs/explanation/protocol.md, Repudiation.
+ * @module
+ */
+import { lowerHex } from '../../../sdk/bytes.ts'
+import type { OperatorInfo } from '../../../sdk/chain/types.ts'
+import { groupOf } from '../../../sdk/crypto/group.ts'
+import { sortByAddress } from '../../../sdk/protocol/codec.ts'
+import { proveConstant } from '../../../sdk/protocol/dealing.ts'
+import {
+  encodeRepudiation,
+  isValidVote,
+  type Link,
+  parseRepudiation,
+  type Vote,
+  voteContext,
+} from '../../../sdk/protocol/repudiation.ts'
+import type { Ballot, EpochCache } from '../memory/cache.ts'
+import type { PushResult } from '../ports.ts'
+import { otherOperators } from '../receive/peer-keys.ts'
+import { isWinner, turnIn } from '../rules/state.ts'
+import { advance, confirm, hasHonestDealer, isConfirming, unverifiedLink } from './confirm.ts'
+
+const VOTE_SECONDS = 600
+const RENEW_SECONDS = 60
+/** A vote is posted only if this much of its life is left for the transaction. */
+const INCLUSION_SECONDS = 240
+
+function ballotOn(cache: EpochCache, { successor }: Link): Ballot {
+  if (cache.ballot?.output !== successor.hash)
+    cache.ballot = { output: successor.hash, votes: new Map() }
+  return cache.ballot
+}
+
+/** @throws PEER_UNAUTHENTICATED */
+export function receiveVote(cache: EpochCache, bytes: Uint8Array): PushResult {
+  const { deps, view } = cache.runtime
+  const { output, votes } = parseRepudiation(bytes)
+  const [vote] = votes
+  const link = unverifiedLink(cache)
+  if (vote === undefined || votes.length > 1 || link?.successor.hash !== output) return 'refused'
+  const ballot = ballotOn(cache, link)
+  if (vote.expiresAt <= (ballot.votes.get(vote.operator)?.expiresAt ?? 0)) return 'accepted'
+  if (!isValidVote(deps.domain, link, vote, view().latestTime)) return 'refused'
+  ballot.votes.set(vote.operator, vote)
+  return 'accepted'
+}
+
+/** One round, repeated while there is an {@link unverifiedLink}. */
+export async function verifyOrRepudiate(cache: EpochCache): Promise<boolean> {
+  const { self, view } = cache.runtime
+  const link = unverifiedLink(cache)
+  if (link === undefined || view().operators === undefined) return true
+  if (await hasHonestDealer(cache, link)) {
+    advance(cache, 'verifiedEpoch', link.successor)
+    return true
+  }
+  // The dealings of an old output are deleted, so a node that was offline needs the proofs.
+  if (isConfirming(cache)) await confirm(cache)
+  const share = cache.shares.get(link.previous.hash)
+  const isDue = view().latestTime > link.successor.at.block.timestamp + self.options.vetoSeconds
+  if (share === undefined || !isDue || unverifiedLink(cache)?.successor !== link.successor)
+    return true
+  sendVote(cache, link, share)
+  await postVotes(cache, link)
+  return true
+}
+
+function sendVote(cache: EpochCache, link: Link, share: bigint): void {
+  const { deps, self, view } = cache.runtime
+  const { votes, output } = ballotOn(cache, link)
+  const claim = { operator: self.operator, expiresAt: view().latestTime + VOTE_SECONDS }
+  let vote = votes.get(self.operator)
+  if (vote === undefined)
+    deps.report({
+      level: 'error',
+      event: 'an output in the EpochLog cannot be verified: voting to repudiate it',
+      epoch: link.successor.output.epoch,
+      detail: { output },
+    })
+  if (vote === undefined || vote.expiresAt + RENEW_SECONDS < claim.expiresAt) {
+    const group = groupOf(deps.domain)
+    const context = voteContext(deps.domain, link, claim)
+    vote = { ...claim, proof: proveConstant(group, share, context, group.randomScalar(deps.rng)) }
+    votes.set(self.operator, vote)
+  }
+  const message = encodeRepudiation({ output, votes: [vote] })
+  // A peer that hangs must not delay the next round, which repeats the vote.
+  for (const peer of votersOf(cache, link)) deps.peers.push(peer, message).catch(() => undefined)
+}
+
+/** The other members at their current and former URLs: the registrar may have removed them. */
+function votersOf(cache: EpochCache, { previous }: Link): readonly OperatorInfo[] {
+  const former = cache.sets.get(previous.output.configBlock.hash)?.operators ?? []
+  const members = [...former, ...otherOperators(cache)].filter(
+    ({ address }) =>
+      previous.tenures.has(lowerHex(address)) && lowerHex(address) !== cache.runtime.self.operator,
+  )
+  return [...new Map(members.map((one) => [`${one.address} ${one.socket}`, one])).values()]
+}
+
+async function postVotes(cache: EpochCache, link: Link): Promise<void> {
+  const { deps, self, view } = cache.runtime
+  const { output: previous } = link.previous
+  const ballot = ballotOn(cache, link)
+  const isFresh = ({ expiresAt }: Vote) => expiresAt >= view().latestTime + INCLUSION_SECONDS
+  const fresh = [...ballot.votes.values()].filter(isFresh)
+  if (fresh.length < previous.threshold || !isWinner(view().pending, ballot.output)) {
+    ballot.quorumAt = undefined
+    return
+  }
+  const now = deps.clock()
+  ballot.quorumAt = Math.min(ballot.quorumAt ?? now, now)
+  // One post is enough, and each costs gas.
+  if (now < ballot.quorumAt + 2 * turnIn(previous, self.operator) * self.options.slotMs) return
+  const votes = sortByAddress(fresh, ({ operator }) => operator).slice(0, previous.threshold)
+  const body = encodeRepudiation({ output: ballot.output, votes })
+  await deps.log.complain({ epoch: link.successor.output.epoch, body })
+  ballot.quorumAt = undefined
+}

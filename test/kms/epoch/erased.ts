@@ -1,0 +1,94 @@
+/**
+ * I10, on disk and in memory. A replaced share may outlast its grace period only while a member
+ * cannot confirm its new one, within the limits, or while a forged output is in the log.
+ */
+import { MAX_KEPT_SHARES } from '../../../kms/epoch/rules/erasure.ts'
+import { clockOf, ringOf, type SimNode, type World } from './world.ts'
+
+const addressOf = (sim: SimNode) => sim.identity.info.address
+
+/**
+ * A share may be there at one look past its time, not at two: what a node has erased it can take up
+ * once more from the view of the log that it had before, and erases again at its next look.
+ */
+export function assertErased(
+  world: World,
+  sims: readonly SimNode[],
+  fail: (what: string) => never,
+): void {
+  const { witness, clock, options } = world
+  const found = sims.map((sim) => overdueOf(world, sim))
+  const replaced = found.flatMap((one) => one.replaced)
+  const isConfirmable = replaced.length > 0 && canAllConfirm(world)
+  const overdue = new Map<string, { since: number; looks: number }>()
+  const note = (left: string, allowedMs: number): void => {
+    const { since = clock, looks = 0 } = witness.overdue.get(left) ?? {}
+    overdue.set(left, { since, looks: looks + 1 })
+    if (looks > (allowedMs > 0 ? 3 : 0) && clock - since >= allowedMs) fail(`I10: ${left}`)
+  }
+  for (const left of found.flatMap((one) => one.forbidden)) note(left, 0)
+  // A request that was under way, the next round, and the poll after it.
+  const confirmationMs = world.peerTimeoutMs + 2 * options.patienceMs + 4_000
+  if (isConfirmable) for (const left of replaced) note(left, confirmationMs)
+  witness.overdue = overdue
+  for (const sim of sims)
+    for (const { name } of diskOf(sim))
+      if (name.kind === 'dealer-seed' && name.epoch < (sim.node?.status().nextEpoch ?? 0))
+        fail(`I10: ${addressOf(sim)} keeps its seed of epoch ${name.epoch}`)
+}
+
+/** Whether every member of the active output has its share, and everybody can ask it for a proof. */
+function canAllConfirm(world: World): boolean {
+  const { chain, witness, nodes } = world
+  const active = witness.history.findLast(({ output }) => output.activateAt <= chain.finalTime())
+  if (active === undefined || (world.checkpoints ?? 'honest') !== 'honest') return false
+  const isHealthy = ({ hangs, rpc, skewMs, frozenAt }: SimNode): boolean =>
+    !hangs && !rpc.down && rpc.behind === 0 && skewMs === 0 && frozenAt === undefined
+  return (
+    nodes.every(isHealthy) &&
+    active.output.members.every(({ address }) => {
+      const member = nodes.find((sim) => addressOf(sim) === address)
+      return (
+        member !== undefined &&
+        ringOf(member).shares.has(active.hash) &&
+        chain.members.some((one) => one.address === address) &&
+        nodes.every((sim) => !world.partition(addressOf(sim), address))
+      )
+    })
+  )
+}
+
+/** A process that follows has no say about the store. */
+function diskOf({ node, medium }: SimNode) {
+  return node?.lease?.().isOurs === false ? [] : [...medium.secrets.values()]
+}
+
+function overdueOf(world: World, sim: SimNode): Record<'replaced' | 'forbidden', string[]> {
+  const { outputs, shares } = ringOf(sim)
+  const { settled, forged } = world.witness
+  const seen = Math.min(clockOf(world, sim) / 1000, sim.node?.status().finalTime ?? 0)
+  const graceEnd = seen - world.options.graceSeconds
+  // The newest version that has replaced all before it for the whole grace window.
+  const floor =
+    outputs.findLast(({ hash, output }) => output.activateAt <= graceEnd && !forged.has(hash))
+      ?.output.epoch ?? 0
+  const stored = diskOf(sim).flatMap(({ name }) => (name.kind === 'share' ? [name] : []))
+  const lost = stored.filter(({ epoch, id }) => {
+    const winner = outputs.find(({ output }) => output.epoch === epoch)
+    return winner !== undefined && winner.hash !== id
+  })
+  const kept = stored.filter(({ epoch }) => epoch < floor)
+  const remembered = [...shares.keys()].flatMap((hash) => {
+    const epoch = settled.get(hash)?.epoch
+    return epoch !== undefined && epoch < floor ? [`remembers a share of epoch ${epoch}`] : []
+  })
+  const keeps = ({ epoch, id }: (typeof stored)[number]) => `keeps a share of epoch ${epoch}, ${id}`
+  const named = (left: string) => `${addressOf(sim)} ${left}`
+  return {
+    replaced: [...kept.map(keeps), ...remembered].map(named),
+    forbidden: [
+      ...lost.map(keeps),
+      ...(kept.length > MAX_KEPT_SHARES ? ['keeps too many replaced shares'] : []),
+    ].map(named),
+  }
+}

@@ -1,0 +1,195 @@
+/** Each row of SECURITY.md's table about the registrar, with exactly that party's powers. */
+import { describe, expect, it } from 'vitest'
+import { ADMISSION } from '../../../sdk/protocol/admission.ts'
+import type { Output } from '../../../sdk/protocol/types.ts'
+import { createMemoryMedium } from '../../kit/memory-store.ts'
+import { collude, postForgedOutput, setRegistry } from './coalition.ts'
+import { activeHash, assertOneKey, boot, kill, nodeAt, runUntil } from './kit.ts'
+import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
+import type { SimNode, World } from './world.ts'
+
+const WEEK = ADMISSION.newcomerSeconds
+const options = { admission: ADMISSION, reshareSeconds: 0 }
+
+const within = (world: World, seconds: number, done = () => false, stepSeconds = 2) =>
+  runUntil(world, done, seconds / stepSeconds, undefined, stepSeconds * 1000)
+
+/** @returns Whether these operators become the committee. */
+function reshareTo(world: World, sims: readonly SimNode[]): Promise<boolean> {
+  const { epoch } = newest(world).output
+  setRegistry(world, sims)
+  return within(world, 100, () => sims.every((sim) => epochOf(world, sim) > epoch))
+}
+
+/** The shares of the newest output that the coalition holds, less its threshold. */
+function surplusOfCoalition(world: World): number {
+  const { hash, output } = newest(world)
+  const holders = world.nodes.filter(
+    (sim) => world.coalition.has(addressOf(sim)) && sim.node?.keyRing().shares.has(hash),
+  )
+  return holders.length - output.threshold
+}
+
+/** `n` members, of which the first `k` collude, and `own` further operators of the registrar. */
+async function setOf(n: number, k: number, own: number, hasAllowlist = false) {
+  const { world, sealed } = await establish({
+    seed: n + k,
+    n: n + own,
+    members: n,
+    options,
+    prepare: (made) => {
+      if (hasAllowlist) made.options.named = made.nodes.slice(0, n).map(addressOf)
+    },
+  })
+  const { nodes } = world
+  const [colluding, honest, added] = [nodes.slice(0, k), nodes.slice(k, n), nodes.slice(n)]
+  collude(world, [...colluding, ...added])
+  return { world, sealed, colluding, honest, added, members: nodes.slice(0, n) }
+}
+
+describe('the registrar alone', () => {
+  it('stops all reshares by deregistering members, and destroys nothing', async () => {
+    const { world, sealed, members, added } = await setOf(6, 0, 1)
+    expect(await reshareTo(world, [...members.slice(0, 3), ...added])).toBe(false)
+    expect(await reshareTo(world, [...members, ...added])).toBe(true)
+    assertOneKey(world, sealed)
+  })
+
+  it('obtains the master key once its operators are established, and not before', async () => {
+    const { world, members, added } = await setOf(4, 0, 4)
+    const takeover = [...members.slice(0, 2), ...added]
+    expect(await reshareTo(world, [...members, ...added.slice(0, 2)])).toBe(true)
+    expect(await reshareTo(world, takeover)).toBe(false)
+    expect(surplusOfCoalition(world)).toBeLessThan(0)
+    setRegistry(world, [...members, ...added.slice(0, 2)])
+    await within(world, WEEK, undefined, WEEK / 4)
+    // From here on the honest operators are a minority, for which no invariant holds.
+    world.coalition.clear()
+    expect(await reshareTo(world, takeover)).toBe(true)
+    collude(world, added)
+    expect(surplusOfCoalition(world)).toBe(0)
+  })
+})
+
+describe('the registrar and fewer than a third of the members', () => {
+  /** Seven members. The two that collude and a newcomer are a threshold of the shrunken registry. */
+  async function shrunken(hasAllowlist = false) {
+    const set = await setOf(7, 2, 1, hasAllowlist)
+    const { world, colluding, honest, added } = set
+    const committee = [...colluding, ...honest.slice(0, 1), ...added]
+    setRegistry(world, committee)
+    await within(world, 10)
+    return { ...set, committee, genuine: newest(world) }
+  }
+
+  /** The coalition stops, and the honest members serve and reshare without it. */
+  async function expectSetToContinue(set: Awaited<ReturnType<typeof shrunken>>): Promise<void> {
+    const { world, sealed, colluding, honest, added, genuine } = set
+    for (const sim of [...colluding, ...added]) kill(sim)
+    setRegistry(world, set.members)
+    const isRepudiated = () =>
+      honest.every((sim) => sim.node?.status().latest?.epoch === genuine.output.epoch) &&
+      honest.every((sim) => activeHash(world, sim) === genuine.hash)
+    expect(await within(world, 100, isRepudiated)).toBe(true)
+    assertOneKey(world, sealed, honest)
+    expect(await reshareTo(world, honest)).toBe(true)
+    assertOneKey(world, sealed, honest)
+  }
+
+  it('do not obtain the master key', async () => {
+    const { world, colluding, honest, added } = await setOf(7, 2, 2)
+    expect(await reshareTo(world, [...colluding, ...honest.slice(0, 2), ...added])).toBe(false)
+    expect(surplusOfCoalition(world)).toBeLessThan(0)
+  })
+
+  const YEAR = 365 * 86_400
+  it.each<[string, (now: number) => Partial<Output>]>([
+    ['that is active at once', () => ({})],
+    ['that never settles', (now) => ({ vetoBy: now + YEAR, activateAt: now + YEAR })],
+    ['that skips epoch numbers', () => ({ epoch: 1_000 })],
+    ['that takes the last epoch number', () => ({ epoch: Number.MAX_SAFE_INTEGER - 1 })],
+  ])('cannot destroy the key with a forged output %s', async (_name, change) => {
+    const set = await shrunken(true)
+    const { world, genuine, committee } = set
+    await postForgedOutput(world, genuine, committee, change(world.chain.now()))
+    await within(world, 60)
+    await expectSetToContinue(set)
+  })
+
+  it('cannot destroy the key with a chain of forged outputs, while the members are offline', async () => {
+    const set = await shrunken()
+    const { world, honest, committee } = set
+    for (const sim of honest) kill(sim)
+    let last = set.genuine
+    for (let i = 0; i < 12; i++) {
+      last = await postForgedOutput(world, last, committee)
+      await within(world, 6)
+    }
+    // Four members are too few to repudiate, and keep their shares past every time limit.
+    for (const sim of honest.slice(1)) await boot(world, sim)
+    for (const sim of committee) kill(sim)
+    await within(world, 2 * 86_400, undefined, 43_200)
+    expect(nodeAt(world, 3).node?.status().latest?.epoch).toBe(last.output.epoch)
+    await boot(world, nodeAt(world, 2))
+    await expectSetToContinue(set)
+    // An operator without any state replays the log to the same result.
+    const late = nodeAt(world, 0)
+    late.medium = createMemoryMedium()
+    await boot(world, late)
+    await within(world, 10)
+    expect(late.node?.keyRing().outputs.at(-1)?.hash).toBe(newest(world).hash)
+  })
+
+  it('cannot destroy the key by adding newcomers first, so that more old members sign', async () => {
+    const { world, sealed, colluding, honest, added, members } = await setOf(7, 2, 2)
+    // The newcomers follow the protocol for now.
+    world.coalition.clear()
+    expect(await reshareTo(world, [...members, ...added])).toBe(true)
+    const genuine = newest(world)
+    await within(world, 40)
+    collude(world, [...colluding, ...added])
+    const committee = [...colluding, ...honest.slice(0, 2), ...added]
+    setRegistry(world, committee)
+    await within(world, 10)
+    await postForgedOutput(world, genuine, committee)
+    await within(world, 60)
+    world.coalition.clear()
+    expect(await reshareTo(world, members)).toBe(true)
+    expect(newest(world).output).toMatchObject({ prev: genuine.hash, epoch: 3 })
+    assertOneKey(world, sealed, members)
+  })
+
+  it('can withhold the key after a reshare that the limits allow, unless members keep a list', async () => {
+    for (const hasAllowlist of [true, false]) {
+      const { world, members, added } = await setOf(4, 1, 2, hasAllowlist)
+      const colluders = [...world.coalition]
+      world.coalition.clear()
+      expect(await reshareTo(world, [...members, ...added])).toBe(!hasAllowlist)
+      const { members: seated, threshold } = newest(world).output
+      const honest = seated.filter(({ address }) => !colluders.includes(address))
+      expect(honest.length >= threshold).toBe(hasAllowlist)
+    }
+  })
+})
+
+describe('the registrar and a third of the members', () => {
+  it('obtain the master key at once, by replacing another third', async () => {
+    const { world, colluding, honest, added } = await setOf(6, 2, 2)
+    world.coalition.clear()
+    expect(await reshareTo(world, [...colluding, ...honest.slice(0, 2), ...added])).toBe(true)
+    collude(world, [...colluding, ...added])
+    expect(surplusOfCoalition(world)).toBe(0)
+  })
+
+  it('cannot seat an unlisted operator by forging its output', async () => {
+    const { world, sealed, colluding, honest, added } = await setOf(6, 2, 2, true)
+    const genuine = newest(world)
+    const committee = [...colluding, ...honest.slice(0, 2), ...added]
+    expect(await reshareTo(world, committee)).toBe(false)
+    await postForgedOutput(world, genuine, committee)
+    await within(world, 60)
+    expect(honest.map((sim) => activeHash(world, sim))).toEqual(honest.map(() => genuine.hash))
+    expect(honest[0]?.node?.status().nextEpoch).toBe(2)
+    assertOneKey(world, sealed, honest)
+  })
+})

@@ -1,0 +1,73 @@
+/** Which replaced shares a node keeps, at the bound of each rule. */
+import { describe, expect, it } from 'vitest'
+import {
+  type Confirmations,
+  NO_CONFIRMATIONS,
+  retainedWinners,
+  servedWinners,
+} from '../../../../kms/epoch/rules/erasure.ts'
+import type { NodeState } from '../../../../kms/epoch/rules/state.ts'
+import type { Winner } from '../../../../sdk/protocol/log.ts'
+import { A, OPTIONS, signedBy, stateOf, winnerOf } from './kit.ts'
+
+const DAY = 86_400
+const upTo = (last: number) => Array.from({ length: last + 1 }, (_, epoch) => epoch)
+const genuine = (last: number) => upTo(last).map((epoch) => winnerOf(epoch))
+const forgedAt = (epoch: number, last: number): Winner[] =>
+  genuine(last).with(epoch, { ...winnerOf(epoch), certificate: { signatures: signedBy(A) } })
+
+function retained(
+  winners: readonly Winner[],
+  seconds: number,
+  confirmations: Partial<Confirmations> = {},
+  change: Partial<NodeState> = {},
+): number[] {
+  const shares = winners.map(({ hash, output }) => {
+    return { output: hash, epoch: output.epoch, status: 'held' as const }
+  })
+  const state = stateOf(winners, { finalTime: seconds, shares, ...change })
+  const all = { ...NO_CONFIRMATIONS, ...confirmations }
+  return retainedWinners(OPTIONS, state, all, seconds * 1000).map(({ output }) => output.epoch)
+}
+
+describe('a replaced share', () => {
+  it('is kept until every member has confirmed a later one', () => {
+    expect(retained(genuine(2), 9_000)).toEqual([0, 1, 2])
+    expect(retained(genuine(2), 9_000, { confirmedEpoch: 1 })).toEqual([1, 2])
+    expect(retained(genuine(2), 9_000, { confirmedEpoch: 2 })).toEqual([2])
+  })
+
+  it('is not served after its grace period', () => {
+    const served = servedWinners(OPTIONS, stateOf(genuine(2), { finalTime: 9_000 }), 9_000_000)
+    expect(served.map(({ output }) => output.epoch)).toEqual([2])
+  })
+
+  it('is one of eight at most', () => {
+    expect(retained(genuine(9), 9_000)).toEqual(upTo(9).slice(1))
+  })
+
+  const end = 130 + OPTIONS.graceSeconds + DAY
+  it('is kept for a day after its grace period', () => {
+    expect([end - 1, end].map((at) => retained(genuine(1), at))).toEqual([[0, 1], [1]])
+  })
+
+  it('does not expire before the open epoch has settled', () => {
+    const opened = { epoch: 2, prev: winnerOf(1).hash, at: 0 }
+    const posted = (vetoBy: number) => [...genuine(1), winnerOf(2, { vetoBy, activateAt: end })]
+    expect(retained(genuine(1), end, {}, { opened })).toEqual([0, 1])
+    expect(retained(posted(end), end, {}, { opened })).toEqual([0, 1, 2])
+    expect(retained(posted(end - 1), end, {}, { opened })).toEqual([1, 2])
+  })
+})
+
+describe('a doubtful output', () => {
+  it('is retained with its predecessor until it is verified, whatever follows', () => {
+    expect(retained(forgedAt(2, 20), 9 * DAY)).toEqual([1, 2, 20])
+    expect(retained(forgedAt(2, 20), 9 * DAY, { verifiedEpoch: 1 })).toEqual([1, 2, 20])
+    expect(retained(forgedAt(2, 20), 9 * DAY, { verifiedEpoch: 2 })).toEqual([20])
+  })
+
+  it('and its successors do not evict older shares', () => {
+    expect(retained(forgedAt(2, 20), 9_000)).toContain(0)
+  })
+})
