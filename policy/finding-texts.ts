@@ -218,8 +218,8 @@ export const FINDING_TEXTS = {
     `The pod starts and gets its key only in a Kata guest with the container guard: one built with eigenx-tee 0.4.0 or later.`,
   ),
   SEALED_IN_PROBE: warn(
-    (names: string) =>
-      `Kata unseals no variable for exec probes and lifecycle hooks, so they get the public text sealed.… in ${names}. They must not use these variables.`,
+    (names: string, guard: string) =>
+      `The container guard does not cover exec probes and lifecycle hooks, and they can get the public text sealed.… in ${names}. Begin each one that uses these variables with: ${guard}`,
   ),
   SEALED_UNGUARDED: warn(
     (names: string, guard: string) =>

@@ -51,16 +51,18 @@ export function judgeSealedVariables(
 ): Finding[] {
   const sealed = Object.keys(env).filter((variable) => isSealed(env[variable] ?? ''))
   const path = `pod.yaml#${name}.env`
-  const unchecked = sealed.filter((one) => !command.some((word) => word.includes(shellCheck(one))))
+  const judge = (
+    kind: 'SEALED_UNGUARDED' | 'SEALED_UNGUARDED:peer-pod' | 'SEALED_IN_PROBE',
+    commands: PreparedContainer['commands'],
+  ): Finding[] => {
+    const names = sealed.filter((one) =>
+      commands.some((words) => !words.some((word) => word.includes(shellCheck(one)))),
+    )
+    const checks = names.map(shellCheck).join('; ')
+    return names.length === 0 ? [] : [finding(kind, path, names.join(', '), checks)]
+  }
   const kind = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : 'SEALED_UNGUARDED'
-  return [
-    ...(isGuardRequired || unchecked.length === 0
-      ? []
-      : [finding(kind, path, unchecked.join(', '), unchecked.map(shellCheck).join('; '))]),
-    ...(sealed.length > 0 && probes.length > 0
-      ? [finding('SEALED_IN_PROBE', path, sealed.join(', '))]
-      : []),
-  ]
+  return [...(isGuardRequired ? [] : judge(kind, [command])), ...judge('SEALED_IN_PROBE', probes)]
 }
 
 /** For a release whose policy denies the host all output. */

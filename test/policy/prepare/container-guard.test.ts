@@ -6,7 +6,7 @@ import { describeInitdata, type PrepareInput } from '../../../policy/prepare/pre
 import { listHostAccess } from '../../../toolkit/release/host-access.ts'
 import { APP_DIGEST } from '../rule-sets/agent-requests.ts'
 import { demandOf, documentOf, initdataOf, ourPolicy, refusals } from '../samples.ts'
-import { appOf, container, dataOf, type Manifest, podYaml, prepare } from './kit.ts'
+import { container, dataOf, type Manifest, podYaml, prepare } from './kit.ts'
 import { CONFIG, claim, DATA, VOLUMES } from './volume-kit.ts'
 
 const newRecipient = async () => identityToRecipient(await generateIdentity())
@@ -61,7 +61,7 @@ describe('a sealed variable', () => {
     expect(found({}, { requireGuard: true })).toEqual([])
   })
 
-  it('is reported as sealed for exec probes', () => {
+  it('is reported for exec probes, which the guard does not cover', () => {
     const probe = { livenessProbe: { exec: { command: ['/check'] } } }
     expect(found(probe, { requireGuard: true, allowExecProbes: true })).toMatchObject([
       { code: 'SEALED_IN_PROBE', message: expect.stringContaining('PASSWORD') },
@@ -104,7 +104,7 @@ describe('--logs-to', () => {
   it('requires the guard, and names each recipient in place of the host', () => {
     const { prepared, toml, verdict } = release({ logsTo: [BOB, ALICE, BOB] })
     const sorted = [ALICE, BOB].sort()
-    expect(appOf(prepared).env).toContain('VISIBLE_CDI_DEVICES=eigenx.dev/guard=1')
+    expect(prepared.policyRego).toContain('"VISIBLE_CDI_DEVICES=eigenx.dev/guard=1"')
     expect(parseEigenxToml(toml).containerGuard).toEqual({ logsTo: sorted })
     expect(verdict.allowed).toBe(true)
     expect(listHostAccess(verdict).filter(({ id }) => id.startsWith('LOG'))).toMatchObject(
