@@ -45,6 +45,10 @@ it('three containers with ten sealed variables fit the user data of EC2', () => 
   })
   expect(annotation.value.length + ADAPTOR_USER_DATA).toBeLessThanOrEqual(MAX_USER_DATA.AWS)
   expect(findings.filter(({ severity }) => severity !== 'info')).toMatchObject([
+    ...['app', 'worker', 'backup'].map((name) => ({
+      code: 'SEALED_UNGUARDED',
+      path: `pod.yaml#${name}.env`,
+    })),
     { code: 'IMAGE_SWAP' },
   ])
 })
