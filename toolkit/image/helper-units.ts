@@ -121,7 +121,7 @@ StandardOutput=tty
 ${NODE_SERVICE}
 `
 
-const helperCommand = ({ path, version }: GuestNode, program: string): string =>
+export const helperCommand = ({ path, version }: GuestNode, program: string): string =>
   `${path} ${nodeFlags(version).join(' ')} ${program}`
 const serve = (command: string): string => `${command} serve --port 8010`
 

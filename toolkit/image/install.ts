@@ -6,11 +6,13 @@
 import { posix } from 'node:path'
 import { DENY_ALL, deniesEverything, readDefaultPolicy } from './agent-config.ts'
 import { checkOutdated, checkRootfs, type ImageReport } from './check.ts'
+import { installGuard } from './container-guard.ts'
 import {
   type GuestNode,
   HELPER_PORT_UNIT,
   HELPER_PROGRAM,
   HELPER_UNIT,
+  helperCommand,
   helperUnits,
   VOLUME_PATH_UNIT,
   VOLUME_UNIT,
@@ -105,7 +107,8 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   if (options.node !== undefined) root.write(node.path, options.node, 0o755)
   root.write(HELPER_PROGRAM, options.program)
   changes.push(...enableHelper(root, layout ?? 'podvm', node))
-  if (layout === 'kata') changes.push(enableVolume(root, node))
+  if (layout === 'kata')
+    changes.push(enableVolume(root, node), installGuard(root, helperCommand(node, HELPER_PROGRAM)))
   for (const [unit, text] of layout === 'kata' ? [] : Object.entries(dropIns)) {
     root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
     changes.push(`Added a drop-in to ${unit}`)

@@ -9,7 +9,8 @@ import { z } from 'zod'
 import { quote } from '../../../policy/findings.ts'
 import { DENY_ALL } from '../agent-config.ts'
 import { judgeExtension, MANIFEST, Manifest } from '../anchors.ts'
-import { extensionUnits } from '../helper-units.ts'
+import { extensionGuardFiles } from '../container-guard.ts'
+import { extensionUnits, helperCommand } from '../helper-units.ts'
 import { versionIn } from '../node-runtime.ts'
 import { addDependencies } from './dependencies.ts'
 import { GATE, MOUNT_POINT, startScript } from './start.ts'
@@ -58,17 +59,21 @@ export function addHelperFiles(
   const programs = resolvePaths(tree, manifest)
   const problem = judgeExtension(tree) ?? judgeRestServer(manifest)
   const folders = addDependencies(tree, node, machineOf(programs), added)
-  const units = extensionUnits(`${MOUNT_POINT}/eigenx`, folders, versionIn(node))
+  const [folder, version] = [`${MOUNT_POINT}/eigenx`, versionIn(node)]
+  const units = extensionUnits(folder, folders, version)
+  const helper = helperCommand({ path: `${folder}/node`, version }, `${folder}/helper.mjs`)
+  const guard = extensionGuardFiles(`${folder}/guard`, { helper, libraries: folders })
   const own = {
     node,
     start: startScript(Object.keys(units), folders),
     'helper.mjs': program,
     'deny.rego': `${DENY_ALL}\n`,
     ...units,
+    ...Object.fromEntries(Object.entries(guard).map(([name, text]) => [`guard/${name}`, text])),
   }
   for (const [name, data] of Object.entries(own)) {
     const content = typeof data === 'string' ? Buffer.from(data) : data
-    const isExecutable = name === 'node' || name === 'start'
+    const isExecutable = name === 'node' || (typeof data === 'string' && data.startsWith('#!'))
     tree.add(`eigenx/${name}`, { type: 'file', content, isExecutable })
   }
   const file = tree.find(MANIFEST)

@@ -42,6 +42,9 @@ run ${MOUNT_POINT}/eigenx/node --version > /dev/null
 problem='cannot enlarge /run'
 mount -o remount,size=80% /run
 
+problem='cannot install the container guard'
+${MOUNT_POINT}/eigenx/guard/install
+
 problem='cannot start the units of the extension disk'
 mkdir -p /run/systemd/system
 for unit in ${units.join(' ')}; do
