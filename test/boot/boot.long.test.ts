@@ -1,11 +1,11 @@
 /**
  * Boots a guest of each layout under systemd, with the helper that the packed package installs.
  * The evidence has no VCEK, and the operators become reachable 15 seconds after the container
- * asks for its secret. Needs `.ci/install-qemu`.
+ * asks for its secret. Needs `.ci/install-qemu` and `.ci/install-firmware`.
  */
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -22,8 +22,10 @@ import { copyBaseWithPackages } from './base.ts'
 import { buildExtensionGuest, CHANGE_PORT, UNUSED } from './extension.ts'
 import { addAcpiMarker, changeLater } from './faults.ts'
 import { startFirmware } from './firmware.ts'
+import { firmwareMarkerArguments } from './firmware-markers.ts'
+import { FIRMWARE, hasFirmware, hashArguments, kernelFileArguments } from './measured-boot.ts'
 import { PROXIED_HOST, startProxy } from './proxy.ts'
-import { BASE, BOOT_MS, bootForResults, type Machine } from './qemu.ts'
+import { BASE, BOOT_MS, bootForResults, cmdlineOf, type Machine } from './qemu.ts'
 import { eigenxTee, PASSWORD, releasePod } from './release.ts'
 import { FIRMWARE_PORT, type Launch, NITRO_TPM_ATTEST, standIns } from './stand-ins.ts'
 
@@ -90,40 +92,59 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     await expectBoot('podvm', rootfs, { ...expected, pcr8 }, tpm.control)
   })
 
-  test('of Kata with an extension disk and 768 MiB gets its secrets through a proxy, and stops at a block changed later', {
-    timeout: 2 * BOOT_MS,
-  }, async () => {
-    const proxy = await startProxy(launch.ports)
-    onTestFinished(proxy.stop)
-    const port = Number(new URL(proxy.url).port)
-    forwards.set(port, `TCP:127.0.0.1:${port}`)
-    const guest = await buildExtensionGuest(
-      join(folder, 'extension'),
-      { ...launch, ports: [port] },
-      { parameters: `agent.https_proxy=${proxy.url} agent.no_proxy=.cluster.local` },
-    )
-    const { disk, socketPath, stop } = await changeLater(guest.disk, UNUSED)
-    onTestFinished(stop)
-    forwards.set(CHANGE_PORT, `UNIX-CONNECT:${socketPath}`)
-    const acpi = await addAcpiMarker(guest.folder)
-    const booted = await bootGuest({
-      ...guest,
-      target: BOOT_TARGET.kata,
-      memoryMib: 768,
-      disks: { 'extension-coco': disk },
-      options: acpi.options,
-    })
-    expectResults(booted, {
-      ...expected,
-      serving: 'yes',
-      trigger: 'active',
-      again: expected.mnemonic,
-      killed: '1',
-      image: 'fits',
-    })
-    expect(booted.log).toMatch(/Kernel panic.*dm-verity device corrupted/)
-    expect(await acpi.read()).toBe('')
-  })
+  test.skipIf(!hasFirmware() && !readEnvironment('CI'))(
+    'of Kata with our firmware, the extension disk and 768 MiB gets its secrets through a proxy, runs no marker, and stops at a block changed later',
+    {
+      timeout: 2 * BOOT_MS,
+    },
+    async () => {
+      const proxy = await startProxy(launch.ports)
+      onTestFinished(proxy.stop)
+      const port = Number(new URL(proxy.url).port)
+      forwards.set(port, `TCP:127.0.0.1:${port}`)
+      const guest = await buildExtensionGuest(
+        join(folder, 'extension'),
+        { ...launch, ports: [port] },
+        {
+          parameters: `agent.https_proxy=${proxy.url} agent.no_proxy=.cluster.local`,
+          args: ['--firmware', FIRMWARE],
+        },
+      )
+      const { disk, socketPath, stop } = await changeLater(guest.disk, UNUSED)
+      onTestFinished(stop)
+      forwards.set(CHANGE_PORT, `UNIX-CONNECT:${socketPath}`)
+      const acpi = await addAcpiMarker(guest.folder)
+      const machine = { ...guest, target: BOOT_TARGET.kata }
+      const [kernel, initrd] = [join(BASE, 'vmlinuz'), join(BASE, 'initrd.img')]
+      const markers = join(guest.folder, 'markers')
+      const booted = await bootGuest({
+        ...machine,
+        memoryMib: 768,
+        disks: { 'extension-coco': disk },
+        options: [
+          ...['-bios', `${guest.firmware}`, ...kernelFileArguments(kernel)],
+          ...hashArguments(guest.folder, {
+            kernel,
+            initrd,
+            cmdline: cmdlineOf(guest.rootfs, machine),
+          }),
+          ...[...firmwareMarkerArguments(guest.folder), '-debugcon', `file:${markers}`],
+          ...acpi.options,
+        ],
+      })
+      expectResults(booted, {
+        ...expected,
+        serving: 'yes',
+        trigger: 'active',
+        again: expected.mnemonic,
+        killed: '1',
+        image: 'fits',
+      })
+      expect(booted.log).toMatch(/Kernel panic.*dm-verity device corrupted/)
+      // Their controls are in firmware.long.test.ts and stops.long.test.ts.
+      expect([await readFile(markers, 'latin1'), await acpi.read()]).toEqual(['', ''])
+    },
+  )
 
   async function startInstalledDevnet(project: string): Promise<Devnet> {
     const file = join(project, 'node_modules/eigenx-tee/dist/toolkit/sim/devnet.js')

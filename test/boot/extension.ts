@@ -5,6 +5,7 @@
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { readEnvironment } from '../../sdk/environment.ts'
 import { formatVerity } from '../../toolkit/image/extension/disk.ts'
 import {
   COCO,
@@ -32,6 +33,9 @@ export const MOUNT_POINT = '/run/kata-extensions/coco'
 export const INITDATA = '/run/confidential-containers/initdata/initdata.toml'
 /** In the disk's file `NOTICE`. */
 export const UNUSED = 'Nothing in the guest opens this file.'
+
+/** Set the variable to boot another version of Node.js than the one that runs the tests. */
+const NODE = readEnvironment('EIGENX_TEE_TEST_NODE') ?? process.execPath
 
 const MOUNT = script(`\
 disk=/dev/$(grep -l '^extension-coco$' /sys/block/*/serial | cut -d/ -f4)
@@ -162,10 +166,11 @@ export async function buildExtensionGuest(
   await writeFile(at('kata.toml'), kataConfigOf(root, options.parameters))
   await eigenxTee(
     launch.project,
-    ...['image', 'extension', '--coco', at('coco'), '--node', process.execPath],
+    ...['image', 'extension', '--coco', at('coco'), '--node', NODE],
     ...['--add', `eigenx/bin/dmsetup=${ADDED.dmsetup}`, ...(options.args ?? [])],
     ...['--kata-config', at('kata.toml'), '--out', at('out')],
   )
   const dropIn = await readFile(at('out/50-eigenx.toml'), 'utf8')
-  return { folder, ...applyDropIn(root, dropIn), disk: at('out/eigenx-coco.img') }
+  const firmware = /^firmware = "(.*)"/m.exec(dropIn)?.[1]
+  return { folder, ...applyDropIn(root, dropIn), firmware, disk: at('out/eigenx-coco.img') }
 }

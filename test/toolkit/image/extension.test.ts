@@ -17,6 +17,7 @@ import { parseKataConfig } from '../../../toolkit/image/extension/kata-config.ts
 import { readTree } from '../../../toolkit/image/extension/read-tree.ts'
 import { Tree } from '../../../toolkit/image/extension/tree.ts'
 import type { Io } from '../../../toolkit/io.ts'
+import { FIRMWARE, hasFirmware } from '../../boot/measured-boot.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 import {
@@ -465,6 +466,34 @@ describe('image check --cmdline', () => {
     writeFiles(folder, { '/out/recipe.json': JSON.stringify({ ...recipe(), kernel_params: [] }) })
     expect(await run(line)).toMatch(/^1\n/)
   })
+
+  // It needs `.ci/install-firmware`.
+  test.skipIf(!hasFirmware())(
+    'with our firmware, the drop-in and the recipe name it, and the guest is hardened',
+    async () => {
+      fs.renameSync(at('out/recipe.json'), at('without.json'))
+      const { text } = await build({
+        firmware: FIRMWARE,
+        installPath: '/opt/e.img',
+        expect: at('without.json'),
+      })
+      expect(text).toContain(`the firmware differs: ${recipe().firmware} here, none expected`)
+      expect(read('out/50-eigenx.toml')).toContain('firmware = "/opt/eigenx-snp.fd"')
+      const args = [
+        'image',
+        'check',
+        '--cmdline',
+        at('cmdline'),
+        '--firmware',
+        at('out/eigenx-snp.fd'),
+      ]
+      for (const removed of ['', /initcall\S+/, /eigenx\.disk\S+/]) {
+        writeFiles(folder, { '/cmdline': line.replace(removed, '') })
+        const { out } = await runCli([...args, ...references()])
+        expect(out.join().includes('the guest is hardened')).toBe(removed === '')
+      }
+    },
+  )
 
   test('exits 0, or 1 with each finding, or 2 for wrong usage', async () => {
     const run = (text: string, ...args: string[]) => {
