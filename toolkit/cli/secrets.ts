@@ -4,7 +4,6 @@ import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { type ExitCode, type Io, readInput, readTextInput, UsageError } from '../io.ts'
 import {
-  MAX_SECRETS_BYTES,
   mergeSecrets,
   type NewSecret,
   resealSecrets,
@@ -22,7 +21,8 @@ import {
 import { ENV_FILE, parseEnvFile } from '../release/secrets/env-file.ts'
 import { ensureDeveloperKey } from '../release/secrets/keys.ts'
 import { describeConflicts, type ListedSecret, listStored } from '../release/secrets/listing.ts'
-import { readSecrets, unlockSecrets } from '../release/secrets/store.ts'
+import { explainUnlisted, readSecrets } from '../release/secrets/store.ts'
+import { MAX_SECRETS_BYTES } from '../release/secrets/transaction.ts'
 
 export { addRecipient, removeRecipient, removeSecret } from '../release/secrets/edit.ts'
 
@@ -65,23 +65,22 @@ export async function listSecrets(
   options: SecretsFiles & { json: boolean },
 ): Promise<void> {
   const stored = await readSecrets(io, options.release, options.key)
-  // For its error, which says why there is no listing.
-  if (stored.listing === undefined) await unlockSecrets(io, options.release, stored, options.key)
+  if (stored.listing === undefined && (stored.jwe !== undefined || stored.encryptedEnv !== ''))
+    throw await explainUnlisted(io, options.release, options.key)
   print(io, listStored(stored), options.json)
 }
 
 export async function reseal(io: Io, files: SecretsFiles): Promise<void> {
-  const { summary, target } = await resealSecrets(io, files)
+  const { summary, target } = (await resealSecrets(io, files)).index
   io.err(`Secrets sealed to ${target.appId}: ${Object.keys(summary.entries).length}`)
 }
 
 export async function merge(io: Io, files: SecretsFiles): Promise<ExitCode> {
-  if ((await readSecrets(io, files.release, files.key)).jwe === undefined)
-    throw new UsageError(`${files.release} has no secrets.jwe`)
-  const { summary, lineage, team } = await mergeSecrets(io, files)
-  const shared = team === undefined ? '' : `, recipients: ${team.recipients.length}`
-  io.err(`Secrets in ${files.release}: ${Object.keys(summary.entries).length}${shared}`)
-  const conflicts = lineage?.conflicts ?? []
+  const { index, team } = await mergeSecrets(io, files)
+  const { length } = team.members
+  const shared = length > 1 ? `, recipients: ${length}` : ''
+  io.err(`Secrets in ${files.release}: ${Object.keys(index.summary.entries).length}${shared}`)
+  const { conflicts } = index.lineage
   if (conflicts.length > 0) io.err(printable(describeConflicts(conflicts)))
   return conflicts.length > 0 ? 1 : 0
 }
@@ -91,9 +90,11 @@ export async function printPublicKey(io: Io, keyFile: string | undefined): Promi
 }
 
 export async function listRecipients(io: Io, { release, key }: SecretsFiles): Promise<void> {
-  const team = (await readSecrets(io, release, key)).index?.team
-  if (team === undefined) io.err(`The secrets in ${release} are not shared.`)
-  for (const recipient of team?.recipients ?? []) io.out(printable(recipient))
+  const { recipients = [], team } = await readSecrets(io, release, key)
+  if (recipients.length < 2) io.err(`The secrets in ${release} are not shared.`)
+  else if (team === undefined)
+    io.err('warning: this file is unsigned, so others may read it too. Run "secrets upgrade".')
+  for (const recipient of recipients) io.out(printable(recipient))
 }
 
 function deliveryOf({ appOnly, provider }: SetOptions): NewSecret['delivery'] {

@@ -10,6 +10,7 @@ export type Change = {
     | 'host'
     | 'variable'
     | 'secret'
+    | 'recipient'
     | 'volume'
     | 'wallet'
     | 'folder'
@@ -22,6 +23,7 @@ export type Change = {
 
 export type Approvals = {
   removeSecret?: readonly string[]
+  trust?: readonly string[]
   removeVolume?: string
   weakenPin?: readonly string[]
   confirmAppId?: string
@@ -41,6 +43,7 @@ type Difference = Pick<Change, 'action'> & {
 export function missingFlags(changes: readonly Change[], approvals: Approvals): string[] {
   const given = [
     ...(approvals.removeSecret ?? []).map((name) => `--remove-secret ${name}`),
+    ...(approvals.trust ?? []).map((recipient) => `--trust ${recipient}`),
     ...(approvals.weakenPin ?? []).map((name) => `--weaken-pin ${pinName(name)}`),
     approvals.removeVolume !== undefined && `--remove-volume ${approvals.removeVolume}`,
     `--confirm-app-id ${approvals.confirmAppId}`,

@@ -6,6 +6,7 @@ import type { ReleaseFolder } from './folder.ts'
 import { checkFreshGeneration, withHistory } from './history.ts'
 import { compareReleases, type Plan, planUpgrade } from './plan.ts'
 import { incomparable } from './plan-secrets.ts'
+import { withTeam } from './plan-team.ts'
 import { isSame, parseReleaseInfo, type SecretsSummary } from './release-info.ts'
 import { nameOf } from './status.ts'
 
@@ -43,7 +44,7 @@ export function planRollback(
   target: Release,
   base?: SecretsSummary,
 ): Plan {
-  const content = withHistory(target, current ? [current] : [])
+  const content = withTeam(withHistory(target, current ? [current] : []), pending ?? current)
   const changes = compareReleases(current ?? target, target, base)
   if (pending === undefined) return { content, changes }
   if (isSame(pending, target)) return { content, changes: describePending(pending, changes) }

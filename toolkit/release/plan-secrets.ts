@@ -6,6 +6,7 @@
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import { type Change, differences, stale, walletChange, withoutFlag } from './changes.ts'
 import { walletChangedAt } from './history.ts'
+import { compareTeams, teamOf, UNSIGNED } from './plan-team.ts'
 import { fingerprint, parseReleaseInfo, type SecretsSummary } from './release-info.ts'
 import { isMnemonicName, MNEMONIC, nameOfEntry } from './secrets/entries.ts'
 import { earlierVersions, FIRST_VERSION, timeOf, versionsByName } from './secrets/lineage.ts'
@@ -27,18 +28,22 @@ type Relation = {
 /** The record of the folder's secrets for the release that replaces `head`. */
 export function summaryToPublish(
   head: ReleaseContent | undefined,
-  { listing, index, encryptedEnv }: StoredSecrets,
+  secrets: StoredSecrets,
 ): SecretsSummary | undefined {
+  const { listing, index, encryptedEnv } = secrets
   const known = head && summaryOf(head, index?.base)
-  if (head?.encryptedEnv === encryptedEnv) return listing?.summary ?? known
+  // A forged index beside the same ciphertext would mislead the next plan.
+  if (head?.encryptedEnv === encryptedEnv)
+    return compareTeams(head, secrets).isVouched ? listing?.summary : (known ?? listing?.summary)
   // The time stays, so that no older checkout brings removed secrets back.
   if (head && encryptedEnv === '') return { ...NO_SECRETS, updatedAt: known?.updatedAt ?? 0 }
   return listing?.summary
 }
 
-export function describeFirstSecrets(content: ReleaseContent): Change[] {
-  const summary = summaryOf(content)
+export function describeFirstSecrets(content: ReleaseContent, secrets: StoredSecrets): Change[] {
+  const summary = secrets.isUnverified === true ? undefined : summaryOf(content)
   return [
+    ...(secrets.isUnverified === true ? [UNSIGNED] : []),
     ...(summary ? compareEntries(NO_SECRETS, summary) : []),
     { subject: 'wallet', action: 'add', detail: summary ? walletOf(summary) : 'unknown source' },
   ]
@@ -70,6 +75,26 @@ export function compareFolderSecrets(
   secrets: StoredSecrets,
 ): Change[] {
   if (head.encryptedEnv === content.encryptedEnv) return []
+  const isSigned = teamOf(head) !== undefined
+  // After a signed file, even a genuine unsigned one is a step back.
+  const isDowngrade = isSigned && secrets.jwe !== undefined && secrets.team === undefined
+  const changes = compareClaims(head, content, secrets, isSigned)
+  if (secrets.isUnverified === true || isDowngrade)
+    return [UNSIGNED, ...changes.filter(({ requires }) => requires !== undefined)]
+  if (changes.length > 0) return changes
+  if (secrets.team === undefined || compareTeams(head, secrets).isVouched)
+    return [{ subject: 'secret', action: 'change', detail: 'the same values, encrypted again' }]
+  const detail = 'encrypted again; only secrets.jwe itself says that the values are the same'
+  return [{ subject: 'secret', action: 'unknown', detail }]
+}
+
+/** The changes according to the folder's index. @param isSigned - The chain records a team. */
+function compareClaims(
+  head: ReleaseContent,
+  content: ReleaseContent,
+  secrets: StoredSecrets,
+  isSigned: boolean,
+): Change[] {
   const { index, jwe } = secrets
   const [old, next] = [summaryOf(head, index?.base), summaryOf(content)]
   // Vaults without an index record no history, so between two of them only the user knows the order.
@@ -78,7 +103,8 @@ export function compareFolderSecrets(
   if (old === undefined || next === undefined) {
     // A ciphertext from `encrypt` is always a whole environment, and never has a listing.
     const isExternal = jwe === undefined && next === undefined
-    const losesNothing = isExternal && Object.keys(old?.entries ?? {}).length === 0
+    const isUnlisted = old === undefined || (!isSigned && Object.keys(old.entries).length === 0)
+    const losesNothing = isExternal && isUnlisted
     return [incomparable(!isUnordered && !losesNothing)]
   }
   const isDescendant = index?.history.includes(old.revision) === true
@@ -112,9 +138,7 @@ export function compareFolderSecrets(
   ]
   if (reverted.length > 0 && !isUnordered)
     changes.push(stale(`the chain has later changes of ${[...new Set(reverted)].join(', ')}`))
-  return changes.length > 0
-    ? changes
-    : [{ subject: 'secret', action: 'change', detail: 'the same values, encrypted again' }]
+  return changes
 }
 
 export const incomparable = (needsFlag: boolean): Change => ({
@@ -149,7 +173,7 @@ function isUnpublishedChoice(
   { index }: StoredSecrets,
 ): boolean {
   const version = versionsByName(next).get(MNEMONIC) ?? ''
-  return version === index?.lineage?.wallet && (timeOf(version) ?? 0) > walletChangedAt(head)
+  return version === index?.lineage.wallet && (timeOf(version) ?? 0) > walletChangedAt(head)
 }
 
 function compareEntries(old: SecretsSummary, next: SecretsSummary): SecretChange[] {

@@ -17,6 +17,7 @@ import {
   describeFirstSecrets,
   summaryToPublish,
 } from './plan-secrets.ts'
+import { compareTeams, withTeam } from './plan-team.ts'
 import { compareVolumes, recordVolume } from './plan-volume.ts'
 import {
   declaredEnv,
@@ -36,15 +37,19 @@ export type Plan = { content: ReleaseContent; changes: readonly Change[] }
 
 /** @param head - The release on chain that the folder's would replace, if there is one. */
 export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFolder): Plan {
-  const content = withRecord(head, folder)
-  if (head === undefined) return { content, changes: describeFirst(content, folder) }
-  if (isSame(head, content)) return { content, changes: [] }
+  const recorded = withRecord(head, folder)
+  // Without a plan, nobody approves a change of the team.
+  if (isSame(head, recorded)) return { content: withTeam(recorded, head), changes: [] }
+  const content = withTeam(recorded, head, folder.secrets)
+  const { changes: team } = compareTeams(head, folder.secrets)
+  if (head === undefined) return { content, changes: [...describeFirst(content, folder), ...team] }
   const changes = [
     ...checkOrigin(head, folder),
     ...compareWorkloads(head, content, folder),
     ...compareKeys(head, content),
     ...checkSpelling(head, folder),
     ...compareFolderSecrets(head, content, folder.secrets),
+    ...team,
     ...compareVolumes(head, content),
   ]
   if (parseReleaseInfo(head)?.superseded.includes(workloadId(content)))
@@ -91,12 +96,12 @@ function withRecord(head: ReleaseContent | undefined, folder: ReleaseFolder): Re
   return { ...prepared, publicEnv }
 }
 
-function describeFirst(content: ReleaseContent, { hostAccess }: ReleaseFolder): Change[] {
+function describeFirst(content: ReleaseContent, { hostAccess, secrets }: ReleaseFolder): Change[] {
   return [
     ...imagesOf(content).map((name): Change => ({ subject: 'image', action: 'add', name })),
     ...compareEnv({}, declaredEnv(content)),
     ...compareHostAccess([], parseReleaseInfo(content)?.host, hostAccess),
-    ...describeFirstSecrets(content),
+    ...describeFirstSecrets(content, secrets),
     ...compareVolumes(undefined, content),
   ].map(withoutFlag)
 }

@@ -14,7 +14,7 @@ import {
   MAX_GENERATIONS,
 } from '../../sdk/crypto/generation.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
-import { type Io, readInput, rewriteInput, UsageError } from '../io.ts'
+import { type Io, UsageError } from '../io.ts'
 import { type ChainOptions, withAppChain } from './app-chain.ts'
 import { readEigenxToml } from './folder.ts'
 import { exposedGenerations } from './history.ts'
@@ -23,10 +23,8 @@ import { readPredecessors } from './predecessors.ts'
 import { type NewWallet, rotateSecrets, type SecretsFiles } from './secrets/edit.ts'
 import { isMnemonicName } from './secrets/entries.ts'
 import { listStored } from './secrets/listing.ts'
+import { rewriteEigenxToml } from './secrets/mnemonic-line.ts'
 import { readSecrets } from './secrets/store.ts'
-
-const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
-const CARRIAGE_RETURN = 0x0d
 
 export type RotateOptions = SecretsFiles &
   ChainOptions & {
@@ -51,14 +49,13 @@ export async function rotateKey(io: Io, options: RotateOptions): Promise<Rotatio
   const text = await readEigenxToml(io, options.config)
   const before = parseEigenxToml(text)
   const generations = nextGenerations(before, await readPublished(io, before, options), options.to)
-  const edited = setKeyGenerations(text, generations)
-  const after = parseEigenxToml(edited)
+  const toml = setKeyGenerations(text, generations)
   const stored = await readSecrets(io, options.release, options.key)
   const volume = (await readEarlierInitdata(io, options.release)).config?.volume?.name
-  if (stored.jwe !== undefined || stored.encryptedEnv !== '' || options.wallet !== undefined)
-    await rotateSecrets(io, options, { before, after, wallet: options.wallet })
-  const hasCrLf = (await readInput(io, options.config, CONFIG)).includes(CARRIAGE_RETURN)
-  await rewriteInput(io, options.config, hasCrLf ? edited.replaceAll('\n', '\r\n') : edited)
+  const { wallet } = options
+  const hasSecrets = stored.jwe !== undefined || stored.encryptedEnv !== '' || wallet !== undefined
+  const edited = hasSecrets ? await rotateSecrets(io, options, { before, toml, wallet }) : toml
+  await rewriteEigenxToml(io, options.config, [text, edited])
   const names = listStored(stored).map(({ name }) => name)
   return { generations, exposed: names.filter((name) => !isMnemonicName(name)), volume }
 }

@@ -111,7 +111,9 @@ export async function releasePod(
       delivery: sealed.includes(name) ? 'kbs' : 'app-only',
     }),
   )
-  const listed = await setSecrets(io, { config, release, key }, wanted, { replace: true })
+  const listed = await setSecrets(io, { config, release, key, isSimulated: true }, wanted, {
+    replace: true,
+  })
   const references = Object.fromEntries(listed.map(({ name, reference = '' }) => [name, reference]))
   const options = { ...which, config, key, out: release, changeWallet: true }
   const prepared = await prepareOffline(io, options, simulatePod(source, references))
@@ -153,6 +155,7 @@ async function publishAnyway(
   const lost = first.changes?.find(({ subject, requires }) => subject === 'volume' && requires)
   const approvals = {
     removeSecret: names,
+    trust: names,
     ...(lost?.name !== undefined && { removeVolume: lost.name }),
     weakenPin: names,
     changeWallet: true,

@@ -6,17 +6,8 @@ import type { Address } from '../../../sdk/chain/types.ts'
 import { type Devnet, deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
 import { coordinateApp, upgradeApp } from '../../kit/contracts.ts'
-import {
-  APP,
-  type Checkout,
-  capitals,
-  checkout,
-  committed,
-  configOf,
-  dropIndex,
-  podOf,
-  WORDS,
-} from './kit.ts'
+import { APP, type Checkout, capitals, checkout, committed, configOf, podOf, WORDS } from './kit.ts'
+import { dropIndex } from './unsigned.ts'
 
 let anvil: Anvil
 let devnet: Devnet

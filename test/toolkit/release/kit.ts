@@ -1,10 +1,8 @@
 /** A developer's checkout in memory, whose secrets tests can open as the pod would. @module */
-import { CompactEncrypt, compactDecrypt } from 'jose'
 import { openEnvironment } from '../../../helper/identity/environment.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
 import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { SECRETS_KEY } from '../../../toolkit/release/secrets/keys.ts'
 import type { Devnet } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type CliResult, runCli } from '../../kit/cli.ts'
 
@@ -58,7 +56,7 @@ export function decrypt(
   const entries = [...openEnvironment({ appId, appKey, generation, encryptedEnv, publicEnv: '' })]
   return Object.fromEntries(
     entries
-      .filter(([name]) => name !== 'eigenx/keys/release')
+      .filter(([name]) => !name.startsWith('eigenx/keys/release'))
       .map(([name, { value }]) => [
         name,
         name.includes('/') ? Buffer.from(value, 'base64').toString() : value,
@@ -105,12 +103,3 @@ export const readerOf = (files: Files): Io =>
       return [...new Set(below.map((name) => name.slice(prefix.length).replace(/\/.*/, '')))]
     },
   }) as Partial<Io> as Io
-
-/** Rewrites the vault without its index, as 30861f9 stored it. */
-export async function dropIndex({ files }: Checkout): Promise<void> {
-  const key = Buffer.from(JSON.parse(String(files[SECRETS_KEY])).storage, 'hex')
-  const { plaintext } = await compactDecrypt(String(files['release/secrets.jwe']).trim(), key)
-  files['release/secrets.jwe'] = await new CompactEncrypt(plaintext)
-    .setProtectedHeader({ alg: 'dir', enc: 'A256GCM' })
-    .encrypt(key)
-}

@@ -1,7 +1,10 @@
 /** The secrets files as a git merge leaves them. The model test merges in a real repository. */
 import { expect, it } from 'vitest'
 import { SECRETS_KEY } from '../../../toolkit/release/secrets/keys.ts'
+import { mergeVaults } from '../../../toolkit/release/secrets/merge.ts'
+import { valuesOpenedBy } from './forgeries.ts'
 import { APP, type Checkout, checkout, committed, WORDS } from './kit.ts'
+import { dropIndex, VAULT, vaultIn } from './unsigned.ts'
 
 const FILES = ['release/secrets.jwe', 'release/encryptedEnv.hex']
 const union = (ours: string, theirs: string) => ours + theirs
@@ -53,6 +56,19 @@ it('keeps the changes of both branches, with the same ciphertext in every checko
   )
 })
 
+it('seals with randomness that depends on a secret of each version', async () => {
+  const [ours, theirs] = [await vaultIn(alice.files), await vaultIn(bob.files)]
+  const ciphertexts = [
+    mergeVaults(ours, theirs),
+    mergeVaults({ ...ours, seed: 'a guess' }, theirs),
+    mergeVaults(ours, { ...theirs, seed: 'a guess' }),
+  ].map(({ index }) => index.ciphertext.slice(0, 64))
+  expect(new Set(ciphertexts).size).toBe(3)
+  // Somebody who could read an earlier version must not know it.
+  expect(new Set([ours.seed, theirs.seed, (await vaultIn(base.files)).seed]).size).toBe(3)
+  expect(alice.files[VAULT]).not.toContain(ours.seed)
+})
+
 it('asks for a key, and writes nothing without one', async () => {
   const { code, said, files } = await checkout(committed(merge(alice, bob))).prepare()
   expect([code, files.size, said]).toEqual([2, 0, expect.stringContaining('"secrets merge"')])
@@ -83,6 +99,15 @@ it('seals to the generation of the branch that rotated, and gives it no older mn
   expect((await further.run('secrets merge')).said).toContain('different apps or key generations')
 })
 
+it('merges vaults without an index, and lets the user decide every value that differs', async () => {
+  const [ours, theirs] = [await branch(base, 'A=2'), await branch(base, 'D=2')]
+  for (const one of [ours, theirs]) await dropIndex(one)
+  const merged = merge(ours, theirs)
+  expect((await merged.prepare()).said).toContain('"secrets merge"')
+  expect((await merged.run('secrets merge')).said).toContain('changed A differently')
+  expect((await branch(merged, 'A=2')).secrets()).toEqual({ A: '2', B: '1', C: '1', D: '2' })
+})
+
 it('never lets a removed recipient back in', async () => {
   const [leaver, joiner] = [checkout(), checkout()]
   const [left, joined] = [
@@ -99,6 +124,8 @@ it('never lets a removed recipient back in', async () => {
       [SECRETS_KEY]: leaver.files[SECRETS_KEY] ?? '',
     })
     expect((await outside.run('secrets rm A')).said).toContain('does not open')
+    expect(await valuesOpenedBy(leaver.files, String(merged.files[VAULT]))).toEqual({})
+    expect((await merged.run('secrets recipients')).out.includes(joined)).toBe(command !== 'E=5')
   }
   expect((await merge(bob, shared).run('secrets recipients')).text).toContain(left)
 })

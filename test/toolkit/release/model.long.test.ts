@@ -1,6 +1,7 @@
 /**
  * A team releases two apps from one git repository to a real EVM node. Two people work on branches
- * that they merge, and a CI job commits nothing. The model knows which step asked for what.
+ * that they merge, and a CI job commits nothing. An outsider and a removed member commit forgeries.
+ * The model knows which step asked for what.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,6 +18,7 @@ import * as operatorFeatures from '../../../toolkit/release/operator-features.ts
 import { type Devnet, deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { deployOwnContracts } from '../../../toolkit/sim/contracts/own.ts'
 import { type Anvil, startAnvil } from '../../kit/anvil.ts'
+import { FORGED, forge, valuesOpenedBy } from './forgeries.ts'
 import { APP, checkout, configOf, decrypt, type Files, podOf, WORDS } from './kit.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'eigenx-team-'))
@@ -101,8 +103,8 @@ async function merge(own: Member, other: Member, step: number): Promise<number> 
   for (const { folder } of [own, other]) git(folder, 'commit --allow-empty -m work')
   // Images and pins are plain text, whose conflicts people decide.
   git(own.folder, `pull --no-rebase --no-edit -X theirs ${other.folder} main`)
-  const diverged = APPS.filter((app) =>
-    read(own, `${app}/release/secrets.jwe`).trim().includes('\n'),
+  const diverged = APPS.filter(
+    (app) => read(own, `${app}/release/secrets.jwe`).split('\nversion ').length > 2,
   )
   for (const app of APPS) {
     const conflicts: string[] = []
@@ -197,6 +199,17 @@ const STEP = fc.noBias(
   }),
 )
 
+/** The files of somebody's home folder, and their public key. */
+async function newKey(): Promise<{ home: Files; recipient: string }> {
+  const { text, files } = await checkout().run('secrets public-key')
+  return { home: Object.fromEntries(files), recipient: text }
+}
+
+const VAULT = 'release/secrets.jwe'
+const [outsider, leaver] = [await newKey(), await newKey()]
+/** The file of each app while the leaver was a recipient. */
+const beforeRemoval = { production: '', staging: '' }
+
 async function startTeam(seed: number): Promise<[Member, Member, Member]> {
   const member = (name: string): Member => ({
     folder: join(root, `${name}-${seed}`),
@@ -219,9 +232,14 @@ async function startTeam(seed: number): Promise<[Member, Member, Member]> {
       Object.assign(other.home, Object.fromEntries(files))
       await run(first, app, `secrets add-recipient ${recipient}`)
     }
+    await run(first, app, `secrets add-recipient ${leaver.recipient}`)
+    beforeRemoval[app] = read(first, `${app}/${VAULT}`)
+    await run(first, app, `secrets remove-recipient ${leaver.recipient}`)
   }
   for (const line of ['init -b main', 'add -A', 'commit -m start']) git(first.folder, line)
   for (const { folder } of others) git(root, `clone ${first.folder} ${folder}`)
+  // The second machine sees the team once. The job's home folder is new in every attack.
+  for (const app of APPS) await run(team[1], app, 'secrets merge')
   return team
 }
 
@@ -300,6 +318,47 @@ it.each([1, 2, 3])(
       expect((await intruder.run('release upgrade')).said).toContain('--replace-app')
     }
 
+    /** A forgery reaches a copy of a checkout, where a secret is set and a release is attempted. */
+    async function attack(own: Member, app: App, index: number): Promise<void> {
+      const attacker = index % 2 === 0 ? outsider : leaver
+      const other = app === 'staging' ? 'production' : 'staging'
+      const forgeries = await forge(attacker.home, {
+        current: read(own, `${app}/${VAULT}`),
+        earlier: beforeRemoval[app],
+        otherApp: read(own, `${other}/${VAULT}`),
+      })
+      const [name, text] = fc.sample(fc.constantFrom(...Object.entries(forgeries)), {
+        seed: seed * 1000 + index,
+        numRuns: 1,
+        unbiased: true,
+      })[0] ?? ['', '']
+      const sources = ['eigenx.toml', 'eigenx.release.toml', 'pod.yaml'].map((path) => [
+        path,
+        read(own, `${app}/${path}`),
+      ])
+      const victim = checkout({ ...Object.fromEntries(sources), [VAULT]: text })
+      if (own !== ci) {
+        Object.assign(victim.files, own.home)
+        const { code, files } = await victim.run('secrets set CANARY --app-only', 'a later value')
+        const learned = await valuesOpenedBy(attacker.home, String(victim.files[VAULT]))
+        expect(learned, name).not.toHaveProperty('CANARY')
+        if (code !== 0) expect(files.size, name).toBe(0)
+        else {
+          // Only an old genuine version may be merged, to no effect.
+          expect(
+            Object.values(victim.secrets(idOf(app), workloadIn(own, app).generations[0])),
+            name,
+          ).not.toContain(FORGED)
+          expect((await victim.run('secrets recipients')).out, name).toHaveLength(team.length)
+          return
+        }
+      }
+      seen.add('attacked')
+      if ((await victim.prepare()).code !== 0) return
+      const { missingFlags } = JSON.parse((await victim.run('release upgrade --json')).text)
+      expect(missingFlags.join(), name).toMatch(/--trust|--replace-secrets/)
+    }
+
     async function perform(
       index: number,
       step: typeof STEP extends fc.Arbitrary<infer T> ? T : never,
@@ -325,7 +384,11 @@ it.each([1, 2, 3])(
     }
 
     for (const [index, step] of fc.sample(STEP, { seed, numRuns: 70 }).entries()) {
-      await perform(index, step).catch((cause) => {
+      const attempt = async () => {
+        if (index % 3 === 0) await attack(team[step.who], step.app, index)
+        await perform(index, step)
+      }
+      await attempt().catch((cause) => {
         throw new Error(`step ${index}: ${JSON.stringify(step)}`, { cause })
       })
       if (!['upgrade', 'rollback', 'intrude'].includes(step.action)) continue
@@ -334,7 +397,9 @@ it.each([1, 2, 3])(
           visible(chain[app].at(-1) ?? start),
         )
     }
-    expect([...seen]).toEqual(expect.arrayContaining(['merged', 'rotated', '--change-wallet']))
+    expect([...seen]).toEqual(
+      expect.arrayContaining(['merged', 'rotated', 'attacked', '--change-wallet']),
+    )
     expect(chain.production.length + chain.staging.length).toBeGreaterThan(7)
   },
   400_000,

@@ -19,11 +19,11 @@ import {
   checkout,
   committed,
   configOf,
-  dropIndex,
   podOf,
   readerOf,
   WORDS,
 } from './kit.ts'
+import { dropIndex } from './unsigned.ts'
 
 const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' }
 const WEAKEN = '--weaken-pin EIGENX_TEE_KEY_GENERATIONS'
@@ -131,7 +131,10 @@ describe('secrets', () => {
     const [old, removed] = [await edit(variable), await edit(variable, 'rm V')]
     for (const one of [old, removed]) await dropIndex(one)
     expect(await plan(removed, await publish(old))).toMatchObject({ flags: [], text: '- secret V' })
-    expect((await plan(removed, await publish(variable))).flags).toEqual(['--remove-secret V'])
+    expect((await plan(removed, await publish(variable))).flags).toEqual([
+      '--remove-secret V',
+      '--replace-secrets',
+    ])
     // Two jobs convert the same old vault, and neither commits it.
     const head = await publish(await edit(old, 'A=1', 'rm A'))
     for (const command of ['B=1', 'V=1'])

@@ -1,10 +1,18 @@
+import { x25519 } from '@noble/curves/ed25519.js'
+import { bech32 } from '@scure/base'
 import { parseKeystore } from '../../../kms/custody/keystore.ts'
 import { nameOf, parsePlace } from '../../../kms/releases/store.ts'
 import { toBase64Url, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { parseImageConfig } from '../../../toolkit/release/registry/image-config.ts'
-import { parseReleaseInfo, RELEASE_INFO } from '../../../toolkit/release/release-info.ts'
+import {
+  fingerprint,
+  parseReleaseInfo,
+  RELEASE_INFO,
+} from '../../../toolkit/release/release-info.ts'
 import { parseEnvFile } from '../../../toolkit/release/secrets/env-file.ts'
-import { parseVaultIndex } from '../../../toolkit/release/secrets/vault.ts'
+import { parseSecretsFile } from '../../../toolkit/release/secrets/file.ts'
+import { signText } from '../../../toolkit/release/secrets/signature.ts'
+import { changeTeam, scopeOf, startTeam } from '../../../toolkit/release/secrets/team.ts'
 import { parseSettings } from '../../../toolkit/release/settings.ts'
 import { JSON_TOKENS, json, ofText, type Target, total } from './kit.ts'
 
@@ -16,10 +24,15 @@ const target = (name: string, seed: string | object, parse: (text: string) => un
   cost: 1,
 })
 
-const summary = { revision: 'aa', updatedAt: 1, entries: { A: '0' }, mnemonic: 'bb' }
+const summary = {
+  revision: fingerprint('000000'),
+  updatedAt: 1,
+  entries: { A: '0' },
+  mnemonic: 'bb',
+}
 const index = {
   version: 1,
-  target: { appId: '0x12', masterPublicKey: 'aa' },
+  target: { appId: `0x${'12'.repeat(20)}`, masterPublicKey: 'aa'.repeat(96) },
   ciphertext: 'AAAA',
   summary,
   references: {},
@@ -27,6 +40,27 @@ const index = {
   createdAt: 1,
   history: ['cc'],
 }
+const secret = new Uint8Array(32).fill(1)
+const signer = {
+  identity: bech32.encodeFromBytes('AGE-SECRET-KEY-', secret).toUpperCase(),
+  recipient: bech32.encodeFromBytes('age', x25519.getPublicKey(secret)),
+}
+const members = [signer.recipient, bech32.encodeFromBytes('age', secret)]
+const root = startTeam(scopeOf(index.target), [signer.recipient], 1)
+const team = changeTeam([root], members, signer, 2)
+const { version: _, verificationKey, ...common } = index
+const lineage = { earlier: {}, settings: {}, conflicts: [] }
+const payload = {
+  index: { ...common, keys: { k: verificationKey }, lineage, unsigned: [] },
+  values: 'AA',
+}
+
+function secretsFile(json: string): string {
+  const body = `version by=${signer.recipient} team=${team.id} ${json}`
+  const version = `${body} signature=${signText(signer, body)}`
+  return [root.line, team.line, 'secret A 1970-01-01T00:00:00.000Z', version].join('\n')
+}
+
 const crypto = {
   cipher: 'aes-128-ctr',
   cipherparams: { iv: '01'.repeat(16) },
@@ -54,8 +88,19 @@ export const RELEASE_TARGETS: readonly Target[] = [
     (text) => parseReleaseInfo({ publicEnv: { [RELEASE_INFO]: text }, encryptedEnv: '' }),
   ),
   target('vault-index', { eigenx: index }, (text) =>
-    parseVaultIndex(`${toBase64Url(utf8ToBytes(text))}..AA.AA.${'A'.repeat(22)}`, 'file'),
+    parseSecretsFile(`${toBase64Url(utf8ToBytes(text))}..AA.AA.${'A'.repeat(22)}`, 'file'),
   ),
+  {
+    ...target('secrets-file', secretsFile(JSON.stringify(payload)), (text) =>
+      parseSecretsFile(text, 'file'),
+    ),
+    cost: 50,
+  },
+  // Signed after the mutation, to reach what lies behind the signature.
+  {
+    ...target('secrets-version', payload, (text) => parseSecretsFile(secretsFile(text), 'file')),
+    cost: 100,
+  },
   target('image-config', { os: 'linux', config: { Cmd: ['a'], Volumes: { '/a': {} } } }, (text) =>
     parseImageConfig(tryJson(text), 'file'),
   ),

@@ -139,6 +139,11 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       .option('--disclose', 'publish the initdata too, for ever, so that users can see what runs')
       .option(...NO_PROBE)
       .option('--replace-app', 'accept that a folder made for another app replaces this one')
+      .option(
+        '--trust <recipient>',
+        'accept a recipient of the secrets whom the team on chain did not add; repeatable',
+        collect,
+      )
       .option('--allow-stale', 'accept a folder that is older than the release on chain')
       .option(
         '--confirm-app-id <id>',

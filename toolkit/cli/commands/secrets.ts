@@ -8,6 +8,12 @@ export const SECRETS_KEY_OPTION = [
   'your secrets key or age identity (default: $EIGENX_SECRETS_KEY, else ~/.config/eigenx-tee/secrets-key.json)',
 ] as const
 
+const TRUST = [
+  '--trust <recipient>',
+  'accept a recipient or author whom the known team did not add, or has removed; repeatable',
+  (recipient: string, others: string[] = []): string[] => [...others, recipient],
+] as const
+
 const handlers = () => import('../secrets.ts')
 
 export function addSecretsCommands(program: Command, { io, exit }: Context): void {
@@ -72,13 +78,25 @@ export function addSecretsCommands(program: Command, { io, exit }: Context): voi
     'reseal',
     'encrypt the secrets to the app_id and master public key now in eigenx.toml',
     '$ eigenx-tee secrets reseal',
-  ).action(async (files) => (await handlers()).reseal(io, files))
+  )
+    .option(...TRUST)
+    .action(async (files) => (await handlers()).reseal(io, files))
 
   command(
     'merge',
     'combine the versions of the secrets that a git merge left in the folder',
     'Commit the result, so that jobs without a secrets key can publish. Exit code 1 if both branches changed the same secret: set or remove it.',
     '$ eigenx-tee secrets merge',
+  )
+    .option(...TRUST)
+    .option('--accept-unsigned', 'accept an unsigned version whose origin cannot be verified')
+    .action(async (files) => exit(await (await handlers()).merge(io, files)))
+
+  command(
+    'upgrade',
+    'sign a secrets file of a version before 0.4.0',
+    'You vouch for its values and recipients, so check its history first. Every command that changes the secrets also upgrades them. Earlier versions cannot read the result.',
+    '$ eigenx-tee secrets upgrade',
   ).action(async (files) => exit(await (await handlers()).merge(io, files)))
 
   secrets
@@ -105,7 +123,7 @@ export function addSecretsCommands(program: Command, { io, exit }: Context): voi
   command(
     'remove-recipient',
     'exclude a recipient from future versions of the secrets',
-    'Their key still opens earlier versions of secrets.jwe, so rotate the values.',
+    'Their key still opens earlier versions of secrets.jwe, so rotate the values. Then publish a release, which records the removal for jobs without a key.',
     '$ eigenx-tee secrets remove-recipient age1…',
   )
     .argument('<recipient>')

@@ -1,5 +1,4 @@
-/** Changes to the secrets of a release folder. Each happens whole or not at all. @module */
-import { isDeepStrictEqual } from 'node:util'
+/** What the `secrets` commands change in a release folder. @module */
 import { type EigenxConfig, parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { activeGeneration } from '../../../sdk/crypto/generation.ts'
 import { type Io, UsageError } from '../../io.ts'
@@ -13,14 +12,7 @@ import {
   isVariableName,
   MNEMONIC,
 } from './entries.ts'
-import {
-  ensureDeveloperKey,
-  newVaultKey,
-  parseRecipient,
-  type VaultKey,
-  wrapVaultKey,
-} from './keys.ts'
-import { changeSetting, NO_LINEAGE, TEAM } from './lineage.ts'
+import { parseRecipient } from './keys.ts'
 import {
   checkApp,
   checkTarget,
@@ -29,42 +21,28 @@ import {
   referenceKey,
   sealedGeneration,
 } from './listing.ts'
-import { chooseWallet, moveMnemonics, type NewWallet } from './mnemonics.ts'
-import { signReference } from './references.ts'
+import { followsSecrets, rewriteEigenxToml, setMnemonicLine } from './mnemonic-line.ts'
+import { chooseWallet, type NewWallet } from './mnemonics.ts'
+import { addVerificationKey, signReference } from './references.ts'
 import { reviewSecret } from './review.ts'
-import { readSecrets, unlockSecrets, withFolderLock, writeSecrets } from './store.ts'
-import { nextIndex, type VaultContent, type VaultIndex } from './vault.ts'
+import { readSecrets } from './store.ts'
+import {
+  type Draft,
+  type Edit,
+  type Edited,
+  editVault,
+  MAX_SECRETS_BYTES,
+  type SecretsFiles,
+  tooLarge,
+} from './transaction.ts'
 
-export type { NewWallet }
-
-/** Of the 128 KiB that nodes accept in a transaction, this leaves 4 for the rest of a release. */
-export const MAX_SECRETS_BYTES = 124 * 1024
-const MAX_RECIPIENTS = 64
-
-export type SecretsFiles = {
-  /** eigenx.toml, which names the app and the master public key. */
-  config: string
-  /** The release folder. */
-  release: string
-  key?: string | undefined
-}
+export type { NewWallet, SecretsFiles }
 
 export type NewSecret = {
   name: string
   value: Uint8Array
   /** Default: as before, and `kbs` for a new variable. */
   delivery?: Exclude<Delivery, 'resource'> | undefined
-}
-
-type Draft = VaultContent & {
-  config: EigenxConfig
-  key: VaultKey
-  recipients: Set<string>
-  ownRecipient: string
-  /** The secrets that were set or removed. */
-  named: Set<string>
-  /** The user typed the name MNEMONIC, and so asked for another wallet. */
-  choosesWallet: boolean
 }
 
 /**
@@ -82,7 +60,7 @@ export async function setSecrets(
   for (const { name } of secrets) checkName(name)
   checkLeastSize(secrets)
   const written: Record<string, string> = {}
-  const index = await editVault(io, files, replace, async (draft) => {
+  const { index } = await editSecrets(io, files, replace, async (draft) => {
     review(io, secrets, draft.config, isByName)
     const before = listEntries(draft.values, draft.references)
     const deliveries = new Map(before.map(({ name, delivery }) => [name, delivery]))
@@ -98,9 +76,10 @@ export async function setSecrets(
         !Object.hasOwn(draft.references, referenceKey(name, delivery))
       )
         draft.references[referenceKey(name, delivery)] = await signReference(
-          draft.key,
+          draft.referenceKey,
           name,
           delivery,
+          addVerificationKey(draft.keys, draft.referenceKey),
         )
     }
     Object.assign(draft.values, written)
@@ -111,50 +90,56 @@ export async function setSecrets(
 
 /** Its reference stays, so a manifest remains valid if the secret is set again. */
 export async function removeSecret(io: Io, files: SecretsFiles, name: string): Promise<void> {
-  await editVault(io, files, false, (draft) => {
+  await editSecrets(io, files, false, (draft) => {
     if (!dropValue(draft, name)) throw new UsageError(`there is no secret ${name}`)
     draft.choosesWallet = name === MNEMONIC
   })
 }
 
-/** Writes the merge of the versions that git left in the folder. */
-export function mergeSecrets(io: Io, files: SecretsFiles): Promise<VaultIndex> {
-  return editVault(io, files, false, () => {})
+/** Writes one signed version: the merge of those that git left, or the upgrade of an unsigned one. */
+export function mergeSecrets(io: Io, files: SecretsFiles): Promise<Edited> {
+  return editSecrets(io, files, false, ({ isNew }) => {
+    if (isNew) throw new UsageError(`${files.release} has no secrets.jwe`)
+  })
 }
 
 /** Seals the same values to the app and master public key that eigenx.toml names now. */
-export function resealSecrets(io: Io, files: SecretsFiles): Promise<VaultIndex> {
-  return editVault(io, files, true, () => {})
+export function resealSecrets(io: Io, files: SecretsFiles): Promise<Edited> {
+  return editSecrets(io, files, true, () => {})
 }
 
-/** Seals the same values to the active key generation of `after`, which is not on disk yet. */
+/**
+ * Seals the same values to the active key generation of `rotation.toml`, which is not on disk yet.
+ * @returns That text, with the line `mnemonic` of the new wallet.
+ */
 export async function rotateSecrets(
   io: Io,
   files: SecretsFiles,
-  rotation: { before: EigenxConfig; after: EigenxConfig; wallet: NewWallet | undefined },
-): Promise<void> {
-  const { before, after, wallet } = rotation
+  rotation: { before: EigenxConfig; toml: string; wallet: NewWallet | undefined },
+): Promise<string> {
+  const { before, toml, wallet } = rotation
+  const after = parseStoredEigenxToml(toml)
   const stored = await readSecrets(io, files.release, files.key)
   const isResumed = sealedGeneration(stored) === activeGeneration(after.keyGenerations)
+  const isFollowing = followsSecrets(toml)
   const check = isResumed ? checkApp : checkTarget
   check(files.release, stored, before)
   const previous = activeGeneration(before.keyGenerations)
-  await editVaultFor(io, files, after, true, ({ values }) => {
-    if (!isResumed || wallet !== undefined) chooseWallet(values, previous, wallet, after.mnemonic)
+  const required = isFollowing ? undefined : after.mnemonic
+  const { isImported } = await editVault(io, files, after, true, ({ values }) => {
+    if (!isResumed || wallet !== undefined) chooseWallet(values, previous, wallet, required)
   })
+  return isFollowing ? setMnemonicLine(toml, isImported) : toml
 }
 
 export async function addRecipient(io: Io, files: SecretsFiles, given: string): Promise<void> {
   const recipient = parseRecipient(given)
-  await editVault(io, files, false, ({ recipients, ownRecipient }) => {
-    if (recipients.add(ownRecipient).add(recipient).size > MAX_RECIPIENTS)
-      throw new UsageError(`secrets can have at most ${MAX_RECIPIENTS} recipients`)
-  })
+  await editSecrets(io, files, false, ({ recipients }) => void recipients.add(recipient))
 }
 
 export async function removeRecipient(io: Io, files: SecretsFiles, given: string): Promise<void> {
   const recipient = parseRecipient(given)
-  await editVault(io, files, false, ({ recipients, ownRecipient }) => {
+  await editSecrets(io, files, false, ({ recipients, ownRecipient }) => {
     // Only the key in use is known to exist.
     if (recipient === ownRecipient)
       throw new UsageError('this is your own key: another recipient has to remove it')
@@ -198,78 +183,18 @@ function dropValue({ values, named }: Draft, name: string): boolean {
   return found.length > 0
 }
 
-async function editVault(
+async function editSecrets(
   io: Io,
   files: SecretsFiles,
   mayRetarget: boolean,
-  edit: (draft: Draft) => void | Promise<void>,
-): Promise<VaultIndex> {
-  const config = parseStoredEigenxToml(await readEigenxToml(io, files.config))
-  return editVaultFor(io, files, config, mayRetarget, edit)
-}
-
-async function editVaultFor(
-  io: Io,
-  files: SecretsFiles,
-  config: EigenxConfig,
-  mayRetarget: boolean,
-  edit: (draft: Draft) => void | Promise<void>,
-): Promise<VaultIndex> {
-  const { masterPublicKey } = config.operators
-  if (masterPublicKey === undefined)
-    throw new UsageError(
-      `${files.config}: operators.master_public_key is missing. It is required to encrypt secrets (192 hex digits).`,
-    )
-  const folder = files.release
-  return withFolderLock(io, folder, async () => {
-    const stored = await readSecrets(io, folder, files.key)
-    const opened = await unlockSecrets(io, folder, stored, files.key)
-    if (!mayRetarget) checkTarget(folder, stored, config)
-    const developer = await ensureDeveloperKey(io, files.key)
-    const { own } = developer
-    if (config.appId !== config.appId.toLowerCase())
-      io.err(
-        'note: app_id has capital letters, and keys depend on its exact spelling. Keep them only if the app was published with them; otherwise use lower case.',
-      )
-    const empty = { content: { values: {}, references: {} }, index: undefined }
-    const before = opened ?? { ...empty, key: own ?? newVaultKey() }
-    const team = before.index?.team?.recipients ?? []
-    // Of several identities in a key file, the others may have been removed on purpose.
-    const recipient = developer.recipients.find((one) => team.includes(one)) ?? developer.recipient
-    const recipients = new Set(own === undefined ? [...team, recipient] : team)
-    let { key } = before
-    const draft: Draft = {
-      ...structuredClone(before.content),
-      config,
-      key,
-      recipients,
-      ownRecipient: recipient,
-      named: new Set(),
-      choosesWallet: false,
-    }
-    const generation = activeGeneration(config.keyGenerations)
-    moveMnemonics(draft.values, sealedGeneration(stored), generation)
-    await edit(draft)
-    const content = { values: draft.values, references: draft.references }
-    const target = { appId: config.appId, masterPublicKey, ...(generation > 0 && { generation }) }
-    const base = stored.index === undefined ? stored.listing?.summary : undefined
-    const { named, choosesWallet } = draft
-    const now = io.now().getTime()
-    const index = nextIndex(before, { content, target, now, named, choosesWallet }, base)
-    checkSize(index, stored.encryptedEnv.length / 2)
-    if (!isDeepStrictEqual([...recipients], team)) {
-      // A personal storage key opens other projects too, and a removed recipient knows the old one.
-      key = { ...key, storage: newVaultKey().storage }
-      index.lineage = changeSetting(index.lineage ?? NO_LINEAGE, TEAM, now)
-      index.team = {
-        recipients: [...recipients],
-        wrappedKey: await wrapVaultKey(key, [...recipients]),
-      }
-    }
-    if (stored.isMerged === true || !isDeepStrictEqual(index, before.index))
-      await writeSecrets(io, folder, { key, content, index })
-    return index
-  })
+  edit: Edit,
+): Promise<Edited> {
+  const toml = await readEigenxToml(io, files.config)
+  const edited = await editVault(io, files, parseStoredEigenxToml(toml), mayRetarget, edit)
+  const { wallet, isImported } = edited
+  if (files.config !== '-' && (wallet === 'named' || (wallet && followsSecrets(toml))))
+    await rewriteEigenxToml(io, files.config, [toml, setMnemonicLine(toml, isImported)])
+  return edited
 }
 
 /** Before any work: each name is published twice, with at least this much JSON around it. */
@@ -280,16 +205,3 @@ function checkLeastSize(secrets: readonly NewSecret[]): void {
   )
   if (secrets.length > 1 && least > MAX_SECRETS_BYTES) throw tooLarge(`over ${least}`)
 }
-
-/** A vault that is too large already can still shrink. */
-function checkSize({ ciphertext, summary }: VaultIndex, bytesBefore: number): void {
-  const sealed = Buffer.byteLength(ciphertext, 'base64')
-  // The summary is published as JSON within JSON.
-  const total = sealed + JSON.stringify(JSON.stringify(summary)).length
-  if (total > MAX_SECRETS_BYTES && sealed > bytesBefore) throw tooLarge(String(total))
-}
-
-const tooLarge = (bytes: string): Error =>
-  new UsageError(
-    `The secrets would take ${bytes} bytes on chain (base64 adds a third, except with --app-only); one transaction holds ${MAX_SECRETS_BYTES}. Store large files elsewhere and seal their key.`,
-  )

@@ -38,7 +38,8 @@ export function checkName(name: string): void {
     throw new UsageError('expected a name without =: pass the value on standard input or in a file')
   if (name.length > MAX_NAME || (!isVariableName(name) && !RESOURCE.test(name)))
     throw new UsageError(`${name}: expected a variable name or REPOSITORY/TYPE/TAG`)
-  if (name === KEY_RESOURCE) throw new UsageError(`${name} is reserved for the verification key`)
+  if (name.replace(/-[0-9a-f]{16}$/, '') === KEY_RESOURCE)
+    throw new UsageError(`${name} is reserved for the verification key`)
 }
 
 /**

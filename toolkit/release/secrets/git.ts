@@ -5,8 +5,6 @@ import { type Io, readIfThere, writeOutput } from '../../io.ts'
 
 const ATTRIBUTES = { field: '.gitattributes', maxBytes: 1024 * 1024 }
 const MARKER = /^(?:<{7}|={7}|>{7})/
-/** The common ancestor, which the conflict styles diff3 and zdiff3 add. */
-const ANCESTOR = /^\|{7}[\s\S]*?^={7}/gm
 
 /** As `decodeText`, which refuses conflict markers. */
 export function decodeUnmerged(bytes: Uint8Array, name: string): string {
@@ -14,10 +12,17 @@ export function decodeUnmerged(bytes: Uint8Array, name: string): string {
   return /^<{7} /m.test(text) ? text : decodeText(bytes, name)
 }
 
-/** Each file is one line, so a merge leaves one line for each branch, with or without markers. */
+export const isMarker = (line: string): boolean => MARKER.test(line)
+
+/** A version is one line, so a merge leaves one for each branch, with or without markers. */
 export function versionsIn(text: string): string[] {
-  const lines = text.replace(ANCESTOR, '=======').split('\n')
-  return [...new Set(lines.map((line) => line.trim()))].filter((line) => line && !MARKER.test(line))
+  // The conflict styles diff3 and zdiff3 add the common ancestor.
+  let isAncestor = false
+  const lines = text.split('\n').filter((line) => {
+    isAncestor = line.startsWith('|||||||') || (isAncestor && !line.startsWith('======='))
+    return !isAncestor
+  })
+  return [...new Set(lines.map((line) => line.trim()))].filter((line) => line && !isMarker(line))
 }
 
 /** The driver `union` is built into git, and keeps the lines of both branches. */

@@ -1,25 +1,27 @@
 /**
- * The keys that open `secrets.jwe`. A developer's own key file opens their vaults directly. A shared
- * vault has a key of its own, encrypted with age to each recipient.
+ * A developer's key: age identities, which decrypt and sign `secrets.jwe`, and a key that signs sealed
+ * references. None of them is ever written into a release folder.
  * @module
  */
 import { hkdfSync, randomBytes } from 'node:crypto'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { p256 } from '@noble/curves/nist.js'
 import { bech32 } from '@scure/base'
 import { Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
 import * as z from 'zod'
-import { toBase64, tryJson } from '../../../sdk/bytes.ts'
+import { toBase64Url, tryJson } from '../../../sdk/bytes.ts'
 import { readEnvironment } from '../../../sdk/environment.ts'
 import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
+import type { Signer } from './signature.ts'
 
 export const SECRETS_KEY = join(homedir(), '.config/eigenx-tee/secrets-key.json')
 
 const KEY_VARIABLE = 'EIGENX_SECRETS_KEY'
 const KEY_FILE = { field: 'a secrets key', maxBytes: 64 * 1024 }
 
-const VaultKey = z.strictObject({
+export const VaultKey = z.strictObject({
   /** ES256 private JWK; signs sealed references. */
   signing: z.object({
     kty: z.literal('EC'),
@@ -28,10 +30,11 @@ const VaultKey = z.strictObject({
     y: z.string(),
     d: z.string(),
   }),
-  /** AES-256 key of `secrets.jwe`, hex. */
+  /** Hex. The seed of the age identity, and the AES-256 key of an unsigned `secrets.jwe`. */
   storage: z.string().regex(/^[0-9a-f]{64}$/),
 })
 export type VaultKey = z.infer<typeof VaultKey>
+export type ReferenceKey = Pick<VaultKey, 'signing'>
 
 export type DeveloperKey = {
   /** age identities, of which a key file may have several. */
@@ -76,25 +79,43 @@ export function newVaultKey(): VaultKey {
   })
 }
 
-/** @returns An age file in base64. @throws UsageError */
-export async function wrapVaultKey(key: VaultKey, recipients: readonly string[]): Promise<string> {
-  try {
-    const encrypter = new Encrypter()
-    for (const recipient of recipients) encrypter.addRecipient(recipient)
-    return toBase64(await encrypter.encrypt(JSON.stringify(key)))
-  } catch {
-    throw new UsageError('expected an age recipient (age1…), as "secrets public-key" prints it')
-  }
-}
-
-export async function unwrapVaultKey(
-  wrapped: string,
-  { identities }: DeveloperKey,
-): Promise<VaultKey | undefined> {
+/** @param file - An age file in base64. @returns Its JSON; `undefined` if this key does not open it. */
+export async function decryptWith({ identities }: DeveloperKey, file: string): Promise<unknown> {
   const decrypter = new Decrypter()
   for (const identity of identities) decrypter.addIdentity(identity)
-  const text = await decrypter.decrypt(Buffer.from(wrapped, 'base64'), 'text').catch(() => '')
-  return VaultKey.safeParse(tryJson(text)).data
+  return tryJson(await decrypter.decrypt(Buffer.from(file, 'base64'), 'text').catch(() => ''))
+}
+
+/** The first identity of a key file that is on all of these lists. */
+export function signerIn(
+  { identities, recipients }: DeveloperKey,
+  ...lists: readonly (readonly string[])[]
+): Signer | undefined {
+  return identities
+    .map((identity, at) => ({ identity, recipient: recipients[at] ?? '' }))
+    .find(({ recipient }) => lists.every((list) => list.includes(recipient)))
+}
+
+/** The key with which this developer signs sealed references. An age identity derives one. */
+export function referenceKeyOf({ own }: DeveloperKey, { identity }: Signer): ReferenceKey {
+  if (own !== undefined) return own
+  const seed = hkdfSync('sha256', identity, '', 'eigenx-tee/reference-key/v1', 48)
+  return { signing: jwkOf(p256.utils.randomSecretKey(new Uint8Array(seed))) }
+}
+
+/** Whether the public half belongs to the private one. */
+export function isKeyPair({ signing }: ReferenceKey): boolean {
+  const secret = Buffer.from(signing.d, 'base64url')
+  const derived = p256.utils.isValidSecretKey(secret) ? jwkOf(secret) : undefined
+  return derived?.x === signing.x && derived.y === signing.y
+}
+
+function jwkOf(secret: Uint8Array): VaultKey['signing'] {
+  const point = p256.getPublicKey(secret, false)
+  const [x = '', y = '', d = ''] = [point.subarray(1, 33), point.subarray(33), secret].map(
+    toBase64Url,
+  )
+  return { kty: 'EC', crv: 'P-256', x, y, d }
 }
 
 async function parseDeveloperKey(text: string, source: string): Promise<DeveloperKey> {

@@ -10,8 +10,7 @@ import { nameOfEntry } from './entries.ts'
 
 /** Of entries that predate the index. */
 export const FIRST_VERSION = '0'
-/** Versioned like secrets. No secret can have these names. */
-export const TEAM = '@team'
+/** Versioned like a secret. No secret can have this name. */
 export const TARGET = '@target'
 
 const MAX_EARLIER = 32
@@ -20,7 +19,7 @@ const MAX_REMOVED = 128
 export const Lineage = z.object({
   /** By name, the versions that its current one replaced, oldest first. */
   earlier: z.record(z.string(), z.array(z.string())),
-  /** Current versions of `TEAM` and `TARGET`. */
+  /** The current version of `TARGET`. */
   settings: z.record(z.string(), z.string()),
   /** The version of MNEMONIC that `secrets set` or `secrets rm` made by name. */
   wallet: z.string().optional(),
@@ -76,7 +75,7 @@ export function limitRemovals(
   }
 }
 
-/** Records a new version of `TEAM` or `TARGET`. */
+/** Records a new version of `TARGET`. */
 export function changeSetting(lineage: Lineage, name: string, now: number): Lineage {
   const replaced = lineage.settings[name] ?? FIRST_VERSION
   const earlier = latestVersions([...earlierVersions(lineage, name), replaced])

@@ -1,6 +1,5 @@
 /** What a folder's secrets offer to a pod, as far as that is known without their values. @module */
 
-import { KEY_RESOURCE } from '../../../helper/broker/resources.ts'
 import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import { activeGeneration } from '../../../sdk/crypto/generation.ts'
 import { generationOfEnvelope } from '../../../sdk/crypto/ibe.ts'
@@ -40,7 +39,7 @@ export function hasEntry(
   entry: string,
 ): boolean | undefined {
   if (listing === undefined) return encryptedEnv === '' ? false : undefined
-  return entry === KEY_RESOURCE || Object.hasOwn(listing.summary.entries, entry)
+  return Object.hasOwn(listing.keys, entry) || Object.hasOwn(listing.summary.entries, entry)
 }
 
 /** Whether the CDH could open a reference; `undefined` if the secrets cannot be listed. */
@@ -48,8 +47,8 @@ export async function opensReference(
   secrets: StoredSecrets,
   reference: string,
 ): Promise<boolean | undefined> {
-  const key = secrets.listing?.verificationKey
-  return hasEntry(secrets, (key && (await resolveReference(reference, key))) ?? '')
+  const keys = secrets.listing?.keys
+  return hasEntry(secrets, (keys && (await resolveReference(reference, keys))) ?? '')
 }
 
 /** @throws UsageError if the secrets are sealed to another key than pods with `config` get */
@@ -89,7 +88,7 @@ export const describeConflicts = (names: readonly string[]): string =>
 export function checkUsable(folder: string, secrets: StoredSecrets, config: EigenxConfig): void {
   if (secrets.jwe !== undefined && secrets.encryptedEnv === '')
     throw new UsageError(`${folder} lacks encryptedEnv.hex: restore it, or run "secrets reseal"`)
-  const conflicts = secrets.index?.lineage?.conflicts ?? []
+  const conflicts = secrets.index?.lineage.conflicts ?? []
   if (conflicts.length > 0) throw new UsageError(describeConflicts(conflicts))
   if (secrets.hasInvalidMnemonic === true)
     throw new UsageError(
@@ -104,6 +103,6 @@ export function checkUsable(folder: string, secrets: StoredSecrets, config: Eige
   const isImported = hasEntry(secrets, MNEMONIC)
   if (config.mnemonic !== undefined && isImported === (config.mnemonic === 'derived'))
     throw new UsageError(
-      `eigenx.toml has mnemonic = "${config.mnemonic}", but ${folder} has ${isImported ? 'a' : 'no'} secret ${MNEMONIC}`,
+      `eigenx.toml has mnemonic = "${config.mnemonic}", but ${folder} has ${isImported ? 'a' : 'no'} secret ${MNEMONIC}. Correct that line if needed, and run "release prepare" again.`,
     )
 }

@@ -6,80 +6,98 @@
 import { hkdfSync } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { sha256 } from '@noble/hashes/sha2.js'
-import { toBase64 } from '../../../sdk/bytes.ts'
+import { KEY_RESOURCE } from '../../../helper/broker/resources.ts'
+import { bytesToHex, toBase64 } from '../../../sdk/bytes.ts'
 import type { Rng } from '../../../sdk/crypto/scalars.ts'
 import { UsageError } from '../../io.ts'
-import { entryOf, isMnemonicName, MNEMONIC } from './entries.ts'
-import { newVaultKey, type VaultKey, wrapVaultKey } from './keys.ts'
+import type { SecretsSummary } from '../release-info.ts'
+import { entryOf, isMnemonicName, MNEMONIC, nameOfEntry } from './entries.ts'
 import {
   byTime,
-  changeSetting,
   earlierVersions,
   FIRST_VERSION,
   type Lineage,
   latestVersions,
   limitRemovals,
-  NO_LINEAGE,
   TARGET,
-  TEAM,
   versionsByName,
 } from './lineage.ts'
 import { referenceKey } from './listing.ts'
 import {
   environmentOf,
+  type IndexedVault,
   MAX_HISTORY,
-  type OpenVault,
   sealTo,
   summariseUnindexed,
   type VaultContent,
   type VaultIndex,
 } from './vault.ts'
 
-export type IndexedVault = OpenVault & { index: VaultIndex }
-
 type Pair = readonly [IndexedVault, IndexedVault]
 
 /** @throws UsageError if they are not versions of one vault, or were sealed to different keys */
-export async function mergeVaults(
-  first: IndexedVault,
-  second: IndexedVault,
-): Promise<IndexedVault> {
+export function mergeVaults(first: IndexedVault, second: IndexedVault): IndexedVault {
   const pair = [first, second] as const
-  if (!isDeepStrictEqual(first.index.verificationKey, second.index.verificationKey))
+  if (!isDeepStrictEqual(first.content.keys[KEY_RESOURCE], second.content.keys[KEY_RESOURCE]))
     throw cannotMerge('were created with different keys')
   const { target } = chooseTarget(pair).index
   const { content, versions, removed, lineage } = mergeSecrets(pair, target)
-  const { key, team, lineage: withTeam } = await mergeTeams(pair, lineage)
-  const unchanged = pair.find((side) =>
-    isDeepStrictEqual([side.index.target, side.content.values], [target, content.values]),
-  )
-  const ciphertext =
-    unchanged?.index.ciphertext ??
-    toBase64(sealTo(target, environmentOf(key, content), keyedRng(pair, [target, content.values])))
   const indexes = pair.map(({ index }) => index)
   const summaries = indexes.map(({ summary }) => summary)
+  const revisions = summaries.map(({ revision }) => revision)
+  const seed = bytesToHex(sha256(Buffer.from(JSON.stringify([first.seed, second.seed, revisions]))))
+  const unchanged = pair.find((side) =>
+    isDeepStrictEqual(
+      [side.index.target, side.content.values, side.content.keys],
+      [target, content.values, content.keys],
+    ),
+  )
+  const ciphertext = unchanged?.index.ciphertext ?? sealWith(seed, target, content)
   const summary = {
-    ...summariseUnindexed(content, Buffer.from(ciphertext, 'base64').toString('hex')),
+    ...summarise(content, ciphertext),
     updatedAt: Math.max(...summaries.map(({ updatedAt }) => updatedAt)),
     entries: versions,
     ...limitRemovals(removed, Math.max(...summaries.map((one) => one.since ?? one.updatedAt))),
     ...(first.index.base && { base: first.index.base.revision }),
   }
-  const revisions = indexes.flatMap(({ history }) => history.slice(-MAX_HISTORY / 2))
-  const history = new Set([...revisions, ...summaries.map(({ revision }) => revision)])
+  const earlier = indexes.flatMap(({ history }) => history.slice(-MAX_HISTORY / 2))
   const index: VaultIndex = {
     ...first.index,
     target,
     ciphertext,
     summary,
     references: content.references,
+    keys: content.keys,
     createdAt: Math.min(first.index.createdAt, second.index.createdAt),
-    history: [...history].slice(-MAX_HISTORY),
-    ...(team && { team }),
-    lineage: withTeam,
+    history: [...new Set([...earlier, ...revisions])].slice(-MAX_HISTORY),
+    lineage,
+    unsigned: [...new Set(indexes.flatMap(({ unsigned }) => unsigned))].sort(),
   }
-  return { key, content, index }
+  return { content, seed, index }
 }
+
+/** Replaces the ciphertext, and what the summary says about it, by what the values give. */
+export function resealVault({ content, seed, index }: IndexedVault): IndexedVault {
+  const ciphertext = sealWith(seed, index.target, content)
+  const { mnemonic: _, ...claimed } = index.summary
+  const versions = versionsByName(claimed)
+  const entries = Object.keys(content.values).map((entry) => [
+    entry,
+    versions.get(nameOfEntry(entry)) ?? FIRST_VERSION,
+  ])
+  const summary = {
+    ...claimed,
+    ...summarise(content, ciphertext),
+    updatedAt: claimed.updatedAt,
+    entries: Object.fromEntries(entries),
+    ...(index.base && { base: index.base.revision }),
+  }
+  const history = [...index.history, claimed.revision].slice(-MAX_HISTORY)
+  return { content, seed, index: { ...index, ciphertext, summary, history } }
+}
+
+const summarise = (content: VaultContent, ciphertext: string): SecretsSummary =>
+  summariseUnindexed(content, Buffer.from(ciphertext, 'base64').toString('hex'))
 
 function chooseTarget(pair: Pair): IndexedVault {
   const [first, second] = pair
@@ -114,7 +132,7 @@ function mergeSecrets(
     const side = newer ?? latestOf(pair, name)
     // A mnemonic belongs to the key generation under which it was set.
     const isMisplaced = isMnemonicName(name) && !isDeepStrictEqual(side.index.target, target)
-    const wasConflict = side.index.lineage?.conflicts.includes(name) === true
+    const wasConflict = side.index.lineage.conflicts.includes(name)
     if (wasConflict || (!isSame && (newer === undefined || isMisplaced))) conflicts.push(name)
     const [state, version] = [stateOf(side, name), versionOf(side, name)]
     if (state !== undefined) {
@@ -126,14 +144,18 @@ function mergeSecrets(
     if (newer && !Object.hasOwn(newer.content.references, plugin)) references.delete(plugin)
     earlier.set(name, replacedVersions(pair, name, version))
   }
-  const settings = [TEAM, TARGET].map((name) => {
+  const settings = [TARGET].map((name) => {
     const version = versionOf(findNewer(pair, name) ?? latestOf(pair, name), name) ?? FIRST_VERSION
     earlier.set(name, replacedVersions(pair, name, version))
     return [name, version]
   })
-  const wallet = (findNewer(pair, MNEMONIC) ?? latestOf(pair, MNEMONIC)).index.lineage?.wallet
+  const wallet = (findNewer(pair, MNEMONIC) ?? latestOf(pair, MNEMONIC)).index.lineage.wallet
   return {
-    content: { values: Object.fromEntries(values), references: Object.fromEntries(references) },
+    content: {
+      values: Object.fromEntries(values),
+      references: Object.fromEntries(references),
+      keys: { ...first.content.keys, ...second.content.keys },
+    },
     versions: Object.fromEntries(versions),
     removed,
     lineage: {
@@ -145,22 +167,6 @@ function mergeSecrets(
   }
 }
 
-/** If both branches changed the recipients, only those of both stay: a removal must hold. */
-async function mergeTeams(
-  pair: Pair,
-  lineage: Lineage,
-): Promise<{ key: VaultKey; team: VaultIndex['team']; lineage: Lineage }> {
-  const [first, second] = pair
-  const [ours, theirs] = [first.index.team, second.index.team]
-  const isSame = isDeepStrictEqual(ours, theirs)
-  const side = isSame || !theirs ? first : ours ? findNewer(pair, TEAM) : second
-  if (side !== undefined) return { key: side.key, team: side.index.team, lineage }
-  const recipients = ours?.recipients.filter((one) => theirs?.recipients.includes(one)) ?? []
-  const key = { ...first.key, storage: newVaultKey().storage }
-  const team = { recipients, wrappedKey: await wrapVaultKey(key, recipients) }
-  return { key, team, lineage: changeSetting(lineage, TEAM, 0) }
-}
-
 /** The side whose version of `name` replaced the other's. */
 function findNewer([first, second]: Pair, name: string): IndexedVault | undefined {
   const tests = [
@@ -168,7 +174,7 @@ function findNewer([first, second]: Pair, name: string): IndexedVault | undefine
       earlierVersions(own.index.lineage, name).includes(versionOf(other, name) ?? ''),
     // Earlier releases of this tool record only the history of the whole vault.
     (own: IndexedVault, other: IndexedVault): boolean =>
-      name !== TEAM && own.index.history.includes(other.index.summary.revision),
+      own.index.history.includes(other.index.summary.revision),
     (own: IndexedVault, other: IndexedVault): boolean =>
       versionOf(own, name) !== undefined && versionOf(other, name) === undefined,
   ]
@@ -198,8 +204,8 @@ const replacedVersions = (pair: Pair, name: string, current: string | undefined)
   )
 
 function versionOf({ index }: IndexedVault, name: string): string | undefined {
-  const { lineage = NO_LINEAGE, summary } = index
-  if (name === TEAM || name === TARGET) return lineage.settings[name] ?? FIRST_VERSION
+  const { lineage, summary } = index
+  if (name === TARGET) return lineage.settings[name] ?? FIRST_VERSION
   const read = (versions: Record<string, string> = {}, key = name): string | undefined =>
     Object.hasOwn(versions, key) ? versions[key] : undefined
   return (
@@ -215,17 +221,17 @@ function stateOf(
   return entry === undefined ? undefined : { entry, value: values[entry] ?? '' }
 }
 
-/** Synthetic randomness: secret because of the vaults' keys, and different for every message. */
-function keyedRng(pair: Pair, message: unknown): Rng {
-  const secret = pair.map(({ key }) => key.storage).join('')
-  const revisions = pair.map(({ index }) => index.summary.revision)
-  const salt = sha256(Buffer.from(JSON.stringify([revisions, message])))
+/** With synthetic randomness: secret because of the seed, and different for every message. */
+function sealWith(seed: string, target: VaultIndex['target'], content: VaultContent): string {
+  const plaintext = environmentOf(content)
+  const salt = sha256(Buffer.concat([Buffer.from(JSON.stringify(target)), plaintext]))
   let calls = 0
-  return (length) =>
-    new Uint8Array(hkdfSync('sha256', secret, salt, `eigenx-tee/merge/v1 ${calls++}`, length))
+  const rng: Rng = (length) =>
+    new Uint8Array(hkdfSync('sha256', seed, salt, `eigenx-tee/merge/v2 ${calls++}`, length))
+  return toBase64(sealTo(target, plaintext, rng))
 }
 
-const cannotMerge = (cause: string): Error =>
+export const cannotMerge = (cause: string): Error =>
   new UsageError(
     `The two versions of secrets.jwe ${cause}, and cannot be merged. Restore it and encryptedEnv.hex from one branch, and repeat the "secrets" commands of the other.`,
   )

@@ -3,34 +3,59 @@
  * "vault" type of guest-components, confidential-data-hub/docs/SEALED_SECRET.md.
  * @module
  */
+import { isDeepStrictEqual } from 'node:util'
 import { CompactSign, compactVerify } from 'jose'
 import * as z from 'zod'
 import { KEY_RESOURCE, VARIABLES } from '../../../helper/broker/resources.ts'
 import { toBase64, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { fingerprint } from '../release-info.ts'
 import { isMnemonicName, type Provider } from './entries.ts'
-import type { VaultKey } from './keys.ts'
+import type { ReferenceKey } from './keys.ts'
 
-export type VerificationKey = Record<'kty' | 'crv' | 'x' | 'y', string>
+export const VerificationKey = z.object({
+  kty: z.string(),
+  crv: z.string(),
+  x: z.string(),
+  y: z.string(),
+})
+export type VerificationKey = z.infer<typeof VerificationKey>
+/** By the entry from which the CDH takes each. Every author signs references with their own. */
+export type VerificationKeys = Record<string, VerificationKey>
 
-const HEADER = { alg: 'ES256', kid: `kbs:///${KEY_RESOURCE}` }
 const Payload = z.object({ name: z.string(), provider: z.enum(['kbs', 'eigenx']) })
 
-export const verificationKeyOf = ({ signing: { kty, crv, x, y } }: VaultKey): VerificationKey => ({
+export const verificationKeyOf = ({
+  signing: { kty, crv, x, y },
+}: ReferenceKey): VerificationKey => ({
   kty,
   crv,
   x,
   y,
 })
 
-/** The entry from which the CDH takes the key that verifies references. */
-export const verificationEntry = (key: VaultKey): Record<string, string> => ({
-  [KEY_RESOURCE]: toBase64(utf8ToBytes(JSON.stringify(verificationKeyOf(key)))),
-})
+export const verificationEntries = (keys: VerificationKeys): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(keys).map(([entry, key]) => [entry, toBase64(utf8ToBytes(JSON.stringify(key)))]),
+  )
+
+/** For an environment whose references all have this key. */
+export const verificationEntry = (key: ReferenceKey): Record<string, string> =>
+  verificationEntries({ [KEY_RESOURCE]: verificationKeyOf(key) })
+
+/** Adds the public half of `key` to `keys`. @returns Its entry. */
+export function addVerificationKey(keys: VerificationKeys, key: ReferenceKey): string {
+  const own = verificationKeyOf(key)
+  const isFirst = isDeepStrictEqual(keys[KEY_RESOURCE] ?? own, own)
+  const entry = isFirst ? KEY_RESOURCE : `${KEY_RESOURCE}-${fingerprint(own.x)}`
+  keys[entry] = own
+  return entry
+}
 
 export async function signReference(
-  key: VaultKey,
+  key: ReferenceKey,
   name: string,
   provider: Provider,
+  keyEntry = KEY_RESOURCE,
 ): Promise<string> {
   const payload = {
     version: '0.1.0',
@@ -41,7 +66,7 @@ export async function signReference(
     annotations: {},
   }
   const jws = await new CompactSign(utf8ToBytes(JSON.stringify(payload)))
-    .setProtectedHeader(HEADER)
+    .setProtectedHeader({ alg: 'ES256', kid: `kbs:///${keyEntry}` })
     .sign({ ...key.signing })
   return `sealed.${jws}`
 }
@@ -49,11 +74,14 @@ export async function signReference(
 /** The entry that the CDH would get for a reference; `undefined` if it would get none. */
 export async function resolveReference(
   reference: string,
-  key: VerificationKey,
+  keys: VerificationKeys,
 ): Promise<string | undefined> {
   const jws = reference.slice('sealed.'.length)
-  const verified = await compactVerify(jws, { ...key }).catch(() => undefined)
-  if (verified?.protectedHeader.kid !== HEADER.kid) return undefined
+  const keyFor = ({ kid }: { kid?: string }): object => ({
+    ...Object.entries(keys).find(([entry]) => kid === `kbs:///${entry}`)?.[1],
+  })
+  const verified = await compactVerify(jws, keyFor).catch(() => undefined)
+  if (verified === undefined) return undefined
   const { data } = Payload.safeParse(tryJson(verified.payload))
   if (data === undefined || isMnemonicName(data.name)) return undefined
   if (data.provider === 'eigenx') return data.name

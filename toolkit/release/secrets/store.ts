@@ -5,45 +5,58 @@
  */
 import { join } from 'node:path'
 import { bytesToHex, parseHex } from '../../../sdk/bytes.ts'
-import { MAX_IBE_PLAINTEXT_BYTES } from '../../../sdk/crypto/ibe.ts'
+import { generationOfEnvelope, MAX_IBE_PLAINTEXT_BYTES } from '../../../sdk/crypto/ibe.ts'
 import { isMnemonic } from '../../../sdk/crypto/mnemonic.ts'
+import { printable } from '../../../sdk/node/printable.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { fingerprint } from '../release-info.ts'
+import { formatSecretsFile, parseSecretsFile, type SecretsFile } from './file.ts'
 import { decodeUnmerged, ensureUnionMerge, versionsIn } from './git.ts'
-import { readDeveloperKey } from './keys.ts'
-import { type IndexedVault, mergeVaults } from './merge.ts'
-import { verificationKeyOf } from './references.ts'
+import { type DeveloperKey, readDeveloperKey } from './keys.ts'
+import { readKnownTeam } from './known-teams.ts'
+import { type Consent, checkTeam, lockedOut, type OpenFile, openFile } from './open.ts'
+import type { Team } from './team.ts'
+import { openUnsigned, type UnsignedVersion } from './unsigned.ts'
 import {
-  encodeVault,
   encryptedEnvOf,
   environmentOf,
   mnemonicOf,
-  type OpenVault,
-  openVault,
-  parseVaultIndex,
+  type SealTarget,
   summariseUnindexed,
   type VaultIndex,
 } from './vault.ts'
 
-const VAULT = 'secrets.jwe'
+export const VAULT = 'secrets.jwe'
 const SEALED = 'encryptedEnv.hex'
 const FILE = { field: 'a file of encrypted secrets', maxBytes: 4 * MAX_IBE_PLAINTEXT_BYTES }
 /** Magic, version, ephemeral key, nonce and tag of the IBE envelope. */
 const ENVELOPE_BYTES = 128
-const MAX_BRANCHES = 64
 
 export type StoredSecrets = {
   /** Hex; empty if there are no secrets. */
   encryptedEnv: string
+  /** The text of `secrets.jwe`. */
   jwe?: string | undefined
   index?: VaultIndex | undefined
   /** What the ciphertext holds, if that can be known. */
-  listing?: Pick<VaultIndex, 'summary' | 'references' | 'verificationKey'> | undefined
+  listing?: Pick<VaultIndex, 'summary' | 'references' | 'keys'> | undefined
   /** Possible only in a vault without an index. */
   hasInvalidMnemonic?: boolean
   /** `jwe` is the merge of several versions in the file, and is not on disk yet. */
   isMerged?: boolean
+  /** What the user should know about that merge. */
+  notes?: readonly string[]
+  /** Of a signed file: the team of its author. */
+  team?: Team
+  /** Anybody may have written this unsigned file. */
+  isUnverified?: boolean
+  /** Those that the file lists. */
+  recipients?: readonly string[] | undefined
+  /** The public keys of the user's own key. */
+  ownRecipients?: readonly string[] | undefined
 }
+
+type Folder = { path: string; copies: string[]; jwe?: string; file?: SecretsFile }
 
 /** Serialises the commands that write a release folder. */
 export async function withFolderLock<T>(
@@ -56,7 +69,7 @@ export async function withFolderLock<T>(
 }
 
 /**
- * @param keyFile - Used only to list a vault that has no index, and to merge those of branches.
+ * @param keyFile - Needed only to list a vault that has no index, and to merge those of branches.
  * @throws UsageError; EigenxError CONFIG_INVALID
  */
 export async function readSecrets(
@@ -64,41 +77,73 @@ export async function readSecrets(
   folder: string,
   keyFile?: string,
 ): Promise<StoredSecrets> {
+  const { path, copies, jwe, file } = await readFolder(io, folder)
+  if (file === undefined) return { encryptedEnv: onlyCopy(folder, copies) }
+  const isMerged = file.signed.length + file.unsigned.length > 1
+  const developer = await readDeveloperKey(io, keyFile).catch((error) => {
+    if (isMerged || (file.signed[0] ?? file.unsigned[0])?.index === undefined) throw error
+    return undefined
+  })
+  const access = { path, developer }
+  const common = { jwe, isMerged, ownRecipients: developer?.recipients }
+  if (isMerged) {
+    const { vault, team, signer, notes } = await openFile(io, file, access)
+    const merged = await formatSecretsFile(vault, team, signer)
+    const listed = describeIndex(folder, vault.index, copies)
+    return { ...common, ...listed, jwe: merged, team, recipients: team.members, notes }
+  }
+  const [signed] = file.signed
+  if (signed === undefined)
+    return { ...common, ...(await describeUnsigned(folder, file.unsigned[0], copies, developer)) }
+  const { team, author, index } = signed
+  const known = developer && (await readKnownTeam(io, developer, { scope: team.scope, folder }))
+  if (known) checkTeam(known, team, access, [author])
+  return { ...common, ...describeIndex(folder, index, copies), team, recipients: team.members }
+}
+
+async function readFolder(io: Io, folder: string): Promise<Folder> {
+  const path = join(folder, VAULT)
   // In this order, a concurrent writer can only make the copy older than the vault.
   const copies = await readCopies(io, folder)
-  const text = await readIfThere(io, join(folder, VAULT), FILE, decodeUnmerged)
-  const versions = versionsIn(text ?? '')
-  const isMerged = versions.length > 1
-  const jwe = isMerged ? await mergeVersions(io, folder, versions, keyFile) : (versions[0] ?? text)
-  const index = jwe === undefined ? undefined : parseVaultIndex(jwe, join(folder, VAULT))
-  if (index !== undefined) {
-    const own = [...index.history, index.summary.revision]
-    if (copies.some((copy) => !own.includes(fingerprint(copy)))) throw foreignCopy(folder)
-    if (fingerprint(encryptedEnvOf(index)) !== index.summary.revision)
-      throw new UsageError(`${join(folder, VAULT)} is damaged: restore it from version control`)
-    return { encryptedEnv: encryptedEnvOf(index), jwe, index, listing: index, isMerged }
+  const jwe = await readIfThere(io, path, FILE, decodeUnmerged)
+  return { path, copies, ...(jwe !== undefined && { jwe, file: parseSecretsFile(jwe, path) }) }
+}
+
+function describeIndex(folder: string, index: VaultIndex, copies: string[]): StoredSecrets {
+  const own = [...index.history, index.summary.revision]
+  if (copies.some((copy) => !own.includes(fingerprint(copy)))) throw foreignCopy(folder)
+  return { encryptedEnv: encryptedEnvOf(index), index, listing: index }
+}
+
+async function describeUnsigned(
+  folder: string,
+  version: UnsignedVersion | undefined,
+  copies: string[],
+  developer: DeveloperKey | undefined,
+): Promise<StoredSecrets> {
+  // That a shared file opens proves nothing.
+  const vault = developer && version && !version.shared && (await openUnsigned(version, developer))
+  if (version?.index !== undefined) {
+    const recipients = version.shared?.recipients
+    return { ...describeIndex(folder, version.index, copies), isUnverified: !vault, recipients }
   }
-  if (copies.length > 1) throw new UsageError(`${join(folder, SEALED)} is not hex`)
-  const [encryptedEnv = ''] = copies
-  if (jwe === undefined) return { encryptedEnv }
-  const developer = await readDeveloperKey(io, keyFile)
-  const vault = developer && (await openVault(jwe, undefined, developer))
-  if (vault === undefined) return { encryptedEnv, jwe }
+  const encryptedEnv = onlyCopy(folder, copies)
+  if (!vault) return { encryptedEnv }
   // Only the app can decrypt the copy, so its length is all that can be compared.
-  const expected = environmentOf(vault.key, vault.content).length + ENVELOPE_BYTES
-  if (encryptedEnv !== '' && encryptedEnv.length !== 2 * expected) return { encryptedEnv, jwe }
-  const listing = {
-    summary: summariseUnindexed(vault.content, encryptedEnv),
-    references: vault.content.references,
-    verificationKey: verificationKeyOf(vault.key),
-  }
+  const expected = environmentOf(vault.content).length + ENVELOPE_BYTES
+  if (encryptedEnv !== '' && encryptedEnv.length !== 2 * expected) return { encryptedEnv }
+  const { references, keys } = vault.content
   const words = mnemonicOf(vault.content)
   return {
     encryptedEnv,
-    jwe,
-    listing,
+    listing: { summary: summariseUnindexed(vault.content, encryptedEnv), references, keys },
     hasInvalidMnemonic: words !== undefined && !isMnemonic(words),
   }
+}
+
+function onlyCopy(folder: string, [copy = '', ...others]: readonly string[]): string {
+  if (others.length > 0) throw new UsageError(`${join(folder, SEALED)} is not hex`)
+  return copy
 }
 
 /** Hex. A merge leaves one for each branch. */
@@ -111,86 +156,74 @@ async function readCopies(io: Io, folder: string): Promise<string[]> {
   })
 }
 
-/** Sorted, so that the direction of the merge does not matter. */
-async function mergeVersions(
-  io: Io,
-  folder: string,
-  versions: readonly string[],
-  keyFile: string | undefined,
-): Promise<string | undefined> {
-  const path = join(folder, VAULT)
-  if (versions.length > MAX_BRANCHES)
-    throw new UsageError(
-      `${path} has more than ${MAX_BRANCHES} lines: restore it from version control`,
-    )
-  const developer = await readDeveloperKey(io, keyFile)
-  let merged: IndexedVault | undefined
-  for (const jwe of [...versions].sort()) {
-    const index = parseVaultIndex(jwe, path)
-    if (index === undefined)
-      throw new UsageError(
-        `${path} holds the versions of several branches, and one has a format that cannot be merged. Restore it and ${SEALED} from one branch, and repeat the "secrets" commands of the other.`,
-      )
-    const vault = developer && (await openVault(jwe, index, developer))
-    if (vault === undefined)
-      throw new UsageError(
-        `${path} holds the versions of several branches. Run "secrets merge" with a key that opens all of them (--key or EIGENX_SECRETS_KEY), and commit the result.`,
-      )
-    merged = merged ? await mergeVaults(merged, { ...vault, index }) : { ...vault, index }
-  }
-  return merged && encodeVault(merged)
-}
-
 /**
- * @returns `undefined` if the folder has no secrets.
+ * @param options.app - The configured app, for a vault that does not record its own.
+ * @returns `undefined` if the folder has no secrets. `isCurrent`: the file is one signed version.
  * @throws UsageError if it has some that this key cannot read, which a change would lose
  */
 export async function unlockSecrets(
   io: Io,
   folder: string,
-  { jwe, index, encryptedEnv, listing }: StoredSecrets,
-  keyFile?: string,
-): Promise<OpenVault | undefined> {
-  if (jwe === undefined && encryptedEnv === '') return undefined
-  if (jwe === undefined)
-    throw new UsageError(
-      `${join(folder, SEALED)} holds secrets, but ${VAULT} is missing. Restore it, or delete ${SEALED} and set every secret again.`,
-    )
+  options: Consent & { key?: string | undefined; app: SealTarget },
+): Promise<(OpenFile & { isCurrent: boolean }) | undefined> {
+  const { path, copies, file } = await readFolder(io, folder)
+  if (file === undefined && copies.length === 0) return undefined
+  if (file === undefined) throw missingVault(folder)
+  const developer = await readDeveloperKey(io, options.key)
+  const generation = generationOfEnvelope(Buffer.from(copies[0] ?? '', 'hex'))
+  const target = { ...options.app, ...(generation > 0 && { generation }) }
+  const isMerge = file.signed.length + file.unsigned.length > 1
+  const unindexed = { target, copies, isMerge }
+  const opened = await openFile(io, file, { ...options, path, developer, unindexed })
+  const { index } = opened.vault
+  // A branch without an index does not say which of the copies is its own.
+  if (isMerge && file.unsigned.some((version) => version.index === undefined))
+    index.history = [...new Set([...index.history, ...copies.map(fingerprint)])]
+  describeIndex(folder, index, copies)
+  const [unsigned] = isMerge ? [] : file.unsigned
+  if (unsigned && !(await describeUnsigned(folder, unsigned, copies, developer)).listing)
+    throw foreignCopy(folder)
+  return { ...opened, isCurrent: !isMerge && unsigned === undefined }
+}
+
+/** Why stored secrets have no listing. */
+export async function explainUnlisted(
+  io: Io,
+  folder: string,
+  keyFile: string | undefined,
+): Promise<Error> {
+  const { path, file } = await readFolder(io, folder)
+  const [version] = file?.unsigned ?? []
+  if (version === undefined) return missingVault(folder)
   const developer = await readDeveloperKey(io, keyFile)
-  const vault = developer && (await openVault(jwe, index, developer))
-  if (vault === undefined)
-    throw new UsageError(
-      `${join(folder, VAULT)}: your key does not open it. Pass the right one with --key or EIGENX_SECRETS_KEY, or have a teammate run "secrets add-recipient" with the output of your "secrets public-key".`,
-    )
-  if (listing === undefined) throw foreignCopy(folder)
-  return vault
+  const opens = developer && (await openUnsigned(version, developer))
+  return opens ? foreignCopy(folder) : lockedOut(path)
+}
+
+/** Writes the result of a merge, and brings the copy up to date. */
+export async function settleSecrets(io: Io, folder: string, keyFile?: string): Promise<void> {
+  const { jwe, index, isMerged, notes = [] } = await readSecrets(io, folder, keyFile)
+  if (jwe === undefined || index === undefined) return
+  await (isMerged ? writeSecrets(io, folder, jwe, index) : writeSealedCopy(io, folder, index))
+  for (const note of notes) io.err(printable(`note: ${note}`))
 }
 
 /** The vault goes first: readers ignore a copy that an interruption left behind it. */
 export async function writeSecrets(
   io: Io,
   folder: string,
-  vault: OpenVault & { index: VaultIndex },
-): Promise<void> {
-  await writeStored(io, folder, { jwe: await encodeVault(vault), index: vault.index })
-}
-
-/** Writes the result of a merge, and brings the copy up to date. */
-export async function settleSecrets(io: Io, folder: string, keyFile?: string): Promise<void> {
-  const { jwe, index, isMerged } = await readSecrets(io, folder, keyFile)
-  if (jwe === undefined || index === undefined) return
-  await (isMerged ? writeStored(io, folder, { jwe, index }) : writeSealedCopy(io, folder, index))
-}
-
-async function writeStored(
-  io: Io,
-  folder: string,
-  { jwe, index }: { jwe: string; index: VaultIndex },
+  text: string,
+  index: VaultIndex,
 ): Promise<void> {
   await ensureUnionMerge(io, folder, [VAULT, SEALED])
-  await writeOutput(io, join(folder, VAULT), `${jwe}\n`)
+  await writeOutput(io, join(folder, VAULT), text)
   await writeSealedCopy(io, folder, index)
 }
+
+const missingVault = (folder: string): Error =>
+  new UsageError(
+    `${join(folder, SEALED)} holds secrets, but ${VAULT} is missing. Restore it, or delete ${SEALED} and set every secret again.`,
+  )
 
 const writeSealedCopy = (io: Io, folder: string, index: VaultIndex): Promise<void> =>
   writeOutput(io, join(folder, SEALED), `0x${encryptedEnvOf(index)}\n`)

@@ -1,22 +1,17 @@
 /**
- * The format of `secrets.jwe`: a compact JWE (dir, A256GCM) of values and references.
- *
- * Its protected header carries a public index, including the environment as sealed to the app. So
- * one rename changes everything at once, and `prepare` and `publish` need no key. Vaults without an
- * index get one at their next change.
+ * A vault is one version of an app's secrets: the values, and a public index. The index includes the
+ * environment as sealed to the app, so `prepare` and `publish` need no key.
  * @module
  */
+import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { CompactEncrypt, compactDecrypt } from 'jose'
 import * as z from 'zod'
-import { toBase64, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { toBase64, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { encryptForApp } from '../../../sdk/crypto/ibe.ts'
 import type { Rng } from '../../../sdk/crypto/scalars.ts'
-import { configInvalid } from '../../../sdk/errors.ts'
 import { differences } from '../changes.ts'
 import { fingerprint, SecretsSummary } from '../release-info.ts'
 import { MNEMONIC, nameOfEntry, normaliseMnemonic } from './entries.ts'
-import { type DeveloperKey, unwrapVaultKey, type VaultKey } from './keys.ts'
 import {
   changeSecrets,
   changeSetting,
@@ -26,17 +21,14 @@ import {
   TARGET,
   versionsByName,
 } from './lineage.ts'
-import { verificationEntry, verificationKeyOf } from './references.ts'
+import { VerificationKey, verificationEntries } from './references.ts'
 
 export const MAX_HISTORY = 1024
 
-const texts = z.record(z.string(), z.string())
-/** `references` is keyed by NAME for the provider kbs, and by `eigenx:NAME` for eigenx. */
-const VaultContent = z.strictObject({ values: texts, references: texts })
-export type VaultContent = z.infer<typeof VaultContent>
+export const Texts = z.record(z.string(), z.string())
 
-const VaultIndex = z.strictObject({
-  version: z.literal(1),
+export const VaultIndex = z.strictObject({
+  /** Whose key opens the sealed environment. Generation 0 is left out. */
   target: z.object({
     appId: z.string(),
     masterPublicKey: z.string(),
@@ -45,72 +37,41 @@ const VaultIndex = z.strictObject({
   /** The release's encryptedEnv, base64. */
   ciphertext: z.string(),
   summary: SecretsSummary,
-  references: texts,
-  verificationKey: z.object({ kty: z.string(), crv: z.string(), x: z.string(), y: z.string() }),
+  /** Keyed by NAME for the provider kbs, and by `eigenx:NAME` for eigenx. */
+  references: Texts,
+  keys: z.record(z.string(), VerificationKey),
   /** Unix milliseconds; 0 if the vault predates its index. */
   createdAt: z.number(),
   /** Fingerprints of earlier ciphertexts, oldest first. */
   history: z.array(z.string()),
   /** What the vault held before it had an index, which the chain cannot tell. */
   base: SecretsSummary.optional(),
-  team: z.object({ recipients: z.array(z.string()), wrappedKey: z.string() }).optional(),
+  lineage: Lineage,
+  /** Digests of the keys of the unsigned files from which it took values. */
+  unsigned: z.array(z.string()),
 })
-/** `lineage` is stored beside the rest, where earlier releases of this tool ignore it. */
-export type VaultIndex = z.infer<typeof VaultIndex> & { lineage?: Lineage }
-/** Whose key opens the sealed environment. Generation 0 is left out. */
+export type VaultIndex = z.infer<typeof VaultIndex>
 export type SealTarget = VaultIndex['target']
-
-export type OpenVault = { key: VaultKey; content: VaultContent; index: VaultIndex | undefined }
-
-/**
- * Needs no key, and so is not authenticated until the vault is opened.
- * @throws EigenxError CONFIG_INVALID
- */
-export function parseVaultIndex(jwe: string, path: string): VaultIndex | undefined {
-  const [, encoded = ''] = /^([\w-]+)\.\.[\w-]+\.[\w-]+\.[\w-]{22}$/.exec(jwe) ?? []
-  const Header = z.object({ eigenx: VaultIndex.optional(), eigenx_lineage: Lineage.optional() })
-  const header = Header.safeParse(tryJson(Buffer.from(encoded, 'base64url')))
-  if (header.success) {
-    const { eigenx: index, eigenx_lineage: lineage } = header.data
-    return index && { ...index, ...(lineage && { lineage }) }
-  }
-  throw configInvalid(
-    path,
-    `${path} is damaged, has a merge conflict, or is from a newer version`,
-    {
-      hint: 'Restore it from version control.',
-    },
-  )
+export type VaultContent = Pick<VaultIndex, 'references' | 'keys'> & {
+  values: Record<string, string>
 }
 
-/** @returns `undefined` if this key does not open it, or it was tampered with. */
-export async function openVault(
-  jwe: string,
-  index: VaultIndex | undefined,
-  developer: DeveloperKey,
-): Promise<OpenVault | undefined> {
-  const key = index?.team ? await unwrapVaultKey(index.team.wrappedKey, developer) : developer.own
-  if (key === undefined) return undefined
-  const opened = await compactDecrypt(jwe, Buffer.from(key.storage, 'hex')).catch(() => undefined)
-  const content = opened && VaultContent.safeParse(tryJson(opened.plaintext)).data
-  return content && { key, content, index }
+export type OpenVault = {
+  content: VaultContent
+  /** Known only to those who can read this version. A merge derives its randomness from it. */
+  seed: string
+  index: VaultIndex | undefined
 }
+export type IndexedVault = OpenVault & { index: VaultIndex }
 
-export function encodeVault({ key, content, index }: OpenVault): Promise<string> {
-  const { lineage, ...rest } = index ?? {}
-  return new CompactEncrypt(utf8ToBytes(JSON.stringify(content)))
-    .setProtectedHeader({
-      alg: 'dir',
-      enc: 'A256GCM',
-      eigenx: index && rest,
-      eigenx_lineage: lineage,
-    })
-    .encrypt(Buffer.from(key.storage, 'hex'))
-}
+export const newSeed = (): string => randomBytes(32).toString('base64url')
+
+export const isIntact = (index: VaultIndex): boolean =>
+  fingerprint(encryptedEnvOf(index)) === index.summary.revision
 
 /** The plaintext of the sealed environment. */
-export const environmentOf = (key: VaultKey, { values }: VaultContent): Uint8Array =>
-  utf8ToBytes(JSON.stringify({ ...values, ...verificationEntry(key) }))
+export const environmentOf = ({ values, keys }: VaultContent): Uint8Array =>
+  utf8ToBytes(JSON.stringify({ ...values, ...verificationEntries(keys) }))
 
 export function sealTo(target: SealTarget, plaintext: Uint8Array, rng?: Rng): Uint8Array {
   const { appId, generation } = target
@@ -122,7 +83,10 @@ export const mnemonicOf = ({ values }: Pick<VaultContent, 'values'>): string | u
   values[MNEMONIC]?.trim().split(/\s+/).join(' ')
 
 /** Of a vault without an index. @param encryptedEnv - Hex. */
-export function summariseUnindexed({ values }: VaultContent, encryptedEnv: string): SecretsSummary {
+export function summariseUnindexed(
+  { values }: Pick<VaultContent, 'values'>,
+  encryptedEnv: string,
+): SecretsSummary {
   const words = mnemonicOf({ values })
   return {
     revision: fingerprint(encryptedEnv),
@@ -133,10 +97,41 @@ export function summariseUnindexed({ values }: VaultContent, encryptedEnv: strin
 }
 
 /**
- * The index after a change. Seals again only if values or target differ: a new ciphertext is a new
- * release.
+ * An index for a vault that has none. It has no ciphertext yet.
+ * @param facts.copies - The ciphertexts beside it, in hex: one for each merged branch.
+ */
+export function indexUnindexed(
+  content: VaultContent,
+  facts: {
+    target: SealTarget
+    copies: readonly string[]
+    isMerge: boolean
+    keyDigest: string
+    jwe: string
+  },
+): VaultIndex {
+  const { target, copies, isMerge, keyDigest, jwe } = facts
+  const base = summariseUnindexed(content, isMerge ? jwe : (copies[0] ?? ''))
+  // Nothing orders the values of two such branches, so they must not share a version.
+  const unordered = Object.keys(base.entries).map((entry) => [entry, fingerprint(jwe)])
+  return {
+    target,
+    ciphertext: '',
+    summary: isMerge ? { ...base, entries: Object.fromEntries(unordered) } : base,
+    references: content.references,
+    keys: content.keys,
+    createdAt: 0,
+    history: [],
+    base,
+    lineage: NO_LINEAGE,
+    unsigned: [keyDigest],
+  }
+}
+
+/**
+ * The index after a change. Seals again only if it has to: a new ciphertext is a new release.
  * @param change.named - Secrets that the command set or removed, also to no effect.
- * @param base - Summary of `before`, if that is a stored vault without an index.
+ * @param change.needsRelease - The chain must learn of this change, although the values may stay.
  * @throws UsageError for an invalid mnemonic
  */
 export function nextIndex(
@@ -147,12 +142,12 @@ export function nextIndex(
     now: number
     named: ReadonlySet<string>
     choosesWallet: boolean
+    needsRelease: boolean
   },
-  base?: SecretsSummary,
 ): VaultIndex {
-  const { key, index } = before
+  const { index } = before
   const { content, target, now } = change
-  const { values, references } = content
+  const { values, references, keys } = content
   const lineage = index?.lineage ?? NO_LINEAGE
   const entries = Object.keys(values)
   const changed = new Set([
@@ -160,15 +155,16 @@ export function nextIndex(
     ...lineage.conflicts.filter((name) => change.named.has(name)),
   ])
   const isRetargeted = index !== undefined && !isDeepStrictEqual(index.target, target)
-  if (index && changed.size === 0 && !isRetargeted) return { ...index, references }
+  const isSame = changed.size === 0 && !isRetargeted && isDeepStrictEqual(index?.keys, keys)
+  if (index && isSame && !change.needsRelease) return { ...index, references }
   if (values[MNEMONIC] !== undefined) normaliseMnemonic(values[MNEMONIC])
-  const sealed = sealTo(target, environmentOf(key, content))
-  const earlier = index?.summary ?? base
+  const sealed = sealTo(target, environmentOf(content))
+  const earlier = index?.summary
   const next = changeSecrets(
     { summary: earlier, lineage: isRetargeted ? changeSetting(lineage, TARGET, now) : lineage },
     { entries, changed, now },
   )
-  const origin = index?.base ?? base
+  const origin = index?.base
   const summary = {
     ...summariseUnindexed(content, Buffer.from(sealed).toString('hex')),
     updatedAt: Math.max(now, earlier?.updatedAt ?? 0),
@@ -177,15 +173,14 @@ export function nextIndex(
   }
   const wallet = change.choosesWallet ? versionsByName(summary).get(MNEMONIC) : undefined
   return {
-    version: 1,
-    createdAt: base === undefined ? now : 0,
-    ...(base && { base }),
+    createdAt: now,
+    unsigned: [],
     ...index,
     target,
     ciphertext: toBase64(sealed),
     summary,
     references,
-    verificationKey: verificationKeyOf(key),
+    keys,
     history: earlier ? [...(index?.history ?? []), earlier.revision].slice(-MAX_HISTORY) : [],
     lineage: { ...next.lineage, ...(wallet !== undefined && { wallet }) },
   }

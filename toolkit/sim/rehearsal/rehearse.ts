@@ -203,7 +203,7 @@ async function publishSources(
   if (jwe !== undefined) {
     await makeOutputFolder(io, release)
     await writeOutput(io, join(release, 'secrets.jwe'), jwe)
-    await resealSecrets(io, { config, release, key: options.key })
+    await resealSecrets(io, { config, release, key: options.key, isSimulated: true })
   }
   const reason =
     jwe === undefined

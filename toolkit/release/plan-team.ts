@@ -1,0 +1,87 @@
+/**
+ * Who wrote a release's secrets. Each release records the team of its secrets file, and the next one
+ * must follow from it. That is the root of trust of a job with a fresh checkout and no key. Pure.
+ * @module
+ */
+import { tryJson } from '../../sdk/bytes.ts'
+import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
+import type { Change } from './changes.ts'
+import { RELEASE_INFO } from './release-info.ts'
+import type { StoredSecrets } from './secrets/store.ts'
+import { digestOf, historyOf } from './secrets/team.ts'
+import { findStrangers, KnownTeam, knowsUnsigned, learnTeam, wasRemoved } from './secrets/trust.ts'
+
+const recordOf = (release: ReleaseContent | undefined): Record<string, unknown> =>
+  Object(tryJson(release?.publicEnv[RELEASE_INFO] ?? ''))
+
+/** Parsed apart from the rest of the record, which a rollback to a release without one lacks. */
+export const teamOf = (release: ReleaseContent | undefined): KnownTeam | undefined =>
+  KnownTeam.safeParse(recordOf(release).team).data
+
+/** Records the team of `secrets`, or else carries that of `head` forward, as a rollback must. */
+export function withTeam(
+  content: ReleaseContent,
+  head: ReleaseContent | undefined,
+  secrets?: StoredSecrets,
+): ReleaseContent {
+  const known = teamOf(head)
+  const team = secrets?.team ? learnTeam(secrets.team, secrets.index?.unsigned ?? [], known) : known
+  if (team === undefined) return content
+  const text = JSON.stringify({ ...recordOf(content), team })
+  return { ...content, publicEnv: { ...content.publicEnv, [RELEASE_INFO]: text } }
+}
+
+/** @returns Also whether the team on chain vouches for all that the secrets' index says. */
+export function compareTeams(
+  head: ReleaseContent | undefined,
+  { team, index, ownRecipients }: StoredSecrets,
+): { changes: Change[]; isVouched: boolean } {
+  if (team === undefined) return { changes: [], isVouched: false }
+  const known = teamOf(head)
+  const line = (action: Change['action'], name: string): Change => ({
+    subject: 'recipient',
+    action,
+    name,
+  })
+  if (known === undefined) {
+    const detail = 'as secrets.jwe lists it; the chain records no team yet'
+    const changes = team.members.map((member) => ({ ...line('add', member), detail }))
+    return { changes, isVouched: false }
+  }
+  const strangers = findStrangers(known, team, ownRecipients)
+  const history = historyOf(team).reverse()
+  const added = team.members
+    .filter((member) => !known.members.includes(digestOf(member)))
+    .map((member): Change => {
+      if (strangers.includes(member)) {
+        const cause = wasRemoved(known, member) ? 'was removed' : 'was added by no known recipient'
+        const detail = `${cause}, and may have chosen any secret`
+        return { ...line('add', member), detail, requires: `--trust ${member}` }
+      }
+      const author = history.find((one) => one.added.includes(member))?.author
+      return { ...line('add', member), ...(author && { detail: `added by ${author}` }) }
+    })
+  const removed = [...new Set(history.flatMap((one) => one.removed))]
+    .filter((one) => !team.members.includes(one) && known.members.includes(digestOf(one)))
+    .map((one) => line('remove', one))
+  const changes = [...added, ...removed]
+  if (!knowsUnsigned(known, team, index?.unsigned ?? []))
+    return { changes: [...changes, ADOPTED], isVouched: false }
+  return { changes, isVouched: strangers.length === 0 }
+}
+
+const ADOPTED: Change = {
+  subject: 'secret',
+  action: 'unknown',
+  detail:
+    'a recipient took values from an unsigned secrets.jwe that the team on chain does not know',
+  requires: '--replace-secrets',
+}
+
+export const UNSIGNED: Change = {
+  subject: 'secret',
+  action: 'unknown',
+  detail:
+    'values from an unsigned secrets.jwe cannot be verified, and may include a MNEMONIC; "secrets upgrade" signs such a file',
+  requires: '--replace-secrets',
+}

@@ -1,0 +1,194 @@
+/**
+ * Opens a secrets file with a key: decides whose versions count, and combines them into one vault
+ * and its team. Nothing is encrypted to a team before `checkTeam` has passed it.
+ * @module
+ */
+import { dirname } from 'node:path'
+import { type Io, UsageError } from '../../io.ts'
+import { openSigned, type SecretsFile } from './file.ts'
+import { type DeveloperKey, signerIn } from './keys.ts'
+import { readKnownTeam } from './known-teams.ts'
+import { cannotMerge, mergeVaults, resealVault } from './merge.ts'
+import type { Signer } from './signature.ts'
+import { changeTeam, scopeOf, startTeam, type Team } from './team.ts'
+import {
+  findStrangers,
+  type KnownTeam,
+  knowsUnsigned,
+  learnTeam,
+  mergeTeams,
+  wasRemoved,
+} from './trust.ts'
+import { openUnsigned, type UnsignedVersion } from './unsigned.ts'
+import { type IndexedVault, indexUnindexed, type SealTarget } from './vault.ts'
+
+/** What the user accepts although it cannot be verified. */
+export type Consent = {
+  trust?: readonly string[] | undefined
+  acceptUnsigned?: boolean | undefined
+}
+
+export type Access = Consent & {
+  /** Of the file, for messages. */
+  path: string
+  developer: DeveloperKey | undefined
+  /** The command that takes `--trust`. Default: merge. */
+  command?: string
+  /** Stands in for what the oldest format does not record. */
+  unindexed?: { target: SealTarget; copies: readonly string[]; isMerge: boolean } | undefined
+}
+
+export type OpenFile = { vault: IndexedVault; team: Team; signer: Signer; notes: string[] }
+
+type Unsigned = { vault: IndexedVault; recipients: readonly string[] }
+
+const MIXED =
+  'the merged versions are unsigned, and one has changed the recipients. A removed recipient could have written one, so check who committed them.'
+
+/** @throws UsageError */
+export async function openFile(io: Io, file: SecretsFile, access: Access): Promise<OpenFile> {
+  const { path, developer } = access
+  const locked = lockedOut(path, file.signed.length + file.unsigned.length)
+  if (developer === undefined) throw locked
+  const opened = <T>(value: T | undefined): T => {
+    if (value === undefined) throw locked
+    return value
+  }
+  const signed: IndexedVault[] = []
+  for (const one of file.signed) signed.push(opened(await openSigned(one, developer)))
+  const unsigned: Unsigned[] = []
+  for (const one of file.unsigned) unsigned.push(opened(await adopt(one, developer, access)))
+
+  const merged = [...signed, ...unsigned.map(({ vault }) => vault)].reduce(mergeVaults)
+  // Nothing shows that the ciphertext of an unsigned version holds its values.
+  const isUnchecked = unsigned.some(
+    ({ vault }) => vault.index.ciphertext === merged.index.ciphertext,
+  )
+  const vault = isUnchecked ? resealVault(merged) : merged
+  const teams = file.signed.map(({ team }) => team)
+  const { heads, members } = mergeTeams(
+    teams.length > 0 ? teams : [rootOf(unsigned, vault, access.trust)],
+  )
+  const scope = scopeOf(vault.index.target)
+  if (heads.some((head) => head.scope !== scope))
+    throw cannotMerge('are sealed to different apps or key generations')
+  const signer = opened(signerIn(developer, ...heads.map((head) => head.members)))
+  const [first, second] = heads
+  const team = first && !second ? first : changeTeam(heads, members, signer, 0)
+
+  checkAuthors(file, team, access)
+  const known = await readKnownTeam(io, developer, { scope, folder: dirname(path) })
+  const adopted = signed.flatMap(({ index }) => index.unsigned)
+  const views = [known, teams.length > 0 ? learnTeam(team, adopted) : undefined]
+  for (const view of views) if (view) checkUnsigned(view, unsigned, access)
+  if (known) checkTeam(known, team, access)
+  const listed = [...heads.map((head) => head.members), ...unsigned.map((one) => one.recipients)]
+  const isMixed = teams.length === 0 && vault.index.unsigned.length > 1
+  return {
+    vault,
+    team,
+    signer,
+    notes: [...describeMerge(listed, team), ...(isMixed ? [MIXED] : [])],
+  }
+}
+
+/** @param members - Those of the team who matter. @throws UsageError */
+export function checkTeam(
+  known: KnownTeam,
+  team: Team,
+  { path, developer, trust = [], command = 'merge' }: Access,
+  members: readonly string[] = team.members,
+): void {
+  const strangers = findStrangers(known, team, [...trust, ...(developer?.recipients ?? [])]).filter(
+    (stranger) => members.includes(stranger),
+  )
+  if (strangers.length === 0) return
+  const lines = strangers.map(
+    (one) => `  ${one} ${wasRemoved(known, one) ? 'was removed' : 'was added by nobody you trust'}`,
+  )
+  throw new UsageError(
+    [
+      `${path} has recipients that do not follow from the team that this machine knows:`,
+      ...lines,
+      `Nothing was changed. Merge the branch with the latest team, or restore the file. To give them the secrets, run "secrets ${command} ${trustFlags(strangers)}".`,
+    ].join('\n'),
+  )
+}
+
+/** A member who was removed on one branch can still sign on another. */
+function checkAuthors({ signed }: SecretsFile, team: Team, { path, trust = [] }: Access): void {
+  const authors = new Set(signed.map(({ author }) => author))
+  const others = [...authors].filter((one) => !team.members.includes(one) && !trust.includes(one))
+  if (others.length > 0)
+    throw new UsageError(
+      `${path} has a version by ${others.join(', ')}, who is not a recipient on the other branch. Nothing was changed. Restore the file, or take those values with "secrets merge ${trustFlags(others)}", which adds no recipient.`,
+    )
+}
+
+/** Any holder of an unsigned version's key may have written it, so all of them must be members. */
+function checkUnsigned(known: KnownTeam, unsigned: readonly Unsigned[], access: Access): void {
+  const isVerified = (one: Unsigned): boolean => {
+    const root = rootOf([one], one.vault)
+    return (
+      knowsUnsigned(known, root, one.vault.index.unsigned) &&
+      findStrangers(known, root).length === 0
+    )
+  }
+  if (access.acceptUnsigned !== true && !unsigned.every(isVerified))
+    throw new UsageError(
+      `${access.path} has an unsigned version that somebody outside the team may have written. Nothing was changed. Restore the file. If a teammate wrote it with a version before 0.4.0, run "secrets merge --accept-unsigned".`,
+    )
+}
+
+async function adopt(
+  version: UnsignedVersion,
+  developer: DeveloperKey,
+  { path, unindexed }: Access,
+): Promise<Unsigned | undefined> {
+  const opened = await openUnsigned(version, developer)
+  if (opened === undefined) return undefined
+  const { content, seed, keyDigest } = opened
+  const index =
+    opened.index ??
+    (unindexed && indexUnindexed(content, { ...unindexed, keyDigest, jwe: version.jwe }))
+  if (index === undefined)
+    throw new UsageError(
+      `${path} holds the versions of several branches. Run "secrets merge", and commit the result.`,
+    )
+  return {
+    vault: { content, seed, index },
+    recipients: version.shared?.recipients ?? [developer.recipient],
+  }
+}
+
+/** Unsigned versions cannot show who added a recipient: one that a branch lacks needs consent. */
+function rootOf(
+  unsigned: readonly Unsigned[],
+  { index }: IndexedVault,
+  trust: readonly string[] = [],
+): Team {
+  const lists = unsigned.map(({ recipients }) => recipients)
+  const members = lists
+    .flat()
+    .filter((one) => trust.includes(one) || lists.every((list) => list.includes(one)))
+  return startTeam(scopeOf(index.target), members, index.createdAt)
+}
+
+function describeMerge(lists: readonly (readonly string[])[], { members }: Team): string[] {
+  return [...new Set(lists.flat())]
+    .filter((one) => !members.includes(one))
+    .map(
+      (one) =>
+        `${one} is a recipient on only one branch, and was left out. If it belongs to the team, run "secrets add-recipient".`,
+    )
+}
+
+const trustFlags = (recipients: readonly string[]): string =>
+  recipients.map((recipient) => `--trust ${recipient}`).join(' ')
+
+export const lockedOut = (path: string, versions = 1): Error =>
+  new UsageError(
+    versions > 1
+      ? `${path} holds the versions of several branches. Run "secrets merge" with a key that opens all of them (--key or EIGENX_SECRETS_KEY), and commit the result.`
+      : `${path}: your key does not open it. Pass the right one with --key or EIGENX_SECRETS_KEY, or have a teammate run "secrets add-recipient" with the output of your "secrets public-key".`,
+  )
