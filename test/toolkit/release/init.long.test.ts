@@ -4,7 +4,7 @@ import * as neighbours from '../../../toolkit/release/neighbours.ts'
 import * as open from '../../../toolkit/release/network/open.ts'
 import { deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
-import { type Checkout, checkout, MASTER_PUBLIC_KEY, podOf, readerOf } from './kit.ts'
+import { type Checkout, checkout, MASTER_PUBLIC_KEY, podOf, readerOf, WORDS } from './kit.ts'
 
 const MEASUREMENT = 'ab'.repeat(48)
 const [FOUNDER, SUCCESSOR, LASTING] = ['a', 'b', 'lasting'].map(
@@ -121,6 +121,21 @@ it('status says which release a folder is', async () => {
   expect((await statusOf('app/release')).text).toContain('but other secrets')
   await publish(project, 'app', 2, '--keep-previous 0')
   expect((await statusOf('v2')).text).toMatch(/the previous one, 2 of .* no longer served/)
+})
+
+it('forbids an imported wallet, until a command imports one', async () => {
+  const project = newRepository()
+  const wallet = () => /^mnemonic = "(\w+)"/m.exec(String(project.files['app/eigenx.toml']))?.[1]
+  await follow(project, 'init app --name wallet')
+  expect(wallet()).toBe('derived')
+  project.files.words = WORDS[0]
+  await follow(project, 'secrets set MNEMONIC words --config app/eigenx.toml --release app/release')
+  expect(wallet()).toBe('imported')
+  expect((await publish(project, 'app', 1)).missingFlags).toEqual([])
+  const id = idIn(project, 'app')
+  delete project.files['app/eigenx.toml']
+  await follow(project, `init app --app-id ${id}`)
+  expect(wallet()).toBe('imported')
 })
 
 it('pins AWS only on request', async () => {

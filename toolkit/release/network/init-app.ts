@@ -12,6 +12,10 @@ import { readSender, type SignerOptions } from '../app-chain.ts'
 import { namedAppId, nextAppId } from '../app-id.ts'
 import { formatAppLabel } from '../app-label.ts'
 import { findNeighbours } from '../neighbours.ts'
+import { MNEMONIC } from '../secrets/entries.ts'
+import { hasEntry } from '../secrets/listing.ts'
+import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
+import { readSecrets } from '../secrets/store.ts'
 import { settingsPath } from '../settings.ts'
 import {
   type NetworkOptions,
@@ -65,9 +69,10 @@ export async function initApp(
     return [found, await naming] as const
   })
   if (facts.caveat !== undefined) io.err(`warning: ${facts.caveat}`)
-  const text = stringifyToml({
-    version: 1,
-    app_id: app,
+  // An existing app's folder may hold its secrets already.
+  const secrets = await readSecrets(io, join(folder, 'release')).catch(() => undefined)
+  const wallet = formatMnemonicLine(secrets !== undefined && hasEntry(secrets, MNEMONIC) === true)
+  const tables = stringifyToml({
     chain: { chain_id: config.chain.chainId },
     operators: {
       ...operatorsTable(config),
@@ -75,6 +80,7 @@ export async function initApp(
       bootstrap_urls: network.bootstrapUrls ?? facts.bootstrapUrls,
     },
   })
+  const text = `${stringifyToml({ version: 1, app_id: app }).trimEnd()}\n${wallet}\n\n${tables}`
   parseEigenxToml(text)
   await makeOutputFolder(io, folder)
   // eigenx.toml comes last: an interrupted run can be repeated.
