@@ -25,7 +25,7 @@ const WAIT_SECONDS = 120
 /** In place of kata-agent. Kata's kernel has these drivers built in. */
 const SHELL_AGENT = script(`\
 # Policy support is recognised by this path: /etc/kata-opa/default-policy.rego
-modprobe -a dm-crypt dm-integrity
+modprobe -a dm-crypt dm-integrity authenc xts
 ip address add 10.0.2.15/24 dev eth0
 ip link set eth0 up
 exec socat TCP:${GATEWAY}:${SHELL_PORT},nodelay EXEC:sh`)
