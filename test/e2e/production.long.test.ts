@@ -1,6 +1,7 @@
 /**
  * Follows docs/how-to/production.md on an empty chain. Its placeholders are filled in, and what the
- * untested blocks would leave behind is made up: Kata's configuration, firmware and kernel.
+ * untested blocks would leave behind is made up: Kata's configuration and kernel.
+ * The firmware is made up too, unless `.ci/install-firmware` has run.
  */
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -24,6 +25,7 @@ import { bytesToHex } from '../../sdk/bytes.ts'
 import { HELPER_PROGRAM } from '../../toolkit/image/helper-units.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { findFreePorts, isFree } from '../../toolkit/sim/operators.ts'
+import { FIRMWARE, hasFirmware } from '../boot/measured-boot.ts'
 import { makeFirmware, makeKernel } from '../certs/launch/kit.ts'
 import { callNode, startAnvil } from '../kit/anvil.ts'
 import { isRunning, ROOT } from '../kit/child.ts'
@@ -72,7 +74,8 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
   writeFiles(join(home, 'opt'), {
     '/node/bin/node': makeElf(),
     [/CONFIG=\/opt(\S+)/.exec(PAGE)?.[1] ?? '']: KATA_CONFIG,
-    '/kata/share/ovmf/AMDSEV.fd': makeFirmware(),
+    '/eigenx/dmsetup': makeElf(),
+    '/eigenx/eigenx-snp.fd': hasFirmware() ? readFileSync(FIRMWARE) : makeFirmware(),
     '/kata/share/kata-containers/vmlinuz.container': makeKernel(),
   })
 
@@ -114,9 +117,11 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
 
   const main = open(home)
   for (const step of steps) if (step.name === 'pod.yaml') saveFile(home, step)
-  await follow(main, 'image')
+  await follow(main, 'image', (text) => (hasFirmware() ? text : text.replace(/--firmware \S+/, '')))
   const cmdline = cmdlineOf(readFileSync(join(home, 'guest/50-eigenx.toml'), 'utf8'))
   await follow(main, 'measure', (text) => `CMDLINE='${cmdline}'\n${text}`)
+  const measured = readFileSync(join(home, 'guest.txt'), 'utf8')
+  expect(/^hardened_boot = true/m.test(measured)).toBe(hasFirmware())
   const inputs = typed.find(({ text }) => text.includes('> owner.key'))
   await main.run(inputs?.text.replace('http://127.0.0.1:8545', chain.url) ?? '')
   if (inputs !== undefined) unused.delete(inputs)
