@@ -4,7 +4,6 @@
  * first: it proposes terms and candidate, and posts.
  * @module
  */
-import { makeDealing } from '../kms/epoch/arithmetic/make-dealing.ts'
 import { openEpochNode } from '../kms/epoch/driver.ts'
 import { encodeHead } from '../kms/epoch/memory/head-record.ts'
 import { EMPTY_STATE } from '../kms/epoch/rules/state.ts'
@@ -34,11 +33,13 @@ import {
 } from '../sdk/protocol/terms.ts'
 import type { Output } from '../sdk/protocol/types.ts'
 import { createWorld, DOMAIN, type Identity, seededRng, turn } from '../test/kms/epoch/kit.ts'
+import { dealUnchecked } from '../test/kms/epoch/liars.ts'
 import { depsOf } from '../test/kms/epoch/sim-ports.ts'
 import { measureUnit, processorSeconds } from './row.ts'
 
 const MAX_TURNS = 200
 const rng = seededRng(1, 'others')
+const OTHERS_KEY = randomRistrettoScalar(rng)
 type Other = Identity & { share: bigint }
 
 export async function measureMember(n: number) {
@@ -142,7 +143,7 @@ function storedBy({ share }: Other, output: Output): Write[] {
 }
 
 async function keyOf({ info: { address }, signer }: Other): Promise<Uint8Array> {
-  const encryptionKey = ristrettoPublicKey(randomRistrettoScalar(rng))
+  const encryptionKey = ristrettoPublicKey(OTHERS_KEY)
   const unsigned = { operator: address, encryptionKey, sequence: 1 }
   const signature = await signer.sign(encryptionKeyStatement(DOMAIN, unsigned))
   return encodeEncryptionKey({ ...unsigned, signature })
@@ -161,8 +162,9 @@ async function answer(others: readonly Other[], message: Uint8Array): Promise<Ui
           dealer: info.address,
           seed: rng(32),
           currentShare: share,
+          dealerKey: OTHERS_KEY,
         }
-        const { unsigned } = await makeDealing(input, async () => undefined)
+        const unsigned = await dealUnchecked(input)
         const signature = await signer.sign(dealingStatement(DOMAIN, unsigned))
         return encodeDealing({ ...unsigned, signature })
       })

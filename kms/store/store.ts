@@ -30,8 +30,8 @@ import type { Hash32 } from '../../sdk/chain/types.ts'
  * - `used-token`: the second in which it expires, and its hash.
  * - `release`: see `kms/releases/store.ts`.
  *
- * Operator sets, releases, `removals` and the `audit-log` position are public, and sealed only for
- * integrity.
+ * Operator sets, releases, `removals`, `dealt-keys` and the `audit-log` position are public, and
+ * sealed only for integrity.
  */
 export type SecretName = {
   kind:
@@ -45,6 +45,7 @@ export type SecretName = {
     | 'recovery'
     | 'release'
     | 'removals'
+    | 'dealt-keys'
   epoch: number
   id: string
 }

@@ -2,7 +2,7 @@
  * A dealing: everything one dealer sends in an epoch, in one public body.
  *
  *   commitment[k] = a_k·G                     Feldman, exactly `threshold` points
- *   ephemeral     = r·B                       ristretto255, with a proof of knowledge of r
+ *   ephemeral     = r·B                       ristretto255, with a proof of knowledge of r (`ephemeral.ts`)
  *   constantProof = proof of knowledge of a_0 (first epoch only: stops a key that cancels others)
  *   shares[j]     = ChaCha20-Poly1305(key_j, f(x_j))
  *   key_j         = HKDF-SHA-256(r·EK_j; attemptId, dealer, recipient)

@@ -69,16 +69,35 @@ export function proveKnowledge(secret: bigint, context: Uint8Array, nonce: bigin
   return encodeProof(secret, nonce, challenge('knowledge', context, [statement, commitment]))
 }
 
+/** @param nonce - If given, the proof's nonce must be the secret of `point` times `factor`. */
 export function verifyKnowledge(
   publicKey: Uint8Array,
   context: Uint8Array,
   proof: Uint8Array,
+  nonce?: { point: Uint8Array; factor: bigint },
 ): boolean {
   const key = parsePoint(publicKey)
   const parts = parseProof(proof)
   if (key === undefined || parts === undefined) return false
   const commitment = recommit(Point.BASE, key, parts)
+  if (nonce && !parsePoint(nonce.point)?.multiplyUnsafe(nonce.factor).equals(commitment))
+    return false
   return parts.c === challenge('knowledge', context, [publicKey, commitment.toBytes()])
+}
+
+export function multiplyRistrettoScalars(a: bigint, b: bigint): bigint {
+  return Fn.mul(a, b)
+}
+
+/** The first scalar from `start` on whose public key is accepted. A step costs one addition. */
+export function findRistrettoScalar(
+  start: bigint,
+  accepts: (publicKey: Uint8Array) => boolean,
+): bigint {
+  let secret = start
+  for (let key = Point.BASE.multiply(start); !accepts(key.toBytes()); key = key.add(Point.BASE))
+    secret = Fn.add(secret, 1n)
+  return secret
 }
 
 /** Proves that `shared` = secret·point and the public key = secret·B. @param nonce - As above. */

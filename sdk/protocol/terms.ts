@@ -16,8 +16,6 @@
 import { sha256 } from '@noble/hashes/sha2.js'
 import { frame, isZero, toHex, utf8ToBytes } from '../bytes.ts'
 import type { Address, Hash32, OperatorInfo } from '../chain/types.ts'
-import { thresholdOf } from '../crypto/bls.ts'
-import { admittedOperators, type Predecessor } from './admission.ts'
 import { invalidPeerMessage, isSorted, MAX_MEMBERS, MAX_OPERATORS, message } from './codec.ts'
 import {
   addressWord,
@@ -183,7 +181,7 @@ const proposalMessage = message<Proposal>('proposal', refuse, {
 })
 export const encodeProposal = proposalMessage.encode
 
-/** Format only; see {@link verifyProposal}. @throws PEER_UNAUTHENTICATED */
+/** Format only; `kms/epoch/act/permit.ts` has the checks. @throws PEER_UNAUTHENTICATED */
 export function parseProposal(bytes: Uint8Array): Proposal {
   const proposal = proposalMessage.parse(bytes)
   requireSortedTerms(proposal.terms, refuse)
@@ -192,46 +190,11 @@ export function parseProposal(bytes: Uint8Array): Proposal {
   return proposal
 }
 
-/**
- * Verifies the threshold, the members against the set at the proposed block, the key records and
- * the proposer's signature. The caller has looked up `operators` at `proposal.terms.configBlock`
- * and checks epoch, prev and the block's age itself.
- * @param previous - The output that the terms follow.
- * @throws PEER_UNAUTHENTICATED
- */
-export function verifyProposal(
-  domain: Domain,
-  proposal: Proposal,
-  operators: readonly OperatorInfo[],
-  previous: Predecessor | undefined,
-): void {
-  const { terms } = proposal
-  // Dealers take the degree of their polynomial from it. With a threshold of 1, each recipient would
-  // get the dealer's own share.
-  if (terms.threshold !== thresholdOf(terms.members.length)) throw refuse('wrong threshold')
-  const byAddress = admittedOperators(domain, terms, operators, previous)
-  if (byAddress === undefined)
-    throw refuse('members do not match the admitted operators of that block')
-  const proposer = byAddress.get(proposal.proposer)
-  if (
-    proposer === undefined ||
-    !isSignedBy(proposer, proposalStatement(domain, terms, proposal.proposer), proposal.signature)
-  )
-    throw refuse('not signed by a member')
-  terms.members.forEach((member, i) => {
-    const operator = byAddress.get(member.address)
-    const record = proposal.records[i]
-    if (isAbsent(member) && record?.signature.length === 0 && record.sequence === 0) return
-    if (
-      operator === undefined ||
-      record === undefined ||
-      !isEncryptionKeyOf(domain, operator, {
-        operator: member.address,
-        encryptionKey: member.encryptionKey,
-        ...record,
-      })
-    )
-      throw refuse(`encryption key of ${member.address} is not signed by it`)
+/** The key records in a proposal, unverified. An absent member has none. */
+export function recordsOf({ terms, records }: Proposal): readonly EncryptionKeyRecord[] {
+  return terms.members.flatMap(({ address: operator, encryptionKey }, i) => {
+    const { sequence = 0, signature = new Uint8Array() } = records[i] ?? {}
+    return isAbsent({ encryptionKey }) ? [] : [{ operator, encryptionKey, sequence, signature }]
   })
 }
 

@@ -29,6 +29,10 @@ class Point {
     return Fn.is0(this.#log)
   }
 
+  equals(other: Point): boolean {
+    return this.#log === other.#log
+  }
+
   precompute(): this {
     return this
   }

@@ -24,8 +24,9 @@ import {
   type AttemptContext,
   computePublicShares,
   type OpenedDealing,
+  tryPublicShares,
 } from '../arithmetic/check-dealings.ts'
-import { consistentDealings } from '../import/share.ts'
+import { consistentDealings, randomSubset } from '../import/share.ts'
 import {
   AttemptEnded,
   applyToAttempt,
@@ -45,6 +46,7 @@ import {
   openedIfAllValid,
   verifyDealingBlobs,
 } from './derive-share.ts'
+import { hasConsent } from './permit.ts'
 
 export async function verifyReceivedDealings(
   cache: EpochCache,
@@ -87,8 +89,9 @@ export async function proposeCandidate(
   const blobs = await Promise.all(hashes.map((hash) => storedBlob(cache, hash)))
   const opened = openedIfAllValid(await verifyDealingBlobs(cache, context, hashes, blobs))
   if (opened === undefined) throw new AttemptEnded('a dealing is no longer good')
-  const used = await selectDealings(deps, attempt, context, opened)
-  const table = await computePublicShares(deps, attempt.terms, used)
+  const selected = await selectDealings(deps, attempt, context, opened)
+  const needed = Math.max(attempt.needed, context.recoverFrom?.threshold ?? 0)
+  const { used, table } = await withoutZeroShare(deps, attempt, selected, needed)
   const now = deps.clock()
   const output: Output = {
     ...attempt.terms,
@@ -126,6 +129,32 @@ async function selectDealings(
       stage: 'protocol',
     },
   )
+}
+
+/**
+ * The last dealer can choose its polynomial so that its own new share is zero, or that of a member
+ * that colludes with it or is offline. That holds for one set of dealings only, so another is used.
+ * @throws CANDIDATE_INVALID if the other set has a zero share too. A retry picks a new one.
+ */
+async function withoutZeroShare(
+  deps: Runtime['deps'],
+  { terms }: Attempt,
+  opened: readonly OpenedDealing[],
+  needed: number,
+): Promise<{ used: readonly OpenedDealing[]; table: Pick<Output, 'publicShares' | 'mpk'> }> {
+  let used = opened
+  for (;;) {
+    const table = await tryPublicShares(deps, terms, used)
+    if (!('zero' in table)) return { used, table }
+    const event = 'the dealings give a member a share of zero'
+    deps.report({ level: 'warn', event, epoch: terms.epoch, detail: { member: table.zero } })
+    const others = used.filter(({ dealer }) => dealer !== table.zero)
+    if (others.length === used.length || others.length < needed) break
+    used = others
+  }
+  const subset = randomSubset(opened, needed, deps.rng)
+  used = opened.filter((dealing) => subset.includes(dealing))
+  return { used, table: await computePublicShares(deps, terms, used) }
 }
 
 export function candidateEvent(
@@ -169,7 +198,8 @@ export async function checkCandidate(
   const { context, members } = await contextOf(cache, attempt)
   const isAcceptable =
     acceptsWindows(self.options, output, deps.clock(), runtime.view().latestTime) &&
-    continuesKey(runtime.state().log, output, context.previous)
+    continuesKey(runtime.state().log, output, context.previous) &&
+    hasConsent(self.options, output)
   const share = isAcceptable
     ? await deriveShare(cache, context, output, withCurrentUrls(cache, members), true)
     : 'bad'
@@ -224,7 +254,10 @@ export async function adopt(cache: EpochCache, winner: Winner): Promise<boolean>
   const { runtime } = cache
   const { output, hash } = winner
   const peers = runtime.view().operators?.operators ?? []
-  const share = await deriveShare(cache, certifiedContext(cache, output), output, peers, false)
+  const winners = [...runtime.state().log.winners, ...runtime.view().pending.winners]
+  const predecessor = winners.find((known) => known.hash === output.prev)?.output
+  const context = { ...certifiedContext(cache, output), predecessor }
+  const share = await deriveShare(cache, context, output, peers, false)
   if (share !== 'bad') {
     const write = putShare(runtime, hash, output.epoch, share)
     const isFirst = runtime.state().shares.length === 0

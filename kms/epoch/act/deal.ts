@@ -2,6 +2,7 @@
  * An operator's effects as a dealer: it proposes terms, and deals in each attempt.
  * @module
  */
+import { toHex } from '../../../sdk/bytes.ts'
 import type { Address, Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
 import { thresholdOf } from '../../../sdk/crypto/bls.ts'
 import { groupOf } from '../../../sdk/crypto/group.ts'
@@ -15,15 +16,18 @@ import {
   isGenesis,
   NO_ENCRYPTION_KEY,
   operatorsByAddress,
+  parseProposal,
   proposalStatement,
 } from '../../../sdk/protocol/terms.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
 import type { SecretName } from '../../store/store.ts'
-import { type DealInput, makeDealing, SEED_BYTES } from '../arithmetic/make-dealing.ts'
+import { type DealerSecrets, makeDealing, SEED_BYTES } from '../arithmetic/make-dealing.ts'
 import { applyToAttempt, type EpochCache } from '../memory/cache.ts'
-import { learnEncryptionKeys } from '../receive/peer-keys.ts'
-import { offeredShare, planAfter, recoverySeed } from '../recovery/state.ts'
+import { dealtKeyWrites, readDealtKeys } from '../memory/dealt-keys.ts'
+import { isConfirmed, isKeyAccepted, learnEncryptionKeys } from '../receive/peer-keys.ts'
+import { offeredShare, planAfter } from '../recovery/state.ts'
 import { type Attempt, admissionOf, nextCommittee } from '../rules/state.ts'
+import { permitDealing, reportRefusal } from './permit.ts'
 
 export async function proposeTerms(
   cache: EpochCache,
@@ -33,6 +37,7 @@ export async function proposeTerms(
   const { deps, self } = runtime
   const known = new Set(runtime.state().attempts.map(({ attemptId }) => attemptId))
   await learnEncryptionKeys(cache)
+  const dealt = await readDealtKeys(deps.store)
   // Another member's proposal arrived meanwhile.
   if (runtime.state().attempts.some(({ attemptId }) => !known.has(attemptId))) return false
   // Use one snapshot of the view: peers verify members and leaves against the set that the terms
@@ -41,7 +46,7 @@ export async function proposeTerms(
   const { operators: set, leaves } = view
   if (set === undefined) return false
   const { log } = runtime.state()
-  const records = recordsFor(cache, set, nextCommittee(self.options, log, view))
+  const records = recordsFor(cache, set, nextCommittee(self.options, log, view), dealt)
   const present = records.filter(({ record }) => record !== undefined).length
   const opened = runtime.state().opened?.at ?? 0
   const waitsForAll = deps.clock() < opened + self.options.patienceMs
@@ -78,26 +83,32 @@ export async function proposeTerms(
   const attemptId = attemptIdOf(deps.domain, terms)
   const verdict = await runtime.apply(
     [{ type: 'proposal', attemptId, terms, proposer: self.operator, proposal: blobHash(proposal) }],
-    [{ type: 'putBlob', bytes: proposal }],
+    [{ type: 'putBlob', bytes: proposal }, ...dealtKeyWrites(dealt, parseProposal(proposal))],
   )
   if (verdict === 'valid') cache.seenAttempts.set(attemptId, terms.epoch)
   return verdict === 'valid'
 }
 
 /**
- * Each member's newest key record, if it still verifies. One invalid record would make the peers
- * reject the whole proposal.
+ * Each member's newest key record that the peers can confirm, if it still verifies. One invalid
+ * record would make them reject the whole proposal.
  */
 function recordsFor(
-  { runtime, keys, peerKeys }: EpochCache,
+  cache: EpochCache,
   { operators }: OperatorSet,
   members: readonly Address[],
+  dealt: ReadonlyMap<Address, EncryptionKeyRecord>,
 ): readonly { address: Address; record: EncryptionKeyRecord | undefined }[] {
-  const { deps, self } = runtime
+  const { deps, self } = cache.runtime
   const byAddress = operatorsByAddress(operators)
   return members.map((address) => {
     const operator = byAddress.get(address)
-    const record = address === self.operator ? keys.record : peerKeys.get(address)
+    const record =
+      address === self.operator
+        ? cache.keys.record
+        : [cache.peerKeys.get(address), dealt.get(address)].find(
+            (known) => known && isConfirmed(cache, known) && isKeyAccepted(cache, known),
+          )
     const isValid =
       operator !== undefined &&
       record !== undefined &&
@@ -109,11 +120,15 @@ function recordsFor(
 export async function deal(cache: EpochCache, attempt: Attempt): Promise<boolean> {
   const { runtime } = cache
   const { deps, self } = runtime
-  const { terms } = attempt
-  const secrets = await secretsToDeal(cache, terms)
-  if (secrets === undefined) return false
-  const input: DealInput = { domain: deps.domain, terms, dealer: self.operator, ...secrets }
-  const { unsigned, opened } = await makeDealing(input, deps.pause)
+  const permit = await permitDealing(cache, attempt)
+  if (typeof permit === 'string') {
+    reportRefusal(cache, 'deal', permit, attempt)
+    return false
+  }
+  const secrets = await secretsToDeal(cache, permit.terms)
+  const dealerKey = cache.keys.secrets.get(toHex(permit.dealerKey))?.secret
+  if (secrets === undefined || dealerKey === undefined) return false
+  const { unsigned, opened } = await makeDealing(permit, { ...secrets, dealerKey }, deps.pause)
   const signature = await deps.signer.sign(dealingStatement(deps.domain, unsigned))
   const bytes = encodeDealing({ ...unsigned, signature })
   const dealing = { dealer: self.operator, hash: blobHash(bytes) }
@@ -127,7 +142,7 @@ export async function deal(cache: EpochCache, attempt: Attempt): Promise<boolean
 async function secretsToDeal(
   cache: EpochCache,
   terms: Terms,
-): Promise<Pick<DealInput, 'seed' | 'currentShare' | 'imported'> | undefined> {
+): Promise<Omit<DealerSecrets, 'dealerKey'> | undefined> {
   const { imported, deps } = cache.runtime
   const seed = (): Promise<Uint8Array> => dealerSeed(cache, terms.epoch)
   if (isGenesis(terms)) return { seed: await seed() }
@@ -139,7 +154,7 @@ async function secretsToDeal(
   const offered = offeredShare(cache.recovery, plan.tableHash)
   if (offered === undefined) return undefined
   const currentShare = groupOf(deps.domain).parseScalar(offered.share)
-  return { currentShare, seed: recoverySeed(await seed(), plan) }
+  return { currentShare, seed: await seed() }
 }
 
 async function dealerSeed(cache: EpochCache, epoch: number): Promise<Uint8Array> {

@@ -27,9 +27,10 @@ import {
   openShare,
   verifyConstant,
 } from '../../../sdk/protocol/dealing.ts'
+import { dealerKeyOf, verifyEphemeral } from '../../../sdk/protocol/ephemeral.ts'
 import { dealingsNeeded } from '../../../sdk/protocol/log.ts'
 import { candidateInvalid } from '../../../sdk/protocol/output.ts'
-import { diffieHellman, verifyKnowledge } from '../../../sdk/protocol/ristretto.ts'
+import { diffieHellman } from '../../../sdk/protocol/ristretto.ts'
 import { attemptIdOf, importRoot, isGenesis } from '../../../sdk/protocol/terms.ts'
 import type { Domain, Output, Terms } from '../../../sdk/protocol/types.ts'
 import type { ShareTable } from '../recovery/messages.ts'
@@ -41,6 +42,8 @@ export type AttemptContext = {
   attemptId: Hash32
   /** The output that `terms.prev` names; absent in the first epoch. */
   previous: Output | undefined
+  /** In place of `previous` when `certified`, if this node has it: the keys of leaving dealers. */
+  predecessor?: Pick<Terms, 'members'> | undefined
   /** In a recovery, the earlier epoch whose shares are dealt instead of those of `previous`. */
   recoverFrom?: ShareTable | undefined
   /** Signing keys of the eligible dealers, by lower-case address. */
@@ -53,7 +56,7 @@ export type AttemptContext = {
   decryptionKey: bigint | undefined
   /**
    * Whether a certified output names the dealings. Its signers have then verified the dealers'
-   * signatures and constant terms, which a late node cannot repeat without the previous output.
+   * signatures, proofs and constant terms, which a late node cannot repeat without the previous output.
    * This node's own share is still verified.
    */
   certified: boolean
@@ -97,10 +100,10 @@ export async function checkDealings(
   )
   if (await batchVerifyShares(work, context.self, opened)) return verdicts
   const individual: DealingVerdict[] = []
-  for (const verdict of verdicts) {
+  for (const [i, verdict] of verdicts.entries()) {
     const wrong =
       verdict.verdict === 'good' && !(await batchVerifyShares(work, context.self, [verdict.opened]))
-    individual.push(wrong ? { verdict: 'badShare' } : verdict)
+    individual.push(wrong ? invalidShare(context, dealings[i] as Dealing) : verdict)
   }
   return individual
 }
@@ -117,9 +120,7 @@ async function openDealing(
   if (dealing.commitment.length !== terms.threshold) return bad('wrong degree')
   if (dealing.shares.length !== terms.members.length) return bad('wrong number of shares')
   if (!certified && !isFromDealer(context, dealing)) return bad('not signed by a dealer')
-  const proofContext = dealingContext(attemptId, dealing.dealer)
-  if (!verifyKnowledge(dealing.ephemeral, proofContext, dealing.possession))
-    return bad('no proof of the ephemeral key')
+  if (!certified && !isProven(context, dealing)) return bad(UNPROVEN)
   const points = await parsePoints(work, dealing.commitment)
   if (points === undefined) return bad('a commitment is no valid point')
   if (
@@ -137,8 +138,22 @@ async function openDealing(
   const share =
     shared === undefined ? undefined : openShare(groupOf(work.domain), shared, route, sealed)
   return share === undefined
-    ? { verdict: 'badShare' }
+    ? invalidShare(context, dealing)
     : { verdict: 'good', opened: { dealer: dealing.dealer, points, share } }
+}
+
+const UNPROVEN = 'no proof of the ephemeral key'
+
+function isProven({ terms, previous, predecessor }: AttemptContext, dealing: Dealing): boolean {
+  return verifyEphemeral(dealing, dealerKeyOf(dealing.dealer, terms, previous ?? predecessor))
+}
+
+/**
+ * A complaint reveals a Diffie-Hellman value, so it needs the proof even if a certificate names the
+ * dealing: t signing keys are enough to forge one.
+ */
+function invalidShare(context: AttemptContext, dealing: Dealing): DealingVerdict {
+  return isProven(context, dealing) ? { verdict: 'badShare' } : { verdict: 'bad', reason: UNPROVEN }
 }
 
 function isFromDealer({ domain, dealers }: AttemptContext, dealing: Dealing): boolean {
@@ -306,23 +321,37 @@ export function ownShareOf(
   return share
 }
 
-/** Computes the public shares and the MPK from verified dealings, sorted by dealer. */
+/**
+ * Computes the public shares and the MPK from verified dealings, sorted by dealer.
+ * @returns Instead the first member whose share would be zero, which has no encoding.
+ */
+export async function tryPublicShares(
+  work: ComputeContext,
+  terms: Terms,
+  opened: readonly OpenedDealing[],
+): Promise<Pick<Output, 'publicShares' | 'mpk'> | { zero: Address }> {
+  const group = groupOf(work.domain)
+  const { evaluateCommitment } = sharingOver(group)
+  const combined = await combineCommitments(work, weightsOf(group, terms, opened), opened)
+  const publicShares: Uint8Array[] = []
+  for (const { address } of terms.members) {
+    const point = evaluateCommitment(combined, group.operatorX(address))
+    if (group.isInfinity(point)) return { zero: address }
+    publicShares.push(group.serializePoint(point))
+    await work.pause()
+  }
+  return { publicShares, mpk: group.serializePoint(combined[0] as Point) }
+}
+
+/** As {@link tryPublicShares}. @throws CANDIDATE_INVALID if a share would be zero. */
 export async function computePublicShares(
   work: ComputeContext,
   terms: Terms,
   opened: readonly OpenedDealing[],
 ): Promise<Pick<Output, 'publicShares' | 'mpk'>> {
-  const group = groupOf(work.domain)
-  const { evaluateCommitment } = sharingOver(group)
-  const combined = await combineCommitments(work, weightsOf(group, terms, opened), opened)
-  const publicShares: Uint8Array[] = []
-  for (const member of terms.members) {
-    publicShares.push(
-      group.serializePoint(evaluateCommitment(combined, group.operatorX(member.address))),
-    )
-    await work.pause()
-  }
-  return { publicShares, mpk: group.serializePoint(combined[0] as Point) }
+  const table = await tryPublicShares(work, terms, opened)
+  if ('zero' in table) throw candidateInvalid(`the share of ${table.zero} is zero`)
+  return table
 }
 
 /**

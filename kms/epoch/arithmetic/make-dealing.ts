@@ -1,7 +1,7 @@
 /**
- * Creates a dealing, deterministically: every random value is derived from the epoch's dealer seed
- * and the attempt id. After a crash, the same seed and terms give the same polynomial, ephemeral
- * key and proofs. The seed is stored before the first dealing is sent.
+ * Creates a dealing, deterministically: every random value is derived from the epoch's dealer seed,
+ * the attempt id and the share that is dealt. After a crash, the same input gives the same
+ * polynomial, ephemeral key and proofs. The seed is stored before the first dealing is sent.
  *
  * A DKG (genesis) deals a fresh secret. A reshare deals the dealer's current share, so the master
  * key stays the same. As in Pedersen's DKG the commitments are public, so the last dealer can bias
@@ -14,7 +14,6 @@
 import { hkdf } from '@noble/hashes/hkdf.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes, parseHex, uintBE, utf8ToBytes } from '../../../sdk/bytes.ts'
-import type { Address } from '../../../sdk/chain/types.ts'
 import { groupOf, type Point } from '../../../sdk/crypto/group.ts'
 import type { Rng } from '../../../sdk/crypto/scalars.ts'
 import { sharingOver } from '../../../sdk/crypto/shamir.ts'
@@ -25,22 +24,18 @@ import {
   SEALED_SHARE_BYTES,
   sealShare,
 } from '../../../sdk/protocol/dealing.ts'
-import {
-  diffieHellman,
-  proveKnowledge,
-  randomRistrettoScalar,
-  ristrettoPublicKey,
-} from '../../../sdk/protocol/ristretto.ts'
+import { markedEphemeralSecret, proveEphemeral } from '../../../sdk/protocol/ephemeral.ts'
+import { diffieHellman, ristrettoPublicKey } from '../../../sdk/protocol/ristretto.ts'
 import { attemptIdOf, isAbsent, isGenesis } from '../../../sdk/protocol/terms.ts'
-import type { Domain, Member, Terms } from '../../../sdk/protocol/types.ts'
+import type { Member } from '../../../sdk/protocol/types.ts'
+import type { DealingPermit } from '../act/permit.ts'
 import type { OpenedDealing } from './check-dealings.ts'
 
 export const SEED_BYTES = 32
 
-export type DealInput = {
-  domain: Domain
-  terms: Terms
-  dealer: Address
+export type DealerSecrets = {
+  /** The private key of the permit's `dealerKey`. */
+  dealerKey: bigint
   /** {@link SEED_BYTES} secret bytes, one seed per epoch. */
   seed: Uint8Array
   /** The dealer's share of the output `terms.prev`, or its imported share. Absent in a DKG. */
@@ -55,10 +50,12 @@ export type DealInput = {
  * @throws RangeError if a reshare has no share to deal, or a DKG has one.
  */
 export async function makeDealing(
-  input: DealInput,
+  permit: DealingPermit,
+  secrets: DealerSecrets,
   pause: () => Promise<void>,
 ): Promise<{ unsigned: Omit<Dealing, 'signature'>; opened: OpenedDealing }> {
-  const { domain, terms, dealer, seed, currentShare, imported = false } = input
+  const { domain, terms, dealer } = permit
+  const { dealerKey, seed, currentShare, imported = false } = secrets
   if (seed.length !== SEED_BYTES) throw new RangeError('a dealer seed has 32 bytes')
   if (isGenesis(terms) !== (currentShare === undefined))
     throw new RangeError('a genesis deals a fresh secret, a reshare the current share')
@@ -66,12 +63,16 @@ export async function makeDealing(
   const { multiplyGenerator, operatorX, randomScalar, serializePoint } = group
   const { evaluatePolynomial, randomPolynomial } = sharingOver(group)
   const attemptId = attemptIdOf(domain, terms)
-  const stream = (label: string) => seedStream(seed, attemptId, label)
+  // Two shares dealt with the same randomness would reveal their difference, and two dealings with
+  // the same ephemeral key would reveal that key.
+  const dealt = currentShare === undefined ? new Uint8Array() : group.serializeScalar(currentShare)
+  const material = concatBytes(seed, Uint8Array.of(Number(imported)), dealt)
+  const stream = (label: string) => seedStream(material, attemptId, label)
   const constant = currentShare ?? randomScalar(stream('constant'))
   const polynomial = randomPolynomial(constant, terms.threshold - 1, stream('polynomial'))
-  const ephemeral = randomRistrettoScalar(stream('ephemeral'))
+  const ephemeral = markedEphemeralSecret(stream('ephemeral'))
+  await pause()
   const context = dealingContext(attemptId, dealer)
-  const possessionNonce = randomRistrettoScalar(stream('possession'))
   const shareFor = (member: Member): Uint8Array => {
     if (isAbsent(member)) return new Uint8Array(SEALED_SHARE_BYTES)
     const shared = diffieHellman(ephemeral, member.encryptionKey)
@@ -92,19 +93,19 @@ export async function makeDealing(
   }
   const isMember = terms.members.some(({ address }) => address === dealer)
   const share = isMember ? evaluatePolynomial(polynomial, operatorX(dealer)) : undefined
-  const unsigned = {
+  const content = {
     attemptId,
     dealer,
     commitment: points.map(serializePoint),
     ephemeral: ristrettoPublicKey(ephemeral),
-    possession: proveKnowledge(ephemeral, context, possessionNonce),
     constantProof:
       isGenesis(terms) || imported
         ? proveConstant(group, constant, context, randomScalar(stream('constant-proof')))
         : new Uint8Array(0),
     shares,
   }
-  return { unsigned, opened: { dealer, points, share } }
+  const possession = proveEphemeral(content, { ephemeral, dealerKey })
+  return { unsigned: { ...content, possession }, opened: { dealer, points, share } }
 }
 
 /** Independent bytes per label and call, from HKDF-SHA-256. */

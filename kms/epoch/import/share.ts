@@ -105,7 +105,7 @@ function* combinations<T>(items: readonly T[], count: number): Generator<readonl
       yield [items[first] as T, ...rest]
 }
 
-function randomSubset<T>(items: readonly T[], count: number, rng: Rng): readonly T[] {
+export function randomSubset<T>(items: readonly T[], count: number, rng: Rng): readonly T[] {
   const left = [...items]
   return Array.from({ length: count }, () => {
     const at = Number(fromUintBE(rng(16)) % BigInt(left.length))

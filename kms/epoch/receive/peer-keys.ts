@@ -2,15 +2,21 @@
  * The peers' encryption keys: the node fetches them, gossips them, and rejects proposals that name
  * outdated ones.
  *
+ * A signature does not show that a key is current: it never expires, and a signing key can be
+ * stolen. So a key is *confirmed* only if the last output names it, or if the member's registered
+ * URL has served it to this node since that output. Only confirmed keys are dealt to.
+ *
  * A proposer must not be able to omit a member, or to name a key that the member has lost. So a
- * node checks proposals against the records that it knows. But a Byzantine member can sign a newer
- * record for each node. If each were mandatory at once, no honest proposer would know the newest,
- * and all proposals would be rejected. A newer record is therefore gossiped, and becomes mandatory
- * only after it has had time to propagate. Until then its predecessor is accepted, but no older
- * record: signatures never expire, and the operator may have erased the older private keys.
+ * node checks proposals against the records that it knows. But a Byzantine member can serve each
+ * node another record, and must not make all proposals unacceptable that way:
+ *
+ * - A newer record becomes mandatory only after it has had time to propagate.
+ * - A node that cannot confirm a proposed key *doubts* its member for a while, and ignores the
+ *   member's new keys. It then proposes the member's last key, or none.
+ * - A node accepts such a proposal once an attempt with the key that it knows has timed out.
  * @module
  */
-import { equalBytes } from '../../../sdk/bytes.ts'
+import { equalBytes, toHex } from '../../../sdk/bytes.ts'
 import type { Address, OperatorInfo } from '../../../sdk/chain/types.ts'
 import { lastWinner } from '../../../sdk/protocol/log.ts'
 import {
@@ -23,10 +29,13 @@ import {
   parseEncryptionKey,
 } from '../../../sdk/protocol/terms.ts'
 import type { EpochCache, KeyFloor, KnownKey } from '../memory/cache.ts'
+import { readDealtKeys } from '../memory/dealt-keys.ts'
 import type { OperatorEncryptionKey, PushResult } from '../ports.ts'
 
 /** Time for a record to reach a proposer, plus time for a proposal made without it to get here. */
 const PROPAGATION_MS = 30_000
+/** In attempt timeouts: long enough for one attempt to fail and another to succeed. */
+const DOUBT_TIMEOUTS = 4
 
 /** Fetches the encryption keys of all peers, and gossips records that replace a known one. */
 export async function learnEncryptionKeys(cache: EpochCache): Promise<void> {
@@ -56,18 +65,98 @@ async function learnEncryptionKey(
   const record = parseEncryptionKey(bytes)
   // A peer's URL is authoritative only for its own key.
   if (record.operator !== peer.address.toLowerCase()) return undefined
-  await cache.runtime.deps.peerAttestation?.refresh(peer, record)
-  const isKnown = cache.peerKeys.has(record.operator)
-  return acceptRecord(cache, peer, record) && isKnown ? record : undefined
+  const { deps, state } = cache.runtime
+  await deps.peerAttestation?.refresh(peer, record)
+  if (!isEncryptionKeyOf(deps.domain, peer, record) || isDoubted(cache, record)) return undefined
+  const known = cache.peerKeys.get(record.operator)
+  const newest = known ?? (await readDealtKeys(deps.store)).get(record.operator)
+  if (newest && isOlder(record, newest) && isEncryptionKeyOf(deps.domain, peer, newest)) {
+    // The peer has lost a key. It needs that key's sequence number to announce a newer one.
+    deps.peers.push(peer, encodeEncryptionKey(newest)).catch(() => undefined)
+    return undefined
+  }
+  const after = lastWinner(state().log)?.hash
+  cache.servedKeys.set(record.operator, { encryptionKey: record.encryptionKey, after })
+  return acceptRecord(cache, peer, record) && known !== undefined ? record : undefined
 }
 
-/** Handles a gossiped record. @throws PEER_UNAUTHENTICATED */
+/** Whether the record has another key than `than`, and a lower sequence number. */
+export function isOlder(record: KeyFloor, than: KeyFloor): boolean {
+  return record.sequence < than.sequence && !equalBytes(record.encryptionKey, than.encryptionKey)
+}
+
+/** Whether the last output names this key. */
+export function isInLastOutput({ runtime }: EpochCache, key: OperatorEncryptionKey): boolean {
+  const members = lastWinner(runtime.state().log)?.output.members ?? []
+  return members.some(
+    ({ address, encryptionKey }) =>
+      address === key.operator && equalBytes(encryptionKey, key.encryptionKey),
+  )
+}
+
+export function isConfirmed(cache: EpochCache, key: OperatorEncryptionKey): boolean {
+  const served = cache.servedKeys.get(key.operator)
+  const isServed =
+    served !== undefined &&
+    served.after === lastWinner(cache.runtime.state().log)?.hash &&
+    equalBytes(served.encryptionKey, key.encryptionKey)
+  return isServed || isInLastOutput(cache, key)
+}
+
+/**
+ * Confirms the key of a verified proposal, with a request to its member's URL if necessary.
+ * @param peer - The member, with its registered URL.
+ */
+export async function confirmKey(
+  cache: EpochCache,
+  peer: OperatorInfo,
+  record: EncryptionKeyRecord,
+): Promise<boolean> {
+  if (isConfirmed(cache, record)) return true
+  const { operator, encryptionKey } = record
+  const before = cache.peerKeys.get(operator)
+  await learnEncryptionKey(cache, peer).catch(() => undefined)
+  if (isConfirmed(cache, record)) return true
+  const known = cache.peerKeys.get(operator)
+  // Anybody can replay an old record, which says nothing against a member whose key is stable.
+  const isReplay = known !== undefined && known === before && isOlder(record, known)
+  if (isReplay || hasDoubt(cache, operator)) return false
+  cache.doubtedKeys.set(operator, { encryptionKey, at: cache.runtime.deps.clock() })
+  cache.servedKeys.delete(operator)
+  if (known !== undefined && !isInLastOutput(cache, known)) cache.peerKeys.delete(operator)
+  return false
+}
+
+function hasDoubt({ runtime, doubtedKeys }: EpochCache, operator: Address): boolean {
+  const doubt = doubtedKeys.get(operator)
+  const ms = DOUBT_TIMEOUTS * runtime.self.options.attemptMs
+  return doubt !== undefined && Math.abs(runtime.deps.clock() - doubt.at) < ms
+}
+
+/** Whether a served key is ignored. The doubt ends if it is the key that caused it. */
+function isDoubted(cache: EpochCache, key: OperatorEncryptionKey): boolean {
+  const doubt = cache.doubtedKeys.get(key.operator)
+  if (doubt && equalBytes(doubt.encryptionKey, key.encryptionKey))
+    cache.doubtedKeys.delete(key.operator)
+  return hasDoubt(cache, key.operator) && !isInLastOutput(cache, key)
+}
+
+/** Handles a gossiped record. It counts only for a confirmed key. @throws PEER_UNAUTHENTICATED */
 export function receiveEncryptionKey(cache: EpochCache, bytes: Uint8Array): PushResult {
+  const { deps, self, view } = cache.runtime
   const record = parseEncryptionKey(bytes)
-  const peer = operatorsByAddress(otherOperators(cache)).get(record.operator)
+  const peer = operatorsByAddress(view().operators?.operators ?? []).get(record.operator)
   if (peer === undefined) return 'refused'
-  acceptRecord(cache, peer, record)
+  if (record.operator !== self.operator) {
+    if (isConfirmed(cache, record)) acceptRecord(cache, peer, record)
+  } else if (isEncryptionKeyOf(deps.domain, peer, record)) detectLostKey(cache, record)
   return 'accepted'
+}
+
+/** Notes a key that this operator signed but has lost. Its next key needs a higher number. */
+export function detectLostKey(cache: EpochCache, own: KeyFloor): void {
+  if (!cache.keys.secrets.has(toHex(own.encryptionKey)))
+    cache.lostSequence = Math.max(cache.lostSequence, own.sequence)
 }
 
 /** Caches a record if it is valid and newer than the known one. @returns Whether it did. */
@@ -134,10 +223,22 @@ export function gossip(
 export function missingFrom(cache: EpochCache, { terms, records }: Proposal): readonly KnownKey[] {
   return terms.members.flatMap((member, i) => {
     const known = cache.peerKeys.get(member.address)
-    if (known === undefined) return []
+    if (known === undefined || !isMandatory(cache, known)) return []
     const isTooOld = (records[i]?.sequence ?? 0) < oldestAcceptable(cache, known).sequence
     return isAbsent(member) || isTooOld ? [known] : []
   })
+}
+
+/** A new key is not, if an attempt with it has timed out: the others may be unable to confirm it. */
+function isMandatory(cache: EpochCache, known: KnownKey): boolean {
+  if (isInLastOutput(cache, known)) return true
+  const { state, deps, self } = cache.runtime
+  const hasFailed = state().attempts.some(
+    ({ terms, openedAt }) =>
+      deps.clock() >= openedAt + self.options.attemptMs &&
+      terms.members.some(({ encryptionKey }) => equalBytes(encryptionKey, known.encryptionKey)),
+  )
+  return isConfirmed(cache, known) && !hasFailed
 }
 
 /**

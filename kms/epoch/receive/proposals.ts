@@ -1,84 +1,93 @@
 /**
- * Decides which proposals of its peers this node accepts (docs/explanation/protocol.md, Epochs).
- *
- * Local knowledge may reject only what an honest proposer would not have proposed. Otherwise no
- * proposal would be acceptable to all members.
+ * Opens an attempt for a peer's proposal (docs/explanation/protocol.md, Epochs). `act/permit.ts`
+ * decides whether its terms are acceptable. This file limits the work that a sender can cause.
  * @module
  */
-import { equalBytes, toHex } from '../../../sdk/bytes.ts'
-import type { Address, Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
-import { isSameAdmission } from '../../../sdk/protocol/admission.ts'
+import type { Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
 import { isUrgent } from '../../../sdk/protocol/changes.ts'
 import { blobHash } from '../../../sdk/protocol/dealing.ts'
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
-import { lastWinner, MAX_CONFIG_AGE_SECONDS } from '../../../sdk/protocol/log.ts'
+import { lastWinner } from '../../../sdk/protocol/log.ts'
 import {
   attemptIdOf,
-  isAbsent,
   operatorsByAddress,
   type Proposal,
   parseProposal,
   proposalStatement,
-  verifyProposal,
+  recordsOf,
 } from '../../../sdk/protocol/terms.ts'
-import type { Leave, Terms } from '../../../sdk/protocol/types.ts'
+import type { Terms } from '../../../sdk/protocol/types.ts'
+import {
+  checkCommittee,
+  checkInclusion,
+  checkKeys,
+  checkTerms,
+  REFUSALS,
+  type Refusal,
+  reportRefusal,
+} from '../act/permit.ts'
 import { type EpochCache, findAttempt, recentLookups, type SetLookup } from '../memory/cache.ts'
+import { dealtKeyWrites, readDealtKeys } from '../memory/dealt-keys.ts'
 import type { PushResult } from '../ports.ts'
 import type { NodeEvent } from '../rules/epoch.ts'
 import { hasOpenAttempt } from '../rules/eviction.ts'
-import { exceedsRemovalLimit } from '../rules/removals.ts'
-import { admissionOf, dealsTo } from '../rules/state.ts'
 import {
+  detectLostKey,
   gossip,
-  isKeyAccepted,
   isKeyUnknown,
   learnEncryptionKeys,
   learnFromProposal,
   missingFrom,
-  otherOperators,
 } from './peer-keys.ts'
 
 export async function receiveProposal(cache: EpochCache, bytes: Uint8Array): Promise<PushResult> {
   const { runtime } = cache
+  const { self, deps } = runtime
   const proposal = parseProposal(bytes)
   const { terms, proposer } = proposal
-  const attemptId = attemptIdOf(runtime.deps.domain, terms)
+  const attemptId = attemptIdOf(deps.domain, terms)
   if (findAttempt(cache, attemptId) !== undefined) return 'accepted'
-  const { log, through } = runtime.state()
-  if (terms.epoch < log.nextEpoch) return 'refused'
-  // This node may lag behind the chain, or the config block may not be final here yet.
-  if (terms.epoch > log.nextEpoch || terms.configBlock.number > through) return 'later'
+  const refuse = (refusal: Refusal): PushResult => {
+    reportRefusal(cache, isFromOperator(cache, proposal) ? 'accept' : undefined, refusal, proposal)
+    return REFUSALS[refusal]
+  }
+  const { log } = runtime.state()
   // A pending entry decides this epoch, barring a reorg. Further attempts could evict the winning
   // one, with dealings that peers still need.
-  if (terms.epoch < runtime.view().pending.nextEpoch) return 'later'
-  if (terms.prev !== (lastWinner(log)?.hash ?? runtime.self.root)) return 'refused'
-  if (!isFresh(cache, terms) || !matchesOwnPolicy(cache, terms)) return 'refused'
-  if (exceedsRemovalLimit(log, terms)) return 'refused'
-  const { self, deps } = runtime
+  if (terms.epoch >= log.nextEpoch && terms.epoch < runtime.view().pending.nextEpoch) return 'later'
+  const inTerms = checkTerms(cache, terms)
+  if (inTerms !== undefined) return refuse(inTerms)
   if (hasOpenAttempt(self, runtime.state(), proposer, deps.clock())) return 'later'
   // The attempt was evicted. Peers forward a proposal whenever a message gets `later`, so without
   // this check, surplus attempts would evict each other forever.
   if (cache.seenAttempts.has(attemptId)) return 'later'
   if (isEarly(cache, terms) || !isFromOperator(cache, proposal)) return 'later'
   const set = await lookUpSet(cache, attemptId, proposal)
-  if (typeof set === 'string') return set
-  verifyProposal(runtime.deps.domain, proposal, set.operators, lastWinner(log))
-  detectLostKey(cache, proposal)
+  if (typeof set === 'string') return set === 'later' ? set : refuse('unknown-block')
+  const inCommittee = checkCommittee(deps.domain, proposal, set.operators, lastWinner(log))
+  if (inCommittee !== undefined) return refuse(inCommittee)
+  const own = recordsOf(proposal).find(({ operator }) => operator === self.operator)
+  if (own !== undefined) detectLostKey(cache, own)
   // A proposer could omit a member, or name its lost key, before this node knows that member's key.
   // So fetch unknown keys first.
   if (terms.members.some(({ address }) => isKeyUnknown(cache, address)))
     await learnEncryptionKeys(cache)
-  if (!(await areKeysAttested(cache, terms))) return 'later'
-  const missing = missingFrom(cache, proposal)
-  const sender = operatorsByAddress(runtime.view().operators?.operators ?? []).get(proposer)
-  if (sender !== undefined) gossip(cache, missing, [sender])
-  if (missing.length > 0 || !namesOwnNewestKey(cache, terms) || !leavesAreHonoured(cache, terms))
-    return 'refused'
+  const inKeys =
+    (await checkKeys(cache, proposal, set.operators)) ?? checkInclusion(cache, proposal)
+  if (inKeys !== undefined) {
+    const sender = operatorsByAddress(runtime.view().operators?.operators ?? []).get(proposer)
+    if (sender !== undefined) gossip(cache, missingFrom(cache, proposal), [sender])
+    return refuse(inKeys)
+  }
   learnFromProposal(cache, proposal)
   const leaves = terms.leaves.map((leave): NodeEvent => ({ type: 'leave', leave }))
   const event = { type: 'proposal' as const, attemptId, terms, proposer, proposal: blobHash(bytes) }
-  const verdict = await runtime.apply([event, ...leaves], [{ type: 'putBlob', bytes }])
-  if (verdict === 'valid') cache.seenAttempts.set(attemptId, terms.epoch)
+  const keys = dealtKeyWrites(await readDealtKeys(deps.store), proposal)
+  const verdict = await runtime.apply([event, ...leaves], [{ type: 'putBlob', bytes }, ...keys])
+  if (verdict === 'valid') {
+    cache.seenAttempts.set(attemptId, terms.epoch)
+    cache.failures.clear('accept')
+  }
   // The proposer has opened another attempt, or the epoch was decided meanwhile: it may retry.
   return findAttempt(cache, attemptId) !== undefined ? 'accepted' : 'later'
 }
@@ -120,41 +129,6 @@ async function lookUpSet(
 }
 
 /**
- * Whether the terms have the expected admission rule, and only members that this operator deals to.
- */
-function matchesOwnPolicy({ runtime }: EpochCache, { admission, members }: Terms): boolean {
-  const { options } = runtime.self
-  const addresses = members.map(({ address }) => address)
-  return (
-    isSameAdmission(admission, admissionOf(options, runtime.state().log)) &&
-    dealsTo(options, addresses)
-  )
-}
-
-/**
- * Whether every key in the terms has the required attestation. A member could send its evidence to
- * only some peers to prevent agreement, so missing evidence is requested from all peers.
- */
-async function areKeysAttested(cache: EpochCache, { members }: Terms): Promise<boolean> {
-  const { deps, self } = cache.runtime
-  for (const { address: operator, encryptionKey } of members) {
-    const key = { operator, encryptionKey }
-    if (operator === self.operator || isAbsent(key) || isKeyAccepted(cache, key)) continue
-    await Promise.all(otherOperators(cache).map((peer) => deps.peerAttestation?.refresh(peer, key)))
-    if (!isKeyAccepted(cache, key)) return false
-  }
-  return true
-}
-
-/** Allows half of the log's maximum config block age, so that the entry can still be valid. */
-function isFresh(cache: EpochCache, terms: Terms): boolean {
-  const { log, finalTime } = cache.runtime.state()
-  const oldest = lastWinner(log)?.output.configBlock.number ?? 0n
-  const { number, timestamp } = terms.configBlock
-  return number >= oldest && finalTime - timestamp <= MAX_CONFIG_AGE_SECONDS / 2
-}
-
-/**
  * Whether the terms make no urgent change and the refresh is not due yet. A member with a fast
  * clock, or one that wants to waste the others' CPU and gas, must not trigger epoch after epoch.
  * The check uses the log and chain time, with some tolerance for clock skew.
@@ -186,34 +160,4 @@ function isFromOperator(cache: EpochCache, { terms, proposer, signature }: Propo
   )
   const statement = proposalStatement(deps.domain, terms, proposer)
   return [...keys.values()].some((operator) => isSignedBy(operator, statement, signature))
-}
-
-/**
- * Notes a key that this operator signed but has lost. Its next key needs a higher sequence number.
- */
-function detectLostKey(cache: EpochCache, { terms, records }: Proposal): void {
-  const index = terms.members.findIndex(
-    (member) => member.address === cache.runtime.self.operator && !isAbsent(member),
-  )
-  const member = terms.members[index]
-  if (member === undefined || cache.keys.secrets.has(toHex(member.encryptionKey))) return
-  cache.lostSequence = Math.max(cache.lostSequence, records[index]?.sequence ?? -1)
-}
-
-/** Whether the terms name this operator's newest key, if it is a member. */
-function namesOwnNewestKey({ runtime, keys }: EpochCache, { members }: Terms): boolean {
-  const own = members.find(({ address }) => address === runtime.self.operator)
-  return own === undefined || equalBytes(own.encryptionKey, keys.record.encryptionKey)
-}
-
-/** The terms must exclude operators known to be leaving, and must not use a cancelled leave. */
-function leavesAreHonoured({ runtime }: EpochCache, terms: Terms): boolean {
-  const named = new Map(terms.leaves.map(({ operator, saidAt }) => [operator, saidAt]))
-  const isMember = (address: Address) => terms.members.some((member) => member.address === address)
-  const isCancelled = ({ operator, saidAt, notAfter }: Leave) =>
-    notAfter < terms.configBlock.timestamp && (named.get(operator) ?? saidAt) < saidAt
-  return (
-    !runtime.state().leaves.some(isCancelled) &&
-    !runtime.view().leaves.some(({ operator }) => isMember(operator))
-  )
 }

@@ -1,6 +1,4 @@
 /** What a node holds in memory about a recovery. Peers repeat their offers after a restart. @module */
-import { sha256 } from '@noble/hashes/sha2.js'
-import { concatBytes, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
 import { encodeShareTable, type RecoveryOffer } from './messages.ts'
 import type { RecoveryPlan } from './plan.ts'
@@ -45,9 +43,4 @@ export function offeredShare(
 export function offeredTable(state: RecoveryState, hash: Hash32): Uint8Array | undefined {
   const offered = offeredShare(state, hash)
   return offered && encodeShareTable(offered.table)
-}
-
-/** Two shares dealt with the same randomness would reveal their difference. */
-export function recoverySeed(seed: Uint8Array, { tableHash }: RecoveryPlan): Uint8Array {
-  return sha256(concatBytes(utf8ToBytes(`eigenx-tee/recovery-seed/v1/${tableHash}`), seed))
 }

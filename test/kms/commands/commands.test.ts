@@ -227,6 +227,7 @@ describe('kms status', () => {
       waiting: [operator('06')],
       membersMissing: 1,
       unnamed: [operator('07')],
+      failures: [{ what: 'deal', code: 'SIGNER_FAILED', count: 9, since: 1_800_000_000 }],
     }
     const key = { keyVersion: 1_800_000_000, epoch: 7, threshold: 2, participants: 3 }
     const ready = { ...waiting, ...key, status: 'ready', reasons: [], shareHeld: true }
@@ -236,6 +237,7 @@ describe('kms status', () => {
     expect(text).toContain(`dealers   ${operator('01')}`)
     expect(text).toContain('version 1800000000, active since 2027-01-15T08:00:00.000Z (epoch 7,')
     expect(text).toContain('epoch 8 certifying, open for 45 s, STALLED')
+    expect(text).toContain('FAILING   deal: SIGNER_FAILED, 9 times since 2027-01-15T08:00:00.000Z')
     expect(text).toContain('2 dealings of at least 2, 1 signatures of 2')
     expect(text).toContain(`late      ${operator('03')}`)
     expect(text).toContain(`leaving   ${operator('04')}`)

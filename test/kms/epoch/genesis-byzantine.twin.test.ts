@@ -19,6 +19,7 @@ import { forDealings, spoilShare } from './liars.ts'
 
 async function runWith(seed: number, lie: (world: World, liar: SimNode) => void): Promise<World> {
   const world = createWorld({ seed, n: 4 })
+  world.liars.add(nodeAt(world, 1).identity.info.address)
   lie(world, nodeAt(world, 1))
   await bootAll(world)
   expect(await runUntil(world, allActive(world), 240)).toBe(true)

@@ -15,7 +15,7 @@ import {
   nodeAt,
   runUntil,
 } from './kit.ts'
-import { redeal, spoilShare } from './liars.ts'
+import { redealWithSecrets, spoilShare } from './liars.ts'
 import { createWitness } from './world.ts'
 
 describe('an invalid share for a member that was offline', () => {
@@ -31,7 +31,7 @@ describe('an invalid share for a member that was offline', () => {
     const hidden = new Map<string, `0x${string}`>()
     liar.tamper = async (message) => {
       if (messageKind(message) === 'dealing') {
-        const spoilt = await redeal(liar, message, ({ shares }) => ({
+        const spoilt = await redealWithSecrets(liar, message, ({ shares }) => ({
           shares: spoilShare(shares, 3),
         }))
         hidden.set(blobHash(message), blobHash(spoilt))

@@ -86,14 +86,15 @@ describe('a member that gives each peer a different key sequence number', () => 
   })
 
   it('has its record gossiped from one peer to all others', async () => {
-    const { world } = await establish({ seed: 2005, n: 4, options: { reshareSeconds: 0 } })
+    const { world } = await establish({ seed: 2005, n: 4, options: { reshareSeconds: 20 } })
     const [told, owner] = [nodeAt(world, 1), nodeAt(world, 3)]
     const newest = 2_000_000_000
+    const own = parseEncryptionKey((await owner.node?.handler.encryptionKey()) ?? new Uint8Array())
     let tells = false
     owner.announces = (asker) => {
       tells ||= asker === addressOf(told)
       const sequence = asker === addressOf(told) ? newest : 1
-      return announcementOf(owner, ristrettoPublicKey(5n), sequence)
+      return announcementOf(owner, own.encryptionKey, sequence)
     }
     expect(await runUntil(world, () => tells, 60)).toBe(true)
     kill(told)
@@ -103,6 +104,26 @@ describe('a member that gives each peer a different key sequence number', () => 
       return proposer !== addressOf(told) && records?.[place]?.sequence === newest
     }
     expect(await runUntil(world, isNamed, 60)).toBe(true)
+  })
+})
+
+describe('a member whose URL does not serve all peers the same key', () => {
+  const keyFor = (place: number) => ristrettoPublicKey(BigInt(place + 2))
+  it.each<[string, (place: number, requests: number) => Uint8Array | undefined]>([
+    ['a key of their own', keyFor],
+    ['a new key at every request', (_, requests) => keyFor(requests)],
+    ['a new key, but only to one', (place) => (place === 1 ? keyFor(place) : undefined)],
+    ['a new key, but not to one', (place) => (place === 1 ? undefined : keyFor(0))],
+  ])('blocks no epoch if they get %s', async (_, keyTo) => {
+    const { world, sealed } = await establish({ seed: 2010, n: 4 })
+    const liar = nodeAt(world, 3)
+    let requests = 0
+    corrupt(world, liar, 'says nothing')
+    liar.announces = async (asker) => {
+      const key = keyTo(world.nodes.map(addressOf).indexOf(asker), ++requests)
+      return key && announcementOf(liar, key, 2_000_000_000 + requests)
+    }
+    await goOn(world, sealed, { epochs: 3, who: world.nodes.slice(0, 3) })
   })
 })
 
@@ -186,7 +207,12 @@ describe('a member that forces epochs', () => {
 
   it('with new encryption keys gets one an hour', async () => {
     const { world } = await establish({ seed: 2007, n: 4, options: OFTEN })
-    corrupt(world, nodeAt(world, 3), 'announces ever new keys')
+    const liar = nodeAt(world, 3)
+    liar.tamper = () => undefined
+    liar.announces = () => {
+      const minute = Math.floor(world.clock / 60_000)
+      return announcementOf(liar, ristrettoPublicKey(BigInt(minute)), 2_000_000_000 + minute)
+    }
     expect(await epochsIn(world, 300)).toBe(1)
     await runUntil(world, () => false, 60, undefined, 60_000)
     expect(await epochsIn(world, 60)).toBe(0)

@@ -13,7 +13,7 @@ import {
 } from '../../../sdk/protocol/dealing.ts'
 import { parseOutput } from '../../../sdk/protocol/output.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
-import { dealsInstead, encryptionSecretsOf, signedBy, spoilShare } from './liars.ts'
+import { changedBy, dealsInstead, encryptionSecretsOf, spoilShare } from './liars.ts'
 import type { Act } from './lies-chain.ts'
 import { dealingsIn, outputOf } from './lies-dealings.ts'
 import { candidateOf, type Liar, tell } from './lies-proposer.ts'
@@ -117,7 +117,7 @@ export function convictsItself(
   const spoil = (dealing: Dealing) => {
     const members = world.overheard.terms.get(dealing.attemptId)?.members ?? []
     const place = members.findIndex(({ address }) => address === self)
-    return signedBy(sim, { ...dealing, shares: spoilShare(dealing.shares, place) })
+    return changedBy(sim, dealing, { shares: spoilShare(dealing.shares, place) })
   }
   return {
     tamper: dealsInstead(sim, (dealing) => {
@@ -165,7 +165,7 @@ export function floodsComplaints(liar: Liar): { act: Act } {
           ? share.map((byte, k) => (k < 2 ? byte ^ (1 + (told >> (8 * k))) : byte))
           : share,
       )
-      const made = await complaintOfItself(sim, await signedBy(sim, { ...own, shares }))
+      const made = await complaintOfItself(sim, await changedBy(sim, own, { shares }))
       if (made === undefined) return
       const dealings = heard.dealings.map((one) =>
         one === used ? { dealer: self, hash: blobHash(made.bytes) } : one,

@@ -7,7 +7,14 @@ import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { encodeComplaint, makeComplaint } from '../../../sdk/protocol/complaint.ts'
 import { type Dealing, parseDealing } from '../../../sdk/protocol/dealing.ts'
 import { randomScalar } from './group.ts'
-import { dealsInstead, encryptionSecretsOf, forgeDealing, signedBy, spoilShare } from './liars.ts'
+import {
+  changedBy,
+  dealsInstead,
+  encryptionSecretsOf,
+  forgeDealing,
+  signedBy,
+  spoilShare,
+} from './liars.ts'
 import { type Act, actsOnLog } from './lies-chain.ts'
 import { fillsPlaces, namesForeignDealings } from './lies-dealings.ts'
 import {
@@ -23,6 +30,7 @@ import {
   leavesAndReturns,
 } from './lies-keys.ts'
 import { floodsAttempts, proposesTo } from './lies-proposer.ts'
+import { dealsZero } from './lies-zero.ts'
 import { seededRng } from './sim-ports.ts'
 import type { SimNode, Tamper, World } from './world.ts'
 
@@ -77,6 +85,7 @@ export const LIES = {
     return forges(liar, { constant: (prev) => old.findLast(([hash]) => hash !== prev)?.[1] })
   },
   'deals a random constant': (liar) => forges(liar, { constant: () => randomScalar(liar.rng) }),
+  'deals itself a share of zero': (liar) => dealsZero(liar),
   'withholds bodies': (liar) => ({
     withholds: true,
     tamper: dealsInstead(liar.sim, async (dealing) =>
@@ -203,7 +212,7 @@ function spoilsFor(liar: Liar, isVictim: (sim: SimNode) => boolean): Lie {
       const victim = world.nodes[placeOf(world, address)]
       return victim !== undefined && victim !== sim && isVictim(victim) ? spoilShare(kept, i) : kept
     }, dealing.shares)
-    return signedBy(sim, { ...dealing, shares })
+    return changedBy(sim, dealing, { shares })
   }
   return {
     tamper: dealsInstead(sim, (dealing) => {

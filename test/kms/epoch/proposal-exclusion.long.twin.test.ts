@@ -77,7 +77,8 @@ it('a proposer cannot omit a member that has just started', async () => {
 })
 
 it('a proposer cannot use a leave that its member has cancelled', async () => {
-  const world = createWorld({ seed: 62, n: 4, options: { genesis: false } })
+  const world = createWorld({ seed: 62, n: 4 })
+  for (const sim of world.nodes) sim.muted = true
   await bootAll(world)
   await runUntil(world, () => false, 2)
   const { operator, sign } = nodeAt(world, 3).identity.signer

@@ -3,48 +3,42 @@
  * understand each other. The values were written down when a set had one key.
  */
 import { describe, expect, it } from 'vitest'
-import { makeDealing } from '../../../kms/epoch/arithmetic/make-dealing.ts'
+import { checkDealings } from '../../../kms/epoch/arithmetic/check-dealings.ts'
 import { toHex } from '../../../sdk/bytes.ts'
 import { encodeComplaint, makeComplaint } from '../../../sdk/protocol/complaint.ts'
 import {
   blobHash,
-  dealingStatement,
+  dealingContext,
   encodeDealing,
   parseDealing,
 } from '../../../sdk/protocol/dealing.ts'
 import { domainSeparator, signStatement } from '../../../sdk/protocol/digest.ts'
 import { acksStatement, encodeAcks } from '../../../sdk/protocol/messages.ts'
 import { encodeOutput, outputHash } from '../../../sdk/protocol/output.ts'
+import { verifyKnowledge } from '../../../sdk/protocol/ristretto.ts'
 import {
   attemptIdOf,
   encodeEncryptionKey,
   encryptionKeyStatement,
   importRoot,
+  operatorsByAddress,
 } from '../../../sdk/protocol/terms.ts'
-import { certify, DOMAIN, GENESIS, OPERATORS, successorOf } from '../../sdk/protocol/kit.ts'
+import { certify, DOMAIN, GENESIS, INFOS, OPERATORS } from '../../sdk/protocol/kit.ts'
+import { dealUnchecked } from './liars.ts'
+import DEALINGS from './recorded-dealings.json' with { type: 'json' }
+import { seededRng } from './sim-ports.ts'
 
 const [{ address, privateKey }] = OPERATORS as [(typeof OPERATORS)[0]]
 const [{ encryptionKey }] = GENESIS.members as [(typeof GENESIS.members)[0]]
 
-async function dealt(change: { imported?: boolean; share?: bigint }): Promise<Uint8Array> {
-  const terms = change.share === undefined ? GENESIS : successorOf(GENESIS)
-  const { unsigned } = await makeDealing(
-    {
-      domain: DOMAIN,
-      terms,
-      dealer: address,
-      seed: new Uint8Array(32).fill(7),
-      ...(change.share && { currentShare: change.share }),
-      imported: change.imported ?? false,
-    },
-    async () => undefined,
-  )
-  const signature = signStatement(privateKey, dealingStatement(DOMAIN, unsigned))
-  return encodeDealing({ ...unsigned, signature })
-}
+const recorded = (name: keyof typeof DEALINGS): Uint8Array =>
+  new Uint8Array(Buffer.from(DEALINGS[name], 'base64'))
+/** Parses and encodes it again. */
+const dealt = (name: keyof typeof DEALINGS): Uint8Array =>
+  encodeDealing(parseDealing(recorded(name)))
 
-async function messages(): Promise<Record<string, string>> {
-  const dealing = await dealt({})
+function messages(): Record<string, string> {
+  const dealing = dealt('dealing')
   const attemptId = attemptIdOf(DOMAIN, GENESIS)
   const acks = { attemptId, recipient: address, dealings: GENESIS.dealings }
   const key = { operator: address, encryptionKey, sequence: 5 }
@@ -62,8 +56,8 @@ async function messages(): Promise<Record<string, string>> {
     attemptId,
     importRoot: importRoot(GENESIS.mpk),
     dealing: blobHash(dealing),
-    reshare: blobHash(await dealt({ share: 12345n })),
-    importedShare: blobHash(await dealt({ share: 12345n, imported: true })),
+    reshare: blobHash(dealt('reshare')),
+    importedShare: blobHash(dealt('importedShare')),
     complaint: blobHash(encodeComplaint(complaint)),
     output: blobHash(encodeOutput(GENESIS)),
     certified: blobHash(certify(GENESIS)),
@@ -80,8 +74,8 @@ async function messages(): Promise<Record<string, string>> {
 }
 
 describe('the messages of the master key', () => {
-  it('match the recorded bytes', async () => {
-    expect(await messages()).toMatchInlineSnapshot(`
+  it('match the recorded bytes', () => {
+    expect(messages()).toMatchInlineSnapshot(`
       {
         "acks": "0xe4fe21a823b5b83aff831f10c5fd1fdbe57057868fec858368d4d338e778f192",
         "attemptId": "0xb812c98ba29e84cd3b0ee69bfadc411b6c5c9789f681cf1dc2abe10338cccba7",
@@ -97,5 +91,34 @@ describe('the messages of the master key', () => {
         "reshare": "0x53aa9deefef7c34e91e786dd6c46cd97775339155c75696f3d12260a55dbf1f3",
       }
     `)
+  })
+})
+
+describe('a dealing', () => {
+  const attemptId = attemptIdOf(DOMAIN, GENESIS)
+
+  it('of version 0.3.1 is valid', async () => {
+    const work = { domain: DOMAIN, rng: seededRng(1, 'check'), pause: async () => undefined }
+    const context = {
+      domain: DOMAIN,
+      terms: GENESIS,
+      attemptId,
+      previous: undefined,
+      dealers: operatorsByAddress(INFOS),
+      self: address,
+      decryptionKey: undefined,
+      certified: false,
+    }
+    const verdicts = await checkDealings(work, context, [parseDealing(recorded('dealing'))])
+    expect(verdicts).toMatchObject([{ verdict: 'good' }])
+  })
+
+  it('has the length and the proof that version 0.3.1 requires', async () => {
+    const input = { domain: DOMAIN, terms: GENESIS, dealer: address, seed: new Uint8Array(32) }
+    const made = await dealUnchecked({ ...input, dealerKey: 2n })
+    const bytes = encodeDealing({ ...made, signature: new Uint8Array(65) })
+    expect(bytes).toHaveLength(recorded('dealing').length)
+    const context = dealingContext(attemptId, address)
+    expect(verifyKnowledge(made.ephemeral, context, made.possession)).toBe(true)
   })
 })

@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { hashTypedData, recoverAddress } from 'viem'
 import { privateKeyToAccount } from 'viem/accounts'
 import { describe, expect, it } from 'vitest'
+import { checkCommittee, type Refusal } from '../../../kms/epoch/act/permit.ts'
 import { concatBytes, toHex, uintBE } from '../../../sdk/bytes.ts'
 import type { OperatorInfo } from '../../../sdk/chain/types.ts'
 import {
@@ -62,7 +63,6 @@ import {
   parseEncryptionKey,
   parseProposal,
   proposalStatement,
-  verifyProposal,
 } from '../../../sdk/protocol/terms.ts'
 import type { Domain, Output, Terms } from '../../../sdk/protocol/types.ts'
 import { certify, DOMAIN, GENESIS, hashOf, INFOS, OPERATORS, type Operator } from './kit.ts'
@@ -559,10 +559,10 @@ describe('a signature covers every field of', () => {
   })
 })
 
-describe('verifyProposal', () => {
+describe('checkCommittee', () => {
   const terms = termsOf(GENESIS)
   it('accepts the set of the block with every key signed, also with a member that announced none', () => {
-    expect(() => verifyProposal(DOMAIN, proposalOf(terms), INFOS, undefined)).not.toThrow()
+    expect(checkCommittee(DOMAIN, proposalOf(terms), INFOS, undefined)).toBeUndefined()
     const members = terms.members.map((member, i) =>
       i === 3 ? { ...member, encryptionKey: NO_ENCRYPTION_KEY } : member,
     )
@@ -570,7 +570,7 @@ describe('verifyProposal', () => {
     const records = proposal.records.map((record, i) =>
       i === 3 ? { sequence: 0, signature: new Uint8Array(0) } : record,
     )
-    expect(() => verifyProposal(DOMAIN, { ...proposal, records }, INFOS, undefined)).not.toThrow()
+    expect(checkCommittee(DOMAIN, { ...proposal, records }, INFOS, undefined)).toBeUndefined()
   })
 
   it.each([
@@ -583,41 +583,49 @@ describe('verifyProposal', () => {
     })
     const proposal = proposalOf({ ...terms, members })
     const verify = () =>
-      verifyProposal(
+      checkCommittee(
         DOMAIN,
         { ...proposal, records: proposal.records.with(3, record) },
         INFOS,
         undefined,
       )
-    expect(verify).toThrow(expect.objectContaining({ code: 'PEER_UNAUTHENTICATED' }))
+    expect(verify()).toBe('key-signature')
   })
 
-  it.each<[string, () => void]>([
+  it.each<[string, Refusal, () => Refusal | undefined]>([
     [
       'a member too few',
+      'wrong-threshold',
       () =>
-        verifyProposal(
+        checkCommittee(
           DOMAIN,
           proposalOf({ ...terms, members: terms.members.slice(1) }),
           INFOS,
           undefined,
         ),
     ],
-    ['a set that grew', () => verifyProposal(DOMAIN, proposalOf(terms), INFOS.slice(1), undefined)],
+    [
+      'a set that grew',
+      'wrong-members',
+      () => checkCommittee(DOMAIN, proposalOf(terms), INFOS.slice(1), undefined),
+    ],
     [
       'a proposer who is no member',
+      'proposer-signature',
       () =>
-        verifyProposal(DOMAIN, { ...proposalOf(terms), proposer: DOMAIN.avs }, INFOS, undefined),
+        checkCommittee(DOMAIN, { ...proposalOf(terms), proposer: DOMAIN.avs }, INFOS, undefined),
     ],
     [
       "another proposer's signature",
+      'proposer-signature',
       () =>
-        verifyProposal(DOMAIN, { ...proposalOf(terms), proposer: first.address }, INFOS, undefined),
+        checkCommittee(DOMAIN, { ...proposalOf(terms), proposer: first.address }, INFOS, undefined),
     ],
     [
       'an encryption key that its member did not sign',
+      'key-signature',
       () =>
-        verifyProposal(
+        checkCommittee(
           DOMAIN,
           proposalOf({
             ...terms,
@@ -632,10 +640,11 @@ describe('verifyProposal', () => {
     ],
     [
       'a key for a member that announced none: whoever chose it would read that share',
+      'key-signature',
       () => {
         const proposal = proposalOf(terms)
         const none = { sequence: 0, signature: new Uint8Array(0) }
-        verifyProposal(
+        return checkCommittee(
           DOMAIN,
           { ...proposal, records: proposal.records.with(3, none) },
           INFOS,
@@ -645,8 +654,9 @@ describe('verifyProposal', () => {
     ],
     [
       'records in another order',
+      'key-signature',
       () =>
-        verifyProposal(
+        checkCommittee(
           DOMAIN,
           { ...proposalOf(terms), records: [...proposalOf(terms).records].reverse() },
           INFOS,
@@ -655,10 +665,11 @@ describe('verifyProposal', () => {
     ],
     [
       'another chain',
-      () => verifyProposal({ ...DOMAIN, chainId: 5 }, proposalOf(terms), INFOS, undefined),
+      'wrong-members',
+      () => checkCommittee({ ...DOMAIN, chainId: 5 }, proposalOf(terms), INFOS, undefined),
     ],
-  ])('refuses %s', (_name, verify) => {
-    expect(verify).toThrow(expect.objectContaining({ code: 'PEER_UNAUTHENTICATED' }))
+  ])('refuses %s', (_name, refusal, verify) => {
+    expect(verify()).toBe(refusal)
   })
 
   it('verifies a key announcement’s signer, key and sequence number', () => {

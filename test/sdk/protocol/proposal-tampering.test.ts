@@ -1,5 +1,6 @@
 /** What a proposer could gain by a proposal that is nearly right: each row changes one thing. */
 import { describe, expect, it } from 'vitest'
+import { checkCommittee } from '../../../kms/epoch/act/permit.ts'
 import { signStatement } from '../../../sdk/protocol/digest.ts'
 import {
   encodeProposal,
@@ -11,7 +12,6 @@ import {
   type Proposal,
   parseProposal,
   proposalStatement,
-  verifyProposal,
 } from '../../../sdk/protocol/terms.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
 import { DOMAIN, GENESIS, hashOf, INFOS, OPERATORS } from './kit.ts'
@@ -44,24 +44,26 @@ const refused = expect.objectContaining({ code: 'PEER_UNAUTHENTICATED' })
 
 describe('a proposal with a member that announced no key', () => {
   it('is accepted', () => {
-    expect(() => verifyProposal(DOMAIN, propose(), INFOS, undefined)).not.toThrow()
+    expect(checkCommittee(DOMAIN, propose(), INFOS, undefined)).toBeUndefined()
   })
 
   it.each([
     ['a number: what it announced later would be old', { ...NONE, sequence: 5 }],
     ['a signature that nobody checks', { ...NONE, signature: new Uint8Array(65) }],
   ])('is refused when the empty record has %s', (_name, record) => {
-    expect(() => verifyProposal(DOMAIN, propose(TERMS, record), INFOS, undefined)).toThrow(refused)
+    expect(checkCommittee(DOMAIN, propose(TERMS, record), INFOS, undefined)).toBe('key-signature')
   })
 
   it('is refused without records', () => {
     const bare = { ...propose(), records: [] }
-    expect(() => verifyProposal(DOMAIN, bare, INFOS, undefined)).toThrow(refused)
+    expect(checkCommittee(DOMAIN, bare, INFOS, undefined)).toBe('key-signature')
   })
 
   it('is valid only for the terms that were signed', () => {
-    const terms = { ...TERMS, threshold: TERMS.threshold - 1 }
-    expect(() => verifyProposal(DOMAIN, { ...propose(), terms }, INFOS, undefined)).toThrow(refused)
+    const terms = { ...TERMS, epoch: TERMS.epoch + 1 }
+    expect(checkCommittee(DOMAIN, { ...propose(), terms }, INFOS, undefined)).toBe(
+      'proposer-signature',
+    )
   })
 })
 

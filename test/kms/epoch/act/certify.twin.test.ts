@@ -1,7 +1,6 @@
 /** From dealings to an entry in the log: what an operator checks, keeps and signs. */
 import { describe, expect, it } from 'vitest'
 import { perform } from '../../../../kms/epoch/act/perform.ts'
-import { makeDealing } from '../../../../kms/epoch/arithmetic/make-dealing.ts'
 import { AttemptEnded } from '../../../../kms/epoch/memory/cache.ts'
 import type { Attempt } from '../../../../kms/epoch/rules/state.ts'
 import { equalBytes } from '../../../../sdk/bytes.ts'
@@ -12,7 +11,13 @@ import type { Output } from '../../../../sdk/protocol/types.ts'
 import { createMemoryMedium } from '../../../kit/memory-store.ts'
 import { operatorX, publicShareOf } from '../group.ts'
 import { DOMAIN } from '../kit.ts'
-import { redeal, signedBy, spoilShare } from '../liars.ts'
+import {
+  dealUnchecked,
+  encryptionSecretsOf,
+  redealWithSecrets,
+  signedBy,
+  spoilShare,
+} from '../liars.ts'
 import { candidateOf } from '../lies-proposer.ts'
 import { attemptOf, copyOf, type Member, type Members, openMembers, proceed } from '../members.ts'
 
@@ -22,7 +27,7 @@ const sharesOf = ({ sim }: Member) =>
 
 /** All have heard the same proposal; the first one's dealing is changed before anybody sees it. */
 async function withDealing(
-  change: Parameters<typeof redeal>[2],
+  change: Parameters<typeof redealWithSecrets>[2],
 ): Promise<Members & { dealt: Uint8Array }> {
   const set = await openMembers()
   const [a, ...others] = set.members
@@ -30,9 +35,10 @@ async function withDealing(
   await a.work('proposeTerms')
   await a.speak()
   const honest = await copyOf(set, a)
+  await honest.look()
   await honest.work('deal')
   const body = honest.sim.medium.blobs.get(attemptOf(honest).dealings[0]?.hash ?? '0x')
-  const dealt = await redeal(a.sim, body ?? new Uint8Array(0), change)
+  const dealt = await redealWithSecrets(a.sim, body ?? new Uint8Array(0), change)
   for (const member of [a, ...others]) expect(await member.hear(dealt)).toBe('accepted')
   return { ...set, dealt }
 }
@@ -151,10 +157,14 @@ describe('a candidate', () => {
     } = await withCandidate()
     const { terms, attemptId } = attempt
     const seed = new Uint8Array(32).fill(7)
-    const { unsigned: second } = await makeDealing(
-      { domain: DOMAIN, terms, dealer: a.address, seed },
-      async () => undefined,
-    )
+    const [dealerKey = 1n] = encryptionSecretsOf(a.sim)
+    const second = await dealUnchecked({
+      domain: DOMAIN,
+      terms,
+      dealer: a.address,
+      seed,
+      dealerKey,
+    })
     await d.hear(encodeDealing(await signedBy(a.sim, second)))
     await d.hear(await candidateOf(a.sim, attemptId, output))
     await d.work('checkCandidate')

@@ -90,10 +90,14 @@ describe('an operator that deals', () => {
     expect(dealtBy(after)).toBe(dealtBy(a))
     for (const [name, secret] of a.sim.medium.secrets)
       if (secret.name.kind === 'dealer-seed') copy.sim.medium.secrets.set(name, secret)
-    for (const member of [copy, forgetful]) await deal(member.cache, attemptOf(member))
+    for (const member of [copy, forgetful]) {
+      await member.look()
+      await deal(member.cache, attemptOf(member))
+    }
     expect(dealtBy(copy)).toBe(dealtBy(a))
     expect(dealtBy(forgetful)).not.toBe(dealtBy(a))
-    expect(forgetful.sim.medium.secrets.size).toBe(2)
+    const kinds = [...forgetful.sim.medium.secrets.values()].map(({ name }) => name.kind)
+    expect(kinds).toEqual(['encryption-key', 'dealt-keys', 'dealer-seed'])
   })
 
   /** After the first epoch, with an attempt at the second one open. */

@@ -1,5 +1,6 @@
 import { bls12_381 } from '@noble/curves/bls12-381.js'
 import { describe, expect, it } from 'vitest'
+import type { DealingPermit } from '../../../../kms/epoch/act/permit.ts'
 import {
   type AttemptContext,
   checkDealings,
@@ -8,7 +9,7 @@ import {
   computePublicShares,
   type OpenedDealing,
 } from '../../../../kms/epoch/arithmetic/check-dealings.ts'
-import { type DealInput, makeDealing } from '../../../../kms/epoch/arithmetic/make-dealing.ts'
+import { makeDealing } from '../../../../kms/epoch/arithmetic/make-dealing.ts'
 import { concatBytes, fromUintBE, toHex, uintBE } from '../../../../sdk/bytes.ts'
 import { thresholdOf } from '../../../../sdk/crypto/bls.ts'
 import { DEVNET_ADMISSION } from '../../../../sdk/protocol/admission.ts'
@@ -24,6 +25,7 @@ import {
   sealShare,
   verifyConstant,
 } from '../../../../sdk/protocol/dealing.ts'
+import { proveEphemeral } from '../../../../sdk/protocol/ephemeral.ts'
 import { outputHash } from '../../../../sdk/protocol/output.ts'
 import {
   diffieHellman,
@@ -50,6 +52,7 @@ import {
   serializeScalar,
 } from '../group.ts'
 import { createIdentities, DOMAIN, type Identity, seededRng } from '../kit.ts'
+import { dealUnchecked, ephemeralSecretsOf } from '../liars.ts'
 
 const work = { domain: DOMAIN, rng: seededRng(1, 'work'), pause: async () => undefined }
 const identities = createIdentities(5)
@@ -92,13 +95,22 @@ function contextFor(terms: Terms, self: number, previous?: Output): AttemptConte
   }
 }
 
-async function signed(dealer: number, unsigned: Omit<Dealing, 'signature'>): Promise<Dealing> {
+/** By dealer and ephemeral key, so that a dealer can prove a dealing that it has changed. */
+const ephemerals = new Map<string, ReturnType<typeof ephemeralSecretsOf>>()
+
+async function signed(dealer: number, changed: Omit<Dealing, 'signature'>): Promise<Dealing> {
+  const own = ephemerals.get(`${changed.dealer}/${toHex(changed.ephemeral)}`)
+  const unsigned = own ? { ...changed, possession: proveEphemeral(changed, own) } : changed
   const signature = await identityAt(dealer).signer.sign(dealingStatement(DOMAIN, unsigned))
   return { ...unsigned, signature }
 }
 
-const dealing = async (input: DealInput) =>
-  (await makeDealing(input, async () => undefined)).unsigned
+async function dealing(input: Omit<Parameters<typeof dealUnchecked>[0], 'dealerKey'>) {
+  const dealerKey = secrets[identities.findIndex(({ info }) => info.address === input.dealer)] ?? 1n
+  const made = await dealUnchecked({ ...input, dealerKey })
+  ephemerals.set(`${made.dealer}/${toHex(made.ephemeral)}`, ephemeralSecretsOf(made, [dealerKey]))
+  return made
+}
 
 async function dealFor(terms: Terms, dealer: number, currentShare?: bigint): Promise<Dealing> {
   const unsigned = await dealing({
@@ -164,13 +176,31 @@ describe('makeDealing', () => {
     )
   })
 
-  it('yields to the event loop after every point and every share', async () => {
+  it('yields to the event loop after the ephemeral key, every point and every share', async () => {
     let pauses = 0
     const input = { domain: DOMAIN, dealer: identityAt(0).info.address, seed: new Uint8Array(32) }
-    await makeDealing({ ...input, terms: genesisTerms }, async () => {
+    const permit = { ...input, terms: genesisTerms } as unknown as DealingPermit
+    await makeDealing(permit, { ...input, dealerKey: 1n }, async () => {
       pauses++
     })
-    expect(pauses).toBe(genesisTerms.threshold + genesisTerms.members.length)
+    expect(pauses).toBe(1 + genesisTerms.threshold + genesisTerms.members.length)
+  })
+
+  it('shares no randomness between two secrets that are dealt with one seed', async () => {
+    const terms = { ...genesisTerms, prev: `0x${'01'.repeat(32)}` as const }
+    const input = {
+      domain: DOMAIN,
+      terms,
+      dealer: identityAt(0).info.address,
+      seed: new Uint8Array(32),
+    }
+    const made = [
+      await dealing({ ...input, currentShare: 5n }),
+      await dealing({ ...input, currentShare: 6n }),
+      await dealing({ ...input, currentShare: 6n, imported: true }),
+    ]
+    const points = made.flatMap((one) => [one.ephemeral, ...one.commitment.slice(1)].map(toHex))
+    expect(new Set(points).size).toBe(points.length)
   })
 
   it('refuses a genesis with a share and a reshare without one', async () => {

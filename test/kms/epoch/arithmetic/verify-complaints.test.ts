@@ -1,6 +1,5 @@
 /** What a false complaint costs whom. */
 import { beforeAll, describe, expect, it } from 'vitest'
-import { makeDealing } from '../../../../kms/epoch/arithmetic/make-dealing.ts'
 import { createComplaintVerifier } from '../../../../kms/epoch/arithmetic/verify-complaints.ts'
 import { thresholdOf } from '../../../../sdk/crypto/bls.ts'
 import { DEVNET_ADMISSION } from '../../../../sdk/protocol/admission.ts'
@@ -10,7 +9,7 @@ import { randomRistrettoScalar, ristrettoPublicKey } from '../../../../sdk/proto
 import { NO_OUTPUT } from '../../../../sdk/protocol/terms.ts'
 import type { Terms } from '../../../../sdk/protocol/types.ts'
 import { createIdentities, DOMAIN, seededRng } from '../kit.ts'
-import { spoilShare } from '../liars.ts'
+import { dealUnchecked, spoilShare } from '../liars.ts'
 
 /** Large enough for a commitment that is checked in more than one piece. */
 const N = 16
@@ -36,10 +35,7 @@ let spoilt: Dealing
 beforeAll(async () => {
   const dealer = terms.members[0]?.address ?? '0x'
   const seed = new Uint8Array(32).fill(1)
-  const { unsigned } = await makeDealing(
-    { domain: DOMAIN, terms, dealer, seed },
-    async () => undefined,
-  )
+  const unsigned = await dealUnchecked({ domain: DOMAIN, terms, dealer, seed, dealerKey: 1n })
   good = { ...unsigned, signature: new Uint8Array(65) }
   spoilt = { ...good, shares: spoilShare(good.shares, HONEST) }
 })

@@ -21,7 +21,7 @@ import {
 } from '../../../../sdk/protocol/messages.ts'
 import { encodeOutput, parseOutput } from '../../../../sdk/protocol/output.ts'
 import { DOMAIN } from '../kit.ts'
-import { encryptionSecretsOf, redeal, spoilShare } from '../liars.ts'
+import { encryptionSecretsOf, redeal, redealWithSecrets, spoilShare } from '../liars.ts'
 import { candidateOf } from '../lies-proposer.ts'
 import { attemptOf, copyOf, type Member, type Members, openMembers, proceed } from '../members.ts'
 
@@ -303,10 +303,11 @@ describe('a complaint', () => {
     await a.work('proposeTerms')
     await a.speak()
     const honest = await copyOf({ world, members }, a)
+    await honest.look()
     await honest.work('deal')
     const [body = new Uint8Array(0)] = [...honest.sim.medium.blobs.values()].slice(-1)
     const spoilt = (place: number) =>
-      redeal(a.sim, body, ({ shares }) => ({ shares: spoilShare(shares, place) }))
+      redealWithSecrets(a.sim, body, ({ shares }) => ({ shares: spoilShare(shares, place) }))
     const [used, other] = [await spoilt(3), await spoilt(1)]
     for (const member of [a, b, c]) await member.hear(used)
     d.listens = false

@@ -7,12 +7,14 @@ import {
   missingFrom,
 } from '../../../../kms/epoch/receive/peer-keys.ts'
 import type { Address } from '../../../../sdk/chain/types.ts'
+import { ristrettoPublicKey } from '../../../../sdk/protocol/ristretto.ts'
 import {
   encodeEncryptionKey,
   NO_ENCRYPTION_KEY,
   type Proposal,
 } from '../../../../sdk/protocol/terms.ts'
 import { createIdentities } from '../kit.ts'
+import { announcementOf } from '../lies-keys.ts'
 import { copyOf, type Member, type Members, openMembers, proceed, proposalNow } from '../members.ts'
 
 const PASSING_ON_MS = 30_000
@@ -44,25 +46,35 @@ async function naming(set: Members, { record }: EncryptionKeys): Promise<Proposa
 }
 
 describe('a peer’s encryption key record', () => {
-  it('is accepted if it is newer, and signed by a registered operator', async () => {
+  it('counts as gossip only for a key that the peer’s URL has served, and if it is newer', async () => {
     const [a, b, , d] = (await begin()).members
     const known = () => d.cache.peerKeys.get(a.address)?.sequence
-    const [first, second, third] = [a.cache.keys, await renew(a), await renew(a)]
-    expect(await d.hear(second.recordBytes)).toBe('accepted')
-    expect(await d.hear(first.recordBytes)).toBe('accepted')
-    expect(known()).toBe(second.record.sequence)
-    const forged = { ...third.record, signature: b.cache.keys.record.signature }
-    expect(await d.hear(encodeEncryptionKey(forged))).toBe('accepted')
-    expect(known()).toBe(second.record.sequence)
-    const twin = { ...b.cache.keys.record, operator: a.address, sequence: second.record.sequence }
-    expect(await d.hear(encodeEncryptionKey(twin))).toBe('accepted')
-    expect(await d.hear(third.recordBytes)).toBe('accepted')
-    expect(known()).toBe(third.record.sequence)
+    const { record, recordBytes } = a.cache.keys
+    expect(await d.hear(recordBytes)).toBe('accepted')
+    expect(known()).toBeUndefined()
+    await learnEncryptionKeys(d.cache)
+    const stolen = await announcementOf(a.sim, ristrettoPublicKey(5n), record.sequence + 9)
+    const { signature } = b.cache.keys.record
+    const forged = encodeEncryptionKey({ ...record, sequence: record.sequence + 9, signature })
+    const older = await announcementOf(a.sim, record.encryptionKey, record.sequence - 1)
+    for (const bytes of [stolen, forged, older]) expect(await d.hear(bytes)).toBe('accepted')
+    expect(known()).toBe(record.sequence)
+    await d.hear(await announcementOf(a.sim, record.encryptionKey, record.sequence + 1))
+    expect(known()).toBe(record.sequence + 1)
     const stranger: Address = `0x${'ee'.repeat(20)}`
-    expect(await d.hear(encodeEncryptionKey({ ...third.record, operator: stranger }))).toBe(
-      'refused',
-    )
-    expect(await d.hear(d.cache.keys.recordBytes)).toBe('refused')
+    expect(await d.hear(encodeEncryptionKey({ ...record, operator: stranger }))).toBe('refused')
+  })
+
+  it('is sent back to a peer that serves an older one, so that it announces a newer key', async () => {
+    const [a, b, , d] = (await begin()).members
+    const old = a.cache.keys
+    const { record } = await renew(a)
+    await learnEncryptionKeys(d.cache)
+    a.cache.keys = old
+    await a.hear(encodeEncryptionKey({ ...record, signature: b.cache.keys.record.signature }))
+    expect(a.cache.lostSequence).toBe(-1)
+    await learnEncryptionKeys(d.cache)
+    expect(a.cache.lostSequence).toBe(record.sequence)
   })
 
   it('is fetched, and gossiped if it replaces another', async () => {
@@ -130,11 +142,12 @@ describe('a proposal that names an older record', () => {
       members: [a, , , d],
     } = set
     const old = a.cache.keys
-    await d.hear(old.recordBytes)
+    await learnEncryptionKeys(d.cache)
     const outdated = await naming(set, old)
     expect(refused(d, outdated)).toEqual([])
     world.clock += 2 * PASSING_ON_MS
-    await d.hear((await renew(a)).recordBytes)
+    await renew(a)
+    await learnEncryptionKeys(d.cache)
     const current = await naming(set, a.cache.keys)
     for (const [ms, count] of [
       [0, 0],
@@ -156,7 +169,7 @@ describe('a proposal that names an older record', () => {
         })),
       },
     }
-    expect(refused(d, absent)).toEqual([a.address])
+    expect(refused(d, absent)).toContain(a.address)
   })
 
   it('is refused at once if it is older than the predecessor, or an output deals to the predecessor', async () => {
@@ -166,17 +179,17 @@ describe('a proposal that names an older record', () => {
       members: [a, , , d],
     } = set
     const first = a.cache.keys
-    await d.hear(first.recordBytes)
+    await learnEncryptionKeys(d.cache)
     world.clock += PASSING_ON_MS
     const second = await renew(a)
-    await d.hear(second.recordBytes)
+    await learnEncryptionKeys(d.cache)
     // Two at a time: the one that counts is still the first.
     const third = await renew(a)
-    await d.hear(third.recordBytes)
+    await learnEncryptionKeys(d.cache)
     expect(refused(d, await naming(set, first))).toEqual([])
     world.clock += PASSING_ON_MS
-    const fourth = await renew(a)
-    await d.hear(fourth.recordBytes)
+    await renew(a)
+    await learnEncryptionKeys(d.cache)
     expect(refused(d, await naming(set, second))).toEqual([a.address])
     expect(refused(d, await naming(set, third))).toEqual([])
   })
@@ -187,7 +200,7 @@ describe('a proposal that names an older record', () => {
     const [a, , , d] = members
     for (const member of members) await member.look()
     const old = a.cache.keys
-    await d.hear(old.recordBytes)
+    await learnEncryptionKeys(d.cache)
     await renew(a)
     await proceed(world, members, () => d.cache.runtime.state().log.winners.length === 1)
     const known = d.cache.peerKeys.get(a.address)
@@ -197,7 +210,8 @@ describe('a proposal that names an older record', () => {
     expect(refused(d, await naming(set, old))).toEqual([a.address])
     // While it deals to the one before, that one counts.
     const used = a.cache.keys
-    await d.hear((await renew(a)).recordBytes)
+    await renew(a)
+    await learnEncryptionKeys(d.cache)
     expect(refused(d, await naming(set, old))).toEqual([a.address])
     expect(refused(d, await naming(set, used))).toEqual([])
   })

@@ -255,7 +255,11 @@ describe('keys in a proposal', () => {
     expect(asked).toBe(0)
     // An operator that cannot be asked is left out by honest proposers, too.
     const other = await copyOf(set, d, {
-      peers: { ...peers, fetchEncryptionKey: async () => undefined },
+      peers: {
+        ...peers,
+        fetchEncryptionKey: async (peer) =>
+          peer.address === c.address ? undefined : peers.fetchEncryptionKey(peer),
+      },
     })
     await other.look()
     expect(await other.hear(await propose(set, b, {}, c.address))).toBe('accepted')
@@ -383,8 +387,8 @@ describe('a proposal for the next epoch', () => {
     const { keys, runtime } = b.cache
     b.cache.keys = await rotateEncryptionKey(runtime.deps, keys, 0)
     const urgent = await propose(set, b)
-    b.cache.keys = keys
     expect(await (await copyOf(set, d)).hear(urgent)).toBe('accepted')
+    b.cache.keys = keys
     await pass(set, 2)
     expect(set.world.chain.now()).toBe(dueAt)
     await never.look()

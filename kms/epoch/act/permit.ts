@@ -1,0 +1,247 @@
+/**
+ * Every check before an operator deals its share. Recipients can interpolate that share whether or
+ * not the attempt is ever certified, so no later check protects it.
+ *
+ * `permitDealing` is the only source of the `DealingPermit` that `makeDealing` requires. It runs the
+ * checks on the stored proposal just before dealing, also for this node's own proposal and after a
+ * restart. `receive/proposals.ts` runs them earlier too, to refuse a proposal when it arrives.
+ *
+ * Local knowledge may refuse only what an honest proposer would not have proposed. Otherwise no
+ * proposal would be acceptable to all members.
+ * @module
+ */
+import { equalBytes, toHex } from '../../../sdk/bytes.ts'
+import type { Address, OperatorInfo } from '../../../sdk/chain/types.ts'
+import { thresholdOf } from '../../../sdk/crypto/bls.ts'
+import {
+  admittedOperators,
+  isSameAdmission,
+  type Predecessor,
+} from '../../../sdk/protocol/admission.ts'
+import { isSignedBy } from '../../../sdk/protocol/digest.ts'
+import { dealerKeyOf } from '../../../sdk/protocol/ephemeral.ts'
+import { lastWinner, MAX_CONFIG_AGE_SECONDS } from '../../../sdk/protocol/log.ts'
+import {
+  isAbsent,
+  isEncryptionKeyOf,
+  isGenesis,
+  operatorsByAddress,
+  type Proposal,
+  parseProposal,
+  proposalStatement,
+  recordsOf,
+} from '../../../sdk/protocol/terms.ts'
+import type { Domain, Leave, Terms } from '../../../sdk/protocol/types.ts'
+import { type EpochCache, storedBlob, withCurrentUrls } from '../memory/cache.ts'
+import { readDealtKeys } from '../memory/dealt-keys.ts'
+import type { PushResult } from '../ports.ts'
+import {
+  confirmKey,
+  isInLastOutput,
+  isKeyAccepted,
+  isOlder,
+  missingFrom,
+  otherOperators,
+} from '../receive/peer-keys.ts'
+import { exceedsRemovalLimit, removalsPermitDealing } from '../rules/removals.ts'
+import { type Attempt, admissionOf, dealsTo, type EpochOptions } from '../rules/state.ts'
+
+/** Each refusal's name, and the response to the proposal's sender. */
+export const REFUSALS = {
+  'past-epoch': 'refused',
+  'future-epoch': 'later',
+  'block-not-final': 'later',
+  'wrong-predecessor': 'refused',
+  'stale-block': 'refused',
+  'no-consent-to-dkg': 'refused',
+  'wrong-admission': 'refused',
+  'unlisted-member': 'refused',
+  'removal-limit': 'refused',
+  'cancelled-leave': 'refused',
+  'unknown-block': 'refused',
+  'wrong-threshold': 'refused',
+  'wrong-members': 'refused',
+  'proposer-signature': 'refused',
+  'key-signature': 'refused',
+  'own-key-lost': 'refused',
+  'superseded-key': 'refused',
+  'key-not-attested': 'later',
+  'key-not-served': 'later',
+  'omitted-key': 'refused',
+  'own-key-outdated': 'refused',
+  'ignored-leave': 'refused',
+  'removals-unknown': 'later',
+} as const satisfies Record<string, PushResult>
+
+export type Refusal = keyof typeof REFUSALS
+
+declare const checked: unique symbol
+
+/** Terms that have passed every check of this file. */
+export type DealingPermit = {
+  readonly [checked]: true
+  readonly domain: Domain
+  readonly terms: Terms
+  readonly dealer: Address
+  /** The dealer's own encryption key, with which it proves its dealing. */
+  readonly dealerKey: Uint8Array
+}
+
+/** @throws CHAIN_UNAVAILABLE */
+export async function permitDealing(
+  cache: EpochCache,
+  attempt: Attempt,
+): Promise<DealingPermit | Refusal> {
+  const { deps, self, state } = cache.runtime
+  const proposal = parseProposal(await storedBlob(cache, attempt.proposal))
+  const { terms } = proposal
+  const inTerms = checkTerms(cache, terms)
+  if (inTerms !== undefined) return inTerms
+  const set = await cache.operatorsAt(terms.configBlock)
+  if (set === undefined) return 'unknown-block'
+  const { log } = state()
+  const refusal =
+    checkCommittee(deps.domain, proposal, set.operators, lastWinner(log)) ??
+    (await checkKeys(cache, proposal, set.operators)) ??
+    // The log may have grown meanwhile.
+    checkTerms(cache, terms)
+  if (refusal !== undefined) return refusal
+  if (!removalsPermitDealing(log, attempt)) return 'removals-unknown'
+  const dealerKey = dealerKeyOf(self.operator, terms, lastWinner(log)?.output)
+  if (dealerKey === undefined || !cache.keys.secrets.has(toHex(dealerKey))) return 'own-key-lost'
+  return { domain: deps.domain, terms, dealer: self.operator, dealerKey } as DealingPermit
+}
+
+/** The checks against the log and this operator's settings. They need no signature and no request. */
+export function checkTerms({ runtime }: EpochCache, terms: Terms): Refusal | undefined {
+  const { options, root } = runtime.self
+  const { log, through, finalTime, leaves } = runtime.state()
+  const last = lastWinner(log)
+  const { number, timestamp } = terms.configBlock
+  const members = terms.members.map(({ address }) => address)
+  if (terms.epoch < log.nextEpoch) return 'past-epoch'
+  if (terms.epoch > log.nextEpoch) return 'future-epoch'
+  if (number > through) return 'block-not-final'
+  if (terms.prev !== (last?.hash ?? root)) return 'wrong-predecessor'
+  if (number < (last?.output.configBlock.number ?? 0n)) return 'stale-block'
+  // Half of the log's maximum, so that the entry can still be valid.
+  if (finalTime - timestamp > MAX_CONFIG_AGE_SECONDS / 2) return 'stale-block'
+  if (!hasConsent(options, terms)) return 'no-consent-to-dkg'
+  if (!isSameAdmission(terms.admission, admissionOf(options, log))) return 'wrong-admission'
+  if (!dealsTo(options, members)) return 'unlisted-member'
+  if (exceedsRemovalLimit(log, terms)) return 'removal-limit'
+  if (leaves.some((leave) => cancels(leave, terms))) return 'cancelled-leave'
+  return undefined
+}
+
+/** A log has only one first key, so a DKG would prevent the import of an existing one for ever. */
+export function hasConsent({ genesis }: Pick<EpochOptions, 'genesis'>, terms: Terms): boolean {
+  return genesis || !isGenesis(terms)
+}
+
+function cancels({ operator, saidAt, notAfter }: Leave, { leaves, configBlock }: Terms): boolean {
+  return (
+    notAfter < configBlock.timestamp &&
+    leaves.some((named) => named.operator === operator && named.saidAt < saidAt)
+  )
+}
+
+/**
+ * Checks the threshold, the members and all signatures.
+ * @param operators - The set at the terms' config block.
+ * @param previous - The output that the terms follow.
+ */
+export function checkCommittee(
+  domain: Domain,
+  proposal: Proposal,
+  operators: readonly OperatorInfo[],
+  previous: Predecessor | undefined,
+): Refusal | undefined {
+  const { terms, records, signature } = proposal
+  // It sets the polynomial's degree. With a threshold of 1, each recipient gets the dealer's share.
+  if (terms.threshold !== thresholdOf(terms.members.length)) return 'wrong-threshold'
+  const members = admittedOperators(domain, terms, operators, previous)
+  if (members === undefined) return 'wrong-members'
+  const proposer = members.get(proposal.proposer)
+  const statement = proposalStatement(domain, terms, proposal.proposer)
+  if (!proposer || !isSignedBy(proposer, statement, signature)) return 'proposer-signature'
+  const areSigned = terms.members.every(({ address: operator, encryptionKey }, i) => {
+    const [member, record] = [members.get(operator), records[i]]
+    if (member === undefined || record === undefined) return false
+    return isAbsent({ encryptionKey })
+      ? record.signature.length === 0 && record.sequence === 0
+      : isEncryptionKeyOf(domain, member, { ...record, operator, encryptionKey })
+  })
+  return areSigned ? undefined : 'key-signature'
+}
+
+/**
+ * Checks that each key is its member's current one (`receive/peer-keys.ts`), and attested if that
+ * is required. The proposal has passed {@link checkCommittee}.
+ */
+export async function checkKeys(
+  cache: EpochCache,
+  proposal: Proposal,
+  operators: readonly OperatorInfo[],
+): Promise<Refusal | undefined> {
+  const { deps, self } = cache.runtime
+  const members = operatorsByAddress(operators)
+  const dealt = await readDealtKeys(deps.store)
+  const refusals = await Promise.all(
+    recordsOf(proposal).map(async (record): Promise<Refusal | undefined> => {
+      if (record.operator === self.operator)
+        return cache.keys.secrets.has(toHex(record.encryptionKey)) ? undefined : 'own-key-lost'
+      const member = members.get(record.operator)
+      if (member === undefined) return 'wrong-members'
+      const newest = dealt.get(record.operator)
+      const isSuperseded =
+        newest !== undefined &&
+        isOlder(record, newest) &&
+        !isInLastOutput(cache, record) &&
+        isEncryptionKeyOf(deps.domain, member, newest)
+      if (isSuperseded) return 'superseded-key'
+      // A member could send its evidence to only some peers, so all of them are asked for it.
+      if (!isKeyAccepted(cache, record))
+        await Promise.all(
+          otherOperators(cache).map((peer) => deps.peerAttestation?.refresh(peer, record)),
+        )
+      if (!isKeyAccepted(cache, record)) return 'key-not-attested'
+      const { socket } = withCurrentUrls(cache, [member])[0] ?? member
+      return (await confirmKey(cache, { ...member, socket }, record)) ? undefined : 'key-not-served'
+    }),
+  )
+  return refusals.find((refusal) => refusal !== undefined)
+}
+
+/**
+ * Checks that the terms leave no member without its share, and keep none that leaves. This protects
+ * no secret, and a key or a leave may arrive later, so it applies only when a proposal arrives.
+ */
+export function checkInclusion(cache: EpochCache, proposal: Proposal): Refusal | undefined {
+  const { self, view } = cache.runtime
+  const { members } = proposal.terms
+  if (missingFrom(cache, proposal).length > 0) return 'omitted-key'
+  const own = members.find(({ address }) => address === self.operator)
+  if (own !== undefined && !equalBytes(own.encryptionKey, cache.keys.record.encryptionKey))
+    return 'own-key-outdated'
+  const leaving = new Set(view().leaves.map(({ operator }) => operator))
+  return members.some(({ address }) => leaving.has(address)) ? 'ignored-leave' : undefined
+}
+
+/** Honest nodes that see the chain at different times give these refusals. */
+const ORDINARY: readonly Refusal[] = ['past-epoch', 'future-epoch', 'block-not-final']
+
+/**
+ * Logs a refusal by its name, and counts it as a failure of the step.
+ * @param what - `undefined` for an unauthenticated proposal, which must not cause a warning.
+ */
+export function reportRefusal(
+  { runtime, failures }: EpochCache,
+  what: 'accept' | 'deal' | undefined,
+  refusal: Refusal,
+  { terms, proposer }: Pick<Proposal, 'terms' | 'proposer'>,
+): void {
+  const detail = { refusal, proposer }
+  runtime.deps.report({ level: 'debug', event: 'proposal refused', epoch: terms.epoch, detail })
+  if (what !== undefined && !ORDINARY.includes(refusal)) failures.note(what, refusal)
+}

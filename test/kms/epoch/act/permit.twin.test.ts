@@ -1,0 +1,158 @@
+/** Each refusal has a name, and an attempt that is already stored is checked again before dealing. */
+import { describe, expect, it } from 'vitest'
+import { deal } from '../../../../kms/epoch/act/deal.ts'
+import type { Refusal } from '../../../../kms/epoch/act/permit.ts'
+import { rotateEncryptionKey } from '../../../../kms/epoch/memory/own-keys.ts'
+import type { EpochOptions } from '../../../../kms/epoch/rules/state.ts'
+import { blobHash } from '../../../../sdk/protocol/dealing.ts'
+import { ristrettoPublicKey } from '../../../../sdk/protocol/ristretto.ts'
+import {
+  attemptIdOf,
+  type Proposal,
+  parseEncryptionKey,
+  parseProposal,
+} from '../../../../sdk/protocol/terms.ts'
+import type { Terms } from '../../../../sdk/protocol/types.ts'
+import { boot, bootAll, createWorld, DOMAIN, nodeAt, runUntil } from '../kit.ts'
+import { corrupt } from '../lies.ts'
+import { announcementOf } from '../lies-keys.ts'
+import { proposalOf } from '../lies-proposer.ts'
+import { attemptOf, copyOf, type Members, openMembers, proposalNow } from '../members.ts'
+import { addressOf, establish, goOn, newest } from '../scenario-kit.ts'
+
+const HASH = `0x${'5e'.repeat(32)}` as const
+
+async function begin(options: Partial<EpochOptions> = {}): Promise<Members> {
+  const set = await openMembers(options)
+  for (const member of set.members) await member.look()
+  return set
+}
+
+const lastRefusal = ({ world }: Members) => world.reports.at(-1)?.detail?.refusal
+
+type Change = (honest: Proposal, set: Members) => Proposal | Promise<Proposal>
+const terms =
+  (change: (honest: Terms) => Partial<Terms>): Change =>
+  (honest) => ({ ...honest, terms: { ...honest.terms, ...change(honest.terms) } })
+/** Another key of a member, which that member has signed. */
+const keyOf =
+  (seat: 1 | 3): Change =>
+  async (honest, { members }) => {
+    const { sim, address } = members[seat]
+    const record = parseEncryptionKey(await announcementOf(sim, ristrettoPublicKey(5n), 2e9))
+    return {
+      ...honest,
+      terms: { ...honest.terms, members: honest.terms.members.with(seat, { ...record, address }) },
+      records: honest.records.with(seat, record),
+    }
+  }
+const same: Change = (honest) => honest
+
+describe.each<[Refusal, Change, Partial<EpochOptions>?]>([
+  ['wrong-threshold', terms(() => ({ threshold: 1 }))],
+  ['wrong-admission', terms(() => ({ admission: { leastMembers: 2, newcomerSeconds: 0 } }))],
+  ['unknown-block', terms(({ configBlock }) => ({ configBlock: { ...configBlock, hash: HASH } }))],
+  ['stale-block', terms(({ configBlock }) => ({ configBlock: { ...configBlock, timestamp: 1 } }))],
+  ['key-signature', (honest) => ({ ...honest, records: honest.records.toReversed() })],
+  ['key-not-served', keyOf(1)],
+  ['own-key-lost', keyOf(3)],
+  ['no-consent-to-dkg', same, { genesis: false }],
+  ['unlisted-member', same, { named: [] }],
+])('%s', (refusal, change, options) => {
+  const prepare = async () => {
+    const set = await begin(options)
+    const bytes = await proposalOf(set.members[0].sim, await change(await proposalNow(set), set))
+    return { set, bytes, d: set.members[3] }
+  }
+
+  it('is logged for a proposal that arrives, which opens no attempt', async () => {
+    const { set, bytes, d } = await prepare()
+    await d.hear(bytes)
+    expect([lastRefusal(set), d.cache.runtime.state().attempts]).toEqual([refusal, []])
+  })
+
+  it('is logged for an attempt that an earlier release stored, which gets no dealing', async () => {
+    const { set, bytes, d } = await prepare()
+    const { terms, proposer } = parseProposal(bytes)
+    const attemptId = attemptIdOf(DOMAIN, terms)
+    await d.cache.runtime.apply(
+      [{ type: 'proposal', attemptId, terms, proposer, proposal: blobHash(bytes) }],
+      [{ type: 'putBlob', bytes }],
+    )
+    expect(await deal(d.cache, attemptOf(d))).toBe(false)
+    expect([lastRefusal(set), attemptOf(d).dealings]).toEqual([refusal, []])
+  })
+})
+
+it('a key that an accepted proposal has superseded is refused after a restart, even at its URL', async () => {
+  const set = await begin()
+  const [a, b, c, d] = set.members
+  const [outdated, old] = [await proposalOf(c.sim, await proposalNow(set)), b.cache.keys]
+  b.cache.keys = await rotateEncryptionKey(b.cache.runtime.deps, old)
+  expect(await d.hear(await proposalOf(a.sim, await proposalNow(set)))).toBe('accepted')
+  b.cache.keys = old
+  const restarted = await copyOf(set, d)
+  await restarted.look()
+  expect([await restarted.hear(outdated), lastRefusal(set)]).toEqual(['refused', 'superseded-key'])
+})
+
+describe('an operator without consent to a DKG', () => {
+  it('takes no part in one, warns, and shows the refusal in its status', async () => {
+    const world = createWorld({ seed: 1, n: 4, options: { genesis: false, attemptMs: 4_000 } })
+    for (const sim of world.nodes.slice(1)) await boot(world, sim)
+    world.options = { ...world.options, genesis: true }
+    await bootAll(world)
+    const failures = () => nodeAt(world, 1).node?.status().failures ?? []
+    expect(await runUntil(world, () => failures().length > 0, 120)).toBe(true)
+    const failure = { what: 'accept', code: 'no-consent-to-dkg' }
+    expect(failures()).toMatchObject([failure])
+    expect(world.reports).toContainEqual(
+      expect.objectContaining({ level: 'warn', detail: failure }),
+    )
+    expect(world.chain.entries()).toEqual([])
+  })
+
+  it('signs no candidate of an attempt that it stored before', async () => {
+    const set = await begin()
+    const [a, b, c, d] = set.members
+    for (let i = 0; i < 3; i++)
+      for (const member of [a, b, c, d]) {
+        await member.work('proposeTerms', 'deal', 'check', 'proposeCandidate')
+        await member.speak()
+      }
+    await a.work('proposeCandidate')
+    await a.speak()
+    set.world.options = { ...set.world.options, genesis: false }
+    for (const [member, status] of [
+      [await copyOf(set, d), 'bad'],
+      [d, 'good'],
+    ] as const) {
+      await member.look()
+      await member.work('checkCandidate')
+      expect(attemptOf(member).candidates).toMatchObject([{ status }])
+    }
+  })
+})
+
+it('a step that keeps failing reaches the status, and leaves it when it succeeds', async () => {
+  const { world, sealed } = await establish({ seed: 2, n: 4 })
+  const { identity, node } = nodeAt(world, 0)
+  const { sign } = identity.signer
+  identity.signer.sign = () => Promise.reject(new Error('the signer refuses'))
+  const isListed = () => node?.status().failures?.some(({ what }) => what === 'deal') === true
+  expect(await runUntil(world, isListed, 100)).toBe(true)
+  identity.signer.sign = sign
+  await goOn(world, sealed, { epochs: 2 })
+  expect(isListed()).toBe(false)
+})
+
+it('a member whose dealing makes its own share zero is named, and its dealing is left out', async () => {
+  const { world, sealed } = await establish({ seed: 1, n: 4, options: { patienceMs: 5_000 } })
+  const liar = nodeAt(world, 3)
+  corrupt(world, liar, 'deals itself a share of zero')
+  await goOn(world, sealed, { who: world.nodes.slice(0, 3) })
+  expect(newest(world).output.dealings.map(({ dealer }) => dealer)).not.toContain(addressOf(liar))
+  expect(world.reports).toContainEqual(
+    expect.objectContaining({ level: 'warn', detail: { member: addressOf(liar) } }),
+  )
+})
