@@ -3,7 +3,7 @@
  *
  * Every dealing that a node sends is attacked by the strongest coalition that the threat model
  * allows, whether or not the scenario has one: t − 1 of its recipients, who also have every
- * encryption key that the predecessor output has superseded, and hear every complaint. Each epoch
+ * encryption key that was superseded and erased, and hear every complaint. Each epoch
  * has one system of equations (`knowledge.ts`), so the cost of a step does not grow with the run.
  */
 import { toHex } from '../../../sdk/bytes.ts'
@@ -89,11 +89,18 @@ function attackDealing(world: World, watch: Watch, sim: SimNode, dealing: Dealin
   const superseded = terms.members.filter(({ address, encryptionKey }) => {
     const dealtTo = before.find((member) => member.address === address)?.encryptionKey
     const floor = dealtTo && watch.keys.get(toHex(dealtTo))?.sequence
-    return (watch.keys.get(toHex(encryptionKey))?.sequence ?? Number.NaN) < (floor ?? 0)
+    const sequence = watch.keys.get(toHex(encryptionKey))?.sequence
+    return sequence !== undefined && sequence < (floor ?? 0) && !holds(world, address, sequence)
   })
   for (const { address } of superseded) openWithKey(watch, epoch, target, address)
   corrupt(watch, epoch, target, Math.ceil((2 * terms.members.length) / 3) - 1)
   return hasLeaked(epoch, target) ? [target] : []
+}
+
+/** A disk that was rolled back has a superseded key again, as its current one. */
+function holds({ nodes }: World, operator: Address, sequence: number): boolean {
+  const disk = nodes.find(({ identity }) => identity.info.address === operator)?.medium.secrets
+  return [...(disk?.values() ?? [])].some(({ name }) => name.id === String(sequence))
 }
 
 /** A Byzantine dealer may give its own secret away, and a Byzantine recipient is in the coalition. */
