@@ -182,7 +182,7 @@ type ProtocolReport = z.output<typeof Protocol>
 export type Expiry = StatusReport['expiring'][number]
 
 type KeyFacts = {
-  keys: Pick<KeyService, 'activeOutput' | 'active'>
+  keys: Pick<KeyService, 'activeOutput'> & { active(): object | undefined }
   epoch: EpochStatus | undefined
   backups?: () => BackupFacts
 }
