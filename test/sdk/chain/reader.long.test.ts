@@ -142,6 +142,10 @@ describe('2 of 3 providers', () => {
     }
   })
 
+  it('accept what two of them forge', async () => {
+    expect(await decide(await setUp([statusOf(3), honest, statusOf(3)], 2))).toBe('APP_NOT_RUNNING')
+  })
+
   it('refuse to decide when two are unreachable', async () => {
     expect(await decide(await setUp([hanging, honest, hanging], 2))).toBe('CHAIN_UNAVAILABLE')
   })
