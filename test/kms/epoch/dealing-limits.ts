@@ -2,21 +2,30 @@
  * I15: an honest operator deals a polynomial that takes two thirds of its recipients to interpolate.
  * They include two thirds of the established members of the last newcomer period, signed leaves
  * aside. That is computed from the chain's entries, without the product's record of removals.
+ * It deals in a DKG only with `genesis`.
  */
 import type { Address } from '../../../sdk/chain/types.ts'
 import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { parseDealing } from '../../../sdk/protocol/dealing.ts'
+import { isGenesis } from '../../../sdk/protocol/terms.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
 import type { SimNode, World } from './world.ts'
 
-export function forbiddenDealing(world: World, sim: SimNode, message: Uint8Array): string[] {
+export function forbiddenDealing(
+  world: World,
+  sim: SimNode,
+  message: Uint8Array,
+  { genesis }: World['options'],
+): string[] {
   const { address } = sim.identity.info
   if (messageKind(message) !== 'dealing' || world.liars.has(address)) return []
   const { attemptId, commitment, shares } = parseDealing(message)
   if (3 * commitment.length < 2 * shares.length)
     return [`I15: ${address} deals under a threshold of ${commitment.length} of ${shares.length}`]
-  if (world.options.admission.newcomerSeconds === 0 || world.unlimited.has(address)) return []
   const terms = world.overheard.terms.get(attemptId)
+  if (terms !== undefined && isGenesis(terms) && !genesis)
+    return [`I15: ${address} deals in a DKG without consent`]
+  if (world.options.admission.newcomerSeconds === 0 || world.unlimited.has(address)) return []
   return terms !== undefined && breaksLimit(world, terms)
     ? [`I15: ${address} deals to ${terms.members.length} members, over the removal limit`]
     : []

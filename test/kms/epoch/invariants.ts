@@ -21,6 +21,7 @@
  *        limit (`dealing-limits.ts`)
  *   I16  after a command has removed operators, a threshold of running, registered members has a
  *        share of every output that still counts on the removed ones (`commands.ts`)
+ *   I17  fewer than t members cannot compute what an operator deals (`secrecy.ts`)
  *   I18  the honest operators hold a threshold of shares from which the set can continue
  *        (`survival.ts`)
  *

@@ -16,6 +16,7 @@ import { attemptIdOf, parseProposal } from '../../../sdk/protocol/terms.ts'
 import { openMemoryStore } from '../../kit/memory-store.ts'
 import { forbiddenDealing } from './dealing-limits.ts'
 import { emptyPromise, noteStored } from './promises.ts'
+import { leaksOf } from './secrecy.ts'
 import { DOMAIN } from './sim-chain.ts'
 import { checkpointsOf } from './sim-checkpoints.ts'
 import { noteErasures } from './survival.ts'
@@ -103,6 +104,7 @@ export function depsOf(world: World, sim: SimNode): EpochDeps {
       complain: async (complaint) => {
         alive()
         burn(sim, { at: 'post' })
+        world.witness.violations.push(...leaksOf(world, sim, complaint.body))
         await chain.log.complain(complaint)
       },
     },
@@ -138,6 +140,8 @@ function overhear({ overheard }: World, message: Uint8Array): void {
 }
 
 function peersOf(world: World, sim: SimNode, alive: () => void): PeerPort {
+  // A test may start nodes with different options.
+  const { options } = world
   const travel = async (): Promise<void> => {
     if (world.delayMs > 0) await later(world, world.dice.below(world.delayMs))
   }
@@ -170,12 +174,13 @@ function peersOf(world: World, sim: SimNode, alive: () => void): PeerPort {
     push: async (peer, message): Promise<PushResult> => {
       alive()
       burn(sim, { at: 'push', message })
+      world.witness.violations.push(...leaksOf(world, sim, message))
       const sent = sim.tamper === undefined ? message : await sim.tamper(message, peer.address)
       overhear(world, message)
       if (sent === undefined) return 'accepted'
       if (sim.tamper === undefined)
         world.witness.violations.push(...emptyPromise(world.witness, sim, message))
-      world.witness.violations.push(...forbiddenDealing(world, sim, message))
+      world.witness.violations.push(...forbiddenDealing(world, sim, message, options))
       if (sim.muted) throw new Error('lost')
       const other = await reach(peer)
       const result = (await other.node?.handler.receive(sent)) ?? 'later'
