@@ -78,10 +78,14 @@ export async function startWithKeys(
       logs: (filter) => releases.withStored.logs(filter),
     })
     const keys = await openKeys(context, { chain, verifier, signer })
-    const releases: ReleaseKeeper = await startReleases(context, chain, keys.apps.store)
+    const releases: ReleaseKeeper = await startReleases(
+      context,
+      chain,
+      keys.apps.storeFor('release'),
+    )
     const tokens = startTokenService({
       config,
-      store: keys.apps.store,
+      store: keys.apps.storeFor('used-token'),
       log,
       now,
       onPoll: (provider, result) => metrics?.jwksPolled(provider, result),

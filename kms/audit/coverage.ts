@@ -6,7 +6,7 @@
  * @module
  */
 import { tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
-import type { KeyRing } from '../epoch/key-versions.ts'
+import type { SettledOutputs } from '../epoch/key-versions.ts'
 import { MAX_LISTED, type Write } from '../store/store.ts'
 
 export const COVERAGE_LIST = 'grant-coverage'
@@ -42,7 +42,11 @@ export function recordedSince(
  * @param operator - In lower case.
  * @returns Unix milliseconds; 0 for a member of the first epoch, `now` for a non-member.
  */
-export function servingSince({ outputs }: KeyRing, operator: `0x${string}`, now: number): number {
+export function servingSince(
+  { outputs }: { outputs: SettledOutputs },
+  operator: `0x${string}`,
+  now: number,
+): number {
   const latest = outputs.at(-1)
   const admitted = latest?.tenures?.get(operator)
   if (latest === undefined || admitted === undefined) return now

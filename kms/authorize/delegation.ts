@@ -24,14 +24,7 @@ import { recoverTypedDataAddress } from 'viem'
 import { concatBytes, lowerHex, parseHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { TenantSettings } from '../../sdk/chain/nox-compute.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
-import {
-  type Delegated,
-  delegate,
-  delegatePoint,
-  POINT_BYTES,
-  parseDelegationPoint,
-  proveDelegated,
-} from '../../sdk/crypto/delegation.ts'
+import { type Delegated, POINT_BYTES, parseDelegationPoint } from '../../sdk/crypto/delegation.ts'
 import { EigenxError, type ErrorCode, isEigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { LruMap } from '../../sdk/lru.ts'
 import { publicSharesOf } from '../../sdk/protocol/output.ts'
@@ -202,18 +195,20 @@ export function createDelegations({ operator, tenants, decision, now }: Delegati
       const partials: Uint8Array[] = []
       for (const item of authorized) {
         if (typeof item === 'string') answers.push({ error: item })
-        else if (item.isSealed || session === undefined)
-          answers.push(sealFor(item, delegate(key.share, [item.point], publicShare)))
-        else {
+        else if (item.isSealed || session === undefined) {
+          const own = [key.delegatePoint(item.point)]
+          const proof = key.proveDelegated([item.point], own, publicShare)
+          answers.push(sealFor(item, { partials: own, proof }))
+        } else {
           answers.push({})
           points.push(item.point)
-          partials.push(delegatePoint(key.share, item.point))
+          partials.push(key.delegatePoint(item.point))
         }
         await setImmediate()
       }
       const response: DelegateResponse = { operator, version: key.version, answers }
       if (session !== undefined && points.length > 0) {
-        const proof = proveDelegated(key.share, points, partials, publicShare)
+        const proof = key.proveDelegated(points, partials, publicShare)
         const nonce = randomBytes(12)
         const cipher = gcm(session.key, nonce, sha256(body))
         response.batch = toHex(concatBytes(nonce, cipher.encrypt(concatBytes(...partials, proof))))

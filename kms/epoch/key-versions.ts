@@ -7,10 +7,13 @@
  * - A time before the grace period maps to the oldest retained version. A time before the DKG has
  *   no version, whereas an imported key also serves times before its import.
  * - An operator without the share of that exact version refuses. It never uses another share.
+ *
+ * The rest of the operator gets the `KeyService`, which computes with a share and never returns it.
  * @module
  */
 import type { Hash32 } from '../../sdk/chain/types.ts'
 import { partialSign } from '../../sdk/crypto/bls.ts'
+import { delegatePoint, proveDelegated } from '../../sdk/crypto/delegation.ts'
 import { DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { LruMap } from '../../sdk/lru.ts'
@@ -19,38 +22,58 @@ import { isOrigin } from '../../sdk/protocol/terms.ts'
 import type { CertifiedOutput, Output } from '../../sdk/protocol/types.ts'
 import type { Clock } from './ports.ts'
 
-/** Settled outputs, oldest first, and the shares this operator holds of them, by output hash. */
+/** Oldest first. */
+export type SettledOutputs = readonly (CertifiedOutput & Partial<Pick<Winner, 'tenures'>>)[]
+
+/** Settled outputs, and the shares this operator holds of them, by output hash. */
 export type KeyRing = {
-  outputs: readonly (CertifiedOutput & Partial<Pick<Winner, 'tenures'>>)[]
+  outputs: SettledOutputs
   shares: ReadonlyMap<Hash32, bigint>
   /** Unix seconds. Versions that were active at this time or later are never erased on purpose. */
   retainedSince: number
 }
 
-/** The key version that serves one request. `share` is secret. */
-export type KeyVersion = {
+/** What is public of the key version that serves one request. */
+type PublicVersion = {
   /** `activateAt`, Unix seconds: the version number that clients see. */
   version: number
   epoch: number
   output: Output
   hash: Hash32
-  share: bigint
+}
+
+/** `share` is secret. */
+export type KeyVersion = PublicVersion & { share: bigint }
+
+/** A version with the operations of delegated decryption (`sdk/crypto/delegation.ts`). */
+export type ServedVersion = PublicVersion & {
+  delegatePoint(point: Uint8Array): Uint8Array
+  proveDelegated(
+    points: readonly Uint8Array[],
+    partials: readonly Uint8Array[],
+    publicShare: Uint8Array | undefined,
+  ): Uint8Array
 }
 
 /** Partial keys have 48 bytes and are secret. `others`: those of further requested generations. */
-export type PartialKeys = Pick<KeyVersion, 'version' | 'epoch' | 'hash'> & {
+export type PartialKeys = Omit<PublicVersion, 'output'> & {
   partial: Uint8Array
   others?: readonly Uint8Array[]
 }
 
-export type KeyService = {
+type Versions<Version> = {
   /** The active version; `undefined` before the first one, or if its share is not held. */
-  active(): KeyVersion | undefined
+  active(): Version | undefined
   /**
    * @param unixSeconds - The time the client names; 0 or less means now.
    * @throws KEY_NOT_READY, KEY_VERSION_NOT_FOUND, KEY_SHARE_MISSING
    */
-  at(unixSeconds: number): KeyVersion
+  at(unixSeconds: number): Version
+  /** The active public output, whether or not its share is held. */
+  activeOutput(): CertifiedOutput | undefined
+}
+
+export type KeyService = Versions<ServedVersion> & {
   /**
    * This operator's partial key for an app. Partial keys of the active version are cached in memory
    * until another version becomes active.
@@ -58,8 +81,6 @@ export type KeyService = {
    * @throws as `at`
    */
   sign(unixSeconds: number, appId: string, generations?: readonly number[]): PartialKeys
-  /** The active public output, whether or not its share is held. */
-  activeOutput(): CertifiedOutput | undefined
 }
 
 /** The size of the partial key cache, and the longest id that it holds. App ids are shorter. */
@@ -89,7 +110,9 @@ function notActiveYet({ outputs: [first] }: KeyRing, nowSeconds: number): Eigenx
   return new EigenxError('KEY_NOT_READY', message, {}, { hint })
 }
 
-export function createKeyService(deps: { keyRing(): KeyRing; clock: Clock }): KeyService {
+type KeyDeps = { keyRing(): KeyRing; clock: Clock }
+
+export function selectVersions(deps: KeyDeps): Versions<KeyVersion> {
   const now = () => Math.floor(deps.clock() / 1000)
   const activeOutput = (): CertifiedOutput | undefined =>
     deps.keyRing().outputs.findLast(({ output }) => output.activateAt <= now())
@@ -115,6 +138,26 @@ export function createKeyService(deps: { keyRing(): KeyRing; clock: Clock }): Ke
       )
     return { version, epoch: found.output.epoch, output: found.output, hash: found.hash, share }
   }
+  return {
+    at,
+    activeOutput,
+    active: () => {
+      const current = activeOutput()
+      return current !== undefined && deps.keyRing().shares.has(current.hash) ? at(0) : undefined
+    },
+  }
+}
+
+export function withoutShare({ share, ...version }: KeyVersion): ServedVersion {
+  return {
+    ...version,
+    delegatePoint: (point) => delegatePoint(share, point),
+    proveDelegated: (...statement) => proveDelegated(share, ...statement),
+  }
+}
+
+export function createKeyService(deps: KeyDeps): KeyService {
+  const { at, active, activeOutput } = selectVersions(deps)
   let cached = { share: 0n, partials: new LruMap<string, Uint8Array>(MAX_PARTIALS) }
   const partialOf = (
     { share, hash }: KeyVersion,
@@ -132,7 +175,7 @@ export function createKeyService(deps: { keyRing(): KeyRing; clock: Clock }): Ke
     return partial.slice()
   }
   return {
-    at,
+    at: (unixSeconds) => withoutShare(at(unixSeconds)),
     sign: (unixSeconds, appId, [first = 0, ...further] = DEFAULT_GENERATIONS) => {
       const key = at(unixSeconds)
       const { version, epoch, hash } = key
@@ -142,8 +185,8 @@ export function createKeyService(deps: { keyRing(): KeyRing; clock: Clock }): Ke
     },
     activeOutput,
     active: () => {
-      const current = activeOutput()
-      return current !== undefined && deps.keyRing().shares.has(current.hash) ? at(0) : undefined
+      const version = active()
+      return version && withoutShare(version)
     },
   }
 }

@@ -14,17 +14,17 @@ export async function startAudit(
   { log, now, closers }: Context,
   { chain, keys, signer }: { chain: Chain; keys: Keys; signer: SignerPort },
 ): Promise<AuditLog> {
-  const { domain, store, others, shared, node } = keys.apps
+  const { domain, storeFor, others, hasReplicas, outputs } = keys.apps
   const audit = await openAuditLog({
     domain,
     log,
-    store,
+    store: storeFor('audit-log'),
     signer,
     membership: chain.membership,
     peers: others,
     clock: now,
-    servingSince: () => servingSince(node.keyRing(), lowerHex(signer.operator), now()),
-    replica: shared === undefined ? undefined : hostname(),
+    servingSince: () => servingSince({ outputs: outputs() }, lowerHex(signer.operator), now()),
+    replica: hasReplicas ? hostname() : undefined,
   })
   closers.push(audit.close)
   const publishing = setInterval(audit.publishHead, PUBLISH_HEAD_MS)

@@ -1,6 +1,7 @@
 /**
  * Wires up one threshold key: its store, its epoch protocol and its peer handlers. The apps' key
- * and the tenants' keys are opened alike, and are independent of each other.
+ * and the tenants' keys are opened alike, and are independent of each other. The shares, and the
+ * store that decrypts them, do not leave `openKey`.
  * @module
  */
 import { randomBytes } from '@noble/hashes/utils.js'
@@ -27,6 +28,7 @@ import type { EpochOptions } from '../epoch/rules/state.ts'
 import { countPeerCalls } from '../peer/counted.ts'
 import { createOperatorEvidence } from '../peer/evidence.ts'
 import { createPeerTransport } from '../peer/transport.ts'
+import { restrictStore, type ServiceKind } from '../store/restrict.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
 import type { Metrics } from '../telemetry/metrics.ts'
 
@@ -116,13 +118,15 @@ export async function openKey(
     log,
   })
   deps.closers.push(backups.stop)
-  const keys = createKeyService({ keyRing: node.keyRing, clock: now })
+  const { keyRing, ...protocol } = node
   return {
     domain,
-    store,
-    shared,
-    keys,
-    node,
+    storeFor: (kind: ServiceKind) => restrictStore(store, kind),
+    hasReplicas: shared !== undefined,
+    keys: createKeyService({ keyRing, clock: now }),
+    /** The settled outputs, oldest first. */
+    outputs: () => keyRing().outputs,
+    node: protocol,
     report,
     /** Sends requests to peers. */
     others: peers,

@@ -12,6 +12,7 @@ import type { DecisionDeps } from '../../../kms/authorize/types.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { decisionSettings } from '../../../kms/config/to-policy.ts'
 import type { KeyVersion } from '../../../kms/epoch/key-versions.ts'
+import { withoutShare } from '../../../kms/epoch/key-versions.ts'
 import { type Hex, toHex, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { TenantSettings } from '../../../sdk/chain/nox-compute.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
@@ -100,10 +101,11 @@ export async function createNoxWorld(secret = BigInt(nox.eccPrivateKey)) {
   }
   const nodes = operators.map((operator, i) => {
     const version = { version: VERSION, epoch: 1, hash: `0x${'0d'.repeat(32)}`, output } as const
-    const keyOf = () => ({
-      ...version,
-      share: state.behaviours[i] === 'wrong share' ? 5n : (shares[i] ?? 0n),
-    })
+    const keyOf = () =>
+      withoutShare({
+        ...version,
+        share: state.behaviours[i] === 'wrong share' ? 5n : (shares[i] ?? 0n),
+      })
     const key: DelegationTenant = {
       chainId: nox.chainId,
       contract: CONTRACT,

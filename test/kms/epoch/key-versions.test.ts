@@ -42,11 +42,17 @@ describe('the key service', () => {
       version: 1_300,
       epoch: 0,
       hash: first.hash,
-      share: 1n,
     })
     expect(service.at(2_299).version).toBe(1_300)
-    expect(service.at(2_300)).toMatchObject({ version: 2_300, epoch: 1, share: 2n })
+    expect(service.at(2_300)).toMatchObject({ version: 2_300, epoch: 1 })
     expect(service.active()?.version).toBe(2_300)
+  })
+
+  it('returns no share', () => {
+    const service = serviceAt(5_000)
+    const results = [service.at(0), service.active(), service.sign(0, 'app')]
+    const values = results.flatMap((result) => Object.values(result ?? {}))
+    expect(values.filter((value) => typeof value === 'bigint')).toEqual([])
   })
 
   it('signs with the share of the requested version, before and after an epoch', () => {

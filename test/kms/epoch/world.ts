@@ -3,7 +3,7 @@
  * looks at it.
  */
 import type { EpochNode } from '../../../kms/epoch/driver.ts'
-import { createKeyService, type KeyRing } from '../../../kms/epoch/key-versions.ts'
+import { type KeyRing, selectVersions } from '../../../kms/epoch/key-versions.ts'
 import type { EpochReport, PeerAttestationPort, SignerPort } from '../../../kms/epoch/ports.ts'
 import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import type { Address, Hash32, OperatorInfo } from '../../../sdk/chain/types.ts'
@@ -196,7 +196,7 @@ export function ringOf(sim: SimNode): KeyRing {
 }
 
 export function keyServiceOf(world: World, sim: SimNode) {
-  return createKeyService({
+  return selectVersions({
     keyRing: () => ringOf(sim),
     clock: () => clockOf(world, sim),
   })
