@@ -121,6 +121,11 @@ it('a listed image gets its key without marks, and its machine is the EC2 instan
   expect(holders).toContain(`machine ${SIMULATED_INSTANCE}`)
 })
 
+it('AWS gets any key by signing boot measurements, of releases that opt in', async () => {
+  expect(await decide()).toMatchObject({ verdict: 'granted' })
+  await expect(decide({ publicEnv: {} })).rejects.toMatchObject({ code: 'EVIDENCE_NOT_ALLOWED' })
+})
+
 it.each<[string, Case]>([
   [
     'launch measurements of other platforms',
