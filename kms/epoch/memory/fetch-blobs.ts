@@ -32,7 +32,10 @@ export async function fetchBlobs(
       for (const hash of [...missing.slice(start), ...missing.slice(0, start)]) {
         if (blobs.has(hash)) continue
         const body = await deps.peers.fetchBlob(peer, hash)
-        if (body !== undefined && blobHash(body) === hash) blobs.set(hash, body)
+        // An honest signer or proposer has them all. Asking on would let an output that names
+        // nonexistent dealings cause a request for each of them at every peer.
+        if (body === undefined || blobHash(body) !== hash) return
+        blobs.set(hash, body)
         if (missing.every((one) => blobs.has(one))) return resolve(undefined)
         if (deps.clock() > deadline) return
       }
