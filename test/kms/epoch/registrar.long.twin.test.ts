@@ -1,10 +1,13 @@
 /** Each row of SECURITY.md's table about the registrar, with exactly that party's powers. */
 import { describe, expect, it } from 'vitest'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
+import { encodeEndorsement, endorse } from '../../../sdk/protocol/checkpoint.ts'
+import { EMPTY_LOG } from '../../../sdk/protocol/log.ts'
 import type { Output } from '../../../sdk/protocol/types.ts'
 import { createMemoryMedium } from '../../kit/memory-store.ts'
 import { collude, postForgedOutput, setRegistry } from './coalition.ts'
-import { activeHash, assertOneKey, boot, kill, nodeAt, runUntil } from './kit.ts'
+import { publicShareOf } from './group.ts'
+import { activeHash, assertOneKey, boot, kill, nodeAt, runUntil, seededRng } from './kit.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
 import type { SimNode, World } from './world.ts'
 
@@ -71,6 +74,28 @@ describe('the registrar alone', () => {
   })
 })
 
+it('a genuine output with few old signers is not repudiated, and replaces the old shares', async () => {
+  const { world, sealed, members } = await setOf(9, 0, 0)
+  const before = newest(world)
+  const offline = nodeAt(world, 5)
+  kill(offline)
+  // Four of the nine sign. The removed ones verify it by its dealings.
+  setRegistry(world, members.slice(0, 6))
+  expect(await within(world, 100, () => epochOf(world, nodeAt(world, 0)) === 1)).toBe(true)
+  expect(members.map((sim) => sim.node?.status().unverifiedEpoch)).toEqual(Array(9).fill(undefined))
+  // Those dealings are gone when the last member returns. It has to ask for proofs of the shares.
+  world.options.reshareSeconds = 2
+  expect(await within(world, 200, () => epochOf(world, nodeAt(world, 0)) === 2)).toBe(true)
+  world.options.reshareSeconds = 0
+  const dealings = world.witness.history[1]?.output.dealings ?? []
+  for (const { medium } of members) for (const { hash } of dealings) medium.blobs.delete(hash)
+  await boot(world, offline)
+  await within(world, 80)
+  expect(world.reports.filter(({ event }) => event.includes('repudiate'))).toEqual([])
+  expect(members.filter((sim) => sim.node?.keyRing().shares.has(before.hash))).toEqual([])
+  assertOneKey(world, sealed, members.slice(0, 6))
+})
+
 describe('the registrar and fewer than a third of the members', () => {
   /** Seven members. The two that collude and a newcomer are a threshold of the shrunken registry. */
   async function shrunken(hasAllowlist = false) {
@@ -112,6 +137,28 @@ describe('the registrar and fewer than a third of the members', () => {
     const set = await shrunken(true)
     const { world, genuine, committee } = set
     await postForgedOutput(world, genuine, committee, change(world.chain.now()))
+    await within(world, 60)
+    await expectSetToContinue(set)
+  })
+
+  it('cannot destroy the key by proving shares of public shares that they made up', async () => {
+    const set = await shrunken()
+    const { world, genuine, committee } = set
+    const shareOf = (sim: SimNode) => BigInt(committee.indexOf(sim) + 2)
+    const publicShares = committee.map((sim) => publicShareOf(shareOf(sim)))
+    const { hash, output } = await postForgedOutput(world, genuine, committee, { publicShares })
+    await within(world, 2)
+    const [entry] = world.chain.entriesNamed(hash)
+    if (entry === undefined) throw new Error('no entry')
+    const { body } = entry
+    const certificate = { signatures: [] }
+    const winner = { hash, output, certificate, body, blob: hash, at: entry, tenures: new Map() }
+    const checkpoint = { log: { ...EMPTY_LOG, winners: [winner] }, sets: [] }
+    for (const sim of [...set.colluding, ...set.added]) {
+      const claim = { operator: addressOf(sim), through: 0n, checkpoint }
+      const proof = encodeEndorsement(endorse(world.domain, claim, shareOf(sim), seededRng(1, 'x')))
+      if (sim.node !== undefined) sim.node.handler.checkpoint = async () => proof
+    }
     await within(world, 60)
     await expectSetToContinue(set)
   })
