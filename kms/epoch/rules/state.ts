@@ -134,7 +134,7 @@ export type EpochOptions = {
   vetoSeconds: number
   /** Seconds between the end of the veto window and activation: the chain's time to finality. */
   finalitySeconds: number
-  /** The grace period: seconds for which a superseded share is retained. */
+  /** The grace period: seconds for which a superseded share still serves. */
   graceSeconds: number
   /** The length of each member's turn as proposer. */
   slotMs: Millis
