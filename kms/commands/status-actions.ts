@@ -143,6 +143,8 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
   const missing = `${protocol.membersMissing} MISSING: no epoch before they are registered`
   const listed = (text: string, names: readonly string[]) =>
     names.length === 0 ? '' : `${text}${names.join(' ')}`
+  const { unverifiedEpoch } = protocol
+  const unverified = `epoch ${unverifiedEpoch} is NOT VERIFIED: its predecessor's share is kept, and the members repudiate it if nobody dealt it`
   const due = nextEpochAt === null ? '' : `epoch due from ${isoTime(nextEpochAt)}`
   return [
     ['protocol', `epoch ${nextEpoch} ${phase}${open}${stalled}`],
@@ -160,6 +162,8 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
         ['offer', `${operator}: epochs ${oldestEpoch} to ${newestEpoch}`] as const,
     ),
     ['attempt', protocol.dealingsNeeded > 0 ? attempt : ''],
+    ['log', unverifiedEpoch === undefined ? '' : unverified],
+    ['old share', listed('kept until these confirm their new share: ', protocol.unconfirmed ?? [])],
     ['late', protocol.late.join(' ')],
     ['leaving', protocol.leaving.join(' ')],
     ['newcomers', protocol.newcomers.join(' ')],

@@ -76,6 +76,10 @@ const Protocol = z.object({
   latest: z
     .object({ epoch: z.number(), shareHeld: z.boolean(), threshold: z.number().optional() })
     .optional(),
+  /** The oldest output in the log that may be forged. */
+  unverifiedEpoch: z.number().optional(),
+  /** Members that have not confirmed their share, so that this operator keeps an older one. */
+  unconfirmed: z.array(operator).readonly().optional(),
   /** The removal limit; see `RemovalStatus`. */
   removals: z
     .object({
