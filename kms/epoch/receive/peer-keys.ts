@@ -85,10 +85,14 @@ export function isOlder(record: KeyFloor, than: KeyFloor): boolean {
   return record.sequence < than.sequence && !equalBytes(record.encryptionKey, than.encryptionKey)
 }
 
-/** Whether the last output names this key. */
-export function isInLastOutput({ runtime }: EpochCache, key: OperatorEncryptionKey): boolean {
-  const members = lastWinner(runtime.state().log)?.output.members ?? []
-  return members.some(
+/** Whether the last output names this key. A recovery may follow a forged output, so it trusts none. */
+export function isInLastOutput(
+  { runtime, recovery }: EpochCache,
+  key: OperatorEncryptionKey,
+): boolean {
+  const last = lastWinner(runtime.state().log)
+  if (last === undefined || recovery.plan?.after === last.hash) return false
+  return last.output.members.some(
     ({ address, encryptionKey }) =>
       address === key.operator && equalBytes(encryptionKey, key.encryptionKey),
   )
