@@ -24,6 +24,7 @@ import {
   parseCertifiedBody,
   parseOutput,
 } from '../../../sdk/protocol/output.ts'
+import { encodeRepudiation, parseRepudiation } from '../../../sdk/protocol/repudiation.ts'
 import {
   attemptIdOf,
   encodeEncryptionKey,
@@ -125,6 +126,7 @@ export const FORMS = {
   proposal,
   candidate,
   certified: form((bytes) => parseCertifiedBody(bytes).output, certify),
+  repudiation: form(parseRepudiation, encodeRepudiation),
   complaint: form(parseComplaint, encodeComplaint),
   dealing: signed(parseDealing, encodeDealing, ({ dealer }) => dealer, dealingStatement),
   acks: signed(parseAcks, encodeAcks, ({ recipient }) => recipient, acksStatement),

@@ -1,5 +1,6 @@
 /** No change of one field of one message gives fewer than t members the master secret. */
 import { beforeAll, expect, it } from 'vitest'
+import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { lootOf } from './adversary.ts'
 import { nodeAt } from './kit.ts'
 import { FORMS } from './mutant-forms.ts'
@@ -18,6 +19,12 @@ beforeAll(async () => {
   stage = await setStage()
 })
 
+it('every kind of message is mutated, unless it is never pushed or posted', () => {
+  const kinds = Array.from({ length: 256 }, (_, code) => messageKind(Uint8Array.of(2, code)) ?? [])
+  const others = kinds.flat().filter((kind) => !(kind in FORMS))
+  expect(others).toEqual(['output', 'sealedPartial', 'checkpoint', 'shareTable'])
+})
+
 it('control: the adversary gets the master secret with one more encryption key', async () => {
   const { keys } = lootOf(nodeAt(stage.world, 3))
   const proposal = stage.genuine.get('proposal') ?? new Uint8Array()
@@ -31,7 +38,7 @@ it.each<[Kind, Network]>([
   ['proposal', 'isolated'],
   ['encryptionKey', 'isolated'],
 ])(
-  'no mutant of a message of kind %s leaks the master secret in a(n) %s network',
+  'no mutant of the kind %s leaks the master secret (honest members %s)',
   async (kind, network) => {
     const mutants = mutantsFor(stage, kind)
     const leaks: string[] = []

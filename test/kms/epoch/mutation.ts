@@ -17,6 +17,7 @@ import { signStatement } from '../../../sdk/protocol/digest.ts'
 import { encodeLeave } from '../../../sdk/protocol/leave.ts'
 import { parseCandidate } from '../../../sdk/protocol/messages.ts'
 import { outputHash, parseCertifiedBody, parseOutput } from '../../../sdk/protocol/output.ts'
+import { encodeRepudiation } from '../../../sdk/protocol/repudiation.ts'
 import { createAdversary, type Loot, lootOf } from './adversary.ts'
 import { bootAll, createWorld, DOMAIN, nodeAt, runUntil, turn } from './kit.ts'
 import { complaintOfItself } from './lies-floods.ts'
@@ -85,6 +86,8 @@ async function addOtherMessages(world: World, log: Map<string, Uint8Array>, epoc
   log.set('complaint', complaint.complaint)
   log.set('leave', encodeLeave({ ...base, saidAt: now, notAfter: soon }))
   log.set('recoveryOffer', encodeOffer({ ...base, after: prev, tables, expiresAt: soon }))
+  const votes = [{ ...base, expiresAt: soon, proof: new Uint8Array(64).fill(1) }]
+  log.set('repudiation', encodeRepudiation({ output: prev, votes }))
   const head = { ...base, records: 1, hash, receiptKey: hash, signedAt: now }
   log.set('auditHead', encodeAuditHead(head))
 }
@@ -168,7 +171,7 @@ export async function leaksWith(
         outputHash: outputHash(DOMAIN, output),
         body: mutant,
       })
-    if (i === 0 && kind === 'complaint')
+    if (i === 0 && (kind === 'complaint' || kind === 'repudiation'))
       await world.chain.log.complain({ epoch: newest(stage.world).output.epoch, body: mutant })
   }
   for (const { node } of world.nodes) node?.close()
