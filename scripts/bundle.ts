@@ -155,6 +155,14 @@ export function bundleOperator(folder: string): Promise<Contents> {
   })
 }
 
+/** Writes the delegation manager's program into `folder`. */
+export async function bundleManager(folder: string): Promise<Contents> {
+  const entryPoints = { main: 'toolkit/manager/main.ts' }
+  const contents = readContents([await bundle({ outdir: folder, entryPoints, ...SMALLER })])
+  await writeFile(join(folder, NOTICES_FILE), noticesOf(contents.packages))
+  return contents
+}
+
 async function bundlePrograms(folder: string, layout: Layout): Promise<Contents> {
   const { programs, alone, pages } = layout
   const options = { outdir: folder, external: EXTERNAL, ...SMALLER }
