@@ -61,6 +61,19 @@ function parseName(name: string): { domain?: string; path: string } | undefined 
   return { ...(hasDomain ? { domain: first } : {}), path: path.join('/') }
 }
 
+/**
+ * The name that container engines give an image of Docker Hub: `redis@sha256:…` ->
+ * `docker.io/library/redis@sha256:…`. Any other text is returned unchanged.
+ */
+export function qualifyImage(reference: string): string {
+  const parsed = parseImageReference(reference)
+  if (parsed === undefined) return reference
+  const { domain, path } = parsed
+  if (![undefined, 'docker.io', 'index.docker.io'].includes(domain)) return reference
+  const rest = domain === undefined ? reference : reference.slice(domain.length + 1)
+  return `docker.io/${path.includes('/') ? '' : 'library/'}${rest}`
+}
+
 /** `ghcr.io/org/app:1.0@sha256:…` -> `ghcr.io/org/app`; "" when the text names no repository. */
 export function repositoryOf(reference: string): string {
   const parsed = parseImageReference(reference)

@@ -6,7 +6,7 @@
  */
 
 import { finding, quote } from '../findings.ts'
-import { isSha256Digest, parseImageReference, repositoryOf } from '../image.ts'
+import { isSha256Digest, parseImageReference, qualifyImage, repositoryOf } from '../image.ts'
 import type { JsonObject } from '../json.ts'
 import type { STAGES } from '../read/eigenx-data.ts'
 import type { Finding } from '../types.ts'
@@ -96,10 +96,12 @@ export function makeContainer(
     ...(capabilities.deployed && { capabilities: capabilities.deployed }),
   }
   const context = { ...container.securityContext, ...added }
+  const qualified = qualifyImage(image.reference)
   const data: JsonObject = {
     name,
     stage: findStage(pod, container),
     image: image.reference,
+    ...(qualified !== image.reference && { qualified_image: qualified }),
     image_digest: image.digest,
     args,
     env: [...fixed].map(([variable, value]) => `${variable}=${value}`),

@@ -31,7 +31,14 @@ type Volume = NonNullable<Pod['volumes']>[number]
 type VolumeMount = NonNullable<PodContainer['volumeMounts']>[number]
 
 export type PolicyMount =
-  | { destination: string; kind: 'scratch' | 'persistent'; volume: string; read_only: boolean }
+  | {
+      destination: string
+      kind: 'scratch' | 'persistent'
+      volume: string
+      read_only: boolean
+      /** The rules admit no disk for the volume. */
+      medium?: 'Memory'
+    }
   | { destination: string; kind: 'files' | 'file' | 'image_volume'; read_only: boolean }
 
 export type VolumePlan = {
@@ -250,8 +257,12 @@ function makeMounts(
   const mounts = (container.volumeMounts ?? []).flatMap((mount): PolicyMount[] => {
     const { name, mountPath: destination, readOnly } = mount
     const volume = volumes.get(name)
-    if (volume !== undefined && isScratch(volume))
-      return [{ destination, kind: 'scratch', volume: name, read_only: readOnly === true }]
+    if (volume !== undefined && isScratch(volume)) {
+      const medium = isInMemory(volume) && { medium: 'Memory' as const }
+      return [
+        { destination, kind: 'scratch', volume: name, read_only: readOnly === true, ...medium },
+      ]
+    }
     if (volume !== undefined && isFiles(volume)) {
       if (!COPY_NAME.test(lastStep(destination)))
         refuse('mount-name', `${pathOf(container, mount)}.mountPath`)

@@ -4,10 +4,10 @@
  *
  * ```json
  * { "format": "eigenx-tee/policy/1",
- *   "containers": [{ "name", "stage": "init" | "sidecar" | "main", "image", "image_digest", "args", "env", "open_env": ["POD_IP"], "cwd",
+ *   "containers": [{ "name", "stage": "init" | "sidecar" | "main", "image", "qualified_image", "image_digest", "args", "env", "open_env": ["POD_IP"], "cwd",
  *     "user": { "uid", "gid", "additional_gids" }, "capabilities", "no_new_privileges", "readonly_root",
  *     "boot_values": { "POD_IP": "ip" }, "env_shapes": { "POD_NAME": "domain" }, "overridden_env": ["PORT=80"], "exec": [["pg_isready"]],
- *     "mounts": [{ "destination", "kind": "scratch" | "persistent", "volume", "read_only" } | { "destination", "kind": "files" | "file" | "image_volume", "read_only" }] }],
+ *     "mounts": [{ "destination", "kind": "scratch" | "persistent", "volume", "read_only", "medium": "Memory" } | { "destination", "kind": "files" | "file" | "image_volume", "read_only" }] }],
  *   "env_patterns": ["hostname", "kubernetes_links", "service_links"],
  *   "sysctls": { "net.core.somaxconn": "1024" }, "shared_scratch": true, "image_swap": true,
  *   "request_defaults": { "ReadStreamRequest": false } }
@@ -16,7 +16,7 @@
  */
 
 import { createFindings, type FindingSink, finding, quote, quoteList } from '../findings.ts'
-import { isSha256Digest, parseImageReference } from '../image.ts'
+import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
 import { isBelow } from '../mount-path.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
@@ -156,7 +156,7 @@ function readExec(value: JsonValue | undefined, path: string, findings: FindingS
   return commands
 }
 
-/** The rules compare `image_digest`; `image` is for people and must not say something else. */
+/** The rules compare `image_digest` and, from rule set 5, the two names. All must agree. */
 function readImage(
   object: JsonObject,
   path: string,
@@ -172,6 +172,8 @@ function readImage(
   if (parseImageReference(reference)?.digest !== digest) {
     findings.push(finding('IMAGE_CONTRADICTS', `${path}.image`, quote(reference)))
   }
+  if (object.qualified_image !== undefined && object.qualified_image !== qualifyImage(reference))
+    findings.push(malformed(`${path}.qualified_image`, 'the full name of the image, or absent'))
   return { reference, digest }
 }
 
@@ -217,7 +219,7 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
     const mount = readObject(item, at, findings)
     if (mount === undefined) return
     const isVolume = mount.kind === 'scratch' || mount.kind === 'persistent'
-    const keys = ['destination', 'kind', 'read_only', ...(isVolume ? ['volume'] : [])]
+    const keys = ['destination', 'kind', 'read_only', ...(isVolume ? ['volume', 'medium'] : [])]
     reportUnknownKeys(mount, keys, at, findings)
     const destination = readString(mount.destination, `${at}.destination`, findings) ?? ''
     if (typeof mount.read_only !== 'boolean')
@@ -232,6 +234,8 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
       findings.push(finding(code, at, quote(destination)))
       if (typeof mount.volume !== 'string' || !VOLUME_NAME.test(mount.volume))
         findings.push(malformed(`${at}.volume`, 'the name of a volume'))
+      if (mount.medium !== undefined && mount.medium !== 'Memory')
+        findings.push(malformed(`${at}.medium`, '"Memory" or absent'))
     } else
       findings.push(
         malformed(`${at}.kind`, '"scratch", "persistent", "files", "file" or "image_volume"'),

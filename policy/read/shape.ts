@@ -30,6 +30,7 @@ export const KEYS = {
   eigenxContainer: [
     'name',
     'image',
+    'qualified_image',
     'image_digest',
     'args',
     'env',

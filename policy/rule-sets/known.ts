@@ -33,10 +33,23 @@ export const RULE_SETS = table as readonly KnownRuleSet[]
 const GAPS_BEFORE_4 =
   'They start no pod on Kata 4.3 or later, and let the host blank files of a container and run init containers beside main ones'
 
+const GAPS_BEFORE_5 =
+  'The host can give a container of any user the capabilities of root and a writable /proc/sys and /sys, make its devices unusable, put a memory volume on a disk, and choose the registry'
+
 /** Every known rule set, ours first. */
 export const KNOWN_RULE_SETS: readonly KnownRuleSet[] = [
   {
     sha256: EIGENX_RULES_SHA256,
+    name: 'eigenx-tee',
+    version: '5',
+    pinsImage: 'digest',
+    pinsCommand: true,
+    pinsEnv: true,
+    shape: 'eigenx',
+    reviewed: true,
+  },
+  {
+    sha256: '745dbbaf1dc1ad63fbeeb9e23e441c586576390bdec01208bb244e8601993191',
     name: 'eigenx-tee',
     version: '4',
     pinsImage: 'digest',
@@ -44,6 +57,7 @@ export const KNOWN_RULE_SETS: readonly KnownRuleSet[] = [
     pinsEnv: true,
     shape: 'eigenx',
     reviewed: true,
+    superseded: `${GAPS_BEFORE_5}.`,
   },
   {
     sha256: 'cba30bb4438f712075cfea4faaedf7dccb44bc6f1df17781c06879e44099eeec',
@@ -54,7 +68,7 @@ export const KNOWN_RULE_SETS: readonly KnownRuleSet[] = [
     pinsEnv: true,
     shape: 'eigenx',
     reviewed: true,
-    superseded: `${GAPS_BEFORE_4}.`,
+    superseded: `${GAPS_BEFORE_4}. ${GAPS_BEFORE_5}.`,
   },
   {
     sha256: '812b045f5ae971f1855722b51903320e6e2ec24eebfe1a44b93163bc5065eb24',
@@ -65,7 +79,7 @@ export const KNOWN_RULE_SETS: readonly KnownRuleSet[] = [
     pinsEnv: true,
     shape: 'eigenx',
     reviewed: true,
-    superseded: `${GAPS_BEFORE_4}. The host can also omit mounts, and chooses rlimits and cgroup paths.`,
+    superseded: `${GAPS_BEFORE_4}. ${GAPS_BEFORE_5}. It can also omit mounts, and chooses rlimits and cgroup paths.`,
   },
   {
     sha256: '8dbb5ec8330f4b0d96cc1020290bf9eee07030d818db0bde8b984f86bbbafa0d',

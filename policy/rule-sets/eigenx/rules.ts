@@ -5,13 +5,10 @@
  */
 
 export const EIGENX_RULES_SHA256 =
-  '745dbbaf1dc1ad63fbeeb9e23e441c586576390bdec01208bb244e8601993191'
+  '22243de00f3bbc0da41ac3bf3bd0e6932fe7e630fefd678ef621399762b41551'
 
 export const EIGENX_RULES: string = String.raw`package agent_policy
-import future.keywords.contains
-import future.keywords.every
-import future.keywords.if
-import future.keywords.in
+import future.keywords
 default AddARPNeighborsRequest:=false
 default AddSwapPathRequest:=false
 default AddSwapRequest:=false
@@ -59,462 +56,471 @@ default VolumeStatsRequest:=false
 default WaitProcessRequest:=true
 default WriteStreamRequest:=false
 ReadStreamRequest if policy_data.request_defaults.ReadStreamRequest==true
-SignalProcessRequest if xN
-SignalProcessRequest:=false if{not xN
+SignalProcessRequest if xl
+SignalProcessRequest:=false if{not xl
 print("the release admits no signal",input.signal)}
-xN if input.signal in{2,3,9,15,28}
+xl if input.signal in{2,3,9,15,28}
 UpdateContainerRequest:=false if print("the release admits no in-place resize")
-C(h)if h==null
-C(h)if h==[]
-C(h)if h=={}
-C(h)if h==""
-i(yy,c)if C(object.get(yy,c,null))
-r(c):=object.get(input.OCI.Annotations,c,"")
-xc:="io.katacontainers.pkg.oci.container_type"
-xO:="io.kubernetes.cri.container-type"
-xd:="io.kubernetes.cri-o.ContainerType"
-x:={"type":xO,"name":"io.kubernetes.cri.container-name","image":"io.kubernetes.cri.image-name"}if not R
-x:={"type":xd,"name":"io.kubernetes.container.name","image":"io.kubernetes.cri-o.ImageName"}if R
-R if r(xd)!=""
-j:=input.OCI.Process if input.OCI
-j:=input.process if not input.OCI
-n:={c:h|some c,h in data.pstate}
-t(c,h):={"op":"add","path":concat("/",["/pstate",c]),"value":h}
-CreateSandboxRequest:={"allowed":true,"ops":[t("sandbox",true)]}if{n=={}
-i(input,"guest_hook_path")
-i(input,"kernel_modules")
+x(a)if a==null
+x(a)if a==[]
+x(a)if a=={}
+x(a)if a==""
+k(a,b)if x(object.get(a,b,null))
+o(a):=object.get(input.OCI.Annotations,a,"")
+O:="io.katacontainers.pkg.oci.container_type"
+xm:="io.kubernetes.cri.container-type"
+P:="io.kubernetes.cri-o.ContainerType"
+s:={"type":xm,"name":"io.kubernetes.cri.container-name","image":"io.kubernetes.cri.image-name"}if not D
+s:={"type":P,"name":"io.kubernetes.container.name","image":"io.kubernetes.cri-o.ImageName"}if D
+D if o(P)!=""
+l:=input.OCI.Process if input.OCI
+l:=input.process if not input.OCI
+m:={a:b|some a,b in data.pstate}
+p(a,b):={"op":"add","path":concat("/",["/pstate",a]),"value":b}
+CreateSandboxRequest:={"allowed":true,"ops":[p("sandbox",true)]}if{m=={}
+k(input,"guest_hook_path")
+k(input,"kernel_modules")
 object.get(input,"sandbox_pidns",false)==false
-every a in object.get(input,"storages",[]){yz(a)}}
-yz(a)if{a.driver=="ephemeral"
+every a in object.get(input,"storages",[]){xV(a)}}
+xV(a)if{a.driver=="ephemeral"
 a.source=="shm"
 a.fstype=="tmpfs"
 a.mount_point=="/run/kata-containers/sandbox/shm"
-i(a,"driver_options")
-xe(a,"^(noexec|nosuid|nodev|mode=1777|size=[0-9]{1,20})$")
-S(a)}
-CreateContainerRequest:={"allowed":true,"ops":array.concat([t(input.container_id,u)],array.concat(yA,xP))}if{count(xf)==0}
-CreateContainerRequest:=false if{count(xf)>0
+k(a,"driver_options")
+xn(a.options)
+E(a)}
+xn(a)if{b:={c|some c in a;not regex.match("^size=[0-9]{1,20}k?$",c)}
+b=={"nosuid","noexec","nodev","mode=1777"}}
+CreateContainerRequest:={"allowed":true,"ops":array.concat([p(input.container_id,q)],array.concat(xW,xo))}if{count(Q)==0}
+CreateContainerRequest:=false if{count(Q)>0
 print(reason)}
-xf:={yB|some yB in yC[D]}-f
-default D:="container"
-D:="sandbox"if r(x.type)=="sandbox"
-yC:={"sandbox":array.concat(xQ,["pause image","pause process"]),"container":array.concat(xQ,["name","image","storages","command","working directory","user","groups","capabilities","privileges","read-only root","environment","boot values","required mounts","volumes",xg,]),}
-xQ:=["id","streams","devices","namespaces","sysctls","hidden paths","annotations","mounts","rlimits","cgroup","order","pids"]
-reason:=xR(xf)if input.OCI
-reason:=xR(xh)if input.process
+Q:={a|some a in xX[y]}-i
+default y:="container"
+y:="sandbox"if o(s.type)=="sandbox"
+xX:={"sandbox":array.concat(xp,["pause image","pause process"]),"container":array.concat(xp,["name","image","storages","command","working directory","user","groups","capabilities","privileges","read-only root","environment","boot values","required mounts","kernel paths","volumes",R,]),}
+xp:=["id","streams","devices","namespaces","sysctls","hidden paths","annotations","mounts","rlimits","cgroup","order","pids"]
+reason:=xq(Q)if input.OCI
+reason:=xq(S)if input.process
 reason:=concat(" ",["the release admits no such file:",input.path])if input.path
-xR(yD):=concat("",["container ",u," is not as released: ",concat(", ",sort(yD|o))])
-o contains concat(" ",["variable",T(d)])if{g
-some d in v
-not E(d)}
-o contains concat(" ",["variable",c])if some c in xS
-o contains concat(" ",["missing variable",T(d)])if{some d in xi
-not d in v}
-o contains concat(" ",["repeated variable",c])if{xT:=sort(xU)
-some l,c in xT
-xT[l+1]==c}
-o contains concat(" ",["sysctl",c])if{some c,h in input.OCI.Linux.Sysctl
-not xj(c,h)}
-o contains concat(" ",["missing mount",xk])if{g
+xq(a):=concat("",["container ",q," is not as released: ",concat(", ",sort(a|n))])
+n contains concat(" ",["variable",F(a)])if{j
+some a in r
+not z(a)}
+n contains concat(" ",["variable",a])if some a in xr
+n contains concat(" ",["missing variable",F(a)])if{some a in T
+not a in r}
+n contains concat(" ",["repeated variable",a])if{b:=sort(xs)
+some c,a in b
+b[c+1]==a}
+n contains concat(" ",["sysctl",a])if{some a,b in input.OCI.Linux.Sysctl
+not U(a,b)}
+n contains concat(" ",["missing mount",a])if{j
 input.OCI
-some xk in xV}
-o contains concat(" ",["mount",b.destination])if{some b in input.OCI.Mounts
-not y(b)}
-o contains concat(" ",["annotation",c])if{some c,_ in input.OCI.Annotations
-not F(c)}
-o contains concat(" ",["image",a.source])if{g
+some a in xt}
+n contains concat(" ",["mount",a.destination])if{some a in input.OCI.Mounts
+not t(a)}
+n contains concat(" ",["annotation",a])if{some a,_ in input.OCI.Annotations
+not A(a)}
+n contains concat(" ",["image",a.source])if{j
 some a in input.storages
 a.driver=="image_guest_pull"
-not xW(a.source)}
-u:="POD"if D=="sandbox"
-u:=r(x.name)if D=="container"
-u:=n[input.container_id]if not input.OCI
-g:=e if{D=="container"
-some e in policy_data.containers
-e.name==u}
-f contains"name"if g
-f contains"id"if{regex.match("^[A-Za-z0-9]+$",input.container_id)
+not xu(a.source)}
+q:="POD"if y=="sandbox"
+q:=o(s.name)if y=="container"
+q:=m[input.container_id]if not input.OCI
+j:=a if{y=="container"
+some a in policy_data.containers
+a.name==q}
+i contains"name"if j
+i contains"id"if{regex.match("^[A-Za-z0-9]+$",input.container_id)
 not input.container_id in{"image","sandbox","shared"}
-not n[input.container_id]
-input.OCI.Root.Path==xX}
-xg:="several images (see --allow-image-swap)"
-f contains xg if not G
-f contains xg if xl
-xl if policy_data.image_swap==true
-xl if count({e.image_digest|some e in policy_data.containers})==1
-xX:=concat("",["/run/kata-containers/",input.container_id,"/rootfs"])
-f contains"streams"if{every yE in ["stdin_port","stdout_port","stderr_port"]{object.get(input,yE,0)in{0,null}}
-object.get(j,"Terminal",false)==false}
-f contains"devices"if{every c in ["shared_mounts","string_user"]{i(input,c)}
-xY
-every c in ["Solaris","Windows"]{i(input.OCI,c)}
-xZ(object.get(input.OCI,"Hooks",null))
-every c in ["UIDMappings","GIDMappings","MountLabel","RootfsPropagation","IntelRdt","Seccomp"]{i(input.OCI.Linux,c)}
-every c in ["Devices","BlockIO","Network"]{i(object.get(input.OCI.Linux,"Resources",{}),c)}}
-xY if{not ya
-i(input,"devices")
-i(input.OCI.Linux,"Devices")}
-xY if{ya
+not m[input.container_id]
+input.OCI.Root.Path==xv}
+R:="several images (see --allow-image-swap)"
+i contains R if not G
+i contains R if V
+V if policy_data.image_swap==true
+V if count({a.image_digest|some a in policy_data.containers})==1
+xv:=concat("",["/run/kata-containers/",input.container_id,"/rootfs"])
+i contains"streams"if{every a in ["stdin_port","stdout_port","stderr_port"]{object.get(input,a,0)in{0,null}}
+object.get(l,"Terminal",false)==false}
+i contains"devices"if{every a in ["shared_mounts","string_user"]{k(input,a)}
+xw
+every a in ["Solaris","Windows"]{k(input.OCI,a)}
+xx(object.get(input.OCI,"Hooks",null))
+every a in ["UIDMappings","GIDMappings","MountLabel","RootfsPropagation","IntelRdt","Seccomp"]{k(input.OCI.Linux,a)}
+every a in ["Devices","BlockIO","Network"]{k(object.get(input.OCI.Linux,"Resources",{}),a)}}
+xw if{not xy
+k(input,"devices")
+k(input.OCI.Linux,"Devices")}
+xw if{xy
 count(input.devices)==1
-H:=input.devices[0]
-H.container_path==yb
-regex.match(yc[H.type_],H.id)
-i(H,"options")
-regex.match("^(/dev/[sv]d[a-z]{1,3})?$",object.get(H,"vm_path",""))
+a:=input.devices[0]
+a.container_path==xz
+regex.match(xA[a.type_],a.id)
+k(a,"options")
+regex.match("^(/dev/[sv]d[a-z]{1,3})?$",object.get(a,"vm_path",""))
 count(input.OCI.Linux.Devices)==1
-input.OCI.Linux.Devices[0].Path==yb
+input.OCI.Linux.Devices[0].Path==xz
 input.OCI.Linux.Devices[0].Type=="b"}
-yb:="/dev/eigenx-volume"
-ya if{some e in g.mounts
-e.kind=="persistent"}
-f contains"rlimits"if{every I in object.get(j,"Rlimits",[]){I.Soft>={"RLIMIT_NOFILE":1024,"RLIMIT_NPROC":1024,"RLIMIT_MEMLOCK":65536}[I.Type]}}
-f contains"pids"if not yF
-yF if{I:=input.OCI.Linux.Resources.Pids.Limit
-I>0
-I<1024}
-f contains"cgroup"if i(input.OCI.Linux,"CgroupsPath")
-f contains"cgroup"if{k:=input.OCI.Linux.CgroupsPath
-endswith(k,input.container_id)
-regex.match("^((/k8s[.]io)?(/[A-Za-z0-9_-]+)*/(crio-)?|[A-Za-z0-9_-]+[.]slice:[a-z-]+:)$",trim_suffix(k,input.container_id))}
-xZ(xm)if xm==null
-xZ(xm)if{every _,yG in xm{C(yG)}}
-f contains"namespaces"if{object.get(input,"sandbox_pidns",false)==false
-xn:=input.OCI.Linux.Namespaces
-every p in xn{yd(p)}
-xo:={p.Type|some p in xn}
-count(xo)==count(xn)
-{"ipc","uts"}-xo==set()
-count(xo&{"mount","mnt"})==1}
-yd(p)if{p.Type in{"ipc","uts","mount","mnt","pid","cgroup"}
-p.Path==""}
-yd(p)if{p.Type=="network"
-p.Path=="/run/netns/podns"}
-f contains"sysctls"if{every c,h in object.get(input.OCI.Linux,"Sysctl",{}){xj(c,h)}}
-xj(c,h)if yH[c]==h
-xj(c,h)if{policy_data.sysctls[c]==h
-regex.match("^(kernel[.](shm|msg|sem)|fs[.]mqueue[.]|net[.])[a-z0-9_./-]*$",c)
-not contains(c,"route_localnet")}
-yH:={"net.ipv4.ip_unprivileged_port_start":"0","net.ipv4.ping_group_range":"0 2147483647",}
-f contains"hidden paths"if{ye:={k|some k in input.OCI.Linux.MaskedPaths}
-ye&{"/proc/self","/proc/thread-self","/proc/sys"}==set()
-yI:={k|some k in input.OCI.Linux.ReadonlyPaths}
-yJ:=ye|yI
-every k in yJ{regex.match("^/(proc/[a-z_-]+|sys/[A-Za-z0-9_/-]+)$",k)}}
-f contains"annotations"if{every c,_ in input.OCI.Annotations{F(c)}}
-F(c)if{startswith(c,"io.kubernetes.cri.")
-not R}
-F(c)if c in{xc,"io.katacontainers.pkg.oci.bundle_path","io.kubernetes.container.terminationMessagePath","io.kubernetes.container.terminationMessagePolicy","nerdctl/network-namespace",}
-F(c)if startswith(c,"io.katacontainers.config.")
-F(c)if{R
-not regex.match("^(cdi[.]k8s[.]io/|io[.]katacontainers[.]pkg[.]|io[.]kubernetes[.]cri[.])",c)}
-f contains"mounts"if{every b in input.OCI.Mounts{y(b)}
-count({b.destination|some b in input.OCI.Mounts})==count(input.OCI.Mounts)
-count(xp)<2
-every xq in xp{not n[concat(".",["copies",xq])]}}
-f contains"pause image"if{r(xc)=="pod_sandbox"
+xz:="/dev/eigenx-volume"
+xy if{some a in j.mounts
+a.kind=="persistent"}
+i contains"rlimits"if{every a in object.get(l,"Rlimits",[]){a.Soft>={"RLIMIT_NOFILE":1024,"RLIMIT_NPROC":1024,"RLIMIT_MEMLOCK":65536}[a.Type]}}
+i contains"pids"if not xY
+xY if{a:=input.OCI.Linux.Resources.Pids.Limit
+a>0
+a<1024}
+i contains"cgroup"if k(input.OCI.Linux,"CgroupsPath")
+i contains"cgroup"if{a:=input.OCI.Linux.CgroupsPath
+endswith(a,input.container_id)
+regex.match("^((/k8s[.]io)?(/[A-Za-z0-9_-]+)*/(crio-)?|[A-Za-z0-9_-]+[.]slice:[a-z-]+:)$",trim_suffix(a,input.container_id))}
+xx(a)if a==null
+xx(a)if{every _,b in a{x(b)}}
+i contains"namespaces"if{object.get(input,"sandbox_pidns",false)==false
+a:=input.OCI.Linux.Namespaces
+every b in a{xB(b)}
+c:={b.Type|some b in a}
+count(c)==count(a)
+{"ipc","uts"}-c==set()
+count(c&{"mount","mnt"})==1}
+xB(a)if{a.Type in{"ipc","uts","mount","mnt","pid","cgroup"}
+a.Path==""}
+xB(a)if{a.Type=="network"
+a.Path=="/run/netns/podns"}
+i contains"sysctls"if{every a,b in object.get(input.OCI.Linux,"Sysctl",{}){U(a,b)}}
+U(a,b)if xZ[a]==b
+U(a,b)if{policy_data.sysctls[a]==b
+regex.match("^(kernel[.](shm|msg|sem)|fs[.]mqueue[.]|net[.])[a-z0-9_./-]*$",a)
+not contains(a,"route_localnet")}
+xZ:={"net.ipv4.ip_unprivileged_port_start":"0","net.ipv4.ping_group_range":"0 2147483647",}
+i contains"hidden paths"if{W&{"/proc/self","/proc/thread-self","/proc/sys"}==set()
+a:=W|xC
+every b in a{regex.match("^/(proc/[a-z_-]+|sys/[A-Za-z0-9_/-]+)$",b)}}
+W:={a|some a in input.OCI.Linux.MaskedPaths}
+xC:={a|some a in input.OCI.Linux.ReadonlyPaths}
+i contains"kernel paths"if{{"/proc/bus","/proc/fs","/proc/irq","/proc/sys","/proc/sysrq-trigger"}-xC==set()
+{"/proc/kcore","/proc/keys"}-W==set()}
+i contains"annotations"if{every a,_ in input.OCI.Annotations{A(a)}}
+A(a)if{startswith(a,"io.kubernetes.cri.")
+not D}
+A(a)if a in{O,"io.katacontainers.pkg.oci.bundle_path","io.kubernetes.container.terminationMessagePath","io.kubernetes.container.terminationMessagePolicy","nerdctl/network-namespace",}
+A(a)if startswith(a,"io.katacontainers.config.")
+A(a)if{D
+not regex.match("^(cdi[.]k8s[.]io/|io[.]katacontainers[.]pkg[.]|io[.]kubernetes[.]cri[.])",a)}
+i contains"mounts"if{every a in input.OCI.Mounts{t(a)}
+count({a.destination|some a in input.OCI.Mounts})==count(input.OCI.Mounts)
+count(X)<2
+every b in X{not m[concat(".",["copies",b])]}}
+i contains"pause image"if{o(O)=="pod_sandbox"
 count(input.storages)==1
-xr(input.storages[0])
-yf}
-yf if not G
-yf if input.storages[0].source=="pause"
-f contains"pause process"if{j.Args==["/pause"]
-every d in object.get(j,"Env",[]){xs(d)}}
-xs(d)if d=="PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-xs(d)if xt(d)
-xs(d)if U("hostname",d)
-f contains"command"if j.Args==yg(g.args)
-f contains"working directory"if j.Cwd==g.cwd
-f contains"privileges"if j.NoNewPrivileges==g.no_new_privileges
-f contains"read-only root"if input.OCI.Root.Readonly==g.readonly_root
-f contains"user"if{xu:=j.User
-xu.UID==g.user.uid
-xu.GID==g.user.gid
-i(xu,"Username")
-i(j,"SelinuxLabel")}
-f contains"groups"if{every xv in object.get(j.User,"AdditionalGids",[]){xw(xv)}}
-xw(_)if g.user.uid==0
-xw(xv)if xv in g.user.additional_gids
-f contains"capabilities"if{every yK in ["Ambient","Bounding","Effective","Inheritable","Permitted"]{yh(object.get(j.Capabilities,yK,[]))}}
-yh(xx)if xx==null
-yh(xx)if{every J in xx{yi(J)}}
-yi(J)if J in g.capabilities
-yi(J)if concat("",["CAP_",J])in g.capabilities
-f contains"image"if{r(x.type)=="container"
-r(xc)=="pod_container"
-K:=[a|some a in input.storages;a.driver=="image_guest_pull"]
-count(K)==1
-V:=xr(K[0])
-V[x.image]==K[0].source
-r(x.image)==K[0].source
-xW(K[0].source)}
-xW(yL)if{[yM,yN]:=split(yL,"@")
-yN==g.image_digest
-not contains(W(yM),":")}
-yj(a)if{a.driver=="image_guest_pull"
+Y(input.storages[0])
+input.storages[0].source=="pause"}
+i contains"pause process"if{l.Args==["/pause"]
+every a in object.get(l,"Env",[]){Z(a)}}
+Z(a)if a=="PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+Z(a)if xa(a)
+Z(a)if H("hostname",a)
+i contains"command"if l.Args==xD(j.args)
+i contains"working directory"if l.Cwd==j.cwd
+i contains"privileges"if l.NoNewPrivileges==j.no_new_privileges
+i contains"read-only root"if input.OCI.Root.Readonly==j.readonly_root
+i contains"user"if{a:=l.User
+a.UID==j.user.uid
+a.GID==j.user.gid
+k(a,"Username")
+k(l,"SelinuxLabel")}
+i contains"groups"if{every a in object.get(l.User,"AdditionalGids",[]){xb(a)}}
+xb(_)if j.user.uid==0
+xb(a)if a in j.user.additional_gids
+i contains"capabilities"if{k(l.Capabilities,"Ambient")
+k(l.Capabilities,"Inheritable")
+every a in ["Bounding","Effective","Permitted"]{every b in object.get(l.Capabilities,a,[]){xE(b)}}}
+xE(a)if a in j.capabilities
+xE(a)if concat("",["CAP_",a])in j.capabilities
+i contains"image"if{o(s.type)=="container"
+o(O)=="pod_container"
+a:=[b|some b in input.storages;b.driver=="image_guest_pull"]
+count(a)==1
+c:=Y(a[0])
+c[s.image]==a[0].source
+o(s.image)==a[0].source
+xu(a[0].source)}
+xu(a)if{a in{j.image,object.get(j,"qualified_image",j.image)}
+[b,c]:=split(a,"@")
+c==j.image_digest
+not contains(I(b),":")}
+xF(a)if{a.driver=="image_guest_pull"
 a.fstype=="overlay"
-a.mount_point==xX
-i(a,"options")
-S(a)}
+a.mount_point==xv
+k(a,"options")
+E(a)}
 G if{some a in input.storages
 a.driver=="image_guest_pull"
 a.driver_options==[]}
-xr(a):=input.OCI.Annotations if{yj(a)
+Y(a):=input.OCI.Annotations if{xF(a)
 a.driver_options==[]}
-xr(a):=V if{yj(a)
+Y(a):=b if{xF(a)
 count(a.driver_options)==1
 startswith(a.driver_options[0],"image_guest_pull=")
-s:=json.unmarshal(substring(a.driver_options[0],count("image_guest_pull="),-1))
-V:=s.metadata
-every c in [xO,xd]{object.get(V,c,"")==r(c)}}
-W(k):=L[count(L)-1]if L:=split(k,"/")
-v:=[d|some l,d in j.Env;not yO(l,d)]
-yO(l,d)if{d in g.overridden_env
-some xy,yP in j.Env
-xy>l
-startswith(yP,concat("",[T(d),"="]))}
-T(d):=split(d,"=")[0]
-xU:=[T(d)|some d in v]
-f contains"environment"if{every d in xi{d in v}
-every d in v{E(d)}
-count({c|some c in xU})==count(v)}
-xi:=yg(g.env)
-E(d)if{d in xi
-not yQ(d)}
-E(d)if xt(d)
-xt(d)if d=="TERM=xterm"
-xt(d)if{startswith(d,"GOMAXPROCS=")
-regex.match("^GOMAXPROCS=[0-9]{1,4}$",d)}
-E(d)if{some c in g.open_env
-startswith(d,concat("",[c,"="]))
-regex.match("^[^=]+=[A-Za-z0-9.,:_/-]{0,253}$",d)
-not startswith(d,concat("",[c,"=sealed."]))}
-E(d)if{some yR in policy_data.env_patterns
-U(yR,d)}
-yQ(d)if{not d in g.env
-regex.match("^[^=]*=sealed[.]",d)}
-U("hostname",d)if{startswith(d,"HOSTNAME=")
-not startswith(d,"HOSTNAME=sealed.")
-regex.match("^HOSTNAME=[A-Za-z0-9_.-]{0,253}$",d)}
-U("service_links",d)if yk(d)
-U("kubernetes_links",d)if{startswith(d,"KUBERNETES_")
-yk(d)}
-yk(d)if{some yS,xz in yT
-contains(d,yS)
-regex.match(xz,d)}
-yT:={"_SERVICE_HOST=":"^[A-Z0-9][A-Z0-9_]*_SERVICE_HOST=[0-9a-f.:]{2,45}$","_SERVICE_PORT":"^[A-Z0-9][A-Z0-9_]*_SERVICE_PORT(_[A-Z0-9_]+)?=[0-9]{1,5}$","://":"^[A-Z0-9][A-Z0-9_]*_PORT(_[0-9]{1,5}_(TCP|UDP|SCTP))?=(tcp|udp|sctp)://[0-9a-f.:\\[\\]]{2,53}$","P_PROTO=":"^[A-Z0-9][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PROTO=(tcp|udp|sctp)$","P_PORT=":"^[A-Z0-9][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PORT=[0-9]{1,5}$","P_ADDR=":"^[A-Z0-9][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_ADDR=[0-9a-f.:]{2,45}$",}
-yU:={"ip":"^([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9a-f]{0,4}:){2,7}[0-9a-f]{0,4})$","label":"^[a-z0-9][a-z0-9-]{0,62}$","domain":"^[a-z0-9][a-z0-9-]*([.][a-z0-9][a-z0-9-]*)*$","number":"^[0-9]{1,20}$","ips":"^[0-9a-f]*[.:][0-9a-f.:]+(,[0-9a-f]*[.:][0-9a-f.:]+)?$","label_value":"^([A-Za-z0-9][A-Za-z0-9_.-]{0,62})?$",}
-xS contains c if{some xA in ["boot_values","env_shapes"]
-some c,M in object.get(g,xA,{})
-not yl(c,M)}
-yl(c,M)if regex.match(yU[M],ym(c))
-yV:={concat("",["$(",c,")"]):h|some c,M in object.get(g,"boot_values",{})
-yl(c,M)
-h:=ym(c)}
-ym(c):=yW[0]if{yn:=concat("",[c,"="])
-yW:=[trim_prefix(d,yn)|some d in v;startswith(d,yn)]}
-f contains"boot values"if{g
-count(xS)==0}
-yg(yX):=[strings.replace_n(yV,yY)|some yY in yX]
-ExecProcessRequest if count(xh)==0
-ExecProcessRequest:=false if{count(xh)>0
+c:=json.unmarshal(substring(a.driver_options[0],count("image_guest_pull="),-1))
+b:=c.metadata
+every d in [xm,P]{object.get(b,d,"")==o(d)}}
+I(a):=b[count(b)-1]if b:=split(a,"/")
+r:=[a|some b,a in l.Env;not ya(b,a)]
+ya(a,b)if{b in j.overridden_env
+some c,d in l.Env
+c>a
+startswith(d,concat("",[F(b),"="]))}
+F(a):=split(a,"=")[0]
+xs:=[F(a)|some a in r]
+i contains"environment"if{every a in T{a in r}
+every a in r{z(a)}
+count({b|some b in xs})==count(r)}
+T:=xD(j.env)
+z(a)if{a in T
+not yb(a)}
+z(a)if xa(a)
+xa(a)if a=="TERM=xterm"
+xa(a)if{startswith(a,"GOMAXPROCS=")
+regex.match("^GOMAXPROCS=[0-9]{1,4}$",a)}
+z(a)if{some b in j.open_env
+startswith(a,concat("",[b,"="]))
+regex.match("^[^=]+=[A-Za-z0-9.,:_/-]{0,253}$",a)
+not startswith(a,concat("",[b,"=sealed."]))}
+z(a)if{some b in policy_data.env_patterns
+H(b,a)}
+yb(a)if{not a in j.env
+regex.match("^[^=]*=sealed[.]",a)}
+H("hostname",a)if{startswith(a,"HOSTNAME=")
+not startswith(a,"HOSTNAME=sealed.")
+regex.match("^HOSTNAME=[A-Za-z0-9_.-]{0,253}$",a)}
+H("service_links",a)if xG(a)
+H("kubernetes_links",a)if{startswith(a,"KUBERNETES_")
+xG(a)}
+xG(a)if{some b,c in yc
+contains(a,b)
+regex.match(c,a)}
+yc:={"_SERVICE_HOST=":"^[A-Z0-9][A-Z0-9_]*_SERVICE_HOST=[0-9a-f.:]{2,45}$","_SERVICE_PORT":"^[A-Z0-9][A-Z0-9_]*_SERVICE_PORT(_[A-Z0-9_]+)?=[0-9]{1,5}$","://":"^[A-Z0-9][A-Z0-9_]*_PORT(_[0-9]{1,5}_(TCP|UDP|SCTP))?=(tcp|udp|sctp)://[0-9a-f.:\\[\\]]{2,53}$","P_PROTO=":"^[A-Z0-9][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PROTO=(tcp|udp|sctp)$","P_PORT=":"^[A-Z0-9][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PORT=[0-9]{1,5}$","P_ADDR=":"^[A-Z0-9][A-Z0-9_]*_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_ADDR=[0-9a-f.:]{2,45}$",}
+yd:={"ip":"^([0-9]{1,3}([.][0-9]{1,3}){3}|([0-9a-f]{0,4}:){2,7}[0-9a-f]{0,4})$","label":"^[a-z0-9][a-z0-9-]{0,62}$","domain":"^[a-z0-9][a-z0-9-]*([.][a-z0-9][a-z0-9-]*)*$","number":"^[0-9]{1,20}$","ips":"^[0-9a-f]*[.:][0-9a-f.:]+(,[0-9a-f]*[.:][0-9a-f.:]+)?$","label_value":"^([A-Za-z0-9][A-Za-z0-9_.-]{0,62})?$",}
+xr contains a if{some b in ["boot_values","env_shapes"]
+some a,c in object.get(j,b,{})
+not xH(a,c)}
+xH(a,b)if regex.match(yd[b],xI(a))
+ye:={concat("",["$(",a,")"]):b|some a,c in object.get(j,"boot_values",{})
+xH(a,c)
+b:=xI(a)}
+xI(a):=b[0]if{c:=concat("",[a,"="])
+b:=[trim_prefix(d,c)|some d in r;startswith(d,c)]}
+i contains"boot values"if{j
+count(xr)==0}
+xD(a):=[strings.replace_n(ye,b)|some b in a]
+ExecProcessRequest if count(S)==0
+ExecProcessRequest:=false if{count(S)>0
 print(reason)}
-xh:={"exec command","started","streams","working directory","user","groups","environment","boot values","rlimits"}-f
-f contains"exec command"if{j.Args in g.exec
-i(input,"string_user")
-i(j,"Capabilities")}
-f contains"started"if xl
-f contains"started"if xB
-f contains"storages"if{every a in input.storages{xC(a)}
-xD("volume")
-xD("source")
-xD("mount_point")}
-xC(a)if a.driver=="image_guest_pull"
-xC(a)if xE(a)
-xC(a)if{yo(a)
-some m in X
-m.mount_point==a.mount_point}
-xE(a)if{policy_data.shared_scratch==true
+S:={"exec command","started","streams","working directory","user","groups","environment","boot values","rlimits"}-i
+i contains"exec command"if{l.Args in j.exec
+k(input,"string_user")
+k(l,"Capabilities")}
+i contains"started"if V
+i contains"started"if xc
+i contains"storages"if{every a in input.storages{xd(a)}
+xe("volume")
+xe("source")
+xe("mount_point")}
+xd(a)if a.driver=="image_guest_pull"
+xd(a)if{xf(a)
+some b in input.OCI.Mounts
+b.source==a.mount_point}
+xd(a)if{xJ(a)
+some b in J
+b.mount_point==a.mount_point}
+xf(a)if{policy_data.shared_scratch==true
 a.driver=="local"
 a.source=="local"
 a.fstype=="local"
 regex.match("^/run/kata-containers/shared/containers/(passthrough/)?[a-z0-9]+/rootfs/local/[a-z0-9-]+$",a.mount_point)
-i(a,"driver_options")
-xe(a,"^(mode=0777|fsgid=[0-9]{1,10})$")
-S(a)}
-xE(a)if{a.driver=="ephemeral"
+k(a,"driver_options")
+"mode=0777"in a.options
+xK(a,"^(mode=0777|fsgid=[0-9]{1,10})$")
+E(a)}
+xf(a)if{a.driver=="ephemeral"
 a.source=="tmpfs"
 a.fstype=="tmpfs"
 regex.match("^/run/kata-containers/sandbox/ephemeral/[a-z0-9-]+$",a.mount_point)
-i(a,"driver_options")
-xe(a,"^fsgid=[0-9]{1,10}$")
-S(a)}
-xe(a,xz)if{every q in object.get(a,"options",[]){regex.match(xz,q)}}
-S(a)if{i(a,"fs_group")
+k(a,"driver_options")
+xK(a,"^fsgid=[0-9]{1,10}$")
+E(a)}
+xK(a,b)if{every c in object.get(a,"options",[]){regex.match(b,c)}}
+E(a)if{k(a,"fs_group")
 object.get(a,"shared",false)==false}
-yo(a)if{a.shared==true
+xJ(a)if{a.shared==true
 "encryption_key=ephemeral"in a.driver_options
-every q in a.driver_options{q in{"encryption_key=ephemeral","create_filesystem"}}
+every b in a.driver_options{b in{"encryption_key=ephemeral","create_filesystem"}}
 a.fstype=="ext4"
-i(a,"options")
-N:=object.get(a,"fs_group",null)
-yp(N)
+k(a,"options")
+c:=object.get(a,"fs_group",null)
+xL(c)
 regex.match("^/run/kata-containers/sandbox/storage/[A-Za-z0-9_=-]+$",a.mount_point)
-regex.match(yc[a.driver],a.source)}
-yp(N)if N==null
-yp(N)if xw(N.group_id)
-yc:={"scsi":"^(0|[1-9][0-9]{0,2}):(0|[1-9][0-9]{0,2})$","blk":"^[0-9a-f]{2}(/[0-9a-f]{2}){0,3}$",}
-yq:=X|{m|some c,m in n;startswith(c,"disk.")}
-X:={m|some a in input.storages
-yo(a)
+regex.match(xA[a.driver],a.source)}
+xL(a)if a==null
+xL(a)if xb(a.group_id)
+xA:={"scsi":"^(0|[1-9][0-9]{0,2}):(0|[1-9][0-9]{0,2})$","blk":"^[0-9a-f]{2}(/[0-9a-f]{2}){0,3}$",}
+xM:=J|{a|some b,a in m;startswith(b,"disk.")}
+J:={a|some b in input.storages
+xJ(b)
+some c in input.OCI.Mounts
+c.source==b.mount_point
+some d in j.mounts
+d.destination==c.destination
+a:={"volume":d.volume,"source":b.source,"mount_point":b.mount_point}}
+xe(a)if count({b[a]|some b in xM})==count(xM)
+xN:={[a.volume,b.source]|some a in j.mounts
 some b in input.OCI.Mounts
-b.source==a.mount_point
-some e in g.mounts
-e.destination==b.destination
-m:={"volume":e.volume,"source":a.source,"mount_point":a.mount_point}}
-xD(xA)if count({m[xA]|some m in yq})==count(yq)
-yr:={[e.volume,b.source]|some e in g.mounts
-some b in input.OCI.Mounts
-e.destination==b.destination}
-ys:=yr|{s|some c,s in n;startswith(c,"volume.")}
-f contains"volumes"if count({s[0]|some s in ys})==count(ys)
-yA:=array.concat(array.concat([t(concat(".",["disk",m.volume]),m)|some m in X],[t(concat(".",["volume",s[0]]),s)|some s in yr],),[t(concat(".",["copies",xq]),true)|some xq in xp],)
-y(b)if{b.type_ in yZ[b.destination]
-b.source in{"proc","tmpfs","devpts","mqueue","sysfs","cgroup","cgroup2"}
-xF(b)}
-y(b)if{b.destination=="/dev/shm"
-b.source=="/run/kata-containers/sandbox/shm"
-Y(b)}
-y(b)if{b.destination=="/dev/shm"
-b.source=="shm"
-b.type_=="tmpfs"
-xF(b)}
-y(b)if{b.destination in{"/etc/hosts","/etc/hostname","/etc/resolv.conf","/dev/termination-log","/run/.containerenv"}
-xG(b)}
-y(b)if{some e in g.mounts
-e.destination==b.destination
-yt(e,b)
-Z(e,b)}
-f contains"required mounts"if count(xV)==0
-xV:=za-zb
-za:={"/proc","/dev","/dev/pts","/dev/shm","/sys"}|{e.destination|some e in g.mounts
-e.kind!="image_volume"
-e.destination!="/var/run/secrets/kubernetes.io/serviceaccount"}
-zb:={b.destination|some l,b in input.OCI.Mounts;not zc(l,b.destination)}
-zc(l,xk)if{some xy,b in input.OCI.Mounts
-xy>l
-startswith(xk,concat("",[b.destination,"/"]))}
-yZ:={"/proc":{"proc"},"/dev":{"tmpfs"},"/dev/pts":{"devpts"},"/dev/mqueue":{"mqueue"},"/sys":{"sysfs"},"/sys/fs/cgroup":{"cgroup","cgroup2"},}
-xF(b)if{every q in b.options{regex.match("^(ro|rw|nosuid|noexec|nodev|relatime|strictatime|newinstance|(mode|ptmxmode|gid|size)=[0-9]{1,12}k?)$",q)}}
-xF(b)if{b.destination=="/sys/fs/cgroup"
-every q in b.options{regex.match("^(ro|rw|nosuid|noexec|nodev|relatime|nsdelegate|memory_recursiveprot)$",q)}}
-Y(b)if{b.type_ in{"bind","local"}
-every q in b.options{q in{"bind","rbind","private","rprivate","ro","rw","nosuid","noexec","nodev"}}}
-xG(b)if{Y(b)
-b.type_=="bind"
-O:=xH(b.source)
-concat("-",array.slice(O,2,count(O)))==W(b.destination)}
-xH(k):=split(substring(k,count(z),-1),"-")if{startswith(k,z)
-regex.match("^[a-z0-9]+-[0-9a-f]{16}-[A-Za-z0-9._-]+$",substring(k,count(z),-1))}
-xp:={xH(b.source)[0]|some b in input.OCI.Mounts}
-z:="/run/kata-containers/shared/containers/"
-yt(e,b)if{e.read_only==true
+a.destination==b.destination}
+xO:=xN|{a|some b,a in m;startswith(b,"volume.")}
+i contains"volumes"if count({a[0]|some a in xO})==count(xO)
+xW:=array.concat(array.concat([p(concat(".",["disk",a.volume]),a)|some a in J],[p(concat(".",["volume",b[0]]),b)|some b in xN],),[p(concat(".",["copies",c]),true)|some c in X],)
+t(a)if{[b,c,d]:=yf[a.destination]
+a.type_ in b
+a.source in b
+xP(a)-d==c}
+t(a)if{a.destination=="/dev/shm"
+a.source=="/run/kata-containers/sandbox/shm"
+a.type_=="bind"
+a.options==["rbind"]}
+t(a)if{a.destination=="/dev/shm"
+a.source=="shm"
+a.type_=="tmpfs"
+xn(a.options)}
+t(a)if{a.destination in{"/etc/hosts","/etc/hostname","/etc/resolv.conf","/dev/termination-log","/run/.containerenv"}
+xg(a)
+xQ(a,{"nosuid","noexec","nodev"})}
+t(a)if{some b in j.mounts
+b.destination==a.destination
+xR(b,a)
+xQ(a,set())
+K(b,a)}
+i contains"required mounts"if count(xt)==0
+xt:=yg-yh
+yg:={"/proc","/dev","/dev/pts","/dev/shm","/sys"}|{a.destination|some a in j.mounts
+a.kind!="image_volume"
+a.destination!="/var/run/secrets/kubernetes.io/serviceaccount"}
+yh:={a.destination|some b,a in input.OCI.Mounts;not yi(b,a.destination)}
+yi(a,b)if{some c,d in input.OCI.Mounts
+c>a
+startswith(b,concat("",[d.destination,"/"]))}
+yf:={"/proc":[{"proc"},{"nosuid","noexec","nodev"},set()],"/dev":[{"tmpfs"},{"nosuid","strictatime","mode=755","size=65536k"},{"noexec"}],"/dev/pts":[{"devpts"},{"nosuid","noexec","newinstance","ptmxmode=0666","mode=0620","gid=5"},set()],"/dev/mqueue":[{"mqueue"},{"nosuid","noexec","nodev"},set()],"/sys":[{"sysfs"},{"nosuid","noexec","nodev","ro"},set()],"/sys/fs/cgroup":[{"cgroup","cgroup2"},{"nosuid","noexec","nodev","ro"},{"relatime","nsdelegate","memory_recursiveprot"}],}
+xP(a):={b|some b in a.options}
+xQ(a,b)if{a.type_ in{"bind","local"}
+c:=xP(a)-b
+c-{"private","rprivate","ro","rw"}in{{"bind"},{"rbind"},{"bind","rbind"}}}
+xg(a)if{a.type_=="bind"
+b:=xh(a.source)
+concat("-",array.slice(b,2,count(b)))==I(a.destination)}
+xh(a):=split(substring(a,count(u),-1),"-")if{startswith(a,u)
+regex.match("^[a-z0-9]+-[0-9a-f]{16}-[A-Za-z0-9._-]+$",substring(a,count(u),-1))}
+X:={xh(a.source)[0]|some a in input.OCI.Mounts}
+u:="/run/kata-containers/shared/containers/"
+xR(a,b)if{a.read_only==true
 "ro"in b.options
 not"rw"in b.options}
-yt(e,b)if{e.read_only==false
+xR(a,b)if{a.read_only==false
 not"ro"in b.options}
-Z(e,b)if{e.kind in{"scratch","persistent"}
-Y(b)
-some a in input.storages
-xE(a)
-a.mount_point==b.source
-W(b.source)==e.volume}
-Z(e,b)if{e.kind=="scratch"
-Y(b)
-some m in X
-m.mount_point==b.source}
-Z(e,b)if{e.kind in{"files","file"}
-e.read_only==true
-xG(b)}
-Z(e,b)if{e.kind=="image_volume"
-xG(b)}
-xa:=concat(".",["running",u])
-yu:=array.concat([t(xa,input.container_id)],[t("main.begun",true)|g.stage=="main"])
-xI if{not n[xa]
-not zd
-not ze}
-zd if{g.stage=="init"
-n["main.begun"]}
-ze if{g.stage=="main"
-some e in policy_data.containers
-e.stage=="init"
-n[concat(".",["running",e.name])]}
-xP:=yu if G
-xP:=[]if not G
-f contains"order"if not G
-f contains"order"if xI
-StartContainerRequest if xB
-xB if n[xa]==input.container_id
-StartContainerRequest:={"allowed":true,"ops":yu}if{xa
-xI}
-StartContainerRequest:=false if{not xB
-not xI
-print("container",u,"runs already, or would run beside or after a container that must follow it")}
-RemoveContainerRequest:={"allowed":true,"ops":[{"op":"remove","path":concat("/",["/pstate",c])}|some c,zf in n
-startswith(c,"running.")
-zf==input.container_id]}
-CopyFileRequest if P
-CopyFileRequest:=false if{not P
+K(a,b)if{a.kind in{"scratch","persistent"}
+some c in input.storages
+xf(c)
+c.mount_point==b.source
+I(b.source)==a.volume}
+K(a,b)if{a.kind=="scratch"
+k(a,"medium")
+some c in J
+c.mount_point==b.source}
+K(a,b)if{a.kind in{"files","file"}
+a.read_only==true
+xg(b)}
+K(a,b)if{a.kind=="image_volume"
+xg(b)}
+L:=concat(".",["running",q])
+xS:=array.concat([p(L,input.container_id)],[p("main.begun",true)|j.stage=="main"])
+xi if{not m[L]
+not yj
+not yk}
+yj if{j.stage=="init"
+m["main.begun"]}
+yk if{j.stage=="main"
+some a in policy_data.containers
+a.stage=="init"
+m[concat(".",["running",a.name])]}
+xo:=xS if G
+xo:=[]if not G
+i contains"order"if not G
+i contains"order"if xi
+StartContainerRequest if xc
+xc if m[L]==input.container_id
+StartContainerRequest:={"allowed":true,"ops":xS}if{L
+xi}
+StartContainerRequest:=false if{not xc
+not xi
+print("container",q,"runs already, or would run beside or after a container that must follow it")}
+RemoveContainerRequest:={"allowed":true,"ops":[{"op":"remove","path":concat("/",["/pstate",a])}|some a,b in m
+startswith(a,"running.")
+b==input.container_id]}
+CopyFileRequest if B
+CopyFileRequest:=false if{not B
 print(reason)}
-P if{xJ
-count(xb)==1
-A in{"hosts","hostname","resolv.conf","termination-log",".containerenv"}}
-P if{A in Q("files")
-not A in Q("image_volume")
-xK}
-P if{xJ
-count(xb)==1
-A in Q("file")
-not A in Q("image_volume")}
-P if{yv
-count(xb)==1
-A in Q("image_volume")}
-Q(zg):={W(b.destination)|some e in policy_data.containers
-some b in e.mounts
-b.kind==zg}
-xb:=L if{i(input,"symlink_src")
-startswith(input.path,z)
-L:=split(substring(input.path,count(z),-1),"/")
-every zh in L{not zh in{"",".",".."}}}
-A:=concat("-",array.slice(O,2,count(O)))if O:=xH(concat("",[z,xb[0]]))
-xJ if{input.file_mode>=32768
+B if{xj
+count(M)==1
+v in{"hosts","hostname","resolv.conf","termination-log",".containerenv"}}
+B if{v in C("files")
+not v in C("image_volume")
+xk}
+B if{xj
+count(M)==1
+v in C("file")
+not v in C("image_volume")}
+B if{xT
+count(M)==1
+v in C("image_volume")}
+C(a):={I(b.destination)|some c in policy_data.containers
+some b in c.mounts
+b.kind==a}
+M:=a if{k(input,"symlink_src")
+startswith(input.path,u)
+a:=split(substring(input.path,count(u),-1),"/")
+every b in a{not b in{"",".",".."}}}
+v:=concat("-",array.slice(a,2,count(a)))if a:=xh(concat("",[u,M[0]]))
+xj if{input.file_mode>=32768
 input.file_mode<33280}
-yv if{input.file_mode>=16384
+xT if{input.file_mode>=16384
 input.file_mode<20480}
-xK if xJ
-xK if yv
-xK if{input.file_mode>=40960
+xk if xj
+xk if xT
+xk if{input.file_mode>=40960
 input.file_mode<45056
-yw}
-yw if{regex.match("^[.]{2}[^/]",input.symlink_target)
+xU}
+xU if{regex.match("^[.]{2}[^/]",input.symlink_target)
 not".."in split(input.symlink_target,"/")}
-yw if{input.data[0]==46
+xU if{input.data[0]==46
 input.data[1]==46
 input.data[2]!=47
-not zi(input.data)}
-zi(xL)if{some l,zj in xL
-zj==47
-xL[l+1]==46
-xL[l+2]==46}
+not yl(input.data)}
+yl(a)if{some b,c in a
+c==47
+a[b+1]==46
+a[b+2]==46}
 UpdateInterfaceRequest if{regex.match("^([0-9A-Fa-f]{2}:){5}[0-9A-Fa-f]{2}$",input.interface.hwAddr)
 regex.match("[1-9A-Fa-f]",input.interface.hwAddr)
-input.interface.name!="lo"
-object.get(input.interface,"device","")!="lo"
-every w in object.get(input.interface,"IPAddresses",[]){not B(w.address)}}
-UpdateRoutesRequest if{every xM in input.routes.Routes{xM.device!="lo"
-not B(object.get(xM,"dest",""))
-not B(object.get(xM,"source",""))}}
-AddARPNeighborsRequest if{every yx in input.neighbors.ARPNeighbors{yx.device!="lo"
-not B(yx.toIPAddress.address)}}
-B(w)if startswith(w,"127.")
-B(w)if regex.match("^[0:]*:0*1(/|$)",w)
-B(w)if regex.match("^[0:]*:0[.]0[.]0[.]1(/|$)",w)`
+N(input.interface.name)
+N(object.get(input.interface,"device",""))
+every a in object.get(input.interface,"IPAddresses",[]){not w(a.address)}}
+UpdateRoutesRequest if{every a in input.routes.Routes{N(a.device)
+not w(object.get(a,"dest",""))
+not w(object.get(a,"source",""))}}
+AddARPNeighborsRequest if{every a in input.neighbors.ARPNeighbors{N(a.device)
+not w(a.toIPAddress.address)}}
+N(a)if{regex.match("^[A-Za-z0-9_.-]*$",a)
+a!="lo"}
+w(a)if startswith(a,"127.")
+w(a)if regex.match("^[0:]*:0*1(/|$)",a)
+w(a)if regex.match("^[0:]*:0[.]0[.]0[.]1(/|$)",a)`

@@ -60,7 +60,13 @@ describe('a block claim', () => {
     })
     expect(data.containers[0].env).toContain('VISIBLE_CDI_DEVICES=eigenx.dev/volume=0')
     expect(data.containers[0].mounts).toEqual([
-      { destination: '/data', kind: 'persistent', volume: placeholder, read_only: true },
+      {
+        destination: '/data',
+        kind: 'persistent',
+        medium: 'Memory',
+        volume: placeholder,
+        read_only: true,
+      },
     ])
     expect(toml.startsWith(CONFIG)).toBe(true)
     const mounts = [{ container: 0, path: '/data', readOnly: false }]

@@ -107,7 +107,7 @@ function createContainer(parts: RequestParts): Fields {
         Seccomp: null,
         Sysctl: {},
         MaskedPaths: ['/proc/kcore', '/proc/keys'],
-        ReadonlyPaths: ['/proc/sys'],
+        ReadonlyPaths: ['/proc/bus', '/proc/fs', '/proc/irq', '/proc/sys', '/proc/sysrq-trigger'],
         Namespaces: [
           { Type: 'ipc', Path: '' },
           { Type: 'uts', Path: '' },
@@ -144,11 +144,16 @@ export function asFromKata43({ timeout: _, ...request }: Fields): Fields {
 export function kernelMounts(): Json[] {
   return [
     mount('/proc', 'proc', 'proc', ['nosuid', 'noexec', 'nodev']),
-    mount('/dev', 'tmpfs', 'tmpfs', ['nosuid']),
-    mount('/dev/pts', 'devpts', 'devpts', ['nosuid']),
+    mount('/dev', 'tmpfs', 'tmpfs', ['nosuid', 'strictatime', 'mode=755', 'size=65536k']),
+    mount(
+      '/dev/pts',
+      'devpts',
+      'devpts',
+      'nosuid noexec newinstance ptmxmode=0666 mode=0620 gid=5'.split(' '),
+    ),
     mount('/dev/shm', '/run/kata-containers/sandbox/shm', 'bind', ['rbind']),
-    mount('/dev/mqueue', 'mqueue', 'mqueue', ['nosuid']),
-    mount('/sys', 'sysfs', 'sysfs', ['ro']),
+    mount('/dev/mqueue', 'mqueue', 'mqueue', ['nosuid', 'noexec', 'nodev']),
+    mount('/sys', 'sysfs', 'sysfs', ['nosuid', 'noexec', 'nodev', 'ro']),
   ]
 }
 
@@ -224,7 +229,7 @@ export function appRequest(): Fields {
 export function sandboxRequest(): Fields {
   return createContainer({
     id: SANDBOX_ID,
-    image: 'registry.k8s.io/pause:3.10',
+    image: 'pause',
     annotations: {
       'io.katacontainers.pkg.oci.bundle_path': `/run/containerd/k8s.io/${SANDBOX_ID}`,
       'io.katacontainers.pkg.oci.container_type': 'pod_sandbox',

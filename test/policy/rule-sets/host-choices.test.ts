@@ -38,7 +38,7 @@ const withMounts = (mounts: Fields[]): Fields => changed(APP, ['OCI', 'Mounts'],
 describe('mounts', () => {
   it.each(['/data', '/config', '/proc', '/dev', '/dev/shm', '/sys'])('include %s', (path) => {
     const request = withMounts(MOUNTS.filter(({ destination }) => destination !== path))
-    expect(failures(request)).toBe(`missing mount ${path}, required mounts`)
+    expect(failures(request)).toContain(`missing mount ${path}, required mounts`)
   })
 
   it('may lack the token and the volumes of an image', () => {

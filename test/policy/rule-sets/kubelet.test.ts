@@ -1,51 +1,10 @@
 /** The requests of pods under a real kubelet and containerd (`test/fixtures/kubelet`). */
-import { readFileSync } from 'node:fs'
-import { gunzipSync } from 'node:zlib'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { prepareRelease } from '../../../policy/prepare/prepare.ts'
-import { parseImageConfig } from '../../../toolkit/release/registry/image-config.ts'
 import { predictSpecs } from '../containerd-model.ts'
 import { dataOf } from '../prepare/kit.ts'
 import { asFromKata43, type Fields } from './agent-requests.ts'
+import { creationsOf, imageOf, PODS, read, release, requestsOf } from './kubelet-pods.ts'
 import { loadAgent } from './rules-engine.ts'
-
-const read = (path: string) =>
-  readFileSync(new URL(`../../fixtures/kubelet/${path}`, import.meta.url))
-const RECORDED: { pod: string; kind: string; expected: boolean; request: Fields }[] = gunzipSync(
-  read('requests.jsonl.gz'),
-)
-  .toString()
-  .trim()
-  .split('\n')
-  .map((line) => JSON.parse(line))
-const PODS = [...new Set(RECORDED.map(({ pod }) => pod))]
-const IMAGE = /registry\.example\.com\/\w+@sha256:\w+/g
-
-const imageOf = (reference: string) =>
-  JSON.parse(read(`images/${/\/(\w+)@/.exec(reference)?.[1]}.json`).toString())
-const requestsOf = (name: string) => RECORDED.filter(({ pod }) => pod === name)
-const creationsOf = (name: string) =>
-  requestsOf(name).flatMap(({ request }) => {
-    const { OCI } = Object(request)
-    const container = OCI?.Annotations['io.kubernetes.cri.container-name']
-    return container === undefined ? [] : [{ container, OCI, request }]
-  })
-
-function release(pod: string) {
-  const podYaml = read(`pods/${pod}.yaml`).toString()
-  const helperImage = creationsOf(pod).find(({ container }) => container === 'eigenx-helper')?.OCI
-    .Annotations['io.kubernetes.cri.image-name']
-  const images = `${podYaml} ${helperImage}`.match(IMAGE) ?? []
-  return prepareRelease({
-    podYaml,
-    files: { 'eigenx.toml': read('eigenx.toml').toString() },
-    imageConfigs: Object.fromEntries(
-      images.map((one) => [one, parseImageConfig(imageOf(one), '')]),
-    ),
-    ...{ allowLogs: true, allowExecProbes: true, allowImageSwap: true },
-    ...(helperImage && { helperImage }),
-  })
-}
 
 let boot: Awaited<ReturnType<typeof loadAgent>>
 beforeAll(async () => {

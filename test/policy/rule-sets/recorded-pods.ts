@@ -3,10 +3,22 @@
  * it from their manifests and images.
  */
 import { readFileSync } from 'node:fs'
+import { gunzipSync } from 'node:zlib'
 import type { JsonObject } from '../../../policy/json.ts'
 import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { prepareRelease } from '../../../policy/prepare/prepare.ts'
 import { splitPolicy } from '../../../policy/read/rego.ts'
+import type { Fields } from './agent-requests.ts'
+
+type Line = { recording: string; pod: string; kind: string; expected: boolean; request: Fields }
+
+export const RECORDED: readonly Line[] = gunzipSync(
+  readFileSync(new URL('../../fixtures/agent-requests.jsonl.gz', import.meta.url)),
+)
+  .toString()
+  .trim()
+  .split('\n')
+  .map((text) => JSON.parse(text))
 
 const PODS = readFileSync(new URL('../../fixtures/agent-pods.yaml', import.meta.url), 'utf8')
 

@@ -4,32 +4,14 @@
  * What the older agents show differently was read at the tags of kata-containers that the table
  * names, and what CRI-O makes of the same pods in its code.
  */
-import { readFileSync } from 'node:fs'
-import { gunzipSync } from 'node:zlib'
 import { beforeAll, describe, expect, it } from 'vitest'
 import * as z from 'zod'
 import { asFromKata43, type Fields } from './agent-requests.ts'
-import { recordedPolicyData } from './recorded-pods.ts'
+import { RECORDED, recordedPolicyData } from './recorded-pods.ts'
 import { loadAgent } from './rules-engine.ts'
 import { underCrio } from './under-crio.ts'
 
 const fields = z.record(z.string(), z.json())
-const line = z.strictObject({
-  recording: z.string(),
-  pod: z.string(),
-  kind: z.string(),
-  expected: z.boolean(),
-  request: fields,
-})
-type Line = z.infer<typeof line>
-
-const RECORDED: readonly Line[] = gunzipSync(
-  readFileSync(new URL('../../fixtures/agent-requests.jsonl.gz', import.meta.url)),
-)
-  .toString()
-  .trim()
-  .split('\n')
-  .map((text) => line.parse(JSON.parse(text)))
 
 /** A request without the fields that an older agent or runtime does not know. */
 const without =

@@ -83,7 +83,14 @@ const PULL_OPTION = text(Array.isArray(PULL.driver_options) ? PULL.driver_option
 const EVERYWHERE = { source: true, metadata: true, annotation: true }
 const HOSTS = sharedFile('hosts')
 const cgroups = (option: string) =>
-  mount('/sys/fs/cgroup', 'cgroup', 'cgroup', ['ro', option, 'memory_recursiveprot'])
+  mount('/sys/fs/cgroup', 'cgroup', 'cgroup', [
+    'nosuid',
+    'noexec',
+    'nodev',
+    'ro',
+    option,
+    'memory_recursiveprot',
+  ])
 const MAC = '02:00:5e:10:00:01'
 const MEMORY_SETTING = 'io.katacontainers.config.hypervisor.default_memory'
 
@@ -131,9 +138,23 @@ const CREATE: readonly [string, Fields, boolean][] = [
   [
     'the released digest from another registry',
     withImage(APP_IMAGE.replace('ghcr.io', 'mirror.example'), EVERYWHERE),
+    false,
+  ],
+  [
+    'tmpfs as /dev/shm',
+    changed(
+      APP,
+      [...MOUNTS, 3],
+      mount('/dev/shm', 'shm', 'tmpfs', [
+        'noexec',
+        'nosuid',
+        'nodev',
+        'mode=1777',
+        'size=67108864',
+      ]),
+    ),
     true,
   ],
-  ['tmpfs as /dev/shm', changed(APP, [...MOUNTS, 3], mount('/dev/shm', 'shm', 'tmpfs', [])), true],
 
   ['another image', withImage(EVIL, EVERYWHERE), false],
   ['another image in the pull source alone', withImage(EVIL, { source: true }), false],
@@ -146,7 +167,11 @@ const CREATE: readonly [string, Fields, boolean][] = [
   ['another image in the metadata alone', withImage(EVIL, { metadata: true }), false],
   ['a tag instead of a digest', withImage(TAGGED, EVERYWHERE), false],
   ['a tag beside the digest', withImage(APP_IMAGE.replace('@', ':1@'), EVERYWHERE), false],
-  ['a port in the name', withImage(APP_IMAGE.replace('.io', '.io:443'), EVERYWHERE), true],
+  [
+    'another port of the registry',
+    withImage(APP_IMAGE.replace('.io', '.io:8443'), EVERYWHERE),
+    false,
+  ],
   [
     'the digest in the tag position of another reference',
     withImage(`evil.example/${APP_IMAGE.slice(-64)}:x@${OTHER_DIGEST}`, EVERYWHERE),
@@ -421,25 +446,21 @@ const CREATE: readonly [string, Fields, boolean][] = [
   ],
   [
     'the masks of containerd',
-    changed(APP, ['OCI', 'Linux', 'MaskedPaths'], ['/proc/kcore', '/sys/devices/virtual/powercap']),
+    changed(
+      APP,
+      ['OCI', 'Linux', 'MaskedPaths'],
+      ['/proc/kcore', '/proc/keys', '/sys/devices/virtual/powercap'],
+    ),
     true,
   ],
-  ['no masks', changed(APP, ['OCI', 'Linux', 'MaskedPaths'], null), true],
+  ['no masks', changed(APP, ['OCI', 'Linux', 'MaskedPaths'], []), false],
   [
     'a mask over a file of the image',
-    changed(APP, ['OCI', 'Linux', 'MaskedPaths'], ['/etc/ssl/certs']),
+    added(APP, ['OCI', 'Linux', 'MaskedPaths'], '/etc/ssl/certs'),
     false,
   ],
-  [
-    'a mask that leaves /proc',
-    changed(APP, ['OCI', 'Linux', 'MaskedPaths'], ['/proc/../etc']),
-    false,
-  ],
-  [
-    'a read-only path of the image',
-    changed(APP, ['OCI', 'Linux', 'ReadonlyPaths'], ['/data']),
-    false,
-  ],
+  ['a mask that leaves /proc', added(APP, ['OCI', 'Linux', 'MaskedPaths'], '/proc/../etc'), false],
+  ['a read-only path of the image', added(APP, ['OCI', 'Linux', 'ReadonlyPaths'], '/data'), false],
   [
     'the real pull option and another one',
     changed(APP, ['storages', 0, 'driver_options'], [PULL_OPTION, 'x=1']),
@@ -498,12 +519,12 @@ const CREATE: readonly [string, Fields, boolean][] = [
   ],
   [
     'a listed volume read-only where it is writable',
-    changed(APP, [...MOUNTS, 10, 'options'], ['ro']),
+    changed(APP, [...MOUNTS, 10, 'options'], ['rbind', 'ro']),
     false,
   ],
   [
     'listed files both read-only and writable',
-    changed(APP, [...MOUNTS, 11, 'options'], ['ro', 'rw']),
+    changed(APP, [...MOUNTS, 11, 'options'], ['rbind', 'ro', 'rw']),
     false,
   ],
   ['a listed volume of another type', changed(APP, [...MOUNTS, 10, 'type_'], 'overlay'), false],

@@ -1,6 +1,7 @@
 /** What a host can try that speaks as CRI-O does. */
 import {
   APP_DIGEST,
+  APP_IMAGE,
   added,
   appRequest,
   changed,
@@ -19,13 +20,14 @@ export function underCrioAs(image: string): Fields {
   return underCrio('CreateContainerRequest', changed(app, ['storages', 0, 'source'], image))
 }
 
-const APP = underCrioAs(`docker.io/acme/app@${APP_DIGEST}`)
+const APP = underCrioAs(APP_IMAGE)
 
 export const CRIO_CASES: readonly [string, Fields, boolean][] = [
   ['the app under CRI-O', APP, true],
+  ['another registry under CRI-O', underCrioAs(`docker.io/acme/app@${APP_DIGEST}`), false],
   ['a tag that the node has for the image', underCrioAs('docker.io/acme/app:1.2'), false],
-  ['a tag beside the digest', underCrioAs(`docker.io/acme/app:1.2@${APP_DIGEST}`), false],
-  ['another digest under CRI-O', underCrioAs(`docker.io/acme/app@${OTHER_DIGEST}`), false],
+  ['a tag beside the digest', underCrioAs(`ghcr.io/acme/app:1.2@${APP_DIGEST}`), false],
+  ['another digest under CRI-O', underCrioAs(`ghcr.io/acme/app@${OTHER_DIGEST}`), false],
   [
     'another source than CRI-O names',
     changed(APP, ['storages', 0, 'source'], `docker.io/acme/x@${APP_DIGEST}`),

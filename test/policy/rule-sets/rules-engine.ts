@@ -23,6 +23,8 @@ export type Agent = {
   ask: (rule: string, input: Fields) => boolean
   /** A request that fails in the agent after the policy has allowed it. */
   fail: (rule: string, input: Fields) => boolean
+  /** The verdict alone: the state stays as it is. */
+  admits: (rule: string, input: Fields) => boolean
   reason: (input: Fields) => string
 }
 
@@ -50,10 +52,13 @@ const STATEFUL = /^(?:CreateSandbox|CreateContainer|RemoveContainer|ExecProcess)
 
 export async function loadAgent(): Promise<(data: JsonObject, kata?: '4.1' | '4.3') => Agent> {
   const policy = await loadPolicy(readFileSync(WASM))
+  let loaded: object | undefined
   return (data, kata = '4.1') => {
     const state = new Map<string, unknown>()
+    let current = { policy_data: data, pstate: {} }
     const evaluate = (rule: string, input: Fields) => {
-      policy.setData({ policy_data: data, pstate: Object.fromEntries(state) })
+      if (loaded !== current) policy.setData(current)
+      loaded = current
       const results: { result?: unknown }[] = policy.evaluate(input, `agent_policy/${rule}`)
       return results.length === 1 ? results[0]?.result : undefined
     }
@@ -69,11 +74,16 @@ export async function loadAgent(): Promise<(data: JsonObject, kata?: '4.1' | '4.
         if (change.op === 'add') state.set(key, change.value)
         else if (!state.delete(key)) throw new Error(`nothing to remove: ${change.path}`)
       }
+      current = { policy_data: data, pstate: Object.fromEntries(state) }
       return true
     }
     return {
       ask: (rule, input) => decide(rule, input, true),
       fail: (rule, input) => decide(rule, input, false),
+      admits: (rule, input) => {
+        const answer = evaluate(rule, input)
+        return answer === true || Object(answer).allowed === true
+      },
       reason: (input) => String(evaluate('reason', input)),
     }
   }

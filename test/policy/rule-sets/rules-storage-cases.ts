@@ -144,6 +144,7 @@ const IN_DIRECTORY: readonly Case[] = [
   denied('local scratch of another driver', { driver: '9p' }, LOCAL),
   denied('local scratch from another source', { source: '02/00' }, LOCAL),
   denied('local scratch with driver options', { driver_options: ['x'] }, LOCAL),
+  denied('local scratch that only root can write', { options: [] }, LOCAL),
   denied('local scratch with another mode', { options: ['mode=4777'] }, LOCAL),
   denied('local scratch with a mount option', { options: ['bind'] }, LOCAL),
   denied('local scratch, owned anew', { fs_group: FS_GROUP }, LOCAL),

@@ -24,6 +24,7 @@ describe('our rule set', () => {
   it.each([
     ['2', '812b045f5ae971f1855722b51903320e6e2ec24eebfe1a44b93163bc5065eb24'],
     ['3', 'cba30bb4438f712075cfea4faaedf7dccb44bc6f1df17781c06879e44099eeec'],
+    ['4', '745dbbaf1dc1ad63fbeeb9e23e441c586576390bdec01208bb244e8601993191'],
   ])('leaves the released version %s accepted, with a warning', (_, sha256) => {
     const row = findRuleSet(sha256)
     expect(row).toMatchObject({ pinsImage: 'digest', pinsCommand: true, pinsEnv: true })
@@ -122,7 +123,7 @@ describe('in a Rego engine', () => {
       { destination: '/data', kind: 'scratch', volume: 'data', read_only: false },
       { destination: '/config', kind: 'files', read_only: false },
     ]
-    const request = changed(appRequest(), ['OCI', 'Mounts', 11, 'options'], ['rw'])
+    const request = changed(appRequest(), ['OCI', 'Mounts', 11, 'options'], ['rbind', 'rw'])
     const containers = [{ ...list[0], mounts }]
     expect(decide('CreateContainerRequest', request, { ...data, containers })).toBe(false)
   })

@@ -217,9 +217,9 @@ describe('from Kata 4.3, where a failed create leaves its id and its image to th
     expect(agent.reason(other)).toContain('image')
     expect(agent.ask('CreateContainerRequest', other)).toBe(false)
     const sandbox = asFromKata43(sandboxRequest())
-    expect(agent.reason(sandbox)).toBe('container POD is not as released: pause image')
-    const pause = changed(sandbox, ['storages', 0, 'source'], 'pause')
-    expect(agent.ask('CreateContainerRequest', pause)).toBe(true)
+    const pulled = changed(sandbox, ['storages', 0, 'source'], 'registry.k8s.io/pause:3.10')
+    expect(agent.reason(pulled)).toBe('container POD is not as released: pause image')
+    expect(agent.ask('CreateContainerRequest', sandbox)).toBe(true)
   })
 })
 

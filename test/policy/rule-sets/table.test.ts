@@ -85,9 +85,11 @@ it('policy rules list has every row', async () => {
   const { code, out } = await runCli(['policy', 'rules', 'list'])
   expect(code).toBe(0)
   expect(out).toHaveLength(KNOWN_RULE_SETS.length)
-  expect(out[0]).toMatch(/eigenx-tee +4 +pins image \(digest\), command, environment$/)
-  expect(out[1]).toMatch(/eigenx-tee +3 +pins image .*; superseded$/)
-  expect(out[2]).toMatch(/eigenx-tee +2 +pins image .*; superseded$/)
+  expect(out[0]).toMatch(/eigenx-tee +5 +pins image \(digest\), command, environment$/)
+  for (const version of [4, 3, 2])
+    expect(out[5 - version]).toMatch(
+      new RegExp(`eigenx-tee +${version} +pins image .*; superseded$`),
+    )
   expect(out.filter((line) => /listed by name, not reviewed$/.test(line))).toHaveLength(
     RULE_SETS.filter(({ reviewed }) => !reviewed).length,
   )

@@ -16,6 +16,7 @@ const KEPT = new Set([
 ])
 const REQUEST = /^[A-Z][A-Za-z]*[a-z]$/
 const LETTERS = [...'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ']
+const VARIABLES = LETTERS.slice(0, 8)
 
 export function minifyRego(source: string): string {
   const tokens = [...source.matchAll(TOKEN)].flatMap(([token, unknown]) => {
@@ -24,8 +25,25 @@ export function minifyRego(source: string): string {
   })
   const isOwn = (token: string, at: number): boolean =>
     /^[A-Za-z]/.test(token) && tokens[at - 1] !== '.' && !KEPT.has(token) && !REQUEST.test(token)
-  const names = shortNames(tokens.filter(isOwn))
-  const renamed = tokens.map((token, at) => (isOwn(token, at) && names.get(token)) || token)
+  const startsRule = (at: number): boolean =>
+    /^\w/.test(tokens[at] ?? '') && (tokens[at - 1] ?? '\n').endsWith('\n')
+  const ruleNames = new Set(
+    tokens.filter(
+      (_, at) => startsRule(at) || (startsRule(at - 2) && tokens[at - 2] === 'default'),
+    ),
+  )
+  const rules = shortNames(tokens.filter((token, at) => isOwn(token, at) && ruleNames.has(token)))
+  // Each rule names its variables from "a" on, so that similar rules compress well.
+  let variables: string[] = []
+  const renamed = tokens.map((token, at) => {
+    if (startsRule(at)) variables = []
+    if (!isOwn(token, at)) return token
+    if (ruleNames.has(token)) return rules.get(token) ?? token
+    if (!variables.includes(token)) variables.push(token)
+    const name = VARIABLES[variables.indexOf(token)]
+    if (name === undefined) throw new Error(`too many variables in the rule with ${token}`)
+    return name
+  })
   return join(renamed)
 }
 
@@ -33,7 +51,9 @@ export function minifyRego(source: string): string {
 function shortNames(uses: readonly string[]): ReadonlyMap<string, string> {
   const counts = new Map<string, number>()
   for (const name of uses) counts.set(name, (counts.get(name) ?? 0) + 1)
-  const free = ['', 'x', 'y', 'z'].flatMap((first) => LETTERS.map((last) => first + last))
+  const free = ['', 'x', 'y', 'z']
+    .flatMap((first) => LETTERS.map((last) => first + last))
+    .slice(VARIABLES.length)
   const ranked = [...counts].sort(([, a], [, b]) => b - a)
   return new Map(ranked.map(([name], rank) => [name, free[rank] ?? name]))
 }
