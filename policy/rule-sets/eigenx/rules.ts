@@ -5,7 +5,7 @@
  */
 
 export const EIGENX_RULES_SHA256 =
-  '22243de00f3bbc0da41ac3bf3bd0e6932fe7e630fefd678ef621399762b41551'
+  'e440cf53c84cd2fa41af4992357c2859c6762f67a644cb2e3c9899b73e89f2e7'
 
 export const EIGENX_RULES: string = String.raw`package agent_policy
 import future.keywords
@@ -518,7 +518,8 @@ UpdateRoutesRequest if{every a in input.routes.Routes{N(a.device)
 not w(object.get(a,"dest",""))
 not w(object.get(a,"source",""))}}
 AddARPNeighborsRequest if{every a in input.neighbors.ARPNeighbors{N(a.device)
-not w(a.toIPAddress.address)}}
+b:=a.toIPAddress.address
+not w(b)}}
 N(a)if{regex.match("^[A-Za-z0-9_.-]*$",a)
 a!="lo"}
 w(a)if startswith(a,"127.")

@@ -63,13 +63,15 @@ export const HOST_CAN: Readonly<Record<string, readonly Choice[]>> = {
       reason: 'The host can also stop the whole VM.',
     },
   ],
-  'read exit codes and resource usage, and with `--allow-logs` all output': [
-    {
-      of: ['WaitProcess', 'StatsContainer', 'ReadStream'],
-      field: 'container_id|exec_id|len',
-      reason: 'kubelet needs them of every container. The data decides whether output is readable.',
-    },
-  ],
+  'read exit codes and resource usage, all output with `--allow-logs`, and its ciphertext with `--logs-to`':
+    [
+      {
+        of: ['WaitProcess', 'StatsContainer', 'ReadStream'],
+        field: 'container_id|exec_id|len',
+        reason:
+          'kubelet needs them of every container. The data decides whether output is readable.',
+      },
+    ],
   'set CPU, memory and huge page limits, the OOM score and the size of `/dev/shm`': [
     {
       of: CREATE,
