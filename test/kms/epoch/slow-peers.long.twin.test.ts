@@ -7,7 +7,7 @@ import { ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { collude, postForgedOutput } from './coalition.ts'
 import { backUp, requestRecovery } from './disaster.ts'
 import { activeHash, assertOneKey, boot, bootAll, kill, nodeAt, runUntil } from './kit.ts'
-import { dealsInstead, signedBy, spoilShare } from './liars.ts'
+import { changedBy, dealsInstead, spoilShare } from './liars.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
 import { depsOf } from './sim-ports.ts'
 import type { World } from './world.ts'
@@ -43,7 +43,7 @@ async function dealBadShare(n: number) {
   await within(world, 20)
   kill(victim)
   dealer.tamper = dealsInstead(dealer, (dealing) =>
-    signedBy(dealer, { ...dealing, shares: spoilShare(dealing.shares, n - 1) }),
+    changedBy(dealer, dealing, { shares: spoilShare(dealing.shares, n - 1) }),
   )
   const isPosted = () => world.chain.entries().length === 2
   expect(await within(world, 120, isPosted, 1)).toBe(true)
