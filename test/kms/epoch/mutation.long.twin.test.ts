@@ -37,10 +37,11 @@ it.each<[Kind, Network]>([
   ...(Object.keys(FORMS) as Kind[]).map((kind): [Kind, Network] => [kind, 'connected']),
   ['proposal', 'isolated'],
   ['encryptionKey', 'isolated'],
+  ['encryptionKey', 'intercepted'],
 ])(
   'no mutant of the kind %s leaks the master secret (honest members %s)',
   async (kind, network) => {
-    const mutants = mutantsFor(stage, kind)
+    const mutants = mutantsFor(stage, kind, network)
     const leaks: string[] = []
     for (const { name, value } of mutants)
       if (await leaksWith(stage, value, network)) leaks.push(name)

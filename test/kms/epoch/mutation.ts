@@ -27,8 +27,11 @@ import { addressOf, establish, goOn, newest } from './scenario-kit.ts'
 import type { SimNode, World } from './world.ts'
 
 export type Kind = keyof typeof FORMS
-/** `isolated`: the two honest members cannot reach each other. */
-export type Network = 'connected' | 'isolated'
+/**
+ * `isolated`: the two honest members cannot reach each other. `intercepted`: the adversary answers
+ * requests for the fourth member's encryption key.
+ */
+export type Network = 'connected' | 'isolated' | 'intercepted'
 
 const [HOSTED, HONEST] = [2, 3]
 /** The turns in which an undisturbed epoch is certified and posted, and a complaint could follow. */
@@ -110,13 +113,17 @@ async function restart(original: World): Promise<World> {
   return world
 }
 
-/** The mutants of the third member's message if it has one, with the first reshare as the donor. */
-export function mutantsFor({ world, forge, first, genuine }: Stage, kind: Kind) {
+/**
+ * The mutants of the third member's message if it has one, or of the intercepted member's. The first
+ * reshare and another member are the donors.
+ */
+export function mutantsFor({ world, forge, first, genuine }: Stage, kind: Kind, network?: Network) {
+  const sender = network === 'intercepted' ? HONEST : HOSTED
   const of = (log: Map<string, Uint8Array>, index: number) =>
     log.get(`${kind}/${addressOf(nodeAt(world, index))}`) ?? log.get(kind)
-  const message = of(genuine, HOSTED)
+  const message = of(genuine, sender)
   if (message === undefined) throw new Error(`no ${kind} was sent`)
-  const donors = [of(first, HOSTED), of(genuine, 0)].flatMap((donor) => donor ?? [])
+  const donors = [of(first, sender), of(genuine, 0)].flatMap((donor) => donor ?? [])
   const byBytes = new Map<string, Mutant<Uint8Array>>()
   for (const mutant of FORMS[kind](message, donors, forge))
     if (!equalBytes(mutant.value, message) && !byBytes.has(blobHash(mutant.value)))
@@ -151,7 +158,8 @@ export async function leaksWith(
   const addresses = honest.map(addressOf)
   if (network === 'isolated')
     world.partition = (from, to) => addresses.includes(from) && addresses.includes(to)
-  // An isolated member hears nothing but the mutant, so that no genuine message pre-empts it.
+  if (network === 'intercepted') nodeAt(world, HONEST).announces = async () => mutant
+  // No genuine message of the adversary may pre-empt the mutant.
   for (const sim of world.nodes.slice(0, HONEST))
     sim.tamper = (message) =>
       messageKind(message) === kind && (kind !== 'dealing' || sim === honest[0])
