@@ -7,6 +7,7 @@ import type { Readable } from 'node:stream'
 import { bytesToHex, equalBytes } from './bytes.ts'
 import type { Client } from './client/client.ts'
 import { requestInvalid } from './errors.ts'
+import { nameToBytes } from './names.ts'
 import { folderBackend } from './storage/backend.ts'
 import { decryptStream, encryptStream, loadKeys } from './storage/cipher.ts'
 import {
@@ -120,4 +121,5 @@ export async function sqliteKey(
 function requireName(name: unknown): void {
   if (typeof name !== 'string' || name === '')
     throw requestInvalid('name', 'a storage needs a name: a non-empty string')
+  nameToBytes('name', name)
 }

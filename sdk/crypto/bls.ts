@@ -14,11 +14,13 @@
  * has much to compute gives the costly operations to a faster {@link CurveEngine}.
  * @module
  */
+
 import { mulAddUnsafe, pippenger } from '@noble/curves/abstract/curve.js'
 import type { BigintTwelve } from '@noble/curves/abstract/tower.js'
 import { bls12_381 } from '@noble/curves/bls12-381.js'
 import { bytesToHex, concatBytes, equalBytes, uintBE, utf8ToBytes } from '../bytes.ts'
 import { LruMap } from '../lru.ts'
+import { nameToBytes } from '../names.ts'
 import { isGeneration } from './generation.ts'
 import { pointInvalid } from './invalid.ts'
 import { coordinatesOver, scalarsOver } from './scalars.ts'
@@ -219,7 +221,7 @@ export function hashToG1(appId: string, generation = 0): G1Point {
 /** The app id in UTF-8; from generation 1 on, behind the generation as four big-endian bytes. */
 export function identityBytes(appId: string, generation: number): Uint8Array {
   if (!isGeneration(generation)) throw new RangeError('a generation is an integer below 2^32')
-  const id = utf8ToBytes(appId)
+  const id = nameToBytes('appId', appId)
   return generation === 0 ? id : concatBytes(uintBE(generation, 4), id)
 }
 

@@ -8,12 +8,14 @@
  * and a bias below 2^-127.
  * @module
  */
+
 import { ed25519, x25519 } from '@noble/curves/ed25519.js'
 import { p256 } from '@noble/curves/nist.js'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { hkdf } from '@noble/hashes/hkdf.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { frame, fromUintBE, uintBE, utf8ToBytes } from '../bytes.ts'
+import { nameToBytes } from '../names.ts'
 import { G1_BYTES } from './bls.ts'
 import { requestInvalid } from './invalid.ts'
 import { DERIVATIONS } from './labels.ts'
@@ -92,9 +94,7 @@ function reduceToScalar(bytes: Uint8Array, order: bigint): Uint8Array {
 }
 
 function fieldBytes(name: string, text: string): Uint8Array {
-  // Lone surrogates would all become the same replacement character, and two labels one key.
-  if (/\p{Surrogate}/u.test(text)) throw requestInvalid(name, `${name} is not well-formed text`)
-  const bytes = utf8ToBytes(text)
+  const bytes = nameToBytes(name, text, 'key')
   if (bytes.length === 0 || bytes.length > MAX_FIELD_BYTES)
     throw requestInvalid(name, `${name} has 1 to ${MAX_FIELD_BYTES} bytes`)
   return bytes

@@ -12,10 +12,12 @@
  * computes with.
  * @module
  */
+
 import { bls12_381 } from '@noble/curves/bls12-381.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { concatBytes, frame, fromUintBE, utf8ToBytes } from '../bytes.ts'
 import { unlessRefused } from '../errors.ts'
+import { nameToBytes } from '../names.ts'
 import {
   CURVE_ORDER,
   G1_BYTES,
@@ -45,7 +47,7 @@ export type ProvenKey = {
 
 /** The `key` of a proof of kind `tls`. @param spki - SubjectPublicKeyInfo, DER. */
 export const tlsProofKey = (domain: string, spki: Uint8Array): Uint8Array =>
-  sha256(frame([utf8ToBytes(domain), spki], 4))
+  sha256(frame([nameToBytes('domain', domain), spki], 4))
 
 /** Whose key signs. @default generation 0 */
 type Signer = { appId: string; generation?: number | undefined }
@@ -78,11 +80,13 @@ export function verifyKeyProof(
       },
     ])
   }
-  return unlessRefused(verify, 'POINT_INVALID') ?? false
+  return unlessRefused(verify) ?? false
 }
 
 function challenge({ kind, key }: ProvenKey, commitment: Uint8Array): bigint {
-  return fromUintBE(sha256(frame([DOMAIN, utf8ToBytes(kind), key, toEvmPoints(commitment)], 4)))
+  return fromUintBE(
+    sha256(frame([DOMAIN, nameToBytes('kind', kind), key, toEvmPoints(commitment)], 4)),
+  )
 }
 
 /**

@@ -4,6 +4,7 @@
  * associated data. Names are encrypted deterministically with AES-SIV.
  * @module
  */
+
 import type { Readable } from 'node:stream'
 import { ReadableStream } from 'node:stream/web'
 import { aessiv } from '@noble/ciphers/aes.js'
@@ -12,6 +13,7 @@ import { managedNonce } from '@noble/ciphers/utils.js'
 import { toBase64Url, utf8ToBytes } from '../bytes.ts'
 import { decryptAge, encryptAge } from '../crypto/age.ts'
 import { EigenxError, isEigenxError } from '../errors.ts'
+import { nameToBytes } from '../names.ts'
 import { type Source, toReadable } from './streams.ts'
 
 /** The keys of one storage in one key generation. */
@@ -39,7 +41,7 @@ export async function loadKeys(
 }
 
 export function encryptName({ nameKey }: StorageKeys, name: string): string {
-  return toBase64Url(aessiv(nameKey).encrypt(utf8ToBytes(name)))
+  return toBase64Url(aessiv(nameKey).encrypt(nameToBytes('name', name)))
 }
 
 /** @returns `undefined` for a name that these keys did not encrypt. */
@@ -118,7 +120,7 @@ export function decryptStream(
 function cipherFor({ byVersion }: StorageKeys, version: string, associated: string) {
   const key = byVersion.get(version)
   if (key === undefined) throw undecryptable('its key version is not listed in `versions`')
-  return managedNonce(xchacha20poly1305)(key, utf8ToBytes(associated))
+  return managedNonce(xchacha20poly1305)(key, nameToBytes('name', associated))
 }
 
 function webStream(data: AsyncIterable<Uint8Array>): globalThis.ReadableStream<Uint8Array> {
