@@ -2,9 +2,9 @@
  * Authorizes requests for a tenant's key, and computes this operator's partial decryptions.
  *
  * The checks are: this operator serves the tenant, the session (if any) is valid, the key share is
- * held, the tenant's contract names this key, the signer is the contract's gateway, the ephemeral
- * key is a curve point, and the reader's RSA key is valid. Contract reads are cached for 15
- * seconds, so a replaced gateway or a stopped manager is refused after that time.
+ * held, the tenant's contract names this key, the signer is the contract's gateway and no other
+ * tenant's, the ephemeral key is a curve point, and the reader's RSA key is valid. Contract reads are
+ * cached for 15 seconds, so a replaced gateway or a stopped manager is refused after that time.
  *
  * A gateway's signature has no expiry. A replayed request yields the same secret for the same
  * reader, so a replay is marked in the audit log and not refused.
@@ -48,6 +48,7 @@ import type { KeyService } from '../epoch/key-versions.ts'
 import { asEigenxError } from '../errors.ts'
 import { createRateLimiter, type RateLimiter, rateLimited } from '../rate-limiter.ts'
 import { authorizePod } from './decide.ts'
+import { createOwnGatewayCheck } from './shared-gateway.ts'
 import type { DecisionDeps } from './types.ts'
 
 const CACHE_MS = 15_000
@@ -108,6 +109,7 @@ export function createDelegations({ operator, tenants, decision, now }: Delegati
     throw requestInvalid('contract', 'This operator has no share of the key of that contract.')
   }
   const viewOf = cacheBriefly(now, (tenant: DelegationTenant) => tenant.read())
+  const requireOwnGateway = createOwnGatewayCheck(states, viewOf)
   const releasesOf = cacheBriefly(now, async (app: Address) => {
     const { release, previous } = await decision.chain.decideApp(app)
     return [release, await previous?.()].map((cache) => cache?.block.number.toString())
@@ -178,6 +180,7 @@ export function createDelegations({ operator, tenants, decision, now }: Delegati
       const key = tenant.keys.at(request.version ?? 0)
       if (view.publicKey !== toHex(key.output.mpk.subarray(0, POINT_BYTES)))
         throw refused('key', 'The contract names another key, or is changing it.')
+      await requireOwnGateway(tenant, view.gateway)
       const authorized: (AuthorizedRequest | ErrorCode)[] = []
       for (const signed of request.requests) {
         const item = await verifyAuthorization(signed, request.chainId, view.gateway).catch(codeOf)
