@@ -28,7 +28,14 @@ const KMS = [
   ['main.ts'],
 ]
 
-const TOOLKIT = [['built', 'io.ts'], ['image'], ['release'], ['inspect'], ['sim'], ['cli']]
+const TOOLKIT = [
+  ['built', 'io.ts'],
+  ['image', 'manager'],
+  ['release'],
+  ['inspect'],
+  ['sim'],
+  ['cli'],
+]
 
 const anyOf = (parent, entries) => `^${parent}(${entries.join('|').replaceAll('.', '\\.')})(/|$)`
 
@@ -53,6 +60,12 @@ export default {
     ...downwardOnly('', FOLDERS.slice(0, -1)),
     ...downwardOnly('kms/', KMS),
     ...downwardOnly('toolkit/', TOOLKIT),
+    {
+      name: 'the delegation manager knows operators only by their wire protocol',
+      severity: 'error',
+      from: { path: '^toolkit/manager/' },
+      to: { path: '^(kms|toolkit/built)/' },
+    },
   ],
   options: {
     // dependency-cruiser cannot load TypeScript 7, which has no JavaScript API.

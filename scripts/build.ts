@@ -38,7 +38,7 @@ const [, , part] = process.argv
 if (part === undefined) await buildPackages()
 else if (part === 'cli') await putCli()
 else if (part === 'images')
-  for (const target of ['operator', 'cli'] as const)
+  for (const target of ['operator', 'manager', 'cli'] as const)
     await assembleImage(target, join(dist, 'images', target))
 else throw new Error(`cannot build "${part}": give cli, images or no argument`)
 
@@ -62,9 +62,11 @@ async function buildPackages(): Promise<void> {
   writeFileSync(join(dist, `eigenx-tee-sdk-${manifest.version}.tgz`), tarball)
   const programs = await putCli()
   const operator = await measureContents('kms')
+  const manager = await measureContents('toolkit/manager')
   const sbom = sbomOf([
     { name: 'eigenx-tee-helper', type: 'application', packages: guest.packages },
     { name: 'eigenx-tee-operator', type: 'application', packages: operator.packages },
+    { name: 'eigenx-tee-manager', type: 'application', packages: manager.packages },
     { name: 'eigenx-tee-cli', type: 'application', packages: withLibsql(programs.packages) },
     { name: 'eigenx-tee-sdk', type: 'library', packages: sdk.packages },
   ])

@@ -1,11 +1,12 @@
-/** The two trusted programs, and the committed lists of what they contain. @module */
+/** The trusted programs, and the committed lists of what they contain. @module */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { bundleGuest, bundleOperator } from './bundle.ts'
+import { bundleGuest, bundleManager, bundleOperator } from './bundle.ts'
 import { type Contents, idOf, withLibsql } from './contents.ts'
 
-export const TRUSTED_PROGRAMS = ['helper', 'kms'] as const
+/** The folder of each program's `main.ts`. */
+export const TRUSTED_PROGRAMS = ['helper', 'kms', 'toolkit/manager'] as const
 export type TrustedProgram = (typeof TRUSTED_PROGRAMS)[number]
 
 /** Bundles the program as a release does, and keeps only the list. */
@@ -13,6 +14,7 @@ export async function measureContents(program: TrustedProgram): Promise<Contents
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-tee-contents-'))
   try {
     if (program === 'helper') return await bundleGuest(join(folder, 'helper.mjs'))
+    if (program === 'toolkit/manager') return await bundleManager(folder)
     const { files, packages } = await bundleOperator(folder)
     return { files, packages: withLibsql(packages) }
   } finally {

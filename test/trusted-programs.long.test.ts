@@ -4,11 +4,16 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { rewrite } from '../scripts/bundle.ts'
 import { type Contents, ROOT, readPackage } from '../scripts/contents.ts'
 import { asComment, noticesOf } from '../scripts/notices.ts'
-import { formatList, listPath, measureContents } from '../scripts/trusted-programs.ts'
+import {
+  formatList,
+  listPath,
+  measureContents,
+  TRUSTED_PROGRAMS,
+} from '../scripts/trusted-programs.ts'
 
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 
-describe.each(['helper', 'kms'] as const)('%s/main.ts', (program) => {
+describe.each(TRUSTED_PROGRAMS)('%s/main.ts', (program) => {
   let contents: Contents
   beforeAll(async () => {
     contents = await measureContents(program)
@@ -21,9 +26,11 @@ describe.each(['helper', 'kms'] as const)('%s/main.ts', (program) => {
   })
 
   test('contains only its own folder and the shared ones', () => {
-    const folders = new Set(contents.files.map((file) => file.split('/')[0]))
-    for (const shared of ['sdk', 'certs', 'policy']) folders.delete(shared)
-    expect([...folders]).toEqual([program])
+    // The manager finds operators with the helper's code.
+    const borrowed = program === 'toolkit/manager' ? ['helper/', 'toolkit/io.ts'] : []
+    const allowed = [`${program}/`, 'sdk/', 'certs/', 'policy/', ...borrowed]
+    const isAllowed = (file: string) => allowed.some((prefix) => file.startsWith(prefix))
+    expect(contents.files.filter((file) => !isAllowed(file))).toEqual([])
   })
 
   test('has a header that names only files of the program', () => {

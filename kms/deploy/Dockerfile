@@ -1,6 +1,6 @@
 # An operator of the KMS. From a checkout:
 #   docker build -t registry.example.com/eigenx-tee -f kms/deploy/Dockerfile .
-# With `--target cli`, the image has the full command line instead, as the delegation manager needs.
+# `--target manager` builds the delegation manager instead, and `--target cli` the full command line.
 FROM node:26.13.0-slim@sha256:5adad64f9a1fca2d51972caa65983634c8a774eb300d72b20f7f2a0f60368072 AS base
 
 FROM base AS build
@@ -22,6 +22,10 @@ CMD ["kms", "serve", "--config", "/etc/eigenx-tee/operator.toml"]
 
 FROM runtime AS cli
 COPY --from=build /src/dist/images/cli /app
+
+FROM runtime AS manager
+COPY --from=build /src/dist/images/manager /app
+CMD ["--help"]
 
 FROM runtime AS operator
 COPY --from=build /src/dist/images/operator /app

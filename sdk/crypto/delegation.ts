@@ -128,7 +128,11 @@ export type DelegatedPartial = { operator: Address; partial: Uint8Array }
 export function combineDelegated(results: readonly DelegatedPartial[]): Uint8Array {
   const weights = lagrangeAtZero(results.map(({ operator }) => secp256k1Group.operatorX(operator)))
   const points = results.map(({ partial }) => parseDelegationPoint(partial))
-  return sum(points, weights).toBytes()
+  const combined = sum(points, weights)
+  if (!combined.is0()) return combined.toBytes()
+  throw new EigenxError('POINT_INVALID', 'the partial decryptions cancel each other out', {
+    reason: 'infinity',
+  })
 }
 
 function seedOf(publicShare: Uint8Array, points: readonly Uint8Array[], partials: typeof points) {

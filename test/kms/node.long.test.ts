@@ -8,7 +8,6 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { encodeSnpRoots } from '../../certs/amd/anchors.ts'
 import { encodeTdxRoots } from '../../certs/intel/anchors.ts'
 import { encodeTdxCollateral } from '../../certs/intel/collateral-bundle.ts'
-import { startManager } from '../../helper/delegation/serve.ts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import { runDoctor } from '../../kms/commands/doctor-actions.ts'
 import { showStatus } from '../../kms/commands/status-actions.ts'
@@ -41,6 +40,7 @@ import {
   type DelegateResponse,
   delegateDomain,
 } from '../../sdk/wire/delegation.ts'
+import { startManager } from '../../toolkit/manager/serve.ts'
 import { type AttestationAgent, startAttestationAgent } from '../../toolkit/sim/aa.ts'
 import {
   createApp,
@@ -551,6 +551,7 @@ describe('four operators', () => {
     const stdin = utf8ToBytes(`0x${'9a'.repeat(32)}\n`)
     const split = await runCli(['delegation', 'split', ...place, '--out', 'key'], {}, { stdin })
     expect([split.code, split.err]).toEqual([0, []])
+    expect(split.out.join()).toContain('Any 3 of these operators')
     expect(Object.keys(parseSplitKey(String(split.files.get('key')))?.shares ?? {})).toHaveLength(N)
   })
 

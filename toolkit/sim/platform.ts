@@ -6,7 +6,6 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
-import { startManager } from '../../helper/delegation/serve.ts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import { keyQuery } from '../../kms/peer/transport.ts'
 import { type Hex, parseHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
@@ -25,6 +24,7 @@ import {
   sealedPartial,
 } from '../../sdk/wire/delegation.ts'
 import { encryptOaep, parseRsaPublicKeyDer } from '../../sdk/wire/rsa-oaep.ts'
+import { startManager } from '../manager/serve.ts'
 import { waitForFinality } from './app.ts'
 import { platformCall, randomSalt, send } from './contracts/deploy.ts'
 import type { Devnet } from './devnet.ts'

@@ -4,9 +4,6 @@
  */
 import { privateKeyToAccount } from 'viem/accounts'
 import { createSnpRevocationMemory } from '../../../certs/amd/crl.ts'
-import { createManagerApp } from '../../../helper/delegation/app.ts'
-import { createDelegator } from '../../../helper/delegation/round.ts'
-import { createSessions } from '../../../helper/delegation/sessions.ts'
 import { createDelegations, type DelegationTenant } from '../../../kms/authorize/delegation.ts'
 import type { DecisionDeps } from '../../../kms/authorize/types.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
@@ -21,6 +18,9 @@ import { EigenxError, isEigenxError, type OperatorRefusal } from '../../../sdk/e
 import { type DelegateRequest, SESSION_LABEL, SESSION_PATH } from '../../../sdk/wire/delegation.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
 import { parseSecretsRequest } from '../../../sdk/wire/secrets.ts'
+import { createManagerApp } from '../../../toolkit/manager/app.ts'
+import { createDelegator } from '../../../toolkit/manager/round.ts'
+import { createSessions } from '../../../toolkit/manager/sessions.ts'
 import { authorityOf } from '../../kit/snp-authority.ts'
 import {
   APP,
@@ -99,6 +99,7 @@ export async function createNoxWorld(secret = BigInt(nox.eccPrivateKey)) {
       },
     },
   }
+  const tenants: DelegationTenant[] = []
   const nodes = operators.map((operator, i) => {
     const version = { version: VERSION, epoch: 1, hash: `0x${'0d'.repeat(32)}`, output } as const
     const keyOf = () =>
@@ -117,6 +118,7 @@ export async function createNoxWorld(secret = BigInt(nox.eccPrivateKey)) {
         return state.told.get(operator) ?? state.platform
       },
     }
+    tenants.push(key)
     return createDelegations({ operator, tenants: [key], decision, now })
   })
   const liars: OperatorRefusal[] = []
@@ -184,5 +186,17 @@ export async function createNoxWorld(secret = BigInt(nox.eccPrivateKey)) {
   })
   const account = privateKeyToAccount(nox.walletKey as Hex)
   const app = createManagerApp({ delegators: new Map([[nox.chainId, delegator]]), account })
-  return { ...sharing, state, platform, nodes, liars, exchange, delegator, app, account, table }
+  return {
+    ...sharing,
+    state,
+    platform,
+    tenants,
+    nodes,
+    liars,
+    exchange,
+    delegator,
+    app,
+    account,
+    table,
+  }
 }

@@ -7,6 +7,7 @@ import { createPublicKey } from 'node:crypto'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { privateKeyToAccount } from 'viem/accounts'
 import { beforeEach, describe, expect, test } from 'vitest'
+import { createDelegations, type DelegationTenant } from '../../../kms/authorize/delegation.ts'
 import { type Hex, lowerHex, parseHex, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { createDelegationKey, decryptDelegated, encryptForKey } from '../../../sdk/delegation.ts'
 import { encodeCertifiedBody } from '../../../sdk/protocol/output.ts'
@@ -189,6 +190,18 @@ describe('nothing comes after 15 seconds for', () => {
 })
 
 describe('operators refuse', () => {
+  test('a tenant whose gateway also signs for another tenant of its chain', async () => {
+    const other = { ...world.tenants[0], contract: `0x${'a0'.repeat(20)}` } as DelegationTenant
+    const { respond } = createDelegations({
+      operator: world.operators[0] ?? CONTRACT,
+      tenants: [...world.tenants.slice(0, 1), other],
+      decision: undefined as never,
+      now: Date.now,
+    })
+    const request = { contract: CONTRACT, chainId: nox.chainId, requests: [await signed()] }
+    await expect(respond(request, new Uint8Array())).rejects.toThrow('the same gateway')
+  })
+
   test.each<[string, () => Promise<SignedDelegation>, string]>([
     ['a stranger’s signature', () => signed({}, thief), 'DELEGATION_REFUSED'],
     ['a signature for another chain', () => signed({}, gateway, 1), 'DELEGATION_REFUSED'],

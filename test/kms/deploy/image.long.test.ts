@@ -42,7 +42,7 @@ beforeAll(() => {
   for (const step of steps) execFileSync('sh', ['-c', step], { cwd: build, stdio: 'pipe' })
   const copies = [...dockerfile.matchAll(/AS (\w+)\nCOPY --from=build (\S+) (\S+)/g)]
   // The last target is the default.
-  expect(copies.map(([, target]) => target)).toEqual(['cli', 'operator'])
+  expect(copies.map(([, target]) => target)).toEqual(['cli', 'manager', 'operator'])
   for (const [, target = '', from = '', to = ''] of copies)
     cpSync(join(folder, from), join(folder, target, to), { recursive: true })
   rmSync(build, { recursive: true })
@@ -87,6 +87,24 @@ test.each([
   const stderr = expect.stringContaining('--target cli')
   expect(runIn('operator', file, ...args)).toMatchObject({ status, stderr })
   expect(runIn('cli', file, ...args.slice(0, 1), '--help')).toMatchObject({ status: 0 })
+})
+
+test('the manager’s image has "delegation serve" as in the full command line, and no other command', () => {
+  for (const line of ['--help', '1:0x12', `1:0x${'c0'.repeat(20)} --port 65536`]) {
+    const [slim, full] = ['manager', 'cli'].map((target) => {
+      const { status, stdout, stderr } = runIn(
+        target,
+        'main.js',
+        'delegation',
+        'serve',
+        ...line.split(' '),
+      )
+      return { status, stdout, stderr }
+    })
+    expect(slim).toEqual(full)
+  }
+  expect(runIn('manager', 'main.js', 'kms', 'status').status).toBe(2)
+  expect(readdirSync(join(folder, 'manager/app'))).not.toContain('node_modules')
 })
 
 test('the operator’s image opens a store and serves, without root', async () => {

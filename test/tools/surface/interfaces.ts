@@ -6,7 +6,6 @@
 import type { CommandUnknownOpts } from '@commander-js/extra-typings'
 import * as z from 'zod'
 import { DocumentSchema } from '../../../helper/config/eigenx-toml.ts'
-import { MANAGER_API } from '../../../helper/delegation/api.ts'
 import { HELPER_API } from '../../../helper/socket/api.ts'
 import type { Flags } from '../../../kms/compat/flags.ts'
 import { SERVER_FLAGS } from '../../../kms/compat/server-flags.ts'
@@ -19,6 +18,7 @@ import { toOpenApi } from '../../../sdk/openapi.ts'
 import { CLIENT_COMMANDS, CLIENT_FLAGS } from '../../../toolkit/cli/go-client/flags.ts'
 import { createProgram } from '../../../toolkit/cli/program.ts'
 import type { Io } from '../../../toolkit/io.ts'
+import { MANAGER_API } from '../../../toolkit/manager/api.ts'
 
 const SERVERS = {
   kms: toOpenApi(OPERATOR_API, ''),

@@ -1,11 +1,13 @@
 /** `delegation`. @module */
 import type { Command } from '@commander-js/extra-typings'
+import type { Address } from '../../../sdk/chain/types.ts'
 import { help } from '../../../sdk/node/commands.ts'
-import { between, type Context } from './context.ts'
+import { addServeCommand, TENANT } from '../../manager/command.ts'
+import { addressArgument } from './address.ts'
+import type { Context } from './context.ts'
 import { RPC_URL } from './release.ts'
 import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
 
-const TENANT = 'the tenant’s chain id and contract, as in 421614:0x…'
 const RPC = [
   '--rpc <url...>',
   'RPC providers of the tenant’s chain; a majority must agree',
@@ -28,38 +30,26 @@ export function addDelegationCommands(program: Command, { io, exit }: Context): 
       .argument('<platform>', TENANT)
       .option(...RPC_URL)
 
-  delegation
-    .command('serve')
-    .description('serve the nox-kms API to a tenant’s gateway, from a pod with a helper')
-    .argument('<platform...>', TENANT)
-    .option(
-      '--port <number>',
-      'port, on all of the pod’s addresses',
-      between('--port', 'a number', 0, 65_535),
-      9000,
-    )
-    .addHelpText(
-      'after',
-      help(
-        'The manager holds no tenant key: operators that list its app under managers answer the requests that the gateway signed. Prints the address that signs its responses, which is the same at every start.',
-        '$ eigenx-tee delegation serve 421614:0x00000000000000000000000000000000000000c0',
-      ),
-    )
-    .action(async (platforms, { port }) =>
-      exit(await (await handlers()).serve(io, platforms, port)),
-    )
+  addServeCommand(delegation, io)
 
   command('split', 'split an existing private key among the operators')
     .requiredOption('--out <file>', 'input for "kms import", one file for all operators')
+    .option(
+      '--operator <address>',
+      'a recipient, in place of the master key’s committee; repeatable',
+      (text, earlier: Address[] = []) => [...earlier, addressArgument('--operator')(text)],
+    )
     .addHelpText(
       'after',
       help(
-        'Reads the key (64 hex digits) from standard input. Run it on the machine that holds the key. Each share is encrypted to its operator, so the file is not secret. Operators must be running with the tenant in operator.toml. Any surviving copy of the key decrypts all data forever; resharing does not change that.',
+        'Reads the key (64 hex digits) from standard input. Run it on the machine that holds the key. The shares go to the certified committee of the master key, or to at least four operators that you name, and each is encrypted to its operator. The command prints them: two thirds of them can rebuild the key from the file. Operators must be running with the tenant in operator.toml. Any surviving copy of the key decrypts all data forever; resharing does not change that.',
         '$ eigenx-tee delegation split release/ 421614:0x… --out split.json < ecc_key',
       ),
     )
     .action(async (folder, platform, options) =>
-      exit(await (await handlers()).split(io, { folder, platform, ...options })),
+      exit(
+        await (await import('../delegation-split.ts')).split(io, { folder, platform, ...options }),
+      ),
     )
 
   command('publish', 'set the operators’ public key in the tenant’s contract, as its owner')

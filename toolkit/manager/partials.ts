@@ -1,26 +1,18 @@
 /**
- * Requests partial decryptions of a tenant's ciphertexts from the operators, and combines them.
- *
- * Requests that arrive within two milliseconds are batched, so that one proof covers them all. For
- * a sealed request each operator encrypts its partial result to the reader, and the manager only
- * forwards it. That needs no session, so it also works with operators that accept no manager.
+ * Requests one operator's partial results for a batch, and verifies its response. Whatever that
+ * response causes counts as this operator's refusal, and never reaches the other operators' results.
  * @module
  */
 import { gcm } from '@noble/ciphers/aes.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import * as z from 'zod'
-import { concatBytes, type Hex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
+import { explainFailure, explainRefusal, protocolRefusal } from '../../helper/quorum/refusals.ts'
+import type { KeyTable, OperatorEndpoint } from '../../helper/quorum/types.ts'
+import { type Hex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import type { HttpExchange } from '../../sdk/client/node-http.ts'
+import { POINT_BYTES, PROOF_BYTES, verifyDelegated } from '../../sdk/crypto/delegation.ts'
 import {
-  combineDelegated,
-  type DelegatedPartial,
-  POINT_BYTES,
-  PROOF_BYTES,
-  verifyDelegated,
-} from '../../sdk/crypto/delegation.ts'
-import {
-  EigenxError,
   type ErrorCode,
   isEigenxError,
   type OperatorRefusal,
@@ -30,29 +22,20 @@ import {
   DELEGATE_PATH,
   type DelegateRequest,
   type DelegateResponse,
-  MAX_DELEGATIONS,
   publicShareOf,
   SEALED_PREFIX,
   type SignedDelegation,
 } from '../../sdk/wire/delegation.ts'
 import { parseRsaPublicKeyDer } from '../../sdk/wire/rsa-oaep.ts'
-import {
-  explainFailure,
-  explainRefusal,
-  protocolRefusal,
-  summariseRefusals,
-} from '../quorum/refusals.ts'
-import type { KeyTable, OperatorEndpoint } from '../quorum/types.ts'
 import type { Sessions } from './sessions.ts'
 
-const BATCH_WINDOW_MS = 2
-const OPERATOR_TIMEOUT_MS = 5_000
-/** Extra wait for sealed results beyond the threshold: only the reader can detect invalid ones. */
-const SEALED_GRACE_MS = 500
+export const OPERATOR_TIMEOUT_MS = 5_000
 const MAX_RESPONSE_BYTES = 256 * 1024
 
 const hex = z.templateLiteral(['0x', z.string()])
-const code = z.custom<ErrorCode>((text) => /^[A-Z][A-Z0-9_]{1,63}$/.test(String(text)))
+const code = z.custom<ErrorCode>(
+  (text) => typeof text === 'string' && /^[A-Z][A-Z0-9_]{1,63}$/.test(text),
+)
 const ResponseSchema = z.object({
   operator: hex,
   version: z.int(),
@@ -60,84 +43,26 @@ const ResponseSchema = z.object({
   batch: hex.optional(),
 }) satisfies z.ZodType<DelegateResponse>
 
-export type DelegatorDeps = {
+export type PartialsDeps = {
   exchange: HttpExchange
   chainId: number
   contract: Address
-  /** Operators and the active key version, from the EpochLog. */
-  view: () => Promise<{ operators: readonly OperatorEndpoint[]; table: KeyTable }>
   sessions: Sessions
   /** Called for each invalid response. */
   onFaultyOperator: (refusal: OperatorRefusal) => void
 }
 
-/** The x coordinate of K·sk, or the operators' concatenated ciphertexts for the reader. */
-export type Secret = { x: Uint8Array } | { sealed: Uint8Array }
-/** @throws EigenxError of the operators, QUORUM_NOT_REACHED */
-export type Delegator = (request: SignedDelegation) => Promise<Secret>
+/** `isDone`: the responses of other operators have already completed the request. */
+type Batch = readonly { request: SignedDelegation; isDone: boolean }[]
 
-type PendingRequest = {
-  request: SignedDelegation
-  parts: DelegatedPartial[]
-  refusals: OperatorRefusal[]
-  resolve: (secret: Secret) => void
-  reject: (error: unknown) => void
-  isDone: boolean
-}
+export const isSealed = ({ targetPubKey }: SignedDelegation): boolean =>
+  targetPubKey.startsWith(SEALED_PREFIX)
 
-export function createDelegator(deps: DelegatorDeps): Delegator {
-  const queue: PendingRequest[] = []
-  const flush = () => {
-    while (queue.length > 0) {
-      const batch = queue.splice(0, MAX_DELEGATIONS)
-      runRound(deps, batch).catch((error) => {
-        for (const { reject } of batch) reject(error)
-      })
-    }
-  }
-  return (request) =>
-    new Promise((resolve, reject) => {
-      queue.push({ request, parts: [], refusals: [], resolve, reject, isDone: false })
-      if (queue.length === 1) setTimeout(flush, BATCH_WINDOW_MS)
-    })
-}
-
-const isSealed = ({ targetPubKey }: SignedDelegation) => targetPubKey.startsWith(SEALED_PREFIX)
-
-async function runRound(deps: DelegatorDeps, batch: readonly PendingRequest[]): Promise<void> {
-  const { operators, table } = await deps.view()
-  const { threshold } = table
-  await Promise.all(
-    operators.map(async (operator) => {
-      const parts = await requestPartials(deps, operator, batch, table)
-      for (const [i, pending] of batch.entries()) {
-        const part = parts[i]
-        if (part instanceof Uint8Array)
-          pending.parts.push({ operator: operator.address, partial: part })
-        else if (part !== undefined) pending.refusals.push(part)
-        if (!(part instanceof Uint8Array) || pending.parts.length !== threshold) continue
-        if (isSealed(pending.request)) setTimeout(settle, SEALED_GRACE_MS, pending, threshold)
-        else settle(pending, threshold)
-      }
-    }),
-  )
-  for (const pending of batch) settle(pending, threshold)
-}
-
-function settle(pending: PendingRequest, threshold: number): void {
-  const { request, parts, refusals, resolve, reject, isDone } = pending
-  if (isDone) return
-  pending.isDone = true
-  if (parts.length < threshold) reject(missedQuorum(threshold, parts.length, refusals))
-  else if (isSealed(request)) resolve({ sealed: concatBytes(...parts.map((part) => part.partial)) })
-  else resolve({ x: combineDelegated(parts.slice(0, threshold)).subarray(1) })
-}
-
-/** Returns one operator's partial result, or its refusal, for each request of the batch. */
-async function requestPartials(
-  deps: DelegatorDeps,
+/** Returns one operator's partial result, or its refusal, for each request of the batch. Never rejects. */
+export async function requestPartials(
+  deps: PartialsDeps,
   operator: OperatorEndpoint,
-  batch: readonly PendingRequest[],
+  batch: Batch,
   table: KeyTable,
   isRetry = false,
 ): Promise<readonly (Uint8Array | OperatorRefusal)[]> {
@@ -204,12 +129,10 @@ async function requestPartials(
         : reportFault('sent no valid ciphertext for the reader')
     })
   } catch (error) {
-    if (!isEigenxError(error)) throw error
-    const { code, shortMessage } = error
-    const isSessionRefusal = isEigenxError(error, 'PEER_UNAUTHENTICATED')
-    return refuseAll(
-      isSessionRefusal ? refusalOf(code, shortMessage) : explainFailure(address, error),
-    )
+    if (isEigenxError(error, 'PEER_UNAUTHENTICATED'))
+      return refuseAll(refusalOf(error.code, error.shortMessage))
+    const failure = explainFailure(address, error)
+    return refuseAll(failure.code === 'OPERATOR_PROTOCOL' ? reportFault(failure.message) : failure)
   }
 }
 
@@ -241,15 +164,3 @@ function decryptBatch(
 }
 
 const bytesOf = (text: string) => parseHex(text) ?? new Uint8Array()
-
-function missedQuorum(
-  needed: number,
-  got: number,
-  refusals: readonly OperatorRefusal[],
-): EigenxError {
-  return new EigenxError(
-    'QUORUM_NOT_REACHED',
-    `${got} of ${needed} needed operators gave a partial decryption; ${summariseRefusals(refusals)}`,
-    { needed, got, refusals: [...refusals] },
-  )
-}

@@ -20,10 +20,16 @@ import {
 } from '../../../sdk/delegation.ts'
 import { encodeCertifiedBody } from '../../../sdk/protocol/output.ts'
 import { SEALED_PREFIX } from '../../../sdk/wire/delegation.ts'
+import {
+  ACCESS_TYPES,
+  accessDomain,
+  gateway,
+  handleOf,
+  startGateway,
+} from '../../helper/delegation/gateway.ts'
+import { CONTRACT, createNoxWorld } from '../../helper/delegation/kit.ts'
 import { GENESIS } from '../../sdk/protocol/kit.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
-import { ACCESS_TYPES, accessDomain, gateway, handleOf, startGateway } from './gateway.ts'
-import { CONTRACT, createNoxWorld } from './kit.ts'
 
 const VALUE = 2n ** 200n + 42n
 const HANDLE = handleOf(1)

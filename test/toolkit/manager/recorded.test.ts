@@ -2,14 +2,14 @@
 import { createPrivateKey } from 'node:crypto'
 import { recoverTypedDataAddress } from 'viem'
 import { expect, test } from 'vitest'
-import { MANAGER_API } from '../../../helper/delegation/api.ts'
 import { type Hex, parseHex, toHex } from '../../../sdk/bytes.ts'
 import { DELEGATE_TYPES, delegateDomain } from '../../../sdk/wire/delegation.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
+import { MANAGER_API } from '../../../toolkit/manager/api.ts'
+import { createNoxWorld } from '../../helper/delegation/kit.ts'
 import { holdToApi } from '../../kit/openapi.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import recorded from '../../vectors/nox/recorded.json' with { type: 'json' }
-import { createNoxWorld } from './kit.ts'
 
 /** What no gateway sends, and ours refuses. */
 const REFUSED: Readonly<Record<string, number>> = {

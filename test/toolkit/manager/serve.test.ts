@@ -2,17 +2,17 @@
 import { createPrivateKey } from 'node:crypto'
 import { recoverTypedDataAddress } from 'viem'
 import { expect, test } from 'vitest'
-import { startManager } from '../../../helper/delegation/serve.ts'
 import { concatBytes, parseHex, toBase64, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { DELEGATE_TYPES, delegateDomain, SESSION_LABEL } from '../../../sdk/wire/delegation.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
+import { startManager } from '../../../toolkit/manager/serve.ts'
+import { CONTRACT, createNoxWorld, VERSION } from '../../helper/delegation/kit.ts'
+import { helperOf, requestSession } from '../../helper/delegation/pod.ts'
 import { authorityOf } from '../../kit/snp-authority.ts'
 import { APP, DOMAIN, FRESH_BLOCK, makeBody } from '../../kms/kit.ts'
 import { makeWorld, PROBLEM, post } from '../../kms/world.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import recorded from '../../vectors/nox/recorded.json' with { type: 'json' }
-import { CONTRACT, createNoxWorld, VERSION } from './kit.ts'
-import { helperOf, requestSession } from './pod.ts'
 
 const toml = `app_id = "${APP}"
 [chain]

@@ -4,13 +4,13 @@
  * @module
  */
 import * as z from 'zod'
+import { explainRefusal } from '../../helper/quorum/refusals.ts'
+import type { OperatorEndpoint } from '../../helper/quorum/types.ts'
 import { parseHex, tryJson } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import type { HttpExchange } from '../../sdk/client/node-http.ts'
-import { EigenxError } from '../../sdk/errors.ts'
+import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { SESSION_PATH, sessionIdOf } from '../../sdk/wire/delegation.ts'
-import { explainRefusal } from '../quorum/refusals.ts'
-import type { OperatorEndpoint } from '../quorum/types.ts'
 
 const SESSION_TIMEOUT_MS = 8_000
 /** Operators accept evidence whose block is at most ten minutes old. */
@@ -27,7 +27,8 @@ export type Sessions = {
   evidence: () => Promise<SessionRequest>
   /**
    * @returns `undefined` if the operator serves only sealed requests, which need no session.
-   * @throws EigenxError PEER_UNAUTHENTICATED if the operator refuses a session
+   * @throws EigenxError PEER_UNAUTHENTICATED if the operator refuses a session; another error if its
+   *   response is malformed
    */
   of: (operator: OperatorEndpoint) => Promise<Session | undefined>
   forget: (operator: Address) => void
@@ -54,7 +55,12 @@ export function createSessions({ exchange, attest, now }: SessionsDeps): Session
     return evidence.request
   }
   const openSession: Sessions['of'] = async ({ address, url }) => {
-    const { body, unwrap } = await request()
+    const { body, unwrap } = await request().catch((error: unknown) => {
+      // Not the operator's fault.
+      throw noSession(
+        `the helper gave no evidence (${isEigenxError(error) ? error.code : 'INTERNAL'})`,
+      )
+    })
     const response = await exchange({
       method: 'POST',
       url: `${url}${SESSION_PATH}`,
@@ -64,16 +70,15 @@ export function createSessions({ exchange, attest, now }: SessionsDeps): Session
       maxBytes: 16_384,
       peer: `operator ${address}`,
     })
-    const opened =
-      response.status === 200 ? SessionResponse.safeParse(tryJson(response.body)).data : undefined
-    if (opened === undefined) {
+    if (response.status !== 200) {
       const { code, message } = explainRefusal(address, response)
       if (code === 'METHOD_DISABLED') return undefined
-      throw new EigenxError('PEER_UNAUTHENTICATED', `no session: ${message}`, { reason: 'session' })
+      throw noSession(message)
     }
+    const opened = SessionResponse.parse(tryJson(response.body))
+    const key = unwrap(parseHex(opened.key) ?? new Uint8Array())
     const known = open.get(address)
     if (known !== undefined) known.untilMs = 1000 * opened.expires - RENEW_BEFORE_MS
-    const key = unwrap(parseHex(opened.key) ?? new Uint8Array())
     return { id: sessionIdOf(key), key }
   }
   return {
@@ -90,3 +95,6 @@ export function createSessions({ exchange, attest, now }: SessionsDeps): Session
     forget: (operator) => void open.delete(operator),
   }
 }
+
+const noSession = (reason: string): EigenxError<'PEER_UNAUTHENTICATED'> =>
+  new EigenxError('PEER_UNAUTHENTICATED', `no session: ${reason}`, { reason: 'session' })

@@ -1,0 +1,29 @@
+/** Connects the manager to its pod's helper and the network, and runs it until a signal. @module */
+import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
+import { requestBytes } from '../../sdk/client/node-http.ts'
+import { createHelperTransport } from '../../sdk/client/transport.ts'
+import { UsageError } from '../io.ts'
+import type { ManagerIo } from './command.ts'
+import { startManager } from './serve.ts'
+import { parseTenant } from './tenant.ts'
+
+export async function runManager(
+  io: ManagerIo,
+  names: readonly string[],
+  port: number,
+): Promise<void> {
+  const tenants = names.map(parseTenant)
+  if (new Set(tenants.map(({ chainId }) => chainId)).size < tenants.length)
+    throw new UsageError('gateways name the chain alone: a manager serves one platform of each')
+  const manager = await startManager({
+    tenants,
+    port,
+    helper: createHelperTransport(undefined),
+    exchange: requestBytes,
+    viewer: createQuorumViewer,
+    log: io.err,
+  })
+  io.out(`Listening on port ${manager.port}. Answers are signed by ${manager.signer}.`)
+  await io.interrupted()
+  manager.stop()
+}
