@@ -28,6 +28,7 @@ import { APP, DOMAIN, keyServiceOf, keyVersionOf, makeBody, makeRsa, makeSharing
 import { makeWorld, PROBLEM, post, type World } from '../world.ts'
 
 const gateway = privateKeyToAccount(generatePrivateKey())
+const otherGateway = privateKeyToAccount(generatePrivateKey())
 const { publicKey, shares } = shareAmong(4, 31415926535n)
 const reader = toHex(makeRsa().spkiDer)
 const [ONE, TWO, NOBODY] = ['c1', 'c2', 'c3'].map((byte): Address => `0x${byte.repeat(20)}`) as [
@@ -36,7 +37,7 @@ const [ONE, TWO, NOBODY] = ['c1', 'c2', 'c3'].map((byte): Address => `0x${byte.r
   Address,
 ]
 
-function tenant(contract: Address, secretsPerMinute: number) {
+function tenant(contract: Address, secretsPerMinute: number, { address } = gateway) {
   const delegation = { chainId: 5, contract }
   const sharing = makeSharing()
   const version = keyVersionOf(sharing, sharing.operators[0] ?? ONE)
@@ -58,7 +59,7 @@ function tenant(contract: Address, secretsPerMinute: number) {
       encryptionKey: async () => utf8ToBytes(contract),
     }),
     evidence: undefined,
-    read: async () => ({ gateway: lowerHex(gateway.address), publicKey: toHex(publicKey) }),
+    read: async () => ({ gateway: lowerHex(address), publicKey: toHex(publicKey) }),
   } satisfies NonNullable<KmsAppDeps['tenants']>[number]
 }
 
@@ -77,7 +78,7 @@ async function requests(count: number, signer = gateway) {
 describe('POST /v2/delegate', () => {
   const setUp = async () => {
     const clock = { ms: 1_700_000_100_000 }
-    const tenants = [tenant(ONE, 2), tenant(TWO, 2)]
+    const tenants = [tenant(ONE, 2), tenant(TWO, 2, otherGateway)]
     const world = await makeWorld({ anchors: new Map(), tenants, now: () => clock.ms })
     const ask = async (contract: Address, asked: Awaited<ReturnType<typeof requests>>) => {
       const answer = await post(world, DELEGATE_PATH, { contract, chainId: 5, requests: asked })
@@ -95,7 +96,7 @@ describe('POST /v2/delegate', () => {
     const good = await requests(3)
     expect(await ask(ONE, good)).toEqual(good.map(() => 'sealed'))
     expect(await ask(ONE, good.slice(0, 1))).toBe(429)
-    expect(await ask(TWO, good.slice(0, 1))).toEqual(['sealed'])
+    expect(await ask(TWO, await requests(1, otherGateway))).toEqual(['sealed'])
     clock.ms += 30_000
     expect(await ask(ONE, good.slice(0, 1))).toEqual(['sealed'])
     expect(await ask(ONE, good.slice(0, 1))).toBe(429)
