@@ -163,6 +163,12 @@ export async function bundleManager(folder: string): Promise<Contents> {
   return contents
 }
 
+/** What these modules and their imports contain. Nothing is written. */
+export async function contentsOfModules(entryPoints: string[]): Promise<Contents> {
+  const options = { entryPoints, external: EXTERNAL, outdir: 'dist', splitting: true, write: false }
+  return readContents([await bundle(options)])
+}
+
 async function bundlePrograms(folder: string, layout: Layout): Promise<Contents> {
   const { programs, alone, pages } = layout
   const options = { outdir: folder, external: EXTERNAL, ...SMALLER }

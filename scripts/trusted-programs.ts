@@ -2,11 +2,22 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { bundleGuest, bundleManager, bundleOperator } from './bundle.ts'
+import { bundleGuest, bundleManager, bundleOperator, contentsOfModules } from './bundle.ts'
 import { type Contents, idOf, withLibsql } from './contents.ts'
 
-/** The folder of each program's `main.ts`. */
-export const TRUSTED_PROGRAMS = ['helper', 'kms', 'toolkit/manager'] as const
+const SHARE_CORE = 'kms/epoch'
+/** The modules through which the operator reaches its shares. */
+const SHARE_CORE_ENTRIES = [
+  ...['driver', 'replica', 'key-versions'].map((name) => `kms/epoch/${name}.ts`),
+  ...['share', 'split-key', 'go-export'].map((name) => `kms/epoch/import/${name}.ts`),
+  ...['open-store', 'auto-backup', 'backup', 'restore', 'recover'].map(
+    (name) => `kms/custody/${name}.ts`,
+  ),
+  'kms/chain/epoch-log-port.ts',
+]
+
+/** The folder of each program's `main.ts`, and that of the operator's share core. */
+export const TRUSTED_PROGRAMS = ['helper', 'kms', 'toolkit/manager', SHARE_CORE] as const
 export type TrustedProgram = (typeof TRUSTED_PROGRAMS)[number]
 
 /** Bundles the program as a release does, and keeps only the list. */
@@ -15,7 +26,9 @@ export async function measureContents(program: TrustedProgram): Promise<Contents
   try {
     if (program === 'helper') return await bundleGuest(join(folder, 'helper.mjs'))
     if (program === 'toolkit/manager') return await bundleManager(folder)
-    const { files, packages } = await bundleOperator(folder)
+    const { files, packages } = await (program === SHARE_CORE
+      ? contentsOfModules(SHARE_CORE_ENTRIES)
+      : bundleOperator(folder))
     return { files, packages: withLibsql(packages) }
   } finally {
     await rm(folder, { recursive: true, force: true })
@@ -25,8 +38,10 @@ export async function measureContents(program: TrustedProgram): Promise<Contents
 export const listPath = (program: TrustedProgram): string => `${program}/contents.txt`
 
 export function formatList(program: TrustedProgram, { files, packages }: Contents): string {
+  const subject =
+    program === SHARE_CORE ? 'the share core of kms/main.ts' : `the program ${program}/main.ts`
   return [
-    `# Everything in the program ${program}/main.ts. Written by \`npm run contents\`.`,
+    `# Everything in ${subject}. Written by \`npm run contents\`.`,
     ...files.map((file) => `file ${file}`),
     ...packages.map((one) => `package ${idOf(one)} ${one.license}`),
     '',

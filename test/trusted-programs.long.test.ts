@@ -42,6 +42,13 @@ describe.each(TRUSTED_PROGRAMS)('%s/main.ts', (program) => {
   })
 })
 
+test('the share core contains what its list says, and no request handling (npm run contents)', async () => {
+  const contents = await measureContents('kms/epoch')
+  expect(read(listPath('kms/epoch'))).toBe(formatList('kms/epoch', contents))
+  const services = /^kms\/(http|authorize|releases|tokens|audit|collateral|commands)\//
+  expect(contents.files.filter((file) => services.test(file))).toEqual([])
+})
+
 test('a rewrite of a library fails when its pattern no longer matches', () => {
   expect(rewrite('a(b)', /\((\w)\)/, '[$1]')).toBe('a[b]')
   expect(() => rewrite('a', /b/, '')).toThrow('no longer matches')
