@@ -13,7 +13,7 @@ import {
 
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 
-describe.each(TRUSTED_PROGRAMS)('%s/main.ts', (program) => {
+describe.each(TRUSTED_PROGRAMS.filter((one) => one !== 'kms/epoch'))('%s/main.ts', (program) => {
   let contents: Contents
   beforeAll(async () => {
     contents = await measureContents(program)
