@@ -57,6 +57,13 @@ const EDITS: readonly Edit[] = [
     put: 'PcdDebugPropertyMask|0x23\ngEfiMdePkgTokenSpaceGuid.PcdFixedDebugPrintErrorLevel|0x80000000',
   },
 
+  // Each module reserves room for its file's path, so that path's length would change the firmware.
+  before(
+    'BaseTools/Source/C/GenFw/GenFw.c',
+    'if (!ConvertElf(&FileBuffer, &FileLength)) {',
+    'mInImageName = "module";',
+  ),
+
   // No option ROM is read.
   {
     file: 'MdeModulePkg/Bus/Pci/PciBusDxe/PciEnumeratorSupport.c',

@@ -6,7 +6,7 @@ export const FIRMWARE_FILE = 'eigenx-snp.fd'
 
 /** The SHA-256 of each released build of `eigenx-tee image firmware`, oldest first. */
 export const FIRMWARE_BUILDS: readonly string[] = [
-  '45f8f2998894d5cdec923e57b09e4e03fb0e55342501e478160f5712af914bcf',
+  '6a69d6845122e7521c9673133fa70e115619b6ba8b96f643c520ce2794ffad95',
 ]
 
 export function isHardenedFirmware(bytes: Uint8Array): boolean {
