@@ -19,7 +19,11 @@ export async function decryptLogs(io: Io, file: string, keyPath?: string): Promi
     line: (text) => io.out(process.stdout.isTTY ? show(text) : text),
     notice: (text) => io.err(show(`eigenx-tee: ${text}`)),
   })
-  for await (const line of splitLines(readChunks(file))) await reader.read(line)
+  for await (const line of splitLines(readChunks(file))) {
+    await reader.read(line)
+    // As after "| head".
+    if (process.stdout.errored) break
+  }
   const { decrypted, unreadable, plain } = reader.end()
   if (unreadable > 0) {
     const total = decrypted + unreadable

@@ -69,6 +69,8 @@ export function createLogReader(identities: readonly string[], sink: LogSink) {
           .catch(() => undefined)
         const piece = message && parsePiece(Buffer.from(message))
         counts[piece === undefined ? 'unreadable' : 'decrypted']++
+        // With --follow there is no end at which to say so.
+        if (piece === undefined && counts.unreadable === 1) sink.notice('cannot decrypt a line')
         // What --prefix and --timestamps add is kept. A JSON record around the line is not.
         const isLast = all.length === 1 && line.slice(index + whole.length).trim() === ''
         if (piece !== undefined) add(piece, isLast ? line.slice(0, index) : '')

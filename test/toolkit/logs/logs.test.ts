@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, describe, expect, it } from 'vitest'
-import { readRecipient } from '../../../helper/logs/age.ts'
+import { encryptAge, readRecipient } from '../../../helper/logs/age.ts'
 import { encryptLine } from '../../../helper/logs/line.ts'
 import { releaseRow } from '../../../toolkit/inspect/chain-rows.ts'
 import { stateOf } from '../../../toolkit/inspect/inspect.ts'
@@ -20,9 +20,9 @@ afterAll(() => rmSync(folder, { recursive: true }))
 const line = (offset: number, text: string | Buffer, stream = 'a', to = recipient): string =>
   encryptLine({ stream: stream.repeat(16), offset, bytes: Buffer.from(text) }, [readRecipient(to)])
 
-function read(input: string | Buffer) {
+function read(input: string | Buffer, key = identity) {
   writeFileSync(join(folder, 'input'), input)
-  return checkout({ key: identity }).run(`logs ${join(folder, 'input')} --key key`)
+  return checkout({ key }).run(`logs ${join(folder, 'input')} --key key`)
 }
 
 describe('logs', () => {
@@ -72,7 +72,23 @@ describe('logs', () => {
     expect(await read(bad + line(0, 'one\n'))).toMatchObject({
       code: 1,
       out: ['one'],
-      said: expect.stringMatching(`^1 of 2 encrypted lines .* ${recipient}`),
+      said: expect.stringMatching(`cannot decrypt a line\n1 of 2 encrypted lines .* ${recipient}`),
+    })
+  })
+
+  it('reads a line that version 0.4.0 wrote', async () => {
+    const stored = JSON.parse(readFileSync(new URL('stored-line.json', import.meta.url), 'utf8'))
+    expect(await read(stored.line, stored.identity)).toMatchObject({
+      code: 0,
+      out: ['a stored line'],
+    })
+  })
+
+  it('takes a forged line without a position for a damaged one', async () => {
+    const file = encryptAge(Buffer.from('no position\n'), [readRecipient(recipient)])
+    expect(await read(`eigenx-log-v1:${file.toString('base64')}`)).toMatchObject({
+      code: 1,
+      out: [],
     })
   })
 
