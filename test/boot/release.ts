@@ -17,6 +17,7 @@ export async function eigenxTee(project: string, ...args: string[]): Promise<str
 export async function releasePod(
   project: string,
   input: PublishInput,
+  prepareOptions: readonly string[] = [],
 ): Promise<{ initdata: Initdata; sealed: string }> {
   const save = (name: string, text: string) => writeFile(join(project, name), text, { mode: 0o600 })
   const { appController, rpcUrl } = input.contracts
@@ -47,7 +48,14 @@ spec:
   )
   // With --image-config, no registry is asked.
   await save('image.json', JSON.stringify({ config: { Entrypoint: ['/wallet'] } }))
-  const files = ['--config', 'eigenx.toml', '--image-config', `${IMAGE}=image.json`, ...key]
+  const files = [
+    '--config',
+    'eigenx.toml',
+    '--image-config',
+    `${IMAGE}=image.json`,
+    ...key,
+    ...prepareOptions,
+  ]
   await eigenxTee(project, 'release', 'prepare', 'pod.yaml', ...files, '--out', 'release')
   await eigenxTee(project, 'release', 'publish', 'release', ...chain)
   return { initdata: parseInitdata(await readFile(join(project, 'release/initdata.toml'))), sealed }
