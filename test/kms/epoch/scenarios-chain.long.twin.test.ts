@@ -190,7 +190,8 @@ describe('scenario 36: a provider', () => {
       )
     expect(old()).toHaveLength(1)
     sim.rpc = HEALTHY_RPC
-    expect(await runUntil(world, () => old().length === 0, 4)).toBe(true)
+    // It first derives its share of the active output, and has the others confirm theirs.
+    expect(await runUntil(world, () => old().length === 0, 100)).toBe(true)
     await goOn(world, sealed)
   })
 })

@@ -113,8 +113,8 @@ describe('a member crashes and comes back', () => {
     expect(sharesOf()).toContain(before - 1)
     await pass(world, 60)
     await boot(world, sim)
-    await runUntil(world, () => false, 2)
-    expect(sharesOf()).not.toContain(before - 1)
+    // It first has the members confirm their shares again.
+    expect(await runUntil(world, () => !sharesOf().includes(before - 1), 16)).toBe(true)
     await goOn(world, sealed)
   })
 })
