@@ -3,6 +3,7 @@
  * RPC providers have pruned their events. Which release is current is always read from the chain.
  * @module
  */
+import { keccak256 } from 'viem'
 import {
   APP_CREATED_TOPIC,
   APP_UPGRADED_V14_TOPIC,
@@ -15,6 +16,7 @@ import type { ChainReader } from '../../sdk/chain/reader.ts'
 import {
   fetchReleaseCopy,
   type ReleaseLocation,
+  readFinalRecord,
   withEventFallback,
 } from '../../sdk/chain/release-copies.ts'
 import { isRegistryV2 } from '../../sdk/chain/release-record.ts'
@@ -96,7 +98,10 @@ export function createReleaseKeeper(deps: KeeperDeps): ReleaseKeeper {
     onFound: (place) => void keepWithConfirmation(place).catch(warn),
     find: async (place) => {
       const stored = await store.load(place).catch(warn)
-      if (stored !== undefined || !canVerify) return stored
+      if (!canVerify) return stored
+      // Up to version 0.3, a peer could have another fork's release stored under this block's hash.
+      const record = stored && (await readFinalRecord(reader, place))
+      if (record && stored.every(({ data }) => keccak256(data) === record.hash)) return stored
       const events = await fetchReleaseCopy(reader, place, await deps.peers())
       if (events !== undefined) void keep(place, { events }).catch(warn)
       return events

@@ -11,7 +11,7 @@ import { APP_REGISTRY_V2_ADDRESS } from './abi/registries.ts'
 import { mayBePruned } from './pruned.ts'
 import { type ChainReader, type LogFilter, matchesFilter } from './reader.ts'
 import { MAX_EVENT_BYTES } from './release-event.ts'
-import { readRecordAt } from './release-record.ts'
+import { type ReleaseRecord, readRecordAt } from './release-record.ts'
 import type { Address, Hash32 } from './types.ts'
 import { addressTopic, type ChainLog } from './wire.ts'
 
@@ -57,6 +57,27 @@ function locationOf({ topics, in: range }: LogFilter): ReleaseLocation | undefin
 }
 
 /**
+ * The registry finds a record by a block's number, which names that block only once it is final:
+ * another fork may have another release at the same height.
+ * @returns `undefined` unless the block is final, and the app published a release in it.
+ * @throws EigenxError CHAIN_*
+ */
+export async function readFinalRecord(
+  reader: ChainReader,
+  { app, blockHash }: ReleaseLocation,
+): Promise<ReleaseRecord | undefined> {
+  const [block, final] = await Promise.all([reader.blockByHash(blockHash), reader.pinnedBlock()])
+  if (block === undefined || block.number > final.number) return undefined
+  const [canonical, record] = await Promise.all([
+    reader.blockByNumber(block.number),
+    readRecordAt({ reader, app, latest: final }, block.number),
+  ])
+  return canonical?.hash === blockHash && record?.publishedBlock === block.number
+    ? record
+    : undefined
+}
+
+/**
  * Requests the event from all these operators in parallel, and returns the first copy that has the
  * registry's hash.
  * @returns The event. Its transaction and its position in the block are not known, and are zero.
@@ -67,9 +88,8 @@ export async function fetchReleaseCopy(
   { app, blockHash }: ReleaseLocation,
   urls: readonly string[],
 ): Promise<ChainLog[] | undefined> {
-  const [block, latest] = await Promise.all([reader.blockByHash(blockHash), reader.latestBlock()])
-  const record = block && (await readRecordAt({ reader, app, latest }, block.number))
-  if (record === undefined || record.publishedBlock !== block?.number) return undefined
+  const record = await readFinalRecord(reader, { app, blockHash })
+  if (record === undefined) return undefined
   const done = new AbortController()
   const fetchCopy = async (url: string): Promise<Uint8Array> => {
     const { body } = await requestBytes({
@@ -91,7 +111,7 @@ export async function fetchReleaseCopy(
       address: APP_REGISTRY_V2_ADDRESS,
       topics: [APP_UPGRADED_V15_TOPIC, addressTopic(app)],
       data: toHex(data),
-      blockNumber: block.number,
+      blockNumber: record.publishedBlock,
       blockHash,
       transactionHash: zeroHash,
       transactionIndex: 0,

@@ -327,7 +327,8 @@ async function resolveSeveral(
     if (found === 'gave-up') throw ambiguous(app, releaseBlock.number)
     return found === 'none' ? undefined : found
   }
-  const newest = await confirmedUpTo(latest.number)
+  const newest =
+    (await confirmedUpTo(latest.number)) ?? (await readPrunedConfirmation(context, releaseBlock))
   const isFinal = newest === undefined || newest.blockNumber <= block.number
   const final = isFinal ? newest : await confirmedUpTo(block.number)
   const selected = selectConfirmedUpgrade({ upgrades, confirmation: final, creation })
@@ -335,6 +336,33 @@ async function resolveSeveral(
   const next = selectConfirmedUpgrade({ upgrades, confirmation: newest, creation })
   if (next !== selected) throw notFinalYet(app, releaseBlock.number)
   return selected
+}
+
+/**
+ * A search also finds no confirmation if the providers have pruned it, while the release's own block
+ * may still come from a cache or a store.
+ * @returns The confirmation in the release's own block, if there is one.
+ * @throws EigenxError RELEASE_AMBIGUOUS if a later block may have had a confirmation.
+ */
+async function readPrunedConfirmation(
+  { reader, contracts, app, latest }: ReleaseContext,
+  { number, hash: blockHash }: BlockRef,
+): Promise<ChainLog | undefined> {
+  const address = contracts.appController
+  // By range, which no store answers. Providers prune the oldest blocks first.
+  const unpruned = await reader.logs({
+    address,
+    topics: [[APP_UPGRADED_V15_TOPIC, APP_UPGRADED_V14_TOPIC], addressTopic(app)],
+    in: { fromBlock: number, toBlock: number },
+  })
+  if (unpruned.length > 0) return undefined
+  // A later confirmation would have cleared the pending release.
+  const call = controllerAt(reader, contracts, latest)
+  if (BigInt(await call('getAppPendingReleaseBlockNumber', [app])) !== number)
+    throw ambiguous(app, number)
+  const topics = [UPGRADE_CONFIRMED_TOPIC, addressTopic(app)] as const
+  const own = await reader.logs({ address, topics, in: { blockHash } })
+  return own.findLast((log) => confirmedBlock(log) === number)
 }
 
 function isZeroAddress(address: Address): boolean {

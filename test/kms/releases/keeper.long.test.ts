@@ -19,9 +19,18 @@ import { formatPreviousPin, PREVIOUS_RELEASE } from '../../../sdk/chain/previous
 import { type ChainReader, createChainReader } from '../../../sdk/chain/reader.ts'
 import { readAppDecision } from '../../../sdk/chain/release.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
-import { createApp, type Devnet, deployDevnet } from '../../../toolkit/sim/contracts/deploy.ts'
+import { chooseApp } from '../../../toolkit/sim/app.ts'
+import {
+  appCall,
+  createApp,
+  type Devnet,
+  deployDevnet,
+  devKey,
+  releaseStruct,
+  submit,
+} from '../../../toolkit/sim/contracts/deploy.ts'
 import { deployOwnContracts } from '../../../toolkit/sim/contracts/own.ts'
-import { type Anvil, finalise, startAnvil } from '../../kit/anvil.ts'
+import { type Anvil, finalise, inOneBlock, startAnvil } from '../../kit/anvil.ts'
 import { coordinateApp, upgradeApp } from '../../kit/contracts.ts'
 import { createMemoryMedium, openMemoryStore } from '../../kit/memory-store.ts'
 import { type PruningProvider, startPruningProvider } from '../../kit/pruning-provider.ts'
@@ -251,3 +260,67 @@ it.each(['', '{"releases":7}', `{"releases":["${'x'.repeat(200_000)}"]}`])(
     await expect(listReleases(url).next()).rejects.toMatchObject({ name: 'EigenxError' })
   },
 )
+
+describe('two releases in the block that created an app, after pruning', () => {
+  it.each([
+    ['the second was confirmed later', true, [2], 'RELEASE_AMBIGUOUS'],
+    ['the second is still pending', false, [1], [1]],
+  ])('%s', async (_, isConfirmed, before, after) => {
+    const devnet = registries.AppController
+    const { salt, appId } = await chooseApp(devnet)
+    await inOneBlock(anvil.url, () =>
+      submit(anvil.url, devKey(1), [
+        appCall(devnet, 'createApp', [salt, releaseStruct(release(1))]),
+        appCall(devnet, 'upgradeApp', [appId, releaseStruct(release(2))]),
+      ]),
+    )
+    if (isConfirmed) await coordinateApp(devnet, appId, 'confirmUpgrade')
+    await finalise(anvil.url)
+    const { serves, store } = await operator(devnet)
+    expect(await serves(appId)).toEqual(before)
+    await expect.poll(() => store.list('').length).toBeGreaterThan(0)
+    await prune()
+    expect(await serves(appId)).toEqual(after)
+  })
+})
+
+describe('a release of another fork', () => {
+  async function publishAndPrune() {
+    const devnet = registries['version 2']
+    const app = await publish(devnet)
+    const honest = await operator(devnet)
+    await honest.serves(app)
+    await expect.poll(() => honest.store.list('')).toHaveLength(1)
+    const place = parsePlace(honest.store.list('')[0] ?? '') ?? expect.fail()
+    const [event = expect.fail()] = (await honest.store.load(place)) ?? []
+    await prune()
+    return { devnet, app, place, event, url: await peerOf(honest.store) }
+  }
+
+  it('is not stored under the hash of a block that is not canonical, or not final', async () => {
+    const { devnet, place, event, url } = await publishAndPrune()
+    const block = (await reader.blockByHash(place.blockHash)) ?? expect.fail()
+    const other = { ...place, blockHash: `0x${'0f'.repeat(32)}` } as const
+    const sameHeight = {
+      logs: async () => [],
+      blockByHash: async () => ({ ...block, hash: other.blockHash }),
+    }
+    const notFinal = {
+      pinnedBlock: async () => ({ ...(await reader.pinnedBlock()), number: block.number - 1n }),
+    }
+    const urls = [await peerOf({ list: () => [], load: async () => [event] })]
+    const keeperWith = (changes: object) => operator(devnet, { reader: { ...reader, ...changes } })
+    expect(await (await keeperWith(sameHeight)).keep(other, { urls })).toBe(false)
+    expect(await (await keeperWith(notFinal)).keep(place, { urls })).toBe(false)
+    expect(await (await keeperWith({})).keep(place, { urls: [url] })).toBe(true)
+  })
+
+  it('is not served if an earlier version has stored it', async () => {
+    const { devnet, app, place, event, url } = await publishAndPrune()
+    const { store, medium, serves } = await operator(devnet)
+    await store.save(place, [{ ...event, data: `${event.data}00` }])
+    expect(await serves(app)).toBe('RELEASE_NOT_FOUND')
+    const withPeer = await operator(devnet, { peers: async () => [url] }, medium)
+    expect(await withPeer.serves(app)).toEqual([0])
+  })
+})
