@@ -28,6 +28,7 @@ import { type Recombined, recombine } from '../../sdk/crypto/recombine.ts'
 import { EigenxError, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { TICKET_HEADER } from '../../sdk/wire/limits.ts'
+import { agreeOnMarks } from './marks.ts'
 import { explainFailure, explainRefusal, protocolRefusal, summariseRefusals } from './refusals.ts'
 import { assignKeyVersion, decryptResponse, partialAt, verifyGrant } from './response.ts'
 import type {
@@ -127,9 +128,21 @@ export async function runQuorumRound(
       const group = [grant, ...others]
       if (found !== undefined) {
         dropInvalidGrants(grants.filter((other) => !group.includes(other)))
+        const used = group.filter(({ operator }) => found.used.includes(operator))
+        // Without public shares, a further partial key cannot be verified.
+        const further = (grant.table === undefined ? [] : [...pending.values()]).map((response) =>
+          response.then(({ outcome: late }) =>
+            'grant' in late && haveSameVersionAndEnvironment(late.grant, grant)
+              ? late.grant
+              : undefined,
+          ),
+        )
+        const isValid = (late: Grant): boolean => 'grant' in verifyGrant(request, { grant: late })
+        const marks = await agreeOnMarks(used, further, isValid, signal)
         // A later refresh must see the release as it is then.
         memory.grants.clear()
-        return toResult(found, { grant, others, threshold, refusals })
+        const receipts = used.flatMap((member) => member.receipts)
+        return { ...found, threshold, table: grant.table, environment, marks, receipts, refusals }
       }
       if (!verifyIndividually) dropInvalidGrants([...grants])
       verifyIndividually = true
@@ -292,18 +305,6 @@ function* combinations<T>(items: readonly T[], count: number): Generator<readonl
     for (let first = 0; first + count <= items.length; first++)
       for (const rest of combinations(items.slice(first + 1), count - 1))
         yield [...items.slice(first, first + 1), ...rest]
-}
-
-function toResult(
-  { appKey, otherKeys, used }: Keys,
-  { grant, others, threshold, refusals }: Group & { refusals: readonly OperatorRefusal[] },
-): QuorumResult {
-  const members = new Set(used)
-  const chosen = [grant, ...others].filter(({ operator }) => members.has(operator))
-  const marks = [...new Set(chosen.flatMap((member) => member.marks))]
-  const receipts = chosen.flatMap((member) => member.receipts)
-  const { table, environment } = grant
-  return { appKey, otherKeys, used, threshold, table, environment, marks, receipts, refusals }
 }
 
 function explainMissedQuorum(

@@ -169,6 +169,39 @@ const text =
     response.end(`${line}\n`)
   }
 
+describe('a mark of one operator', () => {
+  const cluster = makeCluster(4)
+  /** The last operator responds after the others have made the key. */
+  async function marksWith(last: RequestListener) {
+    const first = [0, 1, 2].map((i) => honest(cluster, i, { marks: i === 0 ? ['invented'] : [] }))
+    const servers = await Promise.all([...first, last].map(listen))
+    running.push(...servers)
+    const operators = servers.map(({ url }, i) => ({ address: addressOf(cluster, i), url }))
+    const early: Promise<unknown>[] = []
+    const exchange: HttpExchange = async (request) => {
+      const response = requestBytes(request)
+      if (early.length < 3) early.push(response)
+      else await Promise.all([...early, response]).then(() => new Promise(setImmediate))
+      return response
+    }
+    const deps = { exchange, unwrap: key.unwrap }
+    return (await runQuorumRound(deps, { ...requestOf(cluster), operators })).marks
+  }
+
+  test('is outvoted by t operators that grant without it', async () => {
+    expect(await marksWith(honest(cluster, 3))).toEqual([])
+  })
+
+  test.each<[string, () => RequestListener]>([
+    ['sends it too', () => honest(cluster, 3, { marks: ['invented'] })],
+    ['has another release', () => honest(cluster, 3, { publicEnv: '{"B":"2"}' })],
+    ['has an invalid partial key', () => honest(makeCluster(4), 3)],
+    ['refuses', () => (_, response) => void response.writeHead(403).end()],
+  ])('stays if the last operator %s', async (_, last) => {
+    expect(await marksWith(last())).toEqual(['invented'])
+  })
+})
+
 describe('a round with honest operators', () => {
   test('returns the app key at the threshold, without waiting for slow operators', async () => {
     const cluster = makeCluster(4)
