@@ -21,10 +21,17 @@ import { auditHeadStatement, encodeAuditHead } from '../../sdk/protocol/audit.ts
 import type { Receipt } from '../../sdk/wire/secrets.ts'
 import type { GrantFacts } from '../decision.ts'
 import type { EpochDeps } from '../epoch/memory/commit.ts'
-import { auditHeadsList } from '../epoch/receive/audit-heads.ts'
+import { auditHeadsList, olderAuditHeadsList } from '../epoch/receive/audit-heads.ts'
 import type { SecretName, Write } from '../store/store.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
 import { COVERAGE_LIST, coverageMark, recordedSince } from './coverage.ts'
+import {
+  HEARTBEAT_LIST,
+  type Heartbeat,
+  heartbeat,
+  MAX_SILENCE_MS,
+  unfinishedProcesses,
+} from './processes.ts'
 import { createRefusals } from './refusals.ts'
 
 /** One decision about a key, granted or refused. */
@@ -86,6 +93,8 @@ export type AuditLog = Awaited<ReturnType<typeof openAuditLog>>
 const NEW_LOG = { records: 0, hash: toHex(new Uint8Array(32)) }
 const SAVE_MS = 100
 const RETRY_MS = 5_000
+/** Half the interval of `publishHead`, so that each call sends one. */
+const HEARTBEAT_MS = 30_000
 const SIGN_INTERVAL_MS = 3_600_000
 /** Receipts that are queued while the store fails. The log output still has every grant. */
 const MAX_PENDING_WRITES = 10_000
@@ -115,18 +124,50 @@ export async function openAuditLog(deps: AuditLogDeps) {
   let isSaving = false
   let saved = end
 
-  const save = async (): Promise<void> => {
+  const others = async (): Promise<Heartbeat[]> =>
+    unfinishedProcesses(await store.listed(HEARTBEAT_LIST), receiptKey)
+  /** Records that these processes may have lost receipts. */
+  const writeOff = (lost: readonly Heartbeat[]): void => {
+    if (lost.length > 0) gapAt = clock()
+    pending.push(...lost.map((beat) => heartbeat({ ...beat, isLast: true })))
+  }
+  writeOff((await others()).filter((beat) => beat.replica === (replica ?? '')))
+  let isClosing = false
+  /** Since when the store has worked. During an outage, every replica is silent. */
+  let workingSince: number | undefined
+
+  // One at a time, so that the last heartbeat cannot overtake receipts whose commit then fails.
+  let lastSave: Promise<unknown> = Promise.resolve()
+  const save = (): Promise<void> => {
+    const done = lastSave.then(commit)
+    lastSave = done.catch(() => undefined)
+    return done
+  }
+
+  let beatAt = Number.NEGATIVE_INFINITY
+  const commit = async (): Promise<void> => {
+    const at = clock()
+    const isBeatDue = isClosing || at >= beatAt + HEARTBEAT_MS
+    const beat = heartbeat({ process: receiptKey, replica: replica ?? '', at, isLast: isClosing })
     const writes = pending.splice(0)
     const saving = end
     const value = utf8ToBytes(JSON.stringify(saving))
     const gap = gapAt
     const marks = gap === undefined ? [] : [coverageMark('gap', gap)]
     try {
-      await store.commit([...writes, ...marks, { type: 'putSecret', name: END, value }])
+      await store.commit([
+        ...writes,
+        ...marks,
+        ...(isBeatDue ? [beat] : []),
+        { type: 'putSecret', name: END, value },
+      ])
+      if (isBeatDue) beatAt = at
+      workingSince ??= at
       saved = saving
       if (gapAt === gap) gapAt = undefined
     } catch (error) {
       pending.unshift(...writes)
+      workingSince = undefined
       throw error
     }
   }
@@ -149,6 +190,14 @@ export async function openAuditLog(deps: AuditLogDeps) {
       'the audit log cannot be stored or signed; its records still go to the log output',
     )
     return true
+  }
+
+  const watchReplicas = async (): Promise<void> => {
+    await save()
+    const isGone = ({ at }: Heartbeat): boolean =>
+      Math.max(at, workingSince ?? clock()) + MAX_SILENCE_MS < clock()
+    writeOff((await others()).filter(isGone))
+    if (pending.length > 0) await save()
   }
 
   /** Saves before it signs, so that a crash cannot roll the chain back behind a published head. */
@@ -206,14 +255,19 @@ export async function openAuditLog(deps: AuditLogDeps) {
     historyOf: async (app: Address) => {
       const receipts = await grantsOf(app)
       const recorded = recordedSince(await store.listed(COVERAGE_LIST), receipts, clock())
-      const since = Math.max(recorded, gapAt ?? 0, deps.servingSince?.() ?? 0)
+      const isOneSilent = (await others()).some(({ at }) => at + MAX_SILENCE_MS < clock())
+      const gap = isOneSilent ? clock() : (gapAt ?? 0)
+      const since = Math.max(recorded, gap, deps.servingSince?.() ?? 0)
       return { receipts, completeSince: new Date(since).toISOString(), refusals: refusals.of(app) }
     },
     /** The signed heads of another operator's log, oldest first. */
     headsOf: (operator: string) => store.listed(auditHeadsList(operator)),
+    /** One for each hour of the heads that no longer fit into `headsOf`. */
+    olderHeadsOf: (operator: string) => store.listed(olderAuditHeadsList(operator)),
     /**
      * Signs a new head once an hour if the log has grown, and sends the latest head to the other
-     * operators. Call it every minute, so that it reaches peers that were unreachable.
+     * operators. Call it every minute, so that it reaches peers that were unreachable, and so that
+     * other replicas see this one's heartbeat.
      */
     publishHead: async (): Promise<void> => {
       try {
@@ -227,8 +281,12 @@ export async function openAuditLog(deps: AuditLogDeps) {
       } catch (error) {
         logFailure(error)
       }
+      if (replica !== undefined) await watchReplicas().catch(logFailure)
     },
-    close: () => save().catch(logFailure),
+    close: () => {
+      isClosing = true
+      return save().catch(logFailure)
+    },
   }
 }
 

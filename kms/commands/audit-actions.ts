@@ -1,11 +1,16 @@
 /** What `kms audit` does. Loaded only when it runs. @module */
 import * as z from 'zod'
-import { lowerHex, parseAnyBase64, tryJson } from '../../sdk/bytes.ts'
+import { lowerHex, parseAnyBase64, toBase64, tryJson } from '../../sdk/bytes.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { canonicalJson } from '../../sdk/json.ts'
 import { print } from '../../sdk/node/terminal.ts'
-import { type AuditHead, isAuditHeadOf, parseAuditHead } from '../../sdk/protocol/audit.ts'
+import {
+  type AuditHead,
+  encodeAuditHead,
+  isAuditHeadOf,
+  parseAuditHead,
+} from '../../sdk/protocol/audit.ts'
 import { operatorsByAddress } from '../../sdk/protocol/terms.ts'
 import {
   type AuditResult,
@@ -42,7 +47,10 @@ export async function verifyLog(files: readonly string[], configFile: string): P
     const witnessed = new Map<string, readonly AuditHead[]>()
     for (const [witness, { socket }] of others) {
       const url = `${socket}/v2/audit-heads/${operator}`
-      const heads = await fetchHeads(url, config.limits.peerTimeoutMs).catch(() => undefined)
+      // In this order, a head that moves to the older ones meanwhile is not missed.
+      const heads = await fetchHeads([url, `${url}?older=1`], config.limits.peerTimeoutMs).catch(
+        () => undefined,
+      )
       if (heads !== undefined) witnessed.set(witness, heads.filter(isSigned))
     }
     const coverage = `${witnessed.size} of ${others.size} other operators responded`
@@ -71,7 +79,21 @@ function describeResult(
 Not checked: this operator also signed the log of another replica or store (${newest.records} records at ${new Date(1000 * newest.signedAt).toISOString()}). Verify those files too.`
 }
 
-async function fetchHeads(url: string, timeoutMs: number): Promise<readonly AuditHead[]> {
+/** Operators up to version 0.3 ignore the query, and return the same heads twice. */
+async function fetchHeads(
+  urls: readonly string[],
+  timeoutMs: number,
+): Promise<readonly AuditHead[]> {
+  const heads: AuditHead[] = []
+  for (const url of urls) heads.push(...(await fetchList(url, timeoutMs)))
+  const byContent = heads.map((head): [string, AuditHead] => [
+    toBase64(encodeAuditHead(head)),
+    head,
+  ])
+  return [...new Map(byContent).values()].sort((a, b) => a.signedAt - b.signedAt)
+}
+
+async function fetchList(url: string, timeoutMs: number): Promise<readonly AuditHead[]> {
   const peer = 'another operator'
   const request = { method: 'GET', url, timeoutMs, maxBytes: MAX_HEADS_BYTES, peer } as const
   const { body } = await requestBytes(request)

@@ -211,7 +211,15 @@ export const OPERATOR_API: Api = {
     own({
       path: '/v2/audit-heads/{operator}',
       summary: 'The signed audit log heads of another operator that this one stores',
-      parameters: { path: operatorPath },
+      parameters: {
+        path: operatorPath,
+        query: z.object({
+          older: z
+            .literal('1')
+            .optional()
+            .describe('One per hour of the heads before the newest 1,000.'),
+        }),
+      },
       ok: ['Oldest first.', json(schemas.AuditHeads)],
       refusals: { 400: 'Malformed address.' },
     }),

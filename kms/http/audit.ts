@@ -97,6 +97,7 @@ export function auditHeadsHandler({ audit }: Pick<AuditRouteDeps, 'audit'>): Rou
     const operator = c.req.param('operator') ?? ''
     if (!hex(20).safeParse(operator).success)
       throw requestInvalid('operator', 'Expected an operator address: 0x and 40 hex digits.')
-    return json(c, JSON.stringify({ heads: (await audit.headsOf(operator)).map(toBase64) }))
+    const list = c.req.query('older') === '1' ? audit.olderHeadsOf : audit.headsOf
+    return json(c, JSON.stringify({ heads: (await list(operator)).map(toBase64) }))
   }
 }

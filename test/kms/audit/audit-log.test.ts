@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import type { AuditedDecision } from '../../../kms/audit/audit-log.ts'
 import { createAuditVerifier, readLogLine, toOtlp } from '../../../kms/audit/check.ts'
+import { auditHeadsList, olderAuditHeadsList } from '../../../kms/epoch/receive/audit-heads.ts'
+import { auditHeadsHandler } from '../../../kms/http/audit.ts'
 import { tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { readReceipt } from '../../../sdk/node/receipt.ts'
 import { parseAuditHead } from '../../../sdk/protocol/audit.ts'
@@ -108,6 +110,20 @@ describe('the audit log', () => {
     isFull = false
     expect(book.write(DECISION)).toBeDefined()
     expect(await book.grantsOf(APP)).toHaveLength(2)
+  })
+
+  it('serves the newest and the older heads of a peer apart', async () => {
+    const store = openMemoryStore(createMemoryMedium())
+    await store.commit([
+      { type: 'append', list: auditHeadsList(OPERATOR), bytes: Uint8Array.of(1) },
+      { type: 'append', list: olderAuditHeadsList(OPERATOR), bytes: Uint8Array.of(2) },
+    ])
+    const handler = auditHeadsHandler({ audit: await openBook({ store }) })
+    const heads = async (older?: string) => {
+      const context = { req: { param: () => OPERATOR, query: () => older }, get: () => '' }
+      return JSON.parse(String((await handler(context as never, {} as never)).body))
+    }
+    expect([await heads(), await heads('1')]).toEqual([{ heads: ['AQ=='] }, { heads: ['Ag=='] }])
   })
 
   it('issues no receipt until the operator’s key has signed a head', async () => {

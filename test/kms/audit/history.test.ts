@@ -41,6 +41,64 @@ describe('the record of grants is complete', () => {
     expect((await again.historyOf(APP)).completeSince).toBe(iso(5000))
   })
 
+  it.each(['crashed', 'stopped during an outage'])(
+    'only since the restart if it %s',
+    async (end) => {
+      const medium = createMemoryMedium()
+      let isDown = false
+      const store = openMemoryStore(medium, () => {
+        if (isDown) throw new Error('down')
+      })
+      const before = await openBook({ store, clock: () => 1000 })
+      isDown = true
+      expect(before.write(GRANT)).toBeDefined()
+      if (end !== 'crashed') await before.close()
+      const after = await openBook({ medium, clock: () => 5000 })
+      expect(await after.historyOf(APP)).toMatchObject({ receipts: [], completeSince: iso(5000) })
+      await after.close()
+      const later = await openBook({ medium, clock: () => 9000 })
+      expect((await later.historyOf(APP)).completeSince).toBe(iso(5000))
+    },
+  )
+
+  describe('with replicas', () => {
+    const MINUTE = 60_000
+    async function startReplicas() {
+      const medium = createMemoryMedium()
+      const world = { now: 0, isDown: false }
+      const open = (replica: string) => {
+        const store = openMemoryStore(medium, () => {
+          if (world.isDown) throw new Error('down')
+        })
+        return openBook({ store, replica, clock: () => world.now })
+      }
+      const [a, b] = [await open('a'), await open('b')]
+      const run = async (minutes: number, ...running: (typeof a)[]) => {
+        for (let minute = 0; minute < minutes; minute++) {
+          world.now += MINUTE
+          for (const replica of running) await replica.publishHead()
+        }
+        return Date.parse((await a.historyOf(APP)).completeSince) / MINUTE
+      }
+      return { world, a, b, run }
+    }
+
+    it('only since one that never returns was given up', async () => {
+      const { a, b, run } = await startReplicas()
+      expect([await run(10, a, b), await run(4, a), await run(10, a)]).toEqual([0, 14, 14])
+    })
+
+    it('not while one is silent, but again once all are back from an outage or have stopped', async () => {
+      const { world, a, b, run } = await startReplicas()
+      world.isDown = true
+      await run(10, a, b)
+      world.isDown = false
+      expect([await run(1, a), await run(1, a, b)]).toEqual([11, 0])
+      await b.close()
+      expect(await run(10, a)).toBe(0)
+    })
+  })
+
   it('since the oldest receipt if older ones were dropped, or if it predates an upgrade', () => {
     const started = (at: number) => [
       (coverageMark('start', at) as Write & { bytes: Uint8Array }).bytes,
@@ -84,7 +142,7 @@ describe('refusals', () => {
       { code: 'APP_NOT_RUNNING', count: 1, reason: 'r'.repeat(256) },
       { code: 'EVIDENCE_INVALID', count: 2 },
     ])
-    expect(lists).toEqual(['grant-coverage', `grants/${APP}`])
+    expect(lists).toEqual(['grant-coverage', 'audit-heartbeats', `grants/${APP}`])
   })
 
   it('of unauthenticated clients are bounded, and do not displace those of attested pods', () => {

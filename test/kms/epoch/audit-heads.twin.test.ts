@@ -1,7 +1,17 @@
 /** What operators signed about their audit logs, as the others keep it. */
 import { expect, it } from 'vitest'
-import { auditHeadsList } from '../../../kms/epoch/receive/audit-heads.ts'
-import { type AuditHead, auditHeadStatement, encodeAuditHead } from '../../../sdk/protocol/audit.ts'
+import {
+  auditHeadsList,
+  MIN_RETENTION_SECONDS,
+  olderAuditHeadsList,
+} from '../../../kms/epoch/receive/audit-heads.ts'
+import { MAX_LISTED } from '../../../kms/store/store.ts'
+import {
+  type AuditHead,
+  auditHeadStatement,
+  encodeAuditHead,
+  parseAuditHead,
+} from '../../../sdk/protocol/audit.ts'
 import { openMemoryStore } from '../../kit/memory-store.ts'
 import { bootAll, createWorld, DOMAIN, nodeAt, runUntil } from './kit.ts'
 import { openMembers } from './members.ts'
@@ -43,6 +53,37 @@ it('an audit head is stored once, only if its operator signed it, and at most on
   expect(await show({ signedAt: now + 3601, records: 9 })).toBe('later')
   expect(await show({ signedAt: now + 3600, records: 9 })).toBe('accepted')
   expect(await kept()).toHaveLength(3)
+})
+
+it('a flood of new audit heads evicts no recent head, and an old one only into the older list', async () => {
+  const world = createWorld({ seed: 5, n: 4 })
+  await bootAll(world)
+  await runUntil(world, () => false, 2)
+  const [keeper, sender] = [nodeAt(world, 0), nodeAt(world, 1)]
+  const now = Math.floor(clockOf(world, keeper) / 1000)
+  const operator = sender.identity.info.address
+  const hash = `0x${'0a'.repeat(32)}` as const
+  const signed = async (signedAt: number) => {
+    const head = { operator, records: 7, hash, receiptKey: hash, signedAt }
+    const signature = await sender.identity.signer.sign(auditHeadStatement(DOMAIN, head))
+    return encodeAuditHead({ ...head, signature })
+  }
+  const store = openMemoryStore(keeper.medium)
+  const datesIn = async (list: string) =>
+    (await store.listed(list)).map((bytes) => parseAuditHead(bytes).signedAt)
+  const old = now - MIN_RETENTION_SECONDS - 7200
+  const recent = now - 16 * 3600
+  const dates = [old, old + 60, old + 3600]
+  const filler = await signed(recent)
+  const heads = [...(await Promise.all(dates.map(signed))), ...Array(MAX_LISTED - 3).fill(filler)]
+  const list = auditHeadsList(operator)
+  await store.commit(heads.map((bytes) => ({ type: 'append', list, bytes })))
+
+  const flood = await Promise.all([1, 2, 3, 4, 5].map((hours) => signed(recent + 3600 * hours)))
+  const results = await Promise.all(flood.map((bytes) => keeper.node?.handler.receive(bytes)))
+  expect(results).toEqual(['accepted', 'accepted', 'accepted', 'later', 'later'])
+  expect((await datesIn(list))[0]).toBe(recent)
+  expect(await datesIn(olderAuditHeadsList(operator))).toEqual([old, old + 3600])
 })
 
 it('audit heads get "later" until the operator set is known', async () => {
