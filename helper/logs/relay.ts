@@ -2,6 +2,7 @@
 import { Socket } from 'node:net'
 import type { Recipient } from './age.ts'
 import { createBacklog } from './backlog.ts'
+import { collectAfterLine } from './garbage.ts'
 import { encryptLine, MAX_PIECE_BYTES } from './line.ts'
 
 export const BACKLOG_BYTES = 1024 * 1024
@@ -57,6 +58,7 @@ export function startRelay({ stream, recipients, input, output, onInputEnd }: Re
 
   function sendNext(): void {
     isSending = false
+    collectAfterLine()
     send()
   }
 
