@@ -63,35 +63,6 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
   }, BOOT_MS)
   afterAll(() => cleanup.run())
 
-  test('of Kata gets its mnemonic and its sealed variable', { timeout: 2 * BOOT_MS }, async () => {
-    const rootfs = await buildRootfs('kata')
-    await eigenxTee(launch.project, 'image', 'add-helper', rootfs, '--node', process.execPath)
-    await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', 'host_data')
-    await expectBoot('kata', rootfs, expected)
-  })
-
-  test('of a podVM gets both, and anchors its initdata', { timeout: 2 * BOOT_MS }, async () => {
-    const rootfs = await buildRootfs('podvm')
-    const nitro = join(folder, 'nitro-tpm-attest')
-    await writeFile(nitro, NITRO_TPM_ATTEST)
-    const options = [
-      '--node',
-      process.execPath,
-      '--anchor',
-      'host_data',
-      '--nitro-tpm-attest',
-      nitro,
-    ]
-    await eigenxTee(launch.project, 'image', 'add-helper', rootfs, ...options)
-    for (const anchor of ['host_data', 'nitro_tpm'])
-      await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', anchor)
-    const tpm = await startSwtpm(folder, 'qemu')
-    onTestFinished(tpm.stop)
-    const extended = Buffer.concat([Buffer.alloc(48), launch.initdata.digest], 96)
-    const pcr8 = createHash('sha384').update(extended).digest('hex')
-    await expectBoot('podvm', rootfs, { ...expected, pcr8 }, tpm.control)
-  })
-
   test.skipIf(!hasFirmware() && !readEnvironment('CI'))(
     'of Kata with our firmware, the extension disk and 768 MiB gets its secrets through a proxy, runs no marker, and stops at a block changed later',
     {
@@ -145,6 +116,35 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
       expect([await readFile(markers, 'latin1'), await acpi.read()]).toEqual(['', ''])
     },
   )
+
+  test('of Kata gets its mnemonic and its sealed variable', { timeout: 2 * BOOT_MS }, async () => {
+    const rootfs = await buildRootfs('kata')
+    await eigenxTee(launch.project, 'image', 'add-helper', rootfs, '--node', process.execPath)
+    await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', 'host_data')
+    await expectBoot('kata', rootfs, expected)
+  })
+
+  test('of a podVM gets both, and anchors its initdata', { timeout: 2 * BOOT_MS }, async () => {
+    const rootfs = await buildRootfs('podvm')
+    const nitro = join(folder, 'nitro-tpm-attest')
+    await writeFile(nitro, NITRO_TPM_ATTEST)
+    const options = [
+      '--node',
+      process.execPath,
+      '--anchor',
+      'host_data',
+      '--nitro-tpm-attest',
+      nitro,
+    ]
+    await eigenxTee(launch.project, 'image', 'add-helper', rootfs, ...options)
+    for (const anchor of ['host_data', 'nitro_tpm'])
+      await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', anchor)
+    const tpm = await startSwtpm(folder, 'qemu')
+    onTestFinished(tpm.stop)
+    const extended = Buffer.concat([Buffer.alloc(48), launch.initdata.digest], 96)
+    const pcr8 = createHash('sha384').update(extended).digest('hex')
+    await expectBoot('podvm', rootfs, { ...expected, pcr8 }, tpm.control)
+  })
 
   async function startInstalledDevnet(project: string): Promise<Devnet> {
     const file = join(project, 'node_modules/eigenx-tee/dist/toolkit/sim/devnet.js')
