@@ -25,9 +25,11 @@ export async function releasePod(
   const key = ['--key', 'secrets-key.json']
 
   await save('key.hex', devKey(2).slice(2))
-  await save('eigenx.toml', describeConfig(input, `0x${'0'.repeat(40)}`).replace(/^app_id.*$/m, ''))
+  // `test` allows plain HTTP to the operators behind the proxy.
+  const config = (id: string): string => `test = true\n${describeConfig(input, `0x${id}`)}`
+  await save('eigenx.toml', config('0'.repeat(40)).replace(/^app_id.*$/m, ''))
   const [appId] = /0x\w{40}/.exec(await eigenxTee(project, 'release', 'app-id', ...chain)) ?? []
-  await save('eigenx.toml', describeConfig(input, `0x${appId?.slice(2)}`))
+  await save('eigenx.toml', config(`${appId?.slice(2)}`))
 
   await save('password', PASSWORD)
   const printed = await eigenxTee(project, 'secrets', 'set', 'DB_PASSWORD', 'password', ...key)
