@@ -25,8 +25,6 @@ export function destroy(world: World, sims: readonly SimNode[], from: readonly O
     kill(sim)
     sim.medium = createMemoryMedium()
   }
-  // I18 must not blame the loss on a rightful erasure since the last step.
-  world.witness.erased.clear()
   world.witness.destroyed.set(latestOf(world).hash, from)
 }
 
