@@ -2,5 +2,5 @@ apiVersion: v2
 name: eigenx-tee-operator
 description: One operator of an eigenx-tee KMS
 type: application
-version: 0.3.1
-appVersion: 0.3.1
+version: 0.4.0
+appVersion: 0.4.0
