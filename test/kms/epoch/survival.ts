@@ -4,7 +4,9 @@
  * recovery accepts. Shares are counted on the disks, and only after an operator has erased one, so
  * a disk that a test destroys is not blamed on the product.
  */
+import { encodeShareTable } from '../../../kms/epoch/recovery/messages.ts'
 import type { Write } from '../../../kms/store/store.ts'
+import { bytesToHex } from '../../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
 import type { SimNode, World } from './world.ts'
 
@@ -24,7 +26,15 @@ export function assertSurvival(world: World, fail: (what: string) => never): voi
     ({ identity, tamper }) => tamper === undefined && !world.coalition.has(identity.info.address),
   )
   const holds = ({ medium }: SimNode, hash: Hash32): boolean =>
-    [...medium.secrets.values()].some(({ name }) => name.kind === 'share' && name.id === hash)
+    [...medium.secrets.values()].some(({ name, value }) =>
+      name.kind === 'recovery' ? offers(value, hash) : name.kind === 'share' && name.id === hash,
+    )
+  /** `kms recover` keeps backed-up shares in its request, each with its output's table. */
+  const offers = (request: Uint8Array, hash: Hash32): boolean => {
+    const output = world.witness.settled.get(hash)
+    const table = output && bytesToHex(encodeShareTable(output))
+    return table !== undefined && new TextDecoder().decode(request).includes(table)
+  }
   const held = (sim: SimNode, hash: Hash32): boolean =>
     erased.has(`${sim.identity.info.address} ${hash}`) || holds(sim, hash)
   if (!canContinue(world, honest, holds) && canContinue(world, honest, held))
