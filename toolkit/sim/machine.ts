@@ -111,8 +111,10 @@ async function startPod(
     args: [
       ...[input.cliPath, 'helper', 'serve', '--kbs', '0'],
       ...['--initdata', initdataPath, '--socket', socketPath],
-      // The simulator runs no containers, so there is nothing to guard.
-      ...['--guard-file', initdataPath],
+      // The simulator runs no containers, so there is nothing to guard. Earlier helpers lack the flag.
+      ...(Buffer.from(options.initdata.toml).includes('container_guard')
+        ? ['--guard-file', initdataPath]
+        : []),
     ],
     cwd: folder,
     env,
