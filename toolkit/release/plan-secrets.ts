@@ -103,8 +103,8 @@ function compareClaims(
   if (old === undefined || next === undefined) {
     // A ciphertext from `encrypt` is always a whole environment, and never has a listing.
     const isExternal = jwe === undefined && next === undefined
-    const isUnlisted = old === undefined || (!isSigned && Object.keys(old.entries).length === 0)
-    const losesNothing = isExternal && isUnlisted
+    const isUnlisted = Object.keys(old?.entries ?? {}).length === 0
+    const losesNothing = isExternal && isUnlisted && !isSigned
     return [incomparable(!isUnordered && !losesNothing)]
   }
   const isDescendant = index?.history.includes(old.revision) === true

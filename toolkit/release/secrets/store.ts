@@ -90,7 +90,10 @@ export async function readSecrets(
     const { vault, team, signer, notes } = await openFile(io, file, access)
     const merged = await formatSecretsFile(vault, team, signer)
     const listed = describeIndex(folder, vault.index, copies)
-    return { ...common, ...listed, jwe: merged, team, recipients: team.members, notes }
+    // Anybody can write two shared versions that merge with each other.
+    const isUnverified = file.signed.length === 0 && file.unsigned.some(({ shared }) => shared)
+    const recipients = team.members
+    return { ...common, ...listed, jwe: merged, team, recipients, notes, isUnverified }
   }
   const [signed] = file.signed
   if (signed === undefined)
@@ -200,11 +203,16 @@ export async function explainUnlisted(
   return opens ? foreignCopy(folder) : lockedOut(path)
 }
 
-/** Writes the result of a merge, and brings the copy up to date. */
+/** Writes the result of a verified merge, and brings the copy up to date. */
 export async function settleSecrets(io: Io, folder: string, keyFile?: string): Promise<void> {
-  const { jwe, index, isMerged, notes = [] } = await readSecrets(io, folder, keyFile)
+  const { jwe, index, isMerged, isUnverified, notes = [] } = await readSecrets(io, folder, keyFile)
   if (jwe === undefined || index === undefined) return
-  await (isMerged ? writeSecrets(io, folder, jwe, index) : writeSealedCopy(io, folder, index))
+  if (!isMerged) await writeSealedCopy(io, folder, index)
+  else if (!isUnverified) await writeSecrets(io, folder, jwe, index)
+  else
+    io.err(
+      `note: ${VAULT} holds several unsigned versions. Check who committed them, then run "secrets merge" to sign their values.`,
+    )
   for (const note of notes) io.err(printable(`note: ${note}`))
 }
 

@@ -36,10 +36,14 @@ export function findStrangers(
   return team.members.filter((member) => !trusted.has(digestOf(member)))
 }
 
-/** Whether an unsigned file had a key that only the known team's first members held. */
+/**
+ * Whether an unsigned file had a key that only the known team's first members held. If the team
+ * adopted several keys, a removed recipient may have some of them, so all are needed.
+ */
 export const knowsUnsigned = (known: KnownTeam, team: Team, keys: readonly string[]): boolean =>
   keys.length === 0 ||
   (keys.every((key) => known.unsigned.includes(key)) &&
+    known.unsigned.every((key) => keys.includes(key)) &&
     rootsOf(team).every(({ id }) => known.roots.includes(id)))
 
 export const wasRemoved = (known: KnownTeam, recipient: string): boolean =>
