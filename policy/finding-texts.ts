@@ -215,7 +215,7 @@ export const FINDING_TEXTS = {
       `The holder of the age key ${recipient} can read the output of the containers.`,
   ),
   GUARD_REQUIRED: info(
-    `The pod starts and gets its key only in a Kata guest with the container guard: one built with eigenx-tee 0.4.0 or later.`,
+    `The helper requests the pod’s key only in a Kata guest with the container guard: one built with eigenx-tee 0.4.0 or later.`,
   ),
   SEALED_IN_PROBE: warn(
     (names: string, guard: string) =>
@@ -223,7 +223,11 @@ export const FINDING_TEXTS = {
   ),
   SEALED_UNGUARDED: warn(
     (names: string, guard: string) =>
-      `On a guest image built before eigenx-tee 0.4.0, the host can make unsealing fail, and the container then starts with the public text sealed.… in ${names}. Pass --require-guard to exclude such guests, or begin the container’s shell command with: ${guard}`,
+      `On a guest image built before eigenx-tee 0.4.0, the host can make unsealing fail, and the container then starts with the public text sealed.… in ${names}. Pass --require-guard to exclude earlier extension disks, or begin the container’s shell command with: ${guard}`,
+  ),
+  'SEALED_UNGUARDED:required': warn(
+    (names: string, guard: string) =>
+      `A guest with neither the container guard nor agent.visible_cdi_devices=true still starts the container, with the public text sealed.… in ${names}. If the operators list such a guest, begin the container’s shell command with: ${guard}`,
   ),
   'SEALED_UNGUARDED:peer-pod': warn(
     (names: string, guard: string) =>

@@ -77,10 +77,10 @@ async function decide(
     ...findSealedVariables(spec.process.env, data['policy.rego'] ?? ''),
     ...findSealedFiles(spec.mounts),
   ]
-  if (sealed.length > 0) {
-    const names = sealed.slice(0, MAX_NAMED).map(quote).join(', ')
-    return { refusal: `the container does not start, because the CDH did not unseal ${names}` }
-  }
+  if (sealed.length > 0) return refuse('the CDH did not unseal', sealed)
+  // No process can have such a variable, and its opened value must not get into a diagnostic.
+  const binary = spec.process.env.filter((one) => one.includes('\0'))
+  if (binary.length > 0) return refuse('there is a NUL byte in', binary.map(nameOf))
 
   const mode = readOutputMode(data)
   if (mode.isRequired) publishDevice(options.cdiFolder)
@@ -91,6 +91,13 @@ async function decide(
   const isPause = spec.annotations?.['io.katacontainers.pkg.oci.container_type'] === 'pod_sandbox'
   if (mode.kind !== 'encrypt' || isPause) return { output: DISCARD }
   return { output: await startEncryption(options, mode.recipients) }
+}
+
+const nameOf = (variable: string): string => variable.replace(/=.*/s, '')
+
+function refuse(problem: string, names: readonly string[]): { refusal: string } {
+  const named = names.slice(0, MAX_NAMED).map(quote).join(', ')
+  return { refusal: `the container does not start, because ${problem} ${named}` }
 }
 
 /** Without initdata the guard publishes no device, so a pod that requires it does not start. */

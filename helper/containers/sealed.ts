@@ -6,8 +6,11 @@
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** `sealed.` and a JWS whose payload is a JSON object. */
-const SEALED_SECRET = /^sealed\.[\w=-]*\.(?:eyJ|ewo)/
+/**
+ * `sealed.` and a JWS whose payload is a JSON object. After white space the agent does not unseal it,
+ * and trims the variable, so the app would get the same public text.
+ */
+const SEALED_SECRET = /^[\s\u0085]*sealed\.[\w=-]*\.e(?:y[AJ]|w[0ko])/
 /** Longer than the JWS header of any sealed secret. */
 const HEAD_BYTES = 1024
 /** Where kata-agent keeps the files of Secrets and ConfigMaps. */

@@ -2,8 +2,9 @@
  * Makes a pod require the guest's container guard, or warns of what a guest without it allows.
  *
  * The requirement is in two places that the initdata pins. Each container requests a CDI device that
- * only the guard publishes, so kata-agent creates none without it. And eigenx.toml gets a table, with
- * which an earlier helper does not start, and a current one requests no key until the guard has run.
+ * only the guard publishes, so an agent with `visible_cdi_devices` creates none without it. And
+ * eigenx.toml gets a table, with which an earlier helper does not start, and a current one requests no
+ * key until the guard has run. Any other agent still starts the containers, so a warning remains.
  * @module
  */
 import { GUARD_CDI_DEVICE, GUARD_TABLE, MAX_LOG_RECIPIENTS } from '../container-guard.ts'
@@ -52,7 +53,7 @@ export function judgeSealedVariables(
   const sealed = Object.keys(env).filter((variable) => isSealed(env[variable] ?? ''))
   const path = `pod.yaml#${name}.env`
   const judge = (
-    kind: 'SEALED_UNGUARDED' | 'SEALED_UNGUARDED:peer-pod' | 'SEALED_IN_PROBE',
+    kind: `SEALED_UNGUARDED${'' | ':peer-pod' | ':required'}` | 'SEALED_IN_PROBE',
     commands: PreparedContainer['commands'],
   ): Finding[] => {
     const names = sealed.filter((one) =>
@@ -61,8 +62,9 @@ export function judgeSealedVariables(
     const checks = names.map(shellCheck).join('; ')
     return names.length === 0 ? [] : [finding(kind, path, names.join(', '), checks)]
   }
-  const kind = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : 'SEALED_UNGUARDED'
-  return [...(isGuardRequired ? [] : judge(kind, [command])), ...judge('SEALED_IN_PROBE', probes)]
+  const onKata = isGuardRequired ? 'SEALED_UNGUARDED:required' : 'SEALED_UNGUARDED'
+  const kind = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : onKata
+  return [...judge(kind, [command]), ...judge('SEALED_IN_PROBE', probes)]
 }
 
 /** For a release whose policy denies the host all output. */

@@ -104,6 +104,8 @@ export function makeEnvironment(
       holes += variable.holes
       if (variable.holes > 0 && isSealed(variable.text)) refuse('sealed-at-boot', `env.${name}`)
     }
+  for (const [name, text] of fixed)
+    if (/^\s+sealed\.\S*\.ey/.test(text)) refuse('sealed-after-blank', `env.${name}`)
   if (!fixed.has('PATH') && !own.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
   for (const [name, shape] of used)
     if (open.get(name)?.asReference !== shape) refuse('boot-value-ambiguous', `env.${name}`, name)

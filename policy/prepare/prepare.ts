@@ -74,7 +74,7 @@ export type PrepareInput = {
   allowLogs?: boolean
   /** age recipients to whom the guest encrypts the containers' output. Implies `requireGuard`. */
   logsTo?: readonly string[]
-  /** The pod starts only in a guest that refuses containers with values that are still sealed. */
+  /** The helper requests the key only in a guest that refuses containers with sealed values. */
   requireGuard?: boolean
   /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
   allowExecProbes?: boolean

@@ -244,6 +244,10 @@ const REFUSALS = {
     'Let the pod end, and its workload create a new one.',
   ),
   'runs-as-root': fixed('The node would not start it: it runs as root.', 'Set runAsUser.'),
+  'sealed-after-blank': fixed(
+    'The value would stay sealed, because it begins with white space.',
+    'Remove the white space before "sealed.".',
+  ),
   'sealed-at-boot': fixed(
     'The host would choose a part of a sealed value.',
     'Write the sealed value without $(NAME).',

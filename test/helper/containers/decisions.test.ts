@@ -1,14 +1,25 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import { parsePod } from '../../../helper/config/initdata-file.ts'
+import { runGuard } from '../../../helper/containers/guard.ts'
 import { readOutputMode } from '../../../helper/containers/output-mode.ts'
 import { findSealedFiles, findSealedVariables } from '../../../helper/containers/sealed.ts'
 import { createAttempts } from '../../../helper/identity/attempts.ts'
 import { createQuorumCache } from '../../../helper/quorum/round.ts'
 import { joinPolicy } from '../../../policy/read/rego.ts'
 import { EIGENX_RULES } from '../../../policy/rule-sets/eigenx/rules.ts'
+import { describeSpec } from '../../boot/container-agent.ts'
 import { prepare } from '../../policy/prepare/kit.ts'
 import { CONFIG } from '../../policy/prepare/volume-kit.ts'
 
@@ -20,10 +31,18 @@ const SEALED = 'sealed.eyJhbGciOiJFUzI1NiJ9.eyJuYW1lIjoiYSJ9.c2lnbmF0dXJl'
 const folder = mkdtempSync(join(tmpdir(), 'decisions-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
-it.each([
+it.each<[string, string[]]>([
   [`A=${SEALED}`, ['A']],
   ['A=sealed.fakejwsheader.ewogICJ2ZXJzaW9u.fakesignature', ['A']],
   ['LISTED=sealed.other', ['LISTED']],
+  ...[' ', '\n', '\u0085', '\ufeff'].map((blank): [string, string[]] => [
+    `A=${blank}${SEALED}`,
+    ['A'],
+  ]),
+  ...['{ "a":1}', '{\r\n"a":1}', '{\t"a":1}'].map((json): [string, string[]] => [
+    `A=sealed.h.${btoa(json)}.s`,
+    ['A'],
+  ]),
   ['A=sealed.with.a.kiss', []],
   [`A=not ${SEALED}`, []],
   ['A', []],
@@ -52,6 +71,20 @@ it('a sealed file of the host is found alone and in a folder, but not among the 
   ]
   expect(findSealedFiles(mounts, folder)).toEqual(['/folder/key', '/file'])
   expect(findSealedFiles(mounts)).toEqual([])
+})
+
+it('a container with a NUL byte in an opened value is refused, by the variable’s name alone', async () => {
+  const spec = describeSpec(folder, ['A=b', 'KEY=opened\0secret'])
+  writeFileSync(join(folder, 'config.json'), JSON.stringify(spec))
+  const cwd = vi.spyOn(process, 'cwd').mockReturnValue(folder)
+  const reasonFd = openSync(join(folder, 'reason'), 'w')
+  const output = await runGuard({ pid: 0, reasonFd, folder, cdiFolder: folder, initdata: [] })
+  cwd.mockRestore()
+  closeSync(reasonFd)
+  expect(output).toBeUndefined()
+  expect(readFileSync(join(folder, 'reason'), 'utf8').slice(4)).toBe(
+    'eigenx-tee: the container does not start, because there is a NUL byte in "KEY"',
+  )
 })
 
 describe('the output of containers', () => {

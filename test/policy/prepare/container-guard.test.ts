@@ -56,14 +56,26 @@ describe('a sealed variable', () => {
     expect(peer?.message).not.toContain('--require-guard')
   })
 
-  it('gets none with that check, or with --require-guard', () => {
-    expect(found({ command: ['sh', '-c', `${CHECK}; exec app`] })).toEqual([])
-    expect(found({}, { requireGuard: true })).toEqual([])
+  it('gets none with that check', () => {
+    for (const requireGuard of [false, true])
+      expect(found({ command: ['sh', '-c', `${CHECK}; exec app`] }, { requireGuard })).toEqual([])
+  })
+
+  it('is told which guests --require-guard does not exclude', () => {
+    const [one] = found({}, { requireGuard: true })
+    expect(one?.message).toContain('agent.visible_cdi_devices=true')
+    expect(one?.message).toContain(CHECK)
+  })
+
+  it.each([' ', '\n'])('is refused after %j, where it would stay sealed', (blank) => {
+    const env = [{ name: 'PASSWORD', value: `${blank}sealed.eyJhIjoxfQ.eyJhIjoxfQ.c` }]
+    expect(() => found({ env })).toThrow('would stay sealed')
   })
 
   it('is reported for exec probes, which the guard does not cover', () => {
     const probe = { livenessProbe: { exec: { command: ['/check'] } } }
     expect(found(probe, { requireGuard: true, allowExecProbes: true })).toMatchObject([
+      { code: 'SEALED_UNGUARDED' },
       { code: 'SEALED_IN_PROBE', message: expect.stringContaining('PASSWORD') },
     ])
   })

@@ -98,7 +98,7 @@ const addSourceOptions = (command: Command) =>
     )
     .option(
       '--require-guard',
-      'start only in a guest that refuses containers whose variables are still sealed (0.4.0 and later)',
+      'request the key only in a guest that refuses containers whose variables are still sealed (0.4.0 and later)',
     )
     .option(
       '--convert-volumes',
