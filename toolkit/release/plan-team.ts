@@ -11,6 +11,8 @@ import type { StoredSecrets } from './secrets/store.ts'
 import { digestOf, historyOf } from './secrets/team.ts'
 import { findStrangers, KnownTeam, knowsUnsigned, learnTeam, wasRemoved } from './secrets/trust.ts'
 
+const NO_TEAM: KnownTeam = { roots: [], members: [], former: {}, unsigned: [] }
+
 const recordOf = (release: ReleaseContent | undefined): Record<string, unknown> =>
   Object(tryJson(release?.publicEnv[RELEASE_INFO] ?? ''))
 
@@ -34,7 +36,7 @@ export function withTeam(
 /** @returns Also whether the team on chain vouches for all that the secrets' index says. */
 export function compareTeams(
   head: ReleaseContent | undefined,
-  { team, index, ownRecipients }: StoredSecrets,
+  { team, index, isOwn, ownRecipients }: StoredSecrets,
 ): { changes: Change[]; isVouched: boolean } {
   if (team === undefined) return { changes: [], isVouched: false }
   const known = teamOf(head)
@@ -45,7 +47,13 @@ export function compareTeams(
   })
   if (known === undefined) {
     const detail = 'as secrets.jwe lists it; the chain records no team yet'
-    const changes = team.members.map((member) => ({ ...line('add', member), detail }))
+    // A first release replaces nothing. Any later one could replace values or the wallet.
+    const strangers = head === undefined || isOwn ? [] : findStrangers(NO_TEAM, team, ownRecipients)
+    const changes = team.members.map((member) => ({
+      ...line('add', member),
+      detail,
+      ...(strangers.includes(member) && { requires: `--trust ${member}` }),
+    }))
     return { changes, isVouched: false }
   }
   const strangers = findStrangers(known, team, ownRecipients)

@@ -27,7 +27,10 @@ it('two unsigned versions need a flag as one does, and "release prepare" does no
   const line = () => encodeUnsigned(vault, keyIn(attacker.files), { recipients })
   const text = (await line()) + (await line())
   const victim = withText(old, text)
-  expect((await plan(victim, release)).flags).toEqual(['--replace-secrets'])
+  expect((await plan(victim, release)).flags).toEqual([
+    '--replace-secrets',
+    expect.stringMatching(/^--trust age1/),
+  ])
   expect(await victim.prepare()).toMatchObject({
     code: 0,
     said: expect.stringContaining('"secrets merge"'),

@@ -81,6 +81,15 @@ describe('an outsider', () => {
     expect(lines).toContainEqual(expect.stringContaining(`add recipient ${other.key}`))
   })
 
+  it('needs consent to become the first team of an app that has a release', async () => {
+    const empty = checkout({})
+    await empty.prepare()
+    const { release } = await plan(empty)
+    for (const victim of [withText(pull(mate, pair), replaced), keyless(withText(pair, replaced))])
+      expect((await plan(victim, release)).flags).toContain(`--trust ${other.key}`)
+    expect((await plan(pair, release)).flags).toEqual([])
+  })
+
   it('does not get in through a file that must be resealed', async () => {
     const elsewhere = checkout({ ...other.files, 'eigenx.toml': configOf(`0x${'cd'.repeat(20)}`) })
     const planted = await after(elsewhere, `add-recipient ${owner.key}`)

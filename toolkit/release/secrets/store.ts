@@ -48,6 +48,8 @@ export type StoredSecrets = {
   notes?: readonly string[]
   /** Of a signed file: the team of its author. */
   team?: Team
+  /** The user's own key signed this version. */
+  isOwn?: boolean
   /** Anybody may have written this unsigned file. */
   isUnverified?: boolean
   /** Those that the file lists. */
@@ -101,7 +103,14 @@ export async function readSecrets(
   const { team, author, index } = signed
   const known = developer && (await readKnownTeam(io, developer, { scope: team.scope, folder }))
   if (known) checkTeam(known, team, access, [author])
-  return { ...common, ...describeIndex(folder, index, copies), team, recipients: team.members }
+  const isOwn = developer?.recipients.includes(author) === true
+  return {
+    ...common,
+    ...describeIndex(folder, index, copies),
+    team,
+    isOwn,
+    recipients: team.members,
+  }
 }
 
 async function readFolder(io: Io, folder: string): Promise<Folder> {
