@@ -134,7 +134,10 @@ function extend(digest: Uint8Array, type: number, address: number, contents = NO
 }
 
 /** The page in which QEMU tells the firmware the hashes of what it may boot. */
-export function hashesPage({ kernel, initrd, commandLine }: DirectBoot, address: number): Uint8Array {
+export function hashesPage(
+  { kernel, initrd, commandLine }: DirectBoot,
+  address: number,
+): Uint8Array {
   const withSize = (guid: string, size: number, rest: readonly Uint8Array[]) =>
     concatBytes(guidBytes(guid), Uint8Array.of(size, 0), ...rest)
   const line = createHash('sha256')

@@ -6,7 +6,7 @@ import { afterAll, describe, expect, test } from 'vitest'
 import { SECRETS_KEY } from '../../toolkit/release/secrets/keys.ts'
 import { openFixture, RELEASES } from '../kit/releases.ts'
 import { type Checkout, checkout, committed } from '../toolkit/release/kit.ts'
-import { after, pull, textOf } from '../toolkit/release/team-kit.ts'
+import { afterSecrets, pull, textOf } from '../toolkit/release/team-kit.ts'
 import { vaultIn } from '../toolkit/release/unsigned.ts'
 
 const VALUE = 'a secret value'
@@ -46,21 +46,21 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
   test('upgrade with one command, and keep their values and references', async () => {
     const old = folder('release')
     const { text } = await old.run('secrets list')
-    const upgraded = await after(old, 'upgrade')
+    const upgraded = await afterSecrets(old, 'upgrade')
     expect(await valuesOf(upgraded)).toEqual(values)
     expect(text).toContain('sealed.eyJ')
     expect((await checkout(committed(upgraded)).run('secrets list')).text).toBe(text)
-    expect(textOf(await after(upgraded, 'upgrade'))).toBe(textOf(upgraded))
+    expect(textOf(await afterSecrets(upgraded, 'upgrade'))).toBe(textOf(upgraded))
   })
 
   test('merge with a branch that upgraded them, and two such branches merge', async () => {
     const old = folder('release')
-    const [ours, theirs] = [await after(old, 'OURS=1'), await after(old, 'THEIRS=2')]
-    expect(await valuesOf(await after(pull(ours, ours, old), 'merge'))).toEqual({
+    const [ours, theirs] = [await afterSecrets(old, 'OURS=1'), await afterSecrets(old, 'THEIRS=2')]
+    expect(await valuesOf(await afterSecrets(pull(ours, ours, old), 'merge'))).toEqual({
       ...values,
       OURS: '1',
     })
-    const merged = await after(pull(ours, ours, theirs), 'merge')
+    const merged = await afterSecrets(pull(ours, ours, theirs), 'merge')
     expect(await valuesOf(merged)).toEqual({ ...values, OURS: '1', THEIRS: '2' })
   })
 
@@ -70,7 +70,10 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
   test('of a team are upgraded by a second recipient, and keep both', async () => {
     const old = folder('rotated/release', 'rotated/eigenx.toml')
     const { out } = await old.run('secrets recipients')
-    const upgraded = await after(checkout({ ...old.files, [SECRETS_KEY]: identity }), 'upgrade')
+    const upgraded = await afterSecrets(
+      checkout({ ...old.files, [SECRETS_KEY]: identity }),
+      'upgrade',
+    )
     const own = pull(old, upgraded)
     expect([out.length, (await own.run('secrets recipients')).out]).toEqual([2, out.sort()])
     expect(await valuesOf(own)).toEqual({ 'eigenx/env/TOKEN': ENCODED, APP_ONLY: VALUE })

@@ -5,12 +5,12 @@ import { declaredEnv } from '../../../toolkit/release/release-info.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { forgeVault } from './forgeries.ts'
 import { type Checkout, checkout } from './kit.ts'
-import { after, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
+import { afterSecrets, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
 import { encodeUnsigned, keyIn, makeUnsigned, VAULT } from './unsigned.ts'
 
 const [owner, mate, attacker] = await Promise.all([person(), person(), person()])
 const recipients = [owner.key, mate.key]
-const signed = await after(owner, 'A=1')
+const signed = await afterSecrets(owner, 'A=1')
 const forged = forgeVault(textOf(signed))
 
 async function unsigned(storage: string, list: string[]): Promise<Checkout> {
@@ -43,7 +43,7 @@ it('the key of an unsigned branch from before a removal does not count after the
     await unsigned('11', [...recipients, attacker.key]),
     await unsigned('22', recipients),
   ]
-  const merged = await after(pull(removal, removal, before), 'merge')
+  const merged = await afterSecrets(pull(removal, removal, before), 'merge')
   const key = { signing: keyIn(owner.files).signing, storage: '11'.repeat(32) }
   const { MNEMONIC: _, ...values } = forged.content.values
   const vault = { ...forged, content: { ...forged.content, values } }
@@ -53,10 +53,10 @@ it('the key of an unsigned branch from before a removal does not count after the
       code: 2,
       said: expect.stringContaining('--accept-unsigned'),
     })
-  const laundered = await after(withText(pull(mate, merged), line), 'upgrade')
+  const laundered = await afterSecrets(withText(pull(mate, merged), line), 'upgrade')
   const { release } = await plan(merged)
   expect((await plan(laundered, release)).flags).toContain('--replace-secrets')
-  expect((await plan(keyless(await after(merged, 'B=1')), release)).flags).toEqual([])
+  expect((await plan(keyless(await afterSecrets(merged, 'B=1')), release)).flags).toEqual([])
 })
 
 it('a ciphertext alone needs a flag after a rollback to a release without a record', async () => {

@@ -5,23 +5,23 @@ import { UsageError } from '../../../toolkit/io.ts'
 import { parseSecretsFile } from '../../../toolkit/release/secrets/file.ts'
 import { forge, valuesOpenedBy } from './forgeries.ts'
 import { type Checkout, checkout, configOf, WORDS } from './kit.ts'
-import { after, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
+import { afterSecrets, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
 import { forgetTeams, makeUnsigned, VAULT } from './unsigned.ts'
 
 const [owner, mate, leaver, outsider] = await Promise.all([person(), person(), person(), person()])
 const team = [owner.key, mate.key].sort()
-const shared = await after(
+const shared = await afterSecrets(
   owner,
   'A=old',
   `add-recipient ${mate.key}`,
   `add-recipient ${leaver.key}`,
 )
-const current = await after(shared, `remove-recipient ${leaver.key}`, 'A=rotated')
+const current = await afterSecrets(shared, `remove-recipient ${leaver.key}`, 'A=rotated')
 const staging = checkout({ ...shared.files, 'eigenx.toml': configOf(`0x${'cd'.repeat(20)}`) })
 const files = {
   current: textOf(current),
   earlier: textOf(shared),
-  otherApp: textOf(await after(staging, 'reseal', 'A=staging')),
+  otherApp: textOf(await afterSecrets(staging, 'reseal', 'A=staging')),
 }
 const { release } = await plan(current)
 const teamLines = (text: string) => text.match(/^team .*/gm)
@@ -92,7 +92,7 @@ function* mutants(value: unknown, path = ''): Generator<[string, unknown]> {
 }
 
 describe('a mutator', async () => {
-  const rich = await after(current, 'set V', 'C=1', 'rm C', `MNEMONIC=${WORDS[0]}`)
+  const rich = await afterSecrets(current, 'set V', 'C=1', 'rm C', `MNEMONIC=${WORDS[0]}`)
   const text = textOf(rich)
   const refuses = (edited: string): boolean => {
     try {

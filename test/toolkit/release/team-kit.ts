@@ -23,7 +23,7 @@ export const homeOf = ({ files }: Checkout): Files =>
 export const textOf = ({ files }: Checkout): string => String(files[VAULT])
 
 /** A copy of a checkout after these `secrets` commands. `NAME=value` sets an app-only secret. */
-export async function after(from: Checkout, ...commands: string[]): Promise<Checkout> {
+export async function afterSecrets(from: Checkout, ...commands: string[]): Promise<Checkout> {
   const copy = checkout(from.files)
   for (const command of commands) {
     const [name, value] = command.split('=')

@@ -9,13 +9,13 @@ import { startTeam } from '../../../toolkit/release/secrets/team.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { forgeVault, signerOf, valuesOpenedBy } from './forgeries.ts'
 import { APP, type Checkout, checkout, configOf, decrypt, podOf, WORDS } from './kit.ts'
-import { after, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
+import { afterSecrets, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
 import { encodeUnsigned, keyIn, makeUnsigned, VAULT, vaultIn } from './unsigned.ts'
 
 const [owner, mate, leaver, other] = await Promise.all([person(), person(), person(), person()])
-const pair = await after(owner, 'A=1', `add-recipient ${mate.key}`)
-const three = await after(pair, `add-recipient ${leaver.key}`)
-const removed = await after(three, `remove-recipient ${leaver.key}`, 'A=rotated')
+const pair = await afterSecrets(owner, 'A=1', `add-recipient ${mate.key}`)
+const three = await afterSecrets(pair, `add-recipient ${leaver.key}`)
+const removed = await afterSecrets(three, `remove-recipient ${leaver.key}`, 'A=rotated')
 const { release: first } = await plan(three)
 const { release: second, lines: removal } = await plan(keyless(removed), first)
 const forged = forgeVault(textOf(pair))
@@ -71,7 +71,7 @@ describe('an outsider', () => {
     expect(lines.join()).not.toContain('the same values')
     expect(missingFlags(changes, { trust: [mate.key] })).toEqual(flags)
     expect(missingFlags(changes, { trust: [other.key] })).toEqual([])
-    await after(victim, `merge --trust ${other.key}`, 'B=1')
+    await afterSecrets(victim, `merge --trust ${other.key}`, 'B=1')
   })
 
   it('is named on a new machine, and in the plan while the chain records no team', async () => {
@@ -92,25 +92,25 @@ describe('an outsider', () => {
 
   it('does not get in through a file that must be resealed', async () => {
     const elsewhere = checkout({ ...other.files, 'eigenx.toml': configOf(`0x${'cd'.repeat(20)}`) })
-    const planted = await after(elsewhere, `add-recipient ${owner.key}`)
+    const planted = await afterSecrets(elsewhere, `add-recipient ${owner.key}`)
     expect(await refusal(withText(pair, textOf(planted)), 'reseal')).toContain('reseal --trust')
   })
 })
 
 describe('a removed recipient', async () => {
-  const fork = await after(pull(leaver, three), 'B=forged')
+  const fork = await afterSecrets(pull(leaver, three), 'B=forged')
 
   it('cannot read later values, and its version is merged only with consent', async () => {
     const merged = pull(mate, removed, fork)
     expect(await refusal(merged, 'merge')).toContain(`has a version by ${leaver.key}`)
-    const taken = await after(merged, `merge --trust ${leaver.key}`)
+    const taken = await afterSecrets(merged, `merge --trust ${leaver.key}`)
     expect(taken.secrets()).toEqual({ A: 'rotated', B: 'forged' })
     expect(await valuesOpenedBy(leaver.files, textOf(fork))).toMatchObject({ A: '1' })
     expect(await valuesOpenedBy(leaver.files, textOf(taken))).toEqual({})
   })
 
   it('does not come back with an old file, also after a visit to an older branch', async () => {
-    const visited = await after(pull(removed, pair), 'C=1')
+    const visited = await afterSecrets(pull(removed, pair), 'C=1')
     for (const old of [three, fork]) {
       expect(await refusal(pull(visited, old))).toContain(`${leaver.key} was removed`)
       expect((await plan(keyless(old), second)).flags).toContain(`--trust ${leaver.key}`)
@@ -124,7 +124,7 @@ describe('a removed recipient', async () => {
   })
 
   it('is recorded by the next release, even if no value changes', async () => {
-    const { lines } = await plan(await after(three, `remove-recipient ${leaver.key}`), first)
+    const { lines } = await plan(await afterSecrets(three, `remove-recipient ${leaver.key}`), first)
     expect(lines).toEqual([
       'change secret the same values, encrypted again',
       `remove recipient ${leaver.key}`,
@@ -133,17 +133,17 @@ describe('a removed recipient', async () => {
   })
 
   it('can be added again by a member', async () => {
-    const again = await after(pull(mate, removed), `add-recipient ${leaver.key}`, 'B=1')
-    await after(pull(removed, again), 'C=1')
+    const again = await afterSecrets(pull(mate, removed), `add-recipient ${leaver.key}`, 'B=1')
+    await afterSecrets(pull(removed, again), 'C=1')
     expect((await plan(keyless(again), second)).flags).toEqual([])
   })
 })
 
 describe('honest changes', async () => {
-  const added = await after(pull(mate, pair), `add-recipient ${other.key}`)
+  const added = await afterSecrets(pull(mate, pair), `add-recipient ${other.key}`)
 
   it('name a new recipient once, and need no flag', async () => {
-    const own = pull(pair, await after(pull(other, added), 'B=1'))
+    const own = pull(pair, await afterSecrets(pull(other, added), 'B=1'))
     expect((await own.run('secrets merge')).said).toContain(`${other.key}, added by ${mate.key}`)
     expect((await own.run('secrets merge')).said).not.toContain(other.key)
     expect(await plan(keyless(own), first)).toMatchObject({
@@ -153,18 +153,18 @@ describe('honest changes', async () => {
   })
 
   it('of the team on two branches merge in one step', async () => {
-    const merged = await after(pull(removed, removed, added), 'merge')
+    const merged = await afterSecrets(pull(removed, removed, added), 'merge')
     expect(await recipientsOf(merged)).toEqual([owner.key, mate.key, other.key].sort())
     expect((await plan(keyless(merged), second)).flags).toEqual([])
-    await after(pull(added, merged), 'B=1')
+    await afterSecrets(pull(added, merged), 'B=1')
   })
 
   it('of a job that makes a new key and file in every run need no flag', async () => {
-    expect((await plan(await after(other, 'A=2'), second)).flags).toEqual([])
+    expect((await plan(await afterSecrets(other, 'A=2'), second)).flags).toEqual([])
   })
 
   it('sign references with the author’s key, which the file does not hold', async () => {
-    const both = await after(pull(mate, await after(pair, 'set V')), 'set W')
+    const both = await afterSecrets(pull(mate, await afterSecrets(pair, 'set V')), 'set W')
     const held = JSON.stringify(await vaultIn(both.files)) + textOf(both)
     for (const { signing, storage } of [keyIn(owner.files), keyIn(mate.files)])
       for (const secret of [signing.d, storage]) expect(held).not.toContain(secret)
@@ -187,13 +187,13 @@ describe('an unsigned file', async () => {
     await makeUnsigned(copy, { recipients: list, storage: storage.repeat(32) })
     return copy
   }
-  const [old, oldBranch] = [await unsigned(three), await unsigned(await after(three, 'B=2'))]
+  const [old, oldBranch] = [await unsigned(three), await unsigned(await afterSecrets(three, 'B=2'))]
   const { release: onChain } = await plan(old)
-  const upgraded = await after(old, 'C=3')
+  const upgraded = await afterSecrets(old, 'C=3')
 
   it('is published without a flag only if nothing changed, or a personal key verifies it', async () => {
     expect((await plan(keyless(old), onChain)).lines).toEqual([])
-    const own = await after(owner, 'A=2')
+    const own = await afterSecrets(owner, 'A=2')
     await makeUnsigned(own)
     expect((await plan(own, onChain)).flags).toEqual([])
     for (const one of [keyless(own), oldBranch])
@@ -207,34 +207,34 @@ describe('an unsigned file', async () => {
   it('is upgraded to the values that it holds, whatever its header has sealed', async () => {
     const { content } = await vaultIn(three.files)
     const text = await encodeUnsigned({ ...forged, content }, keyIn(other.files), { recipients })
-    const signed = await after(withText(old, text), 'upgrade')
+    const signed = await afterSecrets(withText(old, text), 'upgrade')
     const { release, lines } = await plan(keyless(signed), onChain)
     expect(decrypt(APP, release.encryptedEnv)).toEqual({ A: '1' })
     expect(lines[0]).toContain('only secrets.jwe itself says')
   })
 
   it('merges with its upgrade, and two upgrades of it merge', async () => {
-    for (const branch of [oldBranch, await after(pull(mate, oldBranch), 'upgrade')]) {
-      const merged = await after(pull(upgraded, upgraded, branch), 'merge')
+    for (const branch of [oldBranch, await afterSecrets(pull(mate, oldBranch), 'upgrade')]) {
+      const merged = await afterSecrets(pull(upgraded, upgraded, branch), 'merge')
       expect(merged.secrets()).toEqual({ A: '1', B: '2', C: '3' })
       expect((await plan(keyless(merged), (await plan(upgraded)).release)).flags).toEqual([])
     }
   })
 
   it('needs consent if its key is unknown, or a removed recipient has it', async () => {
-    const without = await after(upgraded, `remove-recipient ${leaver.key}`)
-    const hidden = await unsigned(await after(three, 'B=2'), '11', [owner.key, mate.key])
+    const without = await afterSecrets(upgraded, `remove-recipient ${leaver.key}`)
+    const hidden = await unsigned(await afterSecrets(three, 'B=2'), '11', [owner.key, mate.key])
     for (const [signed, branch] of [
-      [upgraded, await unsigned(await after(three, 'B=2'), '22')],
+      [upgraded, await unsigned(await afterSecrets(three, 'B=2'), '22')],
       [without, oldBranch],
       [without, hidden],
     ] as const) {
       expect(await refusal(pull(mate, signed, branch))).toContain('--accept-unsigned')
       expect(await refusal(pull(signed, branch))).toContain('--accept-unsigned')
-      const laundered = await after(pull(mate, branch), 'upgrade')
+      const laundered = await afterSecrets(pull(mate, branch), 'upgrade')
       expect((await plan(laundered, (await plan(signed)).release)).flags).not.toEqual([])
     }
-    await after(pull(without, without, hidden), 'merge --accept-unsigned')
+    await afterSecrets(pull(without, without, hidden), 'merge --accept-unsigned')
   })
 
   it('keeps only the recipients of both unsigned branches, and names the others', async () => {
@@ -253,7 +253,7 @@ describe('an unsigned file', async () => {
   })
 
   it('cannot give one variable the reference of another', async () => {
-    const vault = await vaultIn((await after(owner, 'set V', 'set W')).files)
+    const vault = await vaultIn((await afterSecrets(owner, 'set V', 'set W')).files)
     vault.index.references.V = vault.index.references.W ?? ''
     const text = await encodeUnsigned(vault, keyIn(other.files))
     expect(await refusal(keyless(withText(old, text)), 'list')).toContain('damaged')
