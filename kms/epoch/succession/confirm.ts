@@ -98,9 +98,9 @@ export async function confirm(cache: EpochCache): Promise<boolean> {
   )
   if (needsProofs(cache, active) && proved.size >= output.threshold && fitsKey(cache, active))
     advance(cache, 'verifiedEpoch', active)
-  // A signature confirms nothing in an output that may be forged.
-  if (!needsProofs(cache, active) && missingFor(cache, active).length === 0)
-    advance(cache, 'confirmedEpoch', active)
+  // A signature confirms nothing in an output that may be forged, or that was repudiated meanwhile.
+  const isGenuine = activeWinner(cache)?.hash === hash && !needsProofs(cache, active)
+  if (isGenuine && missingFor(cache, active).length === 0) advance(cache, 'confirmedEpoch', active)
   return true
 }
 

@@ -206,6 +206,34 @@ describe('the registrar and fewer than a third of the members', () => {
     assertOneKey(world, sealed, members)
   })
 
+  it('cannot have a forged output count as confirmed, by responding after its repudiation', async () => {
+    const { world, colluding, honest, added, members } = await setOf(10, 3, 1)
+    const [genuine, committee] = [newest(world), [...colluding, ...added]]
+    setRegistry(world, committee)
+    await within(world, 10)
+    await postForgedOutput(world, genuine, committee)
+    const isPosted = () => world.chain.complaints().length > 0
+    const waiting: (() => void)[] = []
+    for (const { node } of committee)
+      if (node !== undefined)
+        node.handler.checkpoint = async () => {
+          if (isPosted()) await new Promise<void>((resolve) => waiting.push(resolve))
+          return undefined
+        }
+    expect(await within(world, 100, isPosted, 1)).toBe(true)
+    await within(world, 10, undefined, 1)
+    expect(waiting).not.toEqual([])
+    for (const sim of committee) kill(sim)
+    for (const respond of waiting) respond()
+    // One member of the next output is down, and so never confirms its share.
+    setRegistry(world, [...colluding.slice(0, 1), ...members.slice(3)])
+    expect(await within(world, 200, () => honest.every((sim) => epochOf(world, sim) === 2))).toBe(
+      true,
+    )
+    await within(world, 60)
+    expect(honest.filter((sim) => sim.node?.keyRing().shares.has(genuine.hash)).length).toBe(7)
+  })
+
   it('can withhold the key after a reshare that the limits allow, unless members keep a list', async () => {
     for (const hasAllowlist of [true, false]) {
       const { world, members, added } = await setOf(4, 1, 2, hasAllowlist)
