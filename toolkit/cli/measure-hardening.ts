@@ -3,6 +3,7 @@
  * of docs/how-to/reference-values.md are known to hold. Pure.
  * @module
  */
+import type { Hypervisor } from '../../certs/launch/snp.ts'
 import { reviewCmdlineHardening } from '../image/extension/hardening.ts'
 import { isHardenedFirmware } from '../image/firmware/known.ts'
 
@@ -15,8 +16,15 @@ export type MeasuredBoot = {
 
 const ACPI_GAP = 'the command line lets the kernel run the host’s ACPI bytecode'
 
-export function findSnpGaps(firmware: Uint8Array, boot: MeasuredBoot): string[] {
+const TDX_FIRMWARE_GAP = 'no TDX firmware is known to this tool; review the build yourself'
+
+export function findSnpGaps(
+  firmware: Uint8Array,
+  hypervisor: Hypervisor,
+  boot: MeasuredBoot,
+): string[] {
   return [
+    ...(hypervisor === 'qemu' ? [] : ['our firmware is built only for --hypervisor qemu']),
     ...(isHardenedFirmware(firmware)
       ? []
       : ['the firmware is not a known build of "eigenx-tee image firmware"']),
@@ -25,10 +33,14 @@ export function findSnpGaps(firmware: Uint8Array, boot: MeasuredBoot): string[] 
   ]
 }
 
-/** TDX firmware measures each program into RTMR 1 before it starts it, so any build qualifies. */
+/** RTMR 1 and 2 are only as good as the firmware that extends them, and we have no build for TDX. */
 export function findTdxGaps(boot: MeasuredBoot, hasRtmr0: boolean): string[] {
   const coversAcpi = hasRtmr0 || reviewCmdlineHardening(boot.commandLine).blocksAcpiBytecode
-  return [...findDiskGaps(boot), ...(coversAcpi ? [] : [`${ACPI_GAP}, and --rtmr0 is missing`])]
+  return [
+    TDX_FIRMWARE_GAP,
+    ...findDiskGaps(boot),
+    ...(coversAcpi ? [] : [`${ACPI_GAP}, and --rtmr0 is missing`]),
+  ]
 }
 
 function findDiskGaps({ commandLine, hasInitrd, hasRecipe }: MeasuredBoot): string[] {

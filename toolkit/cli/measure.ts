@@ -63,7 +63,7 @@ export async function measureSnp(io: Io, input: SnpMeasureInput): Promise<ExitCo
       }),
     ),
   )
-  const gaps = boot && findSnpGaps(firmwareBytes, describeBoot(input))
+  const gaps = boot && findSnpGaps(firmwareBytes, hypervisor, describeBoot(input))
   io.out('# operator.toml')
   for (const [i, value] of values.entries()) {
     io.out(`[[attestation.measurements]]    # ${counts[i]} vCPUs\nvalue = "${value}"`)

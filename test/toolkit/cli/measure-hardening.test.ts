@@ -43,37 +43,38 @@ async function measure(tee: string, changes: Partial<typeof HARDENED>) {
   return { listed: [...measurements, ...tdx.measurements], warning: err.join('\n') }
 }
 
-test.each([
-  ['snp', 'all three conditions', {}, [{}, {}]],
-  ['tdx', 'any firmware', { firmware: false }, [{}]],
-  [
-    'tdx',
-    'RTMR0 in place of the parameter',
-    { cmdline: ROOT, more: [...RECIPE, '--rtmr0', RTMR0] },
-    [{ rtmr0: new Uint8Array(48).fill(0x7d) }],
-  ],
-])('a network lists a guest of %s with %s as hardened', async (tee, _, changes, entries) => {
-  expect(await measure(tee, changes)).toMatchObject({
-    listed: entries.map((entry) => ({ ...entry, hardenedBoot: true })),
+test('a network lists a SEV-SNP guest that meets all three conditions as hardened', async () => {
+  expect(await measure('snp', {})).toMatchObject({
+    listed: [{ hardenedBoot: true }, { hardenedBoot: true }],
     warning: '',
   })
 })
 
+test('--rtmr0 is copied into the entry', async () => {
+  const { listed } = await measure('tdx', { more: ['--rtmr0', RTMR0] })
+  expect(listed).toMatchObject([{ rtmr0: new Uint8Array(48).fill(0x7d) }])
+})
+
 const lenient = HARDENED.cmdline.replace(` ${VERITY_OPTIONS}`, '')
+const WITH_RTMR0 = [...RECIPE, '--rtmr0', RTMR0]
 test.each([
-  ['snp', 'firmware', { firmware: false }],
-  ['snp', 'ACPI', { cmdline: ROOT }],
-  ['tdx', '--rtmr0', { cmdline: ROOT }],
-  ['snp', 'disk read', { cmdline: lenient }],
-  ['tdx', 'disk read', { cmdline: lenient, more: [...RECIPE, '--rtmr0', RTMR0] }],
-  ['snp', '--recipe', { more: [] }],
-  ['tdx', 'initrd', { more: ['--initrd', 'initrd'] }],
-])('a guest of %s is not hardened, and the warning names %s', async (tee, gap, changes) => {
+  ['snp', ['firmware'], { firmware: false }],
+  ['snp', ['ACPI'], { cmdline: ROOT }],
+  ['snp', ['disk read'], { cmdline: lenient }],
+  ['snp', ['--recipe'], { more: [] }],
+  ['snp', ['--hypervisor'], { more: [...RECIPE, '--hypervisor', 'gce'] }],
+  ['snp', ['--hypervisor'], { more: [...RECIPE, '--hypervisor', 'ec2'] }],
+  ['tdx', ['firmware'], {}],
+  ['tdx', ['firmware'], { cmdline: ROOT, more: WITH_RTMR0 }],
+  ['tdx', ['firmware', '--rtmr0'], { cmdline: ROOT }],
+  ['tdx', ['firmware', 'disk read'], { cmdline: lenient, more: WITH_RTMR0 }],
+  ['tdx', ['firmware', 'initrd'], { more: ['--initrd', 'initrd'] }],
+])('a guest of %s is not hardened, and the warning names %j', async (tee, gaps, changes) => {
   const { listed, warning } = await measure(tee, changes)
   expect(new Set(listed.map(({ hardenedBoot }) => hardenedBoot))).toEqual(new Set([undefined]))
-  expect(warning.split('\n').filter((line) => line.startsWith('  - '))).toEqual([
-    expect.stringContaining(gap),
-  ])
+  expect(warning.split('\n').filter((line) => line.startsWith('  - '))).toEqual(
+    gaps.map((gap) => expect.stringContaining(gap)),
+  )
 })
 
 test('a malformed --rtmr0 is a usage error', async () => {
