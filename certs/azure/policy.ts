@@ -55,6 +55,11 @@ const image = z
       path: ['enforcesInitdata'],
     },
   )
+  // UEFI drivers and option ROMs run before the boot loader, and only PCR 2 shows them.
+  .refine(({ hardenedBoot, pcr2 }) => !hardenedBoot || pcr2 !== undefined, {
+    message: 'hardened_boot needs pcr2',
+    path: ['hardenedBoot'],
+  })
   .refine((entry) => registersOf(entry).size > 0, { message: 'expected at least one register' })
 /** The values of all registers that it names must be there. */
 export type AllowedAzureImage = z.output<typeof image>

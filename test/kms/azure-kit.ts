@@ -39,7 +39,7 @@ export const METHOD = { snp: 'az-snp-vtpm', tdx: 'az-tdx-vtpm' } as const
 export const PCR4 = '44'.repeat(32)
 export const PCR11 = 'bb'.repeat(32)
 export const PARAVISORS = `id_key_digests = ["${'1d'.repeat(48)}"]\nmrtds = ["${'7d'.repeat(48)}"]`
-const IMAGE = `pcr4 = "${PCR4}", pcr11 = "${PCR11}", pcr12 = "${'00'.repeat(32)}"`
+const IMAGE = `pcr2 = "${'00'.repeat(32)}", pcr4 = "${PCR4}", pcr11 = "${PCR11}", pcr12 = "${'00'.repeat(32)}"`
 export const COVERING = `${PARAVISORS}\nimages = [{ ${IMAGE}, enforces_initdata = true, hardened_boot = true }]`
 export const FOREIGN_INITDATA = makeInitdata(
   makePolicy({ containers: [container({ digest: `sha256:${'22'.repeat(32)}` })] }),

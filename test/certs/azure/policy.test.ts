@@ -153,6 +153,15 @@ describe('the policy for Azure VMs', () => {
   })
   const hex = (index: number) => bytesToHex(new Uint8Array(32).fill(index + 1))
 
+  it('accepts hardened_boot only for an entry that lists the register of UEFI drivers', () => {
+    const flags = { enforcesInitdata: true, hardenedBoot: true }
+    expect(parse({ images: [entry([4, 11, 12], flags)] }).error?.issues).toMatchObject([
+      { message: 'hardened_boot needs pcr2' },
+    ])
+    expect(parse({ images: [entry([2, 4, 11, 12], flags)] }).success).toBe(true)
+    expect(parse({ images: [entry([4, 11, 12], { enforcesInitdata: true })] }).success).toBe(true)
+  })
+
   it('can name an image by each register that its start alone decides', async () => {
     const registers = Array.from({ length: 24 }, (_, index) => index)
     const named = registers.filter((index) => parse({ images: [entry([index])] }).success)

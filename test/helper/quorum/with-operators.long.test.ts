@@ -80,7 +80,7 @@ hardened_boot = true
 [attestation.azure]
 id_key_digests = ["${'1d'.repeat(48)}"]
 mrtds = ["${'7d'.repeat(48)}"]
-images = [{ pcr4 = "${'44'.repeat(32)}", pcr11 = "${'bb'.repeat(32)}", pcr12 = "${'00'.repeat(32)}", enforces_initdata = true, hardened_boot = true }]
+images = [{ pcr2 = "${'00'.repeat(32)}", pcr4 = "${'44'.repeat(32)}", pcr11 = "${'bb'.repeat(32)}", pcr12 = "${'00'.repeat(32)}", enforces_initdata = true, hardened_boot = true }]
 `
 
 let authority: SnpAuthority

@@ -64,7 +64,7 @@ const OPERATORS = {
   azure: `[attestation]\nmethods = ["eigenx-snp", "az-snp-vtpm"]\n${KNOWN_IMAGE}
 [attestation.azure]
 id_key_digests = ["${'1d'.repeat(48)}"]
-images = [{ pcr4 = "${'44'.repeat(32)}", pcr11 = "${'bb'.repeat(32)}", pcr12 = "${'00'.repeat(32)}", enforces_initdata = true, hardened_boot = true }]`,
+images = [{ pcr2 = "${'00'.repeat(32)}", pcr4 = "${'44'.repeat(32)}", pcr11 = "${'bb'.repeat(32)}", pcr12 = "${'00'.repeat(32)}", enforces_initdata = true, hardened_boot = true }]`,
   /** Serves owners too. */
   owner: `[attestation]\nmethods = ["eigenx-snp", "ecdsa"]\n${KNOWN_IMAGE}`,
   ownerLegacy: `[attestation]\nmethods = ["eigenx-snp", "ecdsa"]\n${KNOWN_IMAGE}\n[routes]\necdsa_legacy = true`,
