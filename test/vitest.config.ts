@@ -24,8 +24,8 @@ export default defineConfig({
     maxWorkers: Math.max(2, availableParallelism() - 1),
     typecheck: { enabled: false },
     // A worker loads and compiles the modules once for all its files: half of the simulations' time.
-    // No module keeps state that a test could feel, and none is mocked; the twins, which exchange
-    // modules, have a project of their own, and so workers of their own.
+    // No module keeps state that a test could feel, and the tests that exchange modules (twins and
+    // mocks) have projects of their own, and so workers of their own.
     isolate: false,
     globalSetup: ['test/kit/run-folder.ts'],
     setupFiles: ['test/kit/seed.ts'],
@@ -35,13 +35,17 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'real',
-          include: ['test/**/!(*.twin).test.ts'],
+          include: ['test/**/!(*.twin|*.mocked).test.ts'],
         },
       },
       {
         extends: true,
         plugins: [twinsInVitest()],
         test: { name: 'twin', include: ['test/**/*.twin.test.ts'] },
+      },
+      {
+        extends: true,
+        test: { name: 'mocked', include: ['test/**/*.mocked.test.ts'], isolate: true },
       },
     ],
   },

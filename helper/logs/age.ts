@@ -8,12 +8,12 @@ import {
   createHmac,
   createPublicKey,
   diffieHellman,
-  generateKeyPairSync,
   hkdfSync,
   type KeyObject,
   randomBytes,
 } from 'node:crypto'
 import { bech32 } from '@scure/base'
+import { createEphemeralX25519 } from '../../sdk/node/key-pair.ts'
 
 /** One chunk of the payload. */
 const MAX_MESSAGE = 64 * 1024
@@ -67,16 +67,8 @@ export function encryptAge(message: Uint8Array, recipients: readonly Recipient[]
 }
 
 function agree(publicKey: KeyObject): { share: Buffer; secret: Buffer } {
-  // The job encodes the public key itself: a later JWK export could deadlock (sdk/node/key-pair.ts).
-  const generate = generateKeyPairSync as (type: string, options: object) => unknown
-  const own = generate('x25519', { publicKeyEncoding: { format: 'jwk' } }) as {
-    publicKey: { x: string }
-    privateKey: KeyObject
-  }
-  return {
-    share: Buffer.from(own.publicKey.x, 'base64url'),
-    secret: diffieHellman({ privateKey: own.privateKey, publicKey }),
-  }
+  const { share, privateKey } = createEphemeralX25519()
+  return { share, secret: diffieHellman({ privateKey, publicKey }) }
 }
 
 const derive = (secret: Buffer, salt: Buffer | string, info: string): Buffer =>

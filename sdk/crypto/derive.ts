@@ -94,7 +94,7 @@ function reduceToScalar(bytes: Uint8Array, order: bigint): Uint8Array {
 }
 
 function fieldBytes(name: string, text: string): Uint8Array {
-  const bytes = nameToBytes(name, text, 'key')
+  const bytes = nameToBytes(name, text, { stage: 'key' })
   if (bytes.length === 0 || bytes.length > MAX_FIELD_BYTES)
     throw requestInvalid(name, `${name} has 1 to ${MAX_FIELD_BYTES} bytes`)
   return bytes

@@ -11,6 +11,7 @@ import {
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
+  type KeyObject,
   type KeyPairKeyObjectResult,
 } from 'node:crypto'
 
@@ -32,4 +33,19 @@ export function createKeyPair(...[type, options]: KeyPairRequest): KeyPairKeyObj
   const privateKey = createPrivateKey({ key, ...PKCS8 })
   key.fill(0)
   return { privateKey, publicKey: createPublicKey(privateKey) }
+}
+
+/**
+ * For one key agreement, without the cost of importing the key. The job itself encodes the public key.
+ * The private key must never be exported.
+ */
+export function createEphemeralX25519(): { share: Buffer; privateKey: KeyObject } {
+  const generate = generateKeyPairSync as (type: string, options: object) => unknown
+  const { publicKey, privateKey } = generate('x25519', {
+    publicKeyEncoding: { format: 'jwk' },
+  }) as {
+    publicKey: { x: string }
+    privateKey: KeyObject
+  }
+  return { share: Buffer.from(publicKey.x, 'base64url'), privateKey }
 }

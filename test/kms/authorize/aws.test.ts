@@ -123,7 +123,10 @@ it('a listed image gets its key without marks, and its machine is the EC2 instan
 
 it('AWS gets any key by signing boot measurements, of releases that opt in', async () => {
   expect(await decide()).toMatchObject({ verdict: 'granted' })
-  await expect(decide({ publicEnv: {} })).rejects.toMatchObject({ code: 'EVIDENCE_NOT_ALLOWED' })
+  expect(await decide({ publicEnv: {} })).toMatchObject({
+    verdict: 'refused',
+    error: { code: 'EVIDENCE_NOT_ALLOWED' },
+  })
 })
 
 it.each<[string, Case]>([
