@@ -67,7 +67,7 @@ export async function startWatchedSet() {
     ],
     attestation: {
       methods: ['eigenx-snp', 'eigenx-tdx'],
-      measurements: [{ value: 'ab'.repeat(48), enforces_initdata: true }],
+      measurements: [{ value: 'ab'.repeat(48), enforces_initdata: true, hardened_boot: true }],
       tdx: { collateral_dir: 'collateral' },
     },
   })
