@@ -30,7 +30,7 @@ const KMS = [
 
 const TOOLKIT = [
   ['built', 'io.ts'],
-  ['image', 'manager'],
+  ['image', 'logs', 'manager'],
   ['release'],
   ['inspect'],
   ['sim'],
