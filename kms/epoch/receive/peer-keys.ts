@@ -123,7 +123,8 @@ export async function confirmKey(
   if (isConfirmed(cache, record)) return true
   const known = cache.peerKeys.get(operator)
   // Anybody can replay an old record, which says nothing against a member whose key is stable.
-  const isReplay = known !== undefined && known === before && isOlder(record, known)
+  // After a restart no earlier key is known, so a stored attempt's outdated key says nothing either.
+  const isReplay = known !== undefined && known === (before ?? known) && isOlder(record, known)
   if (isReplay || hasDoubt(cache, operator)) return false
   cache.doubtedKeys.set(operator, { encryptionKey, at: cache.runtime.deps.clock() })
   cache.servedKeys.delete(operator)

@@ -141,7 +141,7 @@ describe('an entry whose operator set cannot be read now', () => {
     // chain.
     for (let i = 0; i < 4; i++) await turn(world)
     expect(sim.node?.status().nextEpoch).toBe(epoch)
-    expect(world.reports.at(-1)).toMatchObject({
+    expect(world.reports.findLast(({ level }) => level !== 'debug')).toMatchObject({
       level: 'warn',
       event: expect.stringContaining('cannot be verified'),
       detail: { block: Number(configBlock?.number) },
