@@ -51,6 +51,10 @@ export type ImageSource = {
   image: string
   repository: string
   commit: string
+  /** The branch or tag, such as `refs/heads/main`. Empty if the certificate does not name it. */
+  ref: string
+  /** The event that started the workflow, such as `push`. Empty if the certificate does not name it. */
+  trigger: string
   workflow: string
 }
 

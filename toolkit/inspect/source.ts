@@ -2,12 +2,20 @@
 import * as z from 'zod'
 import { parseImageReference } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
-import { isEigenxError } from '../../sdk/errors.ts'
-import { readProvenanceBundles, SLSA_PROVENANCE } from '../release/registry/referrers.ts'
-import type { Verdict } from './releases.ts'
-import { count, type Detail, type ImageSource, type Row, row, worstOf } from './report.ts'
+import {
+  type Attached,
+  createProvenanceReader,
+  SLSA_PROVENANCE,
+} from '../release/registry/referrers.ts'
+import { count, type Detail, type ImageSource, type Row, row } from './report.ts'
+import type { Build, Refusal, VerifyBundle } from './sigstore.ts'
 
-const MAX_IMAGES = 32
+const MAX_IMAGES = 1024
+const CONCURRENT_IMAGES = 8
+/** Images or repositories that the row's reason names. It counts the others. */
+const MAX_NAMED = 3
+/** Characters of one image's reason, which may quote its bundle or its registry. */
+const MAX_REASON = 400
 /** RFC 2606. The simulator's images have such names. */
 const RESERVED_HOST = /(^|\.)(example(\.(com|net|org))?|invalid)(:\d+)?$/
 
@@ -30,7 +38,10 @@ export type SourceOptions = {
   sigstoreRoot?: unknown
 }
 
-type Checked = Verdict & { source?: ImageSource }
+/** Provenance whose signature is verified when an image first needs it. */
+type Statement = { subjects: ReadonlySet<string>; verify: () => Promise<Build | Refusal> }
+type Found = { statements: readonly Statement[]; fault?: string | undefined }
+type Problem = { image: string; kind: Refusal['kind'] | 'missing'; reason: string }
 
 /** Takes `https://github.com/acme/app` or `acme/app`. */
 export function parseRepository(text: string): string | undefined {
@@ -47,80 +58,125 @@ export async function sourceRow(
 ): Promise<{ row: Row; sources: ImageSource[] }> {
   const required = options.repositories.length > 0
   const listed = images.slice(0, MAX_IMAGES)
-  const digests = listed.map(digestOf)
-  const checked = await Promise.all(listed.map((image) => checkImage(image, digests, options)))
-  const sources = checked.flatMap(({ source }) => source ?? [])
-  const details = sources.flatMap((source): Detail[] => Object.entries(source))
-  const worst = worstOf(checked.map(({ result }) => result))
-  const answer = (result: Row['result'], reason: string) => ({
+  const find = createFinder(options)
+  const digests = new Set(listed.map(digestOf))
+  const checked = await mapConcurrently(listed, async (image) =>
+    checkImage(image, await find(image), digests, options.repositories),
+  )
+  const sources = checked.flatMap((one) => ('kind' in one ? [] : one))
+  const problems = checked.flatMap((one) => ('kind' in one ? one : []))
+  const details = sources.flatMap((source): Detail[] =>
+    Object.entries(source).filter(([, value]) => value !== ''),
+  )
+  const conclude = (result: Row['result'], reason: string) => ({
     row: row('Source', result, reason, { details, required }),
     sources,
   })
-  if (worst !== 'passed') {
-    const reasons = checked.flatMap(({ result, reason }) => (result === worst ? reason : []))
-    return answer(required ? 'failed' : worst, reasons.join(' '))
-  }
-  if (!isWhole || listed.length === 0 || listed.length < images.length)
-    return answer('unknown', 'Not every image of the release is known.')
-  const repositories = [...new Set(sources.map(({ repository }) => repository))].join(', ')
-  return answer(
-    'passed',
-    `GitHub Actions built ${count(listed.length, 'image')} from ${repositories}.`,
+  // A format that this version cannot verify says nothing against the image, even with --repo.
+  const failures = problems.filter(({ kind }) =>
+    required ? kind !== 'unsupported' : kind === 'failed',
   )
+  if (failures.length > 0) return conclude('failed', describe(failures))
+  if (problems.length > 0) return conclude('unknown', describe(problems))
+  if (listed.length < images.length)
+    return conclude('unknown', `Only ${MAX_IMAGES} of ${images.length} images were checked.`)
+  if (!isWhole || listed.length === 0)
+    return conclude('unknown', 'Not every image of the release is known.')
+  const repositories = [...new Set(sources.map(({ repository }) => repository))]
+  const more = repositories.length - MAX_NAMED
+  const named = repositories.slice(0, MAX_NAMED).join(', ') + (more > 0 ? ` and ${more} more` : '')
+  return conclude('passed', `GitHub Actions built ${count(listed.length, 'image')} from ${named}.`)
+}
+
+/** Invalid provenance comes first. Releases share the names of their images, so digests are shown. */
+function describe(problems: readonly Problem[]): string {
+  const named = problems
+    .toSorted((a, b) => Number(b.kind === 'failed') - Number(a.kind === 'failed'))
+    .slice(0, MAX_NAMED)
+    .map(({ image, reason }) => {
+      const name = image.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}$/, '$1')
+      return `${name}: ${reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason}.`
+    })
+  const more = problems.length - named.length
+  return [...named, ...(more > 0 ? [`${count(more, 'more image')} did not pass.`] : [])].join(' ')
 }
 
 async function checkImage(
   image: string,
-  digests: readonly string[],
-  options: SourceOptions,
-): Promise<Checked> {
+  { statements, fault }: Found,
+  digests: ReadonlySet<string>,
+  repositories: readonly string[],
+): Promise<ImageSource | Problem> {
   const digest = digestOf(image)
-  const verdict = (result: Verdict['result'], reason: string): Checked => ({
-    result,
-    reason: `${image.split('@')[0]}: ${reason}.`,
-  })
-  const found = options.bundles ?? (await fetchBundles(image))
-  if (typeof found === 'string') return verdict('unknown', found)
-  const statements = found.flatMap((bundle) => {
+  const refusals: Refusal[] = []
+  for (const { verify } of statements.filter(({ subjects }) => subjects.has(digest))) {
+    const build = await verify()
+    if ('kind' in build) refusals.push(build)
+    else if (repositories.length === 0 || repositories.includes(build.repository.toLowerCase()))
+      return { image, ...build }
+    else refusals.push({ kind: 'failed', reason: `it was built from ${build.repository}` })
+  }
+  const [first] = refusals
+  if (first !== undefined) {
+    const { kind } = refusals.find((one) => one.kind === 'failed') ?? first
+    return { image, kind, reason: [...new Set(refusals.map(({ reason }) => reason))].join('; ') }
+  }
+  if (fault !== undefined) return { image, kind: 'missing', reason: fault }
+  return statements.some(({ subjects }) => ![...subjects].some((one) => digests.has(one)))
+    ? { image, kind: 'failed', reason: 'its provenance is for another digest' }
+    : { image, kind: 'missing', reason: 'no build provenance was found' }
+}
+
+/** Parses and verifies each bundle at most once, and loads the verifier for the first one. */
+function createFinder({ bundles, sigstoreRoot }: SourceOptions): (image: string) => Promise<Found> {
+  let verifier: Promise<VerifyBundle> | undefined
+  const verify = async (bundle: unknown): Promise<Build | Refusal> => {
+    verifier ??= import('./sigstore.ts').then((one) => one.createBundleVerifier(sigstoreRoot))
+    return (await verifier)(bundle)
+  }
+  const toStatement = (bundle: unknown): Statement[] => {
     const subjects = subjectsOf(bundle)
-    const isOfSibling =
-      !subjects?.includes(digest) && subjects?.some((one) => digests.includes(one))
-    return subjects === undefined || isOfSibling ? [] : { bundle, subjects }
-  })
-  if (statements.length === 0) return verdict('unknown', 'no build provenance was found')
-  const verify = (await import('./sigstore.ts')).createBundleVerifier(options.sigstoreRoot)
-  const outcomes = statements.map(({ bundle, subjects }) => {
-    if (!subjects.includes(digest)) return 'its provenance is for another digest'
-    const signer = verify(bundle)
-    if (typeof signer === 'string') return signer
-    const { repositories } = options
-    return repositories.length === 0 || repositories.includes(signer.repository.toLowerCase())
-      ? signer
-      : `it was built from ${signer.repository}`
-  })
-  const signer = outcomes.find((outcome) => typeof outcome !== 'string')
-  if (signer === undefined) return verdict('failed', [...new Set(outcomes)].join('; '))
-  return { ...verdict('passed', 'verified'), source: { image, ...signer } }
+    let outcome: Promise<Build | Refusal> | undefined
+    return subjects ? [{ subjects, verify: () => (outcome ??= verify(bundle)) }] : []
+  }
+  if (bundles !== undefined) {
+    const statements = bundles.flatMap(toStatement)
+    return async () => ({ statements })
+  }
+  const read = createProvenanceReader()
+  const fetchBundles = async (image: string): Promise<Attached> => {
+    const reference = parseImageReference(image)
+    if (reference?.digest === undefined)
+      return { bundles: [], fault: 'it names no repository and digest' }
+    if (RESERVED_HOST.test(reference.domain ?? ''))
+      return { bundles: [], fault: 'its registry is only an example name' }
+    return read({ ...reference, digest: reference.digest })
+  }
+  return async (image) => {
+    const attached = await fetchBundles(image)
+    return { statements: attached.bundles.flatMap(toStatement), fault: attached.fault }
+  }
+}
+
+/** The results are in the order of the images. */
+async function mapConcurrently<T>(
+  images: readonly string[],
+  work: (image: string) => Promise<T>,
+): Promise<T[]> {
+  const results: T[] = []
+  const queue = images.entries()
+  const drain = async (): Promise<void> => {
+    for (const [at, image] of queue) results[at] = await work(image)
+  }
+  await Promise.all(Array.from({ length: CONCURRENT_IMAGES }, drain))
+  return results
 }
 
 const digestOf = (image: string): string => /(?:^|@)(sha256:[0-9a-f]{64})$/.exec(image)?.[1] ?? ''
 
-/** @returns The reason instead, if the registry cannot be asked. */
-async function fetchBundles(image: string): Promise<readonly unknown[] | string> {
-  const reference = parseImageReference(image)
-  if (reference?.digest === undefined) return 'it names no repository and digest'
-  if (RESERVED_HOST.test(reference.domain ?? '')) return 'its registry is only an example name'
-  return readProvenanceBundles({ ...reference, digest: reference.digest }).catch(
-    (error: unknown) => {
-      if (!isEigenxError(error)) throw error
-      return error.shortMessage.replace(/\.$/, '')
-    },
-  )
-}
-
 /** The library verifies the signature but does not read the statement. */
-function subjectsOf(bundle: unknown): string[] | undefined {
+function subjectsOf(bundle: unknown): Set<string> | undefined {
   const payload = Envelope.safeParse(bundle).data?.dsseEnvelope.payload ?? ''
   const { data } = Provenance.safeParse(tryJson(Buffer.from(payload, 'base64')))
-  return data?.subject.map(({ digest }) => `sha256:${digest.sha256}`)
+  return data && new Set(data.subject.map(({ digest }) => `sha256:${digest.sha256}`))
 }

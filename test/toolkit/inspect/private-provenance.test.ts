@@ -3,7 +3,7 @@ import { createBundleVerifier } from '../../../toolkit/inspect/sigstore.ts'
 import { digestOf } from './kit.ts'
 import { createSigstore, REPOSITORY } from './sigstore-kit.ts'
 
-const [open, closed] = [await createSigstore(), await createSigstore(true)]
+const [open, closed] = [await createSigstore(), await createSigstore('private')]
 const [publicBundle, privateBundle] = [
   await open.attest(digestOf(1)),
   await closed.attest(digestOf(1)),
@@ -34,7 +34,10 @@ test.each([
     without(publicBundle, { tlogEntries: [] }),
   ],
 ])('a bundle is invalid with %s', (_, roots, bundle) => {
-  expect(createBundleVerifier(roots)(bundle)).toMatch(/is invalid/)
+  expect(createBundleVerifier(roots)(bundle)).toMatchObject({
+    kind: 'failed',
+    reason: expect.stringContaining('is invalid'),
+  })
 })
 
 test.each([[[]], [[open.root, {}]]])(

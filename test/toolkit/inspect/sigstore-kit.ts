@@ -10,7 +10,7 @@ import { listen } from '../../helper/kit.ts'
 
 export const REPOSITORY = 'https://github.com/acme/app'
 export const COMMIT = '9fceb02d0ae598e95dc970b74767f19372d61af8'
-const BUNDLE_TYPE = 'application/vnd.dev.sigstore.bundle.v0.3+json'
+export const BUNDLE_TYPE = 'application/vnd.dev.sigstore.bundle.v0.3+json'
 const WORKFLOW = 'https://github.com/shared/workflows/.github/workflows/build.yml@refs/heads/main'
 
 const newKeys = () => createKeyPair('ec', { namedCurve: 'P-256' })
@@ -23,14 +23,18 @@ const sha256 = (data: string | Buffer) => createHash('sha256').update(data).dige
 const spkiOf = ({ publicKey }: ReturnType<typeof newKeys>) =>
   publicKey.export({ type: 'spki', format: 'der' })
 
-/** @param isPrivate - As GitHub's own instance, it has a timestamp authority in place of both logs. */
-export async function createSigstore(isPrivate = false) {
+/**
+ * @param kind - The version of Rekor. As GitHub's own instance, a private one has a timestamp
+ * authority in place of both logs.
+ */
+export async function createSigstore(kind: 'v1' | 'v2' | 'private' = 'v1') {
+  const isPrivate = kind === 'private'
   const [ctKeys, logKeys] = [newKeys(), newKeys()]
   // The mock's root certificate is valid from the moment of its creation, so signing must be later.
   const clock = new Date((Math.floor(Date.now() / 1000) + 3600) * 1000)
   const ctLog = isPrivate ? undefined : await initializeCTLog(ctKeys, clock)
   const ca = await initializeCA(newKeys(), ctLog, clock)
-  const tsa = isPrivate ? await initializeTSA(newKeys(), clock) : undefined
+  const tsa = kind === 'v1' ? undefined : await initializeTSA(newKeys(), clock)
   const log = await initializeTLog('https://rekor.example', logKeys, clock)
   const validFor = { start: '2020-01-01T00:00:00Z' }
   const logOf = (keys: typeof ctKeys) => ({
@@ -44,16 +48,20 @@ export async function createSigstore(isPrivate = false) {
     validFor,
   })
   const root = {
-    tlogs: tsa ? [] : [logOf(logKeys)],
-    ctlogs: tsa ? [] : [logOf(ctKeys)],
+    tlogs: isPrivate ? [] : [logOf(logKeys)],
+    ctlogs: isPrivate ? [] : [logOf(ctKeys)],
     certificateAuthorities: [authority(ca.rootCertificate)],
     timestampAuthorities: tsa ? [authority(tsa.intCertificate, tsa.rootCertificate)] : [],
   }
-  /** @param changes - Values of Fulcio's extensions, by their last OID number. */
+  /**
+   * @param changes - Values of Fulcio's extensions, by their last OID number.
+   * @param logged - What Rekor v2 records in place of the right values.
+   */
   const attest = async (
     digest: string,
     changes: Record<number, string> = {},
     predicateType = 'https://slsa.dev/provenance/v1',
+    logged: { digest?: string; algorithm?: string; content?: string; rawBytes?: string } = {},
   ) => {
     const keys = newKeys()
     const issuer = 'https://token.actions.githubusercontent.com'
@@ -61,10 +69,12 @@ export async function createSigstore(isPrivate = false) {
     const certificate = await ca.issueCertificate({
       publicKey: new Uint8Array(spkiOf(keys)),
       subjectAltName: WORKFLOW,
-      extensions: Object.entries({ ...claims, ...changes }).map(([id, value]) => ({
-        oid: `1.3.6.1.4.1.57264.1.${id}`,
-        value,
-      })),
+      extensions: Object.entries({ ...claims, 14: 'refs/heads/main', 20: 'push', ...changes }).map(
+        ([id, value]) => ({
+          oid: `1.3.6.1.4.1.57264.1.${id}`,
+          value,
+        }),
+      ),
     })
     const payloadType = 'application/vnd.in-toto+json'
     const payload = JSON.stringify({
@@ -74,17 +84,34 @@ export async function createSigstore(isPrivate = false) {
     const signed = `DSSEv1 ${payloadType.length} ${payloadType} ${payload.length} ${payload}`
     const sig = base64(sign('sha256', Buffer.from(signed), keys.privateKey))
     const payloadHash = { algorithm: 'sha256', value: sha256(payload).toString('hex') }
-    const spec = { payloadHash, signatures: [{ signature: sig }] }
-    const entry = Object(
-      Object.values(await log.log({ apiVersion: '0.0.1', kind: 'dsse', spec }))[0],
-    )
+    const hashedRekordV002 = {
+      data: {
+        algorithm: logged.algorithm ?? 'SHA2_256',
+        digest: logged.digest ?? base64(sha256(signed)),
+      },
+      signature: {
+        content: logged.content ?? sig,
+        verifier: { x509Certificate: { rawBytes: logged.rawBytes ?? base64(certificate) } },
+      },
+    }
+    const body =
+      kind === 'v2'
+        ? { apiVersion: '0.0.2', kind: 'hashedrekord', spec: { hashedRekordV002 } }
+        : {
+            apiVersion: '0.0.1',
+            kind: 'dsse',
+            spec: { payloadHash, signatures: [{ signature: sig }] },
+          }
+    const entry = Object(Object.values(await log.log(body))[0])
     const { inclusionProof: proof, signedEntryTimestamp } = entry.verification
     const tlogEntry = {
       logIndex: String(entry.logIndex),
       logId: logOf(logKeys).logId,
-      kindVersion: { kind: 'dsse', version: '0.0.1' },
-      integratedTime: String(entry.integratedTime),
-      inclusionPromise: { signedEntryTimestamp },
+      kindVersion: { kind: body.kind, version: body.apiVersion },
+      ...(kind === 'v1' && {
+        integratedTime: String(entry.integratedTime),
+        inclusionPromise: { signedEntryTimestamp },
+      }),
       inclusionProof: {
         ...proof,
         rootHash: base64(Buffer.from(proof.rootHash, 'hex')),
@@ -103,7 +130,7 @@ export async function createSigstore(isPrivate = false) {
       mediaType: BUNDLE_TYPE,
       verificationMaterial: {
         certificate: { rawBytes: base64(certificate) },
-        tlogEntries: stamp ? [] : [tlogEntry],
+        tlogEntries: isPrivate ? [] : [tlogEntry],
         ...(stamp && {
           timestampVerificationData: { rfc3161Timestamps: [{ signedTimestamp: base64(stamp) }] },
         }),
@@ -116,10 +143,12 @@ export async function createSigstore(isPrivate = false) {
 
 /** It has one repository, `app`. */
 export async function startReferrersRegistry() {
-  const resources = new Map<string, string>()
+  /** A number is an HTTP status. */
+  const resources = new Map<string, string | number>()
   const server = await listen(({ url = '' }, response) => {
-    const body = resources.get(url.replace('/v2/app/', ''))
-    response.writeHead(body === undefined ? 404 : 200).end(body)
+    const body = resources.get(url.replace('/v2/app/', '')) ?? 404
+    if (typeof body === 'number') response.writeHead(body).end()
+    else response.end(body)
   })
   const store = (kind: string, value: object) => {
     const digest = `sha256:${sha256(JSON.stringify(value)).toString('hex')}`
@@ -133,5 +162,5 @@ export async function startReferrersRegistry() {
       JSON.stringify({ manifests: [{ digest: manifest, artifactType: BUNDLE_TYPE }] }),
     )
   }
-  return { ...server, attach, name: `${new URL(server.url).host}/app` }
+  return { ...server, attach, store, resources, name: `${new URL(server.url).host}/app` }
 }

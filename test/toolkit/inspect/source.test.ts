@@ -23,6 +23,8 @@ test.each([
   expect(row).toMatchObject(says('passed', REPOSITORY))
   expect(Object.fromEntries(row.details)).toMatchObject({
     commit: COMMIT,
+    ref: 'refs/heads/main',
+    trigger: 'push',
     workflow: expect.stringContaining('shared/workflows'),
   })
 })
@@ -74,8 +76,35 @@ test.each([
   expect(await check({ bundles: [bundle], repositories })).toMatchObject(says('failed', reason))
 })
 
-test('the embedded trust root loads, and refuses the mock’s bundle', () => {
-  expect(createBundleVerifier()(good)).toContain('invalid')
+test('each of many images gets its own source, in their order', async () => {
+  const versions = Array.from({ length: 10 }, (_, at) => 100 + at)
+  const bundles = await Promise.all(versions.map((one) => attest(digestOf(one), { 13: `${one}` })))
+  const options = { repositories, sigstoreRoot: root, bundles: bundles.toReversed() }
+  const { row, sources } = await sourceRow(versions.map(imageOf), true, options)
+  expect(row).toMatchObject(says('passed', '10 images'))
+  expect(sources.map(({ commit }) => Number(commit))).toEqual(versions)
+})
+
+test('1,024 images are checked, and one more makes the source unknown', async () => {
+  const images = Array.from({ length: 1025 }, (_, at) => `r.example/app${at}@${digestOf(1)}`)
+  expect(await check({ bundles: [good] }, images.slice(1))).toMatchObject({ result: 'passed' })
+  expect(await check({ bundles: [good] }, images)).toMatchObject(says('unknown', '1024 of 1025'))
+})
+
+test('the reason names three images, invalid provenance first, and counts the others', async () => {
+  const bundles = [await attest(digestOf(99), { 11: 'self-hosted' })]
+  const images = Array.from({ length: 100 }, (_, at) => imageOf(at))
+  const { reason } = await check({ bundles, repositories }, images)
+  expect(reason).toMatch(
+    /^\S+: it was not built on a GitHub-hosted.+ 97 more images did not pass.$/,
+  )
+  expect(reason.split(registry.name)).toHaveLength(4)
+})
+
+test('the embedded trust root loads, and does not trust the mock’s CA', async () => {
+  const options = { bundles: [good], sigstoreRoot: undefined }
+  expect(await check(options)).toMatchObject(says('unknown', /CA .+ private .+ --sigstore-root/))
+  expect(await check({ ...options, repositories })).toMatchObject({ result: 'failed' })
   expect(() => createBundleVerifier({})).toThrow('--sigstore-root')
 })
 
