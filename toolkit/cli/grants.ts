@@ -111,7 +111,8 @@ export async function showGrants(
   for (const answer of answers)
     if (!('grants' in answer)) io.err(`${answer.operator}: ${answer.message}`)
   for (const line of describeCoverage(heard, needed, operators.length)) io.err(line)
-  return completeSinceOfSet(heard, needed) === undefined ? 1 : 0
+  // Operators of 0.2.0 do not say since when their list is complete. Their response counts too.
+  return heard.length < needed ? 1 : 0
 }
 
 function printHistory(

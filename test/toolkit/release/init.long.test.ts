@@ -155,6 +155,8 @@ it('apps pin the network’s lasting name, which outlives its operators', async 
   await follow(project, `network update --bootstrap-url ${LASTING}`)
   setOperator(SUCCESSOR)
   await follow(project, 'network update', 'init app')
+  // 0.2.0 refuses this key.
+  expect(project.files['network.toml']).not.toContain('operator_urls')
   expect(project.files['app/eigenx.toml']).toContain(
     `bootstrap_urls = [ "${LASTING}", "${SUCCESSOR}" ]`,
   )

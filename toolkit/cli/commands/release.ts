@@ -294,7 +294,7 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     .addHelpText(
       'after',
       help(
-        'A current admin of the app must sign. Prints one line per pod start: look for any that are not yours. Also prints since when the list is complete; exit code 1 if too few operators can tell.',
+        'A current admin of the app must sign. Prints one line per pod start: look for any that are not yours. Also prints since when the list is complete; exit code 1 if too few operators respond.',
         '$ eigenx-tee release grants release/ --key-file key.hex',
         '$ eigenx-tee release grants release/ --questions questions/    repeat with OPERATOR.sig beside OPERATOR.json',
       ),

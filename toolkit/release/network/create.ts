@@ -3,14 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { requireDeploymentProxy, requireSupportedChain } from '../../../kms/chain/log-contract.ts'
 import { isPending } from '../../../kms/chain/steps.ts'
 import { majorityOf } from '../../../kms/config/operator-toml.ts'
-import {
-  checkNetwork,
-  formatNetwork,
-  NETWORK_FILE,
-  type Network,
-  parseTable,
-  type Table,
-} from '../../../kms/network/file.ts'
+import { checkNetwork, NETWORK_FILE, type Network, type Table } from '../../../kms/network/file.ts'
 import { arePublic, readChainId } from '../../../kms/network/providers.ts'
 import {
   deploymentSteps,
@@ -25,6 +18,7 @@ import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { readSender, type SignerOptions } from '../app-chain.ts'
 import { sendSteps, type Unsigned } from '../send.ts'
+import { formatNetworkFile, parseNetworkFile } from './file-text.ts'
 import { demandRpcUrls, withNetworkChain } from './open.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
 
@@ -81,8 +75,8 @@ export async function createNetwork(
         )
       await sleep(1000)
     }
-    if (existing === undefined || formatNetwork(existing) !== formatNetwork(network))
-      await writeOutput(io, out, formatNetwork(network))
+    if (existing === undefined || formatNetworkFile(existing) !== formatNetworkFile(network))
+      await writeOutput(io, out, formatNetworkFile(network))
     return { status: 'created' as const, network }
   })
 }
@@ -112,7 +106,7 @@ async function readExisting(
 ): Promise<Network | undefined> {
   const text = await readIfThere(io, path, NETWORK_FILE)
   if (text === undefined) return undefined
-  const network = checkNetwork(parseTable(text, path), path)
+  const network = parseNetworkFile(text, path)
   const { chain, contracts } = network.config
   if (chain.chainId === chainId && contracts.avs === avs) return network
   throw new UsageError(

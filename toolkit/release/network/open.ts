@@ -2,12 +2,10 @@
 import { stringify as stringifyToml } from 'smol-toml'
 import { type KmsConfig, majorityOf } from '../../../kms/config/operator-toml.ts'
 import {
-  checkNetwork,
   isBootstrapUrl,
   MAX_BOOTSTRAP_URLS,
   NETWORK_FILE,
   type Network,
-  parseTable,
   type Table,
 } from '../../../kms/network/file.ts'
 import { givenRpcUrls, RPC_VARIABLE } from '../../../kms/network/providers.ts'
@@ -18,6 +16,7 @@ import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { parseDraftConfig } from '../app-id.ts'
 import { readMasterKey } from '../master-key.ts'
+import { parseNetworkFile } from './file-text.ts'
 
 export type NetworkOptions = { network: string; rpcUrl?: readonly string[] }
 
@@ -37,7 +36,7 @@ export type SetFacts = {
 }
 
 export async function readNetwork(io: Io, path: string): Promise<Network> {
-  return checkNetwork(parseTable(await readTextInput(io, path, NETWORK_FILE), path), path)
+  return parseNetworkFile(await readTextInput(io, path, NETWORK_FILE), path)
 }
 
 /** `--rpc-url`, else `EIGENX_RPC_URLS`, else `fallback`. @throws UsageError */

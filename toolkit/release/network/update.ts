@@ -3,7 +3,6 @@
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import {
   checkNetwork,
-  formatNetwork,
   mergeTables,
   NETWORK_FILE,
   type Network,
@@ -22,13 +21,8 @@ import {
   writeOutput,
 } from '../../io.ts'
 import { replaceOperatorUrls } from './bootstrap-urls.ts'
-import {
-  type NetworkOptions,
-  readNetwork,
-  readSetFacts,
-  type SetFacts,
-  withNetworkChain,
-} from './open.ts'
+import { formatNetworkFile, isOutdated, parseNetworkFile } from './file-text.ts'
+import { type NetworkOptions, readSetFacts, type SetFacts, withNetworkChain } from './open.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
 
 /** Without `facts`, the set has no key yet. */
@@ -40,7 +34,8 @@ export async function updateNetwork(
   options: NetworkOptions & SettingOptions,
 ): Promise<Recorded> {
   const path = options.network
-  const before = await readNetwork(io, path)
+  const text = await readTextInput(io, path, NETWORK_FILE)
+  const before = parseNetworkFile(text, path)
   const edited = checkNetwork(await applySettings(io, before.document, options), path)
   const reading = withNetworkChain(edited, options.rpcUrl, readSetFacts)
   const isEditing = (options.set ?? options.measurements ?? options.bootstrapUrl) !== undefined
@@ -48,8 +43,7 @@ export async function updateNetwork(
     ? reading.catch(refusalAsNothing('KEY_NOT_READY'))
     : reading)
   const network = facts === undefined ? edited : withFacts(edited, facts, path)
-  if (formatNetwork(network) !== formatNetwork(before))
-    await rewriteInput(io, path, formatNetwork(network))
+  if (isOutdated(text, network, path)) await rewriteInput(io, path, formatNetworkFile(network))
   return { network, facts }
 }
 
@@ -84,7 +78,7 @@ export async function exportNetwork(
   const draft = checkNetwork(document, path)
   const facts = await withNetworkChain(draft, rpcUrls, readSetFacts)
   const network = withFacts(draft, facts, out)
-  await writeOutput(io, out, formatNetwork(network))
+  await writeOutput(io, out, formatNetworkFile(network))
   return { network, facts }
 }
 
