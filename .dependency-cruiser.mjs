@@ -61,6 +61,12 @@ export default {
     ...downwardOnly('kms/', KMS),
     ...downwardOnly('toolkit/', TOOLKIT),
     {
+      name: 'no import circles, not even of types',
+      severity: 'error',
+      from: {},
+      to: { circular: true },
+    },
+    {
       name: 'the delegation manager knows operators only by their wire protocol',
       severity: 'error',
       from: { path: '^toolkit/manager/' },

@@ -7,16 +7,24 @@
  */
 import { LruMap } from '../../sdk/lru.ts'
 import { type ListedRefusal, MAX_LISTED_REFUSALS } from '../../sdk/wire/grants.ts'
-import type { CompactDecision } from './audit-log.ts'
 
 /** Pairs of app and code, with verified evidence and as many without. */
 const MAX_ENTRIES = 2048
 const MAX_REASON_CHARS = 256
 const MAX_FINDINGS = 4
 
+type RefusedDecision = Pick<
+  ListedRefusal,
+  'method' | 'machine' | 'caller' | 'step' | 'findings'
+> & {
+  app: string
+  code?: string | undefined
+  reason?: string | undefined
+}
+
 export type Refusals = {
   /** @param time - ISO 8601. */
-  add(decision: CompactDecision, time: string): void
+  add(decision: RefusedDecision, time: string): void
   /** Those with verified evidence first, and the newest first among them. */
   of(app: string): ListedRefusal[]
 }

@@ -2,15 +2,11 @@
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
-import type { ChecklistItem, MembershipDeps } from '../membership/membership.ts'
+import type { MembershipDeps } from '../membership/deps.ts'
+import type { ChecklistItem } from '../membership/membership.ts'
 import { surveyOnce } from '../peer/survey.ts'
-import {
-  assessClock,
-  assessProviders,
-  type Dependency,
-  isProblem,
-} from '../telemetry/dependencies.ts'
-import { tenantName } from '../telemetry/fields.ts'
+import { assessClock, assessProviders, isProblem } from '../telemetry/dependencies.ts'
+import { type Dependency, tenantName } from '../telemetry/fields.ts'
 import type { KeyReport, StatusReport } from '../telemetry/report.ts'
 import { type ActiveEpoch, MASTER_KEY } from '../telemetry/set-view.ts'
 

@@ -17,12 +17,8 @@ import {
 } from '../epoch/import/go-export.ts'
 import { openSplitKey, parseSplitKey, type SplitKey } from '../epoch/import/split-key.ts'
 import { usage } from '../errors.ts'
-import {
-  announceLeave,
-  cancelLeave,
-  epochWithoutOperator,
-  type MembershipDeps,
-} from '../membership/membership.ts'
+import type { MembershipDeps } from '../membership/deps.ts'
+import { announceLeave, cancelLeave, epochWithoutOperator } from '../membership/membership.ts'
 import { withChain } from './with-chain.ts'
 
 import { withStores } from './with-stores.ts'

@@ -32,34 +32,6 @@ export function whyAllRequestsAreRefused(
   return `no guest image is allowed: list an unexpired measurement with ${flags} for an enabled method (docs/how-to/reference-values.md)`
 }
 
-/** @returns One message for each list with images that enforce initdata, but lack `hardened_boot`. */
-export function findUnhardenedImages(attestation: KmsConfig['attestation']): string[] {
-  const { measurements, tdx, azure, aws, requireHardenedBoot } = attestation
-  const isUnhardened = (image: ImageGuarantees): boolean =>
-    image.enforcesInitdata && !hasHardenedBoot(image)
-  const lists: Readonly<Record<string, readonly ImageGuarantees[]>> = {
-    measurements,
-    'tdx.measurements': tdx.measurements,
-    'azure.images': azure.images,
-    'aws.images': aws.images,
-  }
-  const effect = requireHardenedBoot
-    ? 'their pods are refused (require_hardened_boot)'
-    : 'the host may be able to run code in those guests, and their grants carry the mark unhardened-boot'
-  const messages = Object.entries(lists).flatMap(([name, images]) => {
-    const { length } = images.filter(isUnhardened)
-    return length === 0
-      ? []
-      : `attestation.${name}: hardened_boot is not set for ${length} of ${images.length} images, so ${effect}`
-  })
-  const lacksRtmr0 = tdx.measurements.some((one) => isUnhardened(one) && one.rtmr0 === undefined)
-  if (lacksRtmr0 && tdx.rtmr0.length === 0)
-    messages.push(
-      'attestation.tdx.measurements: an image has neither rtmr0 nor hardened_boot, so the host chooses its ACPI tables',
-    )
-  return messages
-}
-
 /** `until` names the start of the last valid day. */
 function isValidAt(
   { from = 0, until }: { from?: number | undefined; until?: number | undefined },

@@ -12,8 +12,8 @@ import { bytesToHex } from '../../sdk/bytes.ts'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
-import { findUnhardenedImages } from './guest-images.ts'
 import { ConfigSchema } from './schema.ts'
+import { findUnhardenedImages } from './unhardened-images.ts'
 
 /** By chain id, the intervals of the Go operators; 600 on all other chains. */
 const RESHARE_SECONDS: ReadonlyMap<number, number> = new Map([

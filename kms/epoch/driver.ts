@@ -51,8 +51,8 @@ import { readRequest } from './recovery/request.ts'
 import { offeredTable } from './recovery/state.ts'
 import { due, type NodeEffect } from './rules/epoch.ts'
 import { retainedSince, servedWinners } from './rules/erasure.ts'
-import { type Progress, trackProgress } from './rules/progress.ts'
-import { type EpochOptions, isSettled, type View } from './rules/state.ts'
+import { trackProgress } from './rules/progress.ts'
+import { type EpochOptions, isSettled, type Progress, type View } from './rules/state.ts'
 import { type EpochStatus, epochStatus } from './rules/status.ts'
 import {
   confirm,

@@ -10,7 +10,7 @@ import { refusalAsNothing } from '../../sdk/errors.ts'
 import { isAbsent } from '../../sdk/protocol/terms.ts'
 import type { Domain, Output } from '../../sdk/protocol/types.ts'
 import { agreedActiveOutput, reportedOutputs } from './active-output.ts'
-import type { DelegationKey, MembershipDeps, OperatorReport } from './membership.ts'
+import type { DelegationKey, MembershipDeps, OperatorReport } from './deps.ts'
 
 export type Quorum = { threshold: number; holders: readonly Address[] }
 

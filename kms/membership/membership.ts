@@ -14,49 +14,17 @@ import { EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/errors.
 import { encodeLeave, leaveStatement, MAX_LEAVE_SECONDS } from '../../sdk/protocol/leave.ts'
 import type { Domain, Leave } from '../../sdk/protocol/types.ts'
 import type { OperatorKeys } from '../custody/signer.ts'
-import type { MembershipPort, PeerPort, SignerPort } from '../epoch/ports.ts'
+import type { SignerPort } from '../epoch/ports.ts'
 import {
   agreedActiveOutput,
   DISAGREEMENT_HINT,
-  type OutputDeps,
   pollOutput,
   pollPastActivation,
   type ReportedOutput,
   reportedOutputs,
 } from './active-output.ts'
+import type { MembershipDeps, OperatorReport } from './deps.ts'
 import { keyName, mayHold, surveyHolders } from './holders.ts'
-
-export type MembershipDeps = OutputDeps & {
-  membership: MembershipPort
-  peers: Pick<PeerPort, 'push'>
-  /**
-   * The health report of an operator's running process, from its registered URL.
-   * @throws EigenxError if it does not respond
-   */
-  fetchReport(self: OperatorInfo): Promise<OperatorReport>
-  /** The same for the tenants' delegation keys. An operator joins and leaves all keys together. */
-  tenants?: readonly MembershipDeps[]
-  /** The same for a delegation key that only other operators have configured. */
-  forDelegation?(key: DelegationKey): MembershipDeps
-}
-
-export type DelegationKey = { chainId: number; contract: string }
-
-/** The fields of an operator's health report that the membership commands use. */
-export type OperatorReport = {
-  outputHash: string | null
-  shareHeld: boolean
-  epoch?: number | null
-  platforms?: readonly DelegationKey[]
-  protocol: {
-    latest?: { epoch: number; shareHeld: boolean; threshold?: number | undefined } | undefined
-    newcomers?: readonly string[]
-    removals?: { established: readonly string[]; removable: number } | undefined
-    leaving: readonly string[]
-    waiting: readonly string[]
-    nextActivation: number | null
-  } | null
-}
 
 /** One item of a checklist. `next` says what to do if it is not done. */
 export type ChecklistItem = {

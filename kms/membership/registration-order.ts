@@ -13,8 +13,9 @@ import { type EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/er
 import { fetchOwnKeyRecord } from '../custody/owner.ts'
 import type { OperatorKeys } from '../custody/signer.ts'
 import type { PeerPort } from '../epoch/ports.ts'
+import type { MembershipDeps } from './deps.ts'
 import { keyName, surveyHolders } from './holders.ts'
-import { epochWithoutOperator, type MembershipDeps } from './membership.ts'
+import { epochWithoutOperator } from './membership.ts'
 import type { RegistrationDeps } from './registration.ts'
 import { riskToReshare } from './removal.ts'
 

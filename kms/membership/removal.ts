@@ -11,8 +11,8 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
 import { type EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/errors.ts'
 import { ADMISSION, admit } from '../../sdk/protocol/admission.ts'
+import type { MembershipDeps, OperatorReport } from './deps.ts'
 import { type KeyHolders, keyName, mayHold, surveyHolders } from './holders.ts'
-import type { MembershipDeps, OperatorReport } from './membership.ts'
 
 type Change = {
   /** The registry at the final block, which reshares use, and at the latest block. */

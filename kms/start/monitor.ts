@@ -21,11 +21,10 @@ import {
   assessProviders,
   assessStore,
   assessTenantChain,
-  type Dependency,
   isProblem,
   type StoreFacts,
 } from '../telemetry/dependencies.ts'
-import { tenantName } from '../telemetry/fields.ts'
+import { type Dependency, tenantName } from '../telemetry/fields.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
 import { chainProblemOf, reportStatus, type StatusReport } from '../telemetry/report.ts'
 import { MASTER_KEY, type WatchedKey } from '../telemetry/set-view.ts'

@@ -3,26 +3,10 @@
  * all show these results, and apply no thresholds of their own. Pure.
  * @module
  */
-import * as z from 'zod'
 import type { ProviderStatus } from '../../sdk/chain/provider-health.ts'
 import { describeFunding, ether, type Funding, isBalanceLow } from '../chain/funding.ts'
-import { describeSeconds, line, Severity, toLine } from './fields.ts'
+import { type Dependency, describeSeconds, type Severity, toLine } from './fields.ts'
 import type { Expiry, KeyReport, StatusReport } from './report.ts'
-
-export const Dependency = z.object({
-  /** `chain`, `rpc`, `clock`, `store`, `gas`, `collateral` or `backup`. */
-  kind: line,
-  /** Of an RPC provider in `rpc_urls`, from 1. */
-  position: z.number().optional(),
-  /** The delegation tenant that it belongs to, as `<chain>/<contract>`. */
-  platform: line.optional(),
-  name: line,
-  state: Severity,
-  summary: line,
-  /** What to do; empty if nothing. */
-  action: line,
-})
-export type Dependency = z.output<typeof Dependency>
 
 /** Block timestamps and HTTP dates are exact to a few seconds. */
 const CLOCK_SECONDS = { warning: 30, critical: 300 }

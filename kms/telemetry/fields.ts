@@ -20,6 +20,22 @@ export function toLine(text: string, length = MAX_LINE): string {
 export const Severity = z.enum(['ok', 'warning', 'critical', 'unknown'])
 export type Severity = z.output<typeof Severity>
 
+/** The state of one thing that an operator depends on: see `dependencies.ts`. */
+export const Dependency = z.object({
+  /** `chain`, `rpc`, `clock`, `store`, `gas`, `collateral` or `backup`. */
+  kind: line,
+  /** Of an RPC provider in `rpc_urls`, from 1. */
+  position: z.number().optional(),
+  /** The delegation tenant that it belongs to, as `<chain>/<contract>`. */
+  platform: line.optional(),
+  name: line,
+  state: Severity,
+  summary: line,
+  /** What to do; empty if nothing. */
+  action: line,
+})
+export type Dependency = z.output<typeof Dependency>
+
 /** How metrics and reports name a delegation key. */
 export const tenantName = (key: { chainId: number; contract: string }): string =>
   `${key.chainId}/${key.contract}`

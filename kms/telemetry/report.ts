@@ -12,8 +12,7 @@ import { BACKUP_STATES, backupStateOf } from '../custody/backup-status.ts'
 import type { KeyService } from '../epoch/key-versions.ts'
 import { type EpochStatus, PHASES } from '../epoch/rules/status.ts'
 import type { Lease } from '../store/store.ts'
-import { Dependency } from './dependencies.ts'
-import { line, operator } from './fields.ts'
+import { Dependency, line, operator } from './fields.ts'
 import { SetView } from './set-view.ts'
 
 const MAX_EXPIRING = 64

@@ -14,9 +14,17 @@ import { CDI_VARIABLE } from '../volume-device.ts'
 import type { PreparedContainer } from './container.ts'
 import { isPeerPod } from './persistent-volume.ts'
 import { mapContainers, type Pod } from './pod-spec.ts'
-import type { PrepareInput } from './prepare.ts'
 import { type Refuse, WHOLE_FILE } from './refusals.ts'
 import { isSealed } from './resources.ts'
+
+/** The fields of `prepareRelease`'s input that concern the guard. */
+type PrepareInput = {
+  files: Readonly<Record<string, string>>
+  logsTo?: readonly string[]
+  allowLogs?: boolean
+  requireGuard?: boolean
+  helperImage?: string
+}
 
 /** @returns The table for eigenx.toml; empty if the release does not require the guard. */
 export function describeGuard(pod: Pod, input: PrepareInput, refuse: Refuse): string {

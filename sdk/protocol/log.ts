@@ -27,13 +27,13 @@ import { equalBytes } from '../bytes.ts'
 import type { Address, BlockRef, Hash32, OperatorInfo } from '../chain/types.ts'
 import { thresholdOf } from '../crypto/bls.ts'
 import { isEigenxError, unlessRefused } from '../errors.ts'
-import { admittedOperators, type Tenures, tenuresAfter } from './admission.ts'
+import { admittedOperators, tenuresAfter } from './admission.ts'
 import { type Changes, changesAfter, changesWithout } from './changes.ts'
 import { messageKind } from './codec.ts'
 import { accusedDealing, parseComplaint, verifyComplaint } from './complaint.ts'
 import { blobHash } from './dealing.ts'
 import { outputHash, parseCertifiedBody, verifyCertificate } from './output.ts'
-import { type Removals, removalsAfter } from './removals.ts'
+import { removalsAfter } from './removals.ts'
 import { repudiatedLink } from './repudiation.ts'
 import { isGenesis, isOrigin } from './terms.ts'
 import type {
@@ -46,6 +46,9 @@ import type {
   Output,
   Terms,
 } from './types.ts'
+import type { Winner } from './winner.ts'
+
+export type { Winner }
 
 /**
  * A dealer convicted in epoch e deals again from epoch e + BARRED_EPOCHS + 1, or once a config
@@ -63,17 +66,6 @@ const MAX_SKIPPED_EPOCHS = 1024
  * and their readers then do not resume before it (`isReachedBy`).
  */
 const NOBODY: Address = `0x${'00'.repeat(20)}`
-
-export type Winner = CertifiedOutput & {
-  /** The entry's bytes, as others fetch and verify them. */
-  body: Uint8Array
-  /** The hash by which peers request `body`. */
-  blob: Hash32
-  at: LogPosition
-  tenures: Tenures
-  /** For dealers only: decides nothing in the log, and is not part of a checkpoint. */
-  removals?: Removals | undefined
-}
 
 export type LogState = {
   /**

@@ -11,10 +11,10 @@ import { invalidPeerMessage, isSorted, MAX_MEMBERS, message } from './codec.ts'
 import { verifyConstant } from './dealing.ts'
 import { domainSeparator } from './digest.ts'
 import * as field from './fields.ts'
-import type { Winner } from './log.ts'
 import { publicSharesOf } from './output.ts'
 import { establishedMembers } from './removals.ts'
 import type { Domain } from './types.ts'
+import type { Winner } from './winner.ts'
 
 /** A winner and the one that it follows. */
 export type Link = { previous: Winner; successor: Winner }

@@ -1,10 +1,8 @@
 /** `delegation serve`, in the manager's own program and in the full command line. @module */
 import type { Command } from '@commander-js/extra-typings'
-import type { Output } from '../../sdk/node/command-line.ts'
 import { help } from '../../sdk/node/commands.ts'
 import { UsageError } from '../io.ts'
-
-export type ManagerIo = Output & { interrupted: () => Promise<unknown> }
+import type { ManagerIo } from './run.ts'
 
 export const TENANT = 'the tenant’s chain id and contract, as in 421614:0x…'
 

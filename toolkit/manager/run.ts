@@ -2,10 +2,12 @@
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { createHelperTransport } from '../../sdk/client/transport.ts'
+import type { Output } from '../../sdk/node/command-line.ts'
 import { UsageError } from '../io.ts'
-import type { ManagerIo } from './command.ts'
 import { startManager } from './serve.ts'
 import { parseTenant } from './tenant.ts'
+
+export type ManagerIo = Output & { interrupted: () => Promise<unknown> }
 
 export async function runManager(
   io: ManagerIo,

@@ -31,11 +31,11 @@ import {
   stepAttempt,
 } from './attempt.ts'
 import { abandon, exceedsAbandonedQuota } from './candidates.ts'
-import type { Confirmations } from './erasure.ts'
 import { attemptToEvict, hasLiveCandidate, hasOpenAttempt } from './eviction.ts'
 import { isDeferred, timeoutOf } from './progress.ts'
 import { mayPropose, removalsPermitDealing } from './removals.ts'
 import { prune, sweep, unreferenced } from './retention.ts'
+import type { Confirmations } from './state.ts'
 import {
   type Attempt,
   admissionOf,

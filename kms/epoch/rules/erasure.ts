@@ -4,22 +4,17 @@
  */
 import type { LogState, Winner } from '../../../sdk/protocol/log.ts'
 import { doubtfulLinks, isPartOf, type Link } from '../../../sdk/protocol/repudiation.ts'
-import { type EpochOptions, isSettled, type Millis, type NodeState } from './state.ts'
+import {
+  type Confirmations,
+  type EpochOptions,
+  isSettled,
+  type Millis,
+  type NodeState,
+} from './state.ts'
 
 /** Limits for shares that are kept past their grace period because a confirmation is missing. */
 export const MAX_KEPT_SHARES = 8
 export const MAX_KEPT_SECONDS = 86_400
-
-/**
- * What this node has established about the winners. It is not stored: after a restart the node
- * retains more until it has established it again.
- */
-export type Confirmations = {
-  /** The winners up to this epoch are genuine, even the doubtful ones. */
-  verifiedEpoch: number
-  /** Every member has confirmed its share of this epoch's winner. */
-  confirmedEpoch: number
-}
 
 export const NO_CONFIRMATIONS: Confirmations = { verifiedEpoch: -1, confirmedEpoch: -1 }
 

@@ -7,17 +7,13 @@
  * @module
  */
 import { equalBytes } from '../../../sdk/bytes.ts'
-import type { Hash32 } from '../../../sdk/chain/types.ts'
 import { isAbsent } from '../../../sdk/protocol/terms.ts'
-import type { Attempt, EpochOptions, Millis, View } from './state.ts'
+import type { Attempt, EpochOptions, Millis, Progress, View } from './state.ts'
 
 /** The longest that an attempt delays others, in multiples of `attemptMs`. */
 const MAX_TIMEOUT_GROWTH = 16
 /** How far the wait for a preferred attempt's next step grows with that attempt's age. */
 const MAX_WAIT_GROWTH = 4
-
-/** For each open attempt, how many steps it has made and when it made the last. Not stored. */
-export type Progress = ReadonlyMap<Hash32, { steps: number; at: Millis }>
 
 type Timing = Pick<EpochOptions, 'attemptMs'>
 

@@ -8,8 +8,9 @@ import { MAX_LEAVE_SECONDS } from '../../../sdk/protocol/leave.ts'
 import { type LogState, lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
 import type { Write } from '../../store/store.ts'
 import { dropExpiredCandidates } from './candidates.ts'
-import { type Confirmations, NO_CONFIRMATIONS, retainedWinners } from './erasure.ts'
+import { NO_CONFIRMATIONS, retainedWinners } from './erasure.ts'
 import {
+  type Confirmations,
   type EpochOptions,
   isSettled,
   isWinner,

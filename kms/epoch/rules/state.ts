@@ -13,8 +13,6 @@ import { NO_ENCRYPTION_KEY } from '../../../sdk/protocol/terms.ts'
 import type { Admission, Leave, Output, Terms } from '../../../sdk/protocol/types.ts'
 import type { Write } from '../../store/store.ts'
 import type { Attempt, CandidateRecord, NodeState } from '../memory/head-record.ts'
-import type { Confirmations } from './erasure.ts'
-import type { Progress } from './progress.ts'
 
 export type { Attempt, CandidateRecord, NodeState }
 export type DealingRecord = Attempt['dealings'][number]
@@ -243,4 +241,18 @@ export function acceptsWindows(
     // A distant activation would block every further epoch until then.
     output.activateAt <= own.activateAt + 600
   )
+}
+
+/** For each open attempt, how many steps it has made and when it made the last. Not stored. */
+export type Progress = ReadonlyMap<Hash32, { steps: number; at: Millis }>
+
+/**
+ * What this node has established about the winners. It is not stored: after a restart the node
+ * retains more until it has established it again.
+ */
+export type Confirmations = {
+  /** The winners up to this epoch are genuine, even the doubtful ones. */
+  verifiedEpoch: number
+  /** Every member has confirmed its share of this epoch's winner. */
+  confirmedEpoch: number
 }

@@ -16,7 +16,8 @@ import { attemptIdOf, operatorsByAddress } from '../../../sdk/protocol/terms.ts'
 import { type EpochCache, tryParseDealing } from '../memory/cache.ts'
 import { fetchBlobs } from '../memory/fetch-blobs.ts'
 import { otherOperators } from '../receive/peer-keys.ts'
-import { type Confirmations, holdsShare, unverifiedLinks } from '../rules/erasure.ts'
+import { holdsShare, unverifiedLinks } from '../rules/erasure.ts'
+import type { Confirmations } from '../rules/state.ts'
 
 function activeWinner({ runtime }: EpochCache): Winner | undefined {
   const { log, finalTime } = runtime.state()

@@ -1,5 +1,5 @@
 /** The membership commands' guards, run against a simulated set. Invariant I16 checks what follows. */
-import type { MembershipDeps } from '../../../kms/membership/membership.ts'
+import type { MembershipDeps } from '../../../kms/membership/deps.ts'
 import { checkRemoval } from '../../../kms/membership/removal.ts'
 import { reportStatus } from '../../../kms/telemetry/report.ts'
 import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'

@@ -1,11 +1,11 @@
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import { agreedActiveOutput } from '../../../kms/membership/active-output.ts'
+import type { MembershipDeps } from '../../../kms/membership/deps.ts'
 import {
   announceLeave,
   checkJoin,
   epochWithoutOperator,
-  type MembershipDeps,
 } from '../../../kms/membership/membership.ts'
 import { requireEnoughSharesToJoin } from '../../../kms/membership/registration-order.ts'
 import { encodeCertifiedBody, outputHash } from '../../../sdk/protocol/output.ts'

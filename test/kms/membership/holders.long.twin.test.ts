@@ -1,7 +1,8 @@
 /** The commands count the shares that operators really hold. Invariant I16 watches what they pass. */
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { announceLeave, type MembershipDeps } from '../../../kms/membership/membership.ts'
+import type { MembershipDeps } from '../../../kms/membership/deps.ts'
+import { announceLeave } from '../../../kms/membership/membership.ts'
 import {
   requireEnoughSharesToJoin,
   requireExcluded,

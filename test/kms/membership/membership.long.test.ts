@@ -2,12 +2,11 @@ import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { beforeAll, describe, expect, it, vi } from 'vitest'
 import type { OperatorKeys } from '../../../kms/custody/signer.ts'
 import { agreedActiveOutput } from '../../../kms/membership/active-output.ts'
+import type { MembershipDeps, OperatorReport } from '../../../kms/membership/deps.ts'
 import {
   announceLeave,
   checkJoin,
   epochWithoutOperator,
-  type MembershipDeps,
-  type OperatorReport,
 } from '../../../kms/membership/membership.ts'
 import {
   requireEnoughSharesToJoin,

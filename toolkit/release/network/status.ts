@@ -1,8 +1,8 @@
 /** `network status`: the failure tolerance of a set, for anybody with its network file. @module */
 import { domainOf } from '../../../kms/config/to-policy.ts'
 import { activeEpochOf, surveyOnce } from '../../../kms/peer/survey.ts'
-import { assessProviders, type Dependency } from '../../../kms/telemetry/dependencies.ts'
-import { tenantName } from '../../../kms/telemetry/fields.ts'
+import { assessProviders } from '../../../kms/telemetry/dependencies.ts'
+import { type Dependency, tenantName } from '../../../kms/telemetry/fields.ts'
 import { MASTER_KEY, type SetView } from '../../../kms/telemetry/set-view.ts'
 import { bytesToHex, parseHex } from '../../../sdk/bytes.ts'
 import { followLog } from '../../../sdk/chain/follow-log.ts'

@@ -11,6 +11,7 @@ import {
   isMnemonicName,
   isVariableName,
   MNEMONIC,
+  referenceKey,
 } from './entries.ts'
 import { parseRecipient } from './keys.ts'
 import {
@@ -18,7 +19,6 @@ import {
   checkTarget,
   type ListedSecret,
   listEntries,
-  referenceKey,
   sealedGeneration,
 } from './listing.ts'
 import { followsSecrets, rewriteEigenxToml, setMnemonicLine } from './mnemonic-line.ts'

@@ -81,3 +81,7 @@ const notText = (name: string): Error =>
   new UsageError(
     `${name}: a variable holds UTF-8 text without NUL bytes. Encode binary data as base64, or store it as REPOSITORY/TYPE/TAG.`,
   )
+
+/** Key of `references` in a vault. */
+export const referenceKey = (name: string, provider: Provider): string =>
+  provider === 'kbs' ? name : `${provider}:${name}`

@@ -4,15 +4,11 @@ import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import { activeGeneration } from '../../../sdk/crypto/generation.ts'
 import { generationOfEnvelope } from '../../../sdk/crypto/ibe.ts'
 import { UsageError } from '../../io.ts'
-import { type Delivery, isVariableName, MNEMONIC, nameOfEntry, type Provider } from './entries.ts'
+import { type Delivery, isVariableName, MNEMONIC, nameOfEntry, referenceKey } from './entries.ts'
 import { resolveReference } from './references.ts'
 import type { StoredSecrets } from './store.ts'
 
 export type ListedSecret = { name: string; delivery: Delivery; reference?: string }
-
-/** Key of `references` in a vault. */
-export const referenceKey = (name: string, provider: Provider): string =>
-  provider === 'kbs' ? name : `${provider}:${name}`
 
 export function listEntries(
   entries: Readonly<Record<string, string>>,

@@ -11,7 +11,7 @@ import { bytesToHex, toBase64 } from '../../../sdk/bytes.ts'
 import type { Rng } from '../../../sdk/crypto/scalars.ts'
 import { UsageError } from '../../io.ts'
 import type { SecretsSummary } from '../release-info.ts'
-import { entryOf, isMnemonicName, MNEMONIC, nameOfEntry } from './entries.ts'
+import { entryOf, isMnemonicName, MNEMONIC, nameOfEntry, referenceKey } from './entries.ts'
 import {
   byTime,
   earlierVersions,
@@ -22,7 +22,6 @@ import {
   TARGET,
   versionsByName,
 } from './lineage.ts'
-import { referenceKey } from './listing.ts'
 import {
   environmentOf,
   type IndexedVault,

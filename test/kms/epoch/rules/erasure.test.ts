@@ -1,12 +1,11 @@
 /** Which replaced shares a node keeps, at the bound of each rule. */
 import { describe, expect, it } from 'vitest'
 import {
-  type Confirmations,
   NO_CONFIRMATIONS,
   retainedWinners,
   servedWinners,
 } from '../../../../kms/epoch/rules/erasure.ts'
-import type { NodeState } from '../../../../kms/epoch/rules/state.ts'
+import type { Confirmations, NodeState } from '../../../../kms/epoch/rules/state.ts'
 import type { Winner } from '../../../../sdk/protocol/log.ts'
 import { A, OPTIONS, signedBy, stateOf, winnerOf } from './kit.ts'
 
