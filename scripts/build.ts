@@ -23,7 +23,7 @@ import { gzipSync } from 'node:zlib'
 import { pack } from 'tar-stream'
 import manifest from '../package.json' with { type: 'json' }
 import { bundleCli, bundleGuest, bundleSdk, PROGRAMS } from './bundle.ts'
-import { type Contents, withLibsql } from './contents.ts'
+import { allPackages, type Contents, withLibsql } from './contents.ts'
 import { bundleDeclarations, writeDeclarations } from './declarations.ts'
 import { assembleImage } from './images.ts'
 import { GUEST_FILE } from './release-files.ts'
@@ -64,7 +64,7 @@ async function buildPackages(): Promise<void> {
   const operator = await measureContents('kms')
   const manager = await measureContents('toolkit/manager')
   const sbom = sbomOf([
-    { name: 'eigenx-tee-helper', type: 'application', packages: guest.packages },
+    { name: 'eigenx-tee-helper', type: 'application', packages: allPackages(guest) },
     { name: 'eigenx-tee-operator', type: 'application', packages: operator.packages },
     { name: 'eigenx-tee-manager', type: 'application', packages: manager.packages },
     { name: 'eigenx-tee-cli', type: 'application', packages: withLibsql(programs.packages) },

@@ -7,7 +7,7 @@ import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type BuildOptions, type BuildResult, build, type Plugin } from 'esbuild'
-import { type Contents, readContents } from './contents.ts'
+import { allPackages, type Contents, readContents } from './contents.ts'
 import { asComment, NOTICES_FILE, noticesOf } from './notices.ts'
 
 const at = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url))
@@ -50,6 +50,9 @@ const quickStart: Plugin = {
       if (pluginData === ASKED || !/@peculiar.asn1-/.test(path + from.importer)) return undefined
       return { ...(await resolve(path, { ...from, pluginData: ASKED })), sideEffects: false }
     })
+    // viem loads this for WebSocket providers. Ours are all HTTP, but the import would still leave
+    // a chunk with `ws` in every program that is split into files.
+    onResolve({ filter: /^isows$/ }, ({ path }) => ({ path, external: true }))
     // Mnemonics are English. bip39 does without the other lists.
     onLoad({ filter: OTHER_WORDLISTS }, () => ({
       contents: 'null',
@@ -196,25 +199,52 @@ async function bundlePrograms(folder: string, layout: Layout): Promise<Contents>
  * licence notices, so that they reach every image that has the file.
  */
 export async function bundleGuest(file: string): Promise<Contents> {
+  const verifier = await bundleVerifier()
   const result = await bundle({
+    ...FOR_GUEST,
     entryPoints: ['helper/main.ts'],
-    minify: true,
-    write: false,
-    plugins: [quickStart, lazyBuiltins],
-    banner: BUILTINS_ONLY,
+    plugins: [verifierApart(verifier.program), quickStart, lazyBuiltins],
   })
   requireRewrites(result)
-  const contents = readContents([result])
+  const contents = { ...readContents([result]), child: verifier.contents }
   await mkdir(dirname(file), { recursive: true })
-  await writeFile(file, textOf(result) + asComment(noticesOf(contents.packages)))
+  await writeFile(file, textOf(result) + asComment(noticesOf(allPackages(contents))))
   return contents
 }
+
+/** The program of the doctor's child process. */
+export async function bundleVerifier(): Promise<{ program: string; contents: Contents }> {
+  const result = await bundle({
+    ...FOR_GUEST,
+    entryPoints: ['helper/doctor/child-main.ts'],
+    plugins: [quickStart, lazyBuiltins],
+  })
+  return { program: textOf(result), contents: readContents([result]) }
+}
+
+/** Replaces the doctor's verifier with a call of `program`: see helper/doctor/child.ts. */
+const verifierApart = (program: string): Plugin => ({
+  name: 'verifier apart',
+  setup: ({ onLoad, onResolve }) => {
+    const namespace = 'verifier'
+    const resolveDir = at('helper/doctor')
+    onResolve({ filter: /^\.\/evidence\.ts$/ }, (from) =>
+      from.resolveDir === resolveDir ? { path: 'child', namespace } : undefined,
+    )
+    onLoad({ filter: /./, namespace }, () => ({
+      resolveDir,
+      contents: `import { inChildProcess } from './child.ts'
+        export const diagnoseEvidence = inChildProcess(${JSON.stringify(program)})`,
+    }))
+  },
+})
 
 const textOf = ({ outputFiles = [] }: BuildResult): string =>
   outputFiles.map(({ text }) => text).join('')
 
 /** A `require` that works without `import.meta`. */
 const BUILTINS_ONLY = { js: 'const require=(name)=>process.getBuiltinModule(name);' }
+const FOR_GUEST = { minify: true, write: false, banner: BUILTINS_ONLY }
 
 /** Compiled entries with their libraries; what they share lies beside them. */
 export async function bundleSdk(

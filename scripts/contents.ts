@@ -19,7 +19,13 @@ export type Contents = {
   /** Our own files that contribute at least one byte, relative to the checkout. */
   files: readonly string[]
   packages: readonly Package[]
+  /** Of a program that the bundle holds as text, and runs only in a child process. */
+  child?: Contents
 }
+
+/** Those that the bundle ships, for its notices and the SBOM. */
+export const allPackages = ({ packages, child }: Contents): Package[] =>
+  distinct([...packages, ...(child?.packages ?? [])])
 
 /** @param copied - Our files that lie beside the bundle. */
 export function readContents(
@@ -30,8 +36,8 @@ export function readContents(
     .flatMap(({ metafile }) => Object.values(metafile?.outputs ?? {}))
     .flatMap((output) => Object.entries(output.inputs))
     .flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? path : []))
-    // `lazyBuiltins` stands in for Node's own modules.
-    .filter((path) => !path.startsWith('builtin:'))
+    // The modules that `lazyBuiltins` and `verifierApart` generate are no files.
+    .filter((path) => !/^(builtin|verifier):/.test(path))
     // A JSON module is named with its import attributes.
     .map((path) => path.replace(/ with \{.*$/, ''))
   const folderOf = (path: string) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0]

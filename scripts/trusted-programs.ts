@@ -37,13 +37,21 @@ export async function measureContents(program: TrustedProgram): Promise<Contents
 
 export const listPath = (program: TrustedProgram): string => `${program}/contents.txt`
 
-export function formatList(program: TrustedProgram, { files, packages }: Contents): string {
+export function formatList(program: TrustedProgram, contents: Contents): string {
   const subject =
     program === SHARE_CORE ? 'the share core of kms/main.ts' : `the program ${program}/main.ts`
+  const own = linesOf(contents)
+  const ofChild = contents.child ? linesOf(contents.child).filter((one) => !own.includes(one)) : []
   return [
     `# Everything in ${subject}. Written by \`npm run contents\`.`,
-    ...files.map((file) => `file ${file}`),
-    ...packages.map((one) => `package ${idOf(one)} ${one.license}`),
+    ...own,
+    ...(contents.child ? ['# Only in the child process of the doctor, which gets no key.'] : []),
+    ...ofChild.map((line) => `child-${line}`),
     '',
   ].join('\n')
 }
+
+const linesOf = ({ files, packages }: Contents): string[] => [
+  ...files.map((file) => `file ${file}`),
+  ...packages.map((one) => `package ${idOf(one)} ${one.license}`),
+]

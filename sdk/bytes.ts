@@ -60,6 +60,11 @@ export function tryJson(text: string | Uint8Array): unknown {
   }
 }
 
+/** Whether parsed JSON or TOML is an object. */
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
 /** Standard alphabet, padded. */
 export function toBase64(bytes: Uint8Array): string {
   const { buffer, byteOffset, length } = bytes

@@ -105,7 +105,9 @@ function putImport(file: string, from: string, statement = `import '${from}'`): 
 function lint(program: string, config: string, args: string[]) {
   cpSync(fileURLToPath(new URL(`../${config}`, import.meta.url)), join(folder, config))
   const path = fileURLToPath(new URL(`../node_modules/.bin/${program}`, import.meta.url))
-  return JSON.parse(spawnSync(path, args, { cwd: folder, encoding: 'utf8' }).stdout)
+  return JSON.parse(
+    spawnSync(path, args, { cwd: folder, encoding: 'utf8', maxBuffer: 2 ** 26 }).stdout,
+  )
 }
 
 function findViolations(): Set<string> {
@@ -113,12 +115,12 @@ function findViolations(): Set<string> {
   const flags = ['lint', '--reporter=json', '--max-diagnostics=none']
   const diagnostics: Diagnostic[] = lint('biome', 'biome.json', flags).diagnostics
   const { summary } = lint('depcruise', '.dependency-cruiser.mjs', ['.', '--output-type=json'])
-  const imports: { from: string; to: string }[] = summary.violations
+  const imports: { type: string; from: string; to: string }[] = summary.violations
   return new Set([
     ...diagnostics
       .filter(({ category }) => category.startsWith('lint/style/noRestricted'))
       .map(({ location }) => `${location.path}:${location.start.line}`),
-    ...imports.map(({ from, to }) => `${from} -> ${to}`),
+    ...imports.map(({ type, from, to }) => `${type === 'cycle' ? 'circle: ' : ''}${from} -> ${to}`),
   ])
 }
 
@@ -147,6 +149,8 @@ const kmsImports = ranked.flatMap(({ file, rank }) =>
 )
 const inBrowsers = GLOBALS.map((text) => put('sdk/wire/b.ts', text))
 const elsewhere = GLOBALS.map((text) => put('sdk/chain/b.ts', text))
+putImport('sdk/wire/c.ts', './d.ts', "import type { D } from './d.ts'")
+putImport('sdk/wire/d.ts', './c.ts', "import type { C } from './c.ts'")
 const violations = findViolations()
 const isRefused = (places: string[]) => places.some((place) => violations.has(place))
 
@@ -161,6 +165,10 @@ test.each(allowed)('$layer: allowed', ({ places }) => {
 test('in kms every import upward or sideways is refused, and no other', () => {
   const wrong = kmsImports.filter(({ places, isUpward }) => isRefused(places) !== isUpward)
   expect(wrong.map(({ name }) => name)).toEqual([])
+})
+
+test('a circle inside one layer is refused, even if it has only types', () => {
+  expect([...violations].filter((one) => one.startsWith('circle: sdk/wire/'))).not.toEqual([])
 })
 
 test('every entry of kms with code has a layer', () => {

@@ -33,6 +33,18 @@ describe.each(TRUSTED_PROGRAMS.filter((one) => one !== 'kms/epoch'))('%s/main.ts
     expect(contents.files.filter((file) => !isAllowed(file))).toEqual([])
   })
 
+  test('has no WebSocket client', () => {
+    expect(contents.packages.map(({ name }) => name)).not.toContain('ws')
+  })
+
+  if (program === 'helper')
+    test('has at most 16 packages, and the evidence verifier only in its child process', () => {
+      const isVerifier = (file: string) => /^certs\/(.+\/)?verify\.ts$/.test(file)
+      expect(contents.files.filter(isVerifier)).toEqual([])
+      expect(contents.child?.files.filter(isVerifier)).toContain('certs/verify.ts')
+      expect(contents.packages.length).toBeLessThanOrEqual(16)
+    })
+
   test('has a header that names only files of the program', () => {
     const named = [...read(`${program}/main.ts`).matchAll(/`([\w/-]+\.ts)`/g)]
       .map(([, path = '']) => path)

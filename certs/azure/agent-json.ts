@@ -22,9 +22,10 @@ import {
 } from '../evidence/evidence-json.ts'
 import { readTdxCollateral, type TdxCollateral } from '../intel/collateral-bundle.ts'
 import { CERTIFICATE_LIMIT, parseCertificatePem } from '../x509/pem.ts'
-import { HCL_LIMIT } from './hcl.ts'
 import { ATTEST_LIMIT } from './tpm-quote.ts'
 
+/** Of the paravisor's report, whose NV index has 2600 bytes. */
+export const HCL_LIMIT = 8192
 export const PCR_COUNT = 24
 const PCR_SIZE = 32
 /** RSA-2048. */

@@ -19,9 +19,8 @@ import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { isZero, parseAnyBase64, parseHex, parseUtf8, toBase64Url } from '../../sdk/bytes.ts'
 import { malformed, tooLarge } from '../evidence/checks.ts'
 import { asObject, type EvidenceObject, parseEvidenceJson } from '../evidence/evidence-json.ts'
+import { HCL_LIMIT } from './agent-json.ts'
 
-/** The NV index has 2600 bytes. */
-export const HCL_LIMIT = 8192
 const HARDWARE_AT = 0x020
 const HARDWARE_SIZE = 1184
 const DATA_AT = 0x4c0

@@ -8,7 +8,7 @@
  */
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { EigenxError, inputTooLarge } from '../../sdk/errors.ts'
-import { RULES } from './rules.ts'
+import { RULES, type RuleText } from './rules.ts'
 import type { Check } from './types.ts'
 
 /** A check's stable name, the document its rule comes from, and what a refusal says. */
@@ -22,15 +22,12 @@ export type Rule = {
 type Named<Key> = Key extends `*${infer End}` ? `${string}${End}` : Key
 export type RuleName = Named<keyof typeof RULES>
 
-const NAMED: ReadonlyMap<string, Rule> = new Map(
-  Object.entries(RULES).map(([name, text]) => [name, { name, ...text }]),
-)
-
 function ruleOf(about: RuleName | Rule): Rule {
   if (typeof about === 'object') return about
-  const row = NAMED.get(about) ?? NAMED.get(`*${about.slice(about.lastIndexOf('.'))}`)
+  const texts: Readonly<Record<string, RuleText>> = RULES
+  const row = texts[Object.hasOwn(texts, about) ? about : `*${about.slice(about.lastIndexOf('.'))}`]
   if (row === undefined) throw new RangeError(`there is no check ${about}`)
-  return row.name === about ? row : { ...row, name: about }
+  return { name: about, ...row }
 }
 
 /** What a check compared. In the record, bytes and `bigint` are hex, and lists have commas. */

@@ -1,5 +1,5 @@
 /** Deprecated spellings in eigenx.toml, rewritten to the current ones before validation. @module */
-import { isRecord } from '../../sdk/client/problem.ts'
+import { isRecord } from '../../sdk/bytes.ts'
 
 type Table = Record<string, unknown>
 

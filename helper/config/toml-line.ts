@@ -1,6 +1,6 @@
 /** Locates a key in a TOML document, for error messages. The TOML parser keeps no positions. @module */
 import { parse as parseToml } from 'smol-toml'
-import { isRecord } from '../../sdk/client/problem.ts'
+import { isRecord } from '../../sdk/bytes.ts'
 
 /** Each candidate line costs one parse of the document. */
 const MAX_CANDIDATES = 16

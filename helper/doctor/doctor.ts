@@ -67,7 +67,8 @@ export async function diagnose(deps: DoctorDeps): Promise<readonly DoctorFinding
   if (evidence === undefined) return findings
   findings.push(describeMethod(evidence, pod))
   const seconds = Math.floor(deps.now() / 1000)
-  findings.push(...diagnoseEvidence(evidence, pod.initdata, seconds, deps.authorities))
+  // In a guest this runs in a child process: see `child.ts`.
+  findings.push(...(await diagnoseEvidence(evidence, pod.initdata, seconds, deps.authorities)))
   return findings
 }
 

@@ -3,9 +3,9 @@
  * @module
  */
 import { tryJson } from '../../sdk/bytes.ts'
-import { findSealedVariables } from '../../sdk/client/client.ts'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
 import type { HttpExchange } from '../../sdk/client/node-http.ts'
+import { findSealedVariables } from '../../sdk/client/sealed-variables.ts'
 import { type HealthResponse, healthResponse } from '../socket/schemas.ts'
 import type { DoctorFinding } from './finding.ts'
 

@@ -4,9 +4,8 @@
  * the app could send them.
  * @module
  */
-import { tryJson } from '../../sdk/bytes.ts'
+import { isRecord, tryJson } from '../../sdk/bytes.ts'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
-import { isRecord } from '../../sdk/client/problem.ts'
 import { requestInvalid } from '../../sdk/errors.ts'
 import type { AppRequest } from './http.ts'
 import type { Endpoint } from './schemas.ts'

@@ -12,8 +12,7 @@
  * @module
  */
 import { createHash } from 'node:crypto'
-import { tryJson } from '../../sdk/bytes.ts'
-import { isRecord } from '../../sdk/client/problem.ts'
+import { isRecord, tryJson } from '../../sdk/bytes.ts'
 import { EigenxError, inputTooLarge, requestInvalid } from '../../sdk/errors.ts'
 import type { FoundInitdata } from '../config/find-initdata.ts'
 import { isMnemonicName } from '../identity/mnemonic-secret.ts'

@@ -26,8 +26,8 @@ import { concatBytes, equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
 import type { AppDecision } from '../../sdk/chain/types.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
-import { SESSION_LABEL } from '../../sdk/wire/delegation.ts'
 import { marshalGo } from '../../sdk/wire/go-json.ts'
+import { SESSION_LABEL } from '../../sdk/wire/limits.ts'
 import { wrapPartial } from '../../sdk/wire/rsa-oaep.ts'
 import {
   hashResponse,

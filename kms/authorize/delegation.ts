@@ -35,11 +35,11 @@ import {
   delegateDomain,
   publicShareOf,
   SEALED_PREFIX,
-  SESSION_LABEL,
   type SignedDelegation,
   sealedPartial,
   sessionIdOf,
 } from '../../sdk/wire/delegation.ts'
+import { SESSION_LABEL } from '../../sdk/wire/limits.ts'
 import { encryptOaep, parseRsaPublicKeyDer, type RsaPublicKey } from '../../sdk/wire/rsa-oaep.ts'
 import type { SecretsRequest } from '../../sdk/wire/secrets.ts'
 import type { AuditedDelegation } from '../audit/audit-log.ts'

@@ -14,14 +14,11 @@
  * @module
  */
 
-import { parse as parseToml, type TomlTable, type TomlValue } from 'smol-toml'
+import type { TomlTable, TomlValue } from 'smol-toml'
 import { createFindings, type FindingSink, finding, quote } from '../findings.ts'
-import { isTable, measureToml } from '../initdata/toml-structure.ts'
+import { isTable } from '../initdata/toml-structure.ts'
 import type { Finding, Initdata } from '../types.ts'
-
-/** Room for certificates; the settings themselves are few. */
-const MAX_FILE = 64 * 1024
-const MAX_SEPARATORS = 1024
+import { tryParseSettings } from './guest-settings.ts'
 
 type Setting = {
   /** Values that are safe without an initdata pin. */
@@ -131,20 +128,6 @@ export function checkGuestFiles(data: Initdata['data']): readonly Finding[] {
   return findings.list()
 }
 
-/** Whether the CDH has a key broker. If so, it unseals every sealed value that it is given. */
-export function opensSecrets(data: Initdata['data']): boolean {
-  const kbc = tryParseSettings(data['cdh.toml'] ?? '')?.kbc
-  return isTable(kbc) && kbc.name !== 'offline_fs_kbc' && kbc.url !== ''
-}
-
-/** @returns The loopback port of the CDH's key broker, if it has one. */
-export function brokerPort(data: Initdata['data']): number | undefined {
-  const kbc = tryParseSettings(data['cdh.toml'] ?? '')?.kbc
-  const url = isTable(kbc) ? String(kbc.url) : ''
-  const port = Number(/^http:\/\/127\.0\.0\.1:([0-9]{1,5})$/.exec(url)?.[1])
-  return port > 0 && port < 65_536 ? port : undefined
-}
-
 function checkSettings(
   name: string,
   text: string,
@@ -170,15 +153,6 @@ function checkSettings(
         ? finding('GUEST_SETTING_NOT_PINNED', at)
         : finding('GUEST_SETTING_REFUSED', at),
     )
-  }
-}
-
-export function tryParseSettings(text: string): TomlTable | undefined {
-  if (text.length > MAX_FILE || measureToml(text).separators > MAX_SEPARATORS) return undefined
-  try {
-    return parseToml(text, { maxDepth: 8 })
-  } catch {
-    return undefined
   }
 }
 

@@ -45,7 +45,8 @@ import {
   isPause,
 } from './container.ts'
 import { checkContainerGuard, listLogRecipients } from './container-guard.ts'
-import { checkGuestFiles, opensSecrets } from './guest-files.ts'
+import { checkGuestFiles } from './guest-files.ts'
+import { opensSecrets } from './guest-settings.ts'
 import { PIN_KEYS } from './release.ts'
 import { checkVolume } from './volume.ts'
 

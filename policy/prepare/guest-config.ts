@@ -1,7 +1,7 @@
 /** The files of initdata that configure the Attestation Agent and the CDH. @module */
 
 import { finding } from '../findings.ts'
-import { tryParseSettings } from '../judge/guest-files.ts'
+import { tryParseSettings } from '../judge/guest-settings.ts'
 import type { Finding } from '../types.ts'
 import { asRecord } from './resources.ts'
 

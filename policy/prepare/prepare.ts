@@ -20,7 +20,7 @@ import {
   stringifyInitdata,
 } from '../initdata/parse.ts'
 import type { JsonObject } from '../json.ts'
-import { brokerPort, opensSecrets } from '../judge/guest-files.ts'
+import { brokerPort, opensSecrets } from '../judge/guest-settings.ts'
 import { readHelperConfig } from '../judge/helper-config.ts'
 import { judgePolicy } from '../judge/judge.ts'
 import { PIN_KEYS } from '../judge/release.ts'

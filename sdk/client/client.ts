@@ -7,7 +7,6 @@
  */
 import { bytesToHex, tryJson, utf8ToBytes } from '../bytes.ts'
 import { readEnvironment } from '../environment.ts'
-import { EigenxError } from '../errors.ts'
 import { isRsaAlgorithm, type KeyAlgorithm, proofKindOf } from './algorithms.ts'
 import { createContinuityCheck } from './continuity.ts'
 import { parseProblem, unexpected } from './problem.ts'
@@ -24,12 +23,12 @@ import {
   parseTlsKey,
   parseVersion,
 } from './responses.ts'
+import { findSealedVariables, stillSealed } from './sealed-variables.ts'
 import { createHelperTransport } from './transport.ts'
 import type {
   AddressesAnswer,
   Attestation,
   DerivedKey,
-  DoctorFinding,
   DoctorReport,
   InfoAnswer,
   KeyProof,
@@ -315,28 +314,4 @@ function parseResponse({ status, body }: TransportAnswer): unknown {
   const value = tryJson(body)
   if (value === undefined) throw unexpected('not JSON')
   return value
-}
-
-export function findSealedVariables(
-  variables: Readonly<Record<string, string | undefined>>,
-): DoctorFinding[] {
-  return Object.keys(variables)
-    .filter((name) => variables[name]?.startsWith('sealed.'))
-    .map((name) => ({
-      subject: 'variable',
-      state: 'bad',
-      text: `SEALED_VALUE: ${stillSealed(name).shortMessage}`,
-      hint: 'The CDH did not unseal it before the container started: see the hub findings.',
-    }))
-}
-
-function stillSealed(name: string): EigenxError<'SEALED_VALUE'> {
-  return new EigenxError(
-    'SEALED_VALUE',
-    `the environment variable ${name} is still sealed`,
-    { name },
-    {
-      hint: 'The CDH did not unseal it before the container started. `client.doctor()` tells why.',
-    },
-  )
 }

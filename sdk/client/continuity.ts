@@ -3,8 +3,10 @@
  * app, operator set, active key generation or wallet than its earlier ones.
  * @module
  */
+
+import { isRecord } from '../bytes.ts'
 import { EigenxError } from '../errors.ts'
-import { isRecord, unexpected } from './problem.ts'
+import { unexpected } from './problem.ts'
 
 /**
  * @returns A check for each parsed response, given the generation that the request named, if any. It

@@ -6,7 +6,7 @@
  * becomes AGENT_PROTOCOL with that code in its message.
  * @module
  */
-import { tryJson } from '../bytes.ts'
+import { isRecord, tryJson } from '../bytes.ts'
 import {
   EigenxError,
   ERRORS,
@@ -39,10 +39,6 @@ export function unexpected(reason: string): EigenxError<'AGENT_PROTOCOL'> {
     { reason },
     { hint: 'SDK and helper may be of different versions.' },
   )
-}
-
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function isCode(code: unknown): code is ErrorCode {

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { parseHex } from '../bytes.ts'
+import { isRecord, parseHex } from '../bytes.ts'
 import { isRsaAlgorithm, KEY_ALGORITHMS } from './algorithms.ts'
-import { isRecord, unexpected } from './problem.ts'
+import { unexpected } from './problem.ts'
 import type {
   AddressesAnswer,
   Attestation,

@@ -15,8 +15,6 @@ import * as field from '../protocol/fields.ts'
 
 /** Prefix of a reader's RSA key: each operator encrypts its partial result to the reader itself. */
 export const SEALED_PREFIX = 'partials:'
-/** The `extra_data` of evidence that requests a session; it is not valid for a key request. */
-export const SESSION_LABEL = 'delegation/v1'
 export const MAX_DELEGATIONS = 64
 
 export const DELEGATE_PATH = '/v2/delegate'

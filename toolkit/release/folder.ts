@@ -11,7 +11,7 @@ import {
   parseStoredEigenxToml,
 } from '../../helper/config/eigenx-toml.ts'
 import { MAX_INITDATA_ENCODED, parseInitdata } from '../../policy/initdata/parse.ts'
-import { brokerPort } from '../../policy/judge/guest-files.ts'
+import { brokerPort } from '../../policy/judge/guest-settings.ts'
 import { judgePolicy } from '../../policy/judge/judge.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
 import type { Initdata } from '../../policy/types.ts'

@@ -18,10 +18,10 @@ import {
   DELEGATE_PATH,
   DELEGATE_TYPES,
   delegateDomain,
-  SESSION_LABEL,
   SESSION_PATH,
   sessionIdOf,
 } from '../../../sdk/wire/delegation.ts'
+import { SESSION_LABEL } from '../../../sdk/wire/limits.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
 import { shareAmong } from '../../sdk/delegation-kit.ts'
 import { APP, DOMAIN, keyServiceOf, keyVersionOf, makeBody, makeRsa, makeSharing } from '../kit.ts'

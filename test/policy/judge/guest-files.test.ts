@@ -3,7 +3,7 @@
  * `[data]` is changed.
  */
 import { describe, expect, it, test } from 'vitest'
-import { brokerPort, opensSecrets } from '../../../policy/judge/guest-files.ts'
+import { brokerPort, opensSecrets } from '../../../policy/judge/guest-settings.ts'
 import { judgePolicy } from '../../../policy/judge/judge.ts'
 import { GUEST_FILES } from '../../../policy/prepare/prepare.ts'
 import { joinPolicy } from '../../../policy/read/rego.ts'

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
-import { brokerPort } from '../../../policy/judge/guest-files.ts'
+import { brokerPort } from '../../../policy/judge/guest-settings.ts'
 import { judgePolicy } from '../../../policy/judge/judge.ts'
 import { releaseDemand } from '../../../policy/judge/release.ts'
 import { describeInitdata } from '../../../policy/prepare/prepare.ts'

@@ -8,9 +8,9 @@ import {
   DELEGATE_TYPES,
   delegateDomain,
   SEALED_PREFIX,
-  SESSION_LABEL,
   SESSION_PATH,
 } from '../../../sdk/wire/delegation.ts'
+import { SESSION_LABEL } from '../../../sdk/wire/limits.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
 import { createDelegator } from '../../../toolkit/manager/round.ts'
 import { createSessions } from '../../../toolkit/manager/sessions.ts'
