@@ -99,11 +99,8 @@ async function readWorkload(io: Io, path: string): Promise<Workload> {
 /** One JSON value, or one on each line, as `gh attestation download` writes them. */
 async function readJsonLines(io: Io, path: string): Promise<unknown[]> {
   const text = (await readTextInput(io, path, JSON_FILE)).trim()
-  const whole = tryJson(text)
-  if (whole !== undefined) return [whole].flat()
-  if (text === '') throw new UsageError(`${path}: not JSON (the file is empty)`)
-  const parsed = text.split('\n').map((line) => (line.trim() === '' ? [] : tryJson(line)))
-  if (parsed.includes(undefined))
-    throw new UsageError(`${path}: not JSON, and not one JSON value on each line`)
-  return parsed.flat()
+  const values = tryJson(text) === undefined ? text.split(/\s*\n/) : [text]
+  const parsed = values.map((line) => tryJson(line))
+  if (parsed.includes(undefined)) throw new UsageError(`${path}: not JSON`)
+  return parsed
 }

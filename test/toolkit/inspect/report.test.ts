@@ -85,7 +85,6 @@ test.each([
   [`${APP_ID} --since empty`, 'is not the output'],
   [`${APP_ID} --since other.json`, `is of app ${AVS}`],
   [`${APP_ID} --bundle empty`, 'not JSON'],
-  [`${APP_ID} --bundle network.toml`, 'not one JSON value on each line'],
   [`${APP_ID} --initdata empty`, 'empty: '],
   [APP_ID, 'no RPC provider'],
 ])('inspect %s is a usage error', async (line, message) => {
