@@ -18,7 +18,13 @@ import { malformed } from '../evidence/checks.ts'
 import { PAGE, readSections, viewOf } from './firmware.ts'
 
 /** Files as the hypervisor hands them over; guests whose root is a disk have no initrd. */
-export type TdxBoot = { kernel: Uint8Array; initrd?: Uint8Array; commandLine: string }
+export type TdxBoot = {
+  kernel: Uint8Array
+  initrd?: Uint8Array
+  commandLine: string
+  /** For firmware before edk2-stable202508, which names the initrd at the end of the line. */
+  isInitrdLast?: boolean
+}
 
 const METADATA = ['TDX', 'e47a6535-984a-4798-865e-4685a7bf8ec2', 'TDVF', 32] as const
 /** Of one section, 64 MiB; real ones have at most a few. */
@@ -53,8 +59,9 @@ export function tdxMrTd(firmware: Uint8Array): Uint8Array {
 export function tdxBootRegisters(boot: TdxBoot): { rtmr1: Uint8Array; rtmr2: Uint8Array } {
   const { kernel, initrd, commandLine } = boot
   const text = (words: string) => sha384(utf8ToBytes(words))
-  // The firmware names the initrd at the end of the line, and the kernel measures the line so.
-  const line = `${commandLine}${initrd === undefined ? '' : ' initrd=initrd'}\0`
+  // The kernel measures the line as the firmware built it (edk2, QemuLoadImageLib, commit a2ac0fea).
+  const parts = initrd === undefined ? [commandLine] : ['initrd=initrd', commandLine]
+  const line = `${(boot.isInitrdLast === true ? parts.reverse() : parts).join(' ')}\0`
   return {
     rtmr1: extendAll([
       authenticodeHash(kernel),

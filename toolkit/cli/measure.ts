@@ -2,6 +2,7 @@
  * `measure`: what hardware reports will say about a guest, computed from the files it starts from.
  * @module
  */
+
 import { createHash } from 'node:crypto'
 import { FIRMWARE_LIMIT } from '../../certs/launch/firmware.ts'
 import {
@@ -12,8 +13,10 @@ import {
 } from '../../certs/launch/snp.ts'
 import { tdxBootRegisters, tdxMrTd } from '../../certs/launch/tdx.ts'
 import { bytesToHex, parseHex } from '../../sdk/bytes.ts'
+import { isEigenxError } from '../../sdk/errors.ts'
 import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
 import type { References } from './extension.ts'
+import { reviewCmdline } from './measure-cmdline.ts'
 import { findSnpGaps, findTdxGaps, type MeasuredBoot } from './measure-hardening.ts'
 
 const FIRMWARE = { field: 'firmware', maxBytes: FIRMWARE_LIMIT }
@@ -35,8 +38,11 @@ export type SnpMeasureInput = BootFiles & {
   hypervisor: Hypervisor
 }
 
+export type TdxMeasureInput = BootFiles & { rtmr0?: string; initrdLast?: boolean }
+
 /** Prints one entry for each number of vCPUs, since each changes the measurement. */
-export async function measureSnp(io: Io, input: SnpMeasureInput): Promise<ExitCode> {
+export async function measureSnp(io: Io, given: SnpMeasureInput): Promise<ExitCode> {
+  const input = await withRealCmdline(io, given)
   if (!(await passesCheck(io, input))) return 1
   const counts = input.vcpus.map((text) => wholeNumber('--vcpus', text, MAX_VCPUS))
   const features = wholeNumber('--features', input.features, 0xffffffff)
@@ -79,7 +85,8 @@ export async function measureSnp(io: Io, input: SnpMeasureInput): Promise<ExitCo
   return 0
 }
 
-export async function measureTdx(io: Io, input: BootFiles & { rtmr0?: string }): Promise<ExitCode> {
+export async function measureTdx(io: Io, given: TdxMeasureInput): Promise<ExitCode> {
+  const input = await withRealCmdline(io, given)
   if (!(await passesCheck(io, input))) return 1
   const rtmr0 = input.rtmr0 === undefined ? undefined : parseHex(input.rtmr0, 48)
   if (input.rtmr0 !== undefined && rtmr0 === undefined)
@@ -91,15 +98,46 @@ export async function measureTdx(io: Io, input: BootFiles & { rtmr0?: string }):
   if (kernel === undefined)
     io.err('MRTD covers the firmware alone: any disk can be started with it.')
   else {
-    const registers = tdxBootRegisters({ kernel, ...(initrd && { initrd }), commandLine })
-    for (const [name, value] of Object.entries(registers))
+    const isInitrdLast = input.initrdLast === true
+    const boot = { kernel, ...(initrd && { initrd }), commandLine, isInitrdLast }
+    for (const [name, value] of Object.entries(tdxBootRegisters(boot)))
       io.out(`${name} = "${bytesToHex(value)}"`)
+    if (initrd !== undefined)
+      io.out(
+        isInitrdLast
+          ? '# rtmr2 is for firmware before edk2-stable202508'
+          : '# rtmr2 is for edk2-stable202508 and later; for older firmware, pass --initrd-last',
+      )
     const gaps = findTdxGaps(describeBoot(input), rtmr0 !== undefined)
     printHardening(io, gaps)
     warnOfGaps(io, gaps)
   }
   printPin(io, [mrTd])
   return 0
+}
+
+/** Replaces `cmdline` with the line that the hypervisor passes, and warns of likely slips. */
+async function withRealCmdline<T extends BootFiles>(
+  io: Io,
+  input: T,
+): Promise<T & { initrdLast?: boolean }> {
+  const { kernel, initrd, cmdline } = input
+  if (kernel === undefined) return input
+  if (cmdline && (await isFile(io, cmdline)))
+    throw new UsageError(
+      `--cmdline takes the text of the line, but ${cmdline} is a file: pass "$(cat ${cmdline})"`,
+    )
+  const { line, isInitrdLast, warnings } = reviewCmdline(cmdline ?? '', initrd !== undefined)
+  for (const warning of warnings) io.err(`warning: ${warning}`)
+  if (cmdline === undefined) return input
+  return { ...input, cmdline: line, ...(isInitrdLast && { initrdLast: true }) }
+}
+
+function isFile(io: Io, path: string): Promise<boolean> {
+  return io.readFile(path, { field: '--cmdline', maxBytes: 1 }).then(
+    () => true,
+    (error) => isEigenxError(error, 'INPUT_TOO_LARGE'),
+  )
 }
 
 async function passesCheck(io: Io, input: BootFiles): Promise<boolean> {

@@ -1,4 +1,5 @@
-import { expect, test, vi } from 'vitest'
+import { createHash } from 'node:crypto'
+import { describe, expect, test, vi } from 'vitest'
 import type { Table } from '../../../kms/network/file.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { applySettings } from '../../../toolkit/release/network/settings.ts'
@@ -32,9 +33,9 @@ test('prints an entry for each number of vCPUs, and one pin for the release', as
   expect(text).toContain(`EIGENX_TEE_MEASUREMENTS=${values.join(',')}`)
 })
 
-test('prints MRTD and the registers of a TDX guest', async () => {
+test('prints MRTD and the registers of a TDX guest with older firmware', async () => {
   const { code, out } = await runCli(
-    ['measure', 'tdx', ...BOOT, '--cmdline', 'console=ttyS0'],
+    ['measure', 'tdx', ...BOOT, '--cmdline', 'console=ttyS0', '--initrd-last'],
     files,
   )
   expect(code).toBe(0)
@@ -47,6 +48,59 @@ test('prints MRTD and the registers of a TDX guest', async () => {
     ['rtmr1', '1417ee38'],
     ['rtmr2', '8df12e88'],
   ])
+})
+
+describe('--cmdline', () => {
+  const LINE = 'console=hvc0 quiet'
+  const measure = (tee: string, line: string, boot = BOOT) =>
+    runCli(['measure', ...tee.split(' '), ...boot, '--cmdline', line], { ...files, line: LINE })
+  const warningsOf = ({ err }: { err: string[] }) => err.filter((one) => one.includes('--cmdline'))
+
+  test.each([
+    [LINE, `initrd=initrd ${LINE}`],
+    [`initrd=initrd ${LINE}`, `initrd=initrd ${LINE}`],
+    [`${LINE} initrd=initrd`, `${LINE} initrd=initrd`],
+  ])('%j gives the RTMR 2 of %j', async (given, measured) => {
+    const sha384 = (...parts: Buffer[]) =>
+      createHash('sha384').update(Buffer.concat(parts)).digest()
+    const events = [Buffer.from(`${measured}\0`, 'utf16le'), Buffer.from(files.initrd)]
+    const rtmr2 = events.reduce((value, event) => sha384(value, sha384(event)), Buffer.alloc(48))
+    expect((await measure('tdx', given)).out).toContain(`rtmr2 = "${rtmr2.toString('hex')}"`)
+  })
+
+  test.each([`${LINE}\r`, `\ufeff${LINE}\r\n`, `initrd=initrd ${LINE}\n`, `${LINE} initrd=initrd`])(
+    '%j gives the measurement of the hypervisor’s line, and a warning',
+    async (given) => {
+      const [real, found] = [
+        await measure('snp --vcpus 1', LINE),
+        await measure('snp --vcpus 1', given),
+      ]
+      expect(found.out).toEqual(real.out)
+      expect([warningsOf(real).length, warningsOf(found).length > 0]).toEqual([0, true])
+    },
+  )
+
+  test.each([
+    ['', 'empty'],
+    ['a=1\nb=2', 'line break'],
+    [`${LINE} `, 'space'],
+    [`"${LINE}"`, 'quotation mark'],
+    ['$(cat line)', 'did not expand'],
+    [`BOOT_IMAGE=/vmlinuz ${LINE}`, 'boot loader'],
+    [`initrd=initrd ${LINE}`, 'when it gets an initrd'],
+    ['missing.txt', 'not a file'],
+  ])('%j gets a warning', async (given, cause) => {
+    const result = await measure('tdx', given, BOOT.slice(0, 4))
+    expect([result.code, warningsOf(result).join()]).toEqual([0, expect.stringContaining(cause)])
+  })
+
+  test.each(['tdx', 'snp --vcpus 1'])('of measure %s refuses the name of a file', async (tee) => {
+    expect(await measure(tee, 'line')).toMatchObject({
+      code: 2,
+      out: [],
+      err: [expect.stringContaining('"$(cat line)"')],
+    })
+  })
 })
 
 test('says that firmware alone admits any disk', async () => {

@@ -16,7 +16,10 @@ export function addMeasureCommands(program: Command, { io, exit }: Context): voi
       .requiredOption('--firmware <file>', 'OVMF image')
       .option('--kernel <file>', 'kernel, for direct boot')
       .option('--initrd <file>', 'initrd')
-      .option('--cmdline <text>', 'kernel command line, exactly as the hypervisor passes it')
+      .option(
+        '--cmdline <text>',
+        'kernel command line as the hypervisor passes it: the text, not a file',
+      )
       .option(
         '--recipe <file>',
         'first check --cmdline, as "image check --cmdline" does; required for hardened_boot = true',
@@ -44,6 +47,10 @@ export function addMeasureCommands(program: Command, { io, exit }: Context): voi
     .option(
       '--rtmr0 <hex>',
       'RTMR0 of a boot whose ACPI tables you have reviewed; it is copied into the entry',
+    )
+    .option(
+      '--initrd-last',
+      'for firmware before edk2-stable202508, which puts initrd=initrd at the end of the line',
     )
     .addHelpText(
       'after',
