@@ -1,6 +1,8 @@
 /** Which RPC providers a command uses. Errors quote no URL, because it may hold an API key. @module */
+
 import * as z from 'zod'
 import { tryJson } from '../../sdk/bytes.ts'
+import { ACCESS_HINT, type Fault, isAccessFault } from '../../sdk/chain/provider.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
@@ -26,6 +28,7 @@ export const arePublic = (urls: readonly string[]): boolean =>
 
 /** @throws EigenxError CHAIN_UNAVAILABLE; CONFIG_INVALID if they serve different chains */
 export async function readChainId(rpcUrls: readonly string[]): Promise<number> {
+  const statuses = new Set<number>()
   const request = async (url: string, index: number): Promise<number[]> => {
     const response = await requestBytes({
       method: 'POST',
@@ -36,14 +39,18 @@ export async function readChainId(rpcUrls: readonly string[]): Promise<number> {
       maxBytes: 4096,
       peer: `RPC provider ${index + 1}`,
     }).catch(refusalAsNothing())
+    if (response !== undefined && response.status !== 200) statuses.add(response.status)
     const { data } = ChainIdResponse.safeParse(response && tryJson(response.body))
     return data === undefined ? [] : [Number(data.result)]
   }
   const ids = [...new Set((await Promise.all(rpcUrls.map(request))).flat())]
   if (ids.length > 1) throw usage(`The RPC providers serve different chains: ${ids.join(', ')}.`)
   if (ids[0] !== undefined) return ids[0]
-  throw new EigenxError('CHAIN_UNAVAILABLE', 'No RPC provider responded to eth_chainId', {
-    needed: 1,
-    got: 0,
-  })
+  const faults = [...statuses].sort().map((status): Fault => `status ${status}`)
+  throw new EigenxError(
+    'CHAIN_UNAVAILABLE',
+    `No RPC provider responded to eth_chainId${faults.length > 0 ? ` (${faults.join(', ')})` : ''}`,
+    { needed: 1, got: 0 },
+    faults.some(isAccessFault) ? { hint: ACCESS_HINT } : {},
+  )
 }

@@ -22,12 +22,21 @@ export type Fault =
   | typeof RATE_LIMITED
   /** An HTTP status, such as 401 for a wrong API key. */
   | `status ${number}`
+  /** A JSON-RPC error about the API key, without such a status. */
+  | 'access denied'
   | 'refused'
   /** It has no such block, or not yet. */
   | 'lacks the block'
   | 'malformed'
   | 'busy'
   | 'cancelled'
+
+const ACCESS_FAULTS: readonly Fault[] = ['status 401', 'status 402', 'status 403', 'access denied']
+
+export const isAccessFault = (fault: Fault): boolean => ACCESS_FAULTS.includes(fault)
+
+export const ACCESS_HINT =
+  'An RPC provider denies access. Check the API key in its URL, and that its plan and allowlist admit this client.'
 
 /** Why a node rejected a transaction, as far as its message shows. */
 export type TransactionRejection = 'known' | 'nonce-too-low' | 'underpriced' | 'no-funds'
@@ -202,8 +211,11 @@ function createSender({ url, timeoutMs, maxResponseBytes: maxBytes }: ProviderCo
       const envelope = readEnvelope(tryJson(result.body))
       if (result.status === 429 || (envelope.kind === 'fault' && envelope.fault === RATE_LIMITED))
         return { kind: 'fault', fault: RATE_LIMITED, retryAfterSeconds: result.retryAfter }
+      if (isAccessFault(`status ${result.status}`))
+        return { kind: 'fault', fault: `status ${result.status}` }
       const isRefusal =
-        envelope.kind === 'revert' || (envelope.kind === 'fault' && envelope.fault === 'refused')
+        envelope.kind === 'revert' ||
+        (envelope.kind === 'fault' && ['refused', 'access denied'].includes(envelope.fault))
       // Some nodes send a JSON-RPC error with an HTTP error status. Redirects are not followed,
       // because their target is not a configured provider.
       if ((result.status >= 200 && result.status < 300) || isRefusal) return envelope
@@ -253,13 +265,16 @@ function readEnvelope(raw: unknown): RpcResult<unknown> {
  * FatalExternalError is excluded: it is a failure of the node.
  */
 const REVERTS =
-  /\brevert(ed)?\b|out ?of ?gas|\be?vm (execution )?error(?!.*fatal)|invalid (opcode|jump)|stack (under|over)flow|stack limit|write protection/i
+  /\brevert(ed)?\b|out ?of ?gas|\be?vm (execution )?error(?!.{0,200}fatal)|invalid (opcode|jump)|stack (under|over)flow|stack limit|write protection/i
 
 /** "header for hash not found", "unknown block", "block range extends beyond current head block". */
-const MISSING_BLOCK = /\b(header|block)\b.* not found|unknown block|beyond .*\bhead\b/i
+const MISSING_BLOCK = /\b(header|block)\b.{0,200} not found|unknown block|beyond .{0,200}\bhead\b/i
 
 /** The code -32005 is ambiguous: providers also use it for a block range that is too long. */
 const RATE_LIMITS = /rate.?limit|too many requests|request (rate|limit)|per second/i
+
+const ACCESS_DENIED =
+  /\bapi.?key|project.?id|unauthori[sz]ed|authenticat|forbidden|access (denied|token)/i
 
 /** A selector and up to 1 KiB of arguments. Older Nethermind puts a word before it. */
 const REVERT_DATA = /^(?:Reverted )?0x((?:[0-9a-f]{2}){4,1028})$/
@@ -279,6 +294,8 @@ function readRpcError(error: unknown): RpcResult<unknown> {
   if (code === 429 || RATE_LIMITS.test(text)) return { kind: 'fault', fault: RATE_LIMITED }
   if (MISSING_BLOCK.test(text)) return { kind: 'fault', fault: 'lacks the block' }
   const refusal = REJECTIONS.find(([pattern]) => pattern.test(text))?.[1]
+  if (refusal === undefined && ACCESS_DENIED.test(text))
+    return { kind: 'fault', fault: 'access denied' }
   return { kind: 'fault', fault: 'refused', ...(refusal === undefined ? {} : { refusal }) }
 }
 
@@ -288,7 +305,7 @@ function readRpcError(error: unknown): RpcResult<unknown> {
  */
 const REJECTIONS: readonly (readonly [RegExp, TransactionRejection])[] = [
   [/already ?(known|imported)|known transaction|txn with same hash/i, 'known'],
-  [/nonce (is )?too low|nonce.*already used|old ?nonce/i, 'nonce-too-low'],
+  [/nonce (is )?too low|nonce.{0,200}already used|old ?nonce/i, 'nonce-too-low'],
   [
     /underpriced|fee ?too ?low|less than block base fee|price below|replace existing tx|replacement ?not ?allowed|too low for the next block/i,
     'underpriced',

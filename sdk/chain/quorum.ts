@@ -6,7 +6,7 @@
  * @module
  */
 import { EigenxError } from '../errors.ts'
-import { type Fault, RATE_LIMITED, type RpcResult } from './provider.ts'
+import { ACCESS_HINT, type Fault, isAccessFault, RATE_LIMITED, type RpcResult } from './provider.ts'
 
 /** The result that k providers agree on. `absent` is a JSON-RPC null. */
 export type QuorumResult<T> = { kind: 'value'; value: T } | { kind: 'absent' } | { kind: 'revert' }
@@ -125,7 +125,9 @@ export function unavailable(
   const why = reasons.length === 0 ? '' : ` (${reasons.join(', ')})`
   const hint = counts.has(RATE_LIMITED)
     ? 'An RPC provider is rate limiting. Raise its request limit, or use an API key that fewer clients share.'
-    : 'Check that the configured providers are up, in sync and serve the configured chain.'
+    : faults.some(isAccessFault)
+      ? ACCESS_HINT
+      : 'Check that the configured providers are up, in sync and serve the configured chain.'
   const error = new EigenxError(
     'CHAIN_UNAVAILABLE',
     `Too few chain providers responded to the request for ${what}: ${got} of ${needed}${why}`,

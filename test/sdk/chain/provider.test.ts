@@ -1,6 +1,7 @@
 import { createServer, type Server } from 'node:http'
 import { afterEach, expect, it, vi } from 'vitest'
 import { createProvider, type Provider } from '../../../sdk/chain/provider.ts'
+import { unavailable } from '../../../sdk/chain/quorum.ts'
 import { freezeTimers } from '../../kit/frozen-timers.ts'
 
 const TIMEOUT_MS = 30_000
@@ -13,7 +14,7 @@ afterEach(() => {
  * It knows its chain and the newest block.
  * @param said - Its answer to everything else; none by default.
  */
-async function startStalled(said?: object): Promise<Provider> {
+async function startStalled(said?: object, status = 200): Promise<Provider> {
   const server = createServer((request, response) => {
     const chunks: Buffer[] = []
     request.on('data', (chunk: Buffer) => chunks.push(chunk))
@@ -23,6 +24,7 @@ async function startStalled(said?: object): Promise<Provider> {
       )
       if (method === 'eth_call' && said === undefined) return
       const answer = method === 'eth_call' ? said : { result: '0x1' }
+      if (method === 'eth_call') response.statusCode = status
       response.end(JSON.stringify({ jsonrpc: '2.0', id, ...answer }))
     })
   }).unref()
@@ -136,4 +138,16 @@ it.each([
     fault: 'refused',
     refusal,
   })
+})
+
+it.each([
+  [401, 'this key is not known', 'status 401'],
+  [402, 'insufficient funds', 'status 402'],
+  [403, 'origin not allowed', 'status 403'],
+  [400, 'Invalid API key', 'access denied'],
+  [200, 'Must be authenticated!', 'access denied'],
+] as const)('status %i with the error %j is reported as %s', async (status, message, fault) => {
+  const provider = await startStalled({ error: { code: -32600, message } }, status)
+  expect(await provider.request('eth_call', [])).toEqual({ kind: 'fault', fault })
+  expect(unavailable('a block', 1, 0, [fault]).hint).toContain('API key')
 })
