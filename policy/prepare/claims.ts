@@ -14,6 +14,7 @@ import { asRecord } from './resources.ts'
 /** Marks the pods that use a claim, for their anti-affinity. */
 const CLAIM_LABEL = 'eigenx.dev/claim'
 const MAX_LABEL_VALUE = 63
+const MAX_NAMED_USERS = 16
 /** With one of these fields, even a new claim gets an existing disk or its copy. */
 const EXISTING_DATA = ['volumeName', 'selector', 'dataSource', 'dataSourceRef']
 
@@ -71,10 +72,38 @@ export function planClaim(
     plan.edits.push({ ...object, path: [...object.path, 'spec', 'volumeMode'], value: 'Block' })
     plan.findings.push(finding('VOLUME_CONVERTED:claim', `pod.yaml#${path}`, name))
   }
+  const others = findOtherUsers(manifest, claim)
+  if (others.length > 0) {
+    const listed = others.slice(0, MAX_NAMED_USERS).map(quote).join(', ')
+    const more =
+      others.length > MAX_NAMED_USERS ? ` and ${others.length - MAX_NAMED_USERS} more` : ''
+    plan.findings.push(finding('CLAIM_SHARED', `pod.yaml#${path}`, name, listed + more))
+  }
   if (claimName === undefined) return plan
   if (countPods(manifest) > 1) refuse('claim-many-pods', path, name)
   const recreated = recreate(manifest, plan)
   return modes.includes('ReadWriteOncePod') ? recreated : keepApart(manifest, recreated, claimName)
+}
+
+/** `Kind/name` of the file's other objects that refer to the claim, custom resources included. */
+function findOtherUsers({ neighbours, name }: Manifest, { claimName, volume }: Claim): string[] {
+  // A StatefulSet names its claims TEMPLATE-NAME-ORDINAL.
+  const prefix = `${volume}-${name}-`
+  const isOwn = (used: string): boolean =>
+    claimName === undefined
+      ? used.startsWith(prefix) && /^\d+$/.test(used.slice(prefix.length))
+      : used === claimName
+  const refersToClaim = (value: unknown): boolean => {
+    if (typeof value !== 'object' || value === null) return false
+    const used = asRecord(value).claimName
+    return (typeof used === 'string' && isOwn(used)) || Object.values(value).some(refersToClaim)
+  }
+  return neighbours
+    .filter(({ value }) => refersToClaim(value))
+    .map(({ value }) => {
+      const metadata = asRecord(value.metadata)
+      return `${value.kind}/${metadata.name ?? metadata.generateName ?? ''}`
+    })
 }
 
 function countPods({ kind, workload }: Manifest): number {
@@ -101,7 +130,7 @@ function recreate({ kind, workload }: Manifest, plan: ClaimPlan): ClaimPlan {
  * Kata attaches disks with `share-rw`. Two guests that mount one file system destroy it.
  */
 function keepApart({ template }: Manifest, plan: ClaimPlan, claimName: string): ClaimPlan {
-  const value = claimName.slice(0, MAX_LABEL_VALUE).replace(/[-.]+$/, '')
+  const value = claimName.slice(0, MAX_LABEL_VALUE).replace(/(?<![-.])[-.]+$/, '')
   const term = {
     labelSelector: { matchLabels: { [CLAIM_LABEL]: value } },
     topologyKey: 'kubernetes.io/hostname',

@@ -34,6 +34,8 @@ export type Manifest = Resources & {
   template: ManifestObject
   /** The PersistentVolumeClaims of the file that the pod can use, by name. */
   claims: ReadonlyMap<string, ManifestObject>
+  /** The file's other objects that may be in the pod's namespace. */
+  neighbours: readonly ManifestObject[]
   annotations: Readonly<Record<string, unknown>>
   /** Of the Pod or its workload, such as `Deployment`. */
   kind: string
@@ -105,6 +107,10 @@ export function parsePod(yaml: string, workload?: string, refuse?: Refuse): Mani
     workload: object,
     template: { ...object, path, value: template },
     claims: findClaims(objects, namespace),
+    neighbours: objects.filter((one) => {
+      const its = asRecord(one.value.metadata).namespace
+      return one !== object && (its == null || namespace == null || its === namespace)
+    }),
     annotations: asRecord(asRecord(template.metadata).annotations),
     kind: chosen.kind,
     name: chosen.name,

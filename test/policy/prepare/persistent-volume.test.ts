@@ -104,6 +104,34 @@ describe('a block claim', () => {
     expect(hostPowers).toEqual(['PERSISTENT_VOLUME'])
   })
 
+  const cronJob = (claimName: string, namespace?: string) => {
+    const spec = {
+      containers: [app()],
+      volumes: [{ name: 'a', persistentVolumeClaim: { claimName } }],
+    }
+    const jobTemplate = { spec: { template: { spec } } }
+    return `---\n${stringify({ kind: 'CronJob', metadata: { name: 'copy', namespace }, spec: { jobTemplate } })}`
+  }
+  it.each([
+    ['the same claim', pod() + cronJob('db'), true],
+    ['a converted claim', pod({}, [app()], { volumeMode: null }) + cronJob('db'), true],
+    ['a replica’s claim', statefulSet() + cronJob('data-demo-0'), true],
+    ['another claim', pod() + cronJob('other'), false],
+    ['another set’s claim', statefulSet() + cronJob('data-demo-b-0'), false],
+    [
+      'the same name in another namespace',
+      pod().replace('name: demo', '$&\n  namespace: a') + cronJob('db', 'b'),
+      false,
+    ],
+  ])('is reported as shared if another workload uses it: %s', (_, podYaml, isShared) => {
+    const files = { 'eigenx.toml': CONFIG }
+    const { findings } = prepare({ podYaml, files, workload: 'demo', convertVolumes: true })
+    const messages = findings.flatMap(({ code, message }) =>
+      code === 'CLAIM_SHARED' ? message : [],
+    )
+    expect(messages).toEqual(isShared ? [expect.stringContaining('CronJob/copy')] : [])
+  })
+
   it('that no container mounts changes nothing', () => {
     expect(release(pod({}, [container()], { volumeMode: null })).toml).toBe(CONFIG)
   })
