@@ -100,7 +100,7 @@ describe('the agent at its socket', () => {
 
   test.each([
     ['http://127.0.0.1:8006', true],
-    ['http://192.0.2.1:8006', false],
+    ['http://0.0.0.0:8006', false],
     [`unix://${AGENT_SOCKET}`, true],
     ['unix://agent.sock', false],
     ['unix:///a b', false],

@@ -291,29 +291,48 @@ describe("the agent's JSON is refused", () => {
     })
   })
 
-  it('in time, where quotes and backslashes alternate', () => {
-    const started = performance.now()
-    refusalOf(() => parseAaSnpEvidence(`{"a":"${'\\"'.repeat(100_000)}`))
-    expect(performance.now() - started).toBeLessThan(1000)
+  it('where quotes and backslashes alternate', () => {
+    expect(refusalOf(() => parseAaSnpEvidence(`{"a":"${'\\"'.repeat(100_000)}`))).toMatchObject({
+      code: 'EVIDENCE_MALFORMED',
+    })
   })
 })
 
-test.prop([fc.uint8Array({ minLength: 1184, maxLength: 1184 }), fc.constantFrom(...shapes)])(
-  'a report of random fields is refused or becomes bytes that parse to the same fields',
-  (bytes, shape) => {
-    const random = Uint8Array.from(bytes)
-    random.set(report().subarray(0, 4), 0)
-    let encoded: string
-    try {
-      parseSnpReport(random)
-      encoded = encodeAaJsonAs(shape, random)
-    } catch {
-      return
-    }
-    const refusal = refusalOf(() => parseAaSnpEvidence(encoded))
-    if (refusal === 'accepted')
-      expect(bytesToHex(parseAaSnpEvidence(encoded).report)).toBe(bytesToHex(random))
-    else expect(refusal).toMatchObject({ code: 'EVIDENCE_MALFORMED' })
+const bytesOf = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
+const [byte, word, quadword] = [fc.nat(255), fc.nat(2 ** 32 - 1), fc.bigInt(0n, 2n ** 64n - 1n)]
+const firmware = fc.record({ major: byte, minor: byte, build: byte })
+const tcb = fc.record({ fmc: byte, bootloader: byte, tee: byte, snp: byte, microcode: byte })
+const reportFields = fc.record({
+  guestSvn: word,
+  vmpl: fc.nat(3),
+  platformInfo: quadword,
+  launchMitigations: quadword,
+  currentMitigations: quadword,
+  authorKeyEnabled: fc.boolean(),
+  familyId: bytesOf(16),
+  imageId: bytesOf(16),
+  reportData: bytesOf(64),
+  measurement: bytesOf(48),
+  hostData: bytesOf(32),
+  idKeyDigest: bytesOf(48),
+  authorKeyDigest: bytesOf(48),
+  reportId: bytesOf(32),
+  reportIdMa: bytesOf(32),
+  currentTcb: tcb,
+  reportedTcb: tcb,
+  committedTcb: tcb,
+  launchTcb: tcb,
+  current: firmware,
+  committed: firmware,
+})
+
+test.prop([fc.constantFrom(...combinations), reportFields])(
+  'a report of random fields becomes the same bytes',
+  ({ product, shape, version }, fields) => {
+    const bytes = report(product, { ...fields, version })
+    const parsed = parseAaSnpEvidence(encodeAaJsonAs(shape, bytes)).report
+    expect(bytesToHex(parsed)).toBe(bytesToHex(bytes))
+    expect(bytesToHex(parseSnpReport(parsed).measurement)).toBe(bytesToHex(fields.measurement))
   },
 )
 

@@ -14,7 +14,7 @@ const SHARED: readonly Row[] = [
     'EVIDENCE_INVALID token.issuer',
   ],
   ['no issuer', 'iss', undefined, 'EVIDENCE_INVALID token.issuer'],
-  ['another audience', 'aud', 'https://example.com', 'EVIDENCE_INVALID token.audience'],
+  ['another audience', 'aud', 'https://audience.invalid', 'EVIDENCE_INVALID token.audience'],
   [
     'two audiences',
     'aud',

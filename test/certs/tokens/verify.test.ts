@@ -220,7 +220,7 @@ describe('keys and algorithms', () => {
   })
 
   it('keys that the token brings along', async () => {
-    const header = { jwk: publicJwk(stranger), jku: 'https://example.com/jwks', x5c: ['AAAA'] }
+    const header = { jwk: publicJwk(stranger), jku: 'https://127.0.0.1:1/jwks', x5c: ['AAAA'] }
     expect(await outcome(await signToken(stranger, honest(), { header }))).toBe(
       'EVIDENCE_INVALID token.signature',
     )

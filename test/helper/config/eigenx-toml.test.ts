@@ -222,7 +222,7 @@ describe('a configuration that would let a third party choose the key is refused
     ],
     [
       'an attestation agent elsewhere',
-      (d) => (d.attestation.aa_url = 'http://169.254.169.254'),
+      (d) => (d.attestation.aa_url = 'http://agent.invalid'),
       'attestation.aa_url',
     ],
     ['another scheme', (d) => (d.chain.rpc_urls = ['file:///etc/passwd']), 'chain.rpc_urls.0'],

@@ -28,7 +28,7 @@ describe('the request on stdin', () => {
 
   test('names a key; its operator and chain fields are reported and ignored', () => {
     expect(
-      parse({ app_id: APP_ID, key: 'DB', kms_url: 'http://evil', rpc_url: 'x', new: 1 }),
+      parse({ app_id: APP_ID, key: 'DB', kms_url: 'http://evil.invalid', rpc_url: 'x', new: 1 }),
     ).toEqual({
       key: 'DB',
       appId: APP_ID,

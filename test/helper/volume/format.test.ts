@@ -112,11 +112,14 @@ describe('the choice of a disk', () => {
       })
   })
 
-  it('formats no blank disk beside a volume that does not open', () => {
-    expect(choose(disk(blank), other(flip(image, MIB + 12)))).toMatchObject(
-      refused('superblock-changed'),
-    )
-  })
+  it.each(REFUSED_DISKS.filter(({ code }) => code !== 'not-blank'))(
+    'formats no blank disk beside $name',
+    ({ code, make }) => {
+      const disks = [disk(blank), other(make(image))]
+      expect(choose(...disks)).toMatchObject(refused(code))
+      expect(choose(...disks.reverse())).toMatchObject(refused(code))
+    },
+  )
 
   it('formats the blank disk and not the foreign one beside it', () => {
     expect(choose(other(flip(blank, 510)), disk(blank))).toMatchObject({

@@ -183,6 +183,6 @@ it('only an unknown signing key triggers a JWKS poll', async () => {
     answers: ['EVIDENCE_INVALID'],
     missed: ['gcp'],
   })
-  const foreign = await ask({ claims: [['iss', 'https://example.org']] })
+  const foreign = await ask({ claims: [['iss', 'https://issuer.invalid']] })
   expect(foreign).toEqual({ answers: [expect.stringMatching(/^EVIDENCE_/)], missed: [] })
 })

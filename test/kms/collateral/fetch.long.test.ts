@@ -420,7 +420,7 @@ describe('the background refresher', () => {
     expect(refusalOf(parse)).toMatchObject({ details: { path: 'collateral.refresh_hours' } })
   })
 
-  it.each(['http://kdsintf.amd.com', 'https://user:pass@kds.example', 'ftp://kds', 'kds'])(
+  it.each(['http://kds.invalid', 'https://user:pass@kds.example', 'ftp://kds', 'kds'])(
     'does not fetch from %s',
     (url) => {
       const parse = () =>

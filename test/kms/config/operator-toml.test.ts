@@ -129,7 +129,7 @@ describe('operator.toml', () => {
     ],
     [
       'an agent on another machine',
-      { operator: `${MINIMAL.operator}\nattestation_agent = "http://10.0.0.1:8006"` },
+      { operator: `${MINIMAL.operator}\nattestation_agent = "http://0.0.0.0:8006"` },
       'operator.attestation_agent',
     ],
     [
@@ -456,7 +456,7 @@ describe('development options', () => {
 
   it.each<[string, Sections]>([
     ['another chain id', { chain: 'chain_id = 1\nrpc_urls = ["http://127.0.0.1:8545"]' }],
-    ['a remote RPC', { chain: 'chain_id = 31337\nrpc_urls = ["http://10.0.0.1:8545"]' }],
+    ['a remote RPC', { chain: 'chain_id = 31337\nrpc_urls = ["http://0.0.0.0:8545"]' }],
     [
       'one remote RPC among local ones',
       {

@@ -151,7 +151,7 @@ describe('the keys of a token issuer', () => {
     try {
       other.answer(serveText(makeJwks(second)))
       for (const status of [301, 302, 303, 307, 308])
-        for (const location of [other.url, 'file:///etc/passwd', 'http://169.254.169.254/']) {
+        for (const location of [other.url, 'file:///etc/passwd', 'http://127.0.0.1:1/']) {
           server.answer((_request, response) => response.writeHead(status, { location }).end())
           const source = makeSource()
           await source.refresh()

@@ -314,7 +314,7 @@ describe('the endpoint', () => {
   test.each([
     '',
     'eigenx.sock',
-    'http://10.0.0.1:8007',
+    'http://0.0.0.0:8007',
     'http://localhost.evil.example',
     'ftp://127.0.0.1',
     'https://user:pass@helper.example',

@@ -42,7 +42,7 @@ it('says why it has nothing to show', async () => {
 })
 
 it.each([
-  ['another website', { origin: 'https://example.com' }, 403],
+  ['another website', { origin: 'https://site.invalid' }, 403],
   ['a name that leads here', { host: 'example.com' }, 403],
   ['a sandboxed frame', { origin: 'null' }, 403],
   ['somebody without the token', { authorization: '' }, 401],
