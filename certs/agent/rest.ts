@@ -68,7 +68,7 @@ export function createAaClient(
   const get = (path: string, maxBytes: number) =>
     deps.exchange({
       method: 'GET',
-      url: `${url.replace(/\/+$/, '')}${path}`,
+      url: `${url.replace(/(?<!\/)\/+$/, '')}${path}`,
       timeoutMs,
       maxBytes,
       peer: 'Attestation Agent',

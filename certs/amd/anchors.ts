@@ -3,8 +3,8 @@
  * @module
  */
 
-import { configInvalid } from '../../sdk/errors.ts'
-import { asObject, parseEvidenceJson } from '../evidence/evidence-json.ts'
+import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { asObject, parseEvidenceJson, quoteMember } from '../evidence/evidence-json.ts'
 import type { SnpProduct } from '../evidence/types.ts'
 import { AMD_CERTIFICATES, type AmdProduct } from '../roots/amd.ts'
 import { encodeCertificatePem, parseCertificatePem } from '../x509/pem.ts'
@@ -84,9 +84,15 @@ function readGeneration(entry: unknown, path: string): SnpAuthorityCertificates 
   return { ark: read('ark'), ask: read('ask'), asvk: read('asvk') }
 }
 
-const invalid = (path: string, cause?: unknown) =>
-  configInvalid(
+function invalid(path: string, cause?: unknown): EigenxError {
+  const found = isEigenxError(cause)
+    ? cause.shortMessage
+    : path === ''
+      ? 'no product is listed'
+      : `${quoteMember(path)} does not fit`
+  return configInvalid(
     path === '' ? 'snp_roots' : `snp_roots.${path}`,
-    'SNP roots must be JSON: per product, a list of ark, ask and asvk in PEM',
+    `SNP roots must be JSON: per product, a list of ark, ask and asvk in PEM; ${found}`,
     { cause },
   )
+}

@@ -42,7 +42,7 @@ export function missingVceks(evidence: SnpEvidence, anchors: SnpTrustAnchors): V
 export function vcekUrl({ product, hwid, tcb }: VcekId, kdsUrl: string = AMD_KDS_URL): string {
   const fmc = tcb.fmc === undefined ? '' : `fmcSPL=${tcb.fmc}&`
   const levels = `blSPL=${tcb.bootloader}&teeSPL=${tcb.tee}&snpSPL=${tcb.snp}&ucodeSPL=${tcb.microcode}`
-  return `${kdsUrl.replace(/\/+$/, '')}/vcek/v1/${product}/${hwid}?${fmc}${levels}`
+  return `${kdsUrl.replace(/(?<!\/)\/+$/, '')}/vcek/v1/${product}/${hwid}?${fmc}${levels}`
 }
 
 /** A stored format: operators' folders are looked up by this name. */

@@ -7,8 +7,10 @@
  * counts, so neither does.
  * @module
  */
+
 import type * as z from 'zod'
 import { JsonFault, parseJson, plainJson } from '../../sdk/json.ts'
+import { findJsonSyntaxError } from '../../sdk/json-syntax.ts'
 import { malformed, tooLarge } from './checks.ts'
 
 /** Unless the caller sets another one. */
@@ -26,8 +28,12 @@ export function parseEvidenceJson(text: string, field: string, limit = TEXT_LIMI
   } catch (error) {
     if (!(error instanceof JsonFault)) throw error
     if (error.kind === 'depth') throw malformed(field, `${field} is nested too deeply`)
-    if (error.kind === 'repeated') throw malformed(field, `${field} has a key twice`)
-    throw malformed(field, `${field} is not JSON of objects, arrays, strings and integers`)
+    if (error.kind === 'repeated') {
+      const key = /^"([^"\\]*)/.exec(text.slice(error.at))?.[1] ?? ''
+      throw malformed(field, `${field} has the key ${quoteMember(key)} twice`)
+    }
+    const cause = findJsonSyntaxError(text) ?? 'a number is not an integer of at most 20 digits'
+    throw malformed(field, `${field} is not valid JSON (${cause})`)
   }
   const object = asObject(value)
   if (object === undefined) throw malformed(field, `${field} is not a JSON object`)
@@ -41,10 +47,18 @@ export function parseEvidenceJson(text: string, field: string, limit = TEXT_LIMI
 export function readAs<T>(schema: z.ZodType<T>, value: unknown, field: string): T {
   const parsed = schema.safeParse(value)
   if (parsed.success) return parsed.data
-  const steps = parsed.error.issues[0]?.path ?? []
+  const [issue] = parsed.error.issues
+  const steps = issue?.path ?? []
   const path = steps.map((step) => (typeof step === 'number' ? `[${step}]` : `.${String(step)}`))
   const at = `${field}${path.join('')}`.slice(0, 128)
+  if (issue?.code === 'unrecognized_keys')
+    throw malformed(at, `${at} has the unknown member ${quoteMember(issue.keys[0] ?? '')}`)
   throw malformed(at, `${at} is missing or has another form`)
+}
+
+/** A name that the sender chose, made safe for responses and logs. */
+export function quoteMember(name: string): string {
+  return `"${name.slice(0, 40).replace(/[^\w.[\]-]/g, '?')}"`
 }
 
 export function asObject(value: unknown): EvidenceObject | undefined {

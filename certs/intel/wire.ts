@@ -10,7 +10,7 @@
 import { toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
 import { MAX_ATTESTATION_BYTES } from '../../sdk/wire/limits.ts'
 import { malformed, tooLarge } from '../evidence/checks.ts'
-import { parseEvidenceJson } from '../evidence/evidence-json.ts'
+import { parseEvidenceJson, quoteMember } from '../evidence/evidence-json.ts'
 import { readBase64, readEvidenceText } from '../evidence/wire-text.ts'
 import { encodeTdxCollateral, readTdxCollateral } from './collateral-bundle.ts'
 import { QUOTE_LIMIT } from './quote.ts'
@@ -23,7 +23,8 @@ const MEMBERS = new Set(['quote', 'collateral', 'event_log', 'agent_log'])
 export function parseWireTdxEvidence(bytes: Uint8Array): TdxEvidence {
   const object = parseEvidenceJson(readEvidenceText(bytes, MAX_ATTESTATION_BYTES), 'attestation')
   for (const name of Object.keys(object))
-    if (!MEMBERS.has(name)) throw malformed('attestation', 'evidence has an unknown member')
+    if (!MEMBERS.has(name))
+      throw malformed('attestation', `evidence has the unknown member ${quoteMember(name)}`)
   const quote = readBase64(object.quote, 'quote')
   if (quote.length > QUOTE_LIMIT) throw tooLarge('quote', QUOTE_LIMIT)
   const { collateral } = object

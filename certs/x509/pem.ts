@@ -21,7 +21,7 @@ export function parseCertificatePem(text: string): Uint8Array | undefined {
   return body === undefined ? undefined : decodeBase64(body.replace(/[\r\n]/g, ''))
 }
 
-const BLOCK = /-----BEGIN CERTIFICATE-----[\s\S]*?-----END CERTIFICATE-----/g
+const BLOCK = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g
 
 /**
  * Several blocks with nothing but white space (and a C string's final NUL) around them.

@@ -43,7 +43,7 @@ const httpUrl = z
 // Error messages name bootstrap servers, so their URLs must not carry credentials.
 const baseUrl = httpUrl
   .refine((text) => !/[?#@\s]/.test(text), 'expected a URL without credentials, query or fragment')
-  .transform((text) => text.replace(/\/+$/, ''))
+  .transform((text) => text.replace(/(?<!\/)\/+$/, ''))
 const agentUrl = z
   .string()
   .max(2048)

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { parse as parseToml, TomlError } from 'smol-toml'
 import { configInvalid } from '../../sdk/errors.ts'
 
-const EXISTING = /^([ \t]*(["']?)key_generations\2[ \t]*=[ \t]*)\[(?:[^\]#]|#.*\n)*\]/m
+const EXISTING = /^([ \t]*(["']?)key_generations\2[ \t]*=[ \t]*)\[(?:[^[\]#]|#.*\n)*\]/m
 const APP_ID = /^[ \t]*(["']?)app_id\1[ \t]*=.*\n/m
 
 /** @throws EigenxError CONFIG_INVALID if the edit would change anything else */

@@ -28,7 +28,8 @@ function deniesOutput(rego: string): boolean {
   const parts = splitPolicy(rego)
   const rules = parts?.rules ?? rego
   if (!DENIED_BY_DEFAULT.test(rules)) return false
-  if (/^\s*ReadStreamRequest\b/m.test(rules.replace(ALLOWED_BY_DATA, ''))) return false
+  if (/^[^\S\n\r\u2028\u2029]*ReadStreamRequest\b/m.test(rules.replace(ALLOWED_BY_DATA, '')))
+    return false
   if (parts === undefined) return true
   return parts.data.ok && Object(parts.data.value.request_defaults).ReadStreamRequest !== true
 }

@@ -13,8 +13,8 @@ import type { EncodedEnvironment } from '../quorum/types.ts'
 type EnvironmentValue = { value: string; sealed: boolean }
 export type ReleaseEnvironment = ReadonlyMap<string, EnvironmentValue>
 
-const MAX_ENTRIES = 4096
-const MAX_NAME = 512
+export const MAX_ENTRIES = 4096
+export const MAX_NAME = 512
 const MAX_DOCUMENT_BYTES = 1024 * 1024
 
 export type EnvironmentInput = EncodedEnvironment & {

@@ -74,7 +74,7 @@ function agree(publicKey: KeyObject): { share: Buffer; secret: Buffer } {
 const derive = (secret: Buffer, salt: Buffer | string, info: string): Buffer =>
   Buffer.from(hkdfSync('sha256', secret, salt, info, KEY_BYTES))
 
-const unpadded = (bytes: Buffer): string => bytes.toString('base64').replace(/=+$/, '')
+const unpadded = (bytes: Buffer): string => bytes.toString('base64').replaceAll('=', '')
 
 function seal(key: Buffer, nonce: Buffer, message: Uint8Array): Buffer[] {
   const cipher = createCipheriv('chacha20-poly1305', key, nonce, { authTagLength: 16 })

@@ -112,7 +112,7 @@ export function composeSingleView(
   if (single === undefined || pin === undefined)
     throw keyMismatch('a single operator needs a pinned master public key')
   return {
-    operators: [{ address: single.address, url: single.url.replace(/\/+$/, '') }],
+    operators: [{ address: single.address, url: single.url.replace(/(?<!\/)\/+$/, '') }],
     threshold: 1,
     tables: [],
     masterPublicKey: pin,

@@ -38,7 +38,7 @@ export async function fetchTdxCollateral(
   options: DownloadOptions,
 ): Promise<TdxCollateral> {
   const { intelRootCrlUrl, intelChannel } = services
-  const base = services.intelUrl.replace(/\/+$/, '')
+  const base = services.intelUrl.replace(/(?<!\/)\/+$/, '')
   const update = `update=${intelChannel}`
   const [tcbInfo, qeIdentity, pckCrl, rootCrl] = await Promise.all([
     download(
@@ -69,7 +69,7 @@ export async function fetchSnpCrl(
   { amdUrl }: Services,
   options: DownloadOptions,
 ): Promise<Uint8Array> {
-  const url = `${amdUrl.replace(/\/+$/, '')}/${kind.toLowerCase()}/v1/${product}/crl`
+  const url = `${amdUrl.replace(/(?<!\/)\/+$/, '')}/${kind.toLowerCase()}/v1/${product}/crl`
   return readCrl(await download(url, CRL_LIMIT, options))
 }
 

@@ -2,6 +2,7 @@ import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Address } from '../../sdk/chain/types.ts'
 import { type EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { describeWrongKey } from '../../sdk/node/age-recipient.ts'
 import { readFileBounded } from '../../sdk/node/files.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import { type BackupKey, type DomainStore, MAX_BACKUP_BYTES } from '../custody/backup.ts'
@@ -37,7 +38,10 @@ export async function readOpeningKey(options: OpenOptions): Promise<DecryptWith>
       .split('\n')
       .map((line) => line.trim())
     const identities = lines.filter((line) => line.startsWith('AGE-SECRET-KEY-'))
-    if (identities.length === 0) throw usage(`${identityFile} has no AGE-SECRET-KEY line.`)
+    if (identities.length === 0)
+      throw usage(
+        `${identityFile} should have an AGE-SECRET-KEY line${describeWrongKey(lines.join('\n')) || ', but has none'}.`,
+      )
     return { how: 'identities', identities }
   }
   const parts = await Promise.all(partFile.map((path) => readSecretFile(path, PART)))

@@ -18,7 +18,7 @@ export async function checkService(
   const report =
     publicUrl === undefined
       ? undefined
-      : await fetchReport(publicUrl.replace(/\/+$/, '')).catch(refusalAsNothing())
+      : await fetchReport(publicUrl.replace(/(?<!\/)\/+$/, '')).catch(refusalAsNothing())
   const refusal = whyAllRequestsAreRefused(config, Date.now() / 1000) ?? report?.refusesAll
   const allowed: ChecklistItem = {
     done: refusal === undefined,

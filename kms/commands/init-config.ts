@@ -1,8 +1,10 @@
 /** The operator.toml that `kms init` writes. @module */
+
 import { stringify as stringifyToml } from 'smol-toml'
 import { parseSocket } from '../../sdk/chain/operators.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
+import { splitRecipients } from '../../sdk/node/age-recipient.ts'
 import { readTextFileBounded } from '../../sdk/node/files.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import { EPOCH_LOG } from '../chain/log-contract.ts'
@@ -175,13 +177,11 @@ function planListening(
   return { publicUrl, port, metricsPort: port + offset > 65_535 ? port - offset : port + offset }
 }
 
-function describeBackup(path: string, recipients: readonly string[] | undefined): string {
-  if (recipients === undefined)
+function describeBackup(path: string, given: readonly string[] | undefined): string {
+  if (given === undefined)
     return `# [backup]\n# path = "${path}"\n# recipients = ["<public key from age-keygen>"]`
-  if (!backupSection.safeParse({ path, recipients }).success)
-    throw usage(
-      '--backup-to takes an age public key (age1…), as age-keygen prints it.',
-      '--backup-to',
-    )
+  const recipients = [...new Set(given.flatMap(splitRecipients))]
+  const { error } = backupSection.safeParse({ path, recipients })
+  if (error) throw usage(`--backup-to: ${error.issues[0]?.message}`, '--backup-to')
   return stringifyToml({ backup: { path, recipients } }).trimEnd()
 }

@@ -15,7 +15,12 @@ import {
   MAX_EXPORT_CHARS,
   parseExportedShare,
 } from '../epoch/import/go-export.ts'
-import { openSplitKey, parseSplitKey, type SplitKey } from '../epoch/import/split-key.ts'
+import {
+  openSplitKey,
+  parseSplitKey,
+  refuseDamagedSplitKey,
+  type SplitKey,
+} from '../epoch/import/split-key.ts'
 import { usage } from '../errors.ts'
 import {
   announceLeave,
@@ -86,6 +91,7 @@ export async function importFile(file: string, configFile: string): Promise<stri
   const text = await readSecretFile(file, EXPORT)
   const split = parseSplitKey(text)
   if (split !== undefined) return importTenantKey(split, configFile)
+  refuseDamagedSplitKey(text)
   const exported = parseExportedShare(text)
   await withStores(configFile, (store) => importShare(blsGroup, store, exported))
   return describeImport(exported)

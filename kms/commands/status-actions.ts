@@ -31,7 +31,7 @@ export async function showStatus(input: StatusOptions): Promise<string> {
 }
 
 async function statusUrl(input: StatusOptions): Promise<string> {
-  if (input.url !== undefined) return input.url.replace(/\/+$/, '')
+  if (input.url !== undefined) return input.url.replace(/(?<!\/)\/+$/, '')
   if (input.config === undefined) throw usage('Give --url or --config.')
   const { listen } = await loadKmsConfig(input.config)
   if (listen.port === 0) throw usage('listen.port is 0 (any free port): give --url.')

@@ -39,7 +39,7 @@ export const databaseUrl = z
   .string()
   .max(2048)
   .regex(
-    /^postgres(ql)?:\/\/(?!([^/@]*:[^/@]*@|.*[?&]password=))/i,
+    /^postgres(ql)?:\/\/(?!([^/@:]*:[^/@]*@|.*[?&]password=))/i,
     'expected postgres://user@host/database without a password',
   )
   .meta({ format: 'URL' })

@@ -67,12 +67,12 @@ export async function readSecretFile(path: string, file: SecretFile): Promise<st
 }
 
 async function readKeystore(text: string, path: string, file: SecretFile): Promise<Uint8Array> {
-  const { openKeystore, parseKeystore } = await import('./keystore.ts')
+  const { describeKeystoreProblem, openKeystore, parseKeystore } = await import('./keystore.ts')
   const keystore = parseKeystore(text)
   if (keystore === undefined)
     throw invalid(
       file,
-      `${path} is not a version 3 Web3 keystore, or its key derivation costs too much`,
+      `${path} is not a version 3 Web3 keystore, or its key derivation costs too much: ${describeKeystoreProblem(text)}`,
     )
   const field = `${PASSWORD_VARIABLE}_FILE`
   const passwordFile = readEnvironment(field)

@@ -1,7 +1,9 @@
 /** Web3 keystores (Secret Storage version 3), as geth, Foundry and ethers write them. @module */
+
 import * as Keystore from 'ox/Keystore'
 import * as z from 'zod'
 import { concatBytes, tryJson } from '../../sdk/bytes.ts'
+import { readJsonDocument } from '../../sdk/node/documents.ts'
 
 /** n·r·p, twice that of geth's default. */
 const MAX_SCRYPT_COST = 2 ** 22
@@ -29,11 +31,12 @@ const Cipher = z.object({
   ciphertext: hex('30,32'),
   mac: hex('32'),
 })
-const Crypto = z.union([
+const Crypto = z.discriminatedUnion('kdf', [
   Cipher.extend({
     kdf: z.literal('scrypt'),
     kdfparams: Derivation.extend({ n: count, r: count, p: count }).refine(
       ({ n, r, p }) => n * r * p <= MAX_SCRYPT_COST,
+      `n·r·p exceeds ${MAX_SCRYPT_COST}`,
     ),
   }),
   Cipher.extend({
@@ -52,6 +55,12 @@ export function parseKeystore(text: string): Keystore.Keystore | undefined {
   const { data } = File.safeParse(tryJson(text))
   const crypto = data?.crypto ?? data?.Crypto
   return crypto && { crypto, id: '', version: 3 }
+}
+
+/** Why `parseKeystore` refused the text. */
+export function describeKeystoreProblem(text: string): string {
+  const name = 'Crypto' in Object(tryJson(text)) ? 'Crypto' : 'crypto'
+  return readJsonDocument(z.object({ [name]: Crypto }), text).problem ?? 'crypto is not valid'
 }
 
 /**

@@ -87,7 +87,7 @@ async function requestSignature(options: Web3SignerOptions, data: Uint8Array): P
   const { status, body } = await requestWithRetry(
     {
       method: 'POST',
-      url: `${url.replace(/\/+$/, '')}/api/v1/eth1/sign/${toHex(publicKey)}`,
+      url: `${url.replace(/(?<!\/)\/+$/, '')}/api/v1/eth1/sign/${toHex(publicKey)}`,
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ data: toHex(data) }),
       timeoutMs,

@@ -65,5 +65,5 @@ export function errorFields(thrown: unknown): Record<string, unknown> {
 /** `file:line` of the first stack frame: finds the bug without quoting the message. */
 function firstOwnFrame(thrown: unknown): string | undefined {
   if (!(thrown instanceof Error)) return undefined
-  return /([\w.-]+\.[tj]s:\d+)/.exec(thrown.stack ?? '')?.[1]
+  return /(?<![\w.-])([\w.-]+\.[tj]s:\d+)/.exec(thrown.stack ?? '')?.[1]
 }

@@ -94,7 +94,7 @@ function decodeBase64(received: Uint8Array): Uint8Array {
   const text = parseUtf8(received)?.replace(/[\r\n]/g, '')
   if (text === undefined || !/^(?:[A-Za-z0-9+/]*|[A-Za-z0-9_-]*)={0,3} *$/.test(text))
     throw invalid('neither TOML nor base64')
-  const digits = text.replace(/[= ]+$/, '')
+  const digits = text.replace(/[= ]/g, '')
   if (digits.length % 4 === 1) throw invalid('base64 is cut off')
   return new Uint8Array(Buffer.from(digits, 'base64'))
 }

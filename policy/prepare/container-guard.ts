@@ -7,6 +7,11 @@
  * key until the guard has run. Any other agent still starts the containers, so a warning remains.
  * @module
  */
+import {
+  cleanRecipient,
+  describeWrongRecipient,
+  isX25519Recipient,
+} from '../../sdk/node/age-recipient.ts'
 import { GUARD_CDI_DEVICE, GUARD_TABLE, MAX_LOG_RECIPIENTS } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import type { Finding } from '../types.ts'
@@ -20,14 +25,16 @@ import { isSealed } from './resources.ts'
 
 /** @returns The table for eigenx.toml; empty if the release does not require the guard. */
 export function describeGuard(pod: Pod, input: PrepareInput, refuse: Refuse): string {
-  const recipients = [...new Set(input.logsTo)].sort()
+  const recipients = [...new Set(input.logsTo?.map(cleanRecipient))].sort()
   if (input.requireGuard !== true && recipients.length === 0) return ''
   if (isPeerPod(pod) || input.helperImage !== undefined) refuse('guard-unavailable', WHOLE_FILE)
   if (input.files['eigenx.toml'] === undefined) refuse('guard-without-config', WHOLE_FILE)
   if (recipients.length > 0 && input.allowLogs === true) refuse('logs-twice', WHOLE_FILE)
-  const isValid = recipients.every((recipient) => /^age1[02-9ac-hj-np-z]{58}$/.test(recipient))
-  if (!isValid || recipients.length > MAX_LOG_RECIPIENTS)
-    refuse('log-recipients', WHOLE_FILE, MAX_LOG_RECIPIENTS)
+  const wrong = recipients.find((recipient) => !isX25519Recipient(recipient))
+  if (wrong !== undefined)
+    refuse('log-recipients', WHOLE_FILE, MAX_LOG_RECIPIENTS, describeWrongRecipient(wrong))
+  else if (recipients.length > MAX_LOG_RECIPIENTS)
+    refuse('log-recipients', WHOLE_FILE, MAX_LOG_RECIPIENTS, `, but found ${recipients.length}`)
   const list = recipients.map((recipient) => `  ${JSON.stringify(recipient)},\n`).join('')
   return `\n[${GUARD_TABLE}]\n${list && `logs_to = [\n${list}]\n`}`
 }

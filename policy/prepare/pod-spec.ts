@@ -98,7 +98,7 @@ const container = z.strictObject({
           .string()
           .startsWith('/')
           .max(MAX_PATH)
-          .transform((path) => path.replace(/(?!^)\/+$/, '')),
+          .transform((path) => path.replace(/(?<!\/)\/+$/, '') || '/'),
         readOnly: z.boolean().optional(),
         subPath: z.string().max(MAX_PATH).pipe(text).optional(),
         subPathExpr: text.optional(),

@@ -331,9 +331,9 @@ const REFUSALS = {
     '--require-guard and --logs-to are written into eigenx.toml.',
     'Pass --config.',
   ),
-  'log-recipients': (most: number) =>
+  'log-recipients': (most: number, found: string) =>
     text(
-      `--logs-to takes up to ${most} X25519 age recipients.`,
+      `--logs-to takes up to ${most} X25519 age recipients${found}.`,
       'Pass what "secrets public-key" or "age-keygen -y" prints.',
     ),
   'logs-twice': fixed(

@@ -9,7 +9,7 @@ import type { Finding } from '../types.ts'
 import type { Manifest } from './pod.ts'
 
 const SERVICE_LINK =
-  /^([A-Z0-9][A-Z0-9_]*)_(?:SERVICE_HOST|SERVICE_PORT(?:_[A-Z0-9_]+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?)$/
+  /^([A-Z0-9][A-Z0-9_]{0,160})_(?:SERVICE_HOST|SERVICE_PORT(?:_[A-Z0-9_]+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?)$/
 /** Longer than the names of a service and of its port together. */
 const MAX_SERVICE_LINK = 160
 

@@ -30,8 +30,9 @@ export function opensEvidenceRoute(text: string): boolean {
   const last = (pattern: RegExp) => [...text.matchAll(pattern)].at(-1)?.[1] ?? ''
   const command = last(/^ExecStart=(.*)$/gm)
   const parameter = last(/(?:^|\s)agent\.guest_components_rest_api=(\w+)/g)
+  const server = /api-server-rest\s(.*)/.exec(command)?.[1] ?? ''
   return (
-    /api-server-rest\s.*(?:--features|-f)[\s=]+["']?(?:all|attestation)\b/.test(command) ||
+    /(?:--features|-f)[\s=]+["']?(?:all|attestation)\b/.test(server) ||
     /^(?:all|attestation)$/.test(parameter)
   )
 }

@@ -93,7 +93,7 @@ const KNOWN_ENV_PATTERNS =
  */
 const takesSealed = (pattern: string) =>
   /=\$\(dns_label\)/.test(pattern) ||
-  (!KNOWN_ENV_PATTERNS.test(pattern) && /=.*[.\\^]/.test(pattern))
+  (!KNOWN_ENV_PATTERNS.test(pattern) && /=[^=\n\r\u2028\u2029]*[.\\^]/.test(pattern))
 
 function readEnvPatterns(setting: JsonObject, path: string, findings: FindingSink): void {
   for (const key of Object.keys(setting))

@@ -104,8 +104,8 @@ export function readFacts(rules: string): RuleFacts {
     sha256: hashRules(rules),
     bytes: new TextEncoder().encode(rules).length,
     lines: lines.length,
-    package: /^\s*package\s+(\S+)/m.exec(rules)?.[1] ?? '',
-    imports: all(/^\s*import\s+(\S+)/gm),
+    package: /^[ \t]*package\s+(\S+)/m.exec(rules)?.[1] ?? '',
+    imports: all(/^[ \t]*import\s+(\S+)/gm),
     allowed: readDefaults(rules)
       .filter(({ value }) => value)
       .map(({ name }) => name),

@@ -178,7 +178,7 @@ async function readPastMembers(
 export function parseSocket(text: string): string | undefined {
   if (text.length > MAX_SOCKET_CHARS || !/^https?:\/\/[!-~]+$/.test(text)) return undefined
   if (/[?#@\\]/.test(text) || !URL.canParse(text)) return undefined
-  return text.replace(/\/+$/, '')
+  return text.replace(/(?<!\/)\/+$/, '')
 }
 
 /**

@@ -51,7 +51,7 @@ export function parseEndpoint(text: string, source: 'option' | 'environment'): E
     throw invalid(source, 'a base URL has no credentials, query or fragment')
   if (!isSecureUrl(text) || (source === 'environment' && !isLoopbackHost(url.hostname)))
     throw invalid(source, 'keys do not travel over plain http beyond loopback')
-  return { url: url.href.replace(/\/+$/, ''), name: url.origin }
+  return { url: url.href.replace(/(?<!\/)\/+$/, ''), name: url.origin }
 }
 
 function invalid(source: 'option' | 'environment', problem: string): EigenxError {

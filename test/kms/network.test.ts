@@ -1,13 +1,16 @@
+import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { bech32 } from '@scure/base'
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest'
 import { importCollateral } from '../../kms/commands/collateral-actions.ts'
 import { checkCollateral } from '../../kms/commands/doctor-collateral.ts'
 import { initFolder } from '../../kms/commands/init.ts'
 import type { InitOptions } from '../../kms/commands/init-config.ts'
 import { type KmsConfig, parseKmsConfig } from '../../kms/config/operator-toml.ts'
-import { arePublic } from '../../kms/network/providers.ts'
+import { arePublic, readChainId } from '../../kms/network/providers.ts'
 
 const REGISTRY = `"0x${'a1'.repeat(20)}"`
 const NETWORK = `[network]
@@ -56,6 +59,24 @@ it('a new network’s file gives a founder’s whole configuration, also when Wi
   })
 })
 
+it('backup recipients may have white space and comments, in the option and in the file', async () => {
+  const [a, b] = [1, 2].map((byte) => bech32.encodeFromBytes('age', Buffer.alloc(32, byte)))
+  const { backup } = await init(NETWORK, { backupTo: [`${a}\r`, `# Bob, offline\r\n ${b}\r\n`] })
+  expect(backup?.recipients).toEqual([a, b])
+  const edited = readFileSync(join(folder, 'operator.toml'), 'utf8').replace(`"${a}"`, `" ${a} "`)
+  expect(parseKmsConfig(edited).backup).toEqual(backup)
+})
+
+it('a provider’s status is named if it gives no chain id', async () => {
+  const server = createServer((_, response) => response.writeHead(401).end('{}'))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const read = readChainId([`http://127.0.0.1:${Object(server.address()).port}`])
+  await expect(read.finally(() => server.close())).rejects.toMatchObject({
+    message: expect.stringContaining('status 401'),
+    hint: expect.stringContaining('API key'),
+  })
+})
+
 it('a file with a master public key makes no founder', async () => {
   const pinned = NETWORK.replace('version = 1', `$&\nmaster_public_key = "${'ab'.repeat(96)}"`)
   expect((await init(pinned)).epoch.genesis).toBe(false)
@@ -84,7 +105,9 @@ it.each<[string, Partial<InitOptions>, RegExp]>([
   [`${NETWORK}rpc = "https://a.example/s3cret`, {}, /network.toml: not valid TOML \(line 16\)$/],
   [NETWORK, { curve: 'bn254' }, /secp256k1 keys only/],
   [NETWORK, { publicUrl: 'http://kms.example' }, /--public-url/],
-  [NETWORK, { backupTo: ['age1typo'] }, /--backup-to/],
+  [NETWORK, { backupTo: ['age1typo'] }, /--backup-to: .* incomplete or mistyped/],
+  [NETWORK, { backupTo: ['age1pq1qqqq'] }, /post-quantum/],
+  [NETWORK, { backupTo: [' '] }, /found no key/],
 ])('kms init writes nothing for bad input %#', async (content, options, reason) => {
   await expect(init(content, options)).rejects.toMatchObject({
     shortMessage: expect.stringMatching(reason),

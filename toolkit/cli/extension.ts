@@ -215,7 +215,9 @@ export function runCmdlineCheck(
   references: References & { firmware?: string | undefined },
 ): ExitCode {
   // Only what the shell's "$(cat FILE)" removes: the line that is checked must be the one measured.
-  const line = readBytes('--cmdline', file).toString('latin1').replace(/\n+$/, '')
+  const line = readBytes('--cmdline', file)
+    .toString('latin1')
+    .replace(/(?<!\n)\n+$/, '')
   const findings = findCmdlineProblems(line, references)
   const gaps = findHardeningGaps(line, references.firmware)
   for (const finding of findings) io.out(describeFinding(finding))

@@ -1,8 +1,10 @@
 /** `inspect`: reads the command line's files, and prints the report. @module */
+
 import { MAX_INITDATA_ENCODED, parseInitdata } from '../../policy/initdata/parse.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
+import { describeInvalidJson } from '../../sdk/node/documents.ts'
 import { renderReport } from '../inspect/html.ts'
 import { inspectApp } from '../inspect/inspect.ts'
 import { parseWallet } from '../inspect/live-rows.ts'
@@ -98,9 +100,21 @@ async function readWorkload(io: Io, path: string): Promise<Workload> {
 
 /** One JSON value, or one on each line, as `gh attestation download` writes them. */
 async function readJsonLines(io: Io, path: string): Promise<unknown[]> {
-  const text = (await readTextInput(io, path, JSON_FILE)).trim()
-  const values = tryJson(text) === undefined ? text.split(/\s*\n/) : [text]
-  const parsed = values.map((line) => tryJson(line))
-  if (parsed.includes(undefined)) throw new UsageError(`${path}: not JSON`)
-  return parsed
+  const text = await readTextInput(io, path, JSON_FILE)
+  const whole = tryJson(text)
+  if (whole !== undefined) return [whole]
+  const values: unknown[] = []
+  for (const { 0: line, index } of text.matchAll(/\S[^\n]*/g)) {
+    const value = tryJson(line)
+    if (value === undefined) {
+      // Unless the first line is a value, the file is one document.
+      const padding = text.slice(0, index).replace(/[^\n]+/g, (run) => ' '.repeat(run.length))
+      throw new UsageError(
+        `${path}: ${describeInvalidJson(values.length === 0 ? text : padding + line)}`,
+      )
+    }
+    values.push(value)
+  }
+  if (values.length === 0) throw new UsageError(`${path}: not JSON (it is empty)`)
+  return values
 }

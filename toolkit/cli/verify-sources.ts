@@ -96,7 +96,7 @@ async function filesIn(io: Io, paths: readonly string[], ending: string): Promis
     const names = await listInput(io, path)
     const found = names?.filter((name) => name.endsWith(ending)).sort()
     if (found?.length === 0) throw new UsageError(`${path} has no file that ends in ${ending}`)
-    files.push(...(found?.map((name) => `${path.replace(/\/+$/, '')}/${name}`) ?? [path]))
+    files.push(...(found?.map((name) => `${path.replace(/(?<!\/)\/+$/, '')}/${name}`) ?? [path]))
   }
   return files
 }

@@ -3,7 +3,7 @@
  * Sources: kata-agent 3.19 to 4.1 `src/agent/src/{config,policy}.rs`; tmpfiles.d(5).
  * @module
  */
-import { parse } from 'smol-toml'
+import { parse, TomlError } from 'smol-toml'
 import { quote } from '../../policy/findings.ts'
 import { AGENT_UNIT } from './layout.ts'
 import { invalidImage, type Rootfs } from './rootfs.ts'
@@ -26,10 +26,13 @@ export function readToml(root: Pick<Rootfs, 'text'>, path: string): Settings {
   const text = root.text(path) ?? ''
   try {
     return parse(text)
-  } catch {
-    throw invalidImage(`${quote(path)} is not valid TOML`)
+  } catch (error) {
+    throw invalidImage(`${quote(path)} is not valid TOML${tomlLineOf(error)}`)
   }
 }
+
+export const tomlLineOf = (error: unknown): string =>
+  error instanceof TomlError ? ` (line ${error.line})` : ''
 
 /** @returns The file that holds the text; a podVM copies it below /run at boot. */
 export function readDefaultPolicy(root: Rootfs): { path: string; text: string | undefined } {

@@ -129,7 +129,11 @@ function judgePcrUnit(root: Rootfs): string | undefined {
   }
   const { values } = readUnit(root, PROVISION_UNIT)
   const commands = ['Service.ExecStart', 'Service.ExecStartPost'].flatMap(values)
-  if (commands.some((command) => /pcrextend.*[\s"']8:\S*sha384=/.test(command)))
+  const extendsSha384 = (command: string): boolean =>
+    (/pcrextend(.*)/.exec(command)?.[1]?.match(/[\s"']8:\S*/g) ?? []).some((word) =>
+      word.includes('sha384='),
+    )
+  if (commands.some(extendsSha384))
     return `${PROVISION_UNIT} also extends PCR 8 of the SHA-384 bank`
   return undefined
 }

@@ -30,7 +30,7 @@ export type Unit = {
 
 /** @param ignored - The file name of a drop-in to leave out. */
 export function readUnit(root: Rootfs, name: string, ignored?: string): Unit {
-  const names = [name, name.replace(/@.*\./, '@.')]
+  const names = [name, name.replace(/^([^@]*@).*\./, '$1.')]
   const paths = names.flatMap((one) => FOLDERS.map((folder) => `${folder}/${one}`))
   const file = paths.find((path) => root.has(path) || root.resolve(path) === '/dev/null')
   const assignments = [...(file === undefined ? [] : [file]), ...findDropIns(root, names, ignored)]

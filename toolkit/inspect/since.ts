@@ -1,6 +1,6 @@
 /** `--since`: what has changed on chain since an earlier report. Pure. @module */
 import * as z from 'zod'
-import { tryJson } from '../../sdk/bytes.ts'
+import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { UsageError } from '../io.ts'
 import { formatDuration } from '../release/delay.ts'
 import { formatTime } from '../release/status.ts'
@@ -30,10 +30,10 @@ export type Earlier = z.infer<typeof Earlier>
 
 /** @throws UsageError */
 export function parseEarlier(text: string, path: string): Earlier {
-  const { data } = Earlier.safeParse(tryJson(text))
+  const { data, problem } = readJsonDocument(Earlier, text)
   if (data !== undefined) return data
   throw new UsageError(
-    `--since: ${path} is not the output of an "inspect --json" that could read the chain`,
+    `--since: ${path} is not the output of an "inspect --json" that could read the chain: ${problem}`,
   )
 }
 

@@ -17,7 +17,7 @@ type Registry = Pick<AppChain, 'reader' | 'appController'>
 
 /** An eigenx.toml that may not have its app_id yet. */
 export function parseDraftConfig(text: string): EigenxConfig {
-  const isNamed = /^\s*app_id\s*=/m.test(text)
+  const isNamed = /^[ \t]*app_id[ \t]*=/m.test(text)
   return parseStoredEigenxToml(isNamed ? text : `app_id = "0x${'0'.repeat(40)}"\n${text}`)
 }
 

@@ -1,4 +1,5 @@
 /** The lines of a release plan, and the flags that approve them. Pure. @module */
+import { splitRecipients } from '../../sdk/node/age-recipient.ts'
 import { pinName } from './pins.ts'
 
 export type Change = {
@@ -43,7 +44,7 @@ type Difference = Pick<Change, 'action'> & {
 export function missingFlags(changes: readonly Change[], approvals: Approvals): string[] {
   const given = [
     ...(approvals.removeSecret ?? []).map((name) => `--remove-secret ${name}`),
-    ...(approvals.trust ?? []).map((recipient) => `--trust ${recipient}`),
+    ...(approvals.trust ?? []).flatMap(splitRecipients).map((recipient) => `--trust ${recipient}`),
     ...(approvals.weakenPin ?? []).map((name) => `--weaken-pin ${pinName(name)}`),
     approvals.removeVolume !== undefined && `--remove-volume ${approvals.removeVolume}`,
     `--confirm-app-id ${approvals.confirmAppId}`,

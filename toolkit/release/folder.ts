@@ -3,6 +3,7 @@
  * will: a release whose pods cannot start costs gas and downtime.
  * @module
  */
+
 import { dirname, join } from 'node:path'
 import * as z from 'zod'
 import {
@@ -18,6 +19,7 @@ import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, tryJson } from '../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
+import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { type Io, readIfThere, readInput, readTextInput, UsageError } from '../io.ts'
 import { type AppLabel, parseAppLabel } from './app-label.ts'
 import { checkGenerationsPin } from './generations.ts'
@@ -77,9 +79,15 @@ export async function readEigenxToml(io: Io, path: string): Promise<string> {
 export async function readReleaseJson(io: Io, folder: string): Promise<ReleaseJson | undefined> {
   const path = join(folder, 'release.json')
   const text = await readIfThere(io, path, RELEASE_FILE)
-  const { data } = ReleaseJson.or(FirstReleaseJson).safeParse(tryJson(text ?? ''))
-  if (text === undefined || data !== undefined) return data
-  throw new UsageError(`${path} is not as it was written: repair it, since it may hold pins`)
+  if (text === undefined) return undefined
+  const { data = FirstReleaseJson.safeParse(tryJson(text)).data, problem } = readJsonDocument(
+    ReleaseJson,
+    text,
+  )
+  if (data !== undefined) return data
+  throw new UsageError(
+    `${path} is not as it was written: ${problem}. Repair it, since it may hold pins.`,
+  )
 }
 
 /** For commands that only need to know the app. */
@@ -147,7 +155,9 @@ export async function readPublishableFolder(io: Io, folder: string): Promise<Rel
     )
   for (const reference of findReferences(initdata.data['policy.rego'] ?? ''))
     if ((await opensReference(secrets, reference)) === false) throw lacking('a sealed value')
-  const uris = (initdata.data['cdh.toml'] ?? '').matchAll(/^[^#\n]*["']kbs:\/\/\/([\w./-]+)["']/gm)
+  const uris = (initdata.data['cdh.toml'] ?? '').matchAll(
+    /(?<=^|\n)[^#\n]*["']kbs:\/\/\/([\w./-]+)["']/g,
+  )
   for (const [, entry = ''] of uris)
     if (hasEntry(secrets, entry) === false && !isPublic(entry)) throw lacking(entry)
   return release

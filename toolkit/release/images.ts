@@ -1,8 +1,11 @@
 /** Collects the configuration of a pod's images, from the command line or their registries. @module */
+
 import { parseImageReference } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { type Manifest, parsePod } from '../../policy/prepare/pod.ts'
 import { tryJson } from '../../sdk/bytes.ts'
+import { configInvalid } from '../../sdk/errors.ts'
+import { describeInvalidJson } from '../../sdk/node/documents.ts'
 import { type Io, readTextInput, UsageError } from '../io.ts'
 import { parseImageConfig } from './registry/image-config.ts'
 
@@ -77,7 +80,10 @@ async function readGivenConfigs(
     const [, image, file] = /^([^=]+)=(.+)$/s.exec(pair) ?? []
     if (image === undefined || file === undefined)
       throw new UsageError('--image-config: expected <image as written>=<file>')
-    configs[image] = parseImageConfig(tryJson(await readTextInput(io, file, IMAGE_CONFIG)), file)
+    const text = await readTextInput(io, file, IMAGE_CONFIG)
+    const json = tryJson(text)
+    if (json === undefined) throw configInvalid(file, `${file}: ${describeInvalidJson(text)}`)
+    configs[image] = parseImageConfig(json, file)
   }
   return configs
 }

@@ -7,13 +7,16 @@
 import { type EigenxConfig, parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { isRecipient } from '../../helper/logs/age.ts'
 import { finding, makeFinding, quote } from '../../policy/findings.ts'
+import { encodeInitdata, parseInitdata } from '../../policy/initdata/parse.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
 import type { Manifest } from '../../policy/prepare/pod.ts'
 import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
 import type { Finding } from '../../policy/types.ts'
+import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
+import { describeWrongRecipient, splitRecipients } from '../../sdk/node/age-recipient.ts'
 import { type Io, readTextInput, UsageError } from '../io.ts'
 import { judgeAwsRelease } from './aws.ts'
 import { diffInitdata } from './diff.ts'
@@ -21,12 +24,15 @@ import { fillPod, PLACEHOLDER } from './fill-pod.ts'
 import { explainLineEnds, type ReleaseJson, readEigenxToml } from './folder.ts'
 import { generationsPin } from './generations.ts'
 import { type ImageOptions, readImages } from './images.ts'
+import { checkPublicEnv } from './limits.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
-import { parseRecipient, readDeveloperKey } from './secrets/keys.ts'
+import { DISCLOSURE } from './release-info.ts'
+import { readDeveloperKey } from './secrets/keys.ts'
 import { isDevnet, isKnownFingerprint } from './secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from './secrets/listing.ts'
 import { readSecrets, type StoredSecrets } from './secrets/store.ts'
 import { readSettings, settingsPath } from './settings.ts'
+import { checkFits } from './transactions.ts'
 import { judgeVcpus } from './vcpus.ts'
 
 const DEFAULT_FOLDER = 'release'
@@ -87,7 +93,7 @@ export async function preparePod(
     resources: Object.keys(secrets.listing?.summary.entries ?? {}),
     allowExecProbes: options.allowExecProbes === true,
     allowImageSwap: options.allowImageSwap === true,
-    logsTo: (options.logsTo ?? []).flatMap((list) => list.split(',')).map(parseLogRecipient),
+    logsTo: (options.logsTo ?? []).flatMap(splitRecipients).map(checkLogRecipient),
     requireGuard: options.requireGuard === true,
     volumeCreate: options.volumeCreate !== false,
     convertVolumes: options.convertVolumes === true,
@@ -103,6 +109,7 @@ export async function preparePod(
   const pinned = { ...prepared, pins: { ...prepared.pins, ...generationsPin(config) } }
   const { release, findings: aboutEnv } = composeRelease(pinned, settings, earlier, config?.appId)
   checkPins(release, path)
+  checkLimits(prepared, release, secrets)
   const findings = [
     ...prepared.findings,
     ...judgeManifest(manifest, runtimeClass ?? manifest.pod.runtimeClassName, resolved),
@@ -130,10 +137,11 @@ export async function preparePod(
 }
 
 /** @throws UsageError, which never quotes the text: it may be a private key. */
-function parseLogRecipient(given: string): string {
-  const recipient = parseRecipient(given)
-  if (isRecipient(recipient)) return recipient
-  throw new UsageError('--logs-to takes only X25519 recipients, which have 62 characters')
+function checkLogRecipient(text: string): string {
+  if (isRecipient(text)) return text
+  throw new UsageError(
+    `--logs-to: expected an X25519 age recipient (age1…)${describeWrongRecipient(text)}`,
+  )
 }
 
 async function readGuestFiles(
@@ -145,6 +153,20 @@ async function readGuestFiles(
     ...(aa !== undefined && { 'aa.toml': await readTextInput(io, aa, GUEST_FILE) }),
     ...(cdh !== undefined && { 'cdh.toml': await readTextInput(io, cdh, GUEST_FILE) }),
   }
+}
+
+function checkLimits(
+  { initdataToml }: PreparedRelease,
+  { publicEnv, registry, disclose }: ReleaseJson,
+  { encryptedEnv }: StoredSecrets,
+): void {
+  // `release publish` adds the release's record, and the initdata if it is disclosed.
+  checkPublicEnv(publicEnv, disclose === true ? 2 : 1)
+  const disclosed = disclose === true && { [DISCLOSURE]: encodeInitdata(utf8ToBytes(initdataToml)) }
+  checkFits({ publicEnv: { ...publicEnv, ...disclosed }, registry, encryptedEnv })
+  // The pod reads eigenx.toml with the tables that were appended to it.
+  const toml = parseInitdata(utf8ToBytes(initdataToml)).data['eigenx.toml']
+  if (toml !== undefined) parseEigenxToml(toml)
 }
 
 function checkPins(release: ReleaseJson, path: string): void {

@@ -4,6 +4,7 @@
  * an interruption.
  * @module
  */
+
 import type { ChainStep } from '../../kms/chain/steps.ts'
 import {
   type AppReleases,
@@ -36,6 +37,7 @@ import {
 } from './disclosure.ts'
 import { readFolderConfig, readPublishableFolder } from './folder.ts'
 import { activeOf, windowAfterRotation } from './generations.ts'
+import { checkPublicEnv } from './limits.ts'
 import { checkMasterKey } from './master-key.ts'
 import { checkNeighbours } from './neighbours.ts'
 import { checkGenerationsServed, checkRefusedMarksServed } from './operator-features.ts'
@@ -243,6 +245,7 @@ async function apply(
   options: PublishOptions,
 ): Promise<Outcome> {
   checkFits(content)
+  checkPublicEnv(content.publicEnv)
   const { delay, timeout } = options
   const windowFor = (now: AppReleases): number | undefined =>
     options.keepPrevious ?? pendingWindow(now, content) ?? windowAfterRotation(now, content)

@@ -39,7 +39,11 @@ const MAX_RELEASE_BYTES = 127 * 1024
 const REGISTRY_ABI = [...appRegistryAbi, ...appRegistryV2Abi] as const
 
 /** @throws UsageError */
-export function checkFits({ encryptedEnv, publicEnv, registry }: ReleaseContent): void {
+export function checkFits({
+  encryptedEnv,
+  publicEnv,
+  registry,
+}: Pick<ReleaseContent, 'encryptedEnv' | 'publicEnv' | 'registry'>): void {
   const bytes = encryptedEnv.length / 2 + Buffer.byteLength(JSON.stringify(publicEnv) + registry)
   if (bytes > MAX_RELEASE_BYTES)
     throw new UsageError(

@@ -10,12 +10,14 @@
  * determines its x-coordinate.
  * @module
  */
+
 import * as z from 'zod'
 import { bytesToHex, equalBytes, parseAnyBase64, parseHex } from '../../../sdk/bytes.ts'
 import { G2_BYTES, parseG2 } from '../../../sdk/crypto/bls.ts'
 import type { Group } from '../../../sdk/crypto/group.ts'
 import { type EigenxError, isEigenxError, requestInvalid } from '../../../sdk/errors.ts'
 import { parseJson, plainJson } from '../../../sdk/json.ts'
+import { findJsonSyntaxError } from '../../../sdk/json-syntax.ts'
 import { parseGnarkScalar } from '../../../sdk/wire/gnark-fr.ts'
 import type { Store } from '../../store/store.ts'
 import { importedShareWrite, readImportedShare } from './share.ts'
@@ -51,7 +53,9 @@ export function parseExportedShare(text: string): ExportedShare {
       plainJson((digits) => digits),
     )
   } catch {
-    throw invalid('the file is not JSON')
+    throw invalid(
+      `the file is not JSON (${findJsonSyntaxError(text) ?? 'a repeated key or deep nesting'})`,
+    )
   }
   const parsed = Record.safeParse(document)
   if (!parsed.success)

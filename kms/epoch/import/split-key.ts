@@ -7,6 +7,7 @@
  * the Feldman commitment.
  * @module
  */
+
 import * as z from 'zod'
 import { parseHex, toHex, tryJson } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
@@ -14,6 +15,7 @@ import { groupOf } from '../../../sdk/crypto/group.ts'
 import type { Rng } from '../../../sdk/crypto/scalars.ts'
 import { sharingOver } from '../../../sdk/crypto/shamir.ts'
 import { requestInvalid, unlessRefused } from '../../../sdk/errors.ts'
+import { readJsonDocument } from '../../../sdk/node/documents.ts'
 import { MAX_MEMBERS } from '../../../sdk/protocol/codec.ts'
 import { openShare, type ShareRoute, sealShare } from '../../../sdk/protocol/dealing.ts'
 import {
@@ -83,6 +85,14 @@ export function splitKey(
 /** @returns `undefined` for any other file. */
 export function parseSplitKey(text: string): SplitKey | undefined {
   return SplitKey.safeParse(tryJson(text)).data
+}
+
+/** @throws EigenxError REQUEST_INVALID if the file has the members of a split key, but is damaged */
+export function refuseDamagedSplitKey(text: string): void {
+  const { commitment, shares } = Object(tryJson(text))
+  const { problem } = readJsonDocument(SplitKey, text)
+  if ((commitment ?? shares) !== undefined && problem !== undefined)
+    throw requestInvalid('file', `the file of "delegation split" is damaged: ${problem}`)
 }
 
 /**

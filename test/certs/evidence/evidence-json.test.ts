@@ -50,8 +50,8 @@ describe('JSON of evidence', () => {
   it('says what is wrong with it', () => {
     const parse = (text: string) => () => parseEvidenceJson(text, 'x')
     expect(parse('['.repeat(20))).toThrow('nested too deeply')
-    expect(parse('{"a":1,"a":1}')).toThrow('has a key twice')
-    expect(parse('{')).toThrow('is not JSON')
+    expect(parse('{"a":1,"a":1}')).toThrow('has the key "a" twice')
+    expect(parse('{')).toThrow('is not valid JSON')
   })
 
   it('has objects without a prototype', () => {

@@ -15,6 +15,7 @@ import { writeDisk } from '../../../toolkit/image/extension/disk.ts'
 import { encodeErofs } from '../../../toolkit/image/extension/erofs.ts'
 import { parseKataConfig } from '../../../toolkit/image/extension/kata-config.ts'
 import { readTree } from '../../../toolkit/image/extension/read-tree.ts'
+import { parseRecipe } from '../../../toolkit/image/extension/recipe.ts'
 import { Tree } from '../../../toolkit/image/extension/tree.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { FIRMWARE, hasFirmware } from '../../boot/measured-boot.ts'
@@ -351,6 +352,14 @@ describe('image extension', () => {
     ['wait for the Attestation Agent', manifest(/wait_socket.*/, '')],
     ['launches no Attestation Agent', manifest('level = 1', 'level = 0')],
     ['request attestation reports', manifest(/"\S+rest_api_features\S"/, '"all"')],
+    ['request attestation reports', manifest(/"\S+rest_api_features\S"/, '"attestation"')],
+    [
+      'request attestation reports',
+      manifest(
+        /args = \["--features".*/,
+        'optional_args = [{ when = "a", args = [] }, { when = "b", args = ["--features", "all"] }]',
+      ),
+    ],
   ])('exits 1 without a disk: %s', async (message, files) => {
     writeFiles(folder, files)
     expect(await build()).toEqual({ code: 1, text: expect.stringContaining(message) })
@@ -376,6 +385,17 @@ describe('image check --cmdline', () => {
     expect(check(line)).toEqual([])
     expect(check(`${go} ${line.replace('=ro', '=data=ordered,errors=remount-ro ro')}`)).toEqual([])
     expect(check(line.replaceAll('/dev/vda', 'PARTUUID=1a2b3c4d-0'))).toEqual([])
+  })
+
+  test('refuses each parameter with text before or after its value', () => {
+    const more = 'agent.log=warn agent.guest_components_rest_api=resource pci=nocrs fips=1 iommu=pt'
+    const parameters = [...(line.match(/(?:[^ "]|"[^"]*")+/g) ?? []), ...more.split(' ')]
+    for (const parameter of parameters.filter((one) => one.includes('='))) {
+      const refusal = `VALUE ${parameter.split('=')[0]}`
+      expect(check(parameter)).not.toContain(refusal)
+      for (const changed of [`${parameter};x`, parameter.replace('=', '=;=')])
+        expect(check(changed)).toContain(refusal)
+    }
   })
 
   test('refuses a line whose end the kernel would ignore', () => {
@@ -506,6 +526,16 @@ describe('image check --cmdline', () => {
     expect((await run(line, ...references().slice(0, 2))).code).toBe(2)
     expect((await run(line, ...references(), at('coco'))).code).toBe(2)
     expect((await runCli(['image', 'check'])).code).toBe(2)
+  })
+
+  test('names what is wrong with a recipe', () => {
+    const { verity, ...rest } = recipe()
+    const refusals = [
+      [{ ...rest, verity: { ...verity, salt: undefined } }, 'verity.salt is missing'],
+      [{ ...rest, verity, format: 2 }, 'format is 2, expected 1'],
+    ] as const
+    for (const [value, cause] of refusals)
+      expect(() => parseRecipe(JSON.stringify(value), 'recipe.json')).toThrow(cause)
   })
 
   test('measure snp --recipe prints a measurement only for a line that passes', async () => {

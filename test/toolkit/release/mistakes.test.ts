@@ -114,3 +114,40 @@ it('a pod that differs only in blank lines is told of Helm 4', async () => {
   expect(await check('blank')).toContain('Helm 4')
   expect(await check('other')).toContain('Use the same values')
 })
+
+describe('release prepare', () => {
+  const variables = (count: number) =>
+    `[public_env]\n${Array.from({ length: count }, (_, index) => `V${index}=""\n`).join('')}`
+  const refusalOf = async (files: Record<string, string>, options?: string) => {
+    const { code, said, files: written } = await checkout(files).prepare(options)
+    expect([code, written.size]).toEqual([2, 0])
+    return said
+  }
+
+  it('counts the pin and the release’s record among a pod’s 4,096 variables', async () => {
+    expect((await checkout({ 'eigenx.release.toml': variables(4094) }).prepare()).code).toBe(0)
+    for (const settings of [variables(4095), `disclose = true\n${variables(4094)}`])
+      expect(await refusalOf({ 'eigenx.release.toml': settings })).toMatch(/4097 entries.* 4096/)
+  })
+
+  it.each([
+    [{ ['N'.repeat(513)]: '' }, '1 to 512'],
+    [{ '': '' }, '1 to 512'],
+    [{ A: 'a'.repeat(128 * 1024) }, 'fit into a transaction'],
+    [{ A: 1 }, 'publicEnv.A is a number, expected string'],
+  ])('refuses a variable in release.json that no pod would get (%#)', async (publicEnv, cause) => {
+    const json = JSON.stringify({ imageDigest: '', registry: '', publicEnv })
+    expect(await refusalOf({ 'release/release.json': json })).toContain(cause)
+  })
+
+  it('refuses an eigenx.toml that exceeds a pod’s limit with its appended tables', async () => {
+    const files = { 'eigenx.toml': `${`${configOf(APP)}#`.padEnd(64 * 1024 - 1, '.')}\n` }
+    expect((await checkout(files).prepare()).code).toBe(0)
+    expect(await refusalOf(files, '--require-guard')).toContain('65536 bytes')
+  })
+
+  it('names the syntax error of an image configuration', async () => {
+    const said = await refusalOf({ 'image.json': '{ "Cmd": [], }' }, '--image-config a=image.json')
+    expect(said).toContain('column 14: a trailing comma')
+  })
+})

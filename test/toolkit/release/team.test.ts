@@ -70,8 +70,8 @@ describe('an outsider', () => {
     expect(flags).toEqual([`--trust ${other.key}`])
     expect(lines.join()).not.toContain('the same values')
     expect(missingFlags(changes, { trust: [mate.key] })).toEqual(flags)
-    expect(missingFlags(changes, { trust: [other.key] })).toEqual([])
-    await afterSecrets(victim, `merge --trust ${other.key}`, 'B=1')
+    expect(missingFlags(changes, { trust: [` ${other.key}\r`] })).toEqual([])
+    await afterSecrets(victim, `merge --trust \t${other.key}`, 'B=1')
   })
 
   it('is named on a new machine, and in the plan while the chain records no team', async () => {

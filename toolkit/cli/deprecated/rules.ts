@@ -1,4 +1,5 @@
 /** `policy rules review` and `policy rules add`. @module */
+
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { MAX_POLICY, splitPolicy } from '../../../policy/read/rego.ts'
 import { findRuleSet, RULE_SETS } from '../../../policy/rule-sets/known.ts'
@@ -11,7 +12,8 @@ import {
   renderTable,
   rowOf,
 } from '../../../policy/rule-sets/review.ts'
-import { parseUtf8, tryJson } from '../../../sdk/bytes.ts'
+import { parseUtf8 } from '../../../sdk/bytes.ts'
+import { readJsonDocument } from '../../../sdk/node/documents.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { type Io, readInput, readTextInput, UsageError, writeOutput } from '../../io.ts'
 
@@ -42,19 +44,16 @@ export async function addRules(
   file: string,
   paths: { review: string; table: string },
 ): Promise<void> {
-  const parsed = RuleReview.safeParse(tryJson(await readTextInput(io, paths.review, REVIEW)))
-  if (!parsed.success) {
-    const [issue] = parsed.error.issues
-    throw new UsageError(`${paths.review}: ${issue?.path.join('.') || 'review'}: ${issue?.message}`)
-  }
-  const row = rowOf(parsed.data, await readRules(io, file))
+  const review = readJsonDocument(RuleReview, await readTextInput(io, paths.review, REVIEW))
+  if (review.data === undefined) throw new UsageError(`${paths.review}: ${review.problem}`)
+  const row = rowOf(review.data, await readRules(io, file))
   if (findRuleSet(row.sha256)?.reviewed) throw new UsageError('the table has these rules already')
   if ((await readTextInput(io, paths.table, TABLE)) !== renderTable(RULE_SETS))
     throw new UsageError(`${paths.table} is not the table that this program was built with`)
   const others = RULE_SETS.filter(({ sha256 }) => sha256 !== row.sha256)
   await writeOutput(io, paths.table, renderTable([...others, row]))
   io.out(printable(`Added: ${row.sha256}, ${row.name}, ${row.version}`))
-  for (const id of failed(parsed.data)) io.out(`  against it: ${REVIEW_QUESTIONS[id].ask}`)
+  for (const id of failed(review.data)) io.out(`  against it: ${REVIEW_QUESTIONS[id].ask}`)
   io.out(`Keep the review as policy/reviews/${row.sha256}.json: a test compares it with the row.`)
 }
 

@@ -7,7 +7,7 @@
 import { parse } from 'smol-toml'
 import { z } from 'zod'
 import { quote } from '../../../policy/findings.ts'
-import { DENY_ALL } from '../agent-config.ts'
+import { DENY_ALL, tomlLineOf } from '../agent-config.ts'
 import { judgeExtension, MANIFEST, Manifest } from '../anchors.ts'
 import { extensionGuardFiles } from '../container-guard.ts'
 import { extensionUnits, helperCommand } from '../helper-units.ts'
@@ -92,8 +92,8 @@ function parseManifest(tree: Tree): unknown {
     )
   try {
     return parse(text)
-  } catch {
-    throw invalidInput(`${MANIFEST} is not valid TOML with [[process]] tables`)
+  } catch (error) {
+    throw invalidInput(`${MANIFEST} is not valid TOML${tomlLineOf(error)}`)
   }
 }
 

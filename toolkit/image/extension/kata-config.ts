@@ -3,10 +3,13 @@
  * Source: Kata 4.1, `src/libs/kata-types/src/config/{drop_in,hypervisor/mod}.rs`.
  * @module
  */
+
+import { posix } from 'node:path'
 import { parse, stringify } from 'smol-toml'
 import { z } from 'zod'
 import { quote } from '../../../policy/findings.ts'
 import { CDI_KERNEL_PARAMETER } from '../../../policy/volume-device.ts'
+import { tomlLineOf } from '../agent-config.ts'
 import { POLICY_FILE } from './contents.ts'
 import { formatVerity, type Verity } from './disk.ts'
 import { ACPI_PARAMETER, DISK_PARAMETER, VERITY_OPTIONS } from './hardening.ts'
@@ -61,8 +64,8 @@ export function parseKataConfig(text: string): KataConfig {
   let toml: unknown
   try {
     toml = parse(text)
-  } catch {
-    throw invalidInput('--kata-config is not valid TOML', hint)
+  } catch (error) {
+    throw invalidInput(`--kata-config is not valid TOML${tomlLineOf(error)}`, hint)
   }
   const { data, error } = Config.safeParse(toml)
   if (data === undefined) {
@@ -84,7 +87,7 @@ export function parseKataConfig(text: string): KataConfig {
 export function checkRuntimeClass({ hypervisor }: KataConfig): void {
   const { image, kernel_params, guest_extension_images, enable_annotations } = hypervisor.qemu
   const hasGpuDisk = guest_extension_images.some(({ name }) => name === 'gpu')
-  if (hasGpuDisk || /nvidia[^/]*$/.test(image) || /(?:^| )nvrc\./.test(kernel_params))
+  if (hasGpuDisk || posix.basename(image).includes('nvidia') || /(?:^| )nvrc\./.test(kernel_params))
     throw invalidInput(
       '--kata-config is for a GPU class (kata-qemu-nvidia-…), whose guest has no systemd to start the helper',
       'Use the configuration of kata-qemu-snp-runtime-rs or kata-qemu-tdx-runtime-rs.',

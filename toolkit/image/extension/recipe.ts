@@ -1,6 +1,8 @@
 /** `recipe.json`: what an extension disk was built from, and its dm-verity parameters. @module */
+
 import { z } from 'zod'
 import { quote } from '../../../policy/findings.ts'
+import { readJsonDocument } from '../../../sdk/node/documents.ts'
 import { formatVerity } from './disk.ts'
 import { invalidInput } from './tree.ts'
 
@@ -28,11 +30,9 @@ export type Recipe = z.infer<typeof Recipe>
 
 /** @throws EigenxError CONFIG_INVALID */
 export function parseRecipe(text: string, name: string): Recipe {
-  try {
-    return Recipe.parse(JSON.parse(text))
-  } catch {
-    throw invalidInput(`${name} is not a recipe.json of "image extension", format 1`)
-  }
+  const { data, problem } = readJsonDocument(Recipe, text)
+  if (data !== undefined) return data
+  throw invalidInput(`${name} is not a recipe.json of "image extension", format 1: ${problem}`)
 }
 
 /** @returns The first difference that affects the disk or the firmware. */

@@ -3,6 +3,7 @@
  * references. None of them is ever written into a release folder.
  * @module
  */
+
 import { hkdfSync, randomBytes } from 'node:crypto'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -12,6 +13,12 @@ import { Decrypter, Encrypter, identityToRecipient } from 'age-encryption'
 import * as z from 'zod'
 import { toBase64Url, tryJson } from '../../../sdk/bytes.ts'
 import { readEnvironment } from '../../../sdk/environment.ts'
+import {
+  cleanRecipient,
+  describeWrongKey,
+  describeWrongRecipient,
+} from '../../../sdk/node/age-recipient.ts'
+import { readJsonDocument } from '../../../sdk/node/documents.ts'
 import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import type { Signer } from './signature.ts'
@@ -120,45 +127,38 @@ function jwkOf(secret: Uint8Array): VaultKey['signing'] {
 
 async function parseDeveloperKey(text: string, source: string): Promise<DeveloperKey> {
   const own = VaultKey.safeParse(tryJson(text)).data
-  const lines = text.match(/(?<=^[ \t]*)AGE-SECRET-KEY-\S+/gm) ?? []
+  const lines = text
+    .split('\n')
+    .flatMap((line) => /^AGE-SECRET-KEY-\S+/.exec(line.trim())?.[0] ?? [])
   const identities = own ? [identityOf(own)] : lines
   const recipients = await Promise.all(identities.map(identityToRecipient)).catch(() => [])
   const [recipient] = recipients
   if (recipient !== undefined) return { own, identities, recipients, recipient }
-  const found = lines.length > 0 ? 'a damaged age identity' : describeKey(text)
   throw new UsageError(
-    `${source}: expected the content of a secrets key file or an age identity${found && `, but found ${found}`}`,
+    `${source}: expected the content of a secrets key file or an age identity${describeKeyFile(text, lines.length > 0)}`,
   )
 }
 
-/** What users pass in place of an identity or a recipient. */
-const OTHER_KEYS: readonly [RegExp, string][] = [
-  [/^\s*AGE-SECRET-KEY-/im, 'a private key, which must not be shared'],
-  [
-    /^\s*(?:AGE-PLUGIN-|age1(?!pq1|tag1|tagpq1)[a-z0-9-]+1)/m,
-    'a key of an age plugin, which is not supported',
-  ],
-  [/^(?:ssh-|-----BEGIN (?:OPENSSH|RSA) PRIVATE)/m, 'an SSH key, which is not supported'],
-  [/^(?:-----BEGIN AGE ENCRYPTED|age-encryption\.org)/, 'an encrypted file: decrypt it with age'],
-  [/^age1\S+\s+age1/, 'several public keys'],
-]
-
-const describeKey = (text: string): string =>
-  OTHER_KEYS.find(([pattern]) => pattern.test(text))?.[1] ?? ''
+function describeKeyFile(text: string, hasIdentity: boolean): string {
+  if (hasIdentity) return ', but found a damaged age identity'
+  if (text.trimStart().startsWith('{')) return `: ${readJsonDocument(VaultKey, text).problem}`
+  if (text.trim() === '') return ', but it is empty'
+  const cleaned = cleanRecipient(text)
+  return describeWrongKey(cleaned) || (cleaned.startsWith('age1') ? ', but found a public key' : '')
+}
 
 /**
  * A recipient as it is pasted, or read from a file with comments or Windows line ends.
  * @throws UsageError, which never quotes the text
  */
 export function parseRecipient(given: string): string {
-  const text = given.replace(/^\s*#.*$/gm, '').trim()
+  const text = cleanRecipient(given)
   try {
     new Encrypter().addRecipient(text)
     return text
   } catch {
-    const found = describeKey(text)
     throw new UsageError(
-      `expected an age recipient (age1…), as "secrets public-key" prints it${found && `, but found ${found}`}`,
+      `expected an age recipient (age1…), as "secrets public-key" prints it${describeWrongRecipient(text)}`,
     )
   }
 }

@@ -3,8 +3,9 @@
  * Like SSH's `known_hosts` they lie outside the repository, where no commit can change them.
  * @module
  */
+
 import { basename, dirname, join, resolve } from 'node:path'
-import { tryJson } from '../../../sdk/bytes.ts'
+import { readJsonDocument } from '../../../sdk/node/documents.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { type DeveloperKey, SECRETS_KEY } from './keys.ts'
 import { digestOf } from './team.ts'
@@ -35,9 +36,11 @@ export async function readKnownTeam(
       throw error
     })
     if (text === undefined) continue
-    const { data } = KnownTeam.safeParse(tryJson(text))
+    const { data, problem } = readJsonDocument(KnownTeam, text)
     if (data !== undefined) return data
-    throw new UsageError(`${path} is damaged. Check "secrets recipients", then delete that file.`)
+    throw new UsageError(
+      `${path} is damaged: ${problem}. Check "secrets recipients", then delete that file.`,
+    )
   }
   return undefined
 }

@@ -3,7 +3,9 @@
  * and its team. Nothing is encrypted to a team before `checkTeam` has passed it.
  * @module
  */
+
 import { dirname } from 'node:path'
+import { splitRecipients } from '../../../sdk/node/age-recipient.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { openSigned, type SecretsFile } from './file.ts'
 import { type DeveloperKey, signerIn } from './keys.ts'
@@ -67,7 +69,7 @@ export async function openFile(io: Io, file: SecretsFile, access: Access): Promi
   const vault = isUnchecked ? resealVault(merged) : merged
   const teams = file.signed.map(({ team }) => team)
   const { heads, members } = mergeTeams(
-    teams.length > 0 ? teams : [rootOf(unsigned, vault, access.trust)],
+    teams.length > 0 ? teams : [rootOf(unsigned, vault, trustedBy(access))],
   )
   const scope = scopeOf(vault.index.target)
   if (heads.some((head) => head.scope !== scope))
@@ -96,9 +98,11 @@ export async function openFile(io: Io, file: SecretsFile, access: Access): Promi
 export function checkTeam(
   known: KnownTeam,
   team: Team,
-  { path, developer, trust = [], command = 'merge' }: Access,
+  access: Access,
   members: readonly string[] = team.members,
 ): void {
+  const { path, developer, command = 'merge' } = access
+  const trust = trustedBy(access)
   const strangers = findStrangers(known, team, [...trust, ...(developer?.recipients ?? [])]).filter(
     (stranger) => members.includes(stranger),
   )
@@ -116,7 +120,8 @@ export function checkTeam(
 }
 
 /** A member who was removed on one branch can still sign on another. */
-function checkAuthors({ signed }: SecretsFile, team: Team, { path, trust = [] }: Access): void {
+function checkAuthors({ signed }: SecretsFile, team: Team, access: Access): void {
+  const [path, trust] = [access.path, trustedBy(access)]
   const authors = new Set(signed.map(({ author }) => author))
   const others = [...authors].filter((one) => !team.members.includes(one) && !trust.includes(one))
   if (others.length > 0)
@@ -182,6 +187,8 @@ function describeMerge(lists: readonly (readonly string[])[], { members }: Team)
         `${one} is a recipient on only one branch, and was left out. If it belongs to the team, run "secrets add-recipient".`,
     )
 }
+
+const trustedBy = ({ trust = [] }: Consent): string[] => trust.flatMap(splitRecipients)
 
 const trustFlags = (recipients: readonly string[]): string =>
   recipients.map((recipient) => `--trust ${recipient}`).join(' ')
