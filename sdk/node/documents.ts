@@ -35,6 +35,8 @@ function describeMismatch({ issues }: z.ZodError, document: unknown): string {
     return `${name} is ${describeType(found)}, expected ${issue.expected.replace('record', 'object')}`
   if (issue?.code === 'invalid_value') {
     const expected = issue.values.map((one) => JSON.stringify(one)).join(' or ')
+    if (typeof found !== typeof issue.values[0])
+      return `${name} is ${describeType(found)}, expected ${expected}`
     return typeof found === 'number'
       ? `${name} is ${found}, expected ${expected}`
       : `${name} must be ${expected}`

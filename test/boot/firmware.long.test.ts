@@ -93,7 +93,7 @@ describe.skipIf(!hasFirmware() && !readEnvironment('CI'))('firmware', { timeout:
 
   test('measure snp reads it, and warns only of another firmware', async () => {
     const measure = (firmware: Buffer) =>
-      runCli('measure snp --firmware fd --kernel kernel --cmdline panic=1 --vcpus 1'.split(' '), {
+      runCli('measure snp --firmware fd --kernel kernel --cmdline quiet --vcpus 1'.split(' '), {
         fd: firmware,
         kernel: readFileSync(measured.kernel),
       })

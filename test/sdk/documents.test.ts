@@ -23,7 +23,7 @@ describe('a refused document', () => {
     ['s3cret', 'invalid JSON (line 1, column 1: a syntax error)'],
     ['[]', 'the document is an array, expected object'],
     ['{"version": 2}', 'version is 2, expected 1'],
-    ['{"version": "s3cret"}', 'version must be 1'],
+    ['{"version": "s3cret"}', 'version is a string, expected 1'],
     ['{"version": 1}', 'keys is missing'],
     ['{"version": 1, "key\\u001b": []}', 'key\ufffd is an unknown member'],
     ['{"version": 1, "keys": [12345678]}', 'keys.0 is a number, expected string'],
