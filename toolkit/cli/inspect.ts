@@ -102,7 +102,7 @@ async function readWorkload(io: Io, path: string): Promise<Workload> {
 async function readJsonLines(io: Io, path: string): Promise<unknown[]> {
   const text = await readTextInput(io, path, JSON_FILE)
   const whole = tryJson(text)
-  if (whole !== undefined) return [whole]
+  if (whole !== undefined) return [whole].flat()
   const values: unknown[] = []
   for (const { 0: line, index } of text.matchAll(/\S[^\n]*/g)) {
     const value = tryJson(line)
@@ -110,11 +110,11 @@ async function readJsonLines(io: Io, path: string): Promise<unknown[]> {
       // Unless the first line is a value, the file is one document.
       const padding = text.slice(0, index).replace(/[^\n]+/g, (run) => ' '.repeat(run.length))
       throw new UsageError(
-        `${path}: ${describeInvalidJson(values.length === 0 ? text : padding + line)}`,
+        `${path} is not one JSON value on each line: ${describeInvalidJson(values.length === 0 ? text : padding + line)}`,
       )
     }
     values.push(value)
   }
   if (values.length === 0) throw new UsageError(`${path}: not JSON (it is empty)`)
-  return values
+  return values.flat()
 }
