@@ -22,8 +22,6 @@ const REVIEWED = [
   ['sdk/node/text.ts', '"""(?:'],
   // Only the last occurrence of each of the two names can fail.
   ['toolkit/manager/app.ts', '"(ephemeralPubKey'],
-  // It reads a registry's name in the user's own Docker configuration.
-  ['toolkit/release/registry/accounts.ts', '^(https?'],
 ] as const
 
 function literalsIn(file: string): RegExp[] {

@@ -20,7 +20,7 @@ export const describeInvalidJson = (text: string): string =>
   `invalid JSON (${findJsonSyntaxError(text) ?? 'a syntax error'})`
 
 /** @param document - The value that the schema refused. */
-function describeMismatch({ issues }: z.ZodError, document: unknown): string {
+export function describeMismatch({ issues }: z.ZodError, document: unknown): string {
   // A misspelt member also makes the intended one missing.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0]
   const path = issue?.path ?? []

@@ -6,6 +6,7 @@
  * caller's address and the time: only the app's owner can know that no pod of theirs started then.
  * @module
  */
+
 import * as z from 'zod'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import { explainFailure, explainRefusal, protocolRefusal } from '../../helper/quorum/refusals.ts'
@@ -13,6 +14,7 @@ import type { OperatorEndpoint } from '../../helper/quorum/types.ts'
 import { parseAnyBase64, toHex, tryJson } from '../../sdk/bytes.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
+import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import { type AuditRecord, readReceipt } from '../../sdk/node/receipt.ts'
 import { layoutColumns } from '../../sdk/node/terminal.ts'
@@ -148,8 +150,12 @@ async function readSigned(io: Io, path: string, domain: Domain, message: object)
   const { chainId, epochLog } = domain
   const asked = await readIfThere(io, `${path}.json`, SIGNED)
   const signature = await readIfThere(io, `${path}.sig`, SIGNED)
-  if (asked !== undefined && signature !== undefined)
-    return { askedAt: Asked.parse(tryJson(asked)).message.askedAt, signature: signature.trim() }
+  if (asked !== undefined && signature !== undefined) {
+    const { data, problem } = readJsonDocument(Asked, asked)
+    if (data === undefined)
+      throw new UsageError(`${path}.json is not as it was written: ${problem}`)
+    return { askedAt: data.message.askedAt, signature: signature.trim() }
+  }
   const salt = epochSetId(domain)
   const place = { name: 'eigenx-tee', version: '1', chainId, verifyingContract: epochLog, salt }
   const typed = { ...form, domain: place, message }

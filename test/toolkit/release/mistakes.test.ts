@@ -146,6 +146,15 @@ describe('release prepare', () => {
     expect(await refusalOf(files, '--require-guard')).toContain('65536 bytes')
   })
 
+  it.each([
+    ['{"config": {"Cmd": "/a"}}', 'config.Cmd is a string, expected array'],
+    ['{"Cmd": "/a"}', 'Cmd is a string, expected array'],
+    ['{"entrypoint": ["/a"]}', 'the member "entrypoint"'],
+    ['{"manifests": []}', 'a manifest or an index'],
+  ])('names what is wrong with the image configuration %s', async (json, cause) => {
+    expect(await refusalOf({ 'image.json': json }, '--image-config a=image.json')).toContain(cause)
+  })
+
   it('names the syntax error of an image configuration', async () => {
     const said = await refusalOf({ 'image.json': '{ "Cmd": [], }' }, '--image-config a=image.json')
     expect(said).toContain('column 14: a trailing comma')

@@ -3,6 +3,7 @@
  * the protocol of docker-credential-helpers, and containers-auth.json(5).
  * @module
  */
+
 import { execFile } from 'node:child_process'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +11,7 @@ import { promisify } from 'node:util'
 import * as z from 'zod'
 import { tryJson } from '../../../sdk/bytes.ts'
 import { readEnvironment } from '../../../sdk/environment.ts'
+import { readJsonDocument } from '../../../sdk/node/documents.ts'
 import { readTextFileBounded } from '../../../sdk/node/files.ts'
 
 /** The user name that marks an OAuth refresh token. */
@@ -80,8 +82,8 @@ async function readConfig(
   image: ImagePlace,
   note: Note,
 ): Promise<Account | undefined> {
-  const { data } = DockerConfig.safeParse(tryJson(json))
-  if (data === undefined) note(`${source} is not the JSON of a Docker configuration`)
+  const { data, problem } = readJsonDocument(DockerConfig, json)
+  if (data === undefined) note(`${source} is not the JSON of a Docker configuration: ${problem}`)
   const server = image.host === DOCKER_HUB ? 'https://index.docker.io/v1/' : image.host
   const find = <T>(table: Record<string, T> | null | undefined): T | undefined => {
     const rank = (name: string): number => matchLength(name, image) + Number(name === server) / 2
@@ -101,7 +103,8 @@ async function readConfig(
  */
 function matchLength(name: string, { host, repository }: ImagePlace): number {
   if (hostOf(name) !== host) return -1
-  const [, scheme, path = ''] = /^(https?:\/\/)?[^/]*(.*?)\/*$/is.exec(name) ?? []
+  const [prefix = '', scheme] = /^(https?:\/\/)?[^/]*/i.exec(name) ?? []
+  const path = name.slice(prefix.length).replace(/(?<!\/)\/+$/, '')
   if (`/${repository}/`.startsWith(`${path}/`)) return path.length
   return scheme !== undefined || /^\/v[12]$/.test(path) ? 0 : -1
 }

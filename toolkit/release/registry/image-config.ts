@@ -1,7 +1,10 @@
 /** An image's configuration (OCI image specification 1.1, config.md), as tools print it. @module */
+
 import * as z from 'zod'
+import { quote } from '../../../policy/findings.ts'
 import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { configInvalid } from '../../../sdk/errors.ts'
+import { describeMismatch } from '../../../sdk/node/documents.ts'
 
 const list = z.array(z.string()).nullish()
 const text = z.string().nullish()
@@ -38,12 +41,17 @@ const SETTINGS: ReadonlySet<string> = new Set([
  * @throws EigenxError CONFIG_INVALID
  */
 export function parseImageConfig(json: unknown, source: string): ImageConfig {
-  const { data } = Document.safeParse(Array.isArray(json) && json.length === 1 ? json[0] : json)
+  const document: unknown = Array.isArray(json) && json.length === 1 ? json[0] : json
+  const { data, error } = Document.safeParse(document)
   const settings = data && findSettings(data)
   if (data === undefined || settings === undefined)
-    throw configInvalid(source, `${source}: not the JSON of an image configuration`, {
-      hint: 'Use the output of `skopeo inspect --config`, `crane config` or `docker image inspect`.',
-    })
+    throw configInvalid(
+      source,
+      `${source}: not the JSON of an image configuration: ${error ? describeMismatch(error, document) : describeOther(data)}`,
+      {
+        hint: 'Use the output of `skopeo inspect --config`, `crane config` or `docker image inspect`.',
+      },
+    )
   const platform = `${data.os || data.Os || 'linux'}/${data.architecture || data.Architecture || 'amd64'}`
   if (platform !== 'linux/amd64')
     throw configInvalid(source, `${source}: the image is for ${platform.slice(0, 40)}`, {
@@ -58,6 +66,16 @@ export function parseImageConfig(json: unknown, source: string): ImageConfig {
     ...(settings.StopSignal && { stopSignal: settings.StopSignal }),
     volumes: Object.keys(settings.Volumes ?? {}),
   }
+}
+
+/** Why `findSettings` found none. */
+function describeOther(document: z.infer<typeof Document>): string {
+  if ('HostConfig' in document) return 'it describes a container'
+  if ('layers' in document || 'manifests' in document) return 'it is a manifest or an index'
+  const { error } = Settings.safeParse(document)
+  if (error) return describeMismatch(error, document)
+  const unknown = Object.keys(document).find((name) => !SETTINGS.has(name))
+  return `it has the member ${quote(unknown ?? '')}, and no settings under "config"`
 }
 
 function findSettings(document: z.infer<typeof Document>): z.infer<typeof Settings> | undefined {
