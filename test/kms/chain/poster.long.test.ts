@@ -150,11 +150,10 @@ describe('scenario 37: a transaction that is not mined', () => {
     // Left by an earlier life of this operator: fee 100 gwei, tip 1 gwei.
     await submit(anvil.url, devKey(8), [{ to: devAddress(1), data: '0x', gas: 21_000n }])
     const [stuck] = await pooled(8)
-    const { port } = openPort({ replaceAfterMs: 5000 }, devKey(8))
+    // Longer than the poll waits: an underpriced transaction is replaced at once.
+    const { port } = openPort({ replaceAfterMs: 60_000, giveUpAfterMs: 90_000 }, devKey(8))
     const posted = port.post(entryOf(1))
-    await expect
-      .poll(async () => (await pooled(8))[0]?.hash, { timeout: 8000 })
-      .not.toBe(stuck?.hash)
+    await expect.poll(async () => (await pooled(8))[0]?.hash).not.toBe(stuck?.hash)
     await mineBlocks(anvil.url, 1)
     await posted
     expect(await epochsOf(port)).toEqual([1])
