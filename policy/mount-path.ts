@@ -14,9 +14,19 @@ export function resolveSteps(path: string): string[] {
   return steps
 }
 
+const resolve = (path: string): string => ['', ...resolveSteps(path), ''].join('/')
+
+/** Whether a path is one of `places`, or lies inside one. */
+export function isWithin(places: readonly string[]): (path: string) => boolean {
+  const prefixes = [...new Set(places.map(resolve))]
+  return (path) => {
+    const resolved = resolve(path)
+    return prefixes.some((prefix) => resolved.startsWith(prefix))
+  }
+}
+
 /** Whether a path lies inside one of the folders. Other links of the image are not known here. */
 export function isBelow(folders: readonly string[]): (path: string) => boolean {
-  const resolve = (path: string): string => ['', ...resolveSteps(path), ''].join('/')
   const prefixes = [...new Set(folders.map(resolve))]
   return (path) => {
     const resolved = resolve(path)

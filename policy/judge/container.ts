@@ -74,7 +74,7 @@ function checkListedEnv(
  * list cannot be complete. It is a safety net for operators that allow digest-only releases; a
  * release that pins its environment does not depend on it.
  */
-const CODE_VARIABLES =
+export const CODE_VARIABLES =
   /^(?:LD_|DYLD_|GCONV_PATH$|GLIBC_TUNABLES$|BASH_|ENV$|HOME$|XDG_|ZDOTDIR$|SHELLOPTS$|PROMPT_COMMAND$|IFS$|NODE_OPTIONS$|NODE_PATH$|NODE_EXTRA_CA_CERTS$|NPM_|npm_|YARN_(?!VERSION$)|COREPACK_|DENO_|BUN_|PYTHON|VIRTUAL_ENV$|PIP_|UV_|GUNICORN_|UWSGI_|FLASK_|DJANGO_|PERL|RUBY(?:OPT|LIB|SHELL)$|GEM_|BUNDLE_|JAVA_(?!VERSION$)|_JAVA_|JDK_JAVA_|CATALINA_|CLASSPATH$|DOTNET_|CORECLR_|COMPlus_|PHPRC$|PHP_INI_SCAN_DIR$|LUA_|ERL_|GODEBUG$|MALLOC_|OPENSSL_|SSL_CERT_|GIT_|HTTPS?_PROXY$|https?_proxy$|ALL_PROXY$|all_proxy$|EIGENX_|[A-Z0-9_]+_(?:OPTS|OPTIONS|ARGS)$)/
 
 /** As containerd sets it when the image has none. */

@@ -185,10 +185,14 @@ function makeArgs(
   const written = (container.args ?? []).map((word, at) => expand(word, `args[${at}]`))
   if (command.length > 0) return [...command, ...written]
   if (config === undefined) return []
+  return ownCommand(written.length > 0 ? { ...config, cmd: written } : config)
+}
+
+/** What an image runs if the manifest has neither `command` nor `args`. */
+export function ownCommand({ entrypoint = [], cmd = [] }: ImageConfig): string[] {
   // `ENTRYPOINT [""]` clears the entrypoint of a base image.
-  const { entrypoint = [] } = config
   const isCleared = entrypoint.length === 1 && entrypoint[0] === ''
-  return [...(isCleared ? [] : entrypoint), ...(written.length > 0 ? written : (config.cmd ?? []))]
+  return [...(isCleared ? [] : entrypoint), ...cmd]
 }
 
 /**

@@ -52,7 +52,7 @@ export type Environment = {
 type Value = { text: string; holes: number }
 type Variable = Value | ClusterValue
 
-const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+export const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 const REFERENCE = /\$\(([\w.-]+)\)/g
 
 /** @param imageEnv - `NAME=value`; kubelet knows none of them when it expands. */

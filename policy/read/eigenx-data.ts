@@ -251,7 +251,7 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
 const VOLUME_NAME = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
 
 /** Credentials of the pod in its cluster, not code. */
-const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
+export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 export function hostFiles(path: string, destination: string): Finding {
   const found = finding('HOST_FILES', path, quote(destination))
