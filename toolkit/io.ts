@@ -35,7 +35,10 @@ export type Io = {
   /** Runs `work` while no other command holds the lock for `path`. */
   withLock: <T>(path: string, work: () => Promise<T>) => Promise<T>
   /** What a registry says about an image: `readImage` in release/registry/image.ts. */
-  readImage: (reference: ImageReference) => Promise<RegistryImage | undefined>
+  readImage: (
+    reference: ImageReference,
+    options?: { layers: boolean },
+  ) => Promise<RegistryImage | undefined>
   /** Whether `out` is a terminal that wants colours. */
   color: boolean
   now: () => Date

@@ -27,9 +27,10 @@ import {
   TEE_NAMES,
 } from '../../certs/platforms.ts'
 import type { Initdata } from '../../policy/types.ts'
-import { bytesToHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
+import { toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import type { HttpExchange } from '../../sdk/client/node-http.ts'
+import { hashEnvironment } from '../../sdk/crypto/environment-claim.ts'
 import { activeGeneration, DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import {
   configInvalid,
@@ -153,9 +154,6 @@ export async function obtainAppKey(
     initdataSha384: initdata.sha384,
   }
 }
-
-const hashEnvironment = ({ encryptedEnv, publicEnv }: EncodedEnvironment) =>
-  bytesToHex(sha256(utf8ToBytes(`${encryptedEnv}\n${publicEnv}`)))
 
 type Attested = { evidence: Evidence; version: 1 | 2; freshness: QuorumView['freshness'] }
 export type AttestInput = {

@@ -37,7 +37,7 @@ export async function readAppAdmins(
   return settled.filter((admin) => newest?.includes(admin) ?? true)
 }
 
-async function adminsAt(
+export async function adminsAt(
   reader: ChainReader,
   contracts: ReleaseContracts,
   app: Address,

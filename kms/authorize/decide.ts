@@ -26,10 +26,10 @@ import { concatBytes, equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
 import type { AppDecision } from '../../sdk/chain/types.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
-import { marshalGo } from '../../sdk/wire/go-json.ts'
 import { SESSION_LABEL } from '../../sdk/wire/limits.ts'
 import { wrapPartial } from '../../sdk/wire/rsa-oaep.ts'
 import {
+  encodePublicEnv,
   hashResponse,
   type Receipt,
   type SecretsRequest,
@@ -171,7 +171,7 @@ async function decide(
   trail.enter('sign')
   const response = {
     encryptedEnv: env.encryptedEnv,
-    publicEnv: goEnv(env.publicEnv),
+    publicEnv: encodePublicEnv(env.publicEnv),
     version,
     binding: trail.binding,
     marks: [...trail.marks],
@@ -185,12 +185,6 @@ async function decide(
   }
   const others = signed.others && { otherPartialSigs: signed.others.map(wrap) }
   return { ...response, encryptedPartialSig: wrap(signed.partial), ...others }
-}
-
-/** Go's JSON of the map: keys sorted, HTML escaped; no text at all for an empty one. */
-function goEnv(env: Readonly<Record<string, string>>): string {
-  const entries = Object.entries(env)
-  return entries.length === 0 ? '' : marshalGo(new Map(entries))
 }
 
 /** @throws EigenxError METHOD_DISABLED, METHOD_UNKNOWN */

@@ -125,7 +125,7 @@ export async function readAdminOffer(
   return { permissions: contract.address, isOpen }
 }
 
-async function findPermissions(
+export async function findPermissions(
   reader: ChainReader,
   { appController }: Contracts,
   block: BlockRef,

@@ -11,7 +11,7 @@ import { parseBase64, parseHex, toBase64, utf8ToBytes } from '../bytes.ts'
 import type { Address, Hash32 } from '../chain/types.ts'
 import { MAX_GENERATIONS } from '../crypto/generation.ts'
 import { requestInvalid } from '../errors.ts'
-import { encodeGoJson, type GoStruct, parseGoJson } from './go-json.ts'
+import { encodeGoJson, type GoStruct, marshalGo, parseGoJson } from './go-json.ts'
 
 const SECRETS_REQUEST = {
   name: 'types.SecretsRequestV1',
@@ -338,4 +338,10 @@ function parseBinding(text: string): InitdataBinding {
 
 function omitEmpty(bytes: Uint8Array | undefined): Uint8Array | undefined {
   return bytes?.length === 0 ? undefined : bytes
+}
+
+/** Go's JSON of the map: keys sorted, HTML escaped; no text at all for an empty one. */
+export function encodePublicEnv(env: Readonly<Record<string, string>>): string {
+  const entries = Object.entries(env)
+  return entries.length === 0 ? '' : marshalGo(new Map(entries))
 }

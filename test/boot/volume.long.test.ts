@@ -327,10 +327,11 @@ systemctl kill --signal CONT eigenx-volume`)
       expect(await status()).toMatchObject({ state: 'refused', code })
       await expect.poll(reports).toBeGreaterThan(before)
       await guest.sh(`[ ! -e ${CDI_FILE} ]`)
-      for (const { bytes, path, unplug } of plugged) {
-        await unplug()
-        expect((await readFile(path)).equals(bytes)).toBe(true)
-      }
+      // Of two disks, a running unit would rightly open the one that is unplugged last.
+      await guest.sh('systemctl kill --signal STOP eigenx-volume')
+      for (const { unplug } of plugged) await unplug()
+      await guest.sh('systemctl kill --signal CONT eigenx-volume')
+      for (const { bytes, path } of plugged) expect((await readFile(path)).equals(bytes)).toBe(true)
     }
 
     async function readFrom(path: string, file: string): Promise<string> {

@@ -5,6 +5,11 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { formatNetwork } from '../../kms/network/file.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
+import { readAppHistory } from '../../sdk/chain/app-history.ts'
+import { readAppReleases } from '../../sdk/chain/app-releases.ts'
+import { formatPreviousPin, PREVIOUS_RELEASE } from '../../sdk/chain/previous-release.ts'
+import { createChainReader } from '../../sdk/chain/reader.ts'
+import { appAddress } from '../../sdk/chain/release.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { createClient } from '../../sdk/index.ts'
 import type { Report } from '../../toolkit/inspect/report.ts'
@@ -57,10 +62,21 @@ afterAll(async () => {
 const release = (line: string) =>
   project.run(`release ${line} --app-controller ${devnet.contracts.appController}`)
 
-async function prepare(version: number): Promise<void> {
-  registry.attach(digestOf(version), await sigstore.attest(digestOf(version)))
+/** Pushes an image whose own command is `/app`. @returns Its digest. */
+function push(version: number): string {
+  const config = { architecture: 'amd64', os: 'linux', config: { Cmd: ['/app'] }, version }
+  return registry.store('manifests', {
+    config: { digest: registry.store('blobs', config) },
+    layers: [],
+  })
+}
+
+async function prepare(version: number, command = '/app'): Promise<void> {
+  registry.attach(push(version), await sigstore.attest(push(version)))
   const env = `{ name: BANNER, value: "${MARKUP}" }, { name: TOKEN, value: sealed.TOKEN }`
-  project.files['pod.yaml'] = podOf(version, env).replace('registry.example.com/app', registry.name)
+  project.files['pod.yaml'] = podOf(version, env)
+    .replace(/registry.example.com.*/, `${registry.name}@${push(version)}`)
+    .replace('[/app]', `[${command}]`)
   expect(await project.prepare()).toMatchObject({ code: 0 })
 }
 
@@ -96,6 +112,7 @@ test('a released app passes every row, also on a pruned node', async () => {
 
   const disclosed = await release('publish --disclose --delay 48h')
   expect(disclosed).toMatchObject({ code: 0, said: expect.stringContaining('public for ever') })
+  expect(disclosed.said).toMatch(/\+ inspect +This release can be "Verified"/)
   const again = await release('publish --disclose')
   expect(again.said).toMatch(/^Plan: no changes/)
   await waitForFinality(devnet.chain.url)
@@ -129,10 +146,38 @@ test('--since reports a timelocked upgrade with its image and readyAt', async ()
   expect(code).toBe(1)
   expect(text.split('Changed since')[1]).toMatch(
     new RegExp(
-      `Release 2 is pending, readyAt 20.*\n  - image .*${digestOf(1)}\n  \\+ image .*${digestOf(2)}`,
+      `Release 2 is pending, readyAt 20.*\n  - image .*${push(1)}\n  \\+ image .*${push(2)}`,
     ),
   )
   pages.passing = (await inspect(`${url} --app ${app} --repo ${REPOSITORY}`)).html
+})
+
+test('a pending upgrade needs a review of its command, and names the release that it revives', async () => {
+  await prepare(3, '/app, --debug')
+  const plan = await release('upgrade --disclose --dry-run')
+  const [, hash] = /--accept (\w{64}).*--debug/.exec(plan.text) ?? []
+  await release('upgrade --disclose')
+  const line = `${url} --app ${app} --repo ${REPOSITORY}`
+  const open = await inspect(line)
+  expect(open).toMatchObject({ code: 1, open: [{ name: 'Source', needsReview: true }] })
+  expect(open.report.reviews).toMatchObject([{ hash, releases: ['3'], isAccepted: false }])
+  expect(open.rows.Pending?.reason).toContain('It keeps release 1 valid until 20')
+  pages.review = open.html
+  expect(await inspect(`${line} --accept ${hash}`)).toMatchObject({ code: 0, open: [] })
+
+  const { contracts } = devnet
+  const reader = createChainReader({ rpcUrls: [contracts.rpcUrl], quorum: 1, chainId: 31337 })
+  onTestFinished(reader.close)
+  const { current, latest } = await readAppReleases(reader, contracts, appAddress(app))
+  const context = { reader, contracts, app: appAddress(app), block: latest, latest }
+  const [first] = (await readAppHistory(context)).releases
+  const window = formatPreviousPin({
+    block: first?.block.number ?? 0n,
+    until: latest.timestamp + 86_400,
+  })
+  const publicEnv = { ...current?.publicEnv, [PREVIOUS_RELEASE]: window }
+  await upgradeApp(contracts, appAddress(app), { imageDigest: push(1), publicEnv }, devKey(2))
+  expect((await inspect(app)).rows.Pending?.reason).toContain('It makes release 0 valid again')
 })
 
 test('an owner lists its apps, and anybody looks one up without a folder', async () => {
@@ -141,7 +186,7 @@ test('an owner lists its apps, and anybody looks one up without a folder', async
   for (const where of ['', ` --app-controller ${appController} --rpc-url ${devnet.chain.url}`])
     expect(await run(`release status ${app}${where}`)).toMatchObject({
       code: 0,
-      text: expect.stringMatching(/Image: .*01\n[\s\S]*delay: 48h.\nRelease 2 .* is pending/),
+      text: expect.stringMatching(`Image: .*${push(1)}\n[^]*delay: 48h.\nRelease 4 .* is pending`),
     })
   expect(await inspect(devAddress(9))).toMatchObject({
     code: 1,
@@ -210,7 +255,14 @@ test.each([
   }
   await upgrade({ EIGENX_TEE_KEY_GENERATIONS: '1,0' })
   const rotated = await inspect(`${id} --rpc-url ${direct.rpcUrl}`, own)
-  expect(rotated).toMatchObject({ code: 0, rows: { History: { result: best } } })
+  // Its eigenx.toml is that of another app, which cannot have exposed this one's key.
+  expect(rotated.rows).toMatchObject({
+    History: { result: best },
+    Release: says('failed', 'another app'),
+  })
+  expect(rotated.report.state?.admins).toEqual(
+    kind === 'EigenCompute' ? [devAddress(1)] : undefined,
+  )
   expect(rotated.rows.Control?.warnings.join().includes('upgradeable')).toBe(
     kind === 'EigenCompute',
   )
@@ -225,8 +277,9 @@ test.skipIf(chromium === undefined)(
     onTestFinished(page.close)
     const expected = {
       passing:
-        /Verified .* All 9 checks passed.* acme\/app @ 9fceb02 .*BANNER=&lt;img .* Release 2 pending .* can be confirmed from .* Any 2 of these 2/,
-      failing: /Verification failed .* Failed: History, Live\..* Release 1 past .* ecdsa/,
+        /Verified .* All 9 checks passed.* What does it run.*BANNER=&lt;img .* acme\/app @ 9fceb02 .* Release 2 pending .* can be confirmed from .* Any 2 of these 2/,
+      review: /Needs review .* To review: Source.*--debug.* --accept \w{64}/,
+      failing: /Verification failed .* Failed: Release, History, Live\..* Release 1 past .* ecdsa/,
     }
     for (const [name, pattern] of Object.entries(expected)) {
       expect(pages[name]).not.toMatch(/<(script|img|link|a) |url\(|@import/)

@@ -3,6 +3,7 @@
 import { collectBounded } from '../../sdk/node/files.ts'
 import { run } from '../../toolkit/cli/program.ts'
 import type { ExitCode, Io } from '../../toolkit/io.ts'
+import { readImage } from '../../toolkit/release/registry/image.ts'
 
 export type CliResult = {
   code: ExitCode
@@ -46,8 +47,13 @@ export async function runCli(
     rewriteFile: (path, content) => io.writeFile(path, content),
     makeFolder: async () => demandWritable(),
     withLock: (_path, work) => work(),
-    readImage: async ({ digest = `sha256:${'ee'.repeat(32)}` }) =>
-      world.noRegistry === true ? undefined : { digest, config: {} },
+    readImage: async (reference, options) => {
+      const { domain, digest = `sha256:${'ee'.repeat(32)}` } = reference
+      // A plan compares with the registry that a test has started.
+      if (options && domain?.startsWith('127.0.0.1:'))
+        return readImage(reference, undefined, options)
+      return world.noRegistry === true ? undefined : { digest, config: {} }
+    },
     color: false,
     now: () => world.now ?? new Date('2026-06-01T00:00:00Z'),
     interrupted: () => new Promise(() => {}),

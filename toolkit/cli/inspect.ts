@@ -28,6 +28,7 @@ export type InspectOptions = RootsInput & {
   wallet?: readonly string[]
   repo?: readonly string[]
   minDelay?: number
+  accept?: readonly string[]
   initdata?: readonly string[]
   bundle?: readonly string[]
   sigstoreRoot?: string
@@ -46,6 +47,11 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
   const repositories = repo.flatMap((text) => parseRepository(text) ?? [])
   if (repositories.length < repo.length)
     throw new UsageError('--repo: expected https://github.com/OWNER/NAME')
+  const accepted = (options.accept ?? [])
+    .flatMap((list) => list.split(','))
+    .map((hash) => hash.trim().toLowerCase())
+  if (!accepted.every((hash) => /^[0-9a-f]{64}$/.test(hash)))
+    throw new UsageError('--accept: expected the 64 hex digits that a report shows with a review')
   const roots = {
     '--snp-roots': options.snpRoots,
     '--tdx-roots': options.tdxRoots,
@@ -59,6 +65,7 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
     app,
     wallets,
     repositories,
+    accepted,
     minDelay: options.minDelay,
     initdata: await Promise.all((options.initdata ?? []).map((path) => readWorkload(io, path))),
     bundles: bundle && (await Promise.all(bundle.map((path) => readJsonLines(io, path)))).flat(),

@@ -28,8 +28,8 @@ const io: Io = {
   rewriteFile,
   makeFolder: async (path) => void (await mkdir(path, { recursive: true })),
   withLock: async (path, work) => (await import('../release/lock.ts')).withLock(path, work),
-  readImage: async (reference) =>
-    (await import('../release/registry/image.ts')).readImage(reference, io.err),
+  readImage: async (reference, options) =>
+    (await import('../release/registry/image.ts')).readImage(reference, io.err, options),
   color: process.stdout.isTTY === true && !noColor,
   now: () => new Date(),
   interrupted: () =>

@@ -1,17 +1,22 @@
 /** The rows that follow from the chain: Operators, Control, Release, History and Pending. Pure. @module */
-import type { AppHistory } from '../../sdk/chain/app-history.ts'
-import type { Timelock } from '../../sdk/chain/timelock.ts'
-import type { AppStatus } from '../../sdk/chain/types.ts'
-import { formatDuration } from '../release/delay.ts'
-import { diffDocuments } from '../release/diff.ts'
-import { isPin } from '../release/pins.ts'
-import { declaredEnv } from '../release/release-info.ts'
-import { describeTimelock, describeTransfer, formatTime } from '../release/status.ts'
-import type { Assessed, Workload } from './releases.ts'
-import { count, type Detail, type OperatorEntry, type Row, row, worstOf } from './report.ts'
 
-const MAX_DIFF_LINES = 200
-const MAX_NAMED = 3
+import { findHolders } from '../release/assessment/release.ts'
+import { unknown, type Verdict, worstVerdict } from '../release/assessment/verdict.ts'
+import { formatDuration } from '../release/delay.ts'
+import { refusesUnhardenedBoot } from '../release/pins.ts'
+import { describeTimelock, describeTransfer, formatTime } from '../release/status.ts'
+import {
+  type AppFacts,
+  type Assessed,
+  activeIn,
+  comingOf,
+  judgeAll,
+  runningOf,
+} from './releases.ts'
+import { count, type Detail, type OperatorEntry, type Row, row, rowOf } from './report.ts'
+import { diffReleases } from './timeline.ts'
+
+export type { AppFacts }
 
 export type SetFacts = {
   /** Of the active epoch, or the registered operators if the EpochLog was not evaluated. */
@@ -22,28 +27,15 @@ export type SetFacts = {
   /** The network file's master public key. */
   pinnedKey: string | undefined
   registrar: string | undefined
-}
-
-export type AppFacts = {
-  owner: string
-  status: AppStatus
-  timelock: Timelock | undefined
-  isOwnRegistry: boolean
-  /** Oldest first. */
-  releases: readonly Assessed[]
-  completeness: AppHistory['completeness']
-  current: Assessed | undefined
-  pending: Assessed | undefined
-  /** The releases whose pods get the key now, the newest first. */
-  served: readonly Assessed[]
-  /** Why the current or pending release cannot be read. */
-  unavailable: string | undefined
+  /** The network file lists a guest without `hardened_boot`, and does not refuse it. */
+  servesUnhardened?: boolean
 }
 
 export function operatorsRow({ members, epoch, failure, pinnedKey, registrar }: SetFacts): Row {
   if (epoch === undefined) {
-    const reason = `The EpochLog could not be evaluated: ${failure ?? 'no epoch is active'}.`
-    return row('Operators', 'unknown', reason, { required: true })
+    const reason = 'The operators’ record on chain could not be evaluated.'
+    const details: Detail[] = [['EpochLog', failure ?? 'no epoch is active']]
+    return row('Operators', 'unknown', reason, { details, required: true })
   }
   const newcomers = members.filter(({ isNewcomer }) => isNewcomer).map(({ address }) => address)
   const details: Detail[] = [
@@ -53,10 +45,10 @@ export function operatorsRow({ members, epoch, failure, pinnedKey, registrar }: 
     ['newcomers', newcomers.join(', ') || 'none'],
   ]
   if (pinnedKey !== undefined && pinnedKey !== epoch.masterPublicKey) {
-    const reason = 'The EpochLog certifies another master public key than the network file pins.'
+    const reason = 'The chain certifies another master public key than the network file pins.'
     return row('Operators', 'failed', reason, { details })
   }
-  const reason = `It takes ${epoch.threshold} of ${count(members.length, 'operator')} to derive the app’s key. The EpochLog certifies their master public key.`
+  const reason = `It takes ${epoch.threshold} of ${count(members.length, 'operator')} to derive the app’s key. The chain certifies their master public key.`
   const warnings = pinnedKey === undefined ? ['The network file pins no master public key.'] : []
   return row('Operators', 'passed', reason, { details, warnings })
 }
@@ -73,6 +65,7 @@ export function controlRow(app: AppFacts, minDelay: number | undefined): Row {
   ].filter((warning) => typeof warning === 'string')
   const details: Detail[] = [
     ['owner', owner],
+    ...(app.admins ?? []).map((admin): Detail => ['admin', admin]),
     ['status', status],
     ['upgrade delay', delay === 0 ? 'none' : formatDuration(delay)],
   ]
@@ -85,120 +78,99 @@ export function controlRow(app: AppFacts, minDelay: number | undefined): Row {
   return row('Control', 'passed', `The app is started. ${waits}.`, extras)
 }
 
-export function releaseRow({ current, unavailable }: AppFacts): Row {
-  if (current?.release === undefined) {
-    const reason = unavailable ?? 'The app has no usable current release'
+export function releaseRow(app: AppFacts): Row {
+  if (app.current?.release === undefined) {
+    const reason = app.unavailable ?? 'The app has no usable current release'
     return row('Release', 'unknown', `${reason}.`, { required: true })
   }
-  const { id, content, workloads, release } = current
-  const variables = Object.entries(declaredEnv(release)).map(
-    ([name, value]): Detail => [isPin(name) ? 'pin' : 'public value', `${name}=${value}`],
+  const running = runningOf(app)
+  const details = running.flatMap((one): readonly Detail[] =>
+    one === app.current ? one.runs : [['also served', `release ${one.id}`], ...one.runs],
   )
-  const details: Detail[] = [
-    ...(workloads.length === 0 ? current.images.map((image): Detail => ['image', image]) : []),
-    ...workloads.flatMap(describeWorkload),
-    ...variables,
-    ...(release.encryptedEnv === ''
-      ? []
-      : [['secrets', 'encrypted to the app; the owner chooses these values'] as const]),
-  ]
-  const warnings = workloads
-    .flatMap(({ findings }) => findings)
-    .flatMap(({ severity, code, message }) => (severity === 'info' ? [] : `${code}: ${message}`))
-  return row('Release', content.result, `Release ${id} ${content.reason}.`, { details, warnings })
-}
-
-function describeWorkload({ containers }: Workload): Detail[] {
-  return containers.flatMap(({ image, args, env, execCommands }): Detail[] => {
-    const isSealed = (variable: string): boolean => /^[^=]*=sealed\./.test(variable)
-    const sealed = env.filter(isSealed).map((variable) => variable.split('=')[0])
-    return [
-      ['image', image?.reference ?? 'not named'],
-      ['command', JSON.stringify(args)],
-      ...execCommands.map((command): Detail => ['host may run', command]),
-      ...env.filter((one) => !isSealed(one)).map((variable): Detail => ['variable', variable]),
-      ...(sealed.length === 0
-        ? []
-        : [['sealed', `${sealed.join(', ')} (the owner chooses these values)`] as const]),
-    ]
-  })
+  const warnings = running.flatMap(({ workloads }) => workloads.flatMap((one) => one.warnings))
+  const verdict = judgeAll(running, ({ code, identity }) => worstVerdict(code, identity))
+  return rowOf('Release', verdict, { details, warnings: [...new Set(warnings)] })
 }
 
 /** @param generations - The key generations in use. Every release that held one of them counts. */
 export function historyRow(app: AppFacts, set: SetFacts, generations: readonly number[]): Row {
-  const past = app.releases.filter(({ wasCurrent }) => wasCurrent)
-  const holders = past.filter(
-    (one) => one.generations?.some((held) => generations.includes(held)) ?? true,
-  )
+  const holders = findHolders(app.releases, generations)
   const hasGaps =
     app.completeness === 'gaps' || holders.length === 0 || holders.some(({ release }) => !release)
-  const warnings = past.some((one) => !holders.includes(one) && one.custody.result !== 'passed')
+  const isOtherExposed = app.releases.some(
+    (one) => one.wasCurrent && !holders.includes(one) && one.custody.result !== 'passed',
+  )
+  const warnings = isOtherExposed
     ? ['Releases of other key generations did not pass. Do not trust their keys or wallets.']
     : []
   const details: Detail[] = [['key generation', generations.join(', ')]]
-  const answer = (result: Row['result'], reason: string): Row =>
-    row('History', result, reason, { details, warnings, required: hasGaps })
-  const worst = worstOf(holders.map(({ custody }) => custody.result))
-  const culprits = holders.filter(({ custody }) => custody.result === worst)
-  const named = [
-    ...culprits.slice(0, MAX_NAMED).map(({ id, custody }) => `Release ${id} ${custody.reason}.`),
-    ...(culprits.length > MAX_NAMED ? [`And ${culprits.length - MAX_NAMED} more.`] : []),
-  ].join(' ')
-  if (worst === 'failed')
-    return answer(worst, `${named} The key stays exposed until the app rotates it.`)
-  if (worst === 'unknown') return answer(worst, named)
-  if (hasGaps) return answer('unknown', 'The RPC providers did not return every release.')
+  const answer = (verdict: Verdict): Row =>
+    rowOf('History', verdict, { details, warnings, required: hasGaps })
+  const worst = judgeAll(holders, (one) => custodyIn(set, one))
+  if (worst.result === 'failed')
+    return answer({
+      ...worst,
+      reason: `${worst.reason} The key stays exposed until the app rotates it.`,
+    })
   const enforcing = set.members.filter(({ enforcesPins }) => enforcesPins).length
-  if (set.epoch === undefined || enforcing <= set.members.length - set.epoch.threshold)
-    return answer(
-      'unknown',
-      `Only ${enforcing} of ${count(set.members.length, 'operator')} are known to enforce release pins, so the others may be enough to release the key.`,
-    )
+  const isEnforced = set.epoch !== undefined && enforcing > set.members.length - set.epoch.threshold
   const found = `${count(holders.length, 'release')} had this key, and admitted only pinned code`
-  return app.completeness === 'complete'
-    ? answer('passed', `${found}.`)
-    : answer('unknown', `${found}, but this AppController cannot show that there were no others.`)
+  const doubts = [
+    hasGaps && 'The RPC providers did not return every release.',
+    !isEnforced &&
+      `Only ${enforcing} of ${count(set.members.length, 'operator')} are known to enforce release pins, so the others may be enough to release the key.`,
+    app.completeness !== 'complete' &&
+      `${worst.result === 'passed' ? `${found}, but this` : `${worst.reason} This`} AppController cannot show that there were no others.`,
+  ].filter((doubt) => doubt !== false)
+  const own = worst.result === 'passed' ? { ...worst, reason: `${found}.` } : worst
+  return answer(worstVerdict(own, ...doubts.map(unknown)))
 }
 
-export function pendingRow({ pending, current, timelock, unavailable }: AppFacts): Row {
+export function pendingRow(app: AppFacts, set?: SetFacts): Row {
+  const { pending, current, kept, timelock, unavailable } = app
   if (pending === undefined)
     return unavailable === undefined && timelock?.pending === undefined
       ? row('Pending', 'passed', 'No upgrade is pending.')
       : row('Pending', 'unknown', 'A pending release, if any, cannot be read.', { required: true })
-  const { id, custody } = pending
   const wait = timelock?.pending
   const when = wait ? describeTimelock(wait) : 'The AppController can confirm it at any time.'
+  const isRevival = kept !== undefined && kept.release !== current
+  const window =
+    kept?.release &&
+    `It ${isRevival ? 'makes' : 'keeps'} release ${kept.release.id} valid${isRevival ? ' again' : ''} until ${formatTime(kept.until)}.`
   const details: Detail[] = [
     ...(wait ? [['readyAt', formatTime(wait.readyAt)] as const] : []),
-    ...describeUpgrade(current, pending),
+    ...diffReleases(current, pending),
+    ...(isRevival && kept.release
+      ? [
+          ['valid again', `release ${kept.release.id}`] as const,
+          ...diffReleases(current, kept.release),
+        ]
+      : []),
   ]
-  return row('Pending', custody.result, `Release ${id} is pending, and ${custody.reason}.`, {
-    details,
-    warnings: [`An upgrade is waiting. ${when}`],
-    required: pending.release === undefined,
-  })
+  const coming = comingOf(app)
+  // It may return to a key generation whose holders History does not judge yet.
+  const judged = findHolders(app.releases, activeIn(runningOf(app)))
+  const held = findHolders(app.releases, activeIn(coming)).filter((one) => !judged.includes(one))
+  const worst = judgeAll([...new Set([...coming, ...held])], (one) =>
+    worstVerdict(custodyIn(set, one), coming.includes(one) ? one.identity : undefined),
+  )
+  const isUnread = pending.release === undefined || (kept !== undefined && !kept.release)
+  const verdict = worstVerdict(
+    worst.result === 'passed' ? { ...worst, reason: 'It admits only its pinned code.' } : worst,
+    kept && !kept.release ? unknown('It makes a release valid that cannot be read.') : undefined,
+  )
+  const reason = [`Release ${pending.id} is pending.`, verdict.reason, window].filter(Boolean)
+  return rowOf(
+    'Pending',
+    { ...verdict, reason: reason.join(' ') },
+    { details, warnings: [`An upgrade is waiting. ${when}`], required: isUnread },
+  )
 }
 
-function describeUpgrade(before: Assessed | undefined, after: Assessed): Detail[] {
-  const linesOf = (one: Assessed | undefined): string[] => [
-    ...(one?.images ?? []).map((image) => `image ${image}`),
-    ...Object.entries(one?.release ? declaredEnv(one.release) : {}).map((entry) => entry.join('=')),
-  ]
-  const [old, next] = [linesOf(before), linesOf(after)]
-  const [base] = before?.workloads ?? []
-  const documents = after.workloads.flatMap((workload) =>
-    base === undefined || before?.pins.includes(workload.sha384)
-      ? []
-      : diffDocuments(base.received, workload.received),
-  )
-  const lines: Detail[] = [
-    ...old.filter((line) => !next.includes(line)).map((line): Detail => ['-', line]),
-    ...next.filter((line) => !old.includes(line)).map((line): Detail => ['+', line]),
-    ...(before?.release?.encryptedEnv === after.release?.encryptedEnv
-      ? []
-      : [['~', 'the secrets were encrypted anew; the owner chooses these values'] as const]),
-    ...documents.map(({ sign, path, value }): Detail => [sign, `${path} ${value}`]),
-  ]
-  const more = lines.length - MAX_DIFF_LINES
-  return more > 0 ? [...lines.slice(0, MAX_DIFF_LINES), ['…', `${more} more changes`]] : lines
+function custodyIn(set: SetFacts | undefined, { custody, release }: Assessed): Verdict {
+  const isOpen = set?.servesUnhardened === true && !refusesUnhardenedBoot(release?.publicEnv ?? {})
+  const reason =
+    'admits guests that the network lists without hardened_boot, whose host may get the key'
+  return worstVerdict(custody, isOpen ? unknown(reason) : undefined)
 }

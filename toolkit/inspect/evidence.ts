@@ -33,7 +33,7 @@ export type VerifyEvidence = (
   signer: Signer,
   attestation: Readonly<Record<string, unknown>>,
 ) => Promise<
-  Pick<AttestedData, 'data' | 'vouchedBy'> & {
+  Pick<AttestedData, 'data' | 'vouchedBy' | 'environment'> & {
     enforcesInitdata: boolean
     /** `refused`: the image is not listed with `hardened_boot`, and the network requires that. */
     boot: 'hardened' | 'unhardened' | 'refused'
@@ -95,7 +95,7 @@ export function createEvidenceVerifier(
         },
       }
       const input = { ...signer, attestation, certificates, trust, policy, nowSeconds }
-      const { data, vouchedBy, claims, initdata } = verifyAttestation(input)
+      const { data, vouchedBy, claims, initdata, environment } = verifyAttestation(input)
       const { measurement } = factsOf(claims)
       const details: Detail[] = [
         ['hardware', TEE_NAMES[platformOfClaims(claims)]],
@@ -107,6 +107,7 @@ export function createEvidenceVerifier(
       return {
         data,
         vouchedBy,
+        ...(environment && { environment }),
         enforcesInitdata: bound.imageEnforcesInitdata,
         boot,
         details,

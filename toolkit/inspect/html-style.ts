@@ -44,7 +44,12 @@ ol { list-style: none; padding: 0 }
 summary { cursor: pointer; font-size: .85rem }
 table { border-collapse: collapse; width: 100% }
 th { font-size: .82rem; font-weight: 500; text-align: left; vertical-align: baseline; padding-right: 1rem }
-.check th { width: 1% }
+.lines th { width: 1% } .lines code { white-space: pre-wrap }
+.runs th, .review th { min-width: 8rem } .runs table, .review table { margin: .4rem 0 }
+.heading > * { padding-top: .4rem } .heading code { font-weight: 700 }
+.card + .card { margin-top: .6rem } .review { border-left: 5px solid var(--tone) }
+.limits { grid-column: 1 / -1; border-top: 1px solid var(--line); padding-top: .8rem; font-size: .88rem }
+.limits ul { padding-left: 1.1rem; color: var(--soft) }
 .added * { color: var(--good) } .removed * { color: var(--bad) }
 .padded { padding: 1rem 1.25rem }
 .timeline li { position: relative; margin-left: .4rem; padding: 0 0 1rem 1.4rem; border-left: 2px solid var(--line) }

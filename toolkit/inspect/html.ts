@@ -4,16 +4,19 @@
  * @module
  */
 import { html, raw } from 'hono/html'
+import { PIN_KEYS } from '../../policy/judge/release.ts'
 import { formatTime } from '../release/status.ts'
 import { shorten } from '../release/terminal.ts'
 import { STYLE } from './html-style.ts'
 import {
   count,
+  type Detail,
   describeRoots,
-  LIMITS_NOTE,
+  listLimits,
+  nameReleases,
   type ReleaseEntry,
   type Report,
-  type Result,
+  type ReviewEntry,
   type Row,
   summarise,
 } from './report.ts'
@@ -26,7 +29,7 @@ const MARKS = { passed: '✓', failed: '✕', unknown: '?' } as const
 const QUESTIONS: Readonly<Record<Row['name'], string>> = {
   Operators: 'Who holds the key?',
   Control: 'Who can change the app?',
-  Release: 'What does it run?',
+  Release: 'Is it known what it runs?',
   Source: 'Where does the code come from?',
   History: 'Could the key have leaked before?',
   Pending: 'Is an upgrade coming?',
@@ -34,6 +37,20 @@ const QUESTIONS: Readonly<Record<Row['name'], string>> = {
   Connection: 'Am I talking to it directly?',
   Wallet: 'Is the wallet the app’s own?',
 }
+const LINE_CLASSES: ReadonlyMap<string, string> = new Map([
+  ['+', 'added'],
+  ['-', 'removed'],
+  ['container', 'heading'],
+])
+/** These lines of a release are only among the details of the Release check. */
+const BACKGROUND = [
+  'user',
+  'capabilities',
+  'agent policy',
+  'host adds variables',
+  'eigenx.toml',
+  'pin',
+]
 /** Older ones are folded away. */
 const OPEN_RELEASES = 8
 
@@ -63,9 +80,12 @@ export function renderReport(report: Report): string {
     <dt>Chain</dt><dd>${report.chainId}${report.block !== null && `, block ${report.block}`}</dd>
     <dt>Checked</dt><dd>${dateOf(Date.parse(report.inspectedAt) / 1000)}</dd>
   </dl>
+  <div class="limits"><b>This does not cover</b><ul>${listLimits(report).map((limit) => html`<li>${limit}</li>`)}</ul></div>
 </header>
 ${roots && html`<p class="notice">${roots}</p>`}
 ${changes?.length ? html`<div class="notice"><b>Changed since the earlier report</b>${changes.map((change) => html`<div>${change}</div>`)}</div>` : ''}
+${reviews(report)}
+${running(report)}
 <h2>Chain of trust</h2>
 <ol class="chain">${chainOfTrust(report)}</ol>
 <h2>Checks</h2>
@@ -73,7 +93,6 @@ ${changes?.length ? html`<div class="notice"><b>Changed since the earlier report
 ${timeline(report)}
 ${operators(report)}
 <footer>
-  <p>${LIMITS_NOTE}</p>
   <p>Anybody can edit a file like this one. To be sure, repeat the checks with a network file that you trust:</p>
   <p><code>eigenx-tee inspect ${url ?? app}${url && app && ` --app ${app}`} --network network.toml</code></p>
 </footer>
@@ -85,27 +104,72 @@ ${operators(report)}
 const dateOf = (seconds: number): string =>
   `${formatTime(Math.floor(seconds)).slice(0, 16).replace('T', ' ')} UTC`
 
-const badge = (result: Result): Html =>
-  html`<span class="badge ${result}">${MARKS[result]} ${result}</span>`
+const badge = ({ result, needsReview }: Pick<Row, 'result' | 'needsReview'>): Html =>
+  html`<span class="badge ${result}">${MARKS[result]} ${needsReview ? 'review' : result}</span>`
 
-function chainOfTrust({ rows, url, state, sources }: Report): Html[] {
+const table = (details: readonly Detail[]): Html =>
+  html`<table class="lines">${details.map(
+    ([label, value]) =>
+      html`<tr class="${LINE_CLASSES.get(label) ?? ''}"><th>${label}</th><td><code>${value}</code></td></tr>`,
+  )}</table>`
+
+function reviews({ reviews = [] }: Report): Html | '' {
+  if (reviews.length === 0) return ''
+  const card = (review: ReviewEntry): Html => {
+    const { hash, question, lines, isAccepted } = review
+    return html`<section class="card padded review ${isAccepted ? 'passed' : 'unknown'}">
+  <p><b>${question}</b> <small>${nameReleases(review)}</small></p>${table(lines)}
+  <p class="finding">${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code></p></section>`
+  }
+  return html`<h2>${reviews.every(({ isAccepted }) => isAccepted) ? 'Accepted reviews' : 'To review'}</h2>${reviews.map(card)}`
+}
+
+/** The release behind the URL comes first, since it may be the previous one. */
+function running({ releases, liveRelease, sources }: Report): Html | '' {
+  const live = releases.filter(({ id }) => id === liveRelease)
+  const shown = [...new Set([...live, ...releases.filter(({ state }) => state === 'current')])]
+  if (shown.length === 0) return ''
+  const card = ({ id, state, runs = [] }: ReleaseEntry): Html => {
+    const lines = runs
+      .filter(([label]) => !BACKGROUND.includes(label))
+      .flatMap((line): Detail[] => [
+        line,
+        ...(line[0] === 'image' ? originOf(line[1], sources) : []),
+      ])
+    return html`<section class="card padded runs">
+  <p><b>Release ${id}</b> <span class="tag">${state === 'current' ? state : 'previous'}</span>${id === liveRelease && html` <span class="tag">serves this URL</span>`}</p>${table(lines)}</section>`
+  }
+  return html`<h2>What does it run?</h2>${shown.map(card)}`
+}
+
+const originOf = (image: string, sources: Report['sources']): Detail[] =>
+  sources
+    .filter((source) => source.image === image)
+    .map(({ repository, commit, ref, trigger }) => [
+      'built from',
+      `${repository} at ${commit} (${[ref, trigger].filter(Boolean).join(', ')})`,
+    ])
+
+function chainOfTrust({ rows, url, state, sources, releases, liveRelease }: Report): Html[] {
   const find = (name: Row['name']): Row | undefined => rows.find((one) => one.name === name)
   const link = (name: Row['name'], title: string, value: string | undefined, claim: string) => {
-    const result = find(name)?.result
-    const note = { passed: claim, failed: `${name} check failed`, unknown: 'Not verified' }
+    const { result, needsReview } = find(name) ?? {}
+    const unknown = needsReview ? 'Needs review' : 'Not verified'
+    const note = { passed: claim, failed: `${name} check failed`, unknown }
     return html`<li class="${result ?? 'unknown'}"><span class="mark" aria-hidden="true">${MARKS[result ?? 'unknown']}</span>
       <b>${title}</b><span class="value">${value ?? '–'}</span>
       <small>${result ? note[result] : 'Not checked: no URL was given'}</small></li>`
   }
   const hardware = find('Live')?.details.find(([label]) => label === 'hardware')?.[1]
-  const [image, ...images] = state?.current?.images ?? []
-  const [source] = sources
+  const shown = releases.find(({ id }) => id === (liveRelease ?? state?.current?.id))
+  const [image, ...images] = shown?.images ?? []
+  const source = sources.find((one) => one.image === image)
   const more = images.length > 0 ? ` and ${images.length} more` : ''
   const digest = image?.split('sha256:')[1]
   const commit =
     source &&
     `${source.repository.replace('https://github.com/', '')} @ ${source.commit.slice(0, 7)}`
-  const release = state?.current ? `Now with release ${state.current.id}` : undefined
+  const release = shown && `Now with release ${shown.id}`
   return [
     link('Connection', 'URL', url?.replace(/^https:\/\//, ''), 'TLS ends inside the app'),
     link('Live', 'Hardware', hardware, 'Fresh attestation of this release'),
@@ -115,28 +179,40 @@ function chainOfTrust({ rows, url, state, sources }: Report): Html[] {
   ]
 }
 
-function check({ name, result, reason, warnings, details }: Row): Html {
-  const lines = details.map(
-    ([label, value]) =>
-      html`<tr class="${{ '+': 'added', '-': 'removed' }[label] ?? ''}"><th>${label}</th><td><code>${value}</code></td></tr>`,
-  )
+function check(one: Row): Html {
+  const { name, result, reason, warnings, details } = one
   return html`<section class="check">
-  <div>${badge(result)}</div>
+  <div>${badge(one)}</div>
   <div><h3>${name}</h3><small>${QUESTIONS[name]}</small></div>
   <div><p>${reason}</p>${warnings.map((warning) => html`<p class="warning">${warning}</p>`)}
-    ${lines.length > 0 && html`<details ${result === 'failed' && 'open'}><summary>Details</summary><table>${lines}</table></details>`}</div>
+    ${details.length > 0 && html`<details ${result === 'failed' && 'open'}><summary>Details</summary>${table(details)}</details>`}</div>
 </section>`
 }
 
-function timeline({ releases, state }: Report): Html | '' {
+function timeline({ releases, state, sources }: Report): Html | '' {
   if (releases.length === 0) return ''
   const readyAt = state?.pending?.readyAt
-  const item = ({ id, state, result, reason, publishedAt, images, generations }: ReleaseEntry) =>
+  const item = ({
+    id,
+    state,
+    result,
+    reason,
+    publishedAt,
+    images,
+    generations,
+    runs = [],
+    changes = [],
+  }: ReleaseEntry) =>
     html`<li class="${state === 'never current' ? 'unused' : result} ${state === 'pending' && 'pending'}">
   <p><b>Release ${id}</b> <span class="tag">${state}</span>
     <small>published ${dateOf(publishedAt)}${state === 'pending' && readyAt && `, can be confirmed from ${dateOf(readyAt)}`}${generations && ` · key generation ${generations.join(', ')}`}</small></p>
   ${state !== 'never current' && html`<p class="finding">${MARKS[result]} It ${reason}.</p>`}
-  ${images.map((image) => html`<p><code>${image}</code></p>`)}
+  ${table([
+    ...(changes.length === 0 ? images.map((image): Detail => ['image', image]) : []),
+    ...changes.filter(([, line]) => !line.startsWith(`pin ${PIN_KEYS.initdata}=`)),
+    ...images.flatMap((image) => originOf(image, sources)),
+  ])}
+  ${runs.length > 0 && html`<details><summary>Everything that it runs</summary>${table(runs)}</details>`}
 </li>`
   const items = releases.toReversed().map(item)
   const older = items.slice(OPEN_RELEASES)

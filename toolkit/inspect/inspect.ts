@@ -10,11 +10,12 @@ import { appAddress } from '../../sdk/chain/release.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { UsageError } from '../io.ts'
+import type { ReadImageConfig } from '../release/assessment/overrides.ts'
 import { activeOf } from '../release/generations.ts'
 import { withNetworkChain } from '../release/network/open.ts'
+import { readImage } from '../release/registry/image.ts'
 import { withStoredReleases } from '../release/stored-releases.ts'
 import {
-  type AppFacts,
   controlRow,
   historyRow,
   operatorsRow,
@@ -22,18 +23,27 @@ import {
   releaseRow,
   type SetFacts,
 } from './chain-rows.ts'
+import { type CoverageOptions, checkCoverage } from './coverage.ts'
 import { createEvidenceVerifier } from './evidence.ts'
-import { liveRows, unverifiedRows, type Visit } from './live-rows.ts'
+import { type LiveResult, liveRows, unverifiedRows, type Visit } from './live-rows.ts'
 import { readApp, readSet } from './read-chain.ts'
-import type { Assessed, Workload } from './releases.ts'
-import { type AppState, conclude, type ReleaseEntry, type Report, type Row, row } from './report.ts'
+import { type AppFacts, type Assessed, activeIn, judgedOf, type Workload } from './releases.ts'
+import {
+  type AppState,
+  conclude,
+  type Findings,
+  type Report,
+  type Row,
+  row,
+  type Subject,
+} from './report.ts'
 import { changesSince, type Earlier } from './since.ts'
-import { type SourceOptions, sourceRow } from './source.ts'
+import { listReleases } from './timeline.ts'
 import { visitApp } from './visit.ts'
 
 const CHAIN_ROWS = ['Operators', 'Control', 'Release', 'Source', 'History', 'Pending'] as const
 
-export type Inspection = Partial<SourceOptions> & {
+export type Inspection = Partial<CoverageOptions> & {
   network: Network
   rpcUrls?: readonly string[] | undefined
   /** At least one of `url` and `app`. */
@@ -84,46 +94,67 @@ export async function inspectApp(input: Inspection): Promise<Report> {
     return unread(reason, row('Control', 'failed', reason))
   }
 
-  const running = [...new Set([facts.current ?? [], facts.served].flat())]
-  const [live, source] = await Promise.all([
-    checkLive(input, { visit, app, isAppClaimed: head.isAppClaimed, set, facts }),
-    sourceRow(
-      [...new Set(running.flatMap(({ images }) => images))],
-      running.every(({ content }) => content.result === 'passed'),
-      { ...input, repositories: input.repositories ?? [] },
-    ),
-  ])
+  const live = await checkLive(input, { visit, app, isAppClaimed: head.isAppClaimed, set, facts })
+  return conclude({ ...head, block: facts.block, ...(await judgeApp(input, set, facts, live)) })
+}
+
+const readImageConfig: ReadImageConfig = async (reference) =>
+  (await readImage(reference, undefined, { layers: false }))?.config
+
+/** Everything that follows from the chain's state, the registries and the rows of the visit. */
+export async function judgeApp(
+  input: Partial<CoverageOptions> & Pick<Inspection, 'minDelay' | 'earlier'>,
+  set: SetFacts,
+  facts: AppFacts,
+  live: LiveResult,
+): Promise<Omit<Findings, keyof Subject>> {
   const active = facts.current?.release ? activeOf(facts.current.release) : 0
+  const generations = [...new Set([active, ...activeIn(facts.served), live.generation ?? active])]
+  const options = { repositories: [], accepted: [], readImageConfig, ...input }
+  const source = await checkCoverage(facts, judgedOf(facts, generations), options)
   const state = stateOf(facts, set)
-  return conclude({
-    ...head,
-    block: facts.block,
+  return {
     rows: [
       operatorsRow(set),
       controlRow(facts, input.minDelay),
       releaseRow(facts),
       source.row,
-      historyRow(facts, set, [...new Set([active, live.generation ?? active])]),
-      pendingRow(facts),
+      historyRow(facts, set, generations),
+      pendingRow(facts, set),
       ...live.rows,
     ],
     state,
-    releases: facts.releases.map((release) => entryOf(release, facts)),
+    releases: listReleases(facts),
     threshold: set.epoch?.threshold ?? null,
     operators: set.members,
     sources: source.sources,
-    changes: earlier ? changesSince(earlier.state, state) : null,
-  })
+    reviews: source.reviews,
+    liveRelease: live.release ?? null,
+    changes: input.earlier ? changesSince(input.earlier.state, state) : null,
+  }
 }
 
 /** @returns The reason instead, if the providers fail or disagree. */
-function readChain({ network, rpcUrls, initdata = [] }: Inspection, app: Address) {
+function readChain({ network, rpcUrls, initdata = [], accepted }: Inspection, app: Address) {
   return withNetworkChain(network, rpcUrls, async (chain) => {
     const { contracts } = chain.config
     const { appController } = contracts
     const reader = withStoredReleases(chain.reader, appController, contracts)
     try {
-      return await Promise.all([readSet(chain), readApp({ reader, appController, app }, initdata)])
+      const set = await readSet(chain)
+      const masterPublicKey = set.pinnedKey ?? set.epoch?.masterPublicKey
+      const { avs, operatorSetId } = contracts
+      const expected = {
+        app,
+        chainId: chain.config.chain.chainId,
+        avs,
+        operatorSetId,
+        masterPublicKey,
+      }
+      return [
+        set,
+        await readApp({ reader, appController, app }, initdata, { accepted, expected }),
+      ] as const
     } catch (error) {
       if (!isEigenxError(error)) throw error
       return error.shortMessage
@@ -142,7 +173,7 @@ type Seen = {
 async function checkLive(
   { network, anchors, now, wallets = [] }: Inspection,
   { visit, set, ...seen }: Seen,
-): Promise<{ rows: Row[]; generation?: number }> {
+): Promise<LiveResult> {
   if (visit === undefined) return { rows: [] }
   if (typeof visit === 'string') return { rows: unverifiedRows(visit, wallets) }
   const masterPublicKey = set.pinnedKey ?? set.epoch?.masterPublicKey
@@ -155,7 +186,8 @@ async function checkLive(
 }
 
 export function stateOf(facts: AppFacts, { members }: SetFacts): AppState {
-  const { owner, status, timelock, current, pending } = facts
+  const { owner, admins, status, timelock, current, pending, kept } = facts
+  const revives = kept?.release === current ? undefined : kept?.release?.id.toString()
   const brief = ({ id, images, pins, workloads }: Assessed) => ({
     id: String(id),
     images,
@@ -166,19 +198,15 @@ export function stateOf(facts: AppFacts, { members }: SetFacts): AppState {
   })
   return {
     owner,
+    admins,
     pendingOwner: timelock?.pendingOwner ?? null,
     status,
     delaySeconds: timelock?.delaySeconds ?? null,
     current: current ? brief(current) : null,
-    pending: pending ? { ...brief(pending), readyAt: timelock?.pending?.readyAt ?? null } : null,
+    pending: pending
+      ? { ...brief(pending), readyAt: timelock?.pending?.readyAt ?? null, revives }
+      : null,
     newest: facts.releases.at(-1)?.id.toString() ?? null,
     members: members.map(({ address }) => address),
   }
-}
-
-function entryOf(release: Assessed, { current, pending }: AppFacts): ReleaseEntry {
-  const { id, block, wasCurrent, images, generations = null, custody } = release
-  const past = wasCurrent ? 'past' : 'never current'
-  const state = release === current ? 'current' : release === pending ? 'pending' : past
-  return { id: String(id), publishedAt: block.timestamp, state, images, generations, ...custody }
 }

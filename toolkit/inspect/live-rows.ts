@@ -1,16 +1,20 @@
 /** The rows that follow from a running app's response: Live, Connection and Wallet. No I/O. @module */
+
+import { isDeepStrictEqual } from 'node:util'
 import { base58 } from '@scure/base'
 import * as z from 'zod'
 import { verifyKeyProof } from '../../sdk/browser.ts'
 import { bytesToHex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
+import { hashEnvironment } from '../../sdk/crypto/environment-claim.ts'
 import { tlsProofKey } from '../../sdk/crypto/key-proof.ts'
 import { isEigenxError, unlessRefused } from '../../sdk/errors.ts'
 import { nonceStatement } from '../../sdk/well-known.ts'
+import { encodePublicEnv } from '../../sdk/wire/secrets.ts'
 import { activeOf } from '../release/generations.ts'
 import { refusesUnhardenedBoot } from '../release/pins.ts'
-import type { AppFacts } from './chain-rows.ts'
+import { declaredEnv } from '../release/release-info.ts'
 import type { Signer, VerifyEvidence } from './evidence.ts'
-import type { Assessed } from './releases.ts'
+import type { AppFacts, Assessed } from './releases.ts'
 import { type Detail, type Row, row } from './report.ts'
 
 const MAX_PROOFS = 16
@@ -73,20 +77,22 @@ function dependentRows(wallets: readonly string[]): Row[] {
   ]
 }
 
-/** @returns The rows, and the key generation of the pod if it is verified. */
-export async function liveRows(input: LiveInput): Promise<{ rows: Row[]; generation?: number }> {
+/** The rows and, if the pod is verified, its key generation and release. */
+export type LiveResult = { rows: Row[]; generation?: number; release?: string }
+
+export async function liveRows(input: LiveInput): Promise<LiveResult> {
   const { visit, facts, masterPublicKey, wallets } = input
   const { algorithm, digest } = visit.document.attestation.initdata
   const isPinnedBy = ({ pins, workloads }: Assessed): boolean =>
     (algorithm === 'sha384' && pins.includes(digest)) ||
     workloads.some((workload) => workload.digest === `${algorithm}:${digest}`)
-  const running = facts.served.find(isPinnedBy)
-  const old = facts.releases.findLast(isPinnedBy)
+  const served = facts.served.filter(isPinnedBy)
+  const all = facts.releases.filter(isPinnedBy)
   // The response's digest only selects among releases on chain, and is verified below.
-  const release = (running ?? old ?? facts.served[0])?.release
+  const release = (served[0] ?? all.at(-1) ?? facts.served[0])?.release
   const generation = release === undefined ? 0 : activeOf(release)
   const signer = { appId: visit.document.appId, masterPublicKey, generation }
-  const live = await liveRow(input, signer, { running, old })
+  const { running, ...live } = await liveRow(input, signer, { served, all })
   if (live.result !== 'passed') return { rows: [live, ...dependentRows(wallets)] }
   const kindOf = (kind: string, key: Uint8Array): string | undefined =>
     visit.document.proofs.find(
@@ -95,15 +101,30 @@ export async function liveRows(input: LiveInput): Promise<{ rows: Row[]; generat
         proof.key === bytesToHex(key) &&
         unlessRefused(() => verifyKeyProof({ ...signer, proof })),
     )?.kind
-  return { rows: [live, connectionRow(input, kindOf), walletRow(input, kindOf)], generation }
+  const rows = [live, connectionRow(input, kindOf), walletRow(input, kindOf)]
+  return { rows, generation, release: String(running?.id) }
 }
 
+/** The second encoding is the helper's own, where Go operators do not authenticate the environment. */
+function hasEnvironment({ release }: Assessed, sha256: string): boolean {
+  if (release === undefined) return false
+  const { encryptedEnv, publicEnv: values } = release
+  return [encodePublicEnv(values), JSON.stringify(values)].some(
+    (publicEnv) => hashEnvironment({ encryptedEnv, publicEnv }) === sha256,
+  )
+}
+
+const valuesOf = ({ release }: Assessed): unknown =>
+  release && [release.encryptedEnv, declaredEnv(release)]
+
+/** @param pinning - The releases that pin the pod's initdata. */
 async function liveRow(
   { visit, app, facts, verify }: LiveInput,
   signer: Signer,
-  { running, old }: Record<'running' | 'old', Assessed | undefined>,
-): Promise<Row> {
-  const fail = (reason: string): Row => required('Live', 'failed', reason)
+  pinning: Record<'served' | 'all', readonly Assessed[]>,
+): Promise<Row & { running?: Assessed }> {
+  const fail = (reason: string, details: Detail[] = []): Row =>
+    required('Live', 'failed', reason, { details })
   if (signer.appId.toLowerCase() !== app)
     return fail(`The server says that it is another app, ${signer.appId}.`)
   const attested = await verify(signer, visit.document.attestation).catch((error: unknown) => {
@@ -117,34 +138,57 @@ async function liveRow(
     return fail(
       code === 'APP_ID_MISMATCH'
         ? `The attestation is not signed with this app’s key (generation ${signer.generation}) under this network’s master key.`
-        : `The evidence is refused (${code}): ${shortMessage}.`,
+        : `The evidence is refused (${code}).`,
+      [['cause', shortMessage]],
     )
   }
   if (bytesToHex(attested.data) !== bytesToHex(utf8ToBytes(nonceStatement(visit.nonce))))
     return fail('The attestation is for another nonce, so it may be a replay.')
   if (attested.vouchedBy === 'self')
-    return fail('The network file does not list this guest image as one that binds its initdata.')
+    return fail(
+      'The network file does not list this guest image as one that proves its configuration.',
+    )
   const { algorithm, digest } = visit.document.attestation.initdata
   const details: Detail[] = [...attested.details, ['initdata', `${algorithm}:${digest}`]]
-  if (running === undefined) {
+  if (pinning.served.length === 0) {
+    const old = pinning.all.at(-1)
     const mayMatch = facts.served.some(
       ({ pins, workloads }) =>
         pins.length === 0 || (algorithm !== 'sha384' && workloads.length < pins.length),
     )
     if (old === undefined && mayMatch) {
-      const reason = 'The evidence is genuine, but the release has no initdata to compare it with.'
+      const reason =
+        'The evidence is genuine, but the release has no configuration to compare it with.'
       return required('Live', 'unknown', reason, { details })
     }
     return fail(
       old === undefined
-        ? 'The pod runs an initdata that no served release pins.'
+        ? 'The pod runs a configuration that no served release pins.'
         : `The pod runs release ${old.id}, which operators do not serve now.`,
     )
   }
   if (!attested.enforcesInitdata) {
-    const reason = 'The network file does not list this guest image as enforcing its initdata.'
+    const reason = 'The network file does not list this guest image as enforcing its configuration.'
     return required('Live', 'unknown', reason, { details })
   }
+  const { environment } = attested
+  if (environment === undefined) {
+    const reason = 'The attestation does not say which values and secrets the pod has.'
+    return required('Live', 'unknown', reason, { details })
+  }
+  details.push(['environment', environment.sha256], ['mnemonic', environment.mnemonic])
+  const booted = pinning.all.filter((one) => hasEnvironment(one, environment.sha256))
+  // Publishing a release again, to disclose it or to close its window, changes nothing for a pod.
+  const running = pinning.served.find((one) =>
+    booted.some((was) => isDeepStrictEqual(valuesOf(was), valuesOf(one))),
+  )
+  if (running === undefined)
+    return fail(
+      booted[0] === undefined
+        ? 'The pod has values or secrets that are not those of any release.'
+        : `The pod still has the values and secrets of release ${booted[0].id}, which operators do not serve now.`,
+      details,
+    )
   const warnings: string[] = []
   if (attested.boot !== 'hardened') {
     const unhardened = 'The network file does not list this guest image with hardened_boot'
@@ -156,7 +200,7 @@ async function liveRow(
   if (running !== facts.served[0])
     warnings.push(`Release ${running.id} is the previous one, and still in its rollout window.`)
   const reason = `Fresh evidence from a listed guest image shows a pod of release ${running.id}.`
-  return required('Live', 'passed', reason, { details, warnings })
+  return { ...required('Live', 'passed', reason, { details, warnings }), running }
 }
 
 /** The kind of a valid proof of that key, which is `kind` or `kind-imported`. */

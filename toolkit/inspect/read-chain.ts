@@ -1,19 +1,29 @@
 /** Reads what an inspection needs of the operator set and of the app. @module */
+
+import { findUnhardenedImages } from '../../kms/config/unhardened-images.ts'
 import { domainOf } from '../../kms/config/to-policy.ts'
 import { bytesToHex, lowerHex } from '../../sdk/bytes.ts'
 import { operatorRegistryAbi } from '../../sdk/chain/abi/registries.ts'
 import { isOwnRegistry, readAppHistory } from '../../sdk/chain/app-history.ts'
 import { contractAt } from '../../sdk/chain/contract.ts'
 import { readOperatorSet } from '../../sdk/chain/operators.ts'
+import {
+  MAX_WINDOW_SECONDS,
+  PREVIOUS_RELEASE,
+  parsePreviousPin,
+} from '../../sdk/chain/previous-release.ts'
+import { type ReleaseContext, readReleaseOf } from '../../sdk/chain/release.ts'
 import type { Release } from '../../sdk/chain/types.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import { establishedMembers } from '../../sdk/protocol/removals.ts'
+import type { Trust } from '../release/assessment/release.ts'
 import type { NetworkChain } from '../release/network/open.ts'
 import { readActive } from '../release/network/status.ts'
 import { announces } from '../release/operator-features.ts'
 import { type AppPlace, readView } from '../release/status.ts'
-import type { AppFacts, SetFacts } from './chain-rows.ts'
-import { assessReleases, type Workload } from './releases.ts'
+import { readUpgraders } from './admins.ts'
+import type { SetFacts } from './chain-rows.ts'
+import { type AppFacts, assessReleases, type Workload } from './releases.ts'
 
 /** @throws EigenxError CHAIN_*, OPERATOR_SET_INVALID, CONTRACT_UNEXPECTED */
 export async function readSet(chain: NetworkChain): Promise<SetFacts> {
@@ -56,6 +66,9 @@ export async function readSet(chain: NetworkChain): Promise<SetFacts> {
     failure,
     pinnedKey,
     registrar: registrar && lowerHex(registrar),
+    servesUnhardened:
+      !config.attestation.requireHardenedBoot &&
+      findUnhardenedImages(config.attestation).length > 0,
   }
 }
 
@@ -63,19 +76,26 @@ export async function readSet(chain: NetworkChain): Promise<SetFacts> {
 export async function readApp(
   place: AppPlace,
   given: readonly Workload[],
+  trust: Trust,
 ): Promise<AppFacts & { block: number }> {
   const { reader, appController, app } = place
   const { releases: state, served } = await readView(place)
   const { latest, current, pending } = state
-  const [history, previous] = await Promise.all([
-    readAppHistory({ reader, contracts: { appController }, app, block: latest, latest }),
+  const context = { reader, contracts: { appController }, app, block: latest, latest }
+  const hasAdmins = !isOwnRegistry(appController) && state.status !== 'NONE'
+  const [history, previous, window, admins] = await Promise.all([
+    readAppHistory(context),
     'release' in served ? served.previous?.().catch(refusalAsNothing()) : undefined,
+    pending && readWindow(context, pending),
+    hasAdmins ? readUpgraders(place, latest) : undefined,
   ])
   const isAt = (release: Release | undefined) => (one: { id: bigint; block: { hash: string } }) =>
     one.id === release?.rmsReleaseId && one.block.hash === release.block.hash
   const serving = 'release' in served ? [served.release, previous] : []
   // What the state names is certain, even where a scan of the events has missed it.
-  const named = [...new Set([current, pending, ...serving])].filter((one) => one !== undefined)
+  const named = [...new Set([current, pending, ...serving, window?.release])].filter(
+    (one) => one !== undefined,
+  )
   const published = [...history.releases]
   for (const release of named) {
     const at = published.findIndex(isAt(release))
@@ -86,10 +106,12 @@ export async function readApp(
   const releases = assessReleases(
     published.toSorted((a, b) => Number(a.block.number - b.block.number)),
     given,
+    trust,
   )
   return {
     block: Number(latest.number),
     owner: state.creator,
+    admins,
     status: state.status,
     timelock: state.timelock,
     isOwnRegistry: isOwnRegistry(appController),
@@ -97,7 +119,25 @@ export async function readApp(
     completeness: published.length > history.releases.length ? 'gaps' : history.completeness,
     current: releases.find(isAt(current)),
     pending: releases.find(isAt(pending)),
+    kept: window && { until: window.until, release: releases.find(isAt(window.release)) },
     served: serving.flatMap((release) => releases.find(isAt(release)) ?? []),
     unavailable: state.unavailable?.shortMessage,
+  }
+}
+
+/** The release that operators would serve beside `pending`. It may be any that was ever current. */
+async function readWindow(
+  context: ReleaseContext,
+  { publicEnv, block }: Release,
+): Promise<{ release: Release | undefined; until: number } | undefined> {
+  const pin = parsePreviousPin(publicEnv[PREVIOUS_RELEASE] ?? '')
+  if (pin === undefined || pin.block >= block.number) return undefined
+  const until = Math.min(pin.until, block.timestamp + MAX_WINDOW_SECONDS)
+  if (until <= context.latest.timestamp) return undefined
+  try {
+    const release = await readReleaseOf(context, pin.block)
+    return release && { release, until }
+  } catch (error) {
+    return { release: refusalAsNothing()(error), until }
   }
 }

@@ -1,11 +1,18 @@
 /** The result of an inspection, as `--json` prints it, and its verdict. Pure. @module */
 import { printable } from '../../sdk/node/printable.ts'
+import {
+  type Detail,
+  escapeInvisible,
+  type Result,
+  type Review,
+  type Verdict,
+  worstOf,
+} from '../release/assessment/verdict.ts'
 
-/** Characters of one text. Nearly all texts quote somebody else's. */
+/** Characters of one text, except in a review. Nearly all texts quote somebody else's. */
 const MAX_TEXT = 4096
 
-export type Result = 'passed' | 'failed' | 'unknown'
-export type Detail = readonly [label: string, value: string]
+export { type Detail, type Result, worstOf }
 
 export type Row = {
   name:
@@ -20,6 +27,8 @@ export type Row = {
     | 'Wallet'
   result: Result
   reason: string
+  /** It is unknown only because a review has not been accepted. */
+  needsReview?: true
   /** The exit code is 1 unless it passed: the user asked for it, or the chain was not read whole. */
   required: boolean
   warnings: readonly string[]
@@ -37,7 +46,14 @@ export type ReleaseEntry = {
   /** Whether only its pinned code could get the key. */
   result: Result
   reason: string
+  needsReview?: true
+  /** Everything that decides what its pods run. */
+  runs?: readonly Detail[]
+  /** Compared with the release that was current before it. */
+  changes?: readonly Detail[]
 }
+
+export type ReviewEntry = Review & { releases: readonly string[]; isAccepted: boolean }
 
 export type OperatorEntry = {
   address: string
@@ -68,17 +84,19 @@ type ReleaseState = {
 /** What `--since` compares. */
 export type AppState = {
   owner: string
+  /** Who can upgrade it, with EigenCompute's AppController. */
+  admins?: readonly string[] | undefined
   pendingOwner: string | null
   status: string
   delaySeconds: number | null
   current: ReleaseState | null
-  pending: (ReleaseState & { readyAt: number | null }) | null
+  pending: (ReleaseState & { readyAt: number | null; revives?: string | undefined }) | null
   /** The newest release, even if it was cancelled. */
   newest: string | null
   members: readonly string[]
 }
 
-export type Findings = {
+export type Subject = {
   /** ISO 8601. */
   inspectedAt: string
   url: string | null
@@ -89,6 +107,9 @@ export type Findings = {
   block: number | null
   /** Flags that replaced a vendor's or Sigstore's roots. */
   replacedRoots: readonly string[]
+}
+
+export type Findings = Subject & {
   rows: readonly Row[]
   /** `null` if the chain could not be read. */
   state: AppState | null
@@ -97,6 +118,10 @@ export type Findings = {
   threshold: number | null
   operators: readonly OperatorEntry[]
   sources: readonly ImageSource[]
+  /** What provenance does not cover, for `--accept`. */
+  reviews?: readonly ReviewEntry[]
+  /** The release whose pod served the URL, if that was verified. */
+  liveRelease?: string | null
   /** With `--since`. */
   changes: readonly string[] | null
 }
@@ -108,8 +133,17 @@ export type Report = Findings & {
   exitCode: 0 | 1
 }
 
-export const LIMITS_NOTE =
-  'This shows which code can get the app’s key. It does not show that the code is benign, or what a sealed value is.'
+/** What no verdict says. */
+export function listLimits({ url }: Findings): string[] {
+  return [
+    'Whether the code is benign: read the commits that built it.',
+    'The values of secrets. The owner chooses them, and they can change what the code does.',
+    'Whether enough operators collude, or served a weaker guest or ignored pins in the past.',
+    ...(url === null
+      ? ['Which server and wallet belong to the app: inspect its URL for that.']
+      : []),
+  ]
+}
 
 type Extras = Partial<Pick<Row, 'required' | 'warnings' | 'details'>>
 
@@ -123,8 +157,10 @@ export const row = (name: Row['name'], result: Result, reason: string, extras?: 
   ...extras,
 })
 
-export const worstOf = (results: readonly Result[]): Result =>
-  (['failed', 'unknown'] as const).find((result) => results.includes(result)) ?? 'passed'
+export const rowOf = (name: Row['name'], verdict: Verdict, extras?: Extras): Row => ({
+  ...row(name, verdict.result, verdict.reason, extras),
+  ...verdict,
+})
 
 export const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`
 
@@ -134,27 +170,55 @@ export function conclude(findings: Findings): Report {
   const verdict = worstOf(rows.map(({ result }) => result))
   const isUnmet = rows.some(({ required, result }) => required && result !== 'passed')
   const exitCode = verdict === 'failed' || isUnmet || (changes?.length ?? 0) > 0 ? 1 : 0
-  const report: Report = { version: 1, verdict, exitCode, ...findings }
-  return JSON.parse(JSON.stringify(report), (_, value) =>
-    typeof value === 'string' ? printable(cut(value)) : value,
-  )
+  const { reviews = [], ...others } = findings
+  const report: Report = { version: 1, verdict, exitCode, ...others }
+  return {
+    ...mapTexts(report, (text) => printable(cut(text))),
+    reviews: mapTexts(reviews, escapeInvisible),
+  }
 }
+
+const mapTexts = <T>(tree: T, change: (text: string) => string): T =>
+  JSON.parse(JSON.stringify(tree), (_, value) =>
+    typeof value === 'string' ? change(value) : value,
+  )
 
 const cut = (text: string): string =>
   text.length <= MAX_TEXT
     ? text
     : `${text.slice(0, MAX_TEXT)}… (${text.length - MAX_TEXT} more characters)`
 
-export function summarise({ rows, verdict }: Report): { title: string; sentence: string } {
-  const named = (result: Result): string =>
-    rows.flatMap((one) => (one.result === result ? one.name : [])).join(', ')
-  if (verdict === 'passed')
-    return { title: 'Verified', sentence: `All ${rows.length} checks passed.` }
-  const unknown = named('unknown') && `Could not be verified: ${named('unknown')}.`
-  return verdict === 'failed'
-    ? { title: 'Verification failed', sentence: `Failed: ${named('failed')}. ${unknown}`.trim() }
-    : { title: 'Not fully verified', sentence: `No check failed. ${unknown}` }
+export function summarise({ rows, verdict, reviews = [] }: Report): {
+  title: string
+  sentence: string
+} {
+  const list = (lead: string, isListed: (one: Row) => boolean): string => {
+    const names = rows.filter(isListed).map(({ name }) => name)
+    return names.length === 0 ? '' : `${lead}: ${names.join(', ')}.`
+  }
+  const open = reviews.filter(({ isAccepted }) => !isAccepted).length
+  const accepted = reviews.length - open
+  if (verdict === 'passed') {
+    const note = accepted === 0 ? '' : `, with ${count(accepted, 'review')} that you accepted`
+    return { title: 'Verified', sentence: `All ${rows.length} checks passed${note}.` }
+  }
+  const sentence = [
+    list('Failed', ({ result }) => result === 'failed') || 'No check failed.',
+    list('To review', ({ needsReview }) => needsReview === true),
+    list(
+      'Could not be verified',
+      ({ result, needsReview }) => result === 'unknown' && !needsReview,
+    ),
+  ]
+  const otherwise = open > 0 ? 'Needs review' : 'Not fully verified'
+  return {
+    title: verdict === 'failed' ? 'Verification failed' : otherwise,
+    sentence: sentence.filter(Boolean).join(' '),
+  }
 }
+
+export const nameReleases = ({ releases }: ReviewEntry): string =>
+  `${releases.length === 1 ? 'release' : 'releases'} ${releases.join(', ')}`
 
 export const describeRoots = ({ replacedRoots }: Report): string | undefined =>
   replacedRoots.length === 0

@@ -17,6 +17,7 @@ const Earlier = z.object({
   chainId: z.number(),
   state: z.object({
     owner: z.string(),
+    admins: z.array(z.string()).optional(),
     pendingOwner: z.string().nullable(),
     status: z.string(),
     delaySeconds: z.number().nullable(),
@@ -53,6 +54,9 @@ export function changesSince(before: AppState, now: AppState): string[] {
     changes.push(
       `Release ${pending.id} is pending${pending.readyAt === null ? '' : `, readyAt ${formatTime(pending.readyAt)}`}.`,
       ...compareReleases(current, pending),
+      ...(pending.revives === undefined
+        ? []
+        : [`It makes release ${pending.revives} valid again.`]),
     )
   if (before.pending && ![pending?.id, current?.id].includes(before.pending.id))
     changes.push(`Release ${before.pending.id} is no longer pending.`)
@@ -60,6 +64,8 @@ export function changesSince(before: AppState, now: AppState): string[] {
   return [
     ...changes,
     ...changed('owner', before.owner, now.owner),
+    // A report of an earlier version lists no admins, and then only the owner was known.
+    ...(now.admins ? listChanges('admin', before.admins ?? [before.owner], now.admins) : []),
     ...changed('pending owner', before.pendingOwner, now.pendingOwner),
     ...changed('upgrade delay', delayOf(before), delayOf(now)),
     ...changed('status', before.status, now.status),

@@ -2,7 +2,15 @@
 import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { formatTime } from '../release/status.ts'
 import type { Paint } from '../release/terminal.ts'
-import { type Detail, describeRoots, LIMITS_NOTE, type Report, summarise } from './report.ts'
+import {
+  type Detail,
+  describeRoots,
+  listLimits,
+  nameReleases,
+  type Report,
+  type ReviewEntry,
+  summarise,
+} from './report.ts'
 
 const STYLES = { passed: 'green', failed: 'red', unknown: 'yellow' } as const
 const INDENT = ' '.repeat(21)
@@ -17,14 +25,15 @@ export function formatReport(report: Report, paint: Paint): string[] {
     `${url === null ? 'On' : `At ${url}, on`} chain ${chainId}${block === null ? '' : `, block ${block}`}`,
     '',
   ]
-  for (const { name, result, reason, warnings, details } of report.rows) {
+  for (const { name, result, needsReview, reason, warnings, details } of report.rows) {
     const all = [...details, ...listsOf(report, name)]
     lines.push(
-      `${paint(STYLES[result], result.padEnd(7))}  ${paint('bold', name.padEnd(10))}  ${reason}`,
+      `${paint(STYLES[result], (needsReview ? 'review' : result).padEnd(7))}  ${paint('bold', name.padEnd(10))}  ${reason}`,
       ...warnings.map((warning) => `${INDENT}${paint('yellow', `warning: ${warning}`)}`),
       ...layoutColumns(all).map((line) => `${INDENT}${paint('dim', line)}`),
     )
   }
+  for (const review of report.reviews ?? []) lines.push('', ...formatReview(review, paint))
   if (changes?.length === 0) lines.push('', 'Nothing has changed since the earlier report.')
   else if (changes)
     lines.push(
@@ -39,7 +48,18 @@ export function formatReport(report: Report, paint: Paint): string[] {
     '',
     `${paint(STYLES[report.verdict], `${title}.`)} ${sentence}`,
     ...(roots === undefined ? [] : [paint('yellow', roots)]),
-    LIMITS_NOTE,
+    'This does not cover:',
+    ...listLimits(report).map((limit) => `  - ${limit}`),
+  ]
+}
+
+function formatReview(review: ReviewEntry, paint: Paint): string[] {
+  const { hash, question, lines, isAccepted } = review
+  const title = `${isAccepted ? 'Accepted' : 'Review'} for ${nameReleases(review)}.`
+  return [
+    `${paint(isAccepted ? 'green' : 'yellow', title)} ${question}`,
+    ...layoutColumns(lines).map((line) => `  ${line}`),
+    ...(isAccepted ? [] : [`  Once you have read it: --accept ${hash}`]),
   ]
 }
 
@@ -53,11 +73,9 @@ function listsOf({ operators, releases }: Report, name: string): Detail[] {
     ...(hidden > 0 ? [['…', `${hidden} earlier releases: see --json or --html`] as const] : []),
     ...past
       .slice(-LISTED_RELEASES)
-      .map(
-        ({ id, publishedAt, reason }): Detail => [
-          `release ${id}`,
-          `${formatTime(publishedAt)} ${reason}`,
-        ],
-      ),
+      .flatMap(({ id, publishedAt, reason, changes = [] }): Detail[] => [
+        [`release ${id}`, `${formatTime(publishedAt)} ${reason}`],
+        ...changes.map(([sign, line]): Detail => ['', `${sign} ${line}`]),
+      ]),
   ]
 }

@@ -15,6 +15,7 @@ export type Change = {
     | 'volume'
     | 'wallet'
     | 'folder'
+    | 'inspect'
   action: 'add' | 'remove' | 'change' | 'unknown'
   name?: string
   detail?: string

@@ -18,12 +18,15 @@ import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { describeWrongRecipient, splitRecipients } from '../../sdk/node/age-recipient.ts'
 import { type Io, readTextInput, UsageError } from '../io.ts'
+import { forecastFindings } from './assessment/forecast.ts'
+import { toWorkload } from './assessment/workload.ts'
 import { judgeAwsRelease } from './aws.ts'
+import { findBypasses } from './delay.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
 import { explainLineEnds, type ReleaseJson, readEigenxToml } from './folder.ts'
 import { generationsPin } from './generations.ts'
-import { type ImageOptions, readImages } from './images.ts'
+import { type ImageOptions, type PodImages, readImages } from './images.ts'
 import { checkPublicEnv } from './limits.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { DISCLOSURE } from './release-info.ts'
@@ -126,6 +129,7 @@ export async function preparePod(
       settingsPath: path,
     }),
     ...aboutEnv,
+    ...(config ? forecastInspection(prepared, release, images.imageConfigs) : []),
     ...checkVolumeApp(earlier.config, config),
     ...checkMnemonic(secrets, config),
     ...(await judgeSealed(io, { ...options, out: folder }, secrets, prepared)),
@@ -134,6 +138,25 @@ export async function preparePod(
   const isRefused = findings.some(({ severity }) => severity === 'refuse')
   if (out !== undefined && !isRefused) await writeRelease(io, out, prepared, release, options.key)
   return { prepared, release, findings, isRefused }
+}
+
+/** Only for a developer who discloses the release, or has set the pins that `inspect` asks for. */
+function forecastInspection(
+  { initdataToml }: PreparedRelease,
+  release: ReleaseJson,
+  imageConfigs: PodImages['imageConfigs'],
+): Finding[] {
+  const isDisclosed = release.disclose === true
+  if (!isDisclosed && Object.values(findBypasses(release)).includes(true)) return []
+  const workload = toWorkload(parseInitdata(utf8ToBytes(initdataToml)))
+  const configs = new Map(
+    workload.images.map((image) => {
+      const digest = image.slice(image.indexOf('@'))
+      return [image, Object.entries(imageConfigs).find(([name]) => name.endsWith(digest))?.[1]]
+    }),
+  )
+  const content = { ...release, encryptedEnv: '', containerPolicy: EMPTY_POLICY }
+  return forecastFindings(content, { workload, configs, isDisclosed })
 }
 
 /** @throws UsageError, which never quotes the text: it may be a private key. */

@@ -21,6 +21,7 @@ import {
   type SignerOptions,
   withAppChain,
 } from './app-chain.ts'
+import { forecastChanges } from './assessment/forecast.ts'
 import {
   describeProbe,
   type ProbedUrl,
@@ -241,11 +242,16 @@ async function apply(
   io: Io,
   chain: AppChain,
   releases: AppReleases,
-  { content, changes }: Plan,
+  plan: Plan,
   options: PublishOptions,
 ): Promise<Outcome> {
+  const { content } = plan
   checkFits(content)
   checkPublicEnv(content.publicEnv)
+  const changes =
+    isDisclosed(content) && plan.changes.length > 0
+      ? [...plan.changes, ...(await forecastChanges(io, chain, releases, content))]
+      : plan.changes
   const { delay, timeout } = options
   const windowFor = (now: AppReleases): number | undefined =>
     options.keepPrevious ?? pendingWindow(now, content) ?? windowAfterRotation(now, content)

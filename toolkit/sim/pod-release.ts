@@ -141,7 +141,8 @@ export async function publishOnDevnet(
   void confirmUpgrades(input, appId, confirming.signal)
   const interrupted = async () => void (signal.aborted || (await once(signal, 'abort')))
   const chain = { appController, keyFile, rpcUrl: [contracts.rpcUrl] }
-  return publishAnyway({ ...io, interrupted }, release, chain).finally(() => confirming.abort())
+  const offline: Io = { ...io, interrupted, readImage: async () => undefined }
+  return publishAnyway(offline, release, chain).finally(() => confirming.abort())
 }
 
 /** On a devnet the developer's files decide. @returns The flags that `release upgrade` would need. */

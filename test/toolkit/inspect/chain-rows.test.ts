@@ -9,7 +9,7 @@ import {
   pendingRow,
   releaseRow,
 } from '../../../toolkit/inspect/chain-rows.ts'
-import { toWorkload } from '../../../toolkit/inspect/releases.ts'
+import { type Assessed, toWorkload } from '../../../toolkit/inspect/releases.ts'
 import { withDisclosure } from '../../../toolkit/release/disclosure.ts'
 import { DISCLOSURE } from '../../../toolkit/release/release-info.ts'
 import { checkout, podOf } from '../release/kit.ts'
@@ -39,13 +39,13 @@ describe('Release', () => {
   })
 
   test.each([
-    ['has another hash', encodeInitdata(second.toml), 'another initdata'],
+    ['has another hash', encodeInitdata(second.toml), 'another configuration'],
     [
       'inflates beyond the limit',
       gzipSync(Buffer.alloc(MAX_INITDATA_DECODED + 1)).toString('base64'),
-      'no initdata',
+      'no pod configuration',
     ],
-    ['is garbage', '\0<', 'no initdata'],
+    ['is garbage', '\0<', 'no pod configuration'],
   ])('fails if the disclosure %s', (_, text, reason) => {
     const app = appOf([envOf(first, { [DISCLOSURE]: text })])
     expect(releaseRow(app)).toMatchObject(says('failed', reason))
@@ -57,7 +57,7 @@ describe('Release', () => {
     expect(releaseRow(appOf([hidden], { given: [toWorkload(first)] })).result).toBe('passed')
     const pins = [hidden, clean].map((env) => env.EIGENX_TEE_INITDATA_SHA384).join()
     const two = envOf(first, { EIGENX_TEE_INITDATA_SHA384: pins })
-    expect(releaseRow(appOf([two]))).toMatchObject(says('unknown', 'all its initdata'))
+    expect(releaseRow(appOf([two]))).toMatchObject(says('unknown', 'all its configuration'))
   })
 
   test('does not pass with a policy that is unknown or open to the host', () => {
@@ -76,7 +76,7 @@ describe('History', () => {
     [{ EIGENX_TEE_METHODS: 'eigenx-snp,ecdsa' }, 'Release 0 allows the method ecdsa'],
     [{ EIGENX_TEE_METHODS: undefined }, 'Release 0 allows the method ecdsa'],
     [{ EIGENX_TEE_MIN_BINDING: 'report_data' }, 'Release 0 does not require min_binding'],
-    [{ EIGENX_TEE_INITDATA_SHA384: undefined }, 'Release 0 pins no initdata'],
+    [{ EIGENX_TEE_INITDATA_SHA384: undefined }, 'Release 0 pins no pod configuration'],
   ])('fails after a release with %o, until the key is rotated', (changes, reason) => {
     const open = envOf(first, changes)
     expect(history([open, clean])).toMatchObject(says('failed', reason))
@@ -117,6 +117,28 @@ test('a pending release shows its changes, and fails if it opens a way to the ke
     'failed',
     'passed',
   ])
+})
+
+test('a pending release names the release that it makes valid again, and is judged with it', () => {
+  const exposed = envOf(first, { EIGENX_TEE_METHODS: 'ecdsa' })
+  const app = appOf([exposed, clean], { pending: clean })
+  const keeping = (release: Assessed | undefined) =>
+    pendingRow({ ...app, kept: { release, until: 1_800_000_000 } })
+  expect(keeping(app.current)).toMatchObject(says('passed', 'keeps release 1 valid until 2027-01'))
+  const revived = keeping(app.releases[0])
+  expect(revived).toMatchObject(says('failed', 'makes release 0 valid again until 2027-01-15'))
+  expect(revived.details).toContainEqual(['+', 'variable URL=https://a.example'])
+  expect(keeping(undefined)).toMatchObject({ result: 'unknown', required: true })
+})
+
+test('a guest without hardened_boot keeps a release from passing, unless it refuses that mark', () => {
+  const set = { ...setOf(), servesUnhardened: true }
+  const refusing = envOf(second, { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' })
+  expect(historyRow(appOf([clean, refusing]), set, [0])).toMatchObject(
+    says('unknown', /^Release 0 admits guests .* hardened_boot/),
+  )
+  expect(historyRow(appOf([refusing]), set, [0]).result).toBe('passed')
+  expect(pendingRow(appOf([refusing], { pending: clean }), set).result).toBe('unknown')
 })
 
 test('Control fails for a short delay or a stopped app', () => {

@@ -5,8 +5,11 @@ import { prepareRelease } from '../../../policy/prepare/prepare.ts'
 import type { Initdata } from '../../../policy/types.ts'
 import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { EMPTY_POLICY } from '../../../sdk/chain/release-event.ts'
+import { hashEnvironment } from '../../../sdk/crypto/environment-claim.ts'
+import { encodePublicEnv } from '../../../sdk/wire/secrets.ts'
 import type { AppFacts, SetFacts } from '../../../toolkit/inspect/chain-rows.ts'
 import { assessReleases, type Workload } from '../../../toolkit/inspect/releases.ts'
+import type { Trust } from '../../../toolkit/release/assessment/release.ts'
 import { DISCLOSURE } from '../../../toolkit/release/release-info.ts'
 import { APP_ID } from '../../helper/kit.ts'
 import { configOf, podOf } from '../release/kit.ts'
@@ -32,10 +35,14 @@ export function envOf(initdata: Initdata, changes: Record<string, string | undef
   return JSON.parse(JSON.stringify(env))
 }
 
+/** What a pod of that release attests. */
+export const claimOf = (env: Env): string =>
+  hashEnvironment({ encryptedEnv: '', publicEnv: encodePublicEnv(env) })
+
 /** The last release is the current one. */
 export function appOf(
   history: readonly (Env | 'missing')[],
-  { pending, given }: { pending?: Env; given?: Workload[] } = {},
+  { pending, given, trust }: { pending?: Env; given?: Workload[]; trust?: Trust } = {},
 ): AppFacts {
   const published = [...history, ...(pending ? [pending] : [])].map((publicEnv, index) => {
     const id = BigInt(index)
@@ -48,7 +55,7 @@ export function appOf(
         : { ...fields, ...image, block, rmsReleaseId: id, publicEnv, containerPolicy: EMPTY_POLICY }
     return { id, block, wasCurrent: index < history.length, release }
   })
-  const releases = assessReleases(published, given)
+  const releases = assessReleases(published, given, trust)
   const wait = { state: 'waiting', readyAt: 1_800_172_800, expiresAt: 1_801_382_400 } as const
   return {
     owner: `0x${'0e'.repeat(20)}`,

@@ -21,7 +21,7 @@ import { createIntel, SIM_PCK } from '../../../toolkit/sim/intel.ts'
 import { SIMULATED_IMAGES } from '../../../toolkit/sim/vendor.ts'
 import { APP_ID, AVS, clientOf, identityOf, makeCluster, makeHelper } from '../../helper/kit.ts'
 import { ROOT_CRL_PATH, startVendorServices } from '../../kit/vendor-services.ts'
-import { appOf, envOf, initdataOf, says } from './kit.ts'
+import { appOf, claimOf, envOf, initdataOf, says } from './kit.ts'
 
 const now = Math.floor(Date.now() / 1000)
 const [amd, intel, vendors] = await Promise.all([
@@ -46,7 +46,12 @@ function podOn(processor: Processor, identity = {}, tee = 'snp') {
   }
   const pod = { initdata, config: { attestation: { method: 'auto' } } }
   const attest = createAttester(Object(pod), source)
-  return clientOf(makeHelper(identityOf({ ...cluster, ...identity }), { attest }))
+  return clientOf(
+    makeHelper(
+      identityOf({ ...cluster, environmentSha256: claimOf(envOf(initdata)), ...identity }),
+      { attest },
+    ),
+  )
 }
 
 async function visitOf(...app: Parameters<typeof serveWellKnown>): Promise<Visit> {
@@ -146,16 +151,32 @@ test('a pod of the previous release passes in its window, with a warning', async
   expect(live).toMatchObject({ result: 'passed', warnings: [expect.stringContaining('previous')] })
 })
 
+test('Live compares the attested environment with the release', async () => {
+  const [own, changed] = [envOf(initdata), envOf(initdata, { PAYOUT: 'users' })]
+  const liveOf = async (...history: (typeof own)[]) => (await rowsOf({ facts: appOf(history) }))[0]
+  expect(await liveOf(own, changed)).toMatchObject(says('failed', 'secrets of release 0'))
+  expect(await liveOf(changed)).toMatchObject(says('failed', 'not those of any release'))
+  const again = envOf(initdata, { EIGENX_TEE_PREVIOUS_RELEASE: '1=2027-01-01T00:00:00Z' })
+  expect(await liveOf(own, again)).toMatchObject(says('passed', 'release 1'))
+  const { environment: _, ...attestation } = visit.document.attestation
+  const silent = { ...visit, document: { ...visit.document, attestation } }
+  expect((await rowsOf({ visit: silent }))[0]).toMatchObject(says('unknown', 'does not say'))
+})
+
 test('an image without hardened_boot gets a warning, and fails where it is refused', async () => {
   const measurements = [{ ...SIMULATED_IMAGES.snp, enforces_initdata: true }]
   const verify = verifierOf({ measurements })
-  const facts = appOf([envOf(initdata, { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' })])
-  expect((await rowsOf({ facts }))[0]).toMatchObject({ result: 'passed', warnings: [] })
+  const env = envOf(initdata, { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' })
+  const pod = podOn(amd, { environmentSha256: claimOf(env) })
+  const refusing = { facts: appOf([env]), visit: await visitOf(pod) }
+  expect((await rowsOf(refusing))[0]).toMatchObject({ result: 'passed', warnings: [] })
   expect((await rowsOf({ verify }))[0]).toMatchObject({
     result: 'passed',
     warnings: [expect.stringContaining('hardened_boot')],
   })
-  expect((await rowsOf({ verify, facts }))[0]).toMatchObject(says('failed', 'release 0 requires'))
+  expect((await rowsOf({ verify, ...refusing }))[0]).toMatchObject(
+    says('failed', 'release 0 requires'),
+  )
   const requiring = verifierOf({ measurements, require_hardened_boot: true })
   expect((await rowsOf({ verify: requiring }))[0]).toMatchObject(says('failed', 'network requires'))
 })

@@ -2,9 +2,10 @@ import { expect, test } from 'vitest'
 // The command loads it on demand, which would count against the first test's time.
 import '../../../toolkit/cli/inspect.ts'
 import { renderReport } from '../../../toolkit/inspect/html.ts'
-import { type AppState, conclude, type Row, row } from '../../../toolkit/inspect/report.ts'
+import { type AppState, conclude, type Row, row, rowOf } from '../../../toolkit/inspect/report.ts'
 import { changesSince } from '../../../toolkit/inspect/since.ts'
 import { formatReport } from '../../../toolkit/inspect/text.ts'
+import { reviewOf, toReview } from '../../../toolkit/release/assessment/verdict.ts'
 import { createPaint } from '../../../toolkit/release/terminal.ts'
 import { APP_ID, AVS } from '../../helper/kit.ts'
 import { runCli } from '../../kit/cli.ts'
@@ -44,6 +45,17 @@ test('foreign text stays text in every output', () => {
   expect(renderReport(report)).toContain('&quot;&gt;&lt;script&gt;')
 })
 
+test('a review is shown whole in every output, with its invisible characters', () => {
+  const command = `${'x'.repeat(5000)}\u202e\nend`
+  const review = { ...reviewOf('Is it safe?', [['command', command]]), releases: ['0'] }
+  const rows = [rowOf('Source', toReview(''), { required: true })]
+  const report = conclude({ ...reportOf(rows), reviews: [{ ...review, isAccepted: false }] })
+  for (const form of [renderReport(report), formatReport(report, createPaint(false)).join('\n')])
+    for (const part of [`${'x'.repeat(5000)}\\u{202e}\\nend`, review.hash, 'Needs review'])
+      expect(form).toContain(part)
+  expect(report).toMatchObject({ verdict: 'unknown', exitCode: 1 })
+})
+
 const state: AppState = {
   ...{ owner: 'a', pendingOwner: null, status: 'STARTED', delaySeconds: 60, newest: '0' },
   ...{ current: { id: '0', images: ['x'] }, pending: null, members: ['m'] },
@@ -60,6 +72,8 @@ test.each<[Partial<AppState>, string[]]>([
   ],
   [{ newest: '1' }, ['The newest release changed from 0 to 1.']],
   [{ owner: 'b' }, ['The owner changed from a to b.']],
+  [{ admins: ['a'] }, []],
+  [{ admins: ['a', 'b'] }, ['+ admin b']],
   [{ pendingOwner: 'b' }, ['The pending owner changed from none to b.']],
   [{ delaySeconds: 3600 }, ['The upgrade delay changed from 1m to 1h.']],
   [{ status: 'STOPPED' }, ['The status changed from STARTED to STOPPED.']],
@@ -81,6 +95,7 @@ test.each([
   [`${APP_ID} --wallet ${AVS}`, 'needs the app’s URL'],
   ['localhost --wallet nonsense', 'EVM or Solana'],
   [`${APP_ID} --repo app`, '--repo'],
+  [`${APP_ID} --accept 12ab`, '64 hex digits'],
   [`${APP_ID} --min-delay soon`, '--min-delay'],
   [`${APP_ID} --since empty`, 'is not the output'],
   [`${APP_ID} --since other.json`, `is of app ${AVS}`],

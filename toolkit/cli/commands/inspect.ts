@@ -19,7 +19,7 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
     .option('--wallet <address>', 'require that the app proves this address; repeatable', collect)
     .option(
       '--repo <url>',
-      'require that every image was built from this GitHub repository; repeatable, for any of them',
+      'require that every release that had the key was built from this GitHub repository; repeatable, for any of them',
       collect,
     )
     .option(
@@ -27,9 +27,14 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
       'require that upgrades wait this long, such as 48h',
       delayArgument('--min-delay'),
     )
+    .option(
+      '--accept <hash>',
+      'accept a review that you have read in the report; repeatable',
+      collect,
+    )
     .option('--since <file>', 'exit with code 1 on any change since this output of --json')
     .option('--initdata <file>', 'initdata that a release does not disclose; repeatable', collect)
-    .option('--bundle <file>', 'Sigstore bundle, instead of asking registries; repeatable', collect)
+    .option('--bundle <file>', 'Sigstore bundle, instead of the registries’; repeatable', collect)
     .option('--sigstore-root <file>', 'trust this trusted_root.json INSTEAD of the embedded one')
     .option('--snp-roots <file>', 'trust these roots INSTEAD of AMD’s: for devnets only')
     .option('--tdx-roots <file>', 'trust these roots INSTEAD of Intel’s: for devnets only')

@@ -40,6 +40,7 @@ const RootFs = z.looseObject({ rootfs: z.looseObject({ diff_ids: z.array(z.strin
 export async function readImage(
   reference: ImageReference,
   warn: (message: string) => void = () => {},
+  { layers } = { layers: true },
 ): Promise<RegistryImage | undefined> {
   const registry = openRegistry(reference)
   try {
@@ -49,7 +50,7 @@ export async function readImage(
     const manifest = Manifest.parse(await chooseManifest(registry, value))
     const blob = await registry.json(`blobs/${manifest.config.digest}`)
     const config = parseImageConfig(blob.value, registry.name)
-    if (reference.digest === undefined) return { digest, config }
+    if (reference.digest === undefined || !layers) return { digest, config }
     const { volumes = [] } = config
     // Volumes that cannot be inspected count as filled: the guest would refuse the host's copies.
     const files = manifest.layers.some(({ mediaType }) => mediaType?.endsWith('+encrypted'))

@@ -1,0 +1,197 @@
+/** What one container runs, and whether anybody can make it run other code than its image's. Pure. @module */
+import { repositoryOf } from '../../../policy/image.ts'
+import { isWithin } from '../../../policy/mount-path.ts'
+import { type ImageConfig, ownCommand } from '../../../policy/prepare/container.ts'
+import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
+import {
+  ALWAYS_OF_HOST,
+  findHostCode,
+  pathsIn,
+  splitWords,
+} from '../../../policy/prepare/host-scripts.ts'
+import { STRONG_CAPABILITIES } from '../../../policy/read/eigenx-data.ts'
+import type { Container } from './policy-data.ts'
+import { isNameOfData, parseVariable, powerOf, type Variable } from './variables.ts'
+import { type Detail, type Review, reviewOf } from './verdict.ts'
+
+/** A volume here would hide or replace programs, libraries or their settings. */
+const SYSTEM_FOLDERS = ['/bin', '/sbin', '/lib', '/lib64', '/etc', '/usr']
+const MOUNT_LABELS = {
+  scratch: 'empty volume',
+  image_volume: 'empty volume',
+  persistent: 'persistent volume',
+  files: 'files of the host',
+  file: 'file of the host',
+} as const
+
+export type PodContext = {
+  /** The rule set holds the variables of `env_shapes` to their shapes. */
+  enforcesShapes: boolean
+  /** Where eigenx.toml mounts the persistent volume, whatever the policy lists. */
+  volumePaths: readonly string[]
+}
+
+const variablesOf = ({ env }: Container): Variable[] => env.map(parseVariable)
+const lineOf = ({ name, value, isSealed }: Variable): Detail =>
+  isSealed ? ['sealed', name] : ['variable', `${name}=${value}`]
+const hostMounts = ({ mounts }: Container): Container['mounts'] =>
+  mounts.filter(({ kind }) => kind === 'files' || kind === 'file')
+const hostPaths = (container: Container): string[] => [
+  ...ALWAYS_OF_HOST,
+  ...hostMounts(container).map(({ destination }) => destination),
+]
+
+function shapeOf(container: Container, name: string, pod: PodContext): string | undefined {
+  const shapes = { ...(pod.enforcesShapes && container.env_shapes), ...container.boot_values }
+  return Object.hasOwn(shapes, name) ? shapes[name] : undefined
+}
+
+export function describeContainer(container: Container, pod: PodContext): Detail[] {
+  const { name, stage, image, args, cwd, user, capabilities, mounts } = container
+  const variables = variablesOf(container)
+  const sealed = variables.flatMap((one) => (one.isSealed ? one.name : []))
+  const limits = [
+    `${user.uid}:${[...new Set([user.gid, ...user.additional_gids])].join()}`,
+    container.readonly_root && 'read-only root',
+    container.no_new_privileges && 'no new privileges',
+  ]
+  return [
+    ['container', stage === 'main' ? name : `${name} (${stage})`],
+    ['image', image],
+    ['command', JSON.stringify(args)],
+    ['directory', cwd],
+    ...container.exec.map((command): Detail => ['host may run', JSON.stringify(command)]),
+    ...variables.filter(({ isSealed }) => !isSealed).map(lineOf),
+    ...(sealed.length === 0
+      ? []
+      : [['sealed', `${sealed.join(', ')} (the owner chooses these values)`] as const]),
+    ...container.open_env.map(
+      (one): Detail => ['host sets', `${one} (${shapeOf(container, one, pod) ?? 'any word'})`],
+    ),
+    ...mounts.map(({ kind, destination, volume, read_only: isReadOnly }): Detail => {
+      const notes = [volume, isReadOnly && 'read-only'].filter(Boolean).join(', ')
+      return [MOUNT_LABELS[kind], notes === '' ? destination : `${destination} (${notes})`]
+    }),
+    ['user', limits.filter(Boolean).join(', ')],
+    ['capabilities', capabilities.map((one) => one.replace(/^CAP_/, '')).join(' ') || 'none'],
+  ]
+}
+
+/** @returns How the owner or the host can run code that nobody else can read, if they can. */
+export function findHiddenCode(container: Container): string | undefined {
+  const { args, exec, cwd, open_env: open } = container
+  const variables = variablesOf(container)
+  const loaders = variables.filter(({ name }) => powerOf(name) === 'loads')
+  const sealed = loaders.find(({ isSealed }) => isSealed)
+  if (sealed) return `seals ${sealed.name}, through which the owner can load any code`
+  const chosen = open.find((name) => powerOf(name) === 'loads')
+  if (chosen) return `lets the host set ${chosen}, through which it can load code`
+  if (usesBootValue(container, args[0] ?? '')) return 'lets the host choose the program'
+  const path = variables.find(({ name }) => name === 'PATH')?.value
+  const ofHost = hostPaths(container)
+  const script = findHostCode({ commands: [args, ...exec], cwd, path }, ofHost)?.path
+  return script && `runs code from ${script}, which the host writes`
+}
+
+/** The settings that need a review whatever the image holds. */
+export function reviewAccess(container: Container, pod: PodContext): Review | undefined {
+  const { args, exec, cwd, mounts, capabilities } = container
+  const variables = variablesOf(container)
+  const isOfHost = isWithin(hostPaths(container))
+  const namesHostFile = (text: string): boolean => pathsIn(text, cwd).some(isOfHost)
+  const volumes = [
+    ...mounts.flatMap((one) => (one.volume === undefined ? [] : one.destination)),
+    ...pod.volumePaths,
+  ]
+  const isDefault = (destination: string): boolean => ALWAYS_OF_HOST.includes(destination)
+  const lines: Detail[] = [
+    ...exec.map((command): Detail => ['host may run', JSON.stringify(command)]),
+    ...hostMounts(container)
+      .filter(({ destination }) => !isDefault(destination))
+      .map(({ kind, destination }): Detail => [MOUNT_LABELS[kind], destination]),
+    ...args.filter(namesHostFile).map((word): Detail => ['names a file of the host', word]),
+    ...variables
+      .filter(({ name, value, isSealed }) =>
+        isSealed ? !isNameOfData(name) : namesHostFile(value),
+      )
+      .map(lineOf),
+    ...container.open_env
+      .filter((name) => powerOf(name) !== 'none' || shapeOf(container, name, pod) === undefined)
+      .map((name): Detail => ['host sets', name]),
+    ...[...new Set(volumes)]
+      .filter((path) => coversCode(container, path))
+      .map((path): Detail => ['volume over code', path]),
+    ...capabilities
+      .filter((name) => STRONG_CAPABILITIES.includes(name))
+      .map((name): Detail => ['capability', name]),
+  ]
+  if (lines.length === 0) return undefined
+  const question =
+    'Can the host or the owner use these settings to run other code, or to get the key?'
+  return reviewOf(question, [...headOf(container), ...lines])
+}
+
+/**
+ * Provenance covers the command, directory and variables that are built into the image.
+ * @param image - `undefined` if it could not be read: nothing counts as the image's own then.
+ */
+export function reviewOverrides(container: Container, image?: ImageConfig): Review | undefined {
+  const { args, cwd, open_env: open } = container
+  const own = new Map([['PATH', DEFAULT_PATH]])
+  for (const { name, value } of (image?.env ?? []).map(parseVariable)) own.set(name, value)
+  const variables = variablesOf(container)
+  const changed = variables.filter(
+    ({ name, value, isSealed }) =>
+      !isSealed &&
+      powerOf(name) !== 'none' &&
+      (own.get(name) !== value || usesBootValue(container, value)),
+  )
+  const present = new Set([...variables.map(({ name }) => name), ...open])
+  const removed = [...own.keys()].filter((name) => !present.has(name) && powerOf(name) !== 'none')
+  const isOwnCommand =
+    image !== undefined &&
+    JSON.stringify(args) === JSON.stringify(ownCommand(image)) &&
+    !args.some((word) => usesBootValue(container, word)) &&
+    cwd === (image.workingDir || '/')
+  const emptied = container.mounts.filter(
+    ({ kind, destination }) =>
+      kind === 'image_volume' && !isWithin(image?.volumes ?? [])(destination),
+  )
+  if (isOwnCommand && changed.length + removed.length + emptied.length === 0) return undefined
+  const question =
+    image === undefined
+      ? 'The image’s own command could not be read. Do these settings run only code that you trust?'
+      : 'These settings differ from the image’s own. Do they run only code that you trust?'
+  return reviewOf(question, [
+    ...headOf(container),
+    ...changed.map(lineOf),
+    ...removed.map((name): Detail => ['variable removed', name]),
+    ...emptied.map(({ destination }): Detail => ['empty volume', destination]),
+    ...Object.keys(container.boot_values).map((name): Detail => ['host fills in', `$(${name})`]),
+  ])
+}
+
+/** Without the digest: a review holds for every image that the named source builds under that name. */
+const headOf = ({ image, args, cwd }: Container): Detail[] => [
+  ['image', repositoryOf(image)],
+  ['command', JSON.stringify(args)],
+  ['directory', cwd],
+]
+
+const usesBootValue = ({ boot_values: values }: Container, text: string): boolean =>
+  Object.keys(values).some((name) => text.includes(`$(${name})`))
+
+/** Another container, or an earlier release, may have written what the container then loads. */
+function coversCode(container: Container, volume: string): boolean {
+  const { args, cwd } = container
+  const isInVolume = isWithin([volume])
+  const loaded = variablesOf(container)
+    .filter(({ name }) => powerOf(name) === 'loads' && !/^(?:HOME$|XDG_)/.test(name))
+    .flatMap(({ value }) => splitWords(value.replaceAll(':', ' ')))
+  return (
+    isWithin(SYSTEM_FOLDERS)(volume) ||
+    /(?:^|\/)(?:node_modules|site-packages)(?:\/|$)/.test(volume) ||
+    [cwd, ...loaded.filter((path) => path.startsWith('/'))].some(isInVolume) ||
+    findHostCode({ commands: [args], cwd, path: undefined }, [volume]) !== undefined
+  )
+}

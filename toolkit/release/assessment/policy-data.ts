@@ -1,0 +1,54 @@
+/**
+ * The fields of policy_data that the assessment takes into account. The schemas are strict: a release
+ * with any other field is `unknown`. Pure.
+ * @module
+ */
+import * as z from 'zod'
+import { EIGENX_POLICY_FORMAT, ENV_PATTERNS, STAGES } from '../../../policy/read/eigenx-data.ts'
+
+const texts = z.array(z.string())
+const shapes = z.record(z.string(), z.string()).default({})
+
+export const Mount = z.strictObject({
+  destination: z.string(),
+  kind: z.enum(['scratch', 'persistent', 'files', 'file', 'image_volume']),
+  read_only: z.boolean(),
+  volume: z.string().optional(),
+  medium: z.literal('Memory').optional(),
+})
+
+export const Container = z.strictObject({
+  name: z.string(),
+  stage: z.enum(STAGES).default('main'),
+  image: z.string(),
+  // The policy's reader refuses these two unless they agree with `image`.
+  qualified_image: z.string().optional(),
+  image_digest: z.string(),
+  args: texts,
+  env: texts,
+  open_env: texts.default([]),
+  env_shapes: shapes,
+  boot_values: shapes,
+  // No process sees these values.
+  overridden_env: texts.optional(),
+  exec: z.array(texts).default([]),
+  cwd: z.string(),
+  user: z.strictObject({ uid: z.int(), gid: z.int(), additional_gids: z.array(z.int()) }),
+  capabilities: texts,
+  no_new_privileges: z.boolean(),
+  readonly_root: z.boolean(),
+  mounts: z.array(Mount),
+})
+export type Container = z.infer<typeof Container>
+
+export const PolicyData = z.strictObject({
+  format: z.literal(EIGENX_POLICY_FORMAT),
+  containers: z.array(Container),
+  env_patterns: z.array(z.enum(ENV_PATTERNS)),
+  sysctls: z.record(z.string(), z.string()).default({}),
+  request_defaults: z.strictObject({ ReadStreamRequest: z.boolean() }),
+  // The policy's reader reports when these two give the host a way in.
+  shared_scratch: z.boolean(),
+  image_swap: z.literal(true).optional(),
+})
+export type PolicyData = z.infer<typeof PolicyData>

@@ -1,0 +1,48 @@
+/** The results of an assessment. Pure. @module */
+import { createHash } from 'node:crypto'
+
+export type Result = 'passed' | 'failed' | 'unknown'
+export type Detail = readonly [label: string, value: string]
+
+export type Verdict = {
+  result: Result
+  /** Continues "Release 3 …". */
+  reason: string
+  /** It is unknown only because a review has not been accepted. */
+  needsReview?: true
+}
+
+/** Something that no provenance covers. A user who has read it accepts it by its hash. */
+export type Review = {
+  /** SHA-256 of `lines`, so the same settings have the same hash in every release. */
+  hash: string
+  /** What the reader has to decide. */
+  question: string
+  lines: readonly Detail[]
+}
+
+export const passed = (reason: string): Verdict => ({ result: 'passed', reason })
+export const failed = (reason: string): Verdict => ({ result: 'failed', reason })
+export const unknown = (reason: string): Verdict => ({ result: 'unknown', reason })
+export const toReview = (reason: string): Verdict => ({ ...unknown(reason), needsReview: true })
+
+export const worstOf = (results: readonly Result[]): Result =>
+  (['failed', 'unknown'] as const).find((result) => results.includes(result)) ?? 'passed'
+
+const rankOf = ({ result, needsReview }: Verdict): number =>
+  ({ passed: 0, unknown: needsReview ? 1 : 2, failed: 3 })[result]
+
+/** The first of the worst. A review counts as better than an unknown, which no flag can settle. */
+export const worstVerdict = (first: Verdict, ...others: (Verdict | undefined)[]): Verdict =>
+  others.reduce<Verdict>((worst, one) => (one && rankOf(one) > rankOf(worst) ? one : worst), first)
+
+export function reviewOf(question: string, lines: readonly Detail[]): Review {
+  const hash = createHash('sha256').update(JSON.stringify(lines)).digest('hex')
+  return { hash, question, lines }
+}
+
+/** Writes invisible characters as escapes, so that a reader sees all of a command. */
+export const escapeInvisible = (text: string): string =>
+  text.replace(/[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu, (character) =>
+    character === '\n' ? '\\n' : `\\u{${character.codePointAt(0)?.toString(16)}}`,
+  )
