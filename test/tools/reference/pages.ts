@@ -5,10 +5,8 @@
  */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
 import { ERRORS } from '../../../sdk/errors.ts'
-import { createProgram } from '../../../toolkit/cli/program.ts'
-import type { Io } from '../../../toolkit/io.ts'
+import { describeCommands } from './command-line.ts'
 import { describeSdk } from './sdk.ts'
 
 export const ROOT = new URL('../../../', import.meta.url)
@@ -22,32 +20,8 @@ export const PAGES: Readonly<Record<string, () => string>> = {
   'sdk.md': sdk,
 }
 
-/** What `--help` prints for each command. */
 function commandLine(): string {
-  const lines: string[] = []
-  const io = { out: (text: string) => void lines.push(text) } as Io
-  const program = createProgram(io, () => undefined)
-  const helpOf = (command: Command): string => {
-    lines.length = 0
-    command.outputHelp()
-    return lines.join('\n').trim()
-  }
-  // A group has no options, but "sim" is a command of its own, too.
-  const doers = (command: Command): readonly Command[] => [
-    ...(command.options.length > 0 || command.commands.length === 0 ? [command] : []),
-    ...command.commands.filter((one) => one.name() !== 'help').flatMap(doers),
-  ]
-  const sections = program.commands.flatMap(doers).map((command) => {
-    const name = pathOf(command)
-    const help = helpOf(command).replace(/\n*Exit codes:[\s\S]*$/, '')
-    return `## ${name}\n\n\`\`\`text\n${help}\n\`\`\``
-  })
-  const codes = /Exit codes:[\s\S]*/.exec(helpOf(program))?.[0].trim() ?? ''
-  return page('Command-line reference', codes, ...sections)
-}
-
-function pathOf(command: Command): string {
-  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`
+  return page('Command-line reference', ...describeCommands())
 }
 
 /** Every code, with the words and the details that sdk/errors.ts gives it. */
@@ -62,7 +36,7 @@ function errors(): string {
   })
   return page(
     'Error codes',
-    'Every failure has a code, and a code never changes its meaning. HTTP answers carry it as problem JSON (`application/problem+json`); the SDK throws an `EigenxError` with the same members.',
+    'Every failure has a code, and a code never changes its meaning. HTTP responses carry it as problem JSON (`application/problem+json`); the SDK throws an `EigenxError` with the same members.',
     `| Code | HTTP | Meaning | Details |\n|---|---|---|---|\n${rows.join('\n')}`,
   )
 }

@@ -1,4 +1,4 @@
-/** The SDK reference: every export of every entry point, with its declaration and doc comment. @module */
+/** The SDK reference: the exports of every entry point, with their declarations and doc comments. @module */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -15,6 +15,9 @@ type Export = { name: string; isValue: boolean; comment: string; code: string }
 /** Longer constants, such as ABIs, are shown by name alone. */
 const MAX_CONSTANT_LENGTH = 400
 
+/** The types of these entry points mirror evidence and policy formats, and are shown by name alone. */
+const WITHOUT_TYPES: readonly string[] = ['eigenx-tee/verify', 'eigenx-tee/policy']
+
 /** @returns Markdown: a table of the entry points, then a section for each. */
 export function describeSdk(root: string): string[] {
   const entries = readEntries(root)
@@ -23,17 +26,28 @@ export function describeSdk(root: string): string[] {
     const values = exports[index]?.filter(({ isValue }) => isValue) ?? []
     return `| \`${name}\` | ${values.map((one) => `\`${one.name}\``).join(', ')} |`
   })
-  const shown = new Map<string, string>()
-  const sections = entries.flatMap(({ name, file }, index) => [
-    `## ${name}`,
-    prose(summaryOf(readFileSync(file, 'utf8'))),
-    ...(exports[index] ?? []).flatMap((one) => {
-      const earlier = shown.get(one.code)
-      shown.set(one.code, earlier ?? name)
-      return [`### ${one.name}`, ...(earlier ? [`As in \`${earlier}\`.`] : describeExport(one))]
-    }),
-  ])
+  const shown = new Set<string>()
+  const sections = entries.flatMap(({ name, file }, index) => {
+    const all = exports[index] ?? []
+    const types = WITHOUT_TYPES.includes(name) ? all.filter(({ isValue }) => !isValue) : []
+    const rest = all.filter((one) => !types.includes(one))
+    const repeated = rest.filter(({ code }) => shown.has(code))
+    const own = rest.filter(({ code }) => !shown.has(code))
+    for (const { code } of own) shown.add(code)
+    return [
+      `## ${name}`,
+      prose(summaryOf(readFileSync(file, 'utf8'))),
+      ...listNames('Described above', repeated),
+      ...listNames('Types, documented in the package’s declarations', types),
+      ...own.flatMap((one) => [`### ${one.name}`, ...describeExport(one)]),
+    ]
+  })
   return [['| Entry point | Functions and values |', '|---|---|', ...rows].join('\n'), ...sections]
+}
+
+function listNames(label: string, list: readonly Export[]): string[] {
+  const names = list.map(({ name }) => `\`${name}\``)
+  return names.length === 0 ? [] : [`${label}: ${names.join(', ')}.`]
 }
 
 /** Those of the package `eigenx-tee-sdk` first. */

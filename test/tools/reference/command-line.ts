@@ -1,0 +1,123 @@
+/** The command-line reference: what `--help` prints for each command, with repeated parts shown once. @module */
+import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
+import { createProgram } from '../../../toolkit/cli/program.ts'
+import type { Io } from '../../../toolkit/io.ts'
+
+/** An option or argument. `lines` is its text in the help; `key` is equal if the wording is. */
+type Entry = { name: string; term: string; meaning: string; key: string; lines: string }
+type Help = { path: string; head: string[]; entries: Entry[]; notes: string[]; examples: string[] }
+
+/** An entry that this many commands have moves to the table of shared options. */
+const MIN_SHARING_COMMANDS = 4
+/** A command refers to an earlier one that has this many of its other options. */
+const MIN_INHERITED_OPTIONS = 3
+
+/** @returns Markdown: the exit codes, the shared options, then a section for each command. */
+export function describeCommands(): string[] {
+  const lines: string[] = []
+  const io = { out: (text: string) => void lines.push(text) } as Io
+  const program = createProgram(io, () => undefined)
+  const helpOf = (command: Command): string => {
+    lines.length = 0
+    command.outputHelp()
+    return lines.join('\n').trim()
+  }
+  const helps = program.commands
+    .flatMap(runnable)
+    .map((command) => parseHelp(pathOf(command), helpOf(command)))
+  const shared = findShared(helps)
+  const rows = [...shared.values()].map(({ term, meaning }) => `| \`${term}\` | ${meaning} |`)
+  return [
+    'Every command takes `--help`, which prints all of its options in one place.',
+    /Exit codes:[\s\S]*/.exec(helpOf(program))?.[0].trim() ?? '',
+    '## Shared options',
+    'A command that lists one of these under "Shared" takes it with this meaning.',
+    ['| Option or argument | Meaning |', '|---|---|', ...rows.toSorted()].join('\n'),
+    ...helps.flatMap((help, index) => describeCommand(help, shared, helps.slice(0, index))),
+  ]
+}
+
+/** A group has no options, but "sim" is a command of its own, too. */
+function runnable(command: Command): Command[] {
+  return [
+    ...(command.options.length > 0 || command.commands.length === 0 ? [command] : []),
+    ...command.commands.filter((one) => one.name() !== 'help').flatMap(runnable),
+  ]
+}
+
+function pathOf(command: Command): string {
+  return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`
+}
+
+function parseHelp(path: string, text: string): Help {
+  const [usage = '', summary = '', ...parts] = text.split('\n\nExit codes:')[0]?.split('\n\n') ?? []
+  const titled = (title: RegExp): string[] => parts.filter((part) => title.test(part))
+  return {
+    path,
+    // The heading already names a command that has no arguments.
+    head: usage === `Usage: ${path} [options]` ? [summary] : [usage, summary],
+    entries: titled(/^(Arguments|Options):/)
+      .flatMap((part) => part.split(/\n(?= {2}\S)/).slice(1))
+      .map(parseEntry)
+      .filter(({ term }) => !term.endsWith('--help')),
+    notes: parts.filter((part) => !/^(Arguments|Options|Commands|Examples?):/.test(part)),
+    examples: titled(/^Examples?:/).filter((part) => part !== `Example:\n  $ ${path}`),
+  }
+}
+
+function parseEntry(text: string): Entry {
+  const lines = text.replace(/\(default:\s+false\)/, '').trimEnd()
+  const [term = '', ...words] = lines.trim().split(/\s{2,}/)
+  const meaning = words.join(' ')
+  return { name: term.split(' ')[0] ?? '', term, meaning, key: `${term} ${meaning}`, lines }
+}
+
+/** By key. A name has one row at most: that of its most frequent meaning. */
+function findShared(helps: readonly Help[]): Map<string, Entry> {
+  const all = helps.flatMap(({ entries }) => entries)
+  const uses = (entry: Entry): number => all.filter(({ key }) => key === entry.key).length
+  const frequent = all
+    .filter((entry) => uses(entry) >= MIN_SHARING_COMMANDS)
+    .toSorted((a, b) => uses(a) - uses(b))
+  const byName = new Map(frequent.map((entry) => [entry.name, entry]))
+  return new Map([...byName.values()].map((entry) => [entry.key, entry]))
+}
+
+function describeCommand(
+  help: Help,
+  shared: ReadonlyMap<string, Entry>,
+  earlier: readonly Help[],
+): string[] {
+  const common = help.entries.filter(({ key }) => shared.has(key))
+  const others = help.entries.filter(({ key }) => !shared.has(key))
+  const alsoIn = ({ entries }: Help): Entry[] =>
+    others.filter(({ key }) => entries.some((entry) => entry.key === key))
+  const model = earlier.find((one) => alsoIn(one).length >= MIN_INHERITED_OPTIONS)
+  const inherited = model === undefined ? [] : alsoIn(model)
+  const own = others.filter((entry) => !inherited.includes(entry))
+  const hasModelsNotes = help.notes.length > 0 && model?.notes.join() === help.notes.join()
+  const text = [
+    ...help.head,
+    own.map(({ lines }) => lines).join('\n'),
+    ...(hasModelsNotes ? [] : help.notes),
+    ...help.examples,
+  ].filter((part) => part !== '')
+  const references = [
+    ...(common.length === 0 ? [] : [`[Shared](#shared-options): ${namesOf(common)}.`]),
+    ...(model === undefined ? [] : [`As in ${linkTo(model)}: ${namesOf(inherited)}.`]),
+    ...(hasModelsNotes ? ['The notes there apply too.'] : []),
+  ]
+  return [
+    `## ${help.path}`,
+    `\`\`\`text\n${text.join('\n\n')}\n\`\`\``,
+    ...(references.length === 0 ? [] : [references.join('\n')]),
+  ]
+}
+
+function namesOf(entries: readonly Entry[]): string {
+  return entries.map(({ name }) => `\`${name}\``).join(', ')
+}
+
+function linkTo({ path }: Help): string {
+  return `[\`${path.slice(path.indexOf(' ') + 1)}\`](#${path.replaceAll(' ', '-')})`
+}
