@@ -17,7 +17,7 @@ const HEAD = `# operator.toml
 
 Unknown keys are errors. Secrets are given as file paths, never as values. Relative paths start at this file's folder.
 The Check column names the [check](checks.md) under which verdicts and the audit log report an option's result.
-SIGHUP reloads the options marked so; all others need a restart.
+A change needs a restart, unless its row or section says that SIGHUP reloads it.
 `
 
 type Node = {
@@ -34,7 +34,7 @@ type Node = {
   properties?: Record<string, Node>
   required?: string[]
 }
-type Row = { name: string; cells: string }
+type Row = { name: string; cells: string[]; isLive: boolean }
 
 /** Tables of their own, with what is judged by their rules. */
 const SECTIONS = new Map<string, readonly { name: string; options: object }[]>([
@@ -105,11 +105,10 @@ function rowsOf(node: Node, at: string, section: string, reloads: boolean, inher
       formOf(child),
       defaultOf(child, node.required?.includes(key) === true),
       meanings?.get(name) || 'NOT SAID YET',
-      isLive ? 'yes' : '',
       ...(rules.length === 0 ? [] : [check]),
     ]
     return [
-      ...(isSilent ? [] : [{ name, cells: cells.join(' | ') }]),
+      ...(isSilent ? [] : [{ name, cells, isLive }]),
       ...rowsOf(child, `${name}.`, section, isLive, isSilent ? check : ''),
       ...rowsOf(child.items ?? {}, `${name}[].`, section, isLive),
     ]
@@ -119,25 +118,31 @@ function rowsOf(node: Node, at: string, section: string, reloads: boolean, inher
 function sectionOf(name: string, node: Node, reloads = node.reload === true): string {
   const rules = SECTIONS.get(name) ?? []
   const { text = '' } = written.get(name) ?? {}
+  const options = rowsOf(node, '', name, reloads)
+  const allReload = options.every(({ isLive }) => isLive)
+  const someReload = !allReload && options.some(({ isLive }) => isLive)
   const columns = [
     'Key',
     'Type',
     'Default',
     'Meaning',
-    'SIGHUP',
     ...(rules.length === 0 ? [] : ['Check']),
+    ...(someReload ? ['SIGHUP'] : []),
   ]
   // Neighbours that say the same share a row.
   const rows: { names: string[]; cells: string }[] = []
-  for (const { name: key, cells } of rowsOf(node, '', name, reloads))
-    if (rows.at(-1)?.cells === cells) rows.at(-1)?.names.push(code(key))
-    else rows.push({ names: [code(key)], cells })
+  for (const option of options) {
+    const cells = [...option.cells, ...(someReload ? [option.isLive ? 'yes' : ''] : [])].join(' | ')
+    if (rows.at(-1)?.cells === cells) rows.at(-1)?.names.push(code(option.name))
+    else rows.push({ names: [code(option.name)], cells })
+  }
   const fixed = rules.filter(({ options }) => Object.keys(options).length === 0)
   return [
     `\n## [${name}]\n`,
     ...(text === '' ? [] : [`${text}\n`]),
     `| ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length)}`,
     ...rows.map(({ names, cells }) => `| ${names.join(', ')} | ${cells} |`),
+    ...(allReload ? ['\nSIGHUP reloads this section.'] : []),
     ...(fixed.length === 0
       ? []
       : [`\nAlways enforced: ${fixed.map((rule) => code(rule.name)).join(', ')}.`]),
