@@ -5,43 +5,69 @@
  */
 import { copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
-import { defineConfig } from 'vitepress'
+import { type DefaultTheme, defineConfig } from 'vitepress'
 
 const ROOT = join(import.meta.dirname, '../..')
 const { description } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 
-type Section = { text: string; items: { text: string; link: string }[] }
+type Page = { text: string; link: string }
+type Group = { text: string; pages: Page[] }
+/** `groups` is empty if the section is a plain list. */
+type Section = Group & { groups: Group[] }
 
 /** The title that a page gives itself. */
 function titleOf(link: string): string {
   return /^# (.+)$/m.exec(readFileSync(join(ROOT, link), 'utf8'))?.[1] ?? link
 }
 
-/** Headings of docs/README.md with the pages that each names, every page once. */
+function pagesIn(markdown: string): Page[] {
+  return [...markdown.matchAll(/\]\(([^)#]+\.md)/g)].map(([, path = '']) => {
+    const link = new URL(path, 'site:/docs/').pathname
+    return { text: titleOf(link), link }
+  })
+}
+
+/** The headings of docs/README.md. Each row of a table is a group. */
 function sections(): Section[] {
-  const seen = new Set<string>()
   return readFileSync(join(ROOT, 'docs/README.md'), 'utf8')
-    .split(/^#+ /m)
+    .split(/^## /m)
     .slice(1)
     .map((part) => ({
       text: part.slice(0, part.indexOf('\n')),
-      items: [...part.matchAll(/\]\(([^)#]+\.md)/g)].flatMap(([, path = '']) => {
-        const link = new URL(path, 'site:/docs/').pathname
-        if (seen.has(link)) return []
-        seen.add(link)
-        return [{ text: titleOf(link), link }]
-      }),
+      pages: pagesIn(part),
+      groups: [...part.matchAll(/^\| ([^|]+) \| (\[.+)$/gm)].map(([, text = '', links = '']) => ({
+        text,
+        pages: pagesIn(links),
+      })),
     }))
+}
+
+/** Only the first section starts open. The theme also opens the one with the current page. */
+function sidebar(): DefaultTheme.SidebarItem[] {
+  const itemsOf = (pages: Page[]): Page[] =>
+    pages.map(({ text, link }) => ({ text, link: link.replace(/README\.md$/, '') }))
+  return sections().map(({ text, pages, groups }, index) => ({
+    text,
+    collapsed: index > 0,
+    items:
+      groups.length === 0
+        ? itemsOf(pages)
+        : groups.map((group) => ({
+            text: group.text,
+            collapsed: true,
+            items: itemsOf(group.pages),
+          })),
+  }))
 }
 
 /** The site for programs that read text: a list, and each page as it was written. */
 function writeForReaders(out: string): void {
   const lists = sections().map(
-    ({ text, items }) =>
-      `## ${text}\n\n${items.map((one) => `- [${one.text}](${one.link})`).join('\n')}\n`,
+    ({ text, pages }) =>
+      `## ${text}\n\n${pages.map((one) => `- [${one.text}](${one.link})`).join('\n')}\n`,
   )
   writeFileSync(join(out, 'llms.txt'), `# eigenx-tee\n\n> ${description}\n\n${lists.join('\n')}`)
-  for (const { link } of sections().flatMap(({ items }) => items)) {
+  for (const { link } of sections().flatMap(({ pages }) => pages)) {
     mkdirSync(dirname(join(out, link)), { recursive: true })
     copyFileSync(join(ROOT, link), join(out, link))
   }
@@ -95,10 +121,7 @@ export default defineConfig({
     writeRedirects(outDir)
   },
   themeConfig: {
-    sidebar: sections().map(({ text, items }) => ({
-      text,
-      items: items.map((item) => ({ ...item, link: item.link.replace(/README\.md$/, '') })),
-    })),
+    sidebar: sidebar(),
     outline: 'deep',
     search: { provider: 'local' },
   },
