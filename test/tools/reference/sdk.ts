@@ -10,7 +10,13 @@ import {
 import { API, type Symbol as Name, SymbolFlags } from 'typescript/unstable/sync'
 
 type Entry = { name: string; file: string }
-type Export = { name: string; isValue: boolean; comment: string; code: string }
+type Export = {
+  name: string
+  isValue: boolean
+  isDeprecated: boolean
+  comment: string
+  code: string
+}
 
 /** Longer constants, such as ABIs, are shown by name alone. */
 const MAX_CONSTANT_LENGTH = 400
@@ -23,14 +29,16 @@ export function describeSdk(root: string): string[] {
   const entries = readEntries(root)
   const exports = readExports(root, entries)
   const rows = entries.map(({ name }, index) => {
-    const values = exports[index]?.filter(({ isValue }) => isValue) ?? []
+    const values = exports[index]?.filter((one) => one.isValue && !one.isDeprecated) ?? []
     return `| \`${name}\` | ${values.map((one) => `\`${one.name}\``).join(', ')} |`
   })
   const shown = new Set<string>()
   const sections = entries.flatMap(({ name, file }, index) => {
     const all = exports[index] ?? []
-    const types = WITHOUT_TYPES.includes(name) ? all.filter(({ isValue }) => !isValue) : []
-    const rest = all.filter((one) => !types.includes(one))
+    const deprecated = all.filter(({ isDeprecated }) => isDeprecated)
+    const current = all.filter(({ isDeprecated }) => !isDeprecated)
+    const types = WITHOUT_TYPES.includes(name) ? current.filter(({ isValue }) => !isValue) : []
+    const rest = current.filter((one) => !types.includes(one))
     const repeated = rest.filter(({ code }) => shown.has(code))
     const own = rest.filter(({ code }) => !shown.has(code))
     for (const { code } of own) shown.add(code)
@@ -39,6 +47,7 @@ export function describeSdk(root: string): string[] {
       prose(summaryOf(readFileSync(file, 'utf8'))),
       ...listNames('Described above', repeated),
       ...listNames('Types, documented in the package’s declarations', types),
+      ...listNames('[Deprecated](../how-to/upgrade.md#deprecated-names)', deprecated),
       ...own.flatMap((one) => [`### ${one.name}`, ...describeExport(one)]),
     ]
   })
@@ -91,7 +100,10 @@ function readExports(root: string, entries: readonly Entry[]): Export[][] {
       if (module === undefined) throw new Error(`no module ${file}`)
       return checker
         .getExportsOfModule(module)
-        .map((name) => readExport(name.name, resolve(name)))
+        .map((name) => ({
+          ...readExport(name.name, resolve(name)),
+          isDeprecated: isDeprecatedExport(name),
+        }))
         .toSorted((a, b) => Number(b.isValue) - Number(a.isValue) || (a.name < b.name ? -1 : 1))
     })
   } finally {
@@ -99,7 +111,14 @@ function readExports(root: string, entries: readonly Entry[]): Export[][] {
   }
 }
 
-function readExport(name: string, symbol: Name): Export {
+/** Whether the entry point takes this name from a folder `deprecated`. */
+function isDeprecatedExport({ declarations }: Name): boolean {
+  return declarations.some((one) =>
+    one.resolve()?.getSourceFile().fileName.includes('/deprecated/'),
+  )
+}
+
+function readExport(name: string, symbol: Name): Omit<Export, 'isDeprecated'> {
   const all = symbol.declarations.flatMap((declaration) => declaration.resolve() ?? [])
   // The implementation of an overloaded function is not part of its type.
   const nodes = all.length > 1 && all.every(isFunctionDeclaration) ? all.slice(0, -1) : all
@@ -113,7 +132,9 @@ function readExport(name: string, symbol: Name): Export {
   const leading = statement.getFullText().slice(0, statement.getStart() - statement.pos)
   const last = leading.match(/\/\*\*[\s\S]*?\*\//g)?.at(-1) ?? ''
   const comment = last.includes('@module') ? '' : uncomment(last)
-  return { name, isValue: (symbol.flags & SymbolFlags.Value) !== 0, comment, code }
+  const isValue = (symbol.flags & SymbolFlags.Value) !== 0
+
+  return { name, isValue, comment, code }
 }
 
 function declarationOf(node: Node): string {
