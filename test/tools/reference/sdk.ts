@@ -1,4 +1,4 @@
-/** The SDK reference: every export of every entry point, with its declaration and doc comment. @module */
+/** The SDK reference: the exports of every entry point, with their declarations and doc comments. @module */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -10,30 +10,53 @@ import {
 import { API, type Symbol as Name, SymbolFlags } from 'typescript/unstable/sync'
 
 type Entry = { name: string; file: string }
-type Export = { name: string; isValue: boolean; comment: string; code: string }
+type Export = {
+  name: string
+  isValue: boolean
+  isDeprecated: boolean
+  comment: string
+  code: string
+}
 
 /** Longer constants, such as ABIs, are shown by name alone. */
 const MAX_CONSTANT_LENGTH = 400
+
+/** The types of these entry points mirror evidence and policy formats, and are shown by name alone. */
+const WITHOUT_TYPES: readonly string[] = ['eigenx-tee/verify', 'eigenx-tee/policy']
 
 /** @returns Markdown: a table of the entry points, then a section for each. */
 export function describeSdk(root: string): string[] {
   const entries = readEntries(root)
   const exports = readExports(root, entries)
   const rows = entries.map(({ name }, index) => {
-    const values = exports[index]?.filter(({ isValue }) => isValue) ?? []
+    const values = exports[index]?.filter((one) => one.isValue && !one.isDeprecated) ?? []
     return `| \`${name}\` | ${values.map((one) => `\`${one.name}\``).join(', ')} |`
   })
-  const shown = new Map<string, string>()
-  const sections = entries.flatMap(({ name, file }, index) => [
-    `## ${name}`,
-    prose(summaryOf(readFileSync(file, 'utf8'))),
-    ...(exports[index] ?? []).flatMap((one) => {
-      const earlier = shown.get(one.code)
-      shown.set(one.code, earlier ?? name)
-      return [`### ${one.name}`, ...(earlier ? [`As in \`${earlier}\`.`] : describeExport(one))]
-    }),
-  ])
+  const shown = new Set<string>()
+  const sections = entries.flatMap(({ name, file }, index) => {
+    const all = exports[index] ?? []
+    const deprecated = all.filter(({ isDeprecated }) => isDeprecated)
+    const current = all.filter(({ isDeprecated }) => !isDeprecated)
+    const types = WITHOUT_TYPES.includes(name) ? current.filter(({ isValue }) => !isValue) : []
+    const rest = current.filter((one) => !types.includes(one))
+    const repeated = rest.filter(({ code }) => shown.has(code))
+    const own = rest.filter(({ code }) => !shown.has(code))
+    for (const { code } of own) shown.add(code)
+    return [
+      `## ${name}`,
+      prose(summaryOf(readFileSync(file, 'utf8'))),
+      ...listNames('Described above', repeated),
+      ...listNames('Types, documented in the package’s declarations', types),
+      ...listNames('[Deprecated](../how-to/upgrade.md#deprecated-names)', deprecated),
+      ...own.flatMap((one) => [`### ${one.name}`, ...describeExport(one)]),
+    ]
+  })
   return [['| Entry point | Functions and values |', '|---|---|', ...rows].join('\n'), ...sections]
+}
+
+function listNames(label: string, list: readonly Export[]): string[] {
+  const names = list.map(({ name }) => `\`${name}\``)
+  return names.length === 0 ? [] : [`${label}: ${names.join(', ')}.`]
 }
 
 /** Those of the package `eigenx-tee-sdk` first. */
@@ -77,7 +100,10 @@ function readExports(root: string, entries: readonly Entry[]): Export[][] {
       if (module === undefined) throw new Error(`no module ${file}`)
       return checker
         .getExportsOfModule(module)
-        .map((name) => readExport(name.name, resolve(name)))
+        .map((name) => ({
+          ...readExport(name.name, resolve(name)),
+          isDeprecated: isDeprecatedExport(name),
+        }))
         .toSorted((a, b) => Number(b.isValue) - Number(a.isValue) || (a.name < b.name ? -1 : 1))
     })
   } finally {
@@ -85,7 +111,14 @@ function readExports(root: string, entries: readonly Entry[]): Export[][] {
   }
 }
 
-function readExport(name: string, symbol: Name): Export {
+/** Whether the entry point takes this name from a folder `deprecated`. */
+function isDeprecatedExport({ declarations }: Name): boolean {
+  return declarations.some((one) =>
+    one.resolve()?.getSourceFile().fileName.includes('/deprecated/'),
+  )
+}
+
+function readExport(name: string, symbol: Name): Omit<Export, 'isDeprecated'> {
   const all = symbol.declarations.flatMap((declaration) => declaration.resolve() ?? [])
   // The implementation of an overloaded function is not part of its type.
   const nodes = all.length > 1 && all.every(isFunctionDeclaration) ? all.slice(0, -1) : all
@@ -99,7 +132,9 @@ function readExport(name: string, symbol: Name): Export {
   const leading = statement.getFullText().slice(0, statement.getStart() - statement.pos)
   const last = leading.match(/\/\*\*[\s\S]*?\*\//g)?.at(-1) ?? ''
   const comment = last.includes('@module') ? '' : uncomment(last)
-  return { name, isValue: (symbol.flags & SymbolFlags.Value) !== 0, comment, code }
+  const isValue = (symbol.flags & SymbolFlags.Value) !== 0
+
+  return { name, isValue, comment, code }
 }
 
 function declarationOf(node: Node): string {
