@@ -44,7 +44,7 @@ ol { list-style: none; padding: 0 }
 summary { cursor: pointer; font-size: .85rem }
 table { border-collapse: collapse; width: 100% }
 th { font-size: .82rem; font-weight: 500; text-align: left; vertical-align: baseline; padding-right: 1rem }
-.lines th { width: 1% } .lines code { white-space: pre-wrap }
+.lines th { width: 1% } .lines td { vertical-align: baseline } .lines code { white-space: pre-wrap }
 .runs th, .review th { min-width: 8rem } .runs table, .review table { margin: .4rem 0 }
 .heading > * { padding-top: .4rem } .heading code { font-weight: 700 }
 .card + .card { margin-top: .6rem } .review { border-left: 5px solid var(--tone) }

@@ -220,7 +220,10 @@ export function summarise({ rows, verdict, reviews = [] }: Report): {
 export const nameReleases = ({ releases }: ReviewEntry): string =>
   `${releases.length === 1 ? 'release' : 'releases'} ${releases.join(', ')}`
 
-export const describeRoots = ({ replacedRoots }: Report): string | undefined =>
-  replacedRoots.length === 0
-    ? undefined
+export function describeRoots({ replacedRoots }: Report): string | undefined {
+  if (replacedRoots.length === 0) return undefined
+  // A private repository needs this flag.
+  return replacedRoots.every((flag) => flag === '--sigstore-root')
+    ? 'Provenance was verified with the trust root of --sigstore-root, not with Sigstore’s public one.'
     : `Trust roots were replaced (${replacedRoots.join(', ')}). This result says nothing about a production app.`
+}
