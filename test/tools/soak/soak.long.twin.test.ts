@@ -21,6 +21,7 @@ const SEEDS: readonly [seed: number, slots: number][] = [
   // Under the newcomer and removal limits.
   [21, 15],
   [70, 8],
+  [166, 5],
 ]
 
 describe('a soak', () => {
