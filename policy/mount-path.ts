@@ -1,7 +1,7 @@
 /** Compares the paths at which a container mounts volumes. @module */
 
 /** Longer paths cannot be mounted (PATH_MAX). */
-const MAX_PATH = 4096
+export const MAX_PATH = 4096
 
 /** The steps of a path without `.` and `..`. Nearly every image links /var/run to /run. */
 export function resolveSteps(path: string): string[] {
@@ -14,22 +14,23 @@ export function resolveSteps(path: string): string[] {
   return steps
 }
 
-const resolve = (path: string): string => ['', ...resolveSteps(path), ''].join('/')
+/** With a slash at both ends, so that a folder is a prefix of what lies inside it. */
+export const resolvePath = (path: string): string => ['', ...resolveSteps(path), ''].join('/')
 
 /** Whether a path is one of `places`, or lies inside one. */
 export function isWithin(places: readonly string[]): (path: string) => boolean {
-  const prefixes = [...new Set(places.map(resolve))]
+  const prefixes = [...new Set(places.map(resolvePath))]
   return (path) => {
-    const resolved = resolve(path)
+    const resolved = resolvePath(path)
     return prefixes.some((prefix) => resolved.startsWith(prefix))
   }
 }
 
 /** Whether a path lies inside one of the folders. Other links of the image are not known here. */
 export function isBelow(folders: readonly string[]): (path: string) => boolean {
-  const prefixes = [...new Set(folders.map(resolve))]
+  const prefixes = [...new Set(folders.map(resolvePath))]
   return (path) => {
-    const resolved = resolve(path)
+    const resolved = resolvePath(path)
     return prefixes.some((prefix) => resolved !== prefix && resolved.startsWith(prefix))
   }
 }

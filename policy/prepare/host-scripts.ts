@@ -17,6 +17,8 @@ export const ALWAYS_OF_HOST: readonly string[] = [
   '/etc/hosts',
   '/etc/hostname',
   '/etc/resolv.conf',
+  '/dev/termination-log',
+  '/run/.containerenv',
 ]
 
 const SCRIPT = /\.(?:sh|bash|py|rb|pl|lua|php|jar|[cm]?js)$/
@@ -25,8 +27,8 @@ const RUNS_NEXT = /^(?:-[a-z]{0,4}c|exec)$/
 /** Words that are followed by a file of code. */
 const INTERPRETER =
   /^(?:source|\.)$|(?:^|\/)(?:(?:ba|da|a|z)?sh|node|python[\d.]{0,5}|ruby|perl|php)$/
-/** The `cd` commands of one script that are followed. */
-const MAX_DIRECTORIES = 16
+/** A `cd` to a longer path is not followed. */
+const MAX_DIRECTORY = 512
 
 export type Program = {
   commands: readonly (readonly string[])[]
@@ -77,18 +79,19 @@ export const pathsIn = (text: string, cwd: string): string[] =>
 const absolute = (path: string, cwd: string): string =>
   path.startsWith('/') ? path : `/${resolveSteps(`${cwd}/${path}`).join('/')}`
 
-function listPrograms(command: readonly string[], cwd: string): string[] {
+/** The files that a command runs, as absolute paths. */
+export function listPrograms(command: readonly string[], cwd: string): string[] {
   // After a separator the shell expects a program, as after `exec`.
   const words = command.flatMap((word) => splitWords(word.replace(/[;&|\n(`]/g, ' exec ')))
-  const directories = [cwd]
+  let directory = cwd
   return words.flatMap((word, at) => {
     const before = words[at - 1] ?? ''
-    if (before === 'cd' && directories.length < MAX_DIRECTORIES)
-      directories.push(absolute(word, directories.at(-1) ?? cwd))
+    const target = before === 'cd' ? absolute(word, directory) : directory
+    if (target.length <= MAX_DIRECTORY) directory = target
     const isFile = SCRIPT.test(word) || (INTERPRETER.test(before) && !word.startsWith('-'))
     // A program without a slash is looked up on PATH, not in the working directory.
     const isProgram = word.includes('/') && (at === 0 || isRun(words, at))
-    return isFile || isProgram ? directories.map((one) => absolute(word, one)) : []
+    return isFile || isProgram ? [cwd, directory].map((one) => absolute(word, one)) : []
   })
 }
 

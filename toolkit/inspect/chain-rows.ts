@@ -1,18 +1,11 @@
 /** The rows that follow from the chain: Operators, Control, Release, History and Pending. Pure. @module */
 
-import { findHolders } from '../release/assessment/release.ts'
+import { findHolders, keysOf } from '../release/assessment/release.ts'
 import { unknown, type Verdict, worstVerdict } from '../release/assessment/verdict.ts'
 import { formatDuration } from '../release/delay.ts'
 import { refusesUnhardenedBoot } from '../release/pins.ts'
 import { describeTimelock, describeTransfer, formatTime } from '../release/status.ts'
-import {
-  type AppFacts,
-  type Assessed,
-  activeIn,
-  comingOf,
-  judgeAll,
-  runningOf,
-} from './releases.ts'
+import { type AppFacts, type Assessed, comingOf, judgeAll, runningOf } from './releases.ts'
 import { count, type Detail, type OperatorEntry, type Row, row, rowOf } from './report.ts'
 import { diffReleases } from './timeline.ts'
 
@@ -150,8 +143,8 @@ export function pendingRow(app: AppFacts, set?: SetFacts): Row {
   ]
   const coming = comingOf(app)
   // It may return to a key generation whose holders History does not judge yet.
-  const judged = findHolders(app.releases, activeIn(runningOf(app)))
-  const held = findHolders(app.releases, activeIn(coming)).filter((one) => !judged.includes(one))
+  const judged = findHolders(app.releases, keysOf(runningOf(app)))
+  const held = findHolders(app.releases, keysOf(coming)).filter((one) => !judged.includes(one))
   const worst = judgeAll([...new Set([...coming, ...held])], (one) =>
     worstVerdict(custodyIn(set, one), coming.includes(one) ? one.identity : undefined),
   )

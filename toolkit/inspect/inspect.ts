@@ -11,6 +11,7 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { UsageError } from '../io.ts'
 import type { ReadImageConfig } from '../release/assessment/overrides.ts'
+import { keysOf } from '../release/assessment/release.ts'
 import { activeOf } from '../release/generations.ts'
 import { withNetworkChain } from '../release/network/open.ts'
 import { readImage } from '../release/registry/image.ts'
@@ -27,7 +28,7 @@ import { type CoverageOptions, checkCoverage } from './coverage.ts'
 import { createEvidenceVerifier } from './evidence.ts'
 import { type LiveResult, liveRows, unverifiedRows, type Visit } from './live-rows.ts'
 import { readApp, readSet } from './read-chain.ts'
-import { type AppFacts, type Assessed, activeIn, judgedOf, type Workload } from './releases.ts'
+import { type AppFacts, type Assessed, judgedOf, type Workload } from './releases.ts'
 import {
   type AppState,
   conclude,
@@ -109,7 +110,7 @@ export async function judgeApp(
   live: LiveResult,
 ): Promise<Omit<Findings, keyof Subject>> {
   const active = facts.current?.release ? activeOf(facts.current.release) : 0
-  const generations = [...new Set([active, ...activeIn(facts.served), live.generation ?? active])]
+  const generations = [...new Set([active, ...keysOf(facts.served), live.generation ?? active])]
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
   const source = await checkCoverage(facts, judgedOf(facts, generations), options)
   const state = stateOf(facts, set)

@@ -2,7 +2,7 @@
 import type { AppHistory } from '../../sdk/chain/app-history.ts'
 import type { Timelock } from '../../sdk/chain/timelock.ts'
 import type { AppStatus } from '../../sdk/chain/types.ts'
-import { type Assessed, findHolders } from '../release/assessment/release.ts'
+import { type Assessed, findHolders, keysOf } from '../release/assessment/release.ts'
 import { type Verdict, worstVerdict } from '../release/assessment/verdict.ts'
 
 export { type Assessed, assessReleases } from '../release/assessment/release.ts'
@@ -43,13 +43,9 @@ export const comingOf = ({ pending, kept }: AppFacts): Assessed[] =>
 /** Every release that had, has or will get the key, oldest first. */
 export function judgedOf(app: AppFacts, generations: readonly number[]): Assessed[] {
   const ahead = [...runningOf(app), ...comingOf(app)]
-  const held = findHolders(app.releases, [...generations, ...activeIn(ahead)])
+  const held = findHolders(app.releases, [...generations, ...keysOf(ahead)])
   return app.releases.filter((one) => held.includes(one) || ahead.includes(one))
 }
-
-/** The key generations that these releases use for their wallets. */
-export const activeIn = (releases: readonly Assessed[]): number[] =>
-  releases.flatMap(({ generations }) => generations?.slice(0, 1) ?? [])
 
 /** The worst verdict, with a sentence for each of the first releases that have one as bad. */
 export function judgeAll(

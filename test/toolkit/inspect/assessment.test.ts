@@ -92,6 +92,35 @@ describe('every field is assessed', () => {
       expect(problem?.result).toBe('unknown')
   })
 
+  const mountOf = (destination: string, kind = 'image_volume') => ({
+    mounts: [{ destination, kind, read_only: false, ...(kind === 'scratch' && { volume: 'v' }) }],
+  })
+  test.each([
+    ['a capability in another spelling', { capabilities: ['SYS_ADMIN'] }, 'SYS_ADMIN'],
+    ['an image volume that the host can fill', mountOf('/data/resolv.conf'), 'files of the host'],
+    ['a folder that is no volume of the image', mountOf('/data/rules'), 'empty volume'],
+    ['a path with ..', mountOf('/data/../app', 'scratch'), 'cannot assess'],
+    ['a very long path', mountOf(`/data${'/.'.repeat(300)}`, 'scratch'), 'cannot assess'],
+    ['a very long command', { args: ['x '.repeat(140_000)] }, 'cannot assess'],
+    ['a removed variable', { env: ['PATH=/usr/bin'] }, 'variable removed'],
+    ['a variable without a shape', { env_shapes: {} }, 'host sets'],
+    [
+      'a program that the host names',
+      { args: ['$(POD_NAME)'], boot_values: { POD_NAME: 'label' } },
+      'choose the program',
+    ],
+  ])('hand-written data with %s does not pass', (_, changes, shown) => {
+    const { value } = Object(data)
+    const { problem, reviews, containers } = assess({
+      ...value,
+      containers: [{ ...value.containers[0], ...changes }],
+    })
+    const overrides = containers.map((one) =>
+      reviewOverrides(one, { ...IMAGE, volumes: ['/data'] }),
+    )
+    expect(JSON.stringify([problem, reviews, overrides])).toContain(shown)
+  })
+
   test('any other value is shown, or keeps the release from passing', () => {
     const change = (part: unknown) => {
       if (typeof part === 'string') return `${part}x`
@@ -123,15 +152,32 @@ test('a review passes once it is accepted, in every release with the same settin
   expect(rowOf([...history, probed(3, '/other')])).toMatchObject(says('unknown', /^Release 2 /))
 })
 
+test.each([
+  'command: [sh, -c, "exec node $HEAP server.mjs"],',
+  'livenessProbe: { exec: { command: [node, -p, "eval(process.env.HEAP)"] } },',
+])('the review of %s covers the variables that it names', (container) => {
+  const hashesOf = (env: string) => {
+    const { reviews, containers } = toWorkload(workloadOf({ container, env }))
+    const all = [...reviews, ...containers.flatMap((one) => reviewOverrides(one, IMAGE) ?? [])]
+    return all.map(({ hash }) => hash).join()
+  }
+  const named = ['', '{ name: HEAP, value: a }', '{ name: HEAP, value: b }'].map(hashesOf)
+  expect(new Set(named).size).toBe(3)
+  expect(hashesOf('{ name: OTHER, value: a }')).toBe(named[0])
+})
+
 test('a volume brings the holders of its other key generations into the history', () => {
   const exposed = envOf(initdataOf(1), { EIGENX_TEE_METHODS: 'ecdsa' })
   const resultWith = (table: string) => {
     const initdata = withFiles(initdataOf(1), { 'eigenx.toml': configOf(APP_ID) + table })
     const rotated = envOf(initdata, { EIGENX_TEE_KEY_GENERATIONS: '1,0' })
-    return historyRow(appOf([exposed, rotated]), setOf(), [1]).result
+    const pending = appOf([exposed, envOf(initdataOf(1), { EIGENX_TEE_KEY_GENERATIONS: '1' })], {
+      pending: rotated,
+    })
+    return `${historyRow(appOf([exposed, rotated]), setOf(), [1]).result} ${pendingRow(pending).result}`
   }
   const volume = '[volume]\nname = "data"\nmounts = [{ container = 0, path = "/data" }]\n'
-  expect([resultWith(''), resultWith(volume)]).toEqual(['passed', 'failed'])
+  expect([resultWith(''), resultWith(volume)]).toEqual(['passed passed', 'failed failed'])
 })
 
 describe('eigenx.toml', () => {

@@ -86,6 +86,9 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   }),
   'a ConfigMap': review('/config', mounted('/config', CONFIG_MAP)),
   'a variable that names a file of the host': review(TOKEN, { env: plain('RULES', TOKEN) }),
+  'a padded path to such a file': review('/./etc', {
+    env: plain('RULES', `${'/.'.repeat(2100)}/etc/hosts`),
+  }),
   'a sealed variable of an unknown kind': review('PAYLOAD', { env: sealed('PAYLOAD') }),
   'a script name that the host sets': review('START_SCRIPT', {
     env: field('START_SCRIPT', "metadata.labels['x']"),
@@ -110,5 +113,8 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     mounted('/app/config', CONFIG_MAP, 'command: [sh, -c, ./config/start],'),
   ),
   'a ConfigMap over the image’s script': failed('/app/server.mjs', mounted('/app', CONFIG_MAP)),
+  'a script in the termination log': failed('/dev/termination-log', {
+    container: 'command: [sh, /dev/termination-log],',
+  }),
   'a ConfigMap on PATH': failed('/usr/bin', mounted('/usr/bin', CONFIG_MAP)),
 }

@@ -1,21 +1,36 @@
 /** What one container runs, and whether anybody can make it run other code than its image's. Pure. @module */
 import { repositoryOf } from '../../../policy/image.ts'
-import { isWithin } from '../../../policy/mount-path.ts'
+import { isWithin, MAX_PATH, resolvePath, resolveSteps } from '../../../policy/mount-path.ts'
 import { type ImageConfig, ownCommand } from '../../../policy/prepare/container.ts'
 import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
 import {
   ALWAYS_OF_HOST,
   findHostCode,
+  listPrograms,
   pathsIn,
   splitWords,
 } from '../../../policy/prepare/host-scripts.ts'
-import { STRONG_CAPABILITIES } from '../../../policy/read/eigenx-data.ts'
 import type { Container } from './policy-data.ts'
 import { isNameOfData, parseVariable, powerOf, type Variable } from './variables.ts'
 import { type Detail, type Review, reviewOf } from './verdict.ts'
 
 /** A volume here would hide or replace programs, libraries or their settings. */
 const SYSTEM_FOLDERS = ['/bin', '/sbin', '/lib', '/lib64', '/etc', '/usr']
+/** Those of containerd's default, and three that servers often add. The agent also takes other spellings. */
+const PLAIN_CAPABILITIES = [
+  ...[
+    'AUDIT_WRITE',
+    'CHOWN',
+    'DAC_OVERRIDE',
+    'FOWNER',
+    'FSETID',
+    'KILL',
+    'MKNOD',
+    'NET_BIND_SERVICE',
+  ],
+  ...['NET_RAW', 'SETFCAP', 'SETGID', 'SETPCAP', 'SETUID', 'SYS_CHROOT'],
+  ...['IPC_LOCK', 'SYS_NICE', 'SYS_RESOURCE'],
+].map((name) => `CAP_${name}`)
 const MOUNT_LABELS = {
   scratch: 'empty volume',
   image_volume: 'empty volume',
@@ -40,6 +55,23 @@ const hostPaths = (container: Container): string[] => [
   ...ALWAYS_OF_HOST,
   ...hostMounts(container).map(({ destination }) => destination),
 ]
+
+/**
+ * The rules know a file that the host copies only by the last step of its path. So the host can also
+ * fill an image's volume that has the same last step.
+ */
+export function markFillable(containers: readonly Container[]): Container[] {
+  const nameOf = (path: string): string | undefined => resolveSteps(path).at(-1)
+  const copied = new Set(containers.flatMap(hostPaths).map(nameOf))
+  return containers.map((container) => ({
+    ...container,
+    mounts: container.mounts.map((mount) =>
+      mount.kind === 'image_volume' && copied.has(nameOf(mount.destination))
+        ? { ...mount, kind: 'files' }
+        : mount,
+    ),
+  }))
+}
 
 function shapeOf(container: Container, name: string, pod: PodContext): string | undefined {
   const shapes = { ...(pod.enforcesShapes && container.env_shapes), ...container.boot_values }
@@ -98,7 +130,8 @@ export function reviewAccess(container: Container, pod: PodContext): Review | un
   const { args, exec, cwd, mounts, capabilities } = container
   const variables = variablesOf(container)
   const isOfHost = isWithin(hostPaths(container))
-  const namesHostFile = (text: string): boolean => pathsIn(text, cwd).some(isOfHost)
+  const namesHostFile = (text: string): boolean =>
+    pathsIn(text, cwd).some((path) => path.length >= MAX_PATH || isOfHost(path))
   const volumes = [
     ...mounts.flatMap((one) => (one.volume === undefined ? [] : one.destination)),
     ...pod.volumePaths,
@@ -119,16 +152,16 @@ export function reviewAccess(container: Container, pod: PodContext): Review | un
       .filter((name) => powerOf(name) !== 'none' || shapeOf(container, name, pod) === undefined)
       .map((name): Detail => ['host sets', name]),
     ...[...new Set(volumes)]
-      .filter((path) => coversCode(container, path))
+      .filter(coversCode(container))
       .map((path): Detail => ['volume over code', path]),
     ...capabilities
-      .filter((name) => STRONG_CAPABILITIES.includes(name))
+      .filter((name) => !PLAIN_CAPABILITIES.includes(name))
       .map((name): Detail => ['capability', name]),
   ]
   if (lines.length === 0) return undefined
   const question =
     'Can the host or the owner use these settings to run other code, or to get the key?'
-  return reviewOf(question, [...headOf(container), ...lines])
+  return reviewWith(container, question, lines)
 }
 
 /**
@@ -153,17 +186,17 @@ export function reviewOverrides(container: Container, image?: ImageConfig): Revi
     JSON.stringify(args) === JSON.stringify(ownCommand(image)) &&
     !args.some((word) => usesBootValue(container, word)) &&
     cwd === (image.workingDir || '/')
+  const declared = image?.volumes?.map(resolvePath) ?? []
   const emptied = container.mounts.filter(
     ({ kind, destination }) =>
-      kind === 'image_volume' && !isWithin(image?.volumes ?? [])(destination),
+      kind === 'image_volume' && !declared.includes(resolvePath(destination)),
   )
   if (isOwnCommand && changed.length + removed.length + emptied.length === 0) return undefined
   const question =
     image === undefined
       ? 'The image’s own command could not be read. Do these settings run only code that you trust?'
       : 'These settings differ from the image’s own. Do they run only code that you trust?'
-  return reviewOf(question, [
-    ...headOf(container),
+  return reviewWith(container, question, [
     ...changed.map(lineOf),
     ...removed.map((name): Detail => ['variable removed', name]),
     ...emptied.map(({ destination }): Detail => ['empty volume', destination]),
@@ -171,27 +204,42 @@ export function reviewOverrides(container: Container, image?: ImageConfig): Revi
   ])
 }
 
-/** Without the digest: a review holds for every image that the named source builds under that name. */
-const headOf = ({ image, args, cwd }: Container): Detail[] => [
-  ['image', repositoryOf(image)],
-  ['command', JSON.stringify(args)],
-  ['directory', cwd],
-]
+/**
+ * Adds the command, and every variable that a line names, since its value decides what that line does.
+ * It omits the digest: a review holds for every image that the named source builds under that name.
+ */
+function reviewWith(container: Container, question: string, own: readonly Detail[]): Review {
+  const { image, args, cwd, exec, open_env: open } = container
+  const texts = [...args, ...exec.flat(), ...own.map(([, value]) => value)]
+  const words = new Set(texts.flatMap((text) => text.match(/\w+/g) ?? []))
+  const lines: Detail[] = [
+    ['image', repositoryOf(image)],
+    ['command', JSON.stringify(args)],
+    ['directory', cwd],
+    ...own,
+    ...variablesOf(container)
+      .filter(({ name }) => words.has(name))
+      .map(lineOf),
+    ...open.filter((name) => words.has(name)).map((name): Detail => ['host sets', name]),
+  ]
+  return reviewOf(question, [...new Map(lines.map((line) => [String(line), line])).values()])
+}
 
 const usesBootValue = ({ boot_values: values }: Container, text: string): boolean =>
   Object.keys(values).some((name) => text.includes(`$(${name})`))
 
 /** Another container, or an earlier release, may have written what the container then loads. */
-function coversCode(container: Container, volume: string): boolean {
+function coversCode(container: Container): (volume: string) => boolean {
   const { args, cwd } = container
-  const isInVolume = isWithin([volume])
   const loaded = variablesOf(container)
     .filter(({ name }) => powerOf(name) === 'loads' && !/^(?:HOME$|XDG_)/.test(name))
     .flatMap(({ value }) => splitWords(value.replaceAll(':', ' ')))
-  return (
-    isWithin(SYSTEM_FOLDERS)(volume) ||
-    /(?:^|\/)(?:node_modules|site-packages)(?:\/|$)/.test(volume) ||
-    [cwd, ...loaded.filter((path) => path.startsWith('/'))].some(isInVolume) ||
-    findHostCode({ commands: [args], cwd, path: undefined }, [volume]) !== undefined
-  )
+    .filter((path) => path.startsWith('/'))
+  const code = [...new Set([cwd, ...loaded, ...listPrograms(args, cwd)])].map(resolvePath)
+  const isOfSystem = isWithin(SYSTEM_FOLDERS)
+  return (volume) => {
+    const folder = resolvePath(volume)
+    const holdsLibraries = /\/(?:node_modules|site-packages)\//.test(folder)
+    return isOfSystem(volume) || holdsLibraries || code.some((path) => path.startsWith(folder))
+  }
 }

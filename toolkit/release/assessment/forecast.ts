@@ -6,10 +6,9 @@ import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-release
 import { refusalAsNothing } from '../../../sdk/errors.ts'
 import type { Io } from '../../io.ts'
 import type { Change } from '../changes.ts'
-import { activeOf } from '../generations.ts'
 import type { AppPlace } from '../status.ts'
 import { type ImageConfigs, listOverrides, readImageConfigs } from './overrides.ts'
-import { type Assessment, assessRelease, assessReleases, findHolders } from './release.ts'
+import { type Assessment, assessRelease, assessReleases, findHolders, keysOf } from './release.ts'
 import { escapeInvisible, type Review, worstVerdict } from './verdict.ts'
 import type { Workload } from './workload.ts'
 
@@ -17,7 +16,7 @@ const PASSES = 'This release can be "Verified", if its images have build provena
 const LASTS = 'That lasts until the app rotates its key, which changes its wallet.'
 
 /** @returns Nothing if the release passes without a review. */
-export function listObstacles(assessment: Assessment, configs: ImageConfigs): string[] {
+function listObstacles(assessment: Assessment, configs: ImageConfigs): string[] {
   const { custody, identity, reviews } = assessment
   const { result, reason, needsReview } = worstVerdict(custody, identity)
   if (result === 'failed') return [`"inspect" will fail this release: it ${reason}. ${LASTS}`]
@@ -65,17 +64,18 @@ export async function forecastChanges(
     content,
     earlier.flatMap(({ workloads }) => workloads),
   )
-  const holders = findHolders(earlier, [activeOf(content)])
+  const holders = findHolders(earlier, keysOf([assessment]))
   const images = [assessment, ...holders].flatMap((one) => one.images)
   const read = async (reference: Parameters<Io['readImage']>[0]) =>
     (await io.readImage(reference, { layers: false }))?.config
   const configs = await readImageConfigs(images, read)
   const obstacles = listObstacles(assessment, configs)
-  const culprits = holders.filter((one) =>
-    listObstacles(
-      { ...one, identity: assessment.identity, reviews: { ...one.reviews, identity: [] } },
-      configs,
-    ).some((text) => !obstacles.includes(text)),
+  const shown = [...assessment.reviews.code, ...listOverrides(assessment, configs)]
+  const isNew = ({ hash }: Review): boolean => !shown.some((review) => review.hash === hash)
+  const culprits = holders.filter(
+    (one) =>
+      (one.custody.result !== 'passed' && !one.custody.needsReview) ||
+      [...one.reviews.code, ...listOverrides(one, configs)].some(isNew),
   )
   const first = culprits.find(({ custody }) => custody.result === 'failed') ?? culprits[0]
   if (first !== undefined) {

@@ -6,11 +6,20 @@
 import * as z from 'zod'
 import { EIGENX_POLICY_FORMAT, ENV_PATTERNS, STAGES } from '../../../policy/read/eigenx-data.ts'
 
+/** These limits bound the work that one release can cause. */
+export const MAX_POLICY_DATA = 256 * 1024
+const MAX_MOUNTS = 256
+const MAX_PATH = 512
+
+const path = z
+  .string()
+  .max(MAX_PATH)
+  .refine((text) => text.startsWith('/') && !text.split('/').includes('..'))
 const texts = z.array(z.string())
 const shapes = z.record(z.string(), z.string()).default({})
 
-export const Mount = z.strictObject({
-  destination: z.string(),
+const Mount = z.strictObject({
+  destination: path,
   kind: z.enum(['scratch', 'persistent', 'files', 'file', 'image_volume']),
   read_only: z.boolean(),
   volume: z.string().optional(),
@@ -32,12 +41,12 @@ export const Container = z.strictObject({
   // No process sees these values.
   overridden_env: texts.optional(),
   exec: z.array(texts).default([]),
-  cwd: z.string(),
+  cwd: path,
   user: z.strictObject({ uid: z.int(), gid: z.int(), additional_gids: z.array(z.int()) }),
   capabilities: texts,
   no_new_privileges: z.boolean(),
   readonly_root: z.boolean(),
-  mounts: z.array(Mount),
+  mounts: z.array(Mount).max(MAX_MOUNTS),
 })
 export type Container = z.infer<typeof Container>
 

@@ -187,9 +187,15 @@ function assessCustody(release: ReleaseContent, pins: readonly string[], code: V
 }
 
 /**
- * The releases that ever had one of these key generations. Whoever has a generation can write the
- * persistent volume of a release that lists it, so such a release brings in its other generations.
+ * The key generations whose holders can affect these releases: the active one, and all others of a
+ * release with a persistent volume, whose disk any of them may have written.
  */
+export const keysOf = (releases: readonly Assessment[]): number[] =>
+  releases.flatMap(({ generations = [], workloads }) =>
+    workloads.some(({ config }) => config?.volume) ? generations : generations.slice(0, 1),
+  )
+
+/** The releases that ever had one of these key generations, or could write a volume of such a release. */
 export function findHolders(
   releases: readonly Assessed[],
   generations: readonly number[],
@@ -198,9 +204,9 @@ export function findHolders(
     (one) =>
       one.wasCurrent && (one.generations?.some((held) => generations.includes(held)) ?? true),
   )
-  const further = holders
-    .filter(({ workloads }) => workloads.some(({ config }) => config?.volume !== undefined))
-    .flatMap((one) => one.generations ?? [])
-    .filter((generation) => !generations.includes(generation))
+  const withVolume = holders.filter(({ workloads }) =>
+    workloads.some(({ config }) => config?.volume),
+  )
+  const further = keysOf(withVolume).filter((generation) => !generations.includes(generation))
   return further.length === 0 ? holders : findHolders(releases, [...generations, ...further])
 }

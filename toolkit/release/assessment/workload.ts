@@ -10,8 +10,8 @@ import { splitPolicy } from '../../../policy/read/rego.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../../../policy/types.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
-import { describeContainer, findHiddenCode, reviewAccess } from './container.ts'
-import { type Container, PolicyData } from './policy-data.ts'
+import { describeContainer, findHiddenCode, markFillable, reviewAccess } from './container.ts'
+import { type Container, MAX_POLICY_DATA, PolicyData } from './policy-data.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
 
 /** An initdata document without its inflated text, of which a long history would hold too much. */
@@ -69,7 +69,7 @@ export function toWorkload({ sha384, algorithm, digest, data }: Initdata): Workl
     enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
     volumePaths: config?.volume?.mounts.map(({ path }) => path) ?? [],
   }
-  const containers = policy?.containers ?? []
+  const containers = markFillable(policy?.containers ?? [])
   const listed = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
   const open = findings.filter(({ code }) => !JUDGED_BY_FIELD.has(code))
   const settings = listGuestSettings(data, findings)
@@ -102,7 +102,7 @@ export function toWorkload({ sha384, algorithm, digest, data }: Initdata): Workl
       ),
       ...(analysis?.logsReadable ? ['The host can read whatever the app prints.'] : []),
     ],
-    problem: findProblem(open, analysis, policy, config),
+    problem: findProblem(open, analysis, policy && containers, config),
     reviews: [
       ...containers.flatMap((container) => reviewAccess(container, pod) ?? []),
       ...(settings.length > 0 ? [reviewOf(question, settings)] : []),
@@ -114,13 +114,14 @@ function readPolicy(rego = '', analysis?: PolicyAnalysis): PolicyData | undefine
   const { name, version = '' } = analysis?.rules ?? {}
   if (name !== 'eigenx-tee' || !RULE_SET_VERSIONS.has(version)) return undefined
   const data = splitPolicy(rego)?.data
-  return data?.ok ? PolicyData.safeParse(data.value).data : undefined
+  const isReadable = data?.ok && JSON.stringify(data.value).length <= MAX_POLICY_DATA
+  return isReadable ? PolicyData.safeParse(data.value).data : undefined
 }
 
 function findProblem(
   findings: readonly Finding[],
   analysis: PolicyAnalysis | undefined,
-  policy: PolicyData | undefined,
+  containers: readonly Container[] | undefined,
   config: EigenxConfig | undefined,
 ): Verdict | undefined {
   // Under unknown rules, the findings about the policy's data prove nothing either way.
@@ -130,9 +131,9 @@ function findProblem(
   const way = refusals.find(({ code }) => WAYS_IN.has(code))
   if (way !== undefined)
     return failed(`leaves the host a way in: ${way.message.replace(/\.$/, '')}`)
-  const hidden = policy?.containers.map(findHiddenCode).find(Boolean)
+  const hidden = containers?.map(findHiddenCode).find(Boolean)
   if (hidden !== undefined) return failed(hidden)
-  if (policy === undefined || refusals.length > 0)
+  if (containers === undefined || refusals.length > 0)
     return unknown('has a setting that this version cannot assess')
   return config === undefined ? unknown('has no eigenx.toml that this version can read') : undefined
 }
