@@ -118,6 +118,9 @@ export async function getFrom(cluster: Cluster, operator: string, path: string):
 /** The files and settings of the default target of kms/deploy/Dockerfile. */
 export async function operatorImage(scratch: string): Promise<Image> {
   const dockerfile = readFileSync(join(ROOT, 'kms/deploy/Dockerfile'), 'utf8')
+    .split(/^(?=FROM )/m)
+    .filter((stage) => /^FROM \S+ AS (runtime|operator)\n/.test(stage))
+    .join('')
   const all = (name: string) => dockerfile.match(new RegExp(`(?<=^${name} ).*`, 'gm')) ?? []
   const last = (name: string) => all(name).at(-1) ?? ''
   const config = {
