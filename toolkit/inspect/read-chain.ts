@@ -1,7 +1,7 @@
 /** Reads what an inspection needs of the operator set and of the app. @module */
 
-import { findUnhardenedImages } from '../../kms/config/unhardened-images.ts'
 import { domainOf } from '../../kms/config/to-policy.ts'
+import { findUnhardenedImages } from '../../kms/config/unhardened-images.ts'
 import { bytesToHex, lowerHex } from '../../sdk/bytes.ts'
 import { operatorRegistryAbi } from '../../sdk/chain/abi/registries.ts'
 import { isOwnRegistry, readAppHistory } from '../../sdk/chain/app-history.ts'
