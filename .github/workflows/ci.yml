@@ -24,6 +24,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm ci
+      - run: npm run lint && npm run typecheck
       - run: npm test
 
   # The long tests need Debian, root, cgroup v1 and micromamba, which GitHub's own runners do not
