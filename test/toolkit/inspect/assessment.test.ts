@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
 import { DocumentSchema } from '../../../helper/config/eigenx-toml.ts'
 import { parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
@@ -11,7 +12,7 @@ import { Container, PolicyData } from '../../../toolkit/release/assessment/polic
 import { RULE_SET_VERSIONS, toWorkload } from '../../../toolkit/release/assessment/workload.ts'
 import { APP_ID } from '../../helper/kit.ts'
 import { APP, checkout, configOf, MASTER_PUBLIC_KEY, podOf } from '../release/kit.ts'
-import { appOf, envOf, initdataOf, says, setOf } from './kit.ts'
+import { appOf, digestOf, envOf, initdataOf, says, setOf } from './kit.ts'
 import { FEATURES, IMAGE, workloadOf } from './workloads.ts'
 
 const withFiles = ({ data }: Initdata, files: Record<string, string>) =>
@@ -25,6 +26,14 @@ test.each(Object.entries(FEATURES))('a pod with %s', (_, feature) => {
   const shown = JSON.stringify([...reviews, ...overrides].map(({ lines }) => lines))
   expect(problem?.result ?? (shown === '[]' ? 'passed' : 'review')).toBe(feature.result)
   expect(problem?.reason ?? shown).toContain(feature.shows ?? '')
+})
+
+test('the pod of the examples needs no review, if each image has its container’s command', () => {
+  const manifest = readFileSync(new URL('../../../docs/examples/pod.yaml', import.meta.url), 'utf8')
+  const pod = manifest.replaceAll(':1.0', `@${digestOf(1)}`)
+  const { problem, reviews, containers } = toWorkload(initdataOf(1, pod))
+  const overrides = containers.map((one) => reviewOverrides(one, { cmd: one.args }))
+  expect([problem, reviews, overrides]).toEqual([undefined, [], [undefined, undefined, undefined]])
 })
 
 describe('every field is assessed', () => {
