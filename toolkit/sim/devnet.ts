@@ -153,11 +153,15 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
   )
   const kds = await startKds(vendor.vceks ?? new Map())
   cleanup.add(kds.stop)
+  const listed = await vendor.equip(folder)
   const environment = {
     cliPath: options.operatorCli ?? cli,
     contracts,
     operatorCount: planned.length,
-    trust: { ...(await vendor.equip(folder)), collateral: { amd_url: kds.url } },
+    trust: {
+      ...(options.operatorCli ? withoutHardenedBoot(listed) : listed),
+      collateral: { amd_url: kds.url },
+    },
     overrides: options.config ?? {},
     platform: options.platform ?? false,
     cleanup,
@@ -359,3 +363,7 @@ export async function askAnvil(url: string, calls: readonly AnvilCall[]): Promis
     throw new Error(`anvil refused: ${text.slice(0, 200)}`)
   return (JSON.parse(text) as { result: unknown }[]).map(({ result }) => result)
 }
+
+/** Operators before 0.4.0 refuse that key. */
+const withoutHardenedBoot = (config: ConfigOverrides): ConfigOverrides =>
+  JSON.parse(JSON.stringify(config, (key, value) => (key === 'hardened_boot' ? undefined : value)))
