@@ -6,8 +6,9 @@ import { promisify } from 'node:util'
 import { formatNetwork } from '../kms/network/file.ts'
 import { PIN_KEYS } from '../policy/judge/release.ts'
 import { prepareRelease } from '../policy/prepare/prepare.ts'
+import { createSigstore, startReferrersRegistry } from '../test/toolkit/inspect/sigstore-kit.ts'
 import { DISCLOSURE } from '../toolkit/release/release-info.ts'
-import { DEMO_POD, waitForFinality } from '../toolkit/sim/app.ts'
+import { chooseApp, DEMO_POD, waitForFinality } from '../toolkit/sim/app.ts'
 import { appCall, createApp, devKey, releaseStruct, send } from '../toolkit/sim/contracts/deploy.ts'
 import { askAnvil, type Devnet, type DevnetOptions } from '../toolkit/sim/devnet.ts'
 import { networkOf } from '../toolkit/sim/inspection.ts'
@@ -17,38 +18,80 @@ import type { Row } from './row.ts'
 const RELEASES = 100
 export const OWN_CONTRACTS: DevnetOptions = { operators: 2, ownContracts: true }
 
+type Registry = Awaited<ReturnType<typeof startReferrersRegistry>>
+
 export async function inspectRows(devnet: Devnet): Promise<Row[]> {
-  const { contracts, chain, cliPath, folder } = devnet
-  const files = { 'eigenx.toml': devnet.app.initdata.data['eigenx.toml'] ?? '' }
-  const releaseOf = (index: number) => {
-    const podYaml = DEMO_POD.replace('--serve', `--serve-${index}`)
-    const { imageDigest, pins, annotation } = prepareRelease({ podYaml, files })
-    const closed = { [PIN_KEYS.methods]: 'eigenx-snp', [PIN_KEYS.minBinding]: 'launch' }
-    return { imageDigest, publicEnv: { ...pins, ...closed, [DISCLOSURE]: annotation.value } }
+  const [sigstore, registry] = [await createSigstore(), await startReferrersRegistry()]
+  try {
+    const images = Array.from({ length: RELEASES }, (_, index) => push(registry, index))
+    const app = await publish(
+      devnet,
+      images.map((digest) => `${registry.name}@${digest}`),
+    )
+    for (const digest of images) registry.attach(digest, await sigstore.attest(digest))
+    const [network, root] = [join(devnet.folder, 'network.toml'), join(devnet.folder, 'root.json')]
+    await writeFile(network, formatNetwork(await networkOf(devnet)))
+    await writeFile(root, JSON.stringify(sigstore.root))
+    const command = [devnet.cliPath, 'inspect', app, '--network', network, '--sigstore-root', root]
+    const verified = await measure(command, 'All 6 checks passed')
+    registry.resources.clear()
+    const { value, cpu } = await measure(command, `${RELEASES} releases had this key`)
+    return [
+      { name: `inspect, ${RELEASES} disclosed releases`, value, unit: 's', budget: 3 },
+      { name: 'CPU time of that command', value: cpu, unit: 's' },
+      { name: 'with the provenance and command of each image', value: verified.value, unit: 's' },
+    ]
+  } finally {
+    await registry.stop()
   }
+}
+
+/** @returns The digest of an image that runs the demonstration's command by itself. */
+function push(registry: Registry, index: number): string {
+  const config = {
+    config: { Cmd: ['/usr/bin/wallet', '--serve'], Labels: { index: String(index) } },
+  }
+  const digest = registry.store('blobs', config)
+  return registry.store('manifests', { config: { digest }, layers: [] })
+}
+
+/** One release for each image. @returns The app id. */
+async function publish(devnet: Devnet, images: readonly string[]): Promise<string> {
+  const { contracts, chain } = devnet
+  const { salt, appId } = await chooseApp(contracts)
+  const config = devnet.app.initdata.data['eigenx.toml']?.replace(devnet.app.appId, appId) ?? ''
   await askAnvil(chain.url, [['evm_setAutomine', [true]]])
-  const app = await createApp(contracts, { release: releaseOf(0) })
-  for (let index = 1; index < RELEASES; index++)
-    await send(chain.url, devKey(1), [
-      appCall(contracts, 'upgradeApp', [app, releaseStruct(releaseOf(index))]),
-    ])
+  for (const [index, image] of images.entries()) {
+    const podYaml = DEMO_POD.replace(/image: .*/, `image: ${image}`)
+    const prepared = prepareRelease({ podYaml, files: { 'eigenx.toml': config } })
+    const { imageDigest, pins, annotation } = prepared
+    const closed = { [PIN_KEYS.methods]: 'eigenx-snp', [PIN_KEYS.minBinding]: 'launch' }
+    const publicEnv = { ...pins, ...closed, [DISCLOSURE]: annotation.value }
+    const release = { imageDigest, publicEnv }
+    if (index === 0) await createApp(contracts, { release, salt })
+    else
+      await send(chain.url, devKey(1), [
+        appCall(contracts, 'upgradeApp', [appId, releaseStruct(release)]),
+      ])
+  }
   await askAnvil(chain.url, [['evm_setIntervalMining', [1]]])
   await waitForFinality(chain.url)
-  const network = join(folder, 'network.toml')
-  await writeFile(network, formatNetwork(await networkOf(devnet)))
+  return appId
+}
+
+/** @returns The median of three runs, and their mean CPU time, in seconds. */
+async function measure(
+  command: string[],
+  expected: string,
+): Promise<{ value: number; cpu: number }> {
   const seconds: number[] = []
   const cpuBefore = cpuSecondsOfChildren()
   for (let run = 0; run < 3; run++) {
     const start = performance.now()
-    const command = [cliPath, 'inspect', app, '--network', network]
     const { stdout } = await promisify(execFile)(process.execPath, command)
     seconds.push((performance.now() - start) / 1000)
-    if (!stdout.includes(`${RELEASES} releases had this key`)) throw new Error(stdout)
+    if (!stdout.includes(expected)) throw new Error(stdout)
   }
   const [, value = 0] = seconds.sort((a, b) => a - b)
-  const cpu = (cpuSecondsOfChildren() - cpuBefore) / seconds.length
-  return [
-    { name: `inspect, ${RELEASES} disclosed releases`, value, unit: 's', budget: 3 },
-    { name: 'CPU time of that command', value: cpu, unit: 's' },
-  ]
+  return { value, cpu: (cpuSecondsOfChildren() - cpuBefore) / seconds.length }
 }
