@@ -67,7 +67,9 @@ describe('references to documents', () => {
       [...read(name).matchAll(LINK)]
         .map(([, target = '']) => normalize(join(dirname(name), target)))
         .filter((target) =>
-          target.endsWith('.svg') ? !existsSync(join(ROOT, target)) : !documents.includes(target),
+          /\.(svg|png)$/.test(target)
+            ? !existsSync(join(ROOT, target))
+            : !documents.includes(target),
         )
         .map((target) => `${name}: ${target}`),
     )
