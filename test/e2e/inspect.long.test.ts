@@ -159,7 +159,7 @@ test('a pending upgrade needs a review of its command, and names the release tha
   await release('upgrade --disclose')
   const line = `${url} --app ${app} --repo ${REPOSITORY}`
   const open = await inspect(line)
-  expect(open).toMatchObject({ code: 1, open: [{ name: 'Source', needsReview: true }] })
+  expect(open).toMatchObject({ code: 1, open: [{ name: 'Pending', needsReview: true }] })
   expect(open.report.reviews).toMatchObject([{ hash, releases: ['3'], isAccepted: false }])
   expect(open.rows.Pending?.reason).toContain('It keeps release 1 valid until 20')
   pages.review = open.html
@@ -278,7 +278,7 @@ test.skipIf(chromium === undefined)(
     const expected = {
       passing:
         /Verified .* All 9 checks passed.* What does it run.*BANNER=&lt;img .* acme\/app @ 9fceb02 .* Release 2 pending .* can be confirmed from .* Any 2 of these 2/,
-      review: /Needs review .* To review: Source.*--debug.* --accept \w{64}/,
+      review: /Needs review .* To review: Pending.*--debug.* --accept \w{64}/,
       failing: /Verification failed .* Failed: Release, History, Live\..* Release 1 past .* ecdsa/,
     }
     for (const [name, pattern] of Object.entries(expected)) {

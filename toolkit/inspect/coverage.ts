@@ -9,6 +9,7 @@ import {
   type Review,
   toReview,
   unknown,
+  type Verdict,
   worstVerdict,
 } from '../release/assessment/verdict.ts'
 import { type AppFacts, type Assessed, comingOf, judgeAll, runningOf } from './releases.ts'
@@ -20,12 +21,20 @@ export type CoverageOptions = SourceOptions & {
   readImageConfig: ReadImageConfig
 }
 
+export type Coverage = {
+  row: Row
+  sources: ImageSource[]
+  reviews: ReviewEntry[]
+  /** The same facts, in which a release that differs from its images needs a review. */
+  app: AppFacts
+}
+
 /** @param judged - Every release that had, has or will get the key. */
 export async function checkCoverage(
   app: AppFacts,
   judged: readonly Assessed[],
   options: CoverageOptions,
-): Promise<{ row: Row; sources: ImageSource[]; reviews: ReviewEntry[] }> {
+): Promise<Coverage> {
   const { accepted, repositories } = options
   const images = [...new Set(judged.toReversed().flatMap((one) => one.images))].filter(Boolean)
   const { row, sources } = await sourceRow(images, true, options)
@@ -39,16 +48,37 @@ export async function checkCoverage(
     ...(ahead.includes(one) ? one.reviews.identity : []),
     ...(overrides.get(one) ?? []),
   ])
-  if (row.result !== 'passed') return { row, sources, reviews }
+  const open = judged.filter((one) =>
+    overrides.get(one)?.some(({ hash }) => !accepted.includes(hash)),
+  )
+  const warnings = open.length === 0 ? [] : ['Provenance does not cover the settings under review.']
+  const verdict = row.result === 'passed' ? judgeSources(app, judged, sources, repositories) : row
+  const reason = verdict === row ? row.reason : `${row.reason} ${verdict.reason}`.trim()
+  return {
+    row: rowOf(
+      'Source',
+      { result: verdict.result, reason, ...(verdict.needsReview && { needsReview: true }) },
+      { details: row.details, required: row.required, warnings },
+    ),
+    sources,
+    reviews,
+    app: withOpenReviews(app, open),
+  }
+}
 
+/** Whether the images, which all have provenance, are all that the holders could run. */
+function judgeSources(
+  app: AppFacts,
+  judged: readonly Assessed[],
+  sources: readonly ImageSource[],
+  repositories: readonly string[],
+): Verdict {
   const repositoriesOf = (release: Assessed | undefined): string[] =>
     sources.flatMap(({ image, repository }) => (release?.images.includes(image) ? repository : []))
   const named = repositoriesOf(app.current)
   const worst = judgeAll(judged, (one) => {
     const other = repositoriesOf(one).find((repository) => !named.includes(repository))
-    const isOpen = overrides.get(one)?.some(({ hash }) => !accepted.includes(hash))
     return worstVerdict(
-      passed(''),
       // The rows Release and History say whether such a release fails.
       one.code.result === 'failed' ? unknown(one.code.reason) : one.code,
       other !== undefined && repositories.length === 0
@@ -56,18 +86,35 @@ export async function checkCoverage(
             `was built from another repository, ${other}: name those that you trust with --repo`,
           )
         : undefined,
-      isOpen ? toReview('has a command or settings that its provenance does not cover') : undefined,
     )
   })
-  const verdict = worstVerdict(
-    passed(row.reason),
-    worst.result === 'passed' ? undefined : { ...worst, reason: `${row.reason} ${worst.reason}` },
+  return worstVerdict(
+    passed(''),
+    worst,
     app.completeness === 'gaps'
       ? unknown('Not every release that had the key is known.')
       : undefined,
   )
-  const { details, warnings, required } = row
-  return { row: rowOf('Source', verdict, { details, warnings, required }), sources, reviews }
+}
+
+function withOpenReviews(app: AppFacts, open: readonly Assessed[]): AppFacts {
+  const review = toReview('has a command or settings that its provenance does not cover')
+  const changed = new Map(
+    open.map((one): [Assessed, Assessed] => [
+      one,
+      { ...one, code: worstVerdict(one.code, review), custody: worstVerdict(one.custody, review) },
+    ]),
+  )
+  const update = (one: Assessed): Assessed => changed.get(one) ?? one
+  const { releases, served, current, pending, kept } = app
+  return {
+    ...app,
+    releases: releases.map(update),
+    served: served.map(update),
+    current: current && update(current),
+    pending: pending && update(pending),
+    kept: kept && { ...kept, release: kept.release && update(kept.release) },
+  }
 }
 
 function listReviews(

@@ -113,19 +113,23 @@ export async function judgeApp(
   const generations = [...new Set([active, ...keysOf(facts.served), live.generation ?? active])]
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
   const source = await checkCoverage(facts, judgedOf(facts, generations), options)
-  const state = stateOf(facts, set)
+  const { app } = source
+  const state = stateOf(app, set)
+  // With --repo, exit code 0 says that nothing but that source ran, so no review may be open.
+  const isDue = options.repositories.length > 0 && source.reviews.some((one) => !one.isAccepted)
+  const due = (one: Row): Row => ({ ...one, required: one.required || isDue })
   return {
     rows: [
       operatorsRow(set),
-      controlRow(facts, input.minDelay),
-      releaseRow(facts),
+      controlRow(app, input.minDelay),
+      due(releaseRow(app)),
       source.row,
-      historyRow(facts, set, generations),
-      pendingRow(facts, set),
+      due(historyRow(app, set, generations)),
+      due(pendingRow(app, set)),
       ...live.rows,
     ],
     state,
-    releases: listReleases(facts),
+    releases: listReleases(app),
     threshold: set.epoch?.threshold ?? null,
     operators: set.members,
     sources: source.sources,
