@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import { parseImageReference } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
+import { RESERVED_HOST } from '../release/assessment/overrides.ts'
 import {
   type Attached,
   createProvenanceReader,
@@ -16,8 +17,6 @@ const CONCURRENT_IMAGES = 8
 const MAX_NAMED = 3
 /** Characters of one image's reason, which may quote its bundle or its registry. */
 const MAX_REASON = 400
-/** RFC 2606. The simulator's images have such names. */
-const RESERVED_HOST = /(^|\.)(example(\.(com|net|org))?|invalid)(:\d+)?$/
 
 const Envelope = z.object({
   dsseEnvelope: z.object({

@@ -7,7 +7,7 @@ import type { Assessment } from './release.ts'
 import type { Review } from './verdict.ts'
 
 /** RFC 2606. The simulator's images have such names. */
-const RESERVED_HOST = /(^|\.)(example(\.(com|net|org))?|invalid)(:\d+)?$/
+export const RESERVED_HOST = /(^|\.)(example(\.(com|net|org))?|invalid)(:\d+)?$/
 const CONCURRENT_IMAGES = 16
 
 export type ImageConfigs = ReadonlyMap<string, ImageConfig | undefined>
