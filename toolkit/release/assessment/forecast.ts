@@ -1,7 +1,7 @@
 /** Tells a developer what `inspect` will report, before a release is sent. @module */
 import { makeFinding } from '../../../policy/findings.ts'
 import type { Finding } from '../../../policy/types.ts'
-import { readAppHistory } from '../../../sdk/chain/app-history.ts'
+import { isOwnRegistry, readAppHistory } from '../../../sdk/chain/app-history.ts'
 import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { refusalAsNothing } from '../../../sdk/errors.ts'
 import type { Io } from '../../io.ts'
@@ -84,6 +84,8 @@ export async function forecastChanges(
     obstacles.push(`"inspect" also judges release ${id}, which had this key and ${cause}.`)
   }
   if (current && history === undefined) obstacles.push('The earlier releases could not be read.')
+  if (!isOwnRegistry(appController))
+    obstacles.push('"inspect" cannot verify the history of an app in this AppController.')
   return obstacles.length === 0
     ? [{ subject: 'inspect', action: 'add', detail: PASSES }]
     : obstacles.map((detail) => ({ subject: 'inspect', action: 'unknown', detail }))
