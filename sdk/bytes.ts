@@ -19,9 +19,18 @@ const utf8 = new TextEncoder()
 export const utf8ToBytes = (text: string): Bytes => utf8.encode(text)
 
 /** Its codecs take a hundredth of the time; browsers have none. */
-const node: Pick<typeof globalThis.Buffer, 'from'> | undefined = globalThis.Buffer
+const node: Pick<typeof globalThis.Buffer, 'from' | 'alloc'> | undefined = globalThis.Buffer
+
+/** V8 keeps arrays of up to 64 bytes on its heap. Reading their `buffer` moves them, slowly. */
+const scratch = node?.alloc(64)
 
 export function bytesToHex(bytes: Uint8Array): string {
+  if (scratch !== undefined && bytes instanceof Uint8Array && bytes.length <= scratch.length) {
+    scratch.set(bytes)
+    const digits = scratch.toString('hex', 0, bytes.length)
+    Uint8Array.prototype.fill.call(scratch, 0)
+    return digits
+  }
   const { buffer, byteOffset, length } = bytes
   return node?.from(buffer, byteOffset, length).toString('hex') ?? noble.bytesToHex(bytes)
 }

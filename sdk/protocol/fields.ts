@@ -22,18 +22,21 @@ export type Field<T> = {
 /** Thrown by `read` for malformed input. */
 export class Malformed extends Error {}
 
+/** Big-endian; exact up to 2^53. */
+const numberOf = (digits: Uint8Array): number => digits.reduce((sum, byte) => sum * 256 + byte, 0)
+
 export const u8: Field<number> = {
   write: (value) => uintBE(value, 1),
-  read: (take) => Number(fromUintBE(take(1))),
+  read: (take) => numberOf(take(1)),
 }
 
 /** At most 2^53 - 1: epochs and seconds. */
 export const u64: Field<number> = {
   write: (value) => uintBE(value, 8),
   read: (take) => {
-    const value = fromUintBE(take(8))
-    if (value > BigInt(Number.MAX_SAFE_INTEGER)) throw new Malformed('number too large')
-    return Number(value)
+    const value = numberOf(take(8))
+    if (value > Number.MAX_SAFE_INTEGER) throw new Malformed('number too large')
+    return value
   },
 }
 
@@ -72,7 +75,7 @@ export function counted(max: number): Field<Uint8Array> {
   return {
     write: (value) => concatBytes(uintBE(value.length, 2), value),
     read: (take) => {
-      const length = Number(fromUintBE(take(2)))
+      const length = numberOf(take(2))
       if (length > max) throw new Malformed('field too long')
       return take(length)
     },
@@ -100,6 +103,10 @@ export function record<T extends object>(fields: Fields<T>): Field<T> {
   const names = Object.keys(fields) as (keyof T)[]
   return {
     write: (value) => concatBytes(...names.map((name) => fields[name].write(value[name]))),
-    read: (take) => Object.fromEntries(names.map((name) => [name, fields[name].read(take)])) as T,
+    read: (take) => {
+      const value = {} as T
+      for (const name of names) value[name] = fields[name].read(take)
+      return value
+    },
   }
 }

@@ -53,8 +53,17 @@ export function includesHonestMember(
   return included > 0 && 2 * included >= established.length
 }
 
+/** Memoizes {@link doubtfulLinks}, which a node calls after every message. */
+const doubtful = new WeakMap<readonly Winner[], readonly Link[]>()
+
 /** The links whose certificate a coalition could have signed alone, oldest first. */
-export function doubtfulLinks(winners: readonly Winner[]): Link[] {
+export function doubtfulLinks(winners: readonly Winner[]): readonly Link[] {
+  const links = doubtful.get(winners) ?? findDoubtfulLinks(winners)
+  doubtful.set(winners, links)
+  return links
+}
+
+function findDoubtfulLinks(winners: readonly Winner[]): Link[] {
   return winners.flatMap((successor, i) => {
     const previous = winners[i - 1]
     if (previous?.hash !== successor.output.prev) return []

@@ -5,6 +5,7 @@
  * separately.
  * @module
  */
+import { lowerHex } from '../../../sdk/bytes.ts'
 import type { Address, Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
 import { admit } from '../../../sdk/protocol/admission.ts'
 import { type Changes, isUrgent } from '../../../sdk/protocol/changes.ts'
@@ -65,7 +66,7 @@ export const EMPTY_VIEW: View = {
 export function eligibleOperators(view: View): readonly Address[] {
   const leaving = new Set(view.leaves.map((leave) => leave.operator))
   return (view.operators?.operators ?? [])
-    .map((operator): Address => `0x${operator.address.slice(2).toLowerCase()}`)
+    .map((operator) => lowerHex(operator.address))
     .filter((address) => !leaving.has(address))
 }
 
