@@ -50,6 +50,8 @@ export type Ledger = {
   mayBecome(coming: ReadonlySet<SimNode>): boolean
   /** Known to be faulty, so convergence does not wait for it. */
   isExcused(sim: SimNode): boolean
+  /** Convicted lately, or about to be. */
+  isBarred(sim: SimNode): boolean
   /** Its current dealing may get it convicted later, which bars it from dealing for a while. */
   suspect(sim: SimNode): void
   /** Updates which nodes have recovered. */
@@ -125,6 +127,7 @@ export function createLedger(world: World): Ledger {
       ledger.mayBecome(new Set([...ledger.registered].filter((other) => other !== sim))),
     mayBecome: (coming) => enoughStay(coming) && canBear(coming, undefined),
     suspect: (sim) => void barred.set(addressOf(sim), world.witness.history.length),
+    isBarred,
     review: () => {
       const newest = ledger.newest()
       const outputs = world.witness.history.length

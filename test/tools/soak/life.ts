@@ -163,11 +163,22 @@ async function runSlot(run: Run, slot: number): Promise<void> {
     afterTurn(run)
   }
   openOld(run)
-  for (const sim of world.nodes) {
-    const surplus = ledger.isExcused(sim) ? undefined : surplusOf(sim, report.plan.pool)
-    if (surplus !== undefined) throw new Error(`leak: ${surplus}`)
-  }
+  await assertTidy(run)
   trace.note(`slot ${slot} ends at output ${world.witness.history.length}`)
+}
+
+/** A node that has just verified an output drops the older ones at its next poll. */
+async function assertTidy(run: Run): Promise<void> {
+  const { world, ledger, report } = run
+  const findSurplus = (): string | undefined =>
+    world.nodes
+      .filter((sim) => !ledger.isExcused(sim))
+      .flatMap((sim) => surplusOf(sim, report.plan.pool) ?? [])[0]
+  if (findSurplus() === undefined) return
+  await runUntil(world, () => false, 1, undefined, STEP_MS.quiet)
+  afterTurn(run)
+  const surplus = findSurplus()
+  if (surplus !== undefined) throw new Error(`leak: ${surplus}`)
 }
 
 function stepOf({ world, open }: Run): number {

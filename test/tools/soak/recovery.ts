@@ -1,5 +1,5 @@
 /** Destroys every disk, then runs `kms recover` with backups that are some epochs old. */
-import { canRecoverFrom, isMemberOf } from '../../../kms/epoch/recovery/plan.ts'
+import { canRecoverFrom, dealersNeeded, isMemberOf } from '../../../kms/epoch/recovery/plan.ts'
 import { createMemoryMedium } from '../../kit/memory-store.ts'
 import { backUp, destroy, requestRecovery } from '../../kms/epoch/disaster.ts'
 import type { World } from '../../kms/epoch/world.ts'
@@ -30,9 +30,11 @@ export async function beginDisaster(
     })),
   )
   const shares = backups.flatMap(({ saved }) => saved.shares)
+  const dealers = members.filter((sim) => !ledger.isBarred(sim)).length
   const isCommon = shares.some(
     ({ hash, output }) =>
       canRecoverFrom(output, latest) &&
+      dealers >= dealersNeeded(output, latest) &&
       shares.filter((share) => share.hash === hash).length === members.length,
   )
   if (!isCommon || !members.every(({ identity }) => isMemberOf(latest, identity.info.address)))
