@@ -21,7 +21,7 @@ import {
 import { blobHash, proveConstant, verifyConstant } from './dealing.ts'
 import { domainSeparator } from './digest.ts'
 import * as field from './fields.ts'
-import type { Conviction, LogState, Winner } from './log.ts'
+import { type Conviction, type LogState, MAX_CONVICTIONS, type Winner } from './log.ts'
 import { parseCertifiedBody, publicSharesOf } from './output.ts'
 import type { Domain } from './types.ts'
 
@@ -128,7 +128,10 @@ const checkpointField = field.record<Checkpoint>({
   log: field.record<LogState>({
     winners: field.list(MAX_CHECKPOINT_WINNERS, winner),
     nextEpoch: field.u64,
-    convictions: byAddress(255, field.record<Conviction>({ epoch: field.u64, at: field.u64 })),
+    convictions: byAddress(
+      MAX_CONVICTIONS,
+      field.record<Conviction>({ epoch: field.u64, at: field.u64 }),
+    ),
     changes: pairs(255, field.u64),
   }),
   sets: field.list(

@@ -59,6 +59,8 @@ const BARRED_EPOCHS = 8
 const BARRED_SECONDS = 86_400
 /** Longest time from the config block to the entry, so that a past operator set cannot certify. */
 export const MAX_CONFIG_AGE_SECONDS = 21_600
+/** As many as a checkpoint can list. */
+export const MAX_CONVICTIONS = 255
 /** Honest entries skip none. Without a limit, one forged entry could take the last number. */
 const MAX_SKIPPED_EPOCHS = 1024
 /**
@@ -359,7 +361,7 @@ function applyComplaint(domain: Domain, state: LogState, event: LogComplaint): L
     ...state,
     winners: state.winners.slice(0, -1),
     changes: changesWithout(state.changes, accused.at.block.timestamp),
-    convictions: new Map(state.convictions).set(dealer, {
+    convictions: withConviction(state, dealer, {
       epoch: accused.output.epoch,
       at: event.block.timestamp,
     }),
@@ -375,8 +377,19 @@ function applyRepudiation(domain: Domain, state: LogState, event: LogComplaint):
     ...state,
     winners: state.winners.slice(0, state.winners.indexOf(link.successor)),
     changes: state.changes.filter(([, since]) => since < posted.block.timestamp),
-    convictions: new Map(state.convictions).set(NOBODY, { epoch: output.epoch, at }),
+    convictions: withConviction(state, NOBODY, { epoch: output.epoch, at }),
   }
+}
+
+/** Forged outputs can convict any number of addresses. The bars of the oldest have long ended. */
+function withConviction(
+  { convictions }: LogState,
+  dealer: Address,
+  conviction: Conviction,
+): LogState['convictions'] {
+  const others = [...convictions].filter(([address]) => address !== dealer)
+  others.sort(([, a], [, b]) => a.epoch - b.epoch)
+  return new Map(others.slice(1 - MAX_CONVICTIONS)).set(dealer, conviction)
 }
 
 /** @returns The dealer that the complaint convicts, when its dealing is part of the output. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { concatBytes } from '../../../sdk/bytes.ts'
+import { concatBytes, toHex, uintBE } from '../../../sdk/bytes.ts'
 import { encodeComplaint, makeComplaint } from '../../../sdk/protocol/complaint.ts'
 import { blobHash, encodeDealing } from '../../../sdk/protocol/dealing.ts'
 import {
@@ -290,6 +290,16 @@ describe('the log', () => {
     const late = { ...GENESIS, postBy: 30_000, vetoBy: 30_000, activateAt: 30_000 }
     expect(winnersOf(resolve([entryOf(late, 22_600)]))).toEqual([[0, 30_000]])
     expect(resolve([entryOf(late, 22_601)])).toEqual(EMPTY_LOG)
+  })
+
+  it('forgets the oldest conviction when a checkpoint could list no more', () => {
+    const addresses = Array.from({ length: 255 }, (_, i) => toHex(uintBE(i + 1, 20)))
+    const convictions = new Map(addresses.map((one, i) => [one, { epoch: 255 - i, at: 0 }]))
+    const start = { ...resolve([entryOf(TAINTED, 1_050)]), convictions }
+    const after = resolveFrom(start, { entries: [], complaints: [complaintAt(1_200)] }, SETS)
+    expect(new Set(after.convictions.keys())).toEqual(
+      new Set([...addresses.slice(0, -1), OPERATORS[0]?.address]),
+    )
   })
 
   it('voids a winner on a valid complaint in the window, uses up its epoch number and bars the dealer', () => {
