@@ -107,7 +107,7 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   if (pending.status === 'rejected') throw pending.reason
   heads.isBehind = isProvisional
   heads.waited = 0
-  heads.postponed = 0
+  if (!isProvisional) heads.postponed = 0
 }
 
 /** Whether this node may have to post an entry or a complaint, depending on what others post. */
