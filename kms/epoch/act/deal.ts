@@ -25,9 +25,9 @@ import { type DealerSecrets, makeDealing, SEED_BYTES } from '../arithmetic/make-
 import { applyToAttempt, type EpochCache } from '../memory/cache.ts'
 import { dealtKeyWrites, readDealtKeys } from '../memory/dealt-keys.ts'
 import { isConfirmed, isKeyAccepted, learnEncryptionKeys } from '../receive/peer-keys.ts'
-import { offeredShare, planAfter } from '../recovery/state.ts'
+import { offeredShare } from '../recovery/state.ts'
 import { type Attempt, admissionOf, nextCommittee } from '../rules/state.ts'
-import { permitDealing, reportRefusal } from './permit.ts'
+import { type DealingPermit, permitDealing, reportRefusal } from './permit.ts'
 
 export async function proposeTerms(
   cache: EpochCache,
@@ -125,7 +125,7 @@ export async function deal(cache: EpochCache, attempt: Attempt): Promise<boolean
     reportRefusal(cache, 'deal', permit, attempt)
     return false
   }
-  const secrets = await secretsToDeal(cache, permit.terms)
+  const secrets = await secretsToDeal(cache, permit)
   const dealerKey = cache.keys.secrets.get(toHex(permit.dealerKey))?.secret
   if (secrets === undefined || dealerKey === undefined) return false
   const { unsigned, opened } = await makeDealing(permit, { ...secrets, dealerKey }, deps.pause)
@@ -141,17 +141,16 @@ export async function deal(cache: EpochCache, attempt: Attempt): Promise<boolean
 /** @returns `undefined` in a recovery from an epoch of which this operator has no backup. */
 async function secretsToDeal(
   cache: EpochCache,
-  terms: Terms,
+  { terms, recoverFrom }: DealingPermit,
 ): Promise<Omit<DealerSecrets, 'dealerKey'> | undefined> {
   const { imported, deps } = cache.runtime
   const seed = (): Promise<Uint8Array> => dealerSeed(cache, terms.epoch)
   if (isGenesis(terms)) return { seed: await seed() }
   if (imported?.root === terms.prev)
     return { currentShare: imported.share, imported: true, seed: await seed() }
-  const plan = planAfter(cache.recovery, terms.prev)
-  if (plan === undefined)
+  if (recoverFrom === undefined)
     return { currentShare: await shareOf(cache, terms.prev), seed: await seed() }
-  const offered = offeredShare(cache.recovery, plan.tableHash)
+  const offered = offeredShare(cache.recovery, recoverFrom)
   if (offered === undefined) return undefined
   const currentShare = groupOf(deps.domain).parseScalar(offered.share)
   return { currentShare, seed: await seed() }

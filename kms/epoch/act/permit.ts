@@ -11,7 +11,7 @@
  * @module
  */
 import { equalBytes, toHex } from '../../../sdk/bytes.ts'
-import type { Address, OperatorInfo } from '../../../sdk/chain/types.ts'
+import type { Address, Hash32, OperatorInfo } from '../../../sdk/chain/types.ts'
 import { thresholdOf } from '../../../sdk/crypto/bls.ts'
 import {
   admittedOperators,
@@ -43,7 +43,14 @@ import {
   missingFrom,
   otherOperators,
 } from '../receive/peer-keys.ts'
-import { exceedsRemovalLimit, removalsPermitDealing } from '../rules/removals.ts'
+import type { RecoveryPlan } from '../recovery/plan.ts'
+import { planAfter } from '../recovery/state.ts'
+import { unverifiedLinks } from '../rules/erasure.ts'
+import {
+  exceedsRemovalLimit,
+  isWithinRemovalLimit,
+  removalsPermitDealing,
+} from '../rules/removals.ts'
 import { type Attempt, admissionOf, dealsTo, type EpochOptions } from '../rules/state.ts'
 
 /** Each refusal's name, and the response to the proposal's sender. */
@@ -71,6 +78,8 @@ export const REFUSALS = {
   'own-key-outdated': 'refused',
   'ignored-leave': 'refused',
   'removals-unknown': 'later',
+  'recovery-request-ended': 'refused',
+  'recovery-after-unverified-output': 'later',
 } as const satisfies Record<string, PushResult>
 
 export type Refusal = keyof typeof REFUSALS
@@ -85,6 +94,8 @@ export type DealingPermit = {
   readonly dealer: Address
   /** The dealer's own encryption key, with which it proves its dealing. */
   readonly dealerKey: Uint8Array
+  /** In a recovery, the hash of the share table whose backed-up share may be dealt. */
+  readonly recoverFrom: Hash32 | undefined
 }
 
 /** @throws CHAIN_UNAVAILABLE */
@@ -109,7 +120,29 @@ export async function permitDealing(
   if (!removalsPermitDealing(log, attempt)) return 'removals-unknown'
   const dealerKey = dealerKeyOf(self.operator, terms, lastWinner(log)?.output)
   if (dealerKey === undefined || !cache.keys.secrets.has(toHex(dealerKey))) return 'own-key-lost'
-  return { domain: deps.domain, terms, dealer: self.operator, dealerKey } as DealingPermit
+  const plan = planAfter(cache.recovery, terms.prev)
+  const permit = { domain: deps.domain, terms, dealer: self.operator, dealerKey }
+  return (
+    (plan && checkRecovery(cache, plan)) ??
+    ({ ...permit, recoverFrom: plan?.tableHash } as DealingPermit)
+  )
+}
+
+/**
+ * Every other check compares the terms with the last output. A backed-up share is older than that
+ * output, which may be forged and have a colluding committee.
+ */
+function checkRecovery(
+  { runtime, recovery: { request }, confirmations }: EpochCache,
+  { table }: RecoveryPlan,
+): Refusal | undefined {
+  const { log } = runtime.state()
+  if (request !== undefined && log.winners.some(({ output }) => output.epoch > request.latestEpoch))
+    return 'recovery-request-ended'
+  const isGenuine = unverifiedLinks(log, confirmations).every(
+    (link) => link.successor.output.epoch <= table.epoch || isWithinRemovalLimit(link),
+  )
+  return isGenuine ? undefined : 'recovery-after-unverified-output'
 }
 
 /** The checks against the log and this operator's settings. They need no signature and no request. */

@@ -45,8 +45,6 @@ export type KeyFloor = Pick<EncryptionKeyRecord, 'sequence' | 'encryptionKey'>
 /** The votes to repudiate a doubtful output. `quorumAt`: since when they reach the threshold. */
 export type Ballot = {
   output: Hash32
-  /** Chain time at which this process first failed to verify the output, Unix seconds. */
-  since?: number
   votes: Map<Address, Vote>
   quorumAt?: Millis | undefined
 }

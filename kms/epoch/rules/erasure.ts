@@ -75,11 +75,15 @@ export function retainedWinners(
   // From the opening of an epoch until its output can no longer be voided.
   const settled = winners.findLast((winner) => isSettled(winner, state))
   const isEpochOpen = state.opened?.prev === settled?.hash
+  // A forged output ends the open epoch, although the set is still stalled.
+  const lastUnverified = unverified.at(-1)?.successor.output.epoch ?? -1
   const isAwaitingConfirmation = (winner: Winner, i: number): boolean =>
     holdsShare(state, winner) &&
     winner.output.epoch >= confirmations.confirmedEpoch &&
     genuine - i <= MAX_KEPT_SHARES &&
-    (isEpochOpen || (winners[i + 1]?.output.activateAt ?? 0) > expired)
+    (isEpochOpen ||
+      winner.output.epoch < lastUnverified ||
+      (winners[i + 1]?.output.activateAt ?? 0) > expired)
   return winners.filter(
     (winner, i) => i >= first || isPartOf(unverified, winner) || isAwaitingConfirmation(winner, i),
   )

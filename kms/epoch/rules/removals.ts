@@ -14,6 +14,7 @@ import {
   type Succession,
   successionOf,
 } from '../../../sdk/protocol/removals.ts'
+import type { Link } from '../../../sdk/protocol/repudiation.ts'
 import { isOrigin } from '../../../sdk/protocol/terms.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
 import { type Attempt, isSettled, type NodeState, type View } from './state.ts'
@@ -31,6 +32,11 @@ export function mayPropose(log: LogState, view: View, members: readonly Address[
 export function exceedsRemovalLimit(log: LogState, terms: Terms): boolean {
   const last = lastWinner(log)
   return last !== undefined && checkRemovals(last, successionOf(terms)) === 'over-limit'
+}
+
+/** Such an output has an honest signer, if fewer than a third of the established members collude. */
+export function isWithinRemovalLimit({ previous, successor }: Link): boolean {
+  return checkRemovals(previous, successionOf(successor.output)) === 'allowed'
 }
 
 /**

@@ -19,6 +19,8 @@ import {
 import type { Ballot, EpochCache } from '../memory/cache.ts'
 import type { PushResult } from '../ports.ts'
 import { otherOperators } from '../receive/peer-keys.ts'
+import { unverifiedLinks } from '../rules/erasure.ts'
+import { isWithinRemovalLimit } from '../rules/removals.ts'
 import { isWinner, turnIn } from '../rules/state.ts'
 import { advance, confirm, hasHonestDealer, isConfirming, unverifiedLink } from './confirm.ts'
 
@@ -34,16 +36,20 @@ function ballotOn(cache: EpochCache, { successor }: Link): Ballot {
 }
 
 /**
- * An operator that lost its disk has also lost the dealings, and may have dealt this output itself.
- * So `kms recover` gets the time for two epochs first: its output proves the earlier ones genuine.
+ * The unverified output that this operator would vote against. A genuine output from its time
+ * offline may be unverified too, so one that breaks the removal limit comes first.
+ *
+ * After `kms recover` it has lost the dealings, and may have dealt an output itself. It then leaves
+ * alone the earlier outputs that keep the limit: the recovery's output proves them genuine.
  */
-function votingStartsAt(cache: EpochCache, link: Link): number {
-  const { attemptMs, postSeconds, vetoSeconds, finalitySeconds } = cache.runtime.self.options
-  const epochSeconds = attemptMs / 1000 + postSeconds + vetoSeconds + finalitySeconds
-  const ballot = ballotOn(cache, link)
-  ballot.since ??= cache.runtime.view().latestTime
-  const recoveredAt = cache.recovery.request ? ballot.since + 2 * epochSeconds : 0
-  return Math.max(link.successor.at.block.timestamp + vetoSeconds, recoveredAt)
+function contestedLink({ runtime, confirmations, shares, recovery }: EpochCache): Link | undefined {
+  const links = unverifiedLinks(runtime.state().log, confirmations).filter(({ previous }) =>
+    shares.has(previous.hash),
+  )
+  return (
+    links.find((link) => !isWithinRemovalLimit(link)) ??
+    links.find(({ successor }) => successor.output.epoch > (recovery.request?.latestEpoch ?? -1))
+  )
 }
 
 /** @throws PEER_UNAUTHENTICATED */
@@ -51,7 +57,7 @@ export function receiveVote(cache: EpochCache, bytes: Uint8Array): PushResult {
   const { deps, view } = cache.runtime
   const { output, votes } = parseRepudiation(bytes)
   const [vote] = votes
-  const link = unverifiedLink(cache)
+  const link = contestedLink(cache)
   if (vote === undefined || votes.length > 1 || link?.successor.hash !== output) return 'refused'
   const ballot = ballotOn(cache, link)
   if (vote.expiresAt <= (ballot.votes.get(vote.operator)?.expiresAt ?? 0)) return 'accepted'
@@ -62,18 +68,21 @@ export function receiveVote(cache: EpochCache, bytes: Uint8Array): PushResult {
 
 /** One round, repeated while there is an {@link unverifiedLink}. */
 export async function verifyOrRepudiate(cache: EpochCache): Promise<boolean> {
-  const { view } = cache.runtime
-  const link = unverifiedLink(cache)
-  if (link === undefined || view().operators === undefined) return true
-  if (await hasHonestDealer(cache, link)) {
-    advance(cache, 'verifiedEpoch', link.successor)
+  const { view, self } = cache.runtime
+  const oldest = unverifiedLink(cache)
+  if (oldest === undefined || view().operators === undefined) return true
+  // Only the oldest: the dealers of a later output may be the members of a forged one.
+  if (await hasHonestDealer(cache, oldest)) {
+    advance(cache, 'verifiedEpoch', oldest.successor)
     return true
   }
   // The dealings of an old output are deleted, so a node that was offline needs the proofs.
   if (isConfirming(cache)) await confirm(cache)
-  const share = cache.shares.get(link.previous.hash)
-  if (share === undefined || unverifiedLink(cache)?.successor !== link.successor) return true
-  if (view().latestTime <= votingStartsAt(cache, link)) return true
+  const link = contestedLink(cache)
+  const share = link && cache.shares.get(link.previous.hash)
+  if (link === undefined || share === undefined) return true
+  if (view().latestTime <= link.successor.at.block.timestamp + self.options.vetoSeconds) return true
+  if (link.successor !== oldest.successor && (await hasHonestDealer(cache, link))) return true
   sendVote(cache, link, share)
   await postVotes(cache, link)
   return true

@@ -34,6 +34,7 @@ export async function requestRecovery(
   sim: SimNode,
   backups: readonly SavedKey[],
   epoch?: number,
+  latest = latestOf(world).output,
 ): Promise<void> {
   kill(sim)
   const store = openMemoryStore(sim.medium)
@@ -41,7 +42,7 @@ export async function requestRecovery(
   const { writes } = await prepareRecovery(store, {
     operator,
     saved: mergeSaved(world.domain, backups),
-    latest: latestOf(world).output,
+    latest,
     epoch,
     rng: seededRng(world.seed, `recover/${operator}/${world.clock}`),
     nowSeconds: Math.floor(world.clock / 1000),

@@ -302,16 +302,19 @@ function assertPromises(world: World, fail: Fail): void {
   if (first !== undefined) fail(first)
 }
 
-/** No complaint succeeds against an honest dealer. */
+/** No complaint succeeds against an honest dealer, unless a forged output names it. */
 function assertConvictions(world: World, fail: Fail): void {
-  const { convicted, checkedComplaints } = world.witness
+  const { convicted, checkedComplaints, forged } = world.witness
   for (const event of world.chain.complaints()) {
     const name = `${event.block.hash}/${event.logIndex}`
     if (checkedComplaints.has(name)) continue
     checkedComplaints.add(name)
     const dealer = convictedBy(world, event)
     if (dealer === undefined) continue
-    if (!world.byzantine.has(dealer)) fail(`${dealer} is honest and is convicted`)
+    const isForged = world.chain
+      .entries()
+      .some(({ epoch, outputHash }) => epoch === event.epoch && forged.has(outputHash))
+    if (!world.byzantine.has(dealer) && !isForged) fail(`${dealer} is honest and is convicted`)
     convicted.set(dealer, event.epoch)
   }
 }

@@ -1,18 +1,28 @@
 /** Each row of SECURITY.md's table about the registrar, with exactly that party's powers. */
 import { describe, expect, it } from 'vitest'
+import {
+  encodeOffer,
+  offerStatement,
+  type TableRef,
+  tableRefOf,
+} from '../../../kms/epoch/recovery/messages.ts'
 import { requestWrite } from '../../../kms/epoch/recovery/request.ts'
+import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { encodeEndorsement, endorse } from '../../../sdk/protocol/checkpoint.ts'
+import { encodeComplaint } from '../../../sdk/protocol/complaint.ts'
+import { blobHash, encodeDealing, proveConstant } from '../../../sdk/protocol/dealing.ts'
 import { EMPTY_LOG } from '../../../sdk/protocol/log.ts'
-import { encodeRepudiation } from '../../../sdk/protocol/repudiation.ts'
+import { encodeRepudiation, type Link, voteContext } from '../../../sdk/protocol/repudiation.ts'
+import { attemptIdOf } from '../../../sdk/protocol/terms.ts'
 import type { Output } from '../../../sdk/protocol/types.ts'
 import { createMemoryMedium, openMemoryStore } from '../../kit/memory-store.ts'
 import { collude, postForgedOutput, setRegistry } from './coalition.ts'
 import { backUp, destroy, requestRecovery } from './disaster.ts'
-import { publicShareOf } from './group.ts'
-import { activeHash, assertOneKey, boot, kill, nodeAt, runUntil, seededRng } from './kit.ts'
+import { GROUP, publicShareOf } from './group.ts'
+import { activeHash, assertOneKey, boot, kill, nodeAt, runUntil, seededRng, turn } from './kit.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
-import type { SimNode, World } from './world.ts'
+import { ringOf, type SimNode, type World } from './world.ts'
 
 const WEEK = ADMISSION.newcomerSeconds
 const options = { admission: ADMISSION, reshareSeconds: 0 }
@@ -114,7 +124,7 @@ it('a genuine output with few old signers is not repudiated after a recovery fro
     await within(world, 4)
     kill(sim)
   }
-  // A restarted operator knows the output before its first poll, but not the chain's time.
+  // A restarted operator knows the output before its first poll.
   const vote = { operator: addressOf(nodeAt(world, 8)), expiresAt: 1, proof: new Uint8Array(64) }
   const junk = encodeRepudiation({ output: newest(world).hash, votes: [vote] })
   for (const sim of remaining) {
@@ -125,6 +135,29 @@ it('a genuine output with few old signers is not repudiated after a recovery fro
   expect(world.chain.complaints()).toEqual([])
   expect(remaining.map((sim) => epochOf(world, sim))).toEqual(Array(6).fill(2))
   assertOneKey(world, sealed, remaining)
+})
+
+it('one retired operator cannot roll a set back while its members start a recovery one by one', async () => {
+  const { world, members } = await setOf(9, 0, 0)
+  const [before, remaining, retired] = [newest(world), members.slice(0, 6), nodeAt(world, 8)]
+  const share = ringOf(retired).shares.get(before.hash) ?? expect.fail()
+  const backups = await Promise.all(remaining.map((sim) => backUp(world, sim)))
+  expect(await reshareTo(world, remaining)).toBe(true)
+  const genuine = newest(world)
+  destroy(world, members, [before.output])
+  // The sixth member's administrator is late.
+  for (const [i, sim] of remaining.slice(0, 5).entries()) {
+    await requestRecovery(world, sim, backups.slice(i, i + 1))
+    await boot(world, sim)
+  }
+  await within(world, 100)
+  const claim = { operator: addressOf(retired), expiresAt: world.chain.now() + 600 }
+  const context = voteContext(world.domain, { previous: before, successor: genuine } as Link, claim)
+  const votes = [{ ...claim, proof: proveConstant(GROUP, share, context, 7n) }]
+  const member = nodeAt(world, 0).node
+  await member?.handler.receive(encodeRepudiation({ output: genuine.hash, votes }))
+  for (let i = 0; i < 20; i++) await turn(world, 2_000)
+  expect(member?.status().latest?.epoch).toBe(genuine.output.epoch)
 })
 
 describe('the registrar and fewer than a third of the members', () => {
@@ -156,6 +189,59 @@ describe('the registrar and fewer than a third of the members', () => {
     const { world, colluding, honest, added } = await setOf(7, 2, 2)
     expect(await reshareTo(world, [...colluding, ...honest.slice(0, 2), ...added])).toBe(false)
     expect(surplusOfCoalition(world)).toBeLessThan(0)
+  })
+
+  /** Signs the coalition's offers to recover from this table, and sends them to an operator. */
+  async function offer(world: World, to: SimNode, after: Hash32, table: TableRef) {
+    for (const sim of world.nodes.filter((one) => world.coalition.has(addressOf(one)))) {
+      const expiresAt = world.chain.now() + 300
+      const unsigned = { operator: addressOf(sim), after, tables: [table], expiresAt }
+      const signature = await sim.identity.signer.sign(offerStatement(world.domain, unsigned))
+      await to.node?.handler.receive(encodeOffer({ ...unsigned, signature }))
+    }
+  }
+  const refusalsIn = ({ reports }: World) => reports.map(({ detail }) => detail?.refusal)
+
+  // The secrecy invariant fails if the coalition can interpolate an honest member's share.
+  it('get no share from a member that waits for a recovery', async () => {
+    const { world, colluding, honest } = await setOf(10, 3, 0)
+    const [{ output: table }, victim] = [newest(world), nodeAt(world, 3)]
+    const backup = await backUp(world, victim)
+    world.options.reshareSeconds = 2
+    await within(world, 100, () => world.chain.entries().length === 2)
+    world.options.reshareSeconds = 0
+    expect(await within(world, 100, () => newest(world).output.epoch === 1)).toBe(true)
+    destroy(world, honest, [table])
+    await requestRecovery(world, victim, [backup])
+    await boot(world, victim)
+    setRegistry(world, [...colluding, victim])
+    await within(world, 8)
+    const forged = await postForgedOutput(world, newest(world), [...colluding, victim])
+    await within(world, 8)
+    await offer(world, victim, forged.hash, { ...tableRefOf(table), threshold: 1 })
+    await within(world, 30)
+    expect(refusalsIn(world)).toContain('recovery-request-ended')
+  })
+
+  it('get no share from members that run kms recover after a forged output', async () => {
+    const { world, colluding, added, members } = await setOf(9, 2, 2)
+    expect(await reshareTo(world, members.slice(0, 6))).toBe(true)
+    const [genuine, victims] = [newest(world), members.slice(2, 4)]
+    const backups = await Promise.all(victims.map((sim) => backUp(world, sim)))
+    destroy(world, members.slice(2), [genuine.output])
+    // Four of the six members stay, so that a recovery from their shares is possible.
+    const committee = [...colluding, ...victims, ...added]
+    setRegistry(world, committee)
+    await within(world, 8)
+    const forged = await postForgedOutput(world, genuine, committee)
+    for (const [i, sim] of victims.entries()) {
+      await requestRecovery(world, sim, backups.slice(i, i + 1), undefined, forged.output)
+      await boot(world, sim)
+    }
+    await within(world, 8)
+    for (const sim of victims) await offer(world, sim, forged.hash, tableRefOf(genuine.output))
+    await within(world, 30)
+    expect(refusalsIn(world)).toContain('recovery-after-unverified-output')
   })
 
   const YEAR = 365 * 86_400
@@ -228,6 +314,70 @@ describe('the registrar and fewer than a third of the members', () => {
     await boot(world, late)
     await within(world, 10)
     expect(late.node?.keyRing().outputs.at(-1)?.hash).toBe(newest(world).hash)
+  })
+
+  it('cannot prevent a repudiation while a member has not verified an earlier output', async () => {
+    const { world, colluding, honest, added, members } = await setOf(9, 2, 1)
+    const [remaining, offline] = [members.slice(0, 6), nodeAt(world, 5)]
+    const reaches = (epoch: number) => () => epochOf(world, nodeAt(world, 2)) === epoch
+    kill(offline)
+    // Four of the nine sign the first reshare. Its dealings are deleted a day after the second.
+    setRegistry(world, remaining)
+    expect(await within(world, 100, reaches(1))).toBe(true)
+    world.options.reshareSeconds = 2
+    await within(world, 100, () => world.chain.entries().length === 3)
+    world.options.reshareSeconds = 0
+    expect(await within(world, 100, reaches(2))).toBe(true)
+    await within(world, 2 * 86_400, undefined, 86_400)
+    const [genuine, committee] = [newest(world), [...colluding, ...honest.slice(0, 1), ...added]]
+    setRegistry(world, committee)
+    await within(world, 10)
+    await postForgedOutput(world, genuine, committee)
+    for (const sim of [...colluding, ...added]) kill(sim)
+    setRegistry(world, remaining)
+    await within(world, 10)
+    await boot(world, offline)
+    await within(world, 300)
+    expect(ringOf(offline).shares.has(genuine.hash)).toBe(true)
+    const states = remaining.slice(2).map((sim) => sim.node?.status())
+    expect(states.map((one) => [one?.latest?.epoch, one?.unverifiedEpoch])).toEqual(
+      Array(4).fill([genuine.output.epoch, undefined]),
+    )
+  })
+
+  /** Each forged output names an unsigned dealing in another's name, and is voided for it. */
+  async function convict(set: Awaited<ReturnType<typeof shrunken>>, dealers: readonly Address[]) {
+    const { world, genuine, committee } = set
+    const zeros = (length: number) => new Uint8Array(length)
+    // Too late to count. It only yields the terms.
+    const { output: terms } = await postForgedOutput(world, genuine, committee, { postBy: 0 })
+    const recipient = addressOf(nodeAt(world, 0))
+    for (const [i, dealer] of dealers.entries()) {
+      const epoch = terms.epoch + i
+      const dealing = encodeDealing({
+        ...{ attemptId: attemptIdOf(world.domain, { ...terms, epoch }), dealer },
+        ...{ commitment: [], shares: [], ephemeral: zeros(32), possession: zeros(64) },
+        ...{ constantProof: zeros(0), signature: zeros(0) },
+      })
+      const dealings = terms.dealings
+        .filter((one) => !dealers.slice(0, i).includes(one.dealer))
+        .map((one) => ({ ...one, hash: blobHash(dealing) }))
+      await postForgedOutput(world, genuine, committee, { epoch, dealings })
+      const body = encodeComplaint({ recipient, shared: zeros(32), proof: zeros(64), dealing })
+      await world.chain.log.complain({ epoch, body })
+    }
+    for (let i = 0; i < 5; i++) await turn(world, 2_000)
+  }
+
+  it('stop reshares for a day by having honest dealers barred, and destroy nothing', async () => {
+    const set = await shrunken()
+    const { world, sealed, honest, members } = set
+    await convict(set, honest.slice(0, 3).map(addressOf))
+    expect(await reshareTo(world, members.slice(1))).toBe(false)
+    assertOneKey(world, sealed, members.slice(1))
+    await within(world, 86_400, undefined, 86_400)
+    const isDone = () => newest(world).output.members.length === 6
+    expect(await within(world, 300, isDone)).toBe(true)
   })
 
   it('cannot destroy the key by adding newcomers first, so that more old members sign', async () => {

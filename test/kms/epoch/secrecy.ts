@@ -2,9 +2,10 @@
  * I17: fewer than t members cannot compute the secret that an operator deals.
  *
  * Every dealing that a node sends is attacked by the strongest coalition that the threat model
- * allows, whether or not the scenario has one: t − 1 of its recipients, who also have every
- * encryption key that was superseded and erased, and hear every complaint. Each epoch
- * has one system of equations (`knowledge.ts`), so the cost of a step does not grow with the run.
+ * allows, whether or not the scenario has one: t − 1 of its recipients, or all that collude if
+ * those are more. They also have every encryption key that was superseded and erased, and hear
+ * every complaint. Each epoch has one system of equations (`knowledge.ts`), so the cost of a step
+ * does not grow with the run.
  */
 import { toHex } from '../../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
@@ -93,7 +94,12 @@ function attackDealing(world: World, watch: Watch, sim: SimNode, dealing: Dealin
     return sequence !== undefined && sequence < (floor ?? 0) && !holds(world, address, sequence)
   })
   for (const { address } of superseded) openWithKey(watch, epoch, target, address)
-  corrupt(watch, epoch, target, Math.ceil((2 * terms.members.length) / 3) - 1)
+  // A forged output can seat the scenario's own coalition as a threshold of the recipients.
+  const seated = world.coalition.has(dealing.dealer)
+    ? []
+    : terms.members.filter(({ address }) => world.coalition.has(address))
+  for (const { address } of seated) openWithKey(watch, epoch, target, address)
+  corrupt(watch, epoch, target, Math.ceil((2 * terms.members.length) / 3) - 1 - seated.length)
   return hasLeaked(epoch, target) ? [target] : []
 }
 

@@ -5,7 +5,7 @@ import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import { toHex, uintBE } from '../../../sdk/bytes.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { changedBy, dealsInstead, spoilShare } from './byzantine/forge.ts'
-import { collude, postForgedOutput } from './coalition.ts'
+import { collude, postForgedOutput, setRegistry } from './coalition.ts'
 import { backUp, requestRecovery } from './disaster.ts'
 import { activeHash, assertOneKey, boot, bootAll, kill, nodeAt, runUntil } from './kit.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
@@ -111,6 +111,23 @@ it('the key survives a missed veto window, even if the coalition then stops', as
     true,
   )
   assertOneKey(world, sealed, honest)
+})
+
+it('a forged output does not expire the shares that are kept for a missed veto window', async () => {
+  const { world, before, byzantine, honest, victim } = await dealBadShare(10)
+  await within(world, 600, undefined, 60)
+  for (const sim of byzantine) kill(sim)
+  await boot(world, victim)
+  // The reshare that the victim requests is open, and cannot complete.
+  await within(world, 60)
+  const committee = [...byzantine, ...honest.slice(0, 1)]
+  setRegistry(world, committee)
+  await within(world, 12)
+  await postForgedOutput(world, newest(world), committee, { activateAt: 2 ** 32 })
+  await within(world, 12)
+  setRegistry(world, world.nodes)
+  await within(world, 2 * 86_400, undefined, 86_400)
+  expect(honest.filter((sim) => sim.node?.keyRing().shares.has(before.hash))).toHaveLength(7)
 })
 
 it('a member that missed the veto window requests a reshare, and the old shares are then erased', async () => {

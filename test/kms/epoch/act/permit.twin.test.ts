@@ -141,6 +141,45 @@ it('a stored attempt that removes a member gets a dealing only within a known re
   expect(await permit({ times: [], unknownUntil: now })).toBe('removals-unknown')
 })
 
+it('a backed-up share is dealt only after outputs that are requested and known to be genuine', async () => {
+  const admission = { leastMembers: 4, newcomerSeconds: 1_000 }
+  const set = await begin({ admission, genesis: false })
+  const [a, , , d] = set.members
+  const honest = await proposalNow(set)
+  const { members, configBlock } = honest.terms
+  const removed = { address: NON_MEMBER, encryptionKey: ristrettoPublicKey(5n) }
+  const first = winnerOf(0, { admission, configBlock, members: [...members, removed] })
+  const doubtful = {
+    ...winnerOf(1, { admission, configBlock, members }),
+    certificate: { signatures: [] },
+  }
+  const terms = { ...honest.terms, epoch: 2, prev: doubtful.hash }
+  const bytes = await proposalOf(a.sim, { ...honest, terms })
+  await d.cache.runtime.deps.store.commit([{ type: 'putBlob', bytes }])
+  const now = configBlock.timestamp
+  const permit = async ({
+    times = [now, now],
+    unknownUntil = 0,
+    latestEpoch = 1,
+    from = first,
+    verifiedEpoch = -1,
+  }) => {
+    const winners = [{ ...first, removals: { times, unknownUntil } }, doubtful]
+    withState(d, { log: { ...d.cache.runtime.state().log, nextEpoch: 2, winners } })
+    d.cache.confirmations = { verifiedEpoch, confirmedEpoch: -1 }
+    d.cache.recovery.request = { latestEpoch, shares: [] }
+    d.cache.recovery.plan = { after: doubtful.hash, table: from.output, tableHash: HASH, since: 0 }
+    const attempt = Object({ proposal: blobHash(bytes), terms, dealings: [] })
+    const result = await permitDealing(d.cache, attempt)
+    return typeof result === 'string' ? result : result.recoverFrom
+  }
+  for (const genuine of [{ times: [] }, { verifiedEpoch: 1 }, { from: doubtful }])
+    expect(await permit(genuine)).toBe(HASH)
+  for (const suspect of [{}, { times: [], unknownUntil: now }])
+    expect(await permit(suspect)).toBe('recovery-after-unverified-output')
+  expect(await permit({ times: [], latestEpoch: 0 })).toBe('recovery-request-ended')
+})
+
 it('only a later, expired leave of the same member cancels the one that a proposal names', async () => {
   const set = await begin()
   const [{ terms }, d] = [await proposalNow(set), set.members[3]]

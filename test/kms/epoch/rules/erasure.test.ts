@@ -78,12 +78,13 @@ describe('a replaced share', () => {
 
 describe('a doubtful output', () => {
   it('is retained with its predecessor until it is verified, whatever follows', () => {
-    expect(retained(forgedAt(2, 20), 9 * DAY)).toEqual([1, 2, 20])
-    expect(retained(forgedAt(2, 20), 9 * DAY, { verifiedEpoch: 1 })).toEqual([1, 2, 20])
-    expect(retained(forgedAt(2, 20), 9 * DAY, { verifiedEpoch: 2 })).toEqual([20])
+    const after = (verifiedEpoch: number) =>
+      retained(forgedAt(2, 20), 9 * DAY, { verifiedEpoch, confirmedEpoch: 1 })
+    expect([-1, 1, 2].map(after)).toEqual([[1, 2, 20], [1, 2, 20], [20]])
   })
 
-  it('and its successors do not evict older shares', () => {
+  it('and its successors neither evict nor expire older shares that await a confirmation', () => {
     expect(retained(forgedAt(2, 20), 9_000)).toContain(0)
+    expect(retained(forgedAt(2, 20), 9 * DAY)).toEqual([0, 1, 2, 20])
   })
 })

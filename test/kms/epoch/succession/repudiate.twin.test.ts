@@ -4,6 +4,7 @@ import { receiveVote, verifyOrRepudiate } from '../../../../kms/epoch/succession
 import type { Address } from '../../../../sdk/chain/types.ts'
 import { groupOf } from '../../../../sdk/crypto/group.ts'
 import { proveConstant } from '../../../../sdk/protocol/dealing.ts'
+import type { Winner } from '../../../../sdk/protocol/log.ts'
 import {
   encodeRepudiation,
   parseRepudiation,
@@ -11,7 +12,8 @@ import {
   type Vote,
   voteContext,
 } from '../../../../sdk/protocol/repudiation.ts'
-import { DOMAIN } from '../../../sdk/protocol/kit.ts'
+import type { Output } from '../../../../sdk/protocol/types.ts'
+import { DOMAIN, hashOf } from '../../../sdk/protocol/kit.ts'
 import { A, B, C, D, OPTIONS, stateOf } from '../rules/kit.ts'
 import { dealingOf, NOW, nodeWith, ORIGIN, proofOf, shareOf, successor } from './kit.ts'
 
@@ -25,6 +27,20 @@ function voteOf(operator: Address, seconds = 600, share = shareOf(operator)): Vo
   return { ...claim, proof: proveConstant(groupOf(DOMAIN), share, context, 7n) }
 }
 const messageOf = (votes: Vote[], output = FORGED.hash) => encodeRepudiation({ output, votes })
+
+/** After this winner, the removal limit allows no removal. */
+const exhausted = (winner: Winner): Winner => ({
+  ...winner,
+  output: { ...winner.output, admission: { leastMembers: 1, newcomerSeconds: 100 } },
+  removals: { times: [NOW, NOW], unknownUntil: 0 },
+})
+const withoutC = (winner: Winner): Winner => ({
+  ...winner,
+  output: {
+    ...winner.output,
+    members: winner.output.members.filter(({ address }) => address !== C),
+  },
+})
 
 type Node = ReturnType<typeof nodeWith>
 
@@ -51,14 +67,53 @@ describe('a node’s own vote', () => {
     expect(node.reports).toMatchObject([{ level: 'error' }])
   })
 
-  it('waits for the veto window, and after a lost disk for two epochs', async () => {
+  it('waits for the veto window', async () => {
     const node = nodeWith(WINNERS, [ORIGIN])
     expect(await round(node, 2_000 + OPTIONS.vetoSeconds)).toEqual([])
     expect(await round(node, 2_001 + OPTIONS.vetoSeconds)).toHaveLength(3)
-    const recovering = nodeWith(WINNERS, [ORIGIN])
-    Object.assign(recovering.cache.recovery, { request: {} })
-    for (const at of [NOW, NOW + 220]) expect(await round(recovering, at)).toEqual([])
-    expect(await round(recovering, NOW + 221)).toHaveLength(3)
+  })
+
+  it.each([
+    ['an earlier output within the removal limit', WINNERS, 1, 0],
+    ['a later output', WINNERS, 0, 3],
+    ['an earlier output over the removal limit', [exhausted(ORIGIN), withoutC(FORGED)], 1, 3],
+  ])('after kms recover, on %s', async (_, winners, latestEpoch, votes) => {
+    const node = nodeWith(winners, [ORIGIN])
+    node.cache.recovery.request = { latestEpoch, shares: [] }
+    expect(await round(node)).toHaveLength(votes)
+  })
+
+  describe('with two unverified outputs', () => {
+    const second = (change: Partial<Output> = {}): Winner => ({
+      ...FORGED,
+      hash: hashOf('second'),
+      output: { ...FORGED.output, epoch: 2, prev: FORGED.hash, ...change },
+    })
+    const contested = async (node: Node) => {
+      await round(node)
+      return node.cache.ballot?.output
+    }
+
+    it('is against the first whose predecessor it has a share of', async () => {
+      const winners = [ORIGIN, FORGED, second()]
+      expect(await contested(nodeWith(winners))).toBe(FORGED.hash)
+      expect(await contested(nodeWith(winners, [FORGED]))).toBe(hashOf('second'))
+    })
+
+    it('is against the one that breaks the removal limit', async () => {
+      const node = nodeWith([ORIGIN, exhausted(FORGED), withoutC(second())])
+      expect(await contested(node)).toBe(hashOf('second'))
+    })
+
+    it('is not against a second that it dealt, which does not prove the first', async () => {
+      const dealing = dealingOf(A, { of: second().output })
+      const node = nodeWith([ORIGIN, FORGED, second({ dealings: [dealing] })], [FORGED])
+      node.blobs.set(dealing.hash, dealing.bytes)
+      expect([await contested(node), node.cache.confirmations.verifiedEpoch]).toEqual([
+        undefined,
+        -1,
+      ])
+    })
   })
 
   it('is never against an output that turns out genuine, nor without an old share', async () => {
