@@ -86,8 +86,14 @@ export type EpochNode = {
 
 const RETRY_MS = 200
 const RETRY_MAX_MS = 5_000
-/** Poll interval for the peers' encryption keys. It bounds how soon a new operator gets a share. */
-const LEARN_KEYS_MS = 15_000
+
+/**
+ * Poll interval for the peers' encryption keys. It bounds how soon an operator with a new key gets
+ * a share. Every operator polls every other, so a larger set polls less often.
+ */
+export function learnKeysMs(operators: number): number {
+  return 15_000 * Math.min(4, Math.max(1, Math.ceil(operators / 10)))
+}
 
 /** @throws STORE_CORRUPT, STORE_UNAVAILABLE */
 export async function openEpochNode(deps: EpochDeps, options: EpochOptions): Promise<EpochNode> {
@@ -259,7 +265,7 @@ function createRunner(cache: EpochCache, outbox: Outbox): Runner {
       .filter((effect): effect is WorkEffect => !isSend(effect))
       .map((effect): Task => {
         const key = effectKey(effect)
-        const rest = delayAfter(effect, self.options)
+        const rest = delayAfter(effect, self.options, view)
         return { key, lane: key, rest, work: () => perform(cache, effect) }
       })
     works.push(...roundsOf(cache))
@@ -314,8 +320,8 @@ function roundsOf(cache: EpochCache): Task[] {
 }
 
 /** A transaction takes time to appear in the log, so posts are not repeated at once. */
-function delayAfter(effect: NodeEffect, options: EpochOptions): number {
-  if (effect.type === 'learnKeys') return LEARN_KEYS_MS
+function delayAfter(effect: NodeEffect, options: EpochOptions, view: View): number {
+  if (effect.type === 'learnKeys') return learnKeysMs(view.operators?.operators.length ?? 0)
   return effect.type === 'post' || effect.type === 'postComplaint' ? 2 * options.slotMs : 0
 }
 

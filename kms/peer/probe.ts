@@ -110,7 +110,7 @@ export function readBrief(brief: BriefReport): PeerReport {
 /** Never throws because of the peer's behaviour. */
 export async function probePeer(
   { address, socket }: Peer,
-  signal?: AbortSignal,
+  { signal, withRoutes }: { signal?: AbortSignal; withRoutes: boolean },
   exchange: HttpExchange = requestBytes,
 ): Promise<ProbeResult> {
   const nonce = createNonce()
@@ -137,7 +137,7 @@ export async function probePeer(
     const ready = await get('/health/ready')
     // The first release has only this route.
     const result = readResponse(address, nonce, ready.status === 404 ? await get('/health') : ready)
-    if (result.kind !== 'report') return result
+    if (result.kind !== 'report' || !withRoutes) return result
     const master = await probeRoute('/secrets')
     const delegation = result.report.keys.size > 1 ? await probeRoute(DELEGATE_PATH) : undefined
     return (master ?? delegation) ? { ...result, blocked: { master, delegation } } : result

@@ -28,13 +28,15 @@ const ACTIVATION_GRACE_MS = 20_000
 const BUSY_GRACE_MS = 30_000
 /** A failed probe is repeated once: a single lost connection is no outage. */
 const RETRY_MS = 1_000
+/** In a larger set, healthy peers take turns to have their key routes probed. */
+const ROUTE_PROBES_PER_ROUND = 8
 /** For `surveyOnce`. Together the rounds outlast the activation grace period. */
 const MAX_ROUNDS = 12
 
 export type SurveyDeps = {
   /** An operator reads its own report directly: its public URL may not be routable from inside. */
   own?: { address: string; report(): PeerReport }
-  probe?: (peer: Peer) => Promise<ProbeResult>
+  probe?: (peer: Peer, options: { withRoutes: boolean }) => Promise<ProbeResult>
   /** The policy whose guests are counted, with its hash. Without it, only shares are. */
   reference?: () => { policy: PublishedPolicy; hash: string; isNetworkFile: boolean }
   readPolicy?: (peer: Peer) => Promise<PublishedPolicy | undefined>
@@ -75,6 +77,7 @@ export function createSurvey(deps: SurveyDeps = {}): Survey {
   let probed = new Map<string, Probed>()
   let mismatches = new Map<string, Mismatch>()
   let last = UNKNOWN_SET
+  let rounds = 0
 
   /** A policy is fetched only when its hash is new. */
   const policyOf = async (peer: Peer, { policyHash }: PeerReport, before: Contact | undefined) => {
@@ -84,15 +87,16 @@ export function createSurvey(deps: SurveyDeps = {}): Survey {
     return (before?.report.policyHash === policyHash && before.policy) || readPolicy(peer)
   }
 
-  const visit = async (peer: Peer): Promise<Probed> => {
+  const visit = async (peer: Peer, hasTurn: boolean): Promise<Probed> => {
     const before = probed.get(peer.address)
     const { contact, problem } = before ?? {}
     if (peer.socket === '') return { contact, problem: 'has registered no usable URL' }
     const isOwn = peer.address === own?.address
-    let result = await probe(peer)
+    const hadProblem = (problem ?? before?.blocked) !== undefined
+    const options = { withRoutes: hasTurn || hadProblem || contact === undefined }
+    let result = await probe(peer, options)
     const hasFailed = result.kind === 'report' ? result.blocked !== undefined : !isOwn
-    if (hasFailed && (problem ?? before?.blocked) === undefined)
-      result = await sleep(RETRY_MS).then(() => probe(peer))
+    if (hasFailed && !hadProblem) result = await sleep(RETRY_MS).then(() => probe(peer, options))
     if (result.kind === 'report') {
       const { report, blocked, dateMs } = result
       if (isOwn) return { contact, problem: undefined, blocked }
@@ -159,9 +163,13 @@ export function createSurvey(deps: SurveyDeps = {}): Survey {
 
   return {
     round: async (registered, keys) => {
+      const groups = Math.ceil(registered.length / ROUTE_PROBES_PER_ROUND)
+      const turn = rounds++ % groups
       probed = new Map(
         await Promise.all(
-          registered.map(async (peer) => [peer.address, await visit(peer)] as const),
+          registered.map(
+            async (peer, i) => [peer.address, await visit(peer, i % groups === turn)] as const,
+          ),
         ),
       )
       const next = new Map<string, Mismatch>()

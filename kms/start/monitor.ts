@@ -90,7 +90,7 @@ export function startMonitor(context: Context, parts: Parts): Monitor {
   }
   const survey = createSurvey({
     own: { address: config.operator.address, report: () => readBrief(briefOf(report())) },
-    probe: (peer) => probePeer(peer, signal),
+    probe: (peer, options) => probePeer(peer, { ...options, signal }),
     readPolicy: (peer) => fetchPolicy(peer, signal),
     reference: () => ({ ...publishedOf(context.current()), isNetworkFile: false }),
     sleep: (ms) => sleep(ms, signal),

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { hashPolicy, type PublishedPolicy } from '../../../kms/config/published-policy.ts'
+import { learnKeysMs } from '../../../kms/epoch/driver.ts'
 import { fetchPolicy } from '../../../kms/peer/policy.ts'
 import { briefOf, probePeer } from '../../../kms/peer/probe.ts'
 import { createSurvey, surveyOnce } from '../../../kms/peer/survey.ts'
@@ -51,8 +52,8 @@ function setUp(n = 4, threshold = 3) {
     sleep: async (ms: number) => {
       world.ms += ms
     },
-    probe: (peer: (typeof peers)[0]) =>
-      probePeer(peer, undefined, async ({ method, url, timeoutMs }) => {
+    probe: (peer: (typeof peers)[0], options: { withRoutes: boolean }) =>
+      probePeer(peer, options, async ({ method, url, timeoutMs }) => {
         world.requests.push(url)
         const index = peers.indexOf(peer)
         const reply: Reply =
@@ -347,4 +348,25 @@ describe('the tolerance of a guest', () => {
     ])
       expect(await read(changes)).toBeUndefined()
   })
+})
+
+it('probes the key routes of a large set in turns, and a blocked one in every round', async () => {
+  const { world, round } = setUp(30, 20)
+  await round()
+  const servingAfter = async () => {
+    world.requests.length = 0
+    return (await round()).keys[0]?.serving
+  }
+  expect(await servingAfter()).toBe(30)
+  expect(world.requests.filter((url) => url.endsWith('/secrets'))).toHaveLength(8)
+  world.routes.set('http://1/secrets', { status: 403 })
+  const serving = []
+  for (let i = 0; i < 6; i++) serving.push(await servingAfter())
+  expect(serving).toEqual([30, 30, 30, 29, 29, 29])
+  world.routes.clear()
+  expect(await servingAfter()).toBe(30)
+})
+
+it('polls the encryption keys less often in a large set, and at least once a minute', () => {
+  expect([0, 10, 11, 30, 128].map(learnKeysMs)).toEqual([15_000, 15_000, 30_000, 45_000, 60_000])
 })
