@@ -95,7 +95,11 @@ export async function fetchCheckpoint(
     blockAt: port.blockAt,
   })
   if (checkpoint !== undefined)
-    return { ...checkpoint, log: withRemovals(state(), checkpoint.log), isOriginVerified }
+    return {
+      ...checkpoint,
+      log: withRemovals(state(), checkpoint.log, cache.confirmations),
+      isOriginVerified,
+    }
   const isLongReplay = today.block.timestamp - anchor.since > LONG_REPLAY_SECONDS
   return isLongReplay && 2 * responses > operators.length ? 'undecided' : undefined
 }

@@ -21,6 +21,7 @@ import {
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
 import { dealerKeyOf } from '../../../sdk/protocol/ephemeral.ts'
 import { lastWinner, MAX_CONFIG_AGE_SECONDS } from '../../../sdk/protocol/log.ts'
+import { includesHonestMember } from '../../../sdk/protocol/repudiation.ts'
 import {
   isAbsent,
   isEncryptionKeyOf,
@@ -48,7 +49,7 @@ import { planAfter } from '../recovery/state.ts'
 import { unverifiedLinks } from '../rules/erasure.ts'
 import {
   exceedsRemovalLimit,
-  isWithinRemovalLimit,
+  keepsEnoughMembers,
   removalsPermitDealing,
 } from '../rules/removals.ts'
 import { type Attempt, admissionOf, dealsTo, type EpochOptions } from '../rules/state.ts'
@@ -123,7 +124,7 @@ export async function permitDealing(
   const plan = planAfter(cache.recovery, terms.prev)
   const permit = { domain: deps.domain, terms, dealer: self.operator, dealerKey }
   return (
-    (plan && checkRecovery(cache, plan)) ??
+    (plan && checkRecovery(cache, plan, attempt)) ??
     ({ ...permit, recoverFrom: plan?.tableHash } as DealingPermit)
   )
 }
@@ -135,12 +136,18 @@ export async function permitDealing(
 function checkRecovery(
   { runtime, recovery: { request }, confirmations }: EpochCache,
   { table }: RecoveryPlan,
+  { dealings }: Attempt,
 ): Refusal | undefined {
   const { log } = runtime.state()
   if (request !== undefined && log.winners.some(({ output }) => output.epoch > request.latestEpoch))
     return 'recovery-request-ended'
+  // An honest dealer has made this check, perhaps with a more complete record of removals.
+  const dealers = dealings.filter(({ status }) => status === 'good').map(({ dealer }) => dealer)
   const isGenuine = unverifiedLinks(log, confirmations).every(
-    (link) => link.successor.output.epoch <= table.epoch || isWithinRemovalLimit(link),
+    (link) =>
+      link.successor.output.epoch <= table.epoch ||
+      keepsEnoughMembers(link) ||
+      includesHonestMember(link, dealers),
   )
   return isGenuine ? undefined : 'recovery-after-unverified-output'
 }

@@ -132,11 +132,13 @@ function tick(
 ): Transition<NodeState> {
   const state = clampTimes(before, now)
   const next = nextEpoch(self, state)
+  const canReshare = canOpenEpoch(self, state, view)
   const opens =
+    canReshare &&
     isEpochDue(self, state, view, now) &&
     (state.opened?.epoch !== next.epoch || state.opened.prev !== next.prev)
   const opened = opens ? { ...next, at: now } : state.opened
-  const pruned = prune(self.options, { ...state, opened }, now, view.confirmations)
+  const pruned = prune(self.options, { ...state, opened }, now, view.confirmations, canReshare)
   return opens || pruned.dropped || state !== before
     ? valid(pruned.state, ...pruned.writes)
     : skip('nothing to do')
@@ -176,13 +178,15 @@ function nextEpoch(self: NodeIdentity, state: NodeState): { epoch: number; prev:
   return { epoch: state.log.nextEpoch, prev: lastWinner(state.log)?.hash ?? self.root }
 }
 
-function isEpochDue(self: NodeIdentity, state: NodeState, view: View, now: Millis): boolean {
+function canOpenEpoch({ options }: NodeIdentity, { log }: NodeState, view: View): boolean {
   // Wait for an entry that is not final yet: it will win or void this epoch.
-  if (view.pending.nextEpoch !== state.log.nextEpoch) return false
-  const coming = nextCommittee(self.options, state.log, view)
-  const { leastMembers } = admissionOf(self.options, state.log)
-  if (coming.length < leastMembers || !dealsTo(self.options, coming)) return false
-  if (!mayPropose(state.log, view, coming)) return false
+  if (view.pending.nextEpoch !== log.nextEpoch) return false
+  const coming = nextCommittee(options, log, view)
+  const { leastMembers } = admissionOf(options, log)
+  return coming.length >= leastMembers && dealsTo(options, coming) && mayPropose(log, view, coming)
+}
+
+function isEpochDue(self: NodeIdentity, state: NodeState, view: View, now: Millis): boolean {
   const last = lastWinner(state.log)
   if (last === undefined) return self.options.genesis || self.root !== NO_OUTPUT
   const { reshareSeconds } = self.options
@@ -191,7 +195,13 @@ function isEpochDue(self: NodeIdentity, state: NodeState, view: View, now: Milli
   return (
     view.recovery?.after === last.hash ||
     (reshareSeconds > 0 && age >= reshareSeconds) ||
-    membershipChanged(coming, view, state.log.changes, last.output, state.finalTime)
+    membershipChanged(
+      nextCommittee(self.options, state.log, view),
+      view,
+      state.log.changes,
+      last.output,
+      state.finalTime,
+    )
   )
 }
 
@@ -388,7 +398,7 @@ function dueProposal(
   if (opened === undefined || opened.epoch !== next.epoch || opened.prev !== next.prev)
     return undefined
   const recovery = view.recovery?.after === next.prev ? view.recovery : undefined
-  if (!isEpochDue(self, state, view, now)) return undefined
+  if (!canOpenEpoch(self, state, view) || !isEpochDue(self, state, view, now)) return undefined
   if (recovery === undefined && lacksShare(self, state)) return undefined
   // A recovery restarts the back-off, after the others have had time to select the same plan.
   const begun = Math.max(opened.at, recovery ? recovery.since + self.options.patienceMs : 0)

@@ -57,13 +57,17 @@ export function holdsShare({ shares }: Pick<NodeState, 'shares'>, { hash }: Winn
   return shares.some(({ output, status }) => output === hash && status === 'held')
 }
 
-/** @param keepLast - So many of the newest winners are retained in any case. */
+/**
+ * @param keepLast - So many of the newest winners are retained in any case.
+ * @param canReshare - Whether an epoch would open if a member asked for one. Only then do kept
+ * shares expire.
+ */
 export function retainedWinners(
   options: Options,
   state: State,
   confirmations: Confirmations,
   now: Millis,
-  keepLast = 0,
+  { keepLast = 0, canReshare = false } = {},
 ): readonly Winner[] {
   const { winners } = state.log
   const first = winners.length - Math.max(keepLast, servedWinners(options, state, now).length)
@@ -74,16 +78,19 @@ export function retainedWinners(
   const expired = retainedSince(options, state, now) - MAX_KEPT_SECONDS
   // From the opening of an epoch until its output can no longer be voided.
   const settled = winners.findLast((winner) => isSettled(winner, state))
-  const isEpochOpen = state.opened?.prev === settled?.hash
+  const isEpochOpen = (state.opened?.epoch ?? -1) > (settled?.output.epoch ?? -1)
   // A forged output ends the open epoch, although the set is still stalled.
   const lastUnverified = unverified.at(-1)?.successor.output.epoch ?? -1
+  const hasExpired = (winner: Winner, i: number): boolean =>
+    canReshare &&
+    !isEpochOpen &&
+    winner.output.epoch >= lastUnverified &&
+    (winners[i + 1]?.output.activateAt ?? 0) <= expired
   const isAwaitingConfirmation = (winner: Winner, i: number): boolean =>
     holdsShare(state, winner) &&
     winner.output.epoch >= confirmations.confirmedEpoch &&
     genuine - i <= MAX_KEPT_SHARES &&
-    (isEpochOpen ||
-      winner.output.epoch < lastUnverified ||
-      (winners[i + 1]?.output.activateAt ?? 0) > expired)
+    !hasExpired(winner, i)
   return winners.filter(
     (winner, i) => i >= first || isPartOf(unverified, winner) || isAwaitingConfirmation(winner, i),
   )

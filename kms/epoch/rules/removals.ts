@@ -17,7 +17,8 @@ import {
 import type { Link } from '../../../sdk/protocol/repudiation.ts'
 import { isOrigin } from '../../../sdk/protocol/terms.ts'
 import type { Terms } from '../../../sdk/protocol/types.ts'
-import { type Attempt, isSettled, type NodeState, type View } from './state.ts'
+import { NO_CONFIRMATIONS, unverifiedLinks } from './erasure.ts'
+import { type Attempt, type Confirmations, isSettled, type NodeState, type View } from './state.ts'
 
 function successionIn(view: View, members: readonly Address[]): Succession {
   return { members, leaves: view.leaves, at: view.operators?.block.timestamp ?? 0 }
@@ -34,9 +35,17 @@ export function exceedsRemovalLimit(log: LogState, terms: Terms): boolean {
   return last !== undefined && checkRemovals(last, successionOf(terms)) === 'over-limit'
 }
 
-/** Such an output has an honest signer, if fewer than a third of the established members collude. */
-export function isWithinRemovalLimit({ previous, successor }: Link): boolean {
-  return checkRemovals(previous, successionOf(successor.output)) === 'allowed'
+/**
+ * Whether the certificate must have an honest signer, if fewer than a third of the established
+ * members collude. Leaves count as removals here, because a forged output can name cancelled ones.
+ */
+export function keepsEnoughMembers({ previous, successor }: Link): boolean {
+  return checkRemovals(previous, { ...successionOf(successor.output), leaves: [] }) === 'allowed'
+}
+
+/** No honest operator deals for such an output. */
+export function breaksRemovalLimit({ previous, successor }: Link): boolean {
+  return checkRemovals(previous, successionOf(successor.output)) === 'over-limit'
 }
 
 /**
@@ -65,7 +74,15 @@ export function removalsPermitDealing(
  * Adds the removals to the winners of a checkpoint, which does not list them.
  * @param own - This operator's state before it adopts the checkpoint.
  */
-export function withRemovals(own: Pick<NodeState, 'log' | 'finalTime'>, log: LogState): LogState {
+export function withRemovals(
+  own: Pick<NodeState, 'log' | 'finalTime'>,
+  log: LogState,
+  confirmations: Confirmations = NO_CONFIRMATIONS,
+): LogState {
+  // The gap may hide the repudiation of an unverified output.
+  const lastGenuine =
+    unverifiedLinks(own.log, confirmations)[0]?.previous ??
+    own.log.winners.findLast((one) => isSettled(one, own))
   const winners: Winner[] = []
   for (const winner of log.winners) {
     const known = [...own.log.winners, ...winners]
@@ -73,10 +90,7 @@ export function withRemovals(own: Pick<NodeState, 'log' | 'finalTime'>, log: Log
     const removals =
       previous !== undefined || isOrigin(winner.output)
         ? removalsAfter(previous, winner.output, winner.at)
-        : removalsAcrossGap(
-            own.log.winners.findLast((one) => isSettled(one, own)),
-            winner,
-          )
+        : removalsAcrossGap(lastGenuine, winner)
     winners.push(known.find(({ hash }) => hash === winner.hash) ?? { ...winner, ...removals })
   }
   return { ...log, winners }

@@ -31,7 +31,10 @@ export function dropOldWinners(
   now: Millis,
   confirmations: Confirmations = NO_CONFIRMATIONS,
 ): LogState {
-  return { ...state.log, winners: retainedWinners(options, state, confirmations, now, 2) }
+  return {
+    ...state.log,
+    winners: retainedWinners(options, state, confirmations, now, { keepLast: 2 }),
+  }
 }
 
 /** Drops the state, and erases the secrets and blobs, that no rule needs any more. */
@@ -40,9 +43,10 @@ export function prune(
   state: NodeState,
   now: Millis,
   confirmations: Confirmations = NO_CONFIRMATIONS,
+  canReshare = false,
 ): { state: NodeState; writes: readonly Write[]; dropped: boolean } {
   const { nextEpoch: open } = state.log
-  const winners = retainedWinners({ graceSeconds }, state, confirmations, now)
+  const winners = retainedWinners({ graceSeconds }, state, confirmations, now, { canReshare })
   const log = { ...state.log, winners }
   const last = lastWinner(log)
   const undecided = state.attempts.filter((attempt) => attempt.terms.epoch >= open)

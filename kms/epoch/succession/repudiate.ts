@@ -20,9 +20,16 @@ import type { Ballot, EpochCache } from '../memory/cache.ts'
 import type { PushResult } from '../ports.ts'
 import { otherOperators } from '../receive/peer-keys.ts'
 import { unverifiedLinks } from '../rules/erasure.ts'
-import { isWithinRemovalLimit } from '../rules/removals.ts'
+import { breaksRemovalLimit } from '../rules/removals.ts'
 import { isWinner, turnIn } from '../rules/state.ts'
-import { advance, confirm, hasHonestDealer, isConfirming, unverifiedLink } from './confirm.ts'
+import {
+  advance,
+  confirm,
+  hasHonestDealer,
+  isConfirming,
+  isImportUnverified,
+  unverifiedLink,
+} from './confirm.ts'
 
 const VOTE_SECONDS = 600
 const RENEW_SECONDS = 60
@@ -40,14 +47,14 @@ function ballotOn(cache: EpochCache, { successor }: Link): Ballot {
  * offline may be unverified too, so one that breaks the removal limit comes first.
  *
  * After `kms recover` it has lost the dealings, and may have dealt an output itself. It then leaves
- * alone the earlier outputs that keep the limit: the recovery's output proves them genuine.
+ * alone the other outputs from before its request: the recovery's output proves them genuine.
  */
 function contestedLink({ runtime, confirmations, shares, recovery }: EpochCache): Link | undefined {
   const links = unverifiedLinks(runtime.state().log, confirmations).filter(({ previous }) =>
     shares.has(previous.hash),
   )
   return (
-    links.find((link) => !isWithinRemovalLimit(link)) ??
+    links.find(breaksRemovalLimit) ??
     links.find(({ successor }) => successor.output.epoch > (recovery.request?.latestEpoch ?? -1))
   )
 }
@@ -73,7 +80,8 @@ export async function verifyOrRepudiate(cache: EpochCache): Promise<boolean> {
   if (oldest === undefined || view().operators === undefined) return true
   // Only the oldest: the dealers of a later output may be the members of a forged one.
   if (await hasHonestDealer(cache, oldest)) {
-    advance(cache, 'verifiedEpoch', oldest.successor)
+    // The members of an imported key's first output may be forged too.
+    if (!isImportUnverified(cache)) advance(cache, 'verifiedEpoch', oldest.successor)
     return true
   }
   // The dealings of an old output are deleted, so a node that was offline needs the proofs.

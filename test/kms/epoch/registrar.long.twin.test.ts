@@ -12,6 +12,7 @@ import { ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { encodeEndorsement, endorse } from '../../../sdk/protocol/checkpoint.ts'
 import { encodeComplaint } from '../../../sdk/protocol/complaint.ts'
 import { blobHash, encodeDealing, proveConstant } from '../../../sdk/protocol/dealing.ts'
+import { encodeLeave, leaveStatement } from '../../../sdk/protocol/leave.ts'
 import { EMPTY_LOG } from '../../../sdk/protocol/log.ts'
 import { encodeRepudiation, type Link, voteContext } from '../../../sdk/protocol/repudiation.ts'
 import { attemptIdOf } from '../../../sdk/protocol/terms.ts'
@@ -137,6 +138,37 @@ it('a genuine output with few old signers is not repudiated after a recovery fro
   assertOneKey(world, sealed, remaining)
 })
 
+it('a member that once started from a checkpoint deals in a recovery after a removal that it missed', async () => {
+  const { world, members } = await setOf(9, 0, 0)
+  const [remaining, offline] = [members.slice(0, 6), nodeAt(world, 5)]
+  const reaches = (sim: SimNode, epoch: number) => () => epochOf(world, sim) === epoch
+  world.options.reshareSeconds = 2
+  await within(world, 100, () => world.chain.entries().length === 2)
+  world.options.reshareSeconds = 0
+  expect(await within(world, 100, reaches(offline, 1))).toBe(true)
+  await within(world, 10)
+  // A new store has no record of the past week's removals.
+  kill(offline)
+  offline.medium = createMemoryMedium()
+  world.checkpoints = 'honest'
+  await boot(world, offline)
+  expect(await within(world, 200, reaches(offline, 2))).toBe(true)
+  expect(world.reports.map(({ event }) => event)).toContain('checkpoint adopted')
+  const before = newest(world)
+  const backups = await Promise.all(remaining.map((sim) => backUp(world, sim)))
+  kill(offline)
+  // Four of the nine sign a reshare that keeps the removal limit.
+  setRegistry(world, remaining)
+  expect(await within(world, 100, reaches(nodeAt(world, 0), 3))).toBe(true)
+  const others = members.filter((sim) => sim !== offline)
+  destroy(world, others, [before.output])
+  for (const [i, sim] of remaining.entries())
+    await requestRecovery(world, sim, backups.slice(i, i + 1))
+  for (const sim of remaining) await boot(world, sim)
+  await within(world, 200, () => remaining.every((sim) => epochOf(world, sim) === 4))
+  expect(remaining.map((sim) => epochOf(world, sim))).toEqual(Array(6).fill(4))
+})
+
 it('one retired operator cannot roll a set back while its members start a recovery one by one', async () => {
   const { world, members } = await setOf(9, 0, 0)
   const [before, remaining, retired] = [newest(world), members.slice(0, 6), nodeAt(world, 8)]
@@ -242,6 +274,63 @@ describe('the registrar and fewer than a third of the members', () => {
     for (const sim of victims) await offer(world, sim, forged.hash, tableRefOf(genuine.output))
     await within(world, 30)
     expect(refusalsIn(world)).toContain('recovery-after-unverified-output')
+  })
+
+  it('get no share in a recovery by forging an output with leaves that were cancelled', async () => {
+    const { world, colluding, added, members } = await setOf(9, 2, 2)
+    expect(await reshareTo(world, members.slice(0, 6))).toBe(true)
+    const [genuine, victims, stayers] = [newest(world), members.slice(2, 4), members.slice(4, 6)]
+    const backups = await Promise.all(victims.map((sim) => backUp(world, sim)))
+    const say = async (sim: SimNode, saidAt: number, notAfter: number) => {
+      const unsigned = { operator: addressOf(sim), saidAt, notAfter }
+      const signature = await sim.identity.signer.sign(leaveStatement(world.domain, unsigned))
+      return { ...unsigned, signature }
+    }
+    const now = world.chain.now()
+    const leaves = await Promise.all(stayers.map((sim) => say(sim, now - 20, now + 86_400)))
+    const cancellations = await Promise.all(stayers.map((sim) => say(sim, now - 10, now - 10)))
+    destroy(world, members.slice(2), [genuine.output])
+    const committee = [...colluding, ...victims, ...added]
+    for (const sim of [...colluding, ...added]) kill(sim)
+    setRegistry(world, [...committee, ...stayers])
+    await within(world, 8)
+    const forged = await postForgedOutput(world, genuine, committee, { leaves })
+    for (const [i, sim] of victims.entries()) {
+      await requestRecovery(world, sim, backups.slice(i, i + 1), undefined, forged.output)
+      await boot(world, sim)
+    }
+    await within(world, 8)
+    for (const { node } of victims)
+      for (const leave of cancellations)
+        expect(await node?.handler.receive(encodeLeave(leave))).toBe('accepted')
+    setRegistry(world, committee)
+    await within(world, 8)
+    for (const sim of [...colluding, ...added]) await boot(world, sim)
+    for (const sim of victims) await offer(world, sim, forged.hash, tableRefOf(genuine.output))
+    await within(world, 60)
+    expect(refusalsIn(world)).toContain('recovery-after-unverified-output')
+  })
+
+  it('cannot use up the removals of a member that skips a repudiation with a checkpoint', async () => {
+    const { world, colluding, honest, members } = await setOf(10, 3, 0)
+    const [committee, offline] = [[...colluding, ...honest.slice(0, 1)], nodeAt(world, 9)]
+    setRegistry(world, committee)
+    await within(world, 10)
+    const forged = await postForgedOutput(world, newest(world), committee)
+    const seesForged = () => ringOf(offline).outputs.at(-1)?.hash === forged.hash
+    expect(await within(world, 20, seesForged)).toBe(true)
+    kill(offline)
+    setRegistry(world, members)
+    world.options.reshareSeconds = 2
+    await within(world, 200, () => world.chain.entries().length === 4)
+    world.options.reshareSeconds = 0
+    expect(await within(world, 100, () => epochOf(world, nodeAt(world, 3)) === 3)).toBe(true)
+    world.checkpoints = 'honest'
+    await boot(world, offline)
+    await within(world, 10)
+    expect(world.reports.map(({ event }) => event)).toContain('checkpoint adopted')
+    expect(offline.node?.status().latest?.epoch).toBe(3)
+    expect(honest.map((sim) => sim.node?.status().removals?.removable)).toEqual(Array(7).fill(3))
   })
 
   const YEAR = 365 * 86_400

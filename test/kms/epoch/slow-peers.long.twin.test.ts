@@ -4,13 +4,16 @@ import { createEpochNode, loadEpochParts } from '../../../kms/epoch/driver.ts'
 import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import { toHex, uintBE } from '../../../sdk/bytes.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
+import { proveConstant } from '../../../sdk/protocol/dealing.ts'
+import { encodeRepudiation, type Link, voteContext } from '../../../sdk/protocol/repudiation.ts'
 import { changedBy, dealsInstead, spoilShare } from './byzantine/forge.ts'
 import { collude, postForgedOutput, setRegistry } from './coalition.ts'
 import { backUp, requestRecovery } from './disaster.ts'
+import { GROUP } from './group.ts'
 import { activeHash, assertOneKey, boot, bootAll, kill, nodeAt, runUntil } from './kit.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
 import { depsOf } from './sim-ports.ts'
-import type { World } from './world.ts'
+import { ringOf, type World } from './world.ts'
 
 const PRODUCTION: Partial<EpochOptions> = {
   postSeconds: 120,
@@ -128,6 +131,51 @@ it('a forged output does not expire the shares that are kept for a missed veto w
   setRegistry(world, world.nodes)
   await within(world, 2 * 86_400, undefined, 86_400)
   expect(honest.filter((sim) => sim.node?.keyRing().shares.has(before.hash))).toHaveLength(7)
+})
+
+it('a repudiation does not expire the shares that are kept for a missed veto window', async () => {
+  const { world, before, byzantine, honest, victim } = await dealBadShare(10)
+  await within(world, 600, undefined, 60)
+  const [genuine, voter] = [newest(world), nodeAt(world, 0)]
+  const share = ringOf(voter).shares.get(genuine.hash) ?? expect.fail()
+  const keepers = () => honest.filter((sim) => ringOf(sim).shares.has(before.hash))
+  for (const sim of byzantine) kill(sim)
+  await boot(world, victim)
+  await within(world, 60)
+  await within(world, 2 * 86_400, undefined, 86_400)
+  const committee = [...byzantine, ...honest.slice(0, 1)]
+  setRegistry(world, committee)
+  await within(world, 12)
+  const forged = await postForgedOutput(world, genuine, committee)
+  await within(world, 12)
+  // The operators open an epoch that follows the forged output.
+  setRegistry(world, world.nodes)
+  await within(world, 360, undefined, 60)
+  expect(keepers()).toHaveLength(7)
+  // Six honest members have a share to vote with. The coalition adds the seventh vote.
+  const claim = { operator: addressOf(voter), expiresAt: world.chain.now() + 600 }
+  const context = voteContext(world.domain, { previous: genuine, successor: forged } as Link, claim)
+  const votes = [{ ...claim, proof: proveConstant(GROUP, share, context, 7n) }]
+  for (const { node } of honest)
+    await node?.handler.receive(encodeRepudiation({ output: forged.hash, votes }))
+  expect(await within(world, 120, hasComplaint(world))).toBe(true)
+  await within(world, 20)
+  expect(keepers()).toHaveLength(7)
+})
+
+it('the key survives a missed veto window, even if the dealer then deregisters', async () => {
+  const { world, before, byzantine, honest, victim } = await dealBadShare(4)
+  await within(world, 600, undefined, 60)
+  for (const sim of byzantine) kill(sim)
+  // Three operators are too few for an epoch, so the victim's request opens none.
+  setRegistry(world, honest)
+  await within(world, 12)
+  await boot(world, victim)
+  await within(world, 60)
+  const keepers = () => honest.filter((sim) => ringOf(sim).shares.has(before.hash))
+  expect(keepers()).toHaveLength(3)
+  await within(world, 2 * 86_400, undefined, 86_400)
+  expect(keepers()).toHaveLength(3)
 })
 
 it('a member that missed the veto window requests a reshare, and the old shares are then erased', async () => {

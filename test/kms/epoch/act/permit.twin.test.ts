@@ -163,17 +163,24 @@ it('a backed-up share is dealt only after outputs that are requested and known t
     latestEpoch = 1,
     from = first,
     verifiedEpoch = -1,
+    statuses = ['good', 'good', 'unchecked'],
   }) => {
     const winners = [{ ...first, removals: { times, unknownUntil } }, doubtful]
     withState(d, { log: { ...d.cache.runtime.state().log, nextEpoch: 2, winners } })
     d.cache.confirmations = { verifiedEpoch, confirmedEpoch: -1 }
     d.cache.recovery.request = { latestEpoch, shares: [] }
     d.cache.recovery.plan = { after: doubtful.hash, table: from.output, tableHash: HASH, since: 0 }
-    const attempt = Object({ proposal: blobHash(bytes), terms, dealings: [] })
+    const dealings = statuses.map((status, i) => ({ dealer: members[i]?.address, status }))
+    const attempt = Object({ proposal: blobHash(bytes), terms, dealings })
     const result = await permitDealing(d.cache, attempt)
     return typeof result === 'string' ? result : result.recoverFrom
   }
-  for (const genuine of [{ times: [] }, { verifiedEpoch: 1 }, { from: doubtful }])
+  for (const genuine of [
+    { times: [] },
+    { verifiedEpoch: 1 },
+    { from: doubtful },
+    { statuses: ['good', 'good', 'good'] },
+  ])
     expect(await permit(genuine)).toBe(HASH)
   for (const suspect of [{}, { times: [], unknownUntil: now }])
     expect(await permit(suspect)).toBe('recovery-after-unverified-output')

@@ -20,13 +20,16 @@ function retained(
   seconds: number,
   confirmations: Partial<Confirmations> = {},
   change: Partial<NodeState> = {},
+  canReshare = true,
 ): number[] {
   const shares = winners.map(({ hash, output }) => {
     return { output: hash, epoch: output.epoch, status: 'held' as const }
   })
   const state = stateOf(winners, { finalTime: seconds, shares, ...change })
   const all = { ...NO_CONFIRMATIONS, ...confirmations }
-  return retainedWinners(OPTIONS, state, all, seconds * 1000).map(({ output }) => output.epoch)
+  return retainedWinners(OPTIONS, state, all, seconds * 1000, { canReshare }).map(
+    ({ output }) => output.epoch,
+  )
 }
 
 describe('a replaced share', () => {
@@ -65,6 +68,15 @@ describe('a replaced share', () => {
   const end = 130 + OPTIONS.graceSeconds + DAY
   it('is kept for a day after its grace period', () => {
     expect([end - 1, end].map((at) => retained(genuine(1), at))).toEqual([[0, 1], [1]])
+  })
+
+  it('does not expire while no epoch could open', () => {
+    expect(retained(genuine(1), end, {}, {}, false)).toEqual([0, 1])
+  })
+
+  it('does not expire after a repudiation, until a new epoch has settled', () => {
+    const opened = { epoch: 3, prev: winnerOf(2).hash, at: 0 }
+    expect(retained(genuine(1), end, {}, { opened })).toEqual([0, 1])
   })
 
   it('does not expire before the open epoch has settled', () => {
