@@ -44,7 +44,7 @@ export function createAckBatcher(timing: Timing): AckBatcher {
 function isDue(
   { dealings }: Acks,
   last: Released | undefined,
-  { dealers, needed, openedAt }: Attempt,
+  { dealers, needed, openedAt, dealings: received }: Attempt,
   { patienceMs, attemptMs }: Timing,
   now: Millis,
 ): boolean {
@@ -54,7 +54,9 @@ function isDue(
   const age = now - openedAt
   const since = last === undefined ? age : Math.abs(now - last.at)
   // Too few for a candidate: they only help if some dealers cannot reach this node.
-  if (dealings.length < needed) return since >= Math.max(attemptMs, age) / 2
+  // A longer list also follows soon while this node is still verifying.
+  const isVerifying = received.some(({ status }) => status === 'unchecked')
+  if (dealings.length < needed || isVerifying) return since >= Math.max(attemptMs, age) / 2
   if (sent.length < needed) return age >= patienceMs / 2
   return since >= Math.max(patienceMs / 2, Math.min(age, attemptMs) / 4)
 }
