@@ -33,18 +33,23 @@ export type RouteResponse = {
 }
 
 /**
- * The response to a POST is written directly to the socket, because the streams of a `Response`
- * cost as much CPU as a signature. Others go back through Hono, so that middleware can add CORS
- * headers.
+ * The response to a POST or to a peer's poll is written directly to the socket, because the streams
+ * of a `Response` cost as much CPU as a signature. Others go back through Hono, so that middleware
+ * can add CORS headers.
  */
 export function send(c: Context<Env>, response: RouteResponse): Response {
   const { outgoing } = c.env ?? {}
-  if (outgoing === undefined || c.req.method !== 'POST')
+  if (outgoing === undefined || !(c.req.method === 'POST' || isPeerPoll(c)))
     return new Response(response.body, response)
   const { status, headers, body } = response
   outgoing.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(body) })
   outgoing.end(body)
   return RESPONSE_ALREADY_SENT
+}
+
+function isPeerPoll({ req }: Context<Env>): boolean {
+  const isProbe = req.path === '/health/ready' && req.query('brief') !== undefined
+  return req.raw.method === 'GET' && (isProbe || req.path.startsWith('/v2/peer/'))
 }
 
 /** The checks and findings behind a refusal, which problem JSON includes. */

@@ -398,13 +398,9 @@ function dueProposal(
   if (opened === undefined || opened.epoch !== next.epoch || opened.prev !== next.prev)
     return undefined
   const recovery = view.recovery?.after === next.prev ? view.recovery : undefined
-  if (!canOpenEpoch(self, state, view) || !isEpochDue(self, state, view, now)) return undefined
   if (recovery === undefined && lacksShare(self, state)) return undefined
   // A recovery restarts the back-off, after the others have had time to select the same plan.
   const begun = Math.max(opened.at, recovery ? recovery.since + self.options.patienceMs : 0)
-  const coming = nextCommittee(self.options, state.log, view)
-  const turn = turnOf(coming, self.operator, next.epoch)
-  if (turn === undefined) return undefined
   // An attempt with a live verified candidate does not time out, unless one has expired there
   // before.
   const busyUntil = state.attempts.map((attempt) =>
@@ -413,6 +409,11 @@ function dueProposal(
       : timeoutOf(attempt, view.progress, self.options, begun),
   )
   const from = Math.max(begun, ...busyUntil)
+  if (now < from || !canOpenEpoch(self, state, view) || !isEpochDue(self, state, view, now))
+    return undefined
+  const coming = nextCommittee(self.options, state.log, view)
+  const turn = turnOf(coming, self.operator, next.epoch)
+  if (turn === undefined) return undefined
   return now >= from + turn * self.options.slotMs ? { type: 'proposeTerms', ...next } : undefined
 }
 
