@@ -12,7 +12,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Check } from '../../certs/evidence/types.ts'
 import type { Finding } from '../../policy/types.ts'
 import { concatBytes, lowerHex, toBase64, toHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
-import type { Address, Hash32 } from '../../sdk/chain/types.ts'
+import type { Address, Hash32, OperatorInfo } from '../../sdk/chain/types.ts'
 import type { ErrorCode } from '../../sdk/errors.ts'
 import { canonicalJson } from '../../sdk/json.ts'
 import { createKeyPair } from '../../sdk/node/key-pair.ts'
@@ -96,6 +96,8 @@ const RETRY_MS = 5_000
 /** Half the interval of `publishHead`, so that each call sends one. */
 const HEARTBEAT_MS = 30_000
 const SIGN_INTERVAL_MS = 3_600_000
+/** A peer that has accepted a head gets it again, in case it has lost its store. */
+const RESEND_MS = 600_000
 /** Receipts that are queued while the store fails. The log output still has every grant. */
 const MAX_PENDING_WRITES = 10_000
 /** Some texts are client input, so they are truncated. */
@@ -201,6 +203,18 @@ export async function openAuditLog(deps: AuditLogDeps) {
   }
 
   /** Saves before it signs, so that a crash cannot roll the chain back behind a published head. */
+  const accepted = new Map<Address, { bytes: Uint8Array; atMs: number }>()
+  const send = (peer: OperatorInfo, bytes: Uint8Array): void => {
+    const last = accepted.get(peer.address)
+    if (last?.bytes === bytes && Math.abs(clock() - last.atMs) < RESEND_MS) return
+    deps.peers
+      .push(peer, bytes)
+      .then(
+        (result) => result === 'accepted' && accepted.set(peer.address, { bytes, atMs: clock() }),
+      )
+      .catch(() => undefined)
+  }
+
   const signEnd = async () => {
     const { records, hash } = end
     await save()
@@ -276,8 +290,7 @@ export async function openAuditLog(deps: AuditLogDeps) {
         const headBytes = head?.bytes
         const { operators } = await deps.membership.current()
         for (const peer of operators)
-          if (headBytes !== undefined && lowerHex(peer.address) !== operator)
-            deps.peers.push(peer, headBytes).catch(() => undefined)
+          if (headBytes !== undefined && lowerHex(peer.address) !== operator) send(peer, headBytes)
       } catch (error) {
         logFailure(error)
       }

@@ -47,6 +47,8 @@ export type OperatorEvidence = PeerAttestationPort & {
 const MAX_AGE_SECONDS = 86_400
 const RENEW_MS = 6 * 3_600_000
 const RETRY_MS = 60_000
+/** Between requests for evidence that this operator does not require. */
+const OPTIONAL_MS = 600_000
 const HASH_BYTES = 32
 /** Per operator: the newest key, and earlier ones that proposals may still name. */
 const MAX_CACHED_KEYS = 3
@@ -90,7 +92,8 @@ export function createOperatorEvidence(deps: OperatorEvidenceDeps): OperatorEvid
     const before = find(key)
     if (found.verified === undefined && now() < (before?.verified?.until ?? 0)) return
     // If evidence is required, retry at once: another peer may have it.
-    const delayMs = found.verified !== undefined ? RENEW_MS : attested === undefined ? RETRY_MS : 0
+    const delayMs =
+      found.verified !== undefined ? RENEW_MS : attested === undefined ? OPTIONAL_MS : 0
     const newest = { ...found, encryptionKey, refreshAt: now() + delayMs }
     const others = (appraisals.get(operator) ?? []).filter((other) => other !== before)
     appraisals.set(operator, [newest, ...others].slice(0, MAX_CACHED_KEYS))

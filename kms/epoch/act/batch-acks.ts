@@ -53,10 +53,10 @@ function isDue(
   if (dealings.length === dealers.length) return true
   const age = now - openedAt
   const since = last === undefined ? age : Math.abs(now - last.at)
+  // A longer list follows as soon as this node has verified the rest.
+  if (received.some(({ status }) => status === 'unchecked')) return since >= attemptMs
   // Too few for a candidate: they only help if some dealers cannot reach this node.
-  // A longer list also follows soon while this node is still verifying.
-  const isVerifying = received.some(({ status }) => status === 'unchecked')
-  if (dealings.length < needed || isVerifying) return since >= Math.max(attemptMs, age) / 2
+  if (dealings.length < needed) return since >= Math.max(attemptMs, age) / 2
   if (sent.length < needed) return age >= patienceMs / 2
   return since >= Math.max(patienceMs / 2, Math.min(age, attemptMs) / 4)
 }

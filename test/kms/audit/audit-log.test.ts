@@ -150,18 +150,19 @@ describe('the audit log', () => {
     const push = async (_: unknown, bytes: Uint8Array) => {
       if (isAway) throw new Error('away')
       heads.push(parseAuditHead(bytes).records)
-      return 'accepted' as const
+      return heads.length === 1 ? ('later' as const) : ('accepted' as const)
     }
     const book = await openBook({ clock: () => now, peers: { push }, operators })
     expect(heads).toEqual([])
     isAway = false
     book.write(DECISION)
-    for (const minutes of [1, 1, 60, 60]) {
+    for (const minutes of [1, 1, 9, 1, 60, 60]) {
       now += 60_000 * minutes
       await book.publishHead()
       await Promise.resolve()
     }
-    expect(heads).toEqual([0, 0, 1, 1])
+    // An accepted head is repeated after ten minutes.
+    expect(heads).toEqual([0, 0, 0, 1, 1])
   })
 })
 
