@@ -5,6 +5,7 @@
  */
 import { lowerHex } from '../../sdk/bytes.ts'
 import { groupOf } from '../../sdk/crypto/group.ts'
+import { doubtfulLinks } from '../../sdk/protocol/repudiation.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import { readImportedShare } from '../epoch/import/share.ts'
 import { parseHead } from '../epoch/memory/head-record.ts'
@@ -92,14 +93,17 @@ async function newestEncryptionKeys(store: Store): Promise<KeyBackup['encryption
 async function newestShares(store: Store, maxChars: number): Promise<KeyBackup['shares']> {
   const head = await store.head()
   const state = head && (await parseHead(head, (hash) => store.blob(hash)))
-  const shares: KeyBackup['shares'] = []
+  const winners = state?.log.winners ?? []
+  // Shares of forged outputs must not displace the last genuine one.
+  const predecessors = doubtfulLinks(winners).map(({ previous }) => previous)
+  const shares: (KeyBackup['shares'][number] & { epoch: number })[] = []
   let chars = 0
-  for (const { hash, output, body } of state?.log.winners.toReversed() ?? []) {
+  for (const { hash, output, body } of new Set([...predecessors, ...winners.toReversed()])) {
     const share = await store.secret({ kind: 'share', epoch: output.epoch, id: hash })
     if (share === undefined) continue
     chars += 2 * (body.length + share.length)
     if (shares.length === MAX_ENTRIES || chars > maxChars) break
-    shares.push({ body, share })
+    shares.push({ epoch: output.epoch, body, share })
   }
-  return shares.reverse()
+  return shares.sort((a, b) => a.epoch - b.epoch).map(({ body, share }) => ({ body, share }))
 }

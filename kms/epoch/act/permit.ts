@@ -18,6 +18,7 @@ import {
   isSameAdmission,
   type Predecessor,
 } from '../../../sdk/protocol/admission.ts'
+import { parseDealing } from '../../../sdk/protocol/dealing.ts'
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
 import { dealerKeyOf } from '../../../sdk/protocol/ephemeral.ts'
 import { lastWinner, MAX_CONFIG_AGE_SECONDS } from '../../../sdk/protocol/log.ts'
@@ -44,6 +45,7 @@ import {
   missingFrom,
   otherOperators,
 } from '../receive/peer-keys.ts'
+import type { ShareTable } from '../recovery/messages.ts'
 import type { RecoveryPlan } from '../recovery/plan.ts'
 import { planAfter } from '../recovery/state.ts'
 import { unverifiedLinks } from '../rules/erasure.ts'
@@ -124,7 +126,7 @@ export async function permitDealing(
   const plan = planAfter(cache.recovery, terms.prev)
   const permit = { domain: deps.domain, terms, dealer: self.operator, dealerKey }
   return (
-    (plan && checkRecovery(cache, plan, attempt)) ??
+    (plan && (await checkRecovery(cache, plan, attempt))) ??
     ({ ...permit, recoverFrom: plan?.tableHash } as DealingPermit)
   )
 }
@@ -133,23 +135,38 @@ export async function permitDealing(
  * Every other check compares the terms with the last output. A backed-up share is older than that
  * output, which may be forged and have a colluding committee.
  */
-function checkRecovery(
-  { runtime, recovery: { request }, confirmations }: EpochCache,
+async function checkRecovery(
+  cache: EpochCache,
   { table }: RecoveryPlan,
-  { dealings }: Attempt,
-): Refusal | undefined {
-  const { log } = runtime.state()
+  attempt: Attempt,
+): Promise<Refusal | undefined> {
+  const { request } = cache.recovery
+  const { log } = cache.runtime.state()
   if (request !== undefined && log.winners.some(({ output }) => output.epoch > request.latestEpoch))
     return 'recovery-request-ended'
-  // An honest dealer has made this check, perhaps with a more complete record of removals.
-  const dealers = dealings.filter(({ status }) => status === 'good').map(({ dealer }) => dealer)
-  const isGenuine = unverifiedLinks(log, confirmations).every(
-    (link) =>
-      link.successor.output.epoch <= table.epoch ||
-      keepsEnoughMembers(link) ||
-      includesHonestMember(link, dealers),
+  const suspect = unverifiedLinks(log, cache.confirmations).filter(
+    (link) => link.successor.output.epoch > table.epoch && !keepsEnoughMembers(link),
   )
-  return isGenuine ? undefined : 'recovery-after-unverified-output'
+  if (suspect.length === 0) return undefined
+  // An honest dealer has made this check, perhaps with a more complete record of removals.
+  const dealers = await dealersFrom(cache, table, attempt)
+  const isVouchedFor = suspect.every((link) => includesHonestMember(link, dealers))
+  return isVouchedFor ? undefined : 'recovery-after-unverified-output'
+}
+
+/** Who has dealt its share of this table. A verdict may be older than the plan. */
+async function dealersFrom(
+  cache: EpochCache,
+  { members, publicShares }: ShareTable,
+  { dealings }: Attempt,
+): Promise<Address[]> {
+  const dealers: Address[] = []
+  for (const { dealer, hash } of dealings.filter(({ status }) => status === 'good')) {
+    const [constant] = parseDealing(await storedBlob(cache, hash)).commitment
+    const share = publicShares[members.findIndex(({ address }) => address === dealer)]
+    if (constant && share && equalBytes(constant, share)) dealers.push(dealer)
+  }
+  return dealers
 }
 
 /** The checks against the log and this operator's settings. They need no signature and no request. */

@@ -44,7 +44,6 @@ export type KeyFloor = Pick<EncryptionKeyRecord, 'sequence' | 'encryptionKey'>
 
 /** The votes to repudiate a doubtful output. `quorumAt`: since when they reach the threshold. */
 export type Ballot = {
-  output: Hash32
   votes: Map<Address, Vote>
   quorumAt?: Millis | undefined
 }
@@ -124,7 +123,7 @@ export function createCache(
     confirmations: NO_CONFIRMATIONS,
     /** The members that have proved their share, by output. */
     shareProofs: new Map<Hash32, Set<Address>>(),
-    ballot: undefined as Ballot | undefined,
+    ballots: new Map<Hash32, Ballot>(),
     /** As `MembershipPort.at`. */
     operatorsAt: async (block: BlockRef): Promise<OperatorSet | undefined> => {
       const known = sets.get(block.hash)
@@ -151,8 +150,8 @@ export function trimCache(cache: EpochCache): void {
   const { attempts, log, shares } = cache.runtime.state()
   const held = new Set(shares.map((share) => share.output))
   for (const output of cache.shares.keys()) if (!held.has(output)) cache.shares.delete(output)
-  for (const output of cache.shareProofs.keys())
-    if (!isWinner(log, output)) cache.shareProofs.delete(output)
+  for (const byOutput of [cache.shareProofs, cache.ballots])
+    for (const output of byOutput.keys()) if (!isWinner(log, output)) byOutput.delete(output)
   const attemptIds = new Set(attempts.map((attempt) => attempt.attemptId))
   for (const [message, attemptId] of cache.acceptedMessages)
     if (!attemptIds.has(attemptId)) cache.acceptedMessages.delete(message)

@@ -12,7 +12,7 @@ import { isDealingOf } from '../../../sdk/protocol/dealing.ts'
 import type { Winner } from '../../../sdk/protocol/log.ts'
 import { verifyOutput } from '../../../sdk/protocol/output.ts'
 import { includesHonestMember, type Link } from '../../../sdk/protocol/repudiation.ts'
-import { attemptIdOf, operatorsByAddress } from '../../../sdk/protocol/terms.ts'
+import { attemptIdOf, isOrigin, operatorsByAddress } from '../../../sdk/protocol/terms.ts'
 import { type EpochCache, tryParseDealing } from '../memory/cache.ts'
 import { fetchBlobs } from '../memory/fetch-blobs.ts'
 import { otherOperators } from '../receive/peer-keys.ts'
@@ -58,14 +58,19 @@ function missingFor(cache: EpochCache, winner: Winner): readonly Address[] {
   return winner.output.members.map(({ address }) => address).filter((one) => !confirmed.has(one))
 }
 
-/** An imported share has no predecessor in the log, whose members could vouch for the origin. */
+/**
+ * An imported share has no predecessor in the log, whose members could vouch for the origin. Signing
+ * a later output proves nothing: anybody can make valid shares for fewer than t members.
+ */
 export function isImportUnverified({ runtime, confirmations }: EpochCache): boolean {
   const { log } = runtime.state()
   const isOwn = ({ operator }: { operator: Address }) => operator === runtime.self.operator
   return (
     runtime.imported !== undefined &&
     confirmations.verifiedEpoch < 0 &&
-    !log.winners.some(({ certificate }) => certificate.signatures.some(isOwn))
+    !log.winners.some(
+      ({ output, certificate }) => isOrigin(output) && certificate.signatures.some(isOwn),
+    )
   )
 }
 

@@ -36,27 +36,29 @@ const RENEW_SECONDS = 60
 /** A vote is posted only if this much of its life is left for the transaction. */
 const INCLUSION_SECONDS = 240
 
-function ballotOn(cache: EpochCache, { successor }: Link): Ballot {
-  if (cache.ballot?.output !== successor.hash)
-    cache.ballot = { output: successor.hash, votes: new Map() }
-  return cache.ballot
+/** More than the genuine shares that an operator keeps. Forged outputs can give it any number. */
+const MAX_BALLOTS = 16
+
+function ballotOn({ ballots }: EpochCache, { successor: { hash } }: Link): Ballot {
+  const ballot = ballots.get(hash) ?? { votes: new Map() }
+  ballots.set(hash, ballot)
+  return ballot
 }
 
 /**
- * The unverified output that this operator would vote against. A genuine output from its time
- * offline may be unverified too, so one that breaks the removal limit comes first.
+ * The unverified outputs that this operator would vote against. The first need not be the forged
+ * one: a genuine output from its time offline may be unverified too.
  *
- * After `kms recover` it has lost the dealings, and may have dealt an output itself. It then leaves
- * alone the other outputs from before its request: the recovery's output proves them genuine.
+ * After `kms recover` it has lost the dealings, and may have dealt an output itself. The recovery's
+ * output proves such an output genuine.
  */
-function contestedLink({ runtime, confirmations, shares, recovery }: EpochCache): Link | undefined {
-  const links = unverifiedLinks(runtime.state().log, confirmations).filter(({ previous }) =>
-    shares.has(previous.hash),
-  )
-  return (
-    links.find(breaksRemovalLimit) ??
-    links.find(({ successor }) => successor.output.epoch > (recovery.request?.latestEpoch ?? -1))
-  )
+function contestedLinks({ runtime, confirmations, shares, recovery }: EpochCache): Link[] {
+  const mayHaveDealt = (link: Link): boolean =>
+    link.successor.output.epoch <= (recovery.request?.latestEpoch ?? -1) &&
+    !breaksRemovalLimit(link)
+  return unverifiedLinks(runtime.state().log, confirmations)
+    .filter((link) => shares.has(link.previous.hash) && !mayHaveDealt(link))
+    .slice(0, MAX_BALLOTS)
 }
 
 /** @throws PEER_UNAUTHENTICATED */
@@ -64,8 +66,8 @@ export function receiveVote(cache: EpochCache, bytes: Uint8Array): PushResult {
   const { deps, view } = cache.runtime
   const { output, votes } = parseRepudiation(bytes)
   const [vote] = votes
-  const link = contestedLink(cache)
-  if (vote === undefined || votes.length > 1 || link?.successor.hash !== output) return 'refused'
+  const link = contestedLinks(cache).find(({ successor }) => successor.hash === output)
+  if (vote === undefined || votes.length > 1 || link === undefined) return 'refused'
   const ballot = ballotOn(cache, link)
   if (vote.expiresAt <= (ballot.votes.get(vote.operator)?.expiresAt ?? 0)) return 'accepted'
   if (!isValidVote(deps.domain, link, vote, view().latestTime)) return 'refused'
@@ -86,19 +88,22 @@ export async function verifyOrRepudiate(cache: EpochCache): Promise<boolean> {
   }
   // The dealings of an old output are deleted, so a node that was offline needs the proofs.
   if (isConfirming(cache)) await confirm(cache)
-  const link = contestedLink(cache)
-  const share = link && cache.shares.get(link.previous.hash)
-  if (link === undefined || share === undefined) return true
-  if (view().latestTime <= link.successor.at.block.timestamp + self.options.vetoSeconds) return true
-  if (link.successor !== oldest.successor && (await hasHonestDealer(cache, link))) return true
-  sendVote(cache, link, share)
-  await postVotes(cache, link)
+  for (const link of contestedLinks(cache)) {
+    const { previous, successor } = link
+    if (view().latestTime <= successor.at.block.timestamp + self.options.vetoSeconds) break
+    if (successor !== oldest.successor && (await hasHonestDealer(cache, link))) continue
+    const share = cache.shares.get(previous.hash)
+    if (share === undefined || successor.output.epoch <= cache.confirmations.verifiedEpoch) continue
+    sendVote(cache, link, share)
+    await postVotes(cache, link)
+  }
   return true
 }
 
 function sendVote(cache: EpochCache, link: Link, share: bigint): void {
   const { deps, self, view } = cache.runtime
-  const { votes, output } = ballotOn(cache, link)
+  const { votes } = ballotOn(cache, link)
+  const output = link.successor.hash
   const claim = { operator: self.operator, expiresAt: view().latestTime + VOTE_SECONDS }
   let vote = votes.get(self.operator)
   if (vote === undefined)
@@ -132,10 +137,10 @@ function votersOf(cache: EpochCache, { previous }: Link): readonly OperatorInfo[
 async function postVotes(cache: EpochCache, link: Link): Promise<void> {
   const { deps, self, view } = cache.runtime
   const { output: previous } = link.previous
-  const ballot = ballotOn(cache, link)
+  const [ballot, output] = [ballotOn(cache, link), link.successor.hash]
   const isFresh = ({ expiresAt }: Vote) => expiresAt >= view().latestTime + INCLUSION_SECONDS
   const fresh = [...ballot.votes.values()].filter(isFresh)
-  if (fresh.length < previous.threshold || !isWinner(view().pending, ballot.output)) {
+  if (fresh.length < previous.threshold || !isWinner(view().pending, output)) {
     ballot.quorumAt = undefined
     return
   }
@@ -144,7 +149,7 @@ async function postVotes(cache: EpochCache, link: Link): Promise<void> {
   // One post is enough, and each costs gas.
   if (now < ballot.quorumAt + 2 * turnIn(previous, self.operator) * self.options.slotMs) return
   const votes = sortByAddress(fresh, ({ operator }) => operator).slice(0, previous.threshold)
-  const body = encodeRepudiation({ output: ballot.output, votes })
+  const body = encodeRepudiation({ output, votes })
   await deps.log.complain({ epoch: link.successor.output.epoch, body })
   ballot.quorumAt = undefined
 }

@@ -1,5 +1,7 @@
 /** Each row of SECURITY.md's table about the registrar, with exactly that party's powers. */
 import { describe, expect, it } from 'vitest'
+import { MAX_ENTRIES } from '../../../kms/custody/backup-file.ts'
+import { restoreWrites } from '../../../kms/custody/restore.ts'
 import {
   encodeOffer,
   offerStatement,
@@ -10,16 +12,24 @@ import { requestWrite } from '../../../kms/epoch/recovery/request.ts'
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { encodeEndorsement, endorse } from '../../../sdk/protocol/checkpoint.ts'
+import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { encodeComplaint } from '../../../sdk/protocol/complaint.ts'
-import { blobHash, encodeDealing, proveConstant } from '../../../sdk/protocol/dealing.ts'
+import {
+  blobHash,
+  encodeDealing,
+  parseDealing,
+  proveConstant,
+} from '../../../sdk/protocol/dealing.ts'
 import { encodeLeave, leaveStatement } from '../../../sdk/protocol/leave.ts'
 import { EMPTY_LOG } from '../../../sdk/protocol/log.ts'
+import { publicSharesOf } from '../../../sdk/protocol/output.ts'
 import { encodeRepudiation, type Link, voteContext } from '../../../sdk/protocol/repudiation.ts'
 import { attemptIdOf } from '../../../sdk/protocol/terms.ts'
 import type { Output } from '../../../sdk/protocol/types.ts'
 import { createMemoryMedium, openMemoryStore } from '../../kit/memory-store.ts'
 import { collude, postForgedOutput, setRegistry } from './coalition.ts'
 import { backUp, destroy, requestRecovery } from './disaster.ts'
+import { postFeignedOutput } from './feigned.ts'
 import { GROUP, publicShareOf } from './group.ts'
 import { activeHash, assertOneKey, boot, kill, nodeAt, runUntil, seededRng, turn } from './kit.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
@@ -310,6 +320,132 @@ describe('the registrar and fewer than a third of the members', () => {
     await within(world, 60)
     expect(refusalsIn(world)).toContain('recovery-after-unverified-output')
   })
+
+  it('get no share in a recovery by having a member deal its share of a forged output', async () => {
+    const { world, colluding, added, members } = await setOf(9, 2, 2)
+    expect(await reshareTo(world, members.slice(0, 6))).toBe(true)
+    const [genuine, victim, deceived] = [newest(world), nodeAt(world, 2), nodeAt(world, 3)]
+    const backup = await backUp(world, victim)
+    destroy(world, [victim, ...members.slice(4)], [genuine.output])
+    const committee = [...colluding, victim, deceived, ...added]
+    setRegistry(world, committee)
+    await within(world, 8)
+    for (const sim of colluding)
+      sim.tamper = (message) => (messageKind(message) === 'repudiation' ? undefined : message)
+    const dealt = new Set<string>()
+    victim.tamper = (message) => {
+      if (messageKind(message) === 'dealing') dealt.add(String(parseDealing(message).commitment[0]))
+      return message
+    }
+    // No invariants: they would object to the dealings of shares that are no secret.
+    const pass = async (turns: number) => {
+      for (let i = 0; i < turns; i++) await turn(world, 2_000)
+    }
+    const forged = await postFeignedOutput(world, genuine, committee, [...colluding, deceived])
+    await requestRecovery(world, victim, [backup], undefined, forged.output)
+    await boot(world, victim)
+    // Three of the six deal, and the victim verifies their dealings before it has a plan.
+    await pass(12)
+    expect(dealt.size).toBe(0)
+    await offer(world, victim, forged.hash, tableRefOf(genuine.output))
+    await pass(6)
+    const publicShare = publicSharesOf(genuine.output).get(addressOf(victim))
+    expect(dealt.has(String(publicShare)), 'dealt its backed-up share').toBe(false)
+  })
+
+  it('cannot crowd the genuine share out of a backup with shares of forged outputs', async () => {
+    const { world, genuine, committee } = await shrunken()
+    const [server, victim] = [nodeAt(world, 0), nodeAt(world, 2)]
+    for (const sim of world.nodes) if (sim !== server && sim !== victim) kill(sim)
+    let last = genuine
+    for (let i = 0; i < MAX_ENTRIES; i++) {
+      last = await postFeignedOutput(world, last, committee, [victim])
+      await turn(world, 4_000)
+    }
+    for (let i = 0; i < 4; i++) await turn(world, 2_000)
+    expect(ringOf(victim).shares.has(genuine.hash)).toBe(true)
+    const { shares } = await backUp(world, victim)
+    expect(shares.some(({ hash }) => hash === genuine.hash)).toBe(true)
+  })
+
+  /** A leave that the operator signed, and its cancellation. */
+  async function cancelledLeave(world: World, sim: SimNode) {
+    const say = async (saidAt: number, notAfter: number) => {
+      const unsigned = { operator: addressOf(sim), saidAt, notAfter }
+      const signature = await sim.identity.signer.sign(leaveStatement(world.domain, unsigned))
+      return { ...unsigned, signature }
+    }
+    const now = world.chain.now()
+    return { leave: await say(now - 20, now + 86_400), cancellation: await say(now - 10, now - 10) }
+  }
+
+  it.each([
+    ['fail with members that kept their disks', false],
+    ['lower n, and so get the key, if members lost the cancellation', true],
+  ])('that replay a cancelled leave %s', async (_, isRestored) => {
+    const { world, colluding, honest, added } = await setOf(7, 2, 2)
+    const remaining = honest.slice(0, 3)
+    const stayer = nodeAt(world, 2)
+    const { leave, cancellation } = await cancelledLeave(world, stayer)
+    // The coalition ignores the cancellation.
+    stayer.tamper = (message, to) =>
+      messageKind(message) === 'leave' && world.coalition.has(to) ? undefined : message
+    for (const { node } of honest)
+      expect(await node?.handler.receive(encodeLeave(cancellation))).toBe('accepted')
+    await within(world, 8)
+    for (const sim of isRestored ? remaining : []) {
+      const backup = await backUp(world, sim)
+      kill(sim)
+      sim.medium = createMemoryMedium()
+      await openMemoryStore(sim.medium).commit(restoreWrites(backup))
+      await boot(world, sim)
+      await within(world, 4)
+    }
+    const registered = [...colluding, ...remaining, ...added]
+    for (const { node } of registered) await node?.handler.receive(encodeLeave(leave))
+    setRegistry(world, registered)
+    for (let i = 0; i < 25; i++) await turn(world, 2_000)
+    const { hash, output } = ringOf(nodeAt(world, 0)).outputs.at(-1) ?? expect.fail()
+    const holders = [...colluding, ...added].filter((sim) => ringOf(sim).shares.has(hash))
+    expect(holders.length >= output.threshold).toBe(isRestored)
+  })
+
+  it.each([
+    ['no member', 0],
+    ['a member', 1],
+  ])(
+    'cannot divert a vote to a second forged output if %s has a share of the first',
+    async (_, count) => {
+      const { world, colluding, honest, added, members } = await setOf(10, 3, 3)
+      const [genuine, stayer] = [newest(world), nodeAt(world, 9)]
+      const { leave, cancellation } = await cancelledLeave(world, stayer)
+      for (const { node } of honest) await node?.handler.receive(encodeLeave(cancellation))
+      const pass = async (turns: number) => {
+        for (let i = 0; i < turns; i++) await turn(world, 2_000)
+      }
+      for (const sim of [...colluding.slice(1), ...added]) kill(sim)
+      world.options.vetoSeconds = 20
+      // The first keeps the removal limit only with the cancelled leave. The second breaks it.
+      const first = [...colluding, ...honest.slice(0, 3), ...added]
+      const second = [...colluding.slice(0, 2), ...honest.slice(0, 1), ...added.slice(0, 1)]
+      setRegistry(world, [...first, stayer])
+      await pass(4)
+      setRegistry(world, second)
+      const forged = await postFeignedOutput(world, genuine, first, honest.slice(0, count), {
+        leaves: [leave],
+      })
+      await pass(3)
+      await postForgedOutput(world, forged, second)
+      await pass(3)
+      expect(stayer.node?.status().latest?.epoch).toBe(2)
+      kill(nodeAt(world, 0))
+      setRegistry(world, members)
+      await pass(60)
+      expect(honest.map((sim) => sim.node?.status().unverifiedEpoch)).toEqual(
+        Array(7).fill(undefined),
+      )
+    },
+  )
 
   it('cannot use up the removals of a member that skips a repudiation with a checkpoint', async () => {
     const { world, colluding, honest, members } = await setOf(10, 3, 0)

@@ -9,7 +9,7 @@ import {
 } from '../../../../kms/epoch/act/permit.ts'
 import { rotateEncryptionKey } from '../../../../kms/epoch/memory/own-keys.ts'
 import type { EpochOptions, NodeState } from '../../../../kms/epoch/rules/state.ts'
-import { blobHash } from '../../../../sdk/protocol/dealing.ts'
+import { blobHash, encodeDealing, parseDealing } from '../../../../sdk/protocol/dealing.ts'
 import type { Removals } from '../../../../sdk/protocol/removals.ts'
 import { ristrettoPublicKey } from '../../../../sdk/protocol/ristretto.ts'
 import {
@@ -24,8 +24,9 @@ import { announcementOf } from '../byzantine/keys.ts'
 import { proposalOf } from '../byzantine/proposer.ts'
 import { boot, bootAll, createWorld, DOMAIN, nodeAt, runUntil } from '../kit.ts'
 import { attemptOf, copyOf, type Members, openMembers, proposalNow } from '../members.ts'
-import { NON_MEMBER, winnerOf } from '../rules/kit.ts'
+import { A, NON_MEMBER, winnerOf } from '../rules/kit.ts'
 import { addressOf, establish, goOn, newest } from '../scenario-kit.ts'
+import { dealingOf } from '../succession/kit.ts'
 
 const HASH = `0x${'5e'.repeat(32)}` as const
 
@@ -164,13 +165,21 @@ it('a backed-up share is dealt only after outputs that are requested and known t
     from = first,
     verifiedEpoch = -1,
     statuses = ['good', 'good', 'unchecked'],
+    constants = first.output.publicShares,
   }) => {
     const winners = [{ ...first, removals: { times, unknownUntil } }, doubtful]
     withState(d, { log: { ...d.cache.runtime.state().log, nextEpoch: 2, winners } })
     d.cache.confirmations = { verifiedEpoch, confirmedEpoch: -1 }
     d.cache.recovery.request = { latestEpoch, shares: [] }
     d.cache.recovery.plan = { after: doubtful.hash, table: from.output, tableHash: HASH, since: 0 }
-    const dealings = statuses.map((status, i) => ({ dealer: members[i]?.address, status }))
+    const dealings = []
+    for (const [i, status] of statuses.entries()) {
+      const dealer = members[i]?.address ?? NON_MEMBER
+      const { bytes: empty } = dealingOf(dealer, { signer: A })
+      const blob = encodeDealing({ ...parseDealing(empty), commitment: constants.slice(i, i + 1) })
+      await d.cache.runtime.deps.store.commit([{ type: 'putBlob', bytes: blob }])
+      dealings.push({ dealer, hash: blobHash(blob), status })
+    }
     const attempt = Object({ proposal: blobHash(bytes), terms, dealings })
     const result = await permitDealing(d.cache, attempt)
     return typeof result === 'string' ? result : result.recoverFrom
@@ -182,7 +191,11 @@ it('a backed-up share is dealt only after outputs that are requested and known t
     { statuses: ['good', 'good', 'good'] },
   ])
     expect(await permit(genuine)).toBe(HASH)
-  for (const suspect of [{}, { times: [], unknownUntil: now }])
+  for (const suspect of [
+    {},
+    { times: [], unknownUntil: now },
+    { statuses: ['good', 'good', 'good'], constants: first.output.publicShares.toReversed() },
+  ])
     expect(await permit(suspect)).toBe('recovery-after-unverified-output')
   expect(await permit({ times: [], latestEpoch: 0 })).toBe('recovery-request-ended')
 })

@@ -1,12 +1,28 @@
 /** A registrar posts a first output that states the imported key, and that nobody dealt. */
 import { expect, it } from 'vitest'
 import { importedShareWrite, readImportedShare } from '../../../../kms/epoch/import/share.ts'
+import { windowsAt } from '../../../../kms/epoch/rules/state.ts'
 import { ADMISSION } from '../../../../sdk/protocol/admission.ts'
 import { blobHash, dealingStatement, encodeDealing } from '../../../../sdk/protocol/dealing.ts'
-import { attemptIdOf, importRoot } from '../../../../sdk/protocol/terms.ts'
+import {
+  candidateStatement,
+  encodeCandidate,
+  encodeSignature,
+  outputStatement,
+} from '../../../../sdk/protocol/messages.ts'
+import { encodeOutput, outputHash } from '../../../../sdk/protocol/output.ts'
+import {
+  attemptIdOf,
+  encodeProposal,
+  importRoot,
+  NO_ENCRYPTION_KEY,
+  parseEncryptionKey,
+  proposalStatement,
+} from '../../../../sdk/protocol/terms.ts'
 import type { Output } from '../../../../sdk/protocol/types.ts'
 import { openMemoryStore } from '../../../kit/memory-store.ts'
 import { collude, postForgedOutput, setRegistry } from '../coalition.ts'
+import { feignDealings } from '../feigned.ts'
 import { evaluatePolynomial, GROUP, operatorX, publicShareOf } from '../group.ts'
 import { boot, createWorld, nodeAt, turn } from '../kit.ts'
 import { addressOf } from '../scenario-kit.ts'
@@ -67,4 +83,77 @@ it('a forged successor of a forged origin does not erase the imported shares', a
   await postForgedOutput(world, origin, committee, { dealings })
   await pass()
   expect(await kept()).toHaveLength(4)
+})
+
+it('signing a successor of a forged origin does not erase the imported shares', async () => {
+  const world = createWorld({ seed: 1, n: 8, options: { genesis: false, admission: ADMISSION } })
+  const { domain } = world
+  const [own, honest, proposer] = [world.nodes.slice(0, 4), world.nodes.slice(4), nodeAt(world, 0)]
+  const stores = honest.map(({ medium }) => openMemoryStore(medium))
+  const mpk = publicShareOf(5n)
+  for (const [i, sim] of honest.entries()) {
+    const share = evaluatePolynomial([5n, 6n, 7n], operatorX(addressOf(sim)))
+    await stores[i]?.commit([importedShareWrite(GROUP, share, mpk)])
+  }
+  const pass = async (turns = 6) => {
+    for (let i = 0; i < turns; i++) await turn(world, 2_000)
+  }
+  collude(world, own)
+  setRegistry(world, own)
+  await pass()
+  const first = { epoch: -1, admission: ADMISSION, mpk, activateAt: 0 }
+  const founders = own.map((sim) => ({ address: addressOf(sim), encryptionKey: NO_ENCRYPTION_KEY }))
+  const root = {
+    hash: importRoot(mpk),
+    output: { ...first, members: founders } as unknown as Output,
+  }
+  const origin = await postForgedOutput(world, root, own)
+  const signers = honest.slice(0, 2)
+  setRegistry(world, [...own, ...signers])
+  await pass()
+  for (const sim of signers) await boot(world, sim)
+  await pass()
+
+  // The registrar's operators know no share. They reshare the origin to two newcomers.
+  const records = await Promise.all(
+    signers.map(async ({ node }) =>
+      parseEncryptionKey((await node?.handler.encryptionKey()) ?? expect.fail()),
+    ),
+  )
+  const joining = records.map(({ operator, encryptionKey }) => ({
+    address: operator,
+    encryptionKey,
+  }))
+  const terms: Output = {
+    ...origin.output,
+    ...{ epoch: 1, prev: origin.hash, members: [...founders, ...joining], threshold: 4 },
+    configBlock: (await world.chain.membership.current()).block,
+    ...windowsAt(world.options, world.clock, 40_000),
+  }
+  const { blobs, ...feigned } = await feignDealings(world, terms, own, signers)
+  const output = { ...terms, ...feigned }
+  const [attemptId, hash] = [attemptIdOf(domain, terms), outputHash(domain, output)]
+  const { sign, operator } = proposer.identity.signer
+  const absent = own.map(() => ({ sequence: 0, signature: new Uint8Array(0) }))
+  const candidate = { attemptId, proposer: operator, output: encodeOutput(output) }
+  const messages = [
+    encodeProposal({
+      ...{ terms, records: [...absent, ...records], proposer: operator },
+      signature: await sign(proposalStatement(domain, terms, operator)),
+    }),
+    ...blobs.values(),
+    encodeCandidate({ ...candidate, signature: await sign(candidateStatement(domain, candidate)) }),
+  ]
+  for (const { signer } of own.slice(0, 2).map(({ identity }) => identity)) {
+    const signature = await signer.sign(outputStatement(domain, attemptId, hash))
+    messages.push(
+      encodeSignature({ attemptId, output: hash, operator: signer.operator, signature }),
+    )
+  }
+  for (const message of messages)
+    for (const { node } of signers) expect(await node?.handler.receive(message)).toBe('accepted')
+  await pass(20)
+  expect(signers.map(({ node }) => node?.status().latest?.epoch)).toEqual([1, 1])
+  const kept = await Promise.all(stores.map((store) => readImportedShare(GROUP, store)))
+  expect(kept.filter(Boolean)).toHaveLength(4)
 })

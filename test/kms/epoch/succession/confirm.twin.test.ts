@@ -12,7 +12,7 @@ import type { Address } from '../../../../sdk/chain/types.ts'
 import { publicShareOf } from '../../../../sdk/crypto/bls.ts'
 import type { Winner } from '../../../../sdk/protocol/log.ts'
 import { GENESIS } from '../../../sdk/protocol/kit.ts'
-import { A, B, C, D, MEMBERS, NON_MEMBER, stateOf } from '../rules/kit.ts'
+import { A, B, C, D, MEMBERS, NON_MEMBER, signedBy, stateOf } from '../rules/kit.ts'
 import { dealingOf, NOW, nodeWith, ORIGIN, proofOf, shareOf, successor } from './kit.ts'
 
 const NOTHING = { verifiedEpoch: -1, confirmedEpoch: -1 }
@@ -104,9 +104,13 @@ describe('an output that one old member signed', () => {
   })
 })
 
-it('an imported share is kept until this node has signed or verified an output', () => {
+it('an imported share is kept until this node has signed the first output or verified one', () => {
+  const first = (signers: Address[]) => ({
+    ...ORIGIN,
+    certificate: { signatures: signedBy(...signers) },
+  })
   const isKept = (signers: Address[], imported: unknown = {}, verifiedEpoch = -1) => {
-    const { cache } = nodeWith([successor([B, C, D]), successor(signers)], [])
+    const { cache } = nodeWith([first(signers), successor([A, B, C])], [])
     Object.assign(cache.runtime, { imported: imported ?? undefined })
     cache.confirmations = { ...NOTHING, verifiedEpoch }
     return [isImportUnverified(cache), isConfirming(cache)].join()

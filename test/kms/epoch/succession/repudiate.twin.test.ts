@@ -91,28 +91,20 @@ describe('a node’s own vote', () => {
     })
     const contested = async (node: Node) => {
       await round(node)
-      return node.cache.ballot?.output
+      return [...node.cache.ballots.keys()]
     }
 
-    it('is against the first whose predecessor it has a share of', async () => {
+    it('is against each whose predecessor it has a share of', async () => {
       const winners = [ORIGIN, FORGED, second()]
-      expect(await contested(nodeWith(winners))).toBe(FORGED.hash)
-      expect(await contested(nodeWith(winners, [FORGED]))).toBe(hashOf('second'))
-    })
-
-    it('is against the one that breaks the removal limit', async () => {
-      const node = nodeWith([ORIGIN, exhausted(FORGED), withoutC(second())])
-      expect(await contested(node)).toBe(hashOf('second'))
+      expect(await contested(nodeWith(winners))).toEqual([FORGED.hash, hashOf('second')])
+      expect(await contested(nodeWith(winners, [FORGED]))).toEqual([hashOf('second')])
     })
 
     it('is not against a second that it dealt, which does not prove the first', async () => {
       const dealing = dealingOf(A, { of: second().output })
       const node = nodeWith([ORIGIN, FORGED, second({ dealings: [dealing] })], [FORGED])
       node.blobs.set(dealing.hash, dealing.bytes)
-      expect([await contested(node), node.cache.confirmations.verifiedEpoch]).toEqual([
-        undefined,
-        -1,
-      ])
+      expect([await contested(node), node.cache.confirmations.verifiedEpoch]).toEqual([[], -1])
     })
   })
 
@@ -136,7 +128,10 @@ it.each([
   ['a vote with another share', messageOf([voteOf(B, 600, shareOf(D))])],
 ])('a message with %s cannot spoil the repudiation', (_, message) => {
   const { cache } = nodeWith(WINNERS)
-  expect([receiveVote(cache, message), cache.ballot?.votes.size ?? 0]).toEqual(['refused', 0])
+  expect([receiveVote(cache, message), cache.ballots.get(FORGED.hash)?.votes.size ?? 0]).toEqual([
+    'refused',
+    0,
+  ])
 })
 
 describe('a repudiation', () => {
