@@ -92,7 +92,7 @@ const RETRY_MAX_MS = 5_000
  * a share. Every operator polls every other, so a larger set polls less often.
  */
 export function learnKeysMs(operators: number): number {
-  return 15_000 * Math.min(4, Math.max(1, Math.ceil(operators / 10)))
+  return operators <= 10 ? 15_000 : operators <= 20 ? 30_000 : 60_000
 }
 
 /** @throws STORE_CORRUPT, STORE_UNAVAILABLE */
@@ -397,11 +397,13 @@ export function runEpochNode(
         resolve()
       }
     })
+  // Turns and timeouts last for polls, so a finer timer would only cost CPU time.
+  const nudgeMs = Math.min(1_000, Math.max(RETRY_MS, input.pollMs / 10))
   const nudges = setInterval(() => {
     node.nudge()
     // The next poll may be minutes away.
     if (node.failure() !== undefined) wake()
-  }, RETRY_MS)
+  }, nudgeMs)
   const loop = async (): Promise<void> => {
     // The same failure is logged once, not at every poll.
     let lastReason: string | undefined

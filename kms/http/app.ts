@@ -61,7 +61,7 @@ export type KmsAppDeps = {
   audit: AuditLog
   /** Unix milliseconds. */
   now: () => number
-  status: () => StatusReport
+  status: (isBrief?: boolean) => StatusReport
   policy?: PublishedPolicy
   /** Absent until the epoch driver has started. */
   peers: () => PeerHandler | undefined

@@ -8,11 +8,12 @@ import type { StatusReport } from '../telemetry/report.ts'
 import type { RouteHandler } from './guard.ts'
 import { json } from './responses.ts'
 
-export function healthHandler(deps: { status: () => StatusReport }): RouteHandler {
+export function healthHandler(deps: { status: (isBrief: boolean) => StatusReport }): RouteHandler {
   return async (c) => {
-    const report = deps.status()
+    const isBrief = c.req.query('brief') !== undefined
+    const report = deps.status(isBrief)
     const nonce = c.req.query('nonce')?.slice(0, 64)
-    const body = c.req.query('brief') === undefined ? report : { ...briefOf(report), nonce }
+    const body = isBrief ? { ...briefOf(report), nonce } : report
     return json(c, JSON.stringify(body), report.status === 'ready' ? 200 : 503)
   }
 }

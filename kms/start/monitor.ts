@@ -47,7 +47,10 @@ import type { Verifier } from './verifier.ts'
 type Parts = { chain: Chain; verifier: Verifier; keys: Keys }
 type Probed = { survey: Survey; chains: ChainProbes; stores: ReadonlyMap<string, StoreFacts> }
 
-export type Monitor = { report: () => StatusReport; expiries: () => readonly Expiry[] }
+export type Monitor = {
+  report: (isBrief?: boolean) => StatusReport
+  expiries: () => readonly Expiry[]
+}
 
 /** Keeps the status report of an operator with very many guests within its size limit. */
 const MAX_REPORTED_GUESTS = 32
@@ -98,7 +101,8 @@ export function startMonitor(context: Context, parts: Parts): Monitor {
   })
   const stores = new Map<string, StoreFacts>()
   const chains = startChainProbes(context, parts, repeat)
-  const report = (): StatusReport => reportOf(context, parts, { survey, chains, stores })
+  const report = (isBrief = false): StatusReport =>
+    reportOf(context, parts, { survey, chains, stores }, isBrief)
   const logChanges = createChangeLog(log)
 
   void repeat(async () => {
@@ -138,7 +142,8 @@ function watchedKeys({ config }: Context, { apps, tenants }: Keys): WatchedKey[]
   ]
 }
 
-function reportOf(context: Context, parts: Parts, probed: Probed): StatusReport {
+/** @param isBrief - The report may lack what `briefOf` does not read. */
+function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boolean): StatusReport {
   const { current, now } = context
   const config = current()
   const { chain } = parts
@@ -161,18 +166,20 @@ function reportOf(context: Context, parts: Parts, probed: Probed): StatusReport 
     },
     now(),
   )
+  const known = { ...own, version: VERSION, policyHash: publishedOf(config).hash }
+  if (isBrief && own.status === 'ready' && tenants.length === 0) return known
   const dependencies = dependenciesOf(context, parts, probed, own)
   // A wrong clock explains why an operator waits. It never makes a ready one wait.
   const causes = dependencies.filter(
     (one) => own.status === 'waiting' && one.kind === 'clock' && isProblem(one),
   )
   const reasons = [...causes.map(({ summary }) => summary), ...own.reasons]
+  if (isBrief) return { ...known, reasons, dependencies }
   const view = probed.survey.view()
   const guests = view.guests
     ?.toSorted((a, b) => a.tolerance - b.tolerance)
     .slice(0, MAX_REPORTED_GUESTS)
-  const policyHash = publishedOf(config).hash
-  return { ...own, reasons, version: VERSION, policyHash, set: { ...view, guests }, dependencies }
+  return { ...known, reasons, set: { ...view, guests }, dependencies }
 }
 
 function dependenciesOf(

@@ -368,5 +368,5 @@ it('probes the key routes of a large set in turns, and a blocked one in every ro
 })
 
 it('polls the encryption keys less often in a large set, and at least once a minute', () => {
-  expect([0, 10, 11, 30, 128].map(learnKeysMs)).toEqual([15_000, 15_000, 30_000, 45_000, 60_000])
+  expect([0, 10, 11, 30, 128].map(learnKeysMs)).toEqual([15_000, 15_000, 30_000, 60_000, 60_000])
 })
