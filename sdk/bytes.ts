@@ -19,20 +19,14 @@ const utf8 = new TextEncoder()
 export const utf8ToBytes = (text: string): Bytes => utf8.encode(text)
 
 /** Its codecs take a hundredth of the time; browsers have none. */
-const node: Pick<typeof globalThis.Buffer, 'from' | 'alloc'> | undefined = globalThis.Buffer
-
-/** V8 keeps arrays of up to 64 bytes on its heap. Reading their `buffer` moves them, slowly. */
-const scratch = node?.alloc(64)
+const node: Pick<typeof globalThis.Buffer, 'from'> | undefined = globalThis.Buffer
 
 export function bytesToHex(bytes: Uint8Array): string {
-  if (scratch !== undefined && bytes instanceof Uint8Array && bytes.length <= scratch.length) {
-    scratch.set(bytes)
-    const digits = scratch.toString('hex', 0, bytes.length)
-    Uint8Array.prototype.fill.call(scratch, 0)
-    return digits
-  }
-  const { buffer, byteOffset, length } = bytes
-  return node?.from(buffer, byteOffset, length).toString('hex') ?? noble.bytesToHex(bytes)
+  // A copy is faster than a view: reading a short array's `buffer` moves it off V8's heap.
+  const copy = node?.from(bytes)
+  const digits = copy?.toString('hex') ?? noble.bytesToHex(bytes)
+  copy?.fill(0)
+  return digits
 }
 
 function fromDigits(digits: string): Uint8Array {
