@@ -167,6 +167,7 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
       ({ what, code, count, since }) =>
         ['FAILING', `${what}: ${code}, ${count} times since ${isoTime(since)}`] as const,
     ),
+    ['dealer', protocol.barred ? 'BARRED after an invalid dealing, for at most a day' : ''],
     ['recovery', describeRecovery(protocol)],
     ...(protocol.recovery?.offers ?? []).map(
       ({ operator, oldestEpoch, newestEpoch }) =>

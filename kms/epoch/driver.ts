@@ -53,7 +53,7 @@ import { due, type NodeEffect } from './rules/epoch.ts'
 import { retainedSince, servedWinners } from './rules/erasure.ts'
 import { trackProgress } from './rules/progress.ts'
 import { type EpochOptions, isSettled, type Progress, type View } from './rules/state.ts'
-import { type EpochStatus, epochStatus } from './rules/status.ts'
+import { type EpochStatus, epochStatus, isBarredNext } from './rules/status.ts'
 import {
   confirm,
   isConfirming,
@@ -175,6 +175,7 @@ function statusOf(cache: EpochCache): EpochStatus {
       shareHeld: cache.shares.has(latest.hash),
     },
     registered: set && operatorsByAddress(set.operators).has(self.operator),
+    barred: isBarredNext(self.operator, view()),
     recovery: recoveryStatus(cache),
     failures: cache.failures.list(),
     unverifiedEpoch: unverifiedLink(cache)?.successor.output.epoch,

@@ -27,6 +27,7 @@ export type OperatorReport = {
   platforms?: readonly DelegationKey[]
   protocol: {
     latest?: { epoch: number; shareHeld: boolean; threshold?: number | undefined } | undefined
+    barred?: boolean | undefined
     newcomers?: readonly string[]
     removals?: { established: readonly string[]; removable: number } | undefined
     leaving: readonly string[]

@@ -109,6 +109,13 @@ function checkNextReshare(key: KeyHolders, { removed, staying }: Change): void {
       `The next reshare of ${keyName(key.domain)} would have ${members.length} members to hold a share, and needs ${leastMembers}. An epoch has at most one newcomer for two established members, and none that has announced a leave.`,
       'Wait until the newcomers have been members for seven days.',
     )
+  const { holders, threshold } = key.latest
+  const dealers = holders.filter((holder) => !key.reports.get(holder)?.protocol?.barred)
+  if (among(dealers, removed) > 0 && among(dealers, staying) < threshold)
+    throw refuse(
+      `The next reshare of ${keyName(key.domain)} needs ${threshold} dealers, and ${among(dealers, staying)} of the remaining operators may deal. The others that hold a share are barred after an invalid dealing.`,
+      'Wait until `eigenx-tee kms status` no longer shows them as barred, which takes at most a day.',
+    )
   const { removals, leaving = [] } = report?.protocol ?? {}
   if (removals === undefined || !removed.some((one) => removals.established.includes(one))) return
   const gone = removals.established.filter((one) => ![...staying, ...leaving].includes(one))

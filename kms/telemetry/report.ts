@@ -94,6 +94,8 @@ const Protocol = z.object({
     })
     .optional(),
   registered: z.boolean().optional(),
+  /** Whether a conviction keeps this operator from dealing in the next epoch. */
+  barred: z.boolean().optional(),
   /** Steps that keep failing, other than for the network. `since` is in Unix seconds. */
   failures: z
     .array(z.object({ what: line, code: line, count: z.number(), since: z.number() }))

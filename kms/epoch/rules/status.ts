@@ -4,7 +4,7 @@
  * @module
  */
 import type { Address } from '../../../sdk/chain/types.ts'
-import { lastWinner } from '../../../sdk/protocol/log.ts'
+import { isBarred, lastWinner } from '../../../sdk/protocol/log.ts'
 import type { RepeatedFailure } from '../failures.ts'
 import type { RecoveryStatus } from '../recovery/state.ts'
 import { removalStatus } from './removals.ts'
@@ -30,6 +30,8 @@ export type EpochStatus = ReturnType<typeof epochStatus> & {
   registered?: boolean | undefined
   recovery?: RecoveryStatus | undefined
   failures?: readonly RepeatedFailure[] | undefined
+  /** Whether a conviction keeps this operator from dealing in the next epoch. */
+  barred?: boolean | undefined
   /** The oldest output in the log that may be forged. */
   unverifiedEpoch?: number | undefined
   /** Members that have not confirmed their share, so that this operator keeps an older one. */
@@ -87,6 +89,11 @@ export function epochStatus(
     ...participationOf(state, phase),
     ...membersStatus(state, view, options),
   }
+}
+
+export function isBarredNext(operator: Address, { pending, operators }: View): boolean {
+  if (operators === undefined) return false
+  return isBarred(pending, operator, { epoch: pending.nextEpoch, configBlock: operators.block })
 }
 
 function membersStatus(

@@ -227,6 +227,7 @@ describe('kms status', () => {
       waiting: [operator('06')],
       membersMissing: 1,
       unnamed: [operator('07')],
+      barred: true,
       failures: [{ what: 'deal', code: 'SIGNER_FAILED', count: 9, since: 1_800_000_000 }],
     }
     const key = { keyVersion: 1_800_000_000, epoch: 7, threshold: 2, participants: 3 }
@@ -244,6 +245,7 @@ describe('kms status', () => {
     expect(text).toContain(`newcomers ${operator('05')}`)
     expect(text).toMatch(new RegExp(`^waiting   .* ${operator('06')}$`, 'm'))
     expect(text).toMatch(/^members {3}1 MISSING/m)
+    expect(text).toMatch(/^dealer {4}BARRED/m)
     expect(text).toMatch(new RegExp(`^unlisted  NO EPOCH .* ${operator('07')}$`, 'm'))
     expect(text).toMatch(
       /^account {3}has 0.400 ETH; a year .* 6.00 ETH now: LOW, add ETH for gas$/m,

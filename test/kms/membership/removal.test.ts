@@ -18,6 +18,7 @@ type Network = {
   final?: string
   down?: string
   withoutShare?: string
+  barred?: string
   newcomers?: string
   leaving?: string
   removable?: number
@@ -52,6 +53,7 @@ function depsOf(network: Network): MembershipDeps {
       shareHeld: is(members, one) && !is(network.withoutShare, one),
       protocol: {
         latest: next && { epoch: 1, shareHeld: is(next[0], one), threshold: next[1] },
+        barred: is(network.barred, one),
         removals: is(network.earlier, one) ? undefined : removals,
         ...{ newcomers: addresses(newcomers), leaving: addresses(network.leaving) },
         ...{ waiting: [], nextActivation: null },
@@ -100,6 +102,8 @@ it.each<[string, string, Network]>([
     'a',
     { members: SIX, registered: `${NINE}j` },
   ],
+  ['a barred member', 'e', { members: FIVE, barred: 'de' }],
+  ['a member, if enough others may deal', 'f', { members: SIX, barred: 'e' }],
   ['a newcomer', 'f', { members: SIX, newcomers: 'f', removable: 0 }],
   [
     'a newcomer while the limit is exceeded',
@@ -125,6 +129,7 @@ it.each<[string, string, Network, string]>([
     { members: SIX, registered: NINE, withoutShare: 'ef', next: [SIX, 4] },
     '3 of them',
   ],
+  ['a barred member could not deal', 'a', { members: FIVE, barred: 'e' }, 'needs 4 dealers, and 3'],
   ['the next output would be lost', 'a', { members: SIX, next: [FOUR, 4] }, '3 of them report'],
   [
     'clients that read the registry would get no key',

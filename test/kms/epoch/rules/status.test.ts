@@ -1,7 +1,7 @@
 /** What an operator tells of an epoch, phase by phase. */
 import { describe, expect, it } from 'vitest'
 import type { Attempt, NodeState, View } from '../../../../kms/epoch/rules/state.ts'
-import { epochStatus, PHASES } from '../../../../kms/epoch/rules/status.ts'
+import { epochStatus, isBarredNext, PHASES } from '../../../../kms/epoch/rules/status.ts'
 import { hashOf } from '../../../sdk/protocol/kit.ts'
 import {
   A,
@@ -173,4 +173,15 @@ describe('the members', () => {
     expect(membersMissing).toBe(0)
     expect(statusWith(0, { operators: undefined }).membersMissing).toBe(0)
   })
+})
+
+it('shows a convicted dealer as barred until the conviction expires', () => {
+  const view = viewOf(stateOf([winnerOf(0)]))
+  const now = view.operators?.block.timestamp ?? 0
+  const convicted = (at: number) => {
+    const convictions = new Map([[A, { epoch: 0, at }]])
+    return { ...view, pending: { ...view.pending, convictions } }
+  }
+  expect([A, B].map((operator) => isBarredNext(operator, convicted(now)))).toEqual([true, false])
+  expect(isBarredNext(A, convicted(now - 86_401))).toBe(false)
 })
