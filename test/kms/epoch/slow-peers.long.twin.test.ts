@@ -178,6 +178,39 @@ it('the key survives a missed veto window, even if the dealer then deregisters',
   expect(keepers()).toHaveLength(3)
 })
 
+it('the key survives a missed veto window, even if the registrar then changes the member’s URL', async () => {
+  const { world, before, byzantine, honest, victim } = await dealBadShare(4)
+  await within(world, 600, undefined, 60)
+  for (const sim of byzantine) kill(sim)
+  // The victim runs and announces a new key, which its peers cannot fetch.
+  world.chain.members = world.chain.members.map((one) =>
+    one.address === addressOf(victim) ? { ...one, socket: 'http://elsewhere' } : one,
+  )
+  await within(world, 12)
+  await boot(world, victim)
+  await within(world, 60)
+  const keepers = () => honest.filter((sim) => ringOf(sim).shares.has(before.hash))
+  expect(keepers()).toHaveLength(3)
+  await within(world, 2 * 86_400, undefined, 86_400)
+  expect(keepers()).toHaveLength(3)
+})
+
+it('the key survives a missed veto window, even if another member is down when the reshare opens', async () => {
+  const { world, before, byzantine, honest, victim } = await dealBadShare(4)
+  await within(world, 600, undefined, 60)
+  const offline = nodeAt(world, 1)
+  for (const sim of [...byzantine, offline]) kill(sim)
+  await boot(world, victim)
+  // The reshare that the victim requests is open, and cannot complete.
+  await within(world, 60)
+  await within(world, 2 * 86_400, undefined, 86_400)
+  await boot(world, offline)
+  const keepers = () => honest.filter((sim) => ringOf(sim).shares.has(before.hash))
+  expect(keepers()).toHaveLength(3)
+  await within(world, 60)
+  expect(keepers()).toHaveLength(3)
+})
+
 it('a member that missed the veto window requests a reshare, and the old shares are then erased', async () => {
   const { world, sealed, before, honest, victim } = await dealBadShare(4)
   await within(world, 600, undefined, 60)
