@@ -469,6 +469,45 @@ describe('the registrar and fewer than a third of the members', () => {
     expect(honest.map((sim) => sim.node?.status().removals?.removable)).toEqual(Array(7).fill(3))
   })
 
+  it('cannot roll back a member that skipped a repudiation, by posting it again', async () => {
+    const { world, colluding, honest, members } = await setOf(10, 3, 0)
+    const [genuine, voter, offline] = [newest(world), nodeAt(world, 0), nodeAt(world, 9)]
+    const share = ringOf(voter).shares.get(genuine.hash) ?? expect.fail()
+    const committee = [...colluding, offline]
+    setRegistry(world, committee)
+    await within(world, 10)
+    const forged = await postFeignedOutput(world, genuine, committee, [offline])
+    const pass = async (done: () => boolean) => {
+      for (let i = 0; i < 100 && !done(); i++) await turn(world, 2_000)
+      expect(done()).toBe(true)
+    }
+    const isActive = () => ringOf(offline).outputs.at(-1)?.hash === forged.hash
+    await pass(() => isActive() && ringOf(offline).shares.has(forged.hash))
+    kill(offline)
+    setRegistry(world, members)
+    // Six honest members vote. The coalition adds the seventh vote.
+    const claim = { operator: addressOf(voter), expiresAt: world.chain.now() + 600 }
+    const link = { previous: genuine, successor: forged } as Link
+    const proof = proveConstant(GROUP, share, voteContext(world.domain, link, claim), 7n)
+    const vote = encodeRepudiation({ output: forged.hash, votes: [{ ...claim, proof }] })
+    for (const { node } of honest) await node?.handler.receive(vote)
+    // A member that does not confirm its share makes the others keep their old ones.
+    kill(voter)
+    world.options.reshareSeconds = 2
+    await pass(() => world.chain.entries().length === 5)
+    world.options.reshareSeconds = 0
+    await pass(() => epochOf(world, nodeAt(world, 3)) === 3)
+    world.checkpoints = 'honest'
+    await boot(world, offline)
+    await pass(() => epochOf(world, offline) === 3)
+    expect(world.reports.map(({ event }) => event)).toContain('checkpoint adopted')
+    expect([...ringOf(offline).shares.keys()]).toContain(forged.hash)
+    const { epoch, body } = world.chain.complaints()[0] ?? expect.fail()
+    await world.chain.log.complain({ epoch, body })
+    for (let i = 0; i < 10; i++) await turn(world, 2_000)
+    expect(honest.map((sim) => sim.node?.status().latest?.epoch)).toEqual(Array(7).fill(3))
+  })
+
   const YEAR = 365 * 86_400
   it.each<[string, (now: number) => Partial<Output>]>([
     ['that is active at once', () => ({})],
