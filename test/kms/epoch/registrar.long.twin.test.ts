@@ -202,6 +202,32 @@ it('one retired operator cannot roll a set back while its members start a recove
   expect(member?.status().latest?.epoch).toBe(genuine.output.epoch)
 })
 
+it('running operators ignore the repudiation of an output that they have verified', async () => {
+  const { world, members } = await setOf(9, 0, 0)
+  const [before, running] = [newest(world), members.slice(0, 5)]
+  const voters = members.slice(3).map((sim) => ({
+    operator: addressOf(sim),
+    share: ringOf(sim).shares.get(before.hash) ?? expect.fail(),
+  }))
+  // One member never confirms its share, so the others keep their old ones.
+  kill(nodeAt(world, 5))
+  setRegistry(world, members.slice(0, 6))
+  expect(await within(world, 100, () => epochOf(world, nodeAt(world, 0)) === 1)).toBe(true)
+  await within(world, 60)
+  expect(running.map((sim) => sim.node?.status().unverifiedEpoch)).toEqual(Array(5).fill(undefined))
+  const genuine = newest(world)
+  const votes = voters.map(({ operator, share }) => {
+    const claim = { operator, expiresAt: world.chain.now() + 600 }
+    const link = { previous: before, successor: genuine } as Link
+    const context = voteContext(world.domain, link, claim)
+    return { ...claim, proof: proveConstant(GROUP, share, context, 7n) }
+  })
+  const body = encodeRepudiation({ output: genuine.hash, votes })
+  await world.chain.log.complain({ epoch: genuine.output.epoch, body })
+  for (let i = 0; i < 5; i++) await turn(world, 2_000)
+  expect(running.map((sim) => ringOf(sim).shares.has(genuine.hash))).toEqual(Array(5).fill(true))
+})
+
 describe('the registrar and fewer than a third of the members', () => {
   /** Seven members. The two that collude and a newcomer are a threshold of the shrunken registry. */
   async function shrunken(hasAllowlist = false) {
