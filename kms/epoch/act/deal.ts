@@ -22,7 +22,7 @@ import {
 import type { Terms } from '../../../sdk/protocol/types.ts'
 import type { SecretName } from '../../store/store.ts'
 import { type DealerSecrets, makeDealing, SEED_BYTES } from '../arithmetic/make-dealing.ts'
-import { applyToAttempt, type EpochCache } from '../memory/cache.ts'
+import { AttemptEnded, applyToAttempt, type EpochCache } from '../memory/cache.ts'
 import { dealtKeyWrites, readDealtKeys } from '../memory/dealt-keys.ts'
 import { isConfirmed, isKeyAccepted, learnEncryptionKeys } from '../receive/peer-keys.ts'
 import { offeredShare } from '../recovery/state.ts'
@@ -162,8 +162,9 @@ async function dealerSeed(cache: EpochCache, epoch: number): Promise<Uint8Array>
   const known = await store.secret(name)
   if (known !== undefined) return known
   const value = rng(SEED_BYTES)
-  await store.commit([{ type: 'putSecret', name, value }])
-  return value
+  const writes = [{ type: 'putSecret' as const, name, value }]
+  if ((await cache.runtime.apply([{ type: 'seed', epoch }], writes)) === 'valid') return value
+  throw new AttemptEnded('the epoch has closed')
 }
 
 /** This node's share of an output. @throws KEY_SHARE_MISSING, STORE_CORRUPT */

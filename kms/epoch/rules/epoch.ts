@@ -71,6 +71,8 @@ export type NodeEvent =
   /** A verified complaint, whose bytes are stored with this event. */
   | { type: 'complaint'; attemptId: Hash32; complaint: NodeState['complaints'][number] }
   | { type: 'share'; share: NodeState['shares'][number] }
+  /** The dealer seed of an epoch is stored with this event, unless that epoch has closed. */
+  | { type: 'seed'; epoch: number }
   /** A verified leave. */
   | { type: 'leave'; leave: Leave }
   /** Garbage collection: those of the `stored` blobs that nothing references are deleted. */
@@ -117,6 +119,8 @@ export function step(
         : event.share.epoch < state.log.nextEpoch && !isWinner(state.log, event.share.output)
           ? skip('share of an output that lost')
           : valid({ ...state, shares: [...state.shares, event.share] })
+    case 'seed':
+      return event.epoch < state.log.nextEpoch ? skip('closed epoch') : valid({ ...state })
     case 'leave':
       return recordLeave(state, event.leave)
     case 'sweep':

@@ -131,6 +131,23 @@ describe('an operator that deals', () => {
     await expect(shareOf(other.cache, first.hash)).rejects.toMatchObject({ code: 'STORE_CORRUPT' })
   })
 
+  it('stores no seed if the epoch closes after the checks', async () => {
+    const [a] = (await openMembers()).members
+    await a.look()
+    await a.work('proposeTerms')
+    const { runtime } = a.cache
+    const { store } = runtime.deps
+    const secret: typeof store.secret = async (name) => {
+      const { log, through, finalTime } = runtime.state()
+      const closed = { log: { ...log, nextEpoch: 1 }, through: through + 1n, finalTime }
+      if (name.kind === 'dealer-seed') await runtime.apply([{ type: 'log', ...closed }])
+      return store.secret(name)
+    }
+    runtime.deps.store = { ...store, secret }
+    await expect(deal(a.cache, attemptOf(a))).rejects.toThrow('the epoch has closed')
+    expect(await store.secretNames('dealer-seed')).toEqual([])
+  })
+
   it('deals its imported share, and a wrong imported share is excluded', async () => {
     const polynomial = [7n, 8n, 9n]
     const mpk = publicShareOf(7n)
