@@ -20,7 +20,7 @@ import type { Runtime } from '../memory/commit.ts'
 import { afterWrites, operatorSetWrites } from '../memory/operator-sets.ts'
 import { dropOldWinners } from '../rules/retention.ts'
 import { isSettled } from '../rules/state.ts'
-import { advance } from '../succession/confirm.ts'
+import { advance, unverifiedLink } from '../succession/confirm.ts'
 import { type PendingResolver, resolve } from './evaluate.ts'
 import { quotaFor } from './junk.ts'
 
@@ -153,14 +153,15 @@ async function adopt(
   // Known predecessors stay, until the usual rules erase their shares. Outputs after the one that
   // the checkpoint follows were voided or repudiated.
   const parent = log.winners.findIndex(({ hash }) => hash === active.output.prev)
+  // A gap may hide the repudiation of an unverified output, which anybody could then post again.
+  const unverified = unverifiedLink(cache)?.successor.output.epoch ?? active.output.epoch
+  const limit = Math.min(unverified, active.output.epoch)
   const kept = log.winners.filter((winner, i) =>
-    parent >= 0
-      ? i <= parent
-      : winner.output.epoch < active.output.epoch && isSettled(winner, state()),
+    parent >= 0 ? i <= parent : winner.output.epoch < limit && isSettled(winner, state()),
   )
   const winners = [...kept, ...checkpoint.log.winners]
-  // The checkpoint does not say whether an output won that this node last saw undecided. Its share
-  // may still be needed, so the log is read first, unless that fails in several polls.
+  // The checkpoint does not say whether an output won that this node last saw undecided or unverified.
+  // Its share may still be needed, so the log is read first, unless that fails in several polls.
   const skipsShare = shares.some(
     ({ epoch, output, status }) =>
       status === 'held' && epoch < active.output.epoch && !winners.some((w) => w.hash === output),
