@@ -57,6 +57,7 @@ import { type EpochStatus, epochStatus, isBarredNext } from './rules/status.ts'
 import {
   confirm,
   isConfirming,
+  isImportUnconfirmed,
   isImportUnverified,
   unconfirmedMembers,
   unverifiedLink,
@@ -347,7 +348,8 @@ async function maintain(
   const retired = retiredKeys(cache.keys, state, pending)
   if (retired.length > 0) cache.keys = await eraseEncryptionKeys(deps, cache.keys, retired)
   const settled = state.log.winners.find((winner) => isSettled(winner, state))
-  if (settled && runtime.imported !== undefined && !done.forgotten && !isImportUnverified(cache)) {
+  const isKept = isImportUnverified(cache) || isImportUnconfirmed(cache)
+  if (settled && runtime.imported !== undefined && !done.forgotten && !isKept) {
     await eraseImportedShares(deps, runtime.imported, settled.output.mpk)
     done.forgotten = true
   }

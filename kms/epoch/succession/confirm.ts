@@ -40,12 +40,24 @@ export function unconfirmedMembers(cache: EpochCache): readonly Address[] {
   return active !== undefined && awaitsConfirmation(cache, active) ? missingFor(cache, active) : []
 }
 
-function awaitsConfirmation({ runtime, confirmations }: EpochCache, { output }: Winner): boolean {
-  const { shares } = runtime.state()
+function awaitsConfirmation(cache: EpochCache, { output }: Winner): boolean {
+  const { shares } = cache.runtime.state()
   return (
-    confirmations.confirmedEpoch < output.epoch &&
-    shares.some(({ epoch, status }) => epoch < output.epoch && status === 'held')
+    cache.confirmations.confirmedEpoch < output.epoch &&
+    (isImportUnconfirmed(cache) ||
+      shares.some(({ epoch, status }) => epoch < output.epoch && status === 'held'))
   )
+}
+
+/**
+ * Without confirmations, an imported share stays for as long as the share of the first output, and
+ * until this node holds a later one.
+ */
+export function isImportUnconfirmed({ runtime, confirmations }: EpochCache): boolean {
+  if (runtime.imported === undefined || confirmations.confirmedEpoch >= 0) return false
+  const state = runtime.state()
+  const [oldest] = state.log.winners
+  return oldest === undefined || isOrigin(oldest.output) || !holdsShare(state, oldest)
 }
 
 function missingFor(cache: EpochCache, winner: Winner): readonly Address[] {

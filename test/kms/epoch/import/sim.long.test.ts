@@ -65,7 +65,7 @@ describe('scenario 45: an imported key', () => {
     expect(output.mpk).toEqual(mpk)
     expect(output.prev).toBe(importRoot(mpk))
     assertOneKey(world, sealed)
-    await runUntil(world, () => importsLeft(world) === 0, 10)
+    await runUntil(world, () => importsLeft(world) === 0, 30)
     expect(importsLeft(world)).toBe(0)
   })
 
