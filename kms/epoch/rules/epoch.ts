@@ -31,6 +31,7 @@ import {
   stepAttempt,
 } from './attempt.ts'
 import { abandon, exceedsAbandonedQuota } from './candidates.ts'
+import { hasOverdueShare } from './erasure.ts'
 import { attemptToEvict, hasLiveCandidate, hasOpenAttempt } from './eviction.ts'
 import { isDeferred, timeoutOf } from './progress.ts'
 import { mayPropose, removalsPermitDealing } from './removals.ts'
@@ -136,13 +137,12 @@ function tick(
 ): Transition<NodeState> {
   const state = clampTimes(before, now)
   const next = nextEpoch(self, state)
-  const canReshare = canOpenEpoch(self, state, view)
   const opens =
-    canReshare &&
+    canOpenEpoch(self, state, view) &&
     isEpochDue(self, state, view, now) &&
     (state.opened?.epoch !== next.epoch || state.opened.prev !== next.prev)
   const opened = opens ? { ...next, at: now } : state.opened
-  const pruned = prune(self.options, { ...state, opened }, now, view.confirmations, canReshare)
+  const pruned = prune(self.options, { ...state, opened }, now, view.confirmations)
   return opens || pruned.dropped || state !== before
     ? valid(pruned.state, ...pruned.writes)
     : skip('nothing to do')
@@ -199,6 +199,7 @@ function isEpochDue(self: NodeIdentity, state: NodeState, view: View, now: Milli
   return (
     view.recovery?.after === last.hash ||
     (reshareSeconds > 0 && age >= reshareSeconds) ||
+    hasOverdueShare(self.options, state, now) ||
     membershipChanged(
       nextCommittee(self.options, state.log, view),
       view,

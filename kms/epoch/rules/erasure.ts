@@ -19,7 +19,7 @@ export const MAX_KEPT_SECONDS = 86_400
 export const NO_CONFIRMATIONS: Confirmations = { verifiedEpoch: -1, confirmedEpoch: -1 }
 
 type Options = Pick<EpochOptions, 'graceSeconds'>
-type State = Pick<NodeState, 'log' | 'finalTime' | 'shares' | 'opened'>
+type State = Pick<NodeState, 'log' | 'finalTime' | 'shares'>
 
 /**
  * Every version that was active at this time (Unix seconds) or later is served. Chain time caps the
@@ -57,40 +57,46 @@ export function holdsShare({ shares }: Pick<NodeState, 'shares'>, { hash }: Winn
   return shares.some(({ output, status }) => output === hash && status === 'held')
 }
 
-/**
- * @param keepLast - So many of the newest winners are retained in any case.
- * @param canReshare - Whether an epoch would open if a member asked for one. Only then do kept
- * shares expire.
- */
+/** Unix seconds from which a new output replaces the kept share of `successor`'s predecessor. */
+function keptUntil({ graceSeconds }: Options, successor: Winner | undefined): number {
+  return (
+    (successor?.output.activateAt ?? Number.POSITIVE_INFINITY) + graceSeconds + MAX_KEPT_SECONDS
+  )
+}
+
+/** Whether a kept share is overdue. Only a new output shows that the set no longer needs it. */
+export function hasOverdueShare(options: Options, state: State, now: Millis): boolean {
+  const { winners } = state.log
+  const newest = winners.at(-1)?.output.activateAt ?? 0
+  return winners.some((winner, i) => {
+    const until = keptUntil(options, winners[i + 1])
+    return newest < until && until <= now / 1000 && holdsShare(state, winner)
+  })
+}
+
+/** @param keepLast - So many of the newest winners are retained in any case. */
 export function retainedWinners(
   options: Options,
   state: State,
   confirmations: Confirmations,
   now: Millis,
-  { keepLast = 0, canReshare = false } = {},
+  { keepLast = 0 } = {},
 ): readonly Winner[] {
   const { winners } = state.log
   const first = winners.length - Math.max(keepLast, servedWinners(options, state, now).length)
   if (first <= 0) return winners
   const unverified = unverifiedLinks(state.log, confirmations)
-  // Forged outputs must not count towards the limit, and so evict genuine shares.
-  const genuine = Math.min(first, unverified[0] ? winners.indexOf(unverified[0].previous) : first)
-  const expired = retainedSince(options, state, now) - MAX_KEPT_SECONDS
-  // From the opening of an epoch until its output can no longer be voided.
-  const settled = winners.findLast((winner) => isSettled(winner, state))
-  const isEpochOpen = (state.opened?.epoch ?? -1) > (settled?.output.epoch ?? -1)
-  // A forged output ends the open epoch, although the set is still stalled.
-  const lastUnverified = unverified.at(-1)?.successor.output.epoch ?? -1
-  const hasExpired = (winner: Winner, i: number): boolean =>
-    canReshare &&
-    !isEpochOpen &&
-    winner.output.epoch >= lastUnverified &&
-    (winners[i + 1]?.output.activateAt ?? 0) <= expired
-  const isAwaitingConfirmation = (winner: Winner, i: number): boolean =>
-    holdsShare(state, winner) &&
-    winner.output.epoch >= confirmations.confirmedEpoch &&
-    genuine - i <= MAX_KEPT_SHARES &&
-    !hasExpired(winner, i)
+  // The limits count only up to the next unverified link, so that forged outputs evict no share.
+  const ends = unverified.map(({ previous }) => winners.indexOf(previous))
+  const isAwaitingConfirmation = (winner: Winner, i: number): boolean => {
+    const last = Math.min(first, ends.find((end) => end >= i) ?? first)
+    return (
+      holdsShare(state, winner) &&
+      winner.output.epoch >= confirmations.confirmedEpoch &&
+      last - i <= MAX_KEPT_SHARES &&
+      (winners[last]?.output.activateAt ?? 0) < keptUntil(options, winners[i + 1])
+    )
+  }
   return winners.filter(
     (winner, i) => i >= first || isPartOf(unverified, winner) || isAwaitingConfirmation(winner, i),
   )

@@ -43,10 +43,9 @@ export function prune(
   state: NodeState,
   now: Millis,
   confirmations: Confirmations = NO_CONFIRMATIONS,
-  canReshare = false,
 ): { state: NodeState; writes: readonly Write[]; dropped: boolean } {
   const { nextEpoch: open } = state.log
-  const winners = retainedWinners({ graceSeconds }, state, confirmations, now, { canReshare })
+  const winners = retainedWinners({ graceSeconds }, state, confirmations, now)
   const log = { ...state.log, winners }
   const last = lastWinner(log)
   const undecided = state.attempts.filter((attempt) => attempt.terms.epoch >= open)

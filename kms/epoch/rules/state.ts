@@ -122,7 +122,7 @@ export type EpochOptions = {
   /** Allowlist of the operators that this one deals to, in lower case; `undefined`: all members. */
   named?: readonly Address[] | undefined
   /**
-   * Seconds from one activation to the next epoch; 0: only when the members or their keys change.
+   * Seconds from one activation to the next epoch; 0: no proactive refresh.
    */
   reshareSeconds: number
   /** Age at which an encryption key is replaced; 0: never. */

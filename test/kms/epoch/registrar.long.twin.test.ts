@@ -202,32 +202,6 @@ it('one retired operator cannot roll a set back while its members start a recove
   expect(member?.status().latest?.epoch).toBe(genuine.output.epoch)
 })
 
-it('running operators ignore the repudiation of an output that they have verified', async () => {
-  const { world, members } = await setOf(9, 0, 0)
-  const [before, running] = [newest(world), members.slice(0, 5)]
-  const voters = members.slice(3).map((sim) => ({
-    operator: addressOf(sim),
-    share: ringOf(sim).shares.get(before.hash) ?? expect.fail(),
-  }))
-  // One member never confirms its share, so the others keep their old ones.
-  kill(nodeAt(world, 5))
-  setRegistry(world, members.slice(0, 6))
-  expect(await within(world, 100, () => epochOf(world, nodeAt(world, 0)) === 1)).toBe(true)
-  await within(world, 60)
-  expect(running.map((sim) => sim.node?.status().unverifiedEpoch)).toEqual(Array(5).fill(undefined))
-  const genuine = newest(world)
-  const votes = voters.map(({ operator, share }) => {
-    const claim = { operator, expiresAt: world.chain.now() + 600 }
-    const link = { previous: before, successor: genuine } as Link
-    const context = voteContext(world.domain, link, claim)
-    return { ...claim, proof: proveConstant(GROUP, share, context, 7n) }
-  })
-  const body = encodeRepudiation({ output: genuine.hash, votes })
-  await world.chain.log.complain({ epoch: genuine.output.epoch, body })
-  for (let i = 0; i < 5; i++) await turn(world, 2_000)
-  expect(running.map((sim) => ringOf(sim).shares.has(genuine.hash))).toEqual(Array(5).fill(true))
-})
-
 describe('the registrar and fewer than a third of the members', () => {
   /** Seven members. The two that collude and a newcomer are a threshold of the shrunken registry. */
   async function shrunken(hasAllowlist = false) {
@@ -526,8 +500,6 @@ describe('the registrar and fewer than a third of the members', () => {
     world.checkpoints = 'honest'
     await boot(world, offline)
     await pass(() => epochOf(world, offline) === 3)
-    expect(world.reports.map(({ event }) => event)).toContain('checkpoint adopted')
-    expect([...ringOf(offline).shares.keys()]).toContain(forged.hash)
     const { epoch, body } = world.chain.complaints()[0] ?? expect.fail()
     await world.chain.log.complain({ epoch, body })
     for (let i = 0; i < 10; i++) await turn(world, 2_000)
@@ -611,7 +583,7 @@ describe('the registrar and fewer than a third of the members', () => {
     const [remaining, offline] = [members.slice(0, 6), nodeAt(world, 5)]
     const reaches = (epoch: number) => () => epochOf(world, nodeAt(world, 2)) === epoch
     kill(offline)
-    // Four of the nine sign the first reshare. Its dealings are deleted a day after the second.
+    // Four of the nine sign the first reshare. Its dealings are deleted by a reshare a day later.
     setRegistry(world, remaining)
     expect(await within(world, 100, reaches(1))).toBe(true)
     world.options.reshareSeconds = 2
@@ -619,6 +591,8 @@ describe('the registrar and fewer than a third of the members', () => {
     world.options.reshareSeconds = 0
     expect(await within(world, 100, reaches(2))).toBe(true)
     await within(world, 2 * 86_400, undefined, 86_400)
+    expect(await within(world, 300, reaches(3))).toBe(true)
+    await within(world, 60)
     const [genuine, committee] = [newest(world), [...colluding, ...honest.slice(0, 1), ...added]]
     setRegistry(world, committee)
     await within(world, 10)

@@ -225,7 +225,7 @@ it('a member that missed the veto window requests a reshare, and the old shares 
   expect(activeHash(world, victim)).not.toBe(before.hash)
 })
 
-it('an old share is kept for a day at most while a member is down', async () => {
+it('while a member is down, a reshare replaces an old share after a day', async () => {
   const { world, before, honest } = await dealBadShare(4)
   world.coalition.clear()
   nodeAt(world, 0).tamper = undefined
@@ -233,5 +233,8 @@ it('an old share is kept for a day at most while a member is down', async () => 
   await within(world, 86_400, undefined, 21_600)
   expect(keeps()).toBe(true)
   await within(world, 1_200, undefined, 600)
+  await within(world, 120)
+  await within(world, 1_200, undefined, 600)
   expect(keeps()).toBe(false)
+  expect(newest(world).output.epoch).toBe(before.output.epoch + 2)
 })

@@ -1,6 +1,7 @@
 /** Which replaced shares a node keeps, at the bound of each rule. */
 import { describe, expect, it } from 'vitest'
 import {
+  hasOverdueShare,
   NO_CONFIRMATIONS,
   retainedWinners,
   servedWinners,
@@ -15,21 +16,18 @@ const genuine = (last: number) => upTo(last).map((epoch) => winnerOf(epoch))
 const forgedAt = (epoch: number, last: number): Winner[] =>
   genuine(last).with(epoch, { ...winnerOf(epoch), certificate: { signatures: signedBy(A) } })
 
+const sharesOf = (winners: readonly Winner[]): NodeState['shares'] =>
+  winners.map(({ hash, output }) => ({ output: hash, epoch: output.epoch, status: 'held' }))
+
 function retained(
   winners: readonly Winner[],
   seconds: number,
   confirmations: Partial<Confirmations> = {},
   change: Partial<NodeState> = {},
-  canReshare = true,
 ): number[] {
-  const shares = winners.map(({ hash, output }) => {
-    return { output: hash, epoch: output.epoch, status: 'held' as const }
-  })
-  const state = stateOf(winners, { finalTime: seconds, shares, ...change })
+  const state = stateOf(winners, { finalTime: seconds, shares: sharesOf(winners), ...change })
   const all = { ...NO_CONFIRMATIONS, ...confirmations }
-  return retainedWinners(OPTIONS, state, all, seconds * 1000, { canReshare }).map(
-    ({ output }) => output.epoch,
-  )
+  return retainedWinners(OPTIONS, state, all, seconds * 1000).map(({ output }) => output.epoch)
 }
 
 describe('a replaced share', () => {
@@ -66,37 +64,40 @@ describe('a replaced share', () => {
   })
 
   const end = 130 + OPTIONS.graceSeconds + DAY
-  it('is kept for a day after its grace period', () => {
-    expect([end - 1, end].map((at) => retained(genuine(1), at))).toEqual([[0, 1], [1]])
+  const renewed = (activateAt: number) => [...genuine(1), winnerOf(2, { activateAt })]
+  it('expires only through an output that activates a day after its grace period', () => {
+    expect(retained(genuine(1), 9 * DAY)).toEqual([0, 1])
+    expect(retained(renewed(end - 1), 9 * DAY)).toEqual([0, 1, 2])
+    expect(retained(renewed(end), end - 1)).toEqual([0, 1, 2])
+    expect(retained(renewed(end), 9 * DAY)).toEqual([1, 2])
   })
 
-  it('does not expire while no epoch could open', () => {
-    expect(retained(genuine(1), end, {}, {}, false)).toEqual([0, 1])
-  })
-
-  it('does not expire after a repudiation, until a new epoch has settled', () => {
-    const opened = { epoch: 3, prev: winnerOf(2).hash, at: 0 }
-    expect(retained(genuine(1), end, {}, { opened })).toEqual([0, 1])
-  })
-
-  it('does not expire before the open epoch has settled', () => {
-    const opened = { epoch: 2, prev: winnerOf(1).hash, at: 0 }
-    const posted = (vetoBy: number) => [...genuine(1), winnerOf(2, { vetoBy, activateAt: end })]
-    expect(retained(genuine(1), end, {}, { opened })).toEqual([0, 1])
-    expect(retained(posted(end), end, {}, { opened })).toEqual([0, 1, 2])
-    expect(retained(posted(end - 1), end, {}, { opened })).toEqual([1, 2])
+  it('makes that output due, once', () => {
+    const isOverdue = (winners: readonly Winner[], seconds: number, shares = sharesOf(winners)) =>
+      hasOverdueShare(OPTIONS, stateOf(winners, { shares }), seconds * 1000)
+    expect([end - 1, end].map((at) => isOverdue(genuine(1), at))).toEqual([false, true])
+    expect(isOverdue(renewed(end), end + 1)).toBe(false)
+    expect(isOverdue(genuine(1), end, [])).toBe(false)
   })
 })
 
 describe('a doubtful output', () => {
+  /** The active output, and the eight before it. */
+  const KEPT = upTo(20).slice(12)
+
   it('is retained with its predecessor until it is verified, whatever follows', () => {
     const after = (verifiedEpoch: number) =>
       retained(forgedAt(2, 20), 9 * DAY, { verifiedEpoch, confirmedEpoch: 1 })
-    expect([-1, 1, 2].map(after)).toEqual([[1, 2, 20], [1, 2, 20], [20]])
+    expect([-1, 1, 2].map(after)).toEqual([[1, 2, ...KEPT], [1, 2, ...KEPT], KEPT])
   })
 
   it('and its successors neither evict nor expire older shares that await a confirmation', () => {
     expect(retained(forgedAt(2, 20), 9_000)).toContain(0)
-    expect(retained(forgedAt(2, 20), 9 * DAY)).toEqual([0, 1, 2, 20])
+    expect(retained(forgedAt(2, 20), 9 * DAY)).toEqual([0, 1, 2, ...KEPT])
+    const late = {
+      ...winnerOf(2, { activateAt: 8 * DAY }),
+      certificate: { signatures: signedBy(A) },
+    }
+    expect(retained([...genuine(1), late], 9 * DAY)).toEqual([0, 1, 2])
   })
 })
