@@ -5,6 +5,7 @@ import {
   confirm,
   hasHonestDealer,
   isConfirming,
+  isImportUnconfirmed,
   isImportUnverified,
   unconfirmedMembers,
 } from '../../../../kms/epoch/succession/confirm.ts'
@@ -104,18 +105,38 @@ describe('an output that one old member signed', () => {
   })
 })
 
-it('an imported share is kept until this node has signed the first output or verified one', () => {
+describe('an imported share', () => {
   const first = (signers: Address[]) => ({
     ...ORIGIN,
     certificate: { signatures: signedBy(...signers) },
   })
-  const isKept = (signers: Address[], imported: unknown = {}, verifiedEpoch = -1) => {
-    const { cache } = nodeWith([first(signers), successor([A, B, C])], [])
-    Object.assign(cache.runtime, { imported: imported ?? undefined })
-    cache.confirmations = { ...NOTHING, verifiedEpoch }
-    return [isImportUnverified(cache), isConfirming(cache)].join()
+  const importer = (winners: Winner[], confirmations = NOTHING, held = winners) => {
+    const { cache } = nodeWith(winners, held)
+    Object.assign(cache.runtime, { imported: {} })
+    return Object.assign(cache, { confirmations })
   }
-  expect(isKept([B, C, D])).toBe('true,true')
-  for (const result of [isKept([A, B, C]), isKept([B, C, D], null), isKept([B, C, D], {}, 0)])
-    expect(result).toBe('false,false')
+  const next = successor([A, B, C])
+  const CONFIRMED = { ...NOTHING, confirmedEpoch: 1 }
+
+  it('is kept until this node has signed the first output or verified one', () => {
+    const unsigned = [first([B, C, D]), next]
+    const results = [
+      importer(unsigned, CONFIRMED),
+      importer([first([A, B, C]), next], CONFIRMED),
+      importer(unsigned, { ...CONFIRMED, verifiedEpoch: 0 }),
+      nodeWith(unsigned, []).cache,
+    ].map((cache) => [isImportUnverified(cache), isConfirming(cache)].join())
+    expect(results).toEqual(['true,true', 'false,false', 'false,false', 'false,false'])
+  })
+
+  it('is kept until every member has confirmed a share, or the first output has expired', () => {
+    const results = [
+      importer([ORIGIN]),
+      importer([next], NOTHING, []),
+      importer([ORIGIN], { ...NOTHING, confirmedEpoch: 0 }),
+      importer([next]),
+      nodeWith([ORIGIN]).cache,
+    ].map((cache) => [isImportUnconfirmed(cache), ...unconfirmedMembers(cache)])
+    expect(results).toEqual([[true, D], [true, D], [false], [false], [false]])
+  })
 })
