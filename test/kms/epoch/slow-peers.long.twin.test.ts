@@ -3,7 +3,9 @@ import { expect, it } from 'vitest'
 import { createEpochNode, loadEpochParts } from '../../../kms/epoch/driver.ts'
 import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import { toHex, uintBE } from '../../../sdk/bytes.ts'
+import type { Hash32 } from '../../../sdk/chain/types.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
+import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { proveConstant } from '../../../sdk/protocol/dealing.ts'
 import { encodeRepudiation, type Link, voteContext } from '../../../sdk/protocol/repudiation.ts'
 import { changedBy, dealsInstead, spoilShare } from './byzantine/forge.ts'
@@ -13,7 +15,7 @@ import { GROUP } from './group.ts'
 import { activeHash, assertOneKey, boot, bootAll, kill, nodeAt, runUntil } from './kit.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
 import { depsOf } from './sim-ports.ts'
-import { ringOf, type World } from './world.ts'
+import { ringOf, type SimNode, type World } from './world.ts'
 
 const PRODUCTION: Partial<EpochOptions> = {
   postSeconds: 120,
@@ -54,6 +56,9 @@ async function dealBadShare(n: number) {
   world.options.reshareSeconds = 0
   return { world, sealed, before, byzantine, honest, victim }
 }
+
+const hasStoredShare = ({ medium }: SimNode, epoch: number) =>
+  [...medium.secrets.values()].some(({ name }) => name.kind === 'share' && name.epoch === epoch)
 
 const hasComplaint = (world: World) => () => world.chain.complaints().length > 0
 
@@ -193,6 +198,57 @@ it('the key survives a missed veto window, even if the registrar then changes th
   expect(keepers()).toHaveLength(3)
   await within(world, 2 * 86_400, undefined, 86_400)
   expect(keepers()).toHaveLength(3)
+})
+
+it('the key survives if the registrar changes URLs during two veto windows, and no member is down', async () => {
+  const options = { admission: ADMISSION, reshareSeconds: 0 }
+  const { world } = await establish({
+    seed: 4,
+    n: 4,
+    options,
+    prepare: (made) => {
+      made.options.named = made.nodes.map(addressOf)
+    },
+  })
+  const [before, dealer, victim] = [newest(world), nodeAt(world, 0), nodeAt(world, 3)]
+  collude(world, [dealer])
+  world.byzantine.add(addressOf(dealer))
+  const spoil = dealsInstead(dealer, (dealing) =>
+    changedBy(dealer, dealing, { shares: spoilShare(dealing.shares, 3) }),
+  )
+  // The dealer keeps its signature to itself, so that only it can post the entry.
+  dealer.tamper = (message, to) =>
+    messageKind(message) === 'signature' ? undefined : spoil(message, to)
+  const move = (sims: readonly SimNode[]) => {
+    world.chain.members = world.nodes.map((sim) => ({
+      ...sim.identity.info,
+      ...(sims.includes(sim) && { socket: 'http://elsewhere' }),
+    }))
+  }
+  Object.assign(world.options, PRODUCTION)
+  move([victim])
+  await within(world, 12)
+  world.options.reshareSeconds = 86_400
+  for (const epoch of [1, 2]) {
+    await within(world, 85_400, undefined, 85_400)
+    dealer.rpc = { ...dealer.rpc, refuses: true }
+    const isCertified = () => hasStoredShare(dealer, epoch)
+    expect(await within(world, 1_500, isCertified)).toBe(true)
+    await within(world, 8)
+    move(world.nodes)
+    await within(world, 12)
+    dealer.rpc = { ...dealer.rpc, refuses: false }
+    await within(world, 600, undefined, 20)
+    move([victim])
+    await within(world, 60)
+    expect(newest(world).output.epoch).toBe(epoch)
+  }
+  kill(dealer)
+  setRegistry(world, world.nodes)
+  await within(world, 60)
+  const holders = (hash: Hash32) => world.nodes.filter((sim) => ringOf(sim).shares.has(hash))
+  const most = Math.max(...world.witness.history.map(({ hash }) => holders(hash).length))
+  expect(most).toBeGreaterThanOrEqual(before.output.threshold)
 })
 
 it('the key survives a missed veto window, even if another member is down when the reshare opens', async () => {
