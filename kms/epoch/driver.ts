@@ -22,7 +22,7 @@
 import { exponentialDelayMs } from '../../sdk/client/backoff.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { lastWinner } from '../../sdk/protocol/log.ts'
-import { operatorsByAddress } from '../../sdk/protocol/terms.ts'
+import { isOrigin, operatorsByAddress } from '../../sdk/protocol/terms.ts'
 import { asEigenxError } from '../errors.ts'
 import type { Lease } from '../store/store.ts'
 import { createAckBatcher } from './act/batch-acks.ts'
@@ -125,7 +125,7 @@ export function createEpochNode({ cache, runner }: EpochParts): EpochNode {
   const { runtime } = cache
   const { deps } = runtime
   const heads = createPendingResolver()
-  const done = { sweptFor: -1, forgotten: false }
+  const done = { sweptFor: -1 }
   return {
     handler: {
       receive: (message) => receiveMessage(cache, message),
@@ -331,10 +331,7 @@ function delayAfter(effect: NodeEffect, options: EpochOptions, view: View): numb
  * Housekeeping: rotates and erases encryption keys, erases the imported share, and deletes
  * unreferenced blobs.
  */
-async function maintain(
-  cache: EpochCache,
-  done: { sweptFor: number; forgotten: boolean },
-): Promise<void> {
+async function maintain(cache: EpochCache, done: { sweptFor: number }): Promise<void> {
   const { runtime } = cache
   const { deps, self } = runtime
   const state = runtime.state()
@@ -348,10 +345,11 @@ async function maintain(
   const retired = retiredKeys(cache.keys, state, pending)
   if (retired.length > 0) cache.keys = await eraseEncryptionKeys(deps, cache.keys, retired)
   const settled = state.log.winners.find((winner) => isSettled(winner, state))
+  if (settled && !isOrigin(settled.output)) cache.originReplacedAt ??= settled.output.activateAt
   const isKept = isImportUnverified(cache) || isImportUnconfirmed(cache)
-  if (settled && runtime.imported !== undefined && !done.forgotten && !isKept) {
+  if (settled && runtime.imported !== undefined && !isKept) {
     await eraseImportedShares(deps, runtime.imported, settled.output.mpk)
-    done.forgotten = true
+    runtime.dropImported()
   }
   if (state.log.nextEpoch === done.sweptFor) return
   await runtime.apply([{ type: 'sweep', stored: await deps.store.blobHashes(), pending }])

@@ -30,6 +30,7 @@ import { consistentDealings, randomSubset } from '../import/share.ts'
 import {
   AttemptEnded,
   applyToAttempt,
+  atEveryUrl,
   certifiedContext,
   contextOf,
   type EpochCache,
@@ -253,10 +254,10 @@ export async function post(cache: EpochCache, attempt: Attempt, hash: Hash32): P
 export async function adopt(cache: EpochCache, winner: Winner): Promise<boolean> {
   const { runtime } = cache
   const { output, hash } = winner
-  const peers = runtime.view().operators?.operators ?? []
   const winners = [...runtime.state().log.winners, ...runtime.view().pending.winners]
   const predecessor = winners.find((known) => known.hash === output.prev)?.output
   const context = { ...certifiedContext(cache, output), predecessor }
+  const peers = atEveryUrl(cache, predecessor, output)
   const share = await deriveShare(cache, context, output, peers, false)
   if (share !== 'bad') {
     const write = putShare(runtime, hash, output.epoch, share)

@@ -121,6 +121,8 @@ export function createCache(
     failures: createFailures(runtime.deps),
     /** Replaced as a whole. */
     confirmations: NO_CONFIRMATIONS,
+    /** When the oldest retained output activated, the first time that it was not the origin. */
+    originReplacedAt: undefined as number | undefined,
     /** The members that have proved their share, by output. */
     shareProofs: new Map<Hash32, Set<Address>>(),
     ballots: new Map<Hash32, Ballot>(),
@@ -274,6 +276,19 @@ export function withCurrentUrls(
 ): readonly OperatorInfo[] {
   const now = operatorsByAddress(cache.runtime.view().operators?.operators ?? [])
   return members.map((member) => now.get(member.address.toLowerCase() as Address) ?? member)
+}
+
+/**
+ * The operators at their current URLs and at those of the outputs' config blocks, because the
+ * registrar may since have changed or removed them.
+ */
+export function atEveryUrl(
+  { runtime, sets }: EpochCache,
+  ...outputs: readonly (Output | undefined)[]
+): readonly OperatorInfo[] {
+  const former = outputs.map((output) => output && sets.get(output.configBlock.hash))
+  const all = [...former, runtime.view().operators].flatMap((set) => set?.operators ?? [])
+  return [...new Map(all.map((one) => [`${one.address} ${one.socket}`, one])).values()]
 }
 
 /** @returns `undefined` if the blob is not a well-formed dealing. */

@@ -65,6 +65,8 @@ export type Runtime = {
   self: NodeIdentity
   /** A share imported from an older set, until the log has an output with its key. */
   imported: ImportedShare | undefined
+  /** Drops the imported share from memory. */
+  dropImported(): void
   state(): NodeState
   view(): View
   setView(view: View): void
@@ -177,6 +179,9 @@ export async function loadRuntime(
     self,
     get imported() {
       return origin.imported
+    },
+    dropImported: () => {
+      origin.imported = undefined
     },
     state: () => state,
     view: () => view,

@@ -3,6 +3,7 @@
  * decides whether its terms are acceptable. This file limits the work that a sender can cause.
  * @module
  */
+
 import type { Hash32, OperatorSet } from '../../../sdk/chain/types.ts'
 import { isUrgent } from '../../../sdk/protocol/changes.ts'
 import { blobHash } from '../../../sdk/protocol/dealing.ts'
@@ -30,6 +31,7 @@ import { type EpochCache, findAttempt, recentLookups, type SetLookup } from '../
 import { dealtKeyWrites, readDealtKeys } from '../memory/dealt-keys.ts'
 import type { PushResult } from '../ports.ts'
 import type { NodeEvent } from '../rules/epoch.ts'
+import { MAX_KEPT_SECONDS } from '../rules/erasure.ts'
 import { hasOpenAttempt } from '../rules/eviction.ts'
 import {
   detectLostKey,
@@ -139,9 +141,11 @@ function isEarly({ runtime, recovery }: EpochCache, terms: Terms): boolean {
   const last = lastWinner(log)?.output
   const seconds = Math.max(finalTime, runtime.view().latestTime)
   if (last === undefined || isUrgent(log.changes, last, terms, seconds)) return false
-  const { reshareSeconds, postSeconds } = runtime.self.options
-  if (reshareSeconds === 0) return true
-  return seconds < last.activateAt + reshareSeconds - Math.min(postSeconds, reshareSeconds / 2)
+  const { reshareSeconds, postSeconds, graceSeconds } = runtime.self.options
+  // The proposer may have an overdue share even if this node has none.
+  const overdue = graceSeconds + MAX_KEPT_SECONDS
+  const interval = reshareSeconds === 0 ? overdue : Math.min(reshareSeconds, overdue)
+  return seconds < last.activateAt + interval - Math.min(postSeconds, interval / 2)
 }
 
 /**

@@ -64,14 +64,13 @@ function keptUntil({ graceSeconds }: Options, successor: Winner | undefined): nu
   )
 }
 
-/** Whether a kept share is overdue. Only a new output shows that the set no longer needs it. */
+/** Whether a reshare is due for a kept share. Only a new output shows that the set no longer needs it. */
 export function hasOverdueShare(options: Options, state: State, now: Millis): boolean {
   const { winners } = state.log
-  const newest = winners.at(-1)?.output.activateAt ?? 0
-  return winners.some((winner, i) => {
-    const until = keptUntil(options, winners[i + 1])
-    return newest < until && until <= now / 1000 && holdsShare(state, winner)
-  })
+  return (
+    keptUntil(options, winners.at(-1)) <= now / 1000 &&
+    winners.slice(0, -1).some((winner) => holdsShare(state, winner))
+  )
 }
 
 /** @param keepLast - So many of the newest winners are retained in any case. */
@@ -97,7 +96,9 @@ export function retainedWinners(
       (winners[last]?.output.activateAt ?? 0) < keptUntil(options, winners[i + 1])
     )
   }
+  const kept = winners.map(isAwaitingConfirmation)
+  // A kept share's successor stays too, even without a share, because it dates the expiry.
   return winners.filter(
-    (winner, i) => i >= first || isPartOf(unverified, winner) || isAwaitingConfirmation(winner, i),
+    (winner, i) => i >= first || isPartOf(unverified, winner) || kept[i] || kept[i - 1],
   )
 }

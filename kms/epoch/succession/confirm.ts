@@ -13,10 +13,10 @@ import type { Winner } from '../../../sdk/protocol/log.ts'
 import { verifyOutput } from '../../../sdk/protocol/output.ts'
 import { includesHonestMember, type Link } from '../../../sdk/protocol/repudiation.ts'
 import { attemptIdOf, isOrigin, operatorsByAddress } from '../../../sdk/protocol/terms.ts'
-import { type EpochCache, tryParseDealing } from '../memory/cache.ts'
+import { atEveryUrl, type EpochCache, tryParseDealing } from '../memory/cache.ts'
 import { fetchBlobs } from '../memory/fetch-blobs.ts'
 import { otherOperators } from '../receive/peer-keys.ts'
-import { holdsShare, unverifiedLinks } from '../rules/erasure.ts'
+import { holdsShare, MAX_KEPT_SECONDS, unverifiedLinks } from '../rules/erasure.ts'
 import type { Confirmations } from '../rules/state.ts'
 
 function activeWinner({ runtime }: EpochCache): Winner | undefined {
@@ -50,14 +50,14 @@ function awaitsConfirmation(cache: EpochCache, { output }: Winner): boolean {
 }
 
 /**
- * Without confirmations, an imported share stays for as long as the share of the first output, and
- * until this node holds a later one.
+ * Without confirmations, an imported share stays for a day longer than the first output. A node that
+ * holds no share of that output drops it early, so the output alone cannot date the expiry.
  */
-export function isImportUnconfirmed({ runtime, confirmations }: EpochCache): boolean {
+export function isImportUnconfirmed(cache: EpochCache): boolean {
+  const { runtime, confirmations, originReplacedAt = Number.POSITIVE_INFINITY } = cache
   if (runtime.imported === undefined || confirmations.confirmedEpoch >= 0) return false
-  const state = runtime.state()
-  const [oldest] = state.log.winners
-  return oldest === undefined || isOrigin(oldest.output) || !holdsShare(state, oldest)
+  const [oldest] = runtime.state().log.winners
+  return (oldest?.output.activateAt ?? 0) < originReplacedAt + MAX_KEPT_SECONDS
 }
 
 function missingFor(cache: EpochCache, winner: Winner): readonly Address[] {
@@ -157,7 +157,7 @@ export async function hasHonestDealer(cache: EpochCache, link: Link): Promise<bo
   const set = await cache.operatorsAt(link.previous.output.configBlock)
   const operators = operatorsByAddress(set?.operators ?? [])
   const hashes = output.dealings.map(({ hash }) => hash)
-  const blobs = await fetchBlobs(cache, hashes, otherOperators(cache))
+  const blobs = await fetchBlobs(cache, hashes, atEveryUrl(cache, link.previous.output, output))
   const attemptId = attemptIdOf(deps.domain, output)
   const dealers: Address[] = []
   for (const { dealer, hash } of output.dealings) {

@@ -16,9 +16,8 @@ import {
   type Vote,
   voteContext,
 } from '../../../sdk/protocol/repudiation.ts'
-import type { Ballot, EpochCache } from '../memory/cache.ts'
+import { atEveryUrl, type Ballot, type EpochCache } from '../memory/cache.ts'
 import type { PushResult } from '../ports.ts'
-import { otherOperators } from '../receive/peer-keys.ts'
 import { unverifiedLinks } from '../rules/erasure.ts'
 import { breaksRemovalLimit } from '../rules/removals.ts'
 import { isWinner, turnIn } from '../rules/state.ts'
@@ -124,14 +123,11 @@ function sendVote(cache: EpochCache, link: Link, share: bigint): void {
   for (const peer of votersOf(cache, link)) deps.peers.push(peer, message).catch(() => undefined)
 }
 
-/** The other members at their current and former URLs: the registrar may have removed them. */
 function votersOf(cache: EpochCache, { previous }: Link): readonly OperatorInfo[] {
-  const former = cache.sets.get(previous.output.configBlock.hash)?.operators ?? []
-  const members = [...former, ...otherOperators(cache)].filter(
+  return atEveryUrl(cache, previous.output).filter(
     ({ address }) =>
       previous.tenures.has(lowerHex(address)) && lowerHex(address) !== cache.runtime.self.operator,
   )
-  return [...new Map(members.map((one) => [`${one.address} ${one.socket}`, one])).values()]
 }
 
 async function postVotes(cache: EpochCache, link: Link): Promise<void> {

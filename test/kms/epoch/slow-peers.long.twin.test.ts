@@ -3,7 +3,6 @@ import { expect, it } from 'vitest'
 import { createEpochNode, loadEpochParts } from '../../../kms/epoch/driver.ts'
 import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import { toHex, uintBE } from '../../../sdk/bytes.ts'
-import type { Hash32 } from '../../../sdk/chain/types.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { proveConstant } from '../../../sdk/protocol/dealing.ts'
@@ -200,7 +199,7 @@ it('the key survives a missed veto window, even if the registrar then changes th
   expect(keepers()).toHaveLength(3)
 })
 
-it('the key survives if the registrar changes URLs during two veto windows, and no member is down', async () => {
+it('a member complains in time although the registrar changes every URL during the veto window', async () => {
   const options = { admission: ADMISSION, reshareSeconds: 0 }
   const { world } = await establish({
     seed: 4,
@@ -229,26 +228,16 @@ it('the key survives if the registrar changes URLs during two veto windows, and 
   move([victim])
   await within(world, 12)
   world.options.reshareSeconds = 86_400
-  for (const epoch of [1, 2]) {
-    await within(world, 85_400, undefined, 85_400)
-    dealer.rpc = { ...dealer.rpc, refuses: true }
-    const isCertified = () => hasStoredShare(dealer, epoch)
-    expect(await within(world, 1_500, isCertified)).toBe(true)
-    await within(world, 8)
-    move(world.nodes)
-    await within(world, 12)
-    dealer.rpc = { ...dealer.rpc, refuses: false }
-    await within(world, 600, undefined, 20)
-    move([victim])
-    await within(world, 60)
-    expect(newest(world).output.epoch).toBe(epoch)
-  }
-  kill(dealer)
-  setRegistry(world, world.nodes)
-  await within(world, 60)
-  const holders = (hash: Hash32) => world.nodes.filter((sim) => ringOf(sim).shares.has(hash))
-  const most = Math.max(...world.witness.history.map(({ hash }) => holders(hash).length))
-  expect(most).toBeGreaterThanOrEqual(before.output.threshold)
+  await within(world, 85_400, undefined, 85_400)
+  dealer.rpc = { ...dealer.rpc, refuses: true }
+  expect(await within(world, 1_500, () => hasStoredShare(dealer, 1))).toBe(true)
+  await within(world, 8)
+  move(world.nodes)
+  await within(world, 12)
+  dealer.rpc = { ...dealer.rpc, refuses: false }
+  await within(world, 600, undefined, 20)
+  expect([world.chain.entries().length, hasComplaint(world)()]).toEqual([2, true])
+  expect(newest(world).hash).toBe(before.hash)
 })
 
 it('the key survives a missed veto window, even if another member is down when the reshare opens', async () => {

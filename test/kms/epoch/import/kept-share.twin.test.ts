@@ -1,4 +1,4 @@
-/** An imported share is kept like the first output's, while a member does not confirm its share. */
+/** An imported share is kept while a member does not confirm its share. */
 import { expect, it } from 'vitest'
 import { createEpochNode, loadEpochParts } from '../../../../kms/epoch/driver.ts'
 import { importedShareWrite, readImportedShare } from '../../../../kms/epoch/import/share.ts'
@@ -51,19 +51,18 @@ async function missFirstVetoWindow(): Promise<World> {
   return world
 }
 
-it('the members recover from their imported shares, if the first output has too few', async () => {
+it('the members keep their imported shares if the first output has too few, but cannot recover from them', async () => {
   const world = await missFirstVetoWindow()
   const honest = world.nodes.slice(1)
   kill(nodeAt(world, 0))
   await boot(world, nodeAt(world, 3))
   await pass(world, 30)
   expect(await Promise.all(honest.map(hasImportedShare))).toEqual([true, true, true])
-  for (const sim of honest) await requestRecovery(world, sim, [await backUp(world, sim)])
-  for (const sim of honest) await boot(world, sim)
-  // The invariants know no table of the imported shares.
-  const isRecovered = () => honest.every((sim) => epochOf(world, sim) === 1)
-  for (let i = 0; i < 150 && !isRecovered(); i++) await turn(world, 2_000)
-  expect(isRecovered()).toBe(true)
+  const victim = nodeAt(world, 3)
+  await expect(requestRecovery(world, victim, [await backUp(world, victim)])).rejects.toThrow(
+    'it holds no share',
+  )
+  expect(await hasImportedShare(victim)).toBe(true)
 })
 
 it('a member without a share of the first output keeps its imported share like the others', async () => {
@@ -91,7 +90,7 @@ it('a member without a share of the first output keeps its imported share like t
   expect(await Promise.all(honest.map(hasImportedShare))).toEqual([true, true, true])
 })
 
-it('a removed operator erases its imported share with its share of the first output', async () => {
+it('a removed operator erases its imported share too', async () => {
   const world = await importers(5)
   const [silent, removed] = [nodeAt(world, 3), nodeAt(world, 4)]
   crashWhenDealing(silent)

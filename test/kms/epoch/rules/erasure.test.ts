@@ -72,6 +72,13 @@ describe('a replaced share', () => {
     expect(retained(renewed(end), 9 * DAY)).toEqual([1, 2])
   })
 
+  it('expires at the same time on a node that holds no later share', () => {
+    const shares = sharesOf(genuine(0))
+    const later = (activateAt: number) => [...genuine(2), winnerOf(3, { activateAt })]
+    expect(retained(later(end - 1), 9 * DAY, {}, { shares })).toEqual([0, 1, 3])
+    expect(retained(later(end), 9 * DAY, {}, { shares })).toEqual([3])
+  })
+
   it('makes that output due, once', () => {
     const isOverdue = (winners: readonly Winner[], seconds: number, shares = sharesOf(winners)) =>
       hasOverdueShare(OPTIONS, stateOf(winners, { shares }), seconds * 1000)

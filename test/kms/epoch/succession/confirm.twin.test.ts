@@ -129,14 +129,17 @@ describe('an imported share', () => {
     expect(results).toEqual(['true,true', 'false,false', 'false,false', 'false,false'])
   })
 
-  it('is kept until every member has confirmed a share, or the first output has expired', () => {
+  it('is kept until every member has confirmed a share, or a day longer than the first output', () => {
+    const laterBy = (seconds: number) =>
+      Object.assign(importer([next]), { originReplacedAt: next.output.activateAt - seconds })
     const results = [
       importer([ORIGIN]),
-      importer([next], NOTHING, []),
-      importer([ORIGIN], { ...NOTHING, confirmedEpoch: 0 }),
       importer([next]),
+      laterBy(86_399),
+      laterBy(86_400),
+      importer([ORIGIN], { ...NOTHING, confirmedEpoch: 0 }),
       nodeWith([ORIGIN]).cache,
     ].map((cache) => [isImportUnconfirmed(cache), ...unconfirmedMembers(cache)])
-    expect(results).toEqual([[true, D], [true, D], [false], [false], [false]])
+    expect(results).toEqual([[true, D], [true, D], [true, D], [false], [false], [false]])
   })
 })
