@@ -102,10 +102,14 @@ describe('the PostgreSQL store', () => {
     const operator = newOperator()
     const [leader, follower] = [await open(operator), await open(operator)]
     const { term } = await leader.lead(0)
+    const serving: Promise<void>[] = []
     leader.watch((what) => {
-      if (what === 'mail') void leader.serveForwarded(async (message) => `got-${message.length}`)
+      if (what === 'mail')
+        serving.push(leader.serveForwarded(async ({ length }) => `got-${length}`))
     })
     expect(await follower.forward(body)).toBe(`got-${body.length}`)
+    // The follower can have its response before the leader's statement has returned.
+    await Promise.all(serving)
     await server.end('SIGQUIT')
     const away = { code: 'STORE_UNAVAILABLE' }
     await expect(leader.in(term).commit([setHead('lost')])).rejects.toMatchObject(away)
@@ -115,6 +119,7 @@ describe('the PostgreSQL store', () => {
     await leader.in(term).commit([setHead('kept')])
     expect(await follower.head()).toEqual(utf8ToBytes('kept'))
     expect(await follower.forward(body)).toBe(`got-${body.length}`)
+    await Promise.all(serving)
     await Promise.all([leader.close(), follower.close()])
   })
 
