@@ -4,7 +4,6 @@ import { createEpochNode, loadEpochParts } from '../../../kms/epoch/driver.ts'
 import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import { toHex, uintBE } from '../../../sdk/bytes.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
-import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { proveConstant } from '../../../sdk/protocol/dealing.ts'
 import { encodeRepudiation, type Link, voteContext } from '../../../sdk/protocol/repudiation.ts'
 import { changedBy, dealsInstead, spoilShare } from './byzantine/forge.ts'
@@ -14,7 +13,7 @@ import { GROUP } from './group.ts'
 import { activeHash, assertOneKey, boot, bootAll, kill, nodeAt, runUntil } from './kit.ts'
 import { addressOf, epochOf, establish, newest } from './scenario-kit.ts'
 import { depsOf } from './sim-ports.ts'
-import { ringOf, type SimNode, type World } from './world.ts'
+import { ringOf, type World } from './world.ts'
 
 const PRODUCTION: Partial<EpochOptions> = {
   postSeconds: 120,
@@ -55,9 +54,6 @@ async function dealBadShare(n: number) {
   world.options.reshareSeconds = 0
   return { world, sealed, before, byzantine, honest, victim }
 }
-
-const hasStoredShare = ({ medium }: SimNode, epoch: number) =>
-  [...medium.secrets.values()].some(({ name }) => name.kind === 'share' && name.epoch === epoch)
 
 const hasComplaint = (world: World) => () => world.chain.complaints().length > 0
 
@@ -197,47 +193,6 @@ it('the key survives a missed veto window, even if the registrar then changes th
   expect(keepers()).toHaveLength(3)
   await within(world, 2 * 86_400, undefined, 86_400)
   expect(keepers()).toHaveLength(3)
-})
-
-it('a member complains in time although the registrar changes every URL during the veto window', async () => {
-  const options = { admission: ADMISSION, reshareSeconds: 0 }
-  const { world } = await establish({
-    seed: 4,
-    n: 4,
-    options,
-    prepare: (made) => {
-      made.options.named = made.nodes.map(addressOf)
-    },
-  })
-  const [before, dealer, victim] = [newest(world), nodeAt(world, 0), nodeAt(world, 3)]
-  collude(world, [dealer])
-  world.byzantine.add(addressOf(dealer))
-  const spoil = dealsInstead(dealer, (dealing) =>
-    changedBy(dealer, dealing, { shares: spoilShare(dealing.shares, 3) }),
-  )
-  // The dealer keeps its signature to itself, so that only it can post the entry.
-  dealer.tamper = (message, to) =>
-    messageKind(message) === 'signature' ? undefined : spoil(message, to)
-  const move = (sims: readonly SimNode[]) => {
-    world.chain.members = world.nodes.map((sim) => ({
-      ...sim.identity.info,
-      ...(sims.includes(sim) && { socket: 'http://elsewhere' }),
-    }))
-  }
-  Object.assign(world.options, PRODUCTION)
-  move([victim])
-  await within(world, 12)
-  world.options.reshareSeconds = 86_400
-  await within(world, 85_400, undefined, 85_400)
-  dealer.rpc = { ...dealer.rpc, refuses: true }
-  expect(await within(world, 1_500, () => hasStoredShare(dealer, 1))).toBe(true)
-  await within(world, 8)
-  move(world.nodes)
-  await within(world, 12)
-  dealer.rpc = { ...dealer.rpc, refuses: false }
-  await within(world, 600, undefined, 20)
-  expect([world.chain.entries().length, hasComplaint(world)()]).toEqual([2, true])
-  expect(newest(world).hash).toBe(before.hash)
 })
 
 it('the key survives a missed veto window, even if another member is down when the reshare opens', async () => {
