@@ -104,6 +104,7 @@ function memberRows(
 async function makeKey(n: number, domain?: Domain) {
   const options = { reshareSeconds: 2 }
   const world = createWorld({ seed: n, n, options, ...(domain && { domain }) })
+  world.isBenchmark = true
   await bootAll(world)
   return { world, genesisUnits: await unitsUntil(world, 0) }
 }

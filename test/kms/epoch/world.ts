@@ -165,6 +165,8 @@ export type World = {
     proposal: Proposal | undefined
     candidate: { attemptId: Hash32; output: Uint8Array } | undefined
   }
+  /** In a benchmark, the attacks of the secrecy invariant would count as the operators' CPU time. */
+  isBenchmark?: true
   /** What the invariants have seen. */
   witness: Witness
   /** Milliseconds. */
