@@ -47,13 +47,17 @@ test('two stores and a backup carry the master key over, and the app keeps its m
   const restore = 'kms restore --config operator-4/operator.toml --from operator-4/backup'
   await runIn(fixture, cli, `${restore} --passphrase-file passphrase`)
   const measurements = [{ value: SIMULATED_MEASUREMENT, enforces_initdata: true }]
-  await Promise.all(set.operators.map((one) => one.start(cli, { attestation: { measurements } })))
+  const [first] = await Promise.all(
+    set.operators.map((one) => one.start(cli, { attestation: { measurements } })),
+  )
   const [initdata] = await Promise.all([set.release(cli), set.converge()])
 
   // The initdata pins the old master public key.
   expect(await set.mnemonic(cli, initdata)).toBe(fixture.expected.mnemonic)
   expect((await fetch(`${set.operators[0].url}/health`)).status).toBe(200)
   expect(await runIn(fixture, cli, JOIN)).toMatch(/^(yes .*\n)+$/)
+  // The erasure waits for the members' confirmations, which can take a second round.
+  await first?.waitFor((line) => line.includes('imported share erased') || undefined, 120_000)
   await set.operators[0].stop()
   expect(await fixture.withStore(1, (store) => store.secretNames('imported-share'))).toEqual([])
 }, 300_000)

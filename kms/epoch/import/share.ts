@@ -146,4 +146,5 @@ export async function eraseImportedShares(
   }
   const names = await store.secretNames(NAME.kind)
   await store.commit(names.map((name) => ({ type: 'eraseSecret', name })))
+  report({ level: 'info', event: 'imported share erased' })
 }
