@@ -12,7 +12,7 @@ import { ringOf, type SimNode, type World } from './world.ts'
 const WINDOWS = { postSeconds: 120, vetoSeconds: 300, slotMs: 5_000, attemptMs: 60_000 }
 
 /** Without the invariants, because one test ends with the loss that they forbid. */
-async function within(world: World, seconds: number, done = () => false, stepSeconds = 4) {
+async function runUnchecked(world: World, seconds: number, done = () => false, stepSeconds = 4) {
   for (let passed = 0; passed < seconds && !done(); passed += stepSeconds)
     await turn(world, stepSeconds * 1000)
   return done()
@@ -53,20 +53,20 @@ async function attack() {
       return isShareInvalid ? spoil(message, to) : message
     }
     move(isConfigFalse ? world.nodes : [victim])
-    await within(world, 12)
+    await runUnchecked(world, 12)
     world.options.reshareSeconds = 86_400
-    await within(world, 85_400, undefined, 85_400)
+    await runUnchecked(world, 85_400, undefined, 85_400)
     dealer.rpc = { ...dealer.rpc, refuses: true }
-    await within(world, 1_500, () => world.nodes.some(hasDealt), 2)
+    await runUnchecked(world, 1_500, () => world.nodes.some(hasDealt), 2)
     move([victim])
-    expect(await within(world, 1_500, () => hasStoredShare(dealer, epoch))).toBe(true)
-    await within(world, 8)
+    expect(await runUnchecked(world, 1_500, () => hasStoredShare(dealer, epoch))).toBe(true)
+    await runUnchecked(world, 8)
     move(world.nodes)
-    await within(world, 12)
+    await runUnchecked(world, 12)
     dealer.rpc = { ...dealer.rpc, refuses: false }
-    await within(world, 600, undefined, 20)
+    await runUnchecked(world, 600, undefined, 20)
     move([victim])
-    await within(world, 60)
+    await runUnchecked(world, 60)
   }
   return { world, sealed, dealer, reshare }
 }
@@ -93,7 +93,7 @@ it('false URLs in every config block leave the key only in backups', async () =>
   await reshare({ isConfigFalse: true })
   kill(dealer)
   setRegistry(world, world.nodes)
-  await within(world, 60)
+  await runUnchecked(world, 60)
   const held = honest.flatMap((sim) => [...ringOf(sim).shares.keys()])
   expect(Math.max(...held.map((hash) => held.filter((one) => one === hash).length))).toBe(2)
   const latest = ringOf(nodeAt(world, 1)).outputs.at(-1)?.output
@@ -101,8 +101,8 @@ it('false URLs in every config block leave the key only in backups', async () =>
   for (const [i, sim] of honest.entries())
     await requestRecovery(world, sim, backups.slice(i, i + 1), undefined, latest)
   for (const sim of honest) await boot(world, sim)
-  expect(await within(world, 1_500, () => honest.every((sim) => epochOf(world, sim) === 4))).toBe(
-    true,
-  )
+  expect(
+    await runUnchecked(world, 1_500, () => honest.every((sim) => epochOf(world, sim) === 4)),
+  ).toBe(true)
   assertOneKey(world, sealed, honest)
 })
