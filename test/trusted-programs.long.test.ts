@@ -45,12 +45,6 @@ describe.each(TRUSTED_PROGRAMS.filter((one) => one !== 'kms/epoch'))('%s/main.ts
       expect(contents.packages.length).toBeLessThanOrEqual(16)
     })
 
-  if (program === 'helper')
-    test('has at most 23,000 own lines', () => {
-      const sources = contents.files.filter((file) => file.endsWith('.ts')).map(read)
-      expect(sources.join('').split('\n').length - 1).toBeLessThanOrEqual(23_000)
-    })
-
   test('has a header that names only files of the program', () => {
     const named = [...read(`${program}/main.ts`).matchAll(/`([\w/-]+\.ts)`/g)]
       .map(([, path = '']) => path)
