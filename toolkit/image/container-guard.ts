@@ -129,7 +129,11 @@ export const extensionGuardFiles = (
  * In a root file system, `install` runs before the agent. So `launch` takes the agent's place, and
  * starts it from a folder that the guard's folder already covers.
  */
-export function installGuard(root: Rootfs, helper: string): string {
+export function unitGuardFiles(
+  folder: string,
+  setting: GuardSetting,
+  agent: string,
+): Record<string, string> {
   const launched = `${GUARD_FOLDER}/launched`
   const launch = `\
 #!/bin/sh
@@ -138,12 +142,16 @@ mkdir ${launched}
 cd ${launched}
 : > kata-agent
 mount -n --bind ${GENUINE_AGENT} kata-agent
-mount -n --bind ${ROOTFS_FOLDER} ${launched}
+mount -n --bind ${folder} ${launched}
 exec ./kata-agent "$@"
 `
+  return { ...guardFiles(folder, setting, agent, 'launch'), launch }
+}
+
+export function installGuard(root: Rootfs, helper: string): string {
   const agent = findAgent(root) ?? AGENT_PATH
-  const files = guardFiles(ROOTFS_FOLDER, { helper, libraries: [] }, agent, 'launch')
-  for (const [name, text] of Object.entries({ ...files, launch }))
+  const files = unitGuardFiles(ROOTFS_FOLDER, { helper, libraries: [] }, agent)
+  for (const [name, text] of Object.entries(files))
     root.write(`${ROOTFS_FOLDER}/${name}`, text, text.startsWith('#!') ? 0o755 : 0o644)
   root.write(
     `${UNIT_FOLDER}/${AGENT_UNIT}.d/eigenx-guard.conf`,
