@@ -336,10 +336,17 @@ async function maintain(cache: EpochCache, done: { sweptFor: number }): Promise<
   const { deps, self } = runtime
   const state = runtime.state()
   const { pending } = runtime.view()
-  const isOld = isRotationDue(cache.keys, state, self.options.keyRotationSeconds, deps.clock())
+  const isOld = isRotationDue(
+    cache.keys,
+    state,
+    self.options.keyRotationSeconds,
+    deps.clock(),
+    cache.keyCreatedAt,
+  )
   const isLost = cache.lostSequence >= cache.keys.record.sequence
   if (isOld || isLost || hasInvalidShare(cache.keys, state)) {
     cache.keys = await rotateEncryptionKey(deps, cache.keys, cache.lostSequence)
+    cache.keyCreatedAt = Math.floor(deps.clock() / 1000)
     deps.report({ level: 'info', event: 'new encryption key announced' })
   }
   const retired = retiredKeys(cache.keys, state, pending)

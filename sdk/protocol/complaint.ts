@@ -5,8 +5,13 @@
  * D belongs to its encryption key. Anybody derives the share key from D, opens the ciphertext and
  * compares the share with the commitment: no response from the dealer is needed, and a false
  * complaint convicts nobody. The complaint includes the dealing, so verifying it needs no fetch and
- * is a pure function of the bytes and the epoch's terms. What becomes public is this one dealt
- * share, nothing else.
+ * is a pure function of the bytes and the epoch's terms.
+ *
+ * D reveals more than this one share. The proof of possession (`ephemeral.ts`) makes D a public
+ * function of the Diffie-Hellman value of the dealer's and the recipient's encryption keys. So D
+ * opens every share that these two members deal to each other, in any epoch, until one of them
+ * replaces its key. A Byzantine dealer knows those shares already, and an honest recipient never
+ * complains about an honest dealer.
  * @module
  */
 

@@ -23,7 +23,7 @@ import type { Terms } from '../../../sdk/protocol/types.ts'
 import type { SecretName } from '../../store/store.ts'
 import { type DealerSecrets, makeDealing, SEED_BYTES } from '../arithmetic/make-dealing.ts'
 import { AttemptEnded, applyToAttempt, type EpochCache } from '../memory/cache.ts'
-import { dealtKeyWrites, readDealtKeys } from '../memory/dealt-keys.ts'
+import { dealtKeyWrites, readKeyRecords } from '../memory/dealt-keys.ts'
 import { isConfirmed, isKeyAccepted, learnEncryptionKeys } from '../receive/peer-keys.ts'
 import { offeredShare } from '../recovery/state.ts'
 import { type Attempt, admissionOf, nextCommittee } from '../rules/state.ts'
@@ -37,7 +37,7 @@ export async function proposeTerms(
   const { deps, self } = runtime
   const known = new Set(runtime.state().attempts.map(({ attemptId }) => attemptId))
   await learnEncryptionKeys(cache)
-  const dealt = await readDealtKeys(deps.store)
+  const dealt = await readKeyRecords(deps.store)
   // Another member's proposal arrived meanwhile.
   if (runtime.state().attempts.some(({ attemptId }) => !known.has(attemptId))) return false
   // Use one snapshot of the view: peers verify members and leaves against the set that the terms
@@ -81,9 +81,10 @@ export async function proposeTerms(
     signature,
   })
   const attemptId = attemptIdOf(deps.domain, terms)
+  const keys = await dealtKeyWrites(runtime, parseProposal(proposal))
   const verdict = await runtime.apply(
     [{ type: 'proposal', attemptId, terms, proposer: self.operator, proposal: blobHash(proposal) }],
-    [{ type: 'putBlob', bytes: proposal }, ...dealtKeyWrites(dealt, parseProposal(proposal))],
+    [{ type: 'putBlob', bytes: proposal }, ...keys],
   )
   if (verdict === 'valid') cache.seenAttempts.set(attemptId, terms.epoch)
   return verdict === 'valid'
@@ -97,7 +98,7 @@ function recordsFor(
   cache: EpochCache,
   { operators }: OperatorSet,
   members: readonly Address[],
-  dealt: ReadonlyMap<Address, EncryptionKeyRecord>,
+  dealt: readonly EncryptionKeyRecord[],
 ): readonly { address: Address; record: EncryptionKeyRecord | undefined }[] {
   const { deps, self } = cache.runtime
   const byAddress = operatorsByAddress(operators)
@@ -106,8 +107,11 @@ function recordsFor(
     const record =
       address === self.operator
         ? cache.keys.record
-        : [cache.peerKeys.get(address), dealt.get(address)].find(
-            (known) => known && isConfirmed(cache, known) && isKeyAccepted(cache, known),
+        : [...dealt, cache.peerKeys.get(address)].findLast(
+            (known) =>
+              known?.operator === address &&
+              isConfirmed(cache, known) &&
+              isKeyAccepted(cache, known),
           )
     const isValid =
       operator !== undefined &&

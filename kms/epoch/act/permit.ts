@@ -35,7 +35,7 @@ import {
 } from '../../../sdk/protocol/terms.ts'
 import type { Domain, Leave, Terms } from '../../../sdk/protocol/types.ts'
 import { type EpochCache, storedBlob, withCurrentUrls } from '../memory/cache.ts'
-import { readDealtKeys } from '../memory/dealt-keys.ts'
+import { type DealtKeys, readDealtKeys } from '../memory/dealt-keys.ts'
 import type { PushResult } from '../ports.ts'
 import {
   confirmKey,
@@ -274,10 +274,14 @@ export async function checkKeys(
  * Checks that the terms leave no member without its share, and keep none that leaves. This protects
  * no secret, and a key or a leave may arrive later, so it applies only when a proposal arrives.
  */
-export function checkInclusion(cache: EpochCache, proposal: Proposal): Refusal | undefined {
+export function checkInclusion(
+  cache: EpochCache,
+  proposal: Proposal,
+  stored: DealtKeys | undefined,
+): Refusal | undefined {
   const { self, view } = cache.runtime
   const { members } = proposal.terms
-  if (missingFrom(cache, proposal).length > 0) return 'omitted-key'
+  if (missingFrom(cache, proposal, stored).length > 0) return 'omitted-key'
   const own = members.find(({ address }) => address === self.operator)
   if (own !== undefined && !equalBytes(own.encryptionKey, cache.keys.record.encryptionKey))
     return 'own-key-outdated'

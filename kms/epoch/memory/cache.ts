@@ -77,6 +77,8 @@ export function createCache(
     runtime,
     /** Replaced as a whole when a key is added or erased. */
     keys,
+    /** When this process created the announced key, Unix seconds; unset if it loaded the key. */
+    keyCreatedAt: undefined as number | undefined,
     /**
      * Operator sets by block hash. Only final blocks are cached: the set of a block that a reorg
      * removed must not stay valid on the nodes that happened to read it.

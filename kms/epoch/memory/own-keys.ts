@@ -112,16 +112,20 @@ async function announce(
 
 /**
  * Whether the announced key is old enough to rotate. It must also be in use, so that at most one
- * key waits for its first epoch.
+ * key waits for its first epoch. A key that is dated in the future is of unknown age, so it is due.
  * @param now - Unix milliseconds.
+ * @param createdAt - Unix seconds, if this process created the key. Sequence numbers never decrease,
+ * so after one wrong clock reading they no longer date the keys.
  */
 export function isRotationDue(
   keys: Pick<EncryptionKeys, 'record'>,
   state: NodeState,
   rotationSeconds: number,
   now: number,
+  createdAt: number = keys.record.sequence,
 ): boolean {
-  const isOld = now / 1000 >= keys.record.sequence + rotationSeconds
+  const age = now / 1000 - createdAt
+  const isOld = age < 0 || age >= rotationSeconds
   return rotationSeconds > 0 && isOld && isInUse(keys, state)
 }
 

@@ -66,7 +66,8 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   try {
     final = await resolve(cache, log, events, heads.finalSets, (part, block) => {
       const state = { ...runtime.state(), log: part, finalTime }
-      progress.log = dropOldWinners(runtime.self.options, state, deps.clock(), cache.confirmations)
+      const { options, operator } = runtime.self
+      progress.log = dropOldWinners(options, state, deps.clock(), cache.confirmations, operator)
       progress.block = block
       return progress.log
     })

@@ -14,6 +14,8 @@
  * - A node that cannot confirm a proposed key *doubts* its member for a while, and ignores the
  *   member's new keys. It then proposes the member's last key, or none.
  * - A node accepts such a proposal once an attempt with the key that it knows has timed out.
+ *   It still refuses to omit a member that had a key in the last output, or that would hold the
+ *   only spare share.
  * @module
  */
 import { equalBytes, toHex } from '../../../sdk/bytes.ts'
@@ -29,7 +31,7 @@ import {
   parseEncryptionKey,
 } from '../../../sdk/protocol/terms.ts'
 import type { EpochCache, KeyFloor, KnownKey } from '../memory/cache.ts'
-import { readDealtKeys } from '../memory/dealt-keys.ts'
+import { byOperator, type DealtKeys, readDealtKeys, readKeyRecords } from '../memory/dealt-keys.ts'
 import type { OperatorEncryptionKey, PushResult } from '../ports.ts'
 
 /** Time for a record to reach a proposer, plus time for a proposal made without it to get here. */
@@ -223,11 +225,44 @@ export function gossip(
 }
 
 /**
- * The known records that a proposal violates, by omitting their operator or naming an older key.
+ * The stored records of the last output's keys that are still valid for these operators. A proposal
+ * can name them even if their members are unreachable.
  */
-export function missingFrom(cache: EpochCache, { terms, records }: Proposal): readonly KnownKey[] {
+export async function lastOutputRecords(
+  cache: EpochCache,
+  operators: readonly OperatorInfo[],
+): Promise<DealtKeys> {
+  const { store, domain } = cache.runtime.deps
+  const members = operatorsByAddress(operators)
+  return byOperator(
+    (await readKeyRecords(store)).filter((record) => {
+      const member = members.get(record.operator)
+      return (
+        member !== undefined &&
+        isInLastOutput(cache, record) &&
+        isKeyAccepted(cache, record) &&
+        isEncryptionKeyOf(domain, member, record)
+      )
+    }),
+  )
+}
+
+/**
+ * The known records that a proposal violates, by omitting their operator or naming an older key.
+ * @param stored - From {@link lastOutputRecords}. Unlike fetched keys, these survive a restart.
+ */
+export function missingFrom(
+  cache: EpochCache,
+  { terms, records }: Proposal,
+  stored?: DealtKeys,
+): readonly EncryptionKeyRecord[] {
+  const before = lastWinner(cache.runtime.state().log)?.output.members ?? []
+  const hasSpare = terms.members.filter((one) => !isAbsent(one)).length > terms.threshold
   return terms.members.flatMap((member, i) => {
     const known = cache.peerKeys.get(member.address)
+    const record = stored?.get(member.address) ?? known
+    const hadKey = before.some((one) => one.address === member.address && !isAbsent(one))
+    if (record !== undefined && isAbsent(member) && (hadKey || !hasSpare)) return [record]
     if (known === undefined || !isMandatory(cache, known)) return []
     const isTooOld = (records[i]?.sequence ?? 0) < oldestAcceptable(cache, known).sequence
     return isAbsent(member) || isTooOld ? [known] : []
@@ -263,8 +298,10 @@ export function learnFromProposal(cache: EpochCache, { terms, records }: Proposa
   })
 }
 
+/** Whether this node knows no confirmed key of the peer. */
 export function isKeyUnknown(cache: EpochCache, address: Address): boolean {
-  return address !== cache.runtime.self.operator && !cache.peerKeys.has(address)
+  const known = cache.peerKeys.get(address)
+  return address !== cache.runtime.self.operator && !(known && isConfirmed(cache, known))
 }
 
 export function otherOperators({ runtime }: EpochCache): readonly OperatorInfo[] {

@@ -11,6 +11,7 @@ import { isSignedBy } from '../../../sdk/protocol/digest.ts'
 import { lastWinner } from '../../../sdk/protocol/log.ts'
 import {
   attemptIdOf,
+  isAbsent,
   operatorsByAddress,
   type Proposal,
   parseProposal,
@@ -28,7 +29,7 @@ import {
   reportRefusal,
 } from '../act/permit.ts'
 import { type EpochCache, findAttempt, recentLookups, type SetLookup } from '../memory/cache.ts'
-import { dealtKeyWrites, readDealtKeys } from '../memory/dealt-keys.ts'
+import { dealtKeyWrites } from '../memory/dealt-keys.ts'
 import type { PushResult } from '../ports.ts'
 import type { NodeEvent } from '../rules/epoch.ts'
 import { MAX_KEPT_SECONDS } from '../rules/erasure.ts'
@@ -37,6 +38,7 @@ import {
   detectLostKey,
   gossip,
   isKeyUnknown,
+  lastOutputRecords,
   learnEncryptionKeys,
   learnFromProposal,
   missingFrom,
@@ -70,21 +72,24 @@ export async function receiveProposal(cache: EpochCache, bytes: Uint8Array): Pro
   if (inCommittee !== undefined) return refuse(inCommittee)
   const own = recordsOf(proposal).find(({ operator }) => operator === self.operator)
   if (own !== undefined) detectLostKey(cache, own)
-  // A proposer could omit a member, or name its lost key, before this node knows that member's key.
-  // So fetch unknown keys first.
+  // A proposer could omit a member, or name its lost key, before this node has confirmed that
+  // member's key. So fetch such keys first.
   if (terms.members.some(({ address }) => isKeyUnknown(cache, address)))
     await learnEncryptionKeys(cache)
+  const stored = terms.members.some(isAbsent)
+    ? await lastOutputRecords(cache, set.operators)
+    : undefined
   const inKeys =
-    (await checkKeys(cache, proposal, set.operators)) ?? checkInclusion(cache, proposal)
+    (await checkKeys(cache, proposal, set.operators)) ?? checkInclusion(cache, proposal, stored)
   if (inKeys !== undefined) {
     const sender = operatorsByAddress(runtime.view().operators?.operators ?? []).get(proposer)
-    if (sender !== undefined) gossip(cache, missingFrom(cache, proposal), [sender])
+    if (sender !== undefined) gossip(cache, missingFrom(cache, proposal, stored), [sender])
     return refuse(inKeys)
   }
   learnFromProposal(cache, proposal)
   const leaves = terms.leaves.map((leave): NodeEvent => ({ type: 'leave', leave }))
   const event = { type: 'proposal' as const, attemptId, terms, proposer, proposal: blobHash(bytes) }
-  const keys = dealtKeyWrites(await readDealtKeys(deps.store), proposal)
+  const keys = await dealtKeyWrites(runtime, proposal)
   const verdict = await runtime.apply([event, ...leaves], [{ type: 'putBlob', bytes }, ...keys])
   if (verdict === 'valid') {
     cache.seenAttempts.set(attemptId, terms.epoch)

@@ -142,7 +142,7 @@ function tick(
     isEpochDue(self, state, view, now) &&
     (state.opened?.epoch !== next.epoch || state.opened.prev !== next.prev)
   const opened = opens ? { ...next, at: now } : state.opened
-  const pruned = prune(self.options, { ...state, opened }, now, view.confirmations)
+  const pruned = prune(self.options, { ...state, opened }, now, view.confirmations, self.operator)
   return opens || pruned.dropped || state !== before
     ? valid(pruned.state, ...pruned.writes)
     : skip('nothing to do')
@@ -219,7 +219,7 @@ function followLog(
   const { log, through, finalTime } = event
   if (through <= state.through) return skip('nothing new is final')
   const grown = { ...state, log, through, finalTime }
-  const pruned = prune(self.options, grown, now, event.confirmations)
+  const pruned = prune(self.options, grown, now, event.confirmations, self.operator)
   const blobs = pruned.state.log.winners
     .filter((winner) => !isWinner(state.log, winner.hash))
     .map((winner): Write => ({ type: 'putBlob', bytes: winner.body }))

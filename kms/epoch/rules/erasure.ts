@@ -2,6 +2,7 @@
  * Which winners a node retains, and so which shares. See docs/explanation/protocol.md, Erasure.
  * @module
  */
+import type { Address } from '../../../sdk/chain/types.ts'
 import type { LogState, Winner } from '../../../sdk/protocol/log.ts'
 import { doubtfulLinks, isPartOf, type Link } from '../../../sdk/protocol/repudiation.ts'
 import {
@@ -73,13 +74,16 @@ export function hasOverdueShare(options: Options, state: State, now: Millis): bo
   )
 }
 
-/** @param keepLast - So many of the newest winners are retained in any case. */
+/**
+ * @param keepLast - So many of the newest winners are retained in any case.
+ * @param operator - This node. While it is a member, only a share that it holds expires older ones.
+ */
 export function retainedWinners(
   options: Options,
   state: State,
   confirmations: Confirmations,
   now: Millis,
-  { keepLast = 0 } = {},
+  { keepLast = 0, operator }: { keepLast?: number; operator?: Address | undefined } = {},
 ): readonly Winner[] {
   const { winners } = state.log
   const first = winners.length - Math.max(keepLast, servedWinners(options, state, now).length)
@@ -88,9 +92,13 @@ export function retainedWinners(
   // The limits count only up to the next unverified link, so that forged outputs evict no share.
   const ends = unverified.map(({ previous }) => winners.indexOf(previous))
   const isAwaitingConfirmation = (winner: Winner, i: number): boolean => {
-    const last = Math.min(first, ends.find((end) => end >= i) ?? first)
+    if (!holdsShare(state, winner)) return false
+    const verified = Math.min(first, ends.find((end) => end >= i) ?? first)
+    // All members may have been restored from old volumes, so that no later share exists.
+    const last = winners[verified]?.output.members.some(({ address }) => address === operator)
+      ? winners.findLastIndex((one, k) => k <= verified && holdsShare(state, one))
+      : verified
     return (
-      holdsShare(state, winner) &&
       winner.output.epoch >= confirmations.confirmedEpoch &&
       last - i <= MAX_KEPT_SHARES &&
       (winners[last]?.output.activateAt ?? 0) < keptUntil(options, winners[i + 1])

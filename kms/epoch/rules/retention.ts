@@ -3,7 +3,7 @@
  * Each erasure is a write of the transition that justifies it, so both commit atomically.
  * @module
  */
-import type { Hash32 } from '../../../sdk/chain/types.ts'
+import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
 import { MAX_LEAVE_SECONDS } from '../../../sdk/protocol/leave.ts'
 import { type LogState, lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
 import type { Write } from '../../store/store.ts'
@@ -30,10 +30,11 @@ export function dropOldWinners(
   state: NodeState,
   now: Millis,
   confirmations: Confirmations = NO_CONFIRMATIONS,
+  operator?: Address,
 ): LogState {
   return {
     ...state.log,
-    winners: retainedWinners(options, state, confirmations, now, { keepLast: 2 }),
+    winners: retainedWinners(options, state, confirmations, now, { keepLast: 2, operator }),
   }
 }
 
@@ -43,9 +44,10 @@ export function prune(
   state: NodeState,
   now: Millis,
   confirmations: Confirmations = NO_CONFIRMATIONS,
+  operator?: Address,
 ): { state: NodeState; writes: readonly Write[]; dropped: boolean } {
   const { nextEpoch: open } = state.log
-  const winners = retainedWinners({ graceSeconds }, state, confirmations, now)
+  const winners = retainedWinners({ graceSeconds }, state, confirmations, now, { operator })
   const log = { ...state.log, winners }
   const last = lastWinner(log)
   const undecided = state.attempts.filter((attempt) => attempt.terms.epoch >= open)

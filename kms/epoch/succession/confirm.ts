@@ -65,8 +65,10 @@ function missingFor(cache: EpochCache, winner: Winner): readonly Address[] {
   const confirmed = new Set([
     ...winner.certificate.signatures.map(({ operator }) => operator),
     ...(cache.shareProofs.get(winner.hash) ?? []),
-    ...(holdsShare(state(), winner) ? [self.operator] : []),
   ])
+  // This node's own signature says nothing if its volume was restored from an earlier snapshot.
+  if (holdsShare(state(), winner)) confirmed.add(self.operator)
+  else confirmed.delete(self.operator)
   return winner.output.members.map(({ address }) => address).filter((one) => !confirmed.has(one))
 }
 

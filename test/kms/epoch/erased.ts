@@ -91,6 +91,8 @@ function overdueOf(world: World, sim: SimNode): Record<'replaced' | 'forbidden',
     return winner !== undefined && winner.hash !== id
   })
   const kept = stored.filter(({ epoch }) => epoch < floor)
+  // A member that has no share of the replacing version also keeps the last one that it served.
+  const most = MAX_KEPT_SHARES + (stored.some(({ epoch }) => epoch === floor) ? 0 : 1)
   const inMemory = [...shares.keys()].flatMap((hash) => {
     const epoch = settled.get(hash)?.epoch
     return epoch !== undefined && epoch < floor ? [`holds a share of epoch ${epoch} in memory`] : []
@@ -101,7 +103,7 @@ function overdueOf(world: World, sim: SimNode): Record<'replaced' | 'forbidden',
     replaced: [...kept.map(keeps), ...inMemory].map(named),
     forbidden: [
       ...lost.map(keeps),
-      ...(kept.length > MAX_KEPT_SHARES ? ['keeps too many replaced shares'] : []),
+      ...(kept.length > most ? ['keeps too many replaced shares'] : []),
     ].map(named),
   }
 }

@@ -146,6 +146,7 @@ export function createWorld(input: {
     witness: createWitness(),
     clock: start * 1000,
     timers: [],
+    afterPolls: [],
   }
   return world
 }
@@ -170,7 +171,11 @@ export async function boot(world: World, sim: SimNode): Promise<void> {
   if (sim.fuse <= 0) sim.fuse = Number.POSITIVE_INFINITY
   try {
     const parts = await loadEpochParts(depsOf(world, sim), world.options)
-    sim.node = { ...createEpochNode(parts), countEntries: () => countEntries(parts) }
+    sim.node = {
+      ...createEpochNode(parts),
+      countEntries: () => countEntries(parts),
+      cache: parts.cache,
+    }
   } catch (error) {
     if (!(error instanceof Crash)) throw error
     sim.node = undefined
@@ -219,6 +224,10 @@ export async function turn(world: World, ms = TURN_MS): Promise<void> {
     if (sim.node !== undefined && node.failure() !== undefined) kill(sim)
     if (sim.act === undefined) continue
     act(world, sim, sim.act)
+    await settle()
+  }
+  for (const run of world.afterPolls.splice(0)) {
+    run()
     await settle()
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { EpochNode } from '../../../kms/epoch/driver.ts'
 import { type KeyRing, selectVersions } from '../../../kms/epoch/key-versions.ts'
+import type { EpochCache } from '../../../kms/epoch/memory/cache.ts'
 import type { EpochReport, PeerAttestationPort, SignerPort } from '../../../kms/epoch/ports.ts'
 import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import type { Address, Hash32, OperatorInfo } from '../../../sdk/chain/types.ts'
@@ -29,8 +30,11 @@ export type Moment =
 export type SimNode = {
   identity: Identity
   medium: MemoryMedium
-  /** `boot` adds `countEntries`: the cache entries, queued messages and waits in its memory. */
-  node: (EpochNode & { countEntries?: () => number }) | undefined
+  /**
+   * `boot` adds `countEntries`: the cache entries, queued messages and waits in its memory. A
+   * Byzantine member uses `cache` to skip its own node's checks.
+   */
+  node: (EpochNode & { countEntries?: () => number; cache?: EpochCache }) | undefined
   /**
    * Crash when it reaches zero: counts down at each commit (twice) and each push, post and
    * complaint.
@@ -173,6 +177,8 @@ export type World = {
   clock: number
   /** What waits for the clock. */
   timers: { at: number; run(): void }[]
+  /** What waits for the end of this turn, when every node has polled. */
+  afterPolls: (() => void)[]
 }
 
 /** What a node's clock shows. */

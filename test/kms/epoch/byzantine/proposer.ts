@@ -17,7 +17,7 @@ export type Attacker = { world: World; sim: SimNode; rng: (length: number) => Ui
 
 /** Delivers a message to every other running node. The message may differ by receiver. */
 export async function sendToAll(
-  { world, sim }: Attacker,
+  { world, sim }: Pick<Attacker, 'world' | 'sim'>,
   make: (receiver: Address, place: number) => Promise<Uint8Array | undefined>,
 ): Promise<void> {
   for (const [place, other] of world.nodes.entries()) {

@@ -80,6 +80,20 @@ describe('key rotation', () => {
     expect(isDue(stateOf([winnerOf(0, dealtTo(current))], { finalTime: 0 }), 100)).toBe(false)
   })
 
+  it('is due for a key that is dated in the future, and counts from a known creation time', async () => {
+    const { current, dealtTo } = await keys()
+    const used = stateOf([winnerOf(0, dealtTo(current))])
+    const now = current.record.sequence - 1_000
+    const isDue = (createdAt?: number) => isRotationDue(current, used, 100, 1000 * now, createdAt)
+    expect([undefined, now + 1, now, now - 99, now - 100].map(isDue)).toEqual([
+      true,
+      true,
+      false,
+      false,
+      true,
+    ])
+  })
+
   it('erases an older key once nothing references it', async () => {
     const { deps, old, current, dealtTo } = await keys()
     const [before, after] = [winnerOf(0, dealtTo(old)), winnerOf(1, dealtTo(current))]

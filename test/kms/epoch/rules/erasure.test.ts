@@ -24,10 +24,13 @@ function retained(
   seconds: number,
   confirmations: Partial<Confirmations> = {},
   change: Partial<NodeState> = {},
+  operator = A,
 ): number[] {
   const state = stateOf(winners, { finalTime: seconds, shares: sharesOf(winners), ...change })
   const all = { ...NO_CONFIRMATIONS, ...confirmations }
-  return retainedWinners(OPTIONS, state, all, seconds * 1000).map(({ output }) => output.epoch)
+  return retainedWinners(OPTIONS, state, all, seconds * 1000, { operator }).map(
+    ({ output }) => output.epoch,
+  )
 }
 
 describe('a replaced share', () => {
@@ -72,11 +75,20 @@ describe('a replaced share', () => {
     expect(retained(renewed(end), 9 * DAY)).toEqual([1, 2])
   })
 
-  it('expires at the same time on a node that holds no later share', () => {
+  it('expires at the same time on an operator that is no longer a member', () => {
+    const removed = `0x${'ee'.repeat(20)}` as const
     const shares = sharesOf(genuine(0))
     const later = (activateAt: number) => [...genuine(2), winnerOf(3, { activateAt })]
-    expect(retained(later(end - 1), 9 * DAY, {}, { shares })).toEqual([0, 1, 3])
-    expect(retained(later(end), 9 * DAY, {}, { shares })).toEqual([3])
+    expect(retained(later(end - 1), 9 * DAY, {}, { shares }, removed)).toEqual([0, 1, 3])
+    expect(retained(later(end), 9 * DAY, {}, { shares }, removed)).toEqual([3])
+  })
+
+  it('is neither expired nor evicted by outputs of which a member holds no share', () => {
+    const winners = [...genuine(19), winnerOf(20, { activateAt: end + DAY })]
+    const shares = sharesOf(genuine(1))
+    expect(retained(winners, 9 * DAY, {}, { shares })).toEqual([0, 1, 2, 20])
+    const healed = [...shares, ...sharesOf(winners.slice(-1))]
+    expect(retained(winners, 9 * DAY, {}, { shares: healed })).toEqual([20])
   })
 
   it('makes that output due, once', () => {
