@@ -196,7 +196,13 @@ async function openView(
     blobHashes: async () => [],
   }
   const own = { ...deps, store, report: () => undefined }
-  const view = await openEpochNode(own, { ...options, keyRotationSeconds: 0 })
+  const view = await openEpochNode(own, {
+    ...options,
+    keyRotationSeconds: 0,
+    get exactMembers() {
+      return options.exactMembers
+    },
+  })
   isOpen = true
   view.close()
   // Poll once, so that the reported chain status does not reset with every commit.

@@ -49,6 +49,7 @@ import type { ShareTable } from '../recovery/messages.ts'
 import type { RecoveryPlan } from '../recovery/plan.ts'
 import { planAfter } from '../recovery/state.ts'
 import { unverifiedLinks } from '../rules/erasure.ts'
+import { matchesList } from '../rules/member-list.ts'
 import {
   exceedsRemovalLimit,
   keepsEnoughMembers,
@@ -66,6 +67,8 @@ export const REFUSALS = {
   'no-consent-to-dkg': 'refused',
   'wrong-admission': 'refused',
   'unlisted-member': 'refused',
+  // Administrators apply a new list one after another.
+  'member-list-differs': 'later',
   'removal-limit': 'refused',
   'cancelled-leave': 'refused',
   'unknown-block': 'refused',
@@ -117,7 +120,8 @@ export async function permitDealing(
   const refusal =
     checkCommittee(deps.domain, proposal, set.operators, lastWinner(log)) ??
     (await checkKeys(cache, proposal, set.operators)) ??
-    // The log may have grown meanwhile.
+    // The list may have changed meanwhile, and the log may have grown.
+    checkMemberList(cache, terms, set.operators) ??
     checkTerms(cache, terms)
   if (refusal !== undefined) return refusal
   if (!removalsPermitDealing(log, attempt)) return 'removals-unknown'
@@ -189,6 +193,17 @@ export function checkTerms({ runtime }: EpochCache, terms: Terms): Refusal | und
   if (exceedsRemovalLimit(log, terms)) return 'removal-limit'
   if (leaves.some((leave) => cancels(leave, terms))) return 'cancelled-leave'
   return undefined
+}
+
+/** @param operators - The set at the terms' config block, whose keys {@link checkCommittee} uses. */
+export function checkMemberList(
+  { runtime }: EpochCache,
+  { members }: Terms,
+  operators: readonly OperatorInfo[],
+): Refusal | undefined {
+  const committee = members.map(({ address }) => address)
+  const matches = matchesList(runtime.self.options.exactMembers, committee, operators)
+  return matches ? undefined : 'member-list-differs'
 }
 
 /** A log has only one first key, so a DKG would prevent the import of an existing one for ever. */

@@ -23,6 +23,7 @@ import {
   checkCommittee,
   checkInclusion,
   checkKeys,
+  checkMemberList,
   checkTerms,
   REFUSALS,
   type Refusal,
@@ -68,7 +69,9 @@ export async function receiveProposal(cache: EpochCache, bytes: Uint8Array): Pro
   if (isEarly(cache, terms) || !isFromOperator(cache, proposal)) return 'later'
   const set = await lookUpSet(cache, attemptId, proposal)
   if (typeof set === 'string') return set === 'later' ? set : refuse('unknown-block')
-  const inCommittee = checkCommittee(deps.domain, proposal, set.operators, lastWinner(log))
+  const inCommittee =
+    checkMemberList(cache, terms, set.operators) ??
+    checkCommittee(deps.domain, proposal, set.operators, lastWinner(log))
   if (inCommittee !== undefined) return refuse(inCommittee)
   const own = recordsOf(proposal).find(({ operator }) => operator === self.operator)
   if (own !== undefined) detectLostKey(cache, own)

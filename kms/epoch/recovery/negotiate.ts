@@ -8,6 +8,7 @@ import { fetchBlob } from '../memory/fetch-blobs.ts'
 import type { PushResult } from '../ports.ts'
 import { otherOperators } from '../receive/peer-keys.ts'
 import { unverifiedLinks } from '../rules/erasure.ts'
+import { isListed } from '../rules/member-list.ts'
 import { isSettled } from '../rules/state.ts'
 import {
   encodeOffer,
@@ -43,16 +44,18 @@ export function receiveOffer(cache: EpochCache, bytes: Uint8Array): PushResult {
   return 'accepted'
 }
 
-/** Unexpired, bound to the latest output, and from a member of it that is still registered. */
+/** Unexpired, bound to the latest output, and from a member of it that is still registered and listed. */
 function isOfferCurrent({ runtime }: EpochCache, offer: RecoveryOffer): boolean {
   const latest = lastWinner(runtime.state().log)
   const { operators: set, latestTime } = runtime.view()
+  const sender = operatorsByAddress(set?.operators ?? []).get(offer.operator)
   return (
     offer.after === latest?.hash &&
     offer.tables.length > 0 &&
     offer.expiresAt >= latestTime &&
     isMemberOf(latest.output, offer.operator) &&
-    operatorsByAddress(set?.operators ?? []).has(offer.operator)
+    sender !== undefined &&
+    isListed(runtime.self.options.exactMembers, sender)
   )
 }
 

@@ -33,6 +33,7 @@ import {
 import { abandon, exceedsAbandonedQuota } from './candidates.ts'
 import { hasOverdueShare } from './erasure.ts'
 import { attemptToEvict, hasLiveCandidate, hasOpenAttempt } from './eviction.ts'
+import { matchesList } from './member-list.ts'
 import { isDeferred, timeoutOf } from './progress.ts'
 import { mayPropose, removalsPermitDealing } from './removals.ts'
 import { prune, sweep, unreferenced } from './retention.ts'
@@ -186,6 +187,7 @@ function canOpenEpoch({ options }: NodeIdentity, { log }: NodeState, view: View)
   // Wait for an entry that is not final yet: it will win or void this epoch.
   if (view.pending.nextEpoch !== log.nextEpoch) return false
   const coming = nextCommittee(options, log, view)
+  if (!matchesList(options.exactMembers, coming, view.operators?.operators ?? [])) return false
   const { leastMembers } = admissionOf(options, log)
   return coming.length >= leastMembers && dealsTo(options, coming) && mayPropose(log, view, coming)
 }

@@ -14,6 +14,7 @@ import { NO_ENCRYPTION_KEY } from '../../../sdk/protocol/terms.ts'
 import type { Admission, Leave, Output, Terms } from '../../../sdk/protocol/types.ts'
 import type { Write } from '../../store/store.ts'
 import type { Attempt, CandidateRecord, NodeState } from '../memory/head-record.ts'
+import type { MemberList } from './member-list.ts'
 
 export type { Attempt, CandidateRecord, NodeState }
 export type DealingRecord = Attempt['dealings'][number]
@@ -121,6 +122,8 @@ export type EpochOptions = {
   admission: Admission
   /** Allowlist of the operators that this one deals to, in lower case; `undefined`: all members. */
   named?: readonly Address[] | undefined
+  /** The only committee that this operator deals to. A reload can change it, so never cache it. */
+  exactMembers?: MemberList | undefined
   /**
    * Seconds from one activation to the next epoch; 0: no proactive refresh.
    */

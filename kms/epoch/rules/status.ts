@@ -7,6 +7,7 @@ import type { Address } from '../../../sdk/chain/types.ts'
 import { isBarred, lastWinner } from '../../../sdk/protocol/log.ts'
 import type { RepeatedFailure } from '../failures.ts'
 import type { RecoveryStatus } from '../recovery/state.ts'
+import { compareWithList } from './member-list.ts'
 import { removalStatus } from './removals.ts'
 import {
   admissionOf,
@@ -45,7 +46,10 @@ const STALLED_TIMEOUTS = 5
 export function epochStatus(
   state: NodeState,
   view: View,
-  options: Pick<EpochOptions, 'reshareSeconds' | 'attemptMs' | 'admission' | 'named'>,
+  options: Pick<
+    EpochOptions,
+    'reshareSeconds' | 'attemptMs' | 'admission' | 'named' | 'exactMembers'
+  >,
   now: number,
 ) {
   const settled = state.log.winners.findLast((winner) => isSettled(winner, state))
@@ -99,7 +103,7 @@ export function isBarredNext(operator: Address, { pending, operators }: View): b
 function membersStatus(
   { log }: NodeState,
   view: View,
-  options: Pick<EpochOptions, 'admission' | 'named'>,
+  options: Pick<EpochOptions, 'admission' | 'named' | 'exactMembers'>,
 ) {
   const { leastMembers, newcomerSeconds } = admissionOf(options, log)
   const coming = nextCommittee(options, log, view)
@@ -121,6 +125,11 @@ function membersStatus(
      * them.
      */
     unnamed: coming.filter((address) => options.named?.includes(address) === false),
+    /** How the next epoch's members differ from `epoch.exact_members`, if that is set. */
+    ...(options.exactMembers &&
+      view.operators && {
+        listDifference: compareWithList(options.exactMembers, coming, view.operators.operators),
+      }),
     removals: removalStatus(log, view, coming),
   }
 }

@@ -8,6 +8,7 @@ import {
   type Refusal,
 } from '../../../../kms/epoch/act/permit.ts'
 import { rotateEncryptionKey } from '../../../../kms/epoch/memory/own-keys.ts'
+import { listedMemberOf } from '../../../../kms/epoch/rules/member-list.ts'
 import type { EpochOptions, NodeState } from '../../../../kms/epoch/rules/state.ts'
 import { blobHash, encodeDealing, parseDealing } from '../../../../sdk/protocol/dealing.ts'
 import type { Removals } from '../../../../sdk/protocol/removals.ts'
@@ -25,7 +26,7 @@ import { proposalOf } from '../byzantine/proposer.ts'
 import { boot, bootAll, createWorld, DOMAIN, nodeAt, runUntil } from '../kit.ts'
 import { attemptOf, copyOf, type Members, openMembers, proposalNow } from '../members.ts'
 import { A, NON_MEMBER, winnerOf } from '../rules/kit.ts'
-import { addressOf, establish, goOn, newest } from '../scenario-kit.ts'
+import { addressOf, establish, goOn, infos, newest } from '../scenario-kit.ts'
 import { dealingOf } from '../succession/kit.ts'
 
 const HASH = `0x${'5e'.repeat(32)}` as const
@@ -54,6 +55,7 @@ const keyOf =
       records: honest.records.with(seat, record),
     }
   }
+const LIST = infos(4).map(listedMemberOf)
 const same: Change = (honest) => honest
 
 describe.each<[Refusal, Change, Partial<EpochOptions>?]>([
@@ -66,6 +68,17 @@ describe.each<[Refusal, Change, Partial<EpochOptions>?]>([
   ['own-key-lost', keyOf(3)],
   ['no-consent-to-dkg', same, { genesis: false }],
   ['unlisted-member', same, { named: [] }],
+  ['member-list-differs', same, { exactMembers: LIST.slice(1) }],
+  [
+    'member-list-differs',
+    same,
+    { exactMembers: [...LIST, { operator: NON_MEMBER, signingKey: A }] },
+  ],
+  [
+    'member-list-differs',
+    same,
+    { exactMembers: LIST.map((one, i) => (i === 1 ? { ...one, signingKey: A } : one)) },
+  ],
 ])('%s', (refusal, change, options) => {
   const prepare = async () => {
     const set = await begin(options)
