@@ -1,9 +1,12 @@
 import { availableParallelism } from 'node:os'
-import { defineConfig } from 'vitest/config'
+import { defaultExclude, defineConfig } from 'vitest/config'
 import { findStandIn } from '../scripts/checkout/stand-ins.ts'
 import { CountReporter } from './kit/count-reporter.ts'
 import { DeadlineReporter } from './kit/deadline-reporter.ts'
+import { listTestFiles, selectedTiers, tierOf } from './tiers.ts'
 import { twinsInVitest } from './twin/swap.ts'
+
+const unselected = listTestFiles().filter((path) => !selectedTiers().includes(tierOf(path)))
 
 export default defineConfig({
   plugins: [
@@ -15,6 +18,7 @@ export default defineConfig({
   ],
   test: {
     root: new URL('..', import.meta.url).pathname,
+    exclude: [...defaultExclude, ...unselected.map((path) => `test/${path}`)],
     // Only against hangs: a busy machine makes a test three to six times slower.
     testTimeout: 120_000,
     hookTimeout: 120_000,

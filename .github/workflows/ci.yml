@@ -5,6 +5,9 @@ on:
     branches: [main]
   pull_request:
   workflow_dispatch:
+  # Weekly: the newest Node, and the extended tier.
+  schedule:
+    - cron: '43 4 * * 1'
 
 permissions:
   contents: read
@@ -15,7 +18,7 @@ jobs:
     timeout-minutes: 20
     strategy:
       matrix:
-        node: [20, 26]
+        node: ${{ fromJSON(github.event_name == 'schedule' && '["latest"]' || '[20, 26]') }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -27,7 +30,27 @@ jobs:
       - run: npm run lint && npm run typecheck
       - run: npm test
 
-  # The long tests need Debian, root, cgroup v1 and micromamba, which GitHub's own runners do not
+  long:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    strategy:
+      matrix:
+        tier: [simulation, devnet]
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # The upgrade tests build earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      - run: npm ci
+      - run: npm run test:long
+        env:
+          EIGENX_TEE_TEST_TIERS: ${{ matrix.tier }}
+
+  # The system tier needs Debian, root, cgroup v1 and micromamba, which GitHub's own runners do not
   # offer. Pull requests do not start this job, because it runs their code as root on our machine.
   all:
     if: github.event_name != 'pull_request'
@@ -43,3 +66,5 @@ jobs:
         with:
           node-version: 20
       - run: .ci/run
+      - run: npm run test:extended
+        if: github.event_name != 'push'

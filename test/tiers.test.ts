@@ -1,0 +1,21 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { LONG_TESTS, listTestFiles, selectedTiers, tierOf } from './tiers.ts'
+
+const long = listTestFiles().filter((path) => tierOf(path) !== 'unit')
+const matching = (pattern: RegExp) =>
+  long.filter((path) => pattern.test(readFileSync(new URL(path, import.meta.url), 'utf8')))
+
+test('every entry of a tier names a long test', () => {
+  const entries = Object.values(LONG_TESTS).flat()
+  expect(entries.filter((start) => !long.some((path) => path.startsWith(start)))).toEqual([])
+})
+
+test('a long test that needs a system program is in a tier that installs it', () => {
+  const needy = matching(/\/(browser|system-programs|swtpm|promtool|qemu)\.ts'|runsCluster/)
+  expect(needy.filter((path) => !['system', 'extended'].includes(tierOf(path)))).toEqual([])
+})
+
+test('a misspelled tier is an error, not an empty run', () => {
+  expect(() => selectedTiers('unit,devnett')).toThrow('no tier "devnett"')
+})

@@ -1,0 +1,90 @@
+/**
+ * The tiers of tests, by what a test needs. `EIGENX_TEE_TEST_TIERS=devnet,system` selects some.
+ * CONTRIBUTING.md says when each tier runs.
+ * @module
+ */
+import { readdirSync } from 'node:fs'
+import { readEnvironment } from '../sdk/environment.ts'
+
+export const TIERS = ['unit', 'simulation', 'devnet', 'system', 'extended'] as const
+export type Tier = (typeof TIERS)[number]
+
+/**
+ * Long tests, by the start of their path below test/. The first tier that matches is the file's.
+ * All other long tests need only CPU time, and are in the tier `simulation`.
+ */
+export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', readonly string[]>> = {
+  // Further boots of a kind of guest, and further variants of what another tier covers.
+  extended: [
+    'boot/firmware.',
+    'boot/output.',
+    'boot/stops.',
+    'boot/volume.',
+    'tools/evidence/every-byte.',
+  ],
+  // Programs that `.ci/install-*` installs.
+  system: [
+    'boot/',
+    'cluster/',
+    'e2e/inspect.',
+    'examples/',
+    'kms/contracts/slither.',
+    'kms/deploy/alerts.',
+    'kms/deploy/chart.',
+    'kms/telemetry/console.',
+    'kms/telemetry/faults.',
+    'package.',
+    'sdk/runtimes/',
+    'sdk/storage/s3.',
+    'sdk/tls/acme.',
+    'toolkit/image/',
+    'toolkit/release/helm.',
+  ],
+  // A chain, a database or our own programs, which all come with `npm ci`.
+  devnet: [
+    'e2e/',
+    'helper/quorum/read-chain.',
+    'kms/chain/',
+    'kms/commands/',
+    'kms/contracts/registries.',
+    'kms/deploy/',
+    'kms/http/contract-owner.',
+    'kms/membership/registration.',
+    'kms/node.',
+    'kms/releases/',
+    'kms/store/postgres.',
+    'kms/threads/',
+    'sdk/chain/',
+    'sdk/client/simulator.',
+    'toolkit/cli/',
+    'toolkit/release/chain.',
+    'toolkit/release/init.',
+    'toolkit/release/model.',
+    'toolkit/sim/',
+    'upgrade/',
+  ],
+}
+
+/** @returns The paths of all test files, below test/. */
+export function listTestFiles(): string[] {
+  const paths = readdirSync(new URL('.', import.meta.url), { recursive: true, encoding: 'utf8' })
+  return paths.filter((path) => path.endsWith('.test.ts'))
+}
+
+export function tierOf(path: string): Tier {
+  if (!path.includes('.long.')) return 'unit'
+  const listed = (['extended', 'system', 'devnet'] as const).find((tier) =>
+    LONG_TESTS[tier].some((start) => path.startsWith(start)),
+  )
+  return listed ?? 'simulation'
+}
+
+/** @returns The tiers that this run includes: by default, all. */
+export function selectedTiers(names = readEnvironment('EIGENX_TEE_TEST_TIERS')): readonly Tier[] {
+  if (!names) return TIERS
+  return names.split(',').map((name) => {
+    const tier = TIERS.find((known) => known === name)
+    if (tier === undefined) throw new Error(`no tier "${name}": choose from ${TIERS.join(', ')}`)
+    return tier
+  })
+}
