@@ -9,7 +9,8 @@ import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { devAddress, devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { startDevnet } from '../../toolkit/sim/devnet.ts'
 import { checkOutRelease } from '../kit/release-source.ts'
-import { type Fixture, openFixture, type Release } from '../kit/releases.ts'
+import { type Fixture, openFixture, RELEASES, type Release } from '../kit/releases.ts'
+import { selectedTiers } from '../tiers.ts'
 import { checkout, podOf } from '../toolkit/release/kit.ts'
 import { type RecordedSet, resumeSet } from './recorded-set.ts'
 
@@ -22,7 +23,10 @@ async function buildRelease(release: Release, cwd: string): Promise<string> {
   return join(cwd, 'dist/helper/cli/main.js')
 }
 
-describe.each(['30861f9', 'e124e422', '445e1523'] as const)('from %s', (from) => {
+// Only the extended tier repeats the upgrade from the releases before the last.
+const STARTS = RELEASES.slice(selectedTiers().includes('extended') ? 1 : -1)
+
+describe.each(STARTS)('from %s', (from) => {
   const cleanup = createCleanup()
   let fixture: Fixture
   let set: RecordedSet

@@ -82,15 +82,18 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
 
   if (release === 'e124e422') return
 
+  // A signed file shows who added the recipient, so a merge keeps the recipient without --trust.
+  const isSigned = release !== '445e1523'
   test.each([
     ['merged', 'upgrade', true],
-    ['unmerged', 'merge', false],
+    ['unmerged', 'merge', isSigned],
     ['unmerged', 'merge --trust RECIPIENT', true],
   ])('in the folder %s give both branches’ changes with "%s"', async (name, command, isKept) => {
     const recipient = await identityToRecipient(identity)
     const own = folder(`branches/${name}`)
     const { code, said } = await own.run(`secrets ${command.replace('RECIPIENT', recipient)}`)
-    expect([code, said]).toEqual([0, expect.stringContaining(recipient)])
+    expect(code, said).toBe(0)
+    if (!isSigned) expect(said).toContain(recipient)
     expect(await valuesOf(own)).toEqual({ KEPT: VALUE, OURS: VALUE, THEIRS: VALUE })
     expect((await own.run('secrets recipients')).out.includes(recipient)).toBe(isKept)
   })

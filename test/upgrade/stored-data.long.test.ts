@@ -13,7 +13,7 @@ import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { startProgram } from '../../toolkit/sim/program.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
 import { startPostgres } from '../kit/postgres.ts'
-import { type Fixture, openFixture } from '../kit/releases.ts'
+import { type Fixture, openFixture, RELEASES } from '../kit/releases.ts'
 import { deserialize } from '../tools/releases/archive.ts'
 import { runIn } from './recorded-set.ts'
 
@@ -24,7 +24,7 @@ beforeAll(async () => {
   cli = await locateCli()
 }, 120_000)
 afterAll(() => cleanup.run())
-describe.each(['30861f9', 'e124e422', '445e1523'] as const)('data of %s', (release) => {
+describe.each(RELEASES.slice(1))('data of %s', (release) => {
   beforeEach(() => {
     fixture = openFixture(release, true)
   })

@@ -8,6 +8,7 @@ import type { AppIdentity } from '../../helper/identity/identity.ts'
 import { createKeyring, type Keyring } from '../../helper/keys/keyring.ts'
 import { createAuditVerifier, readLogLine } from '../../kms/audit/check.ts'
 import { loadKmsConfig } from '../../kms/config/load.ts'
+import { parseKmsConfig } from '../../kms/config/operator-toml.ts'
 import { restoreBackup } from '../../kms/custody/backup.ts'
 import { decryptBackup } from '../../kms/custody/backup-file.ts'
 import { newestBackup } from '../../kms/custody/backup-status.ts'
@@ -38,7 +39,9 @@ import { parseRecipe } from '../../toolkit/image/extension/recipe.ts'
 import { parseSettings } from '../../toolkit/release/settings.ts'
 import { clientOf, identityOf, makeHelper } from '../helper/kit.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
-import { type Fixture, openFixture, RELEASES } from '../kit/releases.ts'
+import { type Fixture, openFixture, RELEASES, type Release } from '../kit/releases.ts'
+import { checkout } from '../toolkit/release/kit.ts'
+import { deserialize } from '../tools/releases/archive.ts'
 
 const fromHex = (hex: string): Uint8Array => parseHex(hex.trim()) ?? expect.unreachable()
 
@@ -125,7 +128,12 @@ describe.each(RELEASES)('data of %s', (release) => {
     expect(parseEigenxToml(`${fixture.read('eigenx.toml')}`).appId).toBe(fixture.expected.appId)
   })
 
-  const folders = release === '445e1523' ? ['release', 'volume/release'] : ['release']
+  const since = (first: Release): boolean => RELEASES.indexOf(release) >= RELEASES.indexOf(first)
+  const folders = [
+    'release',
+    ...(since('445e1523') ? ['volume/release'] : []),
+    ...(since('0f117196') ? ['guarded/release'] : []),
+  ]
   test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
     const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))
     const pins = JSON.parse(`${fixture.read(`${folder}/release.json`)}`)
@@ -342,16 +350,55 @@ describe.each(RELEASES)('data of %s', (release) => {
     const { verity } = parseRecipe(`${fixture.read('extension/out/recipe.json')}`, 'recipe.json')
     const { baseVerity } = parseKataConfig(`${fixture.read('extension/kata.toml')}`)
     expect(`${fixture.read('extension/out/50-eigenx.toml')}`).toContain(verity.root_hash)
-    // It lacks only the hardening of 0.4.0.
+    // The disk of 445e1523 lacks only the hardening of 0.4.0.
     const findings = checkCmdline(`${fixture.read('extension/cmdline')}`, baseVerity, verity)
-    expect(findings.map(({ path }) => path)).toEqual([
-      'dm-mod.create',
-      'systemd.import_credentials',
-    ])
+    expect(findings.map(({ path }) => path)).toEqual(
+      since('0f117196') ? [] : ['dm-mod.create', 'systemd.import_credentials'],
+    )
   })
 
   test('the helper reads the volume of a release', () => {
     const { data } = parseInitdata(fixture.read('volume/release/initdata.toml'))
     expect(parseEigenxToml(data['eigenx.toml'] ?? '').volume).toMatchObject({ name: 'data' })
+  })
+
+  // The following formats came with 0f117196.
+  if (release === '445e1523') return
+
+  test('the helper reads the guard’s table of a release', () => {
+    const { data } = parseInitdata(fixture.read('guarded/release/initdata.toml'))
+    expect(JSON.stringify(parseEigenxToml(data['eigenx.toml'] ?? '').containerGuard)).toContain(
+      'age1',
+    )
+  })
+
+  test('an encrypted log decrypts', async () => {
+    const files = { key: fixture.read('identity.txt') }
+    const { code, text } = await checkout(files).run(
+      `logs ${fixture.path('guarded/container.log')} --key key`,
+    )
+    expect([code, text.trim()]).toEqual([0, 'first line\nsecond line'])
+  })
+
+  test('the operator.toml of a team parses', () => {
+    const config = parseKmsConfig(`${fixture.read('founders/team/operator.toml')}`)
+    expect(config).toMatchObject({
+      epoch: { genesis: true },
+      backup: { recipients: [expect.stringMatching(/^age1/)] },
+    })
+  })
+
+  test('a posted repudiation drops the forged output', () => {
+    type Arguments = Parameters<typeof applyEvent>
+    const { domain, sets, events } = deserialize<{
+      domain: Arguments[0]
+      events: Arguments[2][]
+      sets: Arguments[3]
+    }>(`${fixture.read('repudiation.json')}`)
+    const after = (count: number) =>
+      events
+        .slice(0, count)
+        .reduce((log, event) => applyEvent(domain, log, event, new Map(sets)), EMPTY_LOG)
+    expect([1, 2, 3].map((count) => after(count).winners.length)).toEqual([1, 2, 1])
   })
 })

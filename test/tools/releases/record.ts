@@ -31,6 +31,7 @@ import { startPostgres } from '../../kit/postgres.ts'
 import { pack, serialize } from './archive.ts'
 import { recordBranches, recordExtension, recordVolumeRelease } from './record-guest.ts'
 import { IMAGE_CONFIG, recordNetwork, recordRotatedApp, recordSimulator } from './record-network.ts'
+import { recordEncryptedLogs, recordRepudiation, recordTeam } from './record-signed.ts'
 
 const [checkout = '', name = ''] = process.argv.slice(2)
 const target = fileURLToPath(new URL(`../../fixtures/releases/${name}`, import.meta.url))
@@ -43,6 +44,8 @@ const program = resolve(checkout, 'dist/helper/cli/main.js')
 const hasNetworks = has('kms/network/file.ts')
 /** From 445e1523 on. */
 const hasVolumes = has('helper/volume')
+/** From 0f117196 on. */
+const hasSignedSecrets = has('helper/logs')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -71,6 +74,7 @@ try {
   await recordDeveloperFiles()
   const rotated = hasNetworks ? await recordNetworkFormats() : undefined
   if (hasVolumes) await recordGuestFormats()
+  if (hasSignedSecrets) await recordSignedFormats()
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
@@ -102,6 +106,13 @@ async function recordGuestFormats(): Promise<void> {
   await recordExtension(recording, load)
   await recordVolumeRelease(recording, resolve(checkout, 'docs/examples/postgres/postgres.yaml'))
   await recordBranches(recording, recipient)
+}
+
+async function recordSignedFormats(): Promise<void> {
+  const recording = { devnet, write, cli }
+  await recordEncryptedLogs(recording, load, recipient)
+  await recordTeam(recording, recipient)
+  await recordRepudiation(recording, load)
 }
 
 async function recordCertificateEntry(): Promise<void> {
@@ -212,6 +223,7 @@ async function recordPostgres(): Promise<void> {
   const writes: Write[] = [{ type: 'setHead', head: (await store.head()) ?? new Uint8Array() }]
   const kinds: SecretName['kind'][] = ['encryption-key', 'share', 'operator-set', 'audit-log']
   if (hasVolumes) kinds.push('release', 'removals')
+  if (hasSignedSecrets) kinds.push('dealt-keys')
   for (const name of (await Promise.all(kinds.map((kind) => store.secretNames(kind)))).flat())
     writes.push({ type: 'putSecret', name, value: (await store.secret(name)) ?? new Uint8Array() })
   for (const hash of await store.blobHashes())
