@@ -1,6 +1,6 @@
 /** The helper's routes with their responses, from which `/openapi.json` is generated. @module */
 import * as z from 'zod'
-import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
+import { HELPER_URL, REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import { type Api, type ApiResponse, type ApiRoute, json, toOpenApi } from '../../sdk/openapi.ts'
 import { GET_ENDPOINTS } from './deprecated.ts'
 import { type Endpoint, healthResponse, requests } from './schemas.ts'
@@ -184,7 +184,11 @@ export const HELPER_API: Api = {
   ],
 }
 
-export const describeHelperApi = (version: string): object => toOpenApi(HELPER_API, version)
+/** The OpenAPI document of the guest's port, which does not serve the deprecated routes. */
+export function describeHelperApi(version: string): object {
+  const routes = HELPER_API.routes.filter(({ deprecated }) => !deprecated)
+  return { ...toOpenApi({ ...HELPER_API, routes }, version), servers: [{ url: HELPER_URL }] }
+}
 
 function routesOf(name: Endpoint): ApiRoute[] {
   const path = `/${name}`
@@ -197,7 +201,8 @@ function routesOf(name: Endpoint): ApiRoute[] {
     path,
     operationId: name,
     summary: SUMMARIES[name],
-    parameters: { header: z.object({ [REQUEST_HEADER]: z.literal('true') }) },
+    // Not a literal: some client generators skip a route whose header has a `const` schema.
+    parameters: { header: z.object({ [REQUEST_HEADER]: z.enum(['true']) }) },
     request: json(requests[name]),
     responses,
   }

@@ -325,6 +325,10 @@ test('openapi.json names every endpoint', async () => {
   const { app } = makeApp()
   const document = await (await app.request('/openapi.json')).json()
   expect(document.openapi).toBe('3.1.0')
+  expect(document.servers).toEqual([{ url: 'http://127.0.0.1:8010' }])
+  // The guest's port serves no deprecated route, and generators skip a header with a `const` schema.
+  expect(Object.keys(document.paths['/GetMnemonic'])).toEqual(['post'])
+  expect(document.paths['/GetMnemonic'].post.parameters[0].schema).not.toHaveProperty('const')
   expect(Object.keys(document.paths)).toHaveLength(14)
   expect(Object.keys(document.paths['/health'].get.responses)).toEqual(['200', '503', 'default'])
   expect(
