@@ -22,8 +22,9 @@ import { buffer } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { pack } from 'tar-stream'
+import { describeHelperApi } from '../helper/socket/api.ts'
 import manifest from '../package.json' with { type: 'json' }
-import { bundleCli, bundleGuest, bundleSdk, PROGRAMS } from './bundle.ts'
+import { bundleCli, bundleGuest, bundleSdk, bundleTesting, PROGRAMS } from './bundle.ts'
 import { allPackages, type Contents, withLibsql } from './contents.ts'
 import { bundleDeclarations, writeDeclarations } from './declarations.ts'
 import { assembleImage } from './images.ts'
@@ -60,9 +61,12 @@ async function buildPackages(): Promise<void> {
   for (const deploy of ['helper/deploy', 'kms/deploy', 'kms/telemetry/console.html'])
     cpSync(join(root, deploy), join(dist, deploy), { recursive: true, verbatimSymlinks: true })
   const guest = await bundleGuest(join(dist, GUEST_FILE))
+  const openApi = JSON.stringify(describeHelperApi(manifest.version), null, 2)
+  writeFileSync(join(dist, 'openapi.json'), `${openApi}\n`)
   const sdk = await putSdk(join(dist, 'eigenx-tee-sdk'), declarations)
   const tarball = await packFolder(join(dist, 'eigenx-tee-sdk'))
   writeFileSync(join(dist, `eigenx-tee-sdk-${manifest.version}.tgz`), tarball)
+  await bundleTesting(join(dist, 'toolkit/sim'))
   const programs = await putCli()
   const operator = await measureContents('kms')
   const manager = await measureContents('toolkit/manager')

@@ -166,6 +166,16 @@ export async function bundleManager(folder: string): Promise<Contents> {
   return contents
 }
 
+/**
+ * Writes the two modules that `eigenx-tee/testing` loads on demand. As compiled, each would load
+ * hundreds of files before an app's first test.
+ */
+export async function bundleTesting(folder: string): Promise<void> {
+  const entryPoints = ['toolkit/sim/devnet.ts', 'toolkit/sim/test-helper.ts']
+  const result = await bundle({ outdir: folder, entryPoints, external: EXTERNAL, ...SMALLER })
+  await writeFile(join(folder, NOTICES_FILE), noticesOf(readContents([result]).packages))
+}
+
 /** What these modules and their imports contain. Nothing is written. */
 export async function contentsOfModules(entryPoints: string[]): Promise<Contents> {
   const options = { entryPoints, external: EXTERNAL, outdir: 'dist', splitting: true, write: false }

@@ -32,10 +32,14 @@ export type LaunchOptions = {
   debug?: boolean
   /** @default a path in the devnet's folder */
   socketPath?: string
+  /** The helper's loopback port; 0 picks one. @default none */
+  port?: number | undefined
 }
 
 export type Pod = {
   socketPath: string
+  /** The URL of the helper's loopback port, if the pod has one. */
+  url?: string | undefined
   /** The URL of the KBS for the guest's CDH. */
   brokerUrl: string
   initdata: Initdata
@@ -111,6 +115,7 @@ async function startPod(
     args: [
       ...[input.cliPath, 'helper', 'serve', '--kbs', '0'],
       ...['--initdata', initdataPath, '--socket', socketPath],
+      ...(options.port === undefined ? [] : ['--port', String(options.port)]),
       // The simulator runs no containers, so there is nothing to guard. Earlier helpers lack the flag.
       ...(Buffer.from(options.initdata.toml).includes('container_guard')
         ? ['--guard-file', initdataPath]
@@ -124,7 +129,11 @@ async function startPod(
     const port = await helper.waitFor((line) => /"kbs":(\d+)/.exec(line)?.[1])
     await helper.waitFor((line) => line.includes('"socket"') || undefined)
     const brokerUrl = `http://127.0.0.1:${port}`
-    return { socketPath, brokerUrl, initdata: options.initdata, helper, stop }
+    const url =
+      options.port === undefined
+        ? undefined
+        : `http://127.0.0.1:${await helper.waitFor((line) => /"port":(\d+)/.exec(line)?.[1])}`
+    return { socketPath, url, brokerUrl, initdata: options.initdata, helper, stop }
   } catch (error) {
     await stop()
     throw error

@@ -1,19 +1,40 @@
 /**
- * `eigenx-tee/testing`: a whole devnet with one attested pod, from a test in one line. Node only.
- *
- * The operators, the chain and the attestation are real code in real processes; only the hardware's
- * root of trust is a simulated one, and no production operator accepts it.
+ * `eigenx-tee/testing`: a helper for an app's tests, alone or in a pod of a whole devnet. Node only.
  * @module
  */
 import { type Client, createClient } from '../../sdk/client/client.ts'
+import type { TestHelper, TestHelperOptions } from './testing-types.ts'
+
+export type { TestHelper, TestHelperOptions }
+
+/**
+ * Starts the helper's real API in this process, without a chain or operators.
+ *
+ * **Everybody can derive a test helper's keys.** A test helper cannot attest, its key proofs verify
+ * under no network's master public key, and `info()` reports the mark `test-helper`.
+ *
+ * @example
+ * ```ts
+ * const helper = await createTestHelper({ secrets: { DB_PASSWORD: 'example' } })
+ * const mnemonic = await helper.client.getMnemonic() // the same in every run
+ * await helper.stop()
+ * ```
+ * @throws EigenxError CONFIG_INVALID
+ */
+export async function createTestHelper(options: TestHelperOptions = {}): Promise<TestHelper> {
+  const { startTestHelper } = await import('./test-helper.ts')
+  return await startTestHelper(options)
+}
 
 export type SimulatorOptions = {
-  /** @default 4 */
+  /** The number of operators. A devnet with one operator starts fastest. @default 4 */
   operators?: number | undefined
   /** The simulated TEE: AMD SEV-SNP, Intel TDX, or AWS SEV-SNP with a NitroTPM. @default 'snp' */
   tee?: 'snp' | 'tdx' | 'aws' | undefined
   /** Use the registries of `network create`, not stand-ins for EigenLayer's. @default false */
   ownContracts?: boolean | undefined
+  /** Also serve the API on this loopback port, as a guest does on 8010. 0 picks a free port. */
+  port?: number | undefined
   signal?: AbortSignal | undefined
 }
 
@@ -22,6 +43,8 @@ export type Simulator = {
   client: Client
   /** For `createClient({ endpoint })` or EIGENX_SIMULATOR_ENDPOINT. */
   endpoint: string
+  /** The URL of the helper's loopback port, if `port` was given. */
+  url?: string | undefined
   /** URLs of the operators. */
   operators: readonly string[]
   stop(): Promise<void>
@@ -29,7 +52,10 @@ export type Simulator = {
 }
 
 /**
- * Takes some seconds; start it once for a test file.
+ * Starts a devnet with one attested pod. That takes some seconds, so do it once for a test file.
+ *
+ * The operators, the chain and the attestation are real code in real processes. Only the hardware's
+ * root of trust is simulated, and no production operator accepts that root.
  *
  * @example
  * ```ts
@@ -42,13 +68,14 @@ export async function createSimulator(options: SimulatorOptions = {}): Promise<S
   const { startDevnet } = await import('./devnet.ts')
   const devnet = await startDevnet(options)
   try {
-    const pod = await devnet.machine.boot({ initdata: devnet.app.initdata })
+    const pod = await devnet.machine.boot({ initdata: devnet.app.initdata, port: options.port })
     const client = createClient({ endpoint: pod.socketPath })
     // The first response waits for attestation, so the caller gets a simulator that is ready.
     await client.info()
     return {
       client,
       endpoint: pod.socketPath,
+      url: pod.url,
       operators: devnet.operators.map(({ url }) => url),
       stop: devnet.stop,
       [Symbol.asyncDispose]: devnet.stop,
