@@ -10,3 +10,10 @@ export function findProcess(): NodeJS.Process | undefined {
 export function readEnvironment(name: string): string | undefined {
   return findProcess()?.env[name]
 }
+
+/** Whether this is Node.js itself. Other runtimes imitate `process`, and Node 20 has no `navigator`. */
+export function isNode(): boolean {
+  const { bun, deno, node }: Partial<NodeJS.ProcessVersions> = findProcess()?.versions ?? {}
+  const agent = globalThis.navigator?.userAgent ?? 'Node.js'
+  return node !== undefined && (bun ?? deno) === undefined && agent.startsWith('Node.js')
+}

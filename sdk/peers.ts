@@ -1,6 +1,6 @@
 /**
  * `eigenx-tee-sdk/peers`: mTLS between apps that identify each other by app id, without a CA or DNS
- * names. Node only.
+ * names. For Node, Deno and Bun.
  *
  * A pod's self-signed certificate names its app in a URI SAN, as SPIFFE does:
  * `eigenx-tee:<app id>:<signature>`. The signature is a key proof for the certificate's key, which
@@ -10,9 +10,9 @@
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import type { RequestListener } from 'node:http'
-import { Agent, createServer, type Server } from 'node:https'
+import type { Agent, Server } from 'node:https'
 import type { Socket } from 'node:net'
-import { type ConnectionOptions, connect, TLSSocket } from 'node:tls'
+import { TLSSocket } from 'node:tls'
 import { verifyKeyProof } from './browser.ts'
 import { bytesToHex, parseAnyBase64, parseHex, toBase64Url } from './bytes.ts'
 import { PEER_KEY, PEER_KIND } from './client/algorithms.ts'
@@ -22,6 +22,8 @@ import { isGeneration } from './crypto/generation.ts'
 import { configInvalid, EigenxError } from './errors.ts'
 import { secretPem } from './node/secret-pem.ts'
 import { selfSign } from './node/self-signed.ts'
+import { createVerifyingAgent, createVerifyingServer } from './peers/https.ts'
+import { enforcesPeerChecks } from './peers/self-test.ts'
 
 export type PeersOptions = {
   /** Apps whose pods may be at the other end. @default this app */
@@ -72,6 +74,7 @@ const NAME = /^URI:eigenx-tee:(0x[0-9a-fA-F]{40}):([0-9a-f]{192})$/
  * peers.createServer((request, response) => response.end('hello')).listen(8443)
  * get('https://prices.internal:8443/', { agent: peers.agentFor(prices) }, (response) => …)
  * ```
+ * @throws EigenxError VERSION_UNSUPPORTED on a runtime that would not enforce the checks
  */
 export async function createPeers(
   client: Pick<Client, 'getKey' | 'proveKey'>,
@@ -97,6 +100,11 @@ export async function createPeers(
     rejectUnauthorized: false,
   }
   const wanted = withDefaults(expected, proof.origin)
+  const { raw } = new X509Certificate(options.cert)
+  const verifyOwn = (socket: Socket): void => {
+    if (!certificateOf(socket)?.raw.equals(raw)) throw mismatch('', 'the peer is not this pod')
+  }
+  if (!(await enforcesPeerChecks(options, verifyOwn))) throw unsupportedRuntime()
   // A proof costs a pairing, and apps call this for every request.
   const identified = new WeakMap<Socket, string>()
   const verifyPeer: Peers['verifyPeer'] = (socket) => {
@@ -108,29 +116,33 @@ export async function createPeers(
   return {
     options,
     verifyPeer,
-    agent: createAgent(options, verifyPeer),
+    agent: createVerifyingAgent(options, verifyPeer),
     agentFor: (target) => {
       if (!wanted.appIds.includes(target))
         throw configInvalid('appIds', 'agentFor needs an app id exactly as `appIds` lists it')
       // Each has its own pool: a kept-alive connection belongs to one app.
       const agent =
         agents.get(target) ??
-        createAgent(options, (socket) => {
+        createVerifyingAgent(options, (socket) => {
           const peer = verifyPeer(socket)
           if (peer !== target) throw mismatch(peer, `the peer is not a pod of app ${target}`)
         })
       agents.set(target, agent)
       return agent
     },
-    createServer: (listener) => {
-      const server = createServer(options, listener)
-      // Before the server's own listener, which begins to read requests.
-      return server.prependListener('secureConnection', (socket) => {
-        const refusal = refusalOf(() => verifyPeer(socket))
-        if (refusal !== undefined) socket.destroy()
-      })
-    },
+    createServer: (listener) => createVerifyingServer(options, verifyPeer, listener),
   }
+}
+
+function unsupportedRuntime(): EigenxError {
+  const needed = 'Node 20.19, Deno 2.9, Bun 1.4 or later'
+  const got = globalThis.navigator?.userAgent ?? 'unknown'
+  return new EigenxError(
+    'VERSION_UNSUPPORTED',
+    `the mTLS self-test failed on this runtime (${got})`,
+    { needed, got },
+    { hint: `Use ${needed}, and allow connections to 127.0.0.1.` },
+  )
 }
 
 function withDefaults(options: PeersOptions, own: KeyOrigin): Expected {
@@ -147,10 +159,14 @@ function withDefaults(options: PeersOptions, own: KeyOrigin): Expected {
   }
 }
 
-function identify(socket: Socket, { appIds, masterPublicKey, generationsOf }: Expected): string {
+function certificateOf(socket: Socket): X509Certificate | undefined {
   // Not getPeerX509Certificate: on a client socket of Node 20 it returns the certificate only once.
   const der = socket instanceof TLSSocket ? socket.getPeerCertificate()?.raw : undefined
-  const certificate = der && new X509Certificate(der)
+  return der && new X509Certificate(der)
+}
+
+function identify(socket: Socket, { appIds, masterPublicKey, generationsOf }: Expected): string {
+  const certificate = certificateOf(socket)
   const [, appId = '', signature = ''] = NAME.exec(certificate?.subjectAltName ?? '') ?? []
   const publicKey = certificate?.publicKey
   if (appIds.includes(appId) && publicKey?.asymmetricKeyType === 'ed25519') {
@@ -171,31 +187,4 @@ function identify(socket: Socket, { appIds, masterPublicKey, generationsOf }: Ex
 
 function mismatch(appId: string, message: string, hint?: string): EigenxError {
   return new EigenxError('APP_ID_MISMATCH', message, { appId }, { hint })
-}
-
-/**
- * The request gets its socket at once, so `timeout` and `signal` cover the handshake. What it writes
- * is held back until the handshake has ended, and is discarded if the socket is destroyed in
- * `secureConnect`: Node enforces `rejectUnauthorized` in the same way.
- */
-function createAgent(options: Peers['options'], verify: (socket: Socket) => unknown): Agent {
-  // A resumed session does not always carry the peer's certificate.
-  const agent = new Agent({ keepAlive: true, maxCachedSessions: 0 })
-  const createConnection = (target: ConnectionOptions): TLSSocket => {
-    const socket = connect({ ...target, ...options }, () => {
-      const refusal = refusalOf(() => verify(socket))
-      if (refusal !== undefined) socket.destroy(refusal)
-    })
-    return socket
-  }
-  return Object.assign(agent, { createConnection })
-}
-
-function refusalOf(check: () => void): Error | undefined {
-  try {
-    check()
-    return undefined
-  } catch (error) {
-    return error instanceof Error ? error : new Error(String(error))
-  }
 }

@@ -1,13 +1,13 @@
 /**
  * `eigenx-tee-sdk/tls`: a certificate from an ACME CA (RFC 8555) for a key that never leaves the
  * app's pods. All replicas derive the same account key and TLS key, so they share one certificate.
- * Node only; needs the package `acme-client`.
+ * Needs the package `acme-client`.
  * @module
  */
 import { createPrivateKey } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type { Client } from './client/client.ts'
-import type { EigenxError } from './errors.ts'
+import { EigenxError } from './errors.ts'
 import { secretPem } from './node/secret-pem.ts'
 import { selfSign } from './node/self-signed.ts'
 import { type AcmeAccountOptions, type DnsProvider, openAcme } from './tls/acme.ts'
@@ -85,6 +85,7 @@ export async function getTlsCertificate(
         ? await selfSign(key, { type: 'dns', value: domain })
         : await startAcme(client, options, { domain, key, signal, report, serve })
     context = createSecureContext({ key: pem, cert })
+    if (ignoresSniCallback()) report(renewalsNotServed(domain))
     return { key: pem, cert, SNICallback: (_, done) => done(null, context) }
   } catch (error) {
     // A second attempt needs the port.
@@ -106,6 +107,16 @@ export async function getAcmeAccountUrl(
   return await acme.accountUrl().catch((cause: unknown) => {
     throw unavailable('', 'no ACME account', cause)
   })
+}
+
+function ignoresSniCallback(): boolean {
+  return /^(0|1\.[0-3])\./.test(process.versions.bun ?? '')
+}
+
+function renewalsNotServed(domain: string): EigenxError<'TLS_CERTIFICATE_UNAVAILABLE'> {
+  const message = 'this version of Bun serves a renewed certificate only after a restart'
+  const hint = 'Use Bun 1.4 or later.'
+  return new EigenxError('TLS_CERTIFICATE_UNAVAILABLE', message, { domain }, { hint })
 }
 
 async function startAcme(

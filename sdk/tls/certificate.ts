@@ -61,7 +61,7 @@ export function isTrusted(pem: string, { domain, key }: Subject): Promise<boolea
     secureContext: trustedContext(),
   })
   return new Promise<boolean>((resolve) => {
-    client.once('secureConnect', () => resolve(true))
+    client.once('secureConnect', () => resolve(client.authorized))
     for (const socket of [client, server]) socket.on('error', () => resolve(false))
   }).finally(() => {
     for (const socket of [client, server]) socket.destroy()

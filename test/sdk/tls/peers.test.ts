@@ -52,6 +52,20 @@ test('pods of apps that expect each other talk, and know who asks', async () => 
   for (const { agent } of [a, b]) agent.destroy()
 })
 
+test.each([
+  ['request', {}],
+  ['upgrade', { connection: 'upgrade', upgrade: 'websocket' }],
+  ['checkContinue', { expect: '100-continue' }],
+])('an unverified %s is dropped, also without the handshake hook', async (event, headers) => {
+  const server = (await createPeers(podOf(A))).createServer(() => undefined)
+  server.off('secureConnection', server.listeners('secureConnection')[0] as () => void)
+  let seen = 0
+  server.on(event, ({ socket }) => socket.end(String(++seen)))
+  const port = await listen(server)
+  await once(get({ port, host: '127.0.0.1', headers, rejectUnauthorized: false }), 'error')
+  expect(seen).toBe(0)
+})
+
 test('whoever else asks is dropped before the app sees the request', async () => {
   let seen = 0
   const a = await createPeers(podOf(A))
