@@ -2,19 +2,21 @@
  * Detects the kind of hardware evidence in a file or request, and parses it.
  * @module
  */
+
 import { parseUtf8, utf8ToBytes } from '../sdk/bytes.ts'
 import { MAX_ATTESTATION_BYTES } from '../sdk/wire/limits.ts'
+import { PLATFORM_ROWS } from '../sdk/wire/platforms.ts'
 import { parseAaSnpEvidence } from './amd/agent-json.ts'
 import type { SnpEvidence } from './amd/verify.ts'
 import { parseWireSnpEvidence } from './amd/wire.ts'
 import { looksLikeNitroDocument } from './aws/document.ts'
-import { type AwsEvidence, parseWireAwsEvidence } from './aws/wire.ts'
 import {
   type AzureSnpEvidence,
   type AzureTdxEvidence,
   parseAzureSnpEvidence,
   parseAzureTdxEvidence,
 } from './azure/agent-json.ts'
+import { type CloudEvidence, formatOf } from './cloud-tpm/formats.ts'
 import { malformed } from './evidence/checks.ts'
 import { type EvidenceObject, parseEvidenceJson } from './evidence/evidence-json.ts'
 import { readEvidenceText } from './evidence/wire-text.ts'
@@ -28,13 +30,18 @@ export type Evidence =
   | ({ tee: 'tdx' } & TdxEvidence)
   | ({ tee: 'az-snp-vtpm' } & AzureSnpEvidence)
   | ({ tee: 'az-tdx-vtpm' } & AzureTdxEvidence)
-  | ({ tee: 'aws-snp-nitrotpm' } & AwsEvidence)
+  | CloudEvidence
+
+/** Whether the evidence has a bare SEV-SNP report, whose VCEK a verifier may have to add. */
+export const hasSnpReport = (evidence: Evidence): evidence is Extract<Evidence, SnpEvidence> =>
+  'certificates' in evidence
 
 /** Guesses the kind from untrusted JSON members; that kind's parser and verifier then decide. */
 export function platformOfMembers(members: object): Platform | undefined {
   if ('td_quote' in members) return 'az-tdx-vtpm'
   if ('vcek' in members) return 'az-snp-vtpm'
-  if ('nitro_tpm' in members) return 'aws-snp-nitrotpm'
+  for (const row of PLATFORM_ROWS)
+    if (row.cloudTpm && row.cloudTpm.member in members) return row.method
   if ('attestation_report' in members) return 'snp'
   return 'quote' in members ? 'tdx' : undefined
 }
@@ -46,11 +53,12 @@ export function parseWireEvidence(tee: Platform, attestation: Uint8Array): Evide
       return { tee, ...parseWireSnpEvidence(attestation) }
     case 'tdx':
       return { tee, ...parseWireTdxEvidence(attestation) }
-    case 'aws-snp-nitrotpm':
-      return { tee, ...parseWireAwsEvidence(attestation) }
-    default:
+    case 'az-snp-vtpm':
+    case 'az-tdx-vtpm':
       // Azure's VMs send their agent's response unchanged.
       return parseAgentEvidence(tee, readEvidenceText(attestation, MAX_ATTESTATION_BYTES))
+    default:
+      return formatOf(tee).parse(attestation)
   }
 }
 
@@ -68,9 +76,9 @@ export function parseAgentEvidence(tee: Platform, text: string): Evidence {
       return { tee, ...parseAzureSnpEvidence(text) }
     case 'az-tdx-vtpm':
       return { tee, ...parseAzureTdxEvidence(text) }
-    case 'aws-snp-nitrotpm':
-      // No agent gives this kind, so it has only the wire form.
-      return parseWireEvidence(tee, utf8ToBytes(text))
+    default:
+      // No agent gives the evidence of a cloud TPM, so it has only the wire form.
+      return formatOf(tee).parse(utf8ToBytes(text))
   }
 }
 
@@ -111,7 +119,7 @@ export function recogniseEvidence(
       const evidence = isOfAgent(members)
         ? parseAgentEvidence(tee, text)
         : parseWireEvidence(tee, bytes)
-      return evidence.tee === 'snp' || evidence.tee === 'aws-snp-nitrotpm'
+      return hasSnpReport(evidence)
         ? { ...evidence, certificates: [...evidence.certificates, ...certificates] }
         : evidence
     },

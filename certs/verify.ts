@@ -7,6 +7,8 @@
  * policy. Each step records every check in a trace, and throws at the first that fails.
  * @module
  */
+
+import { type CloudTpmPlatform, PLATFORMS } from '../sdk/wire/platforms.ts'
 import { AMD_ANCHORS, type SnpTrustAnchors } from './amd/anchors.ts'
 import {
   checkSnpRevocation,
@@ -20,23 +22,23 @@ import {
 import { appraiseSnp, DEFAULT_SNP_POLICY, type SnpPolicy } from './amd/policy.ts'
 import { appraiseTcbFloor, type SnpTcbFloor } from './amd/tcb-floor.ts'
 import { verifySnp } from './amd/verify.ts'
-import { AWS_ANCHORS, type AwsTrustAnchors } from './aws/anchors.ts'
-import { type AwsPolicy, appraiseAws } from './aws/policy.ts'
-import { checkUserData, verifyNitroTpm } from './aws/verify.ts'
-import type { AwsEvidence } from './aws/wire.ts'
 import { checkAzureReportData } from './azure/binding.ts'
 import { type AzurePolicy, appraiseAzure, DEFAULT_AZURE_POLICY } from './azure/policy.ts'
 import type { AzureClaims, AzureGuest } from './azure/types.ts'
 import { verifyAzureSnp, verifyAzureTdx, verifyAzureTdxQuote } from './azure/verify.ts'
 import {
   type BoundInitdata,
-  bindAwsInitdata,
   bindAzureInitdata,
+  bindCloudInitdata,
   bindInitdata,
   bindTdxInitdata,
   type NamedInitdata,
 } from './binding/launch.ts'
 import { checkReportData, type ReportDataVersion } from './binding/report-data.ts'
+import type { CloudEvidence } from './cloud-tpm/formats.ts'
+import type { CloudAnchors, CloudPolicies } from './cloud-tpm/types.ts'
+import { cloudPolicyOf, cloudTpmOf, verifierOf } from './cloud-tpm/verifiers.ts'
+import { appraise } from './evidence/appraisal.ts'
 import type { Check, Claims, SnpClaims, SnpProduct, TdxClaims } from './evidence/types.ts'
 import { INTEL_ANCHORS, type TdxTrustAnchors } from './intel/anchors.ts'
 import { appraiseTdx, DEFAULT_TDX_POLICY, type TdxPolicy } from './intel/policy.ts'
@@ -55,15 +57,13 @@ export type SnpRevocation = {
 export type TdxTrust = { anchors: TdxTrustAnchors; sources: TdxSources }
 
 /** A verifier's trust anchors, CRLs and collateral. */
-export type EvidenceTrust = {
+export type EvidenceTrust = CloudAnchors & {
   anchors: SnpTrustAnchors
   revocation: SnpRevocation
   tdx: TdxTrust
-  /** @default the AWS Nitro root */
-  aws?: AwsTrustAnchors | undefined
 }
 
-/** The roots of AMD, Intel and AWS, and no revocation lists but those that come with evidence. */
+/** The roots of AMD, Intel and the clouds, and no revocation lists but those that come with evidence. */
 export function trustVendors(sources: TdxSources = {}): EvidenceTrust {
   return {
     anchors: AMD_ANCHORS,
@@ -74,24 +74,18 @@ export function trustVendors(sources: TdxSources = {}): EvidenceTrust {
 
 type HardwarePolicy = { snp: SnpPolicy; tdx: TdxPolicy }
 
-export type EvidencePolicy = HardwarePolicy & {
-  /**
-   * For Azure confidential VMs: the policy for the hardware, and that for the paravisor and vTPM.
-   */
-  azure: HardwarePolicy & { vm: AzurePolicy }
-  /**
-   * Guest images on AWS, by their NitroTPM PCRs. Listing one trusts AWS, and replaces
-   * `snp.measurements` for evidence with a NitroTPM document.
-   */
-  aws?: AwsPolicy
-  crl: SnpCrlPolicy
-  /** Minimum TCB versions; absent means none. */
-  tcbFloors?: readonly SnpTcbFloor[]
-}
+export type EvidencePolicy = HardwarePolicy &
+  CloudPolicies & {
+    /**
+     * For Azure confidential VMs: the policy for the hardware, and that for the paravisor and vTPM.
+     */
+    azure: HardwarePolicy & { vm: AzurePolicy }
+    crl: SnpCrlPolicy
+    /** Minimum TCB versions; absent means none. */
+    tcbFloors?: readonly SnpTcbFloor[]
+  }
 
 const DEFAULT_HARDWARE_POLICY = { snp: DEFAULT_SNP_POLICY, tdx: DEFAULT_TDX_POLICY }
-
-const NO_AWS_IMAGES: AwsPolicy = { images: [] }
 
 /** An operator's default policy, for tools that inspect evidence. */
 export const DEFAULT_EVIDENCE_POLICY: EvidencePolicy = {
@@ -99,6 +93,14 @@ export const DEFAULT_EVIDENCE_POLICY: EvidencePolicy = {
   azure: { ...DEFAULT_HARDWARE_POLICY, vm: DEFAULT_AZURE_POLICY },
   crl: { required: false, graceSeconds: 0 },
 }
+
+/** The default policy for tools that know no image list, and so no exemption from Secure Boot. */
+export const INSPECTION_POLICY: EvidencePolicy = {
+  ...DEFAULT_EVIDENCE_POLICY,
+  azure: { ...DEFAULT_HARDWARE_POLICY, vm: { ...DEFAULT_AZURE_POLICY, requireSecureBoot: false } },
+}
+export const SECURE_BOOT_OFF =
+  'Secure Boot is off, so operators must list this image with require_secure_boot = false.'
 
 /** A quote's claims without Intel's collateral, and so without a TCB status. */
 export type TdClaims = Omit<
@@ -116,7 +118,7 @@ export type PodVmClaims = Omit<AzureGuest, 'hardware'> & {
  * @param nowSeconds - Unix seconds at which certificates, CRLs and collateral must be valid.
  * @throws EVIDENCE_INVALID, EVIDENCE_MALFORMED, INPUT_TOO_LARGE, COLLATERAL_UNAVAILABLE;
  *   EVIDENCE_NOT_ALLOWED if the policy requires a current revocation list and there is none;
- *   REPORT_DATA_MISMATCH for a NitroTPM document of another report
+ *   REPORT_DATA_MISMATCH if a cloud TPM names another report
  */
 export function verifyEvidence(
   evidence: Evidence,
@@ -142,10 +144,10 @@ export function verifyEvidence(
     }
     case 'az-tdx-vtpm':
       return verifyAzureTdx(evidence, tdx.anchors, nowSeconds, trace, tdx.sources).claims
-    case 'aws-snp-nitrotpm': {
+    default: {
       const { claims } = verifySnp(evidence, anchors, nowSeconds, trace)
       requireNotRevoked(claims, evidence.crls ?? [], revocation, nowSeconds, trace)
-      return addNitroTpm(claims, evidence, trust.aws, nowSeconds, trace)
+      return addCloudTpm(claims, evidence, trust, nowSeconds, trace)
     }
   }
 }
@@ -157,7 +159,7 @@ export function verifyEvidence(
  */
 export function verifyInPod(
   evidence: Evidence,
-  anchors: { snp: SnpTrustAnchors; tdx: TdxTrustAnchors; aws?: AwsTrustAnchors },
+  anchors: { snp: SnpTrustAnchors; tdx: TdxTrustAnchors } & CloudAnchors,
   nowSeconds: number,
 ): PodClaims {
   switch (evidence.tee) {
@@ -171,9 +173,9 @@ export function verifyInPod(
       const { hardware, ...vm } = verifyAzureTdxQuote(evidence, anchors.tdx, nowSeconds)
       return { tee: evidence.tee, ...vm, hardware: tdClaims(hardware) }
     }
-    case 'aws-snp-nitrotpm': {
+    default: {
       const { claims } = verifySnp(evidence, anchors.snp, nowSeconds)
-      return addNitroTpm(claims, evidence, anchors.aws, nowSeconds, [])
+      return addCloudTpm(claims, evidence, anchors, nowSeconds, [])
     }
   }
 }
@@ -193,17 +195,17 @@ export function appraiseEvidence(
   const hardware = isVm ? claims.hardware : claims
   const rules = isVm ? policy.azure : policy
   if (hardware.tee === 'snp') {
-    const { nitroTpm, signer } = hardware
-    const { aws = NO_AWS_IMAGES } = policy
-    // Without listed images, attaching a document must not get a guest past the measurements.
-    const isListedByPcrs = nitroTpm !== undefined && aws.images.length > 0
-    appraiseSnp(hardware, isListedByPcrs ? { ...rules.snp, measurements: [] } : rules.snp, trace)
+    const tpm = cloudTpmOf(hardware)
+    appraiseSnp(hardware, tpm ? snpPolicyFor(tpm.platform, policy) : rules.snp, trace)
     const { tcbFloors } = policy
     if (tcbFloors !== undefined) {
       const floor = appraiseTcbFloor(hardware, tcbFloors, nowSeconds, trace)
       if (floor.status === 'grace') onGrace()
     }
-    if (nitroTpm !== undefined) appraiseAws({ signer, nitroTpm }, aws, trace)
+    if (tpm !== undefined) {
+      const guest = { signer: hardware.signer, pcrs: tpm.pcrs }
+      appraise(verifierOf(tpm.platform).rules, cloudPolicyOf(tpm.platform, policy), guest, trace)
+    }
   } else if (isEvaluated(hardware)) {
     const { status } = hardware.tcb
     appraiseTdx(hardware, rules.tdx, nowSeconds, trace)
@@ -212,16 +214,29 @@ export function appraiseEvidence(
   if (isVm) appraiseAzure(claims, policy.azure.vm, trace)
 }
 
+/**
+ * The policy for the SNP report under a cloud TPM: the listed PCRs replace the
+ * launch measurements. Without listed images, attaching a TPM's evidence relaxes nothing.
+ */
+function snpPolicyFor(
+  platform: CloudTpmPlatform,
+  policy: Pick<EvidencePolicy, 'snp'> & CloudPolicies,
+): SnpPolicy {
+  const { images, products = verifierOf(platform).ownProducts } = cloudPolicyOf(platform, policy)
+  if (images.length === 0) return policy.snp
+  return { ...policy.snp, measurements: [], ...(products && { products }) }
+}
+
 /** @throws INITDATA_MISMATCH when the launch anchored different initdata */
 export function bindEvidence(
   claims: Claims | AzureClaims | PodClaims,
   initdata: NamedInitdata,
-  policy: Pick<EvidencePolicy, 'snp' | 'tdx' | 'azure' | 'aws'>,
+  policy: Pick<EvidencePolicy, 'snp' | 'tdx' | 'azure'> & CloudPolicies,
   trace: Check[] = [],
 ): BoundInitdata {
   if ('hardware' in claims) return bindAzureInitdata(claims, initdata, policy.azure.vm, trace)
-  if (claims.tee === 'snp' && claims.nitroTpm !== undefined)
-    return bindAwsInitdata(claims.nitroTpm, initdata, policy.aws ?? NO_AWS_IMAGES, trace)
+  const tpm = claims.tee === 'snp' && cloudTpmOf(claims)
+  if (tpm) return bindCloudInitdata(tpm, initdata, policy, trace)
   return claims.tee === 'snp'
     ? bindInitdata(claims, initdata, policy.snp.measurements, trace)
     : bindTdxInitdata(claims, initdata, policy.tdx.measurements, trace)
@@ -244,19 +259,20 @@ export function compareReportData(
 
 /** The kind of evidence that gave these claims. */
 export function platformOfClaims(claims: Claims | AzureClaims | PodClaims): Evidence['tee'] {
-  return claims.tee === 'snp' && claims.nitroTpm !== undefined ? 'aws-snp-nitrotpm' : claims.tee
+  return (claims.tee === 'snp' && cloudTpmOf(claims)?.platform) || claims.tee
 }
 
-function addNitroTpm(
+/** Verifies the cloud TPM's part of the evidence, and adds it to the claims of the SNP report. */
+export function addCloudTpm(
   claims: SnpClaims,
-  evidence: AwsEvidence,
-  anchors: AwsTrustAnchors | undefined,
+  evidence: CloudEvidence,
+  anchors: CloudAnchors,
   nowSeconds: number,
   trace: Check[],
 ): SnpClaims {
-  const nitroTpm = verifyNitroTpm(evidence.nitroTpm, anchors ?? AWS_ANCHORS, nowSeconds, trace)
-  checkUserData(nitroTpm, evidence.report, trace)
-  return { ...claims, nitroTpm }
+  const verifier = verifierOf(evidence.tee)
+  const roots = anchors[PLATFORMS[evidence.tee].cloudTpm.id] ?? verifier.anchors
+  return { ...claims, ...verifier.verify(evidence, roots, nowSeconds, trace) }
 }
 
 const isEvaluated = (td: TdClaims | TdxClaims): td is TdxClaims => 'tcb' in td

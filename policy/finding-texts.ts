@@ -214,12 +214,15 @@ export const FINDING_TEXTS = {
   'LOGS_DENIED:no-guard': warn(
     '"kubectl logs" will show nothing, and in a guest without the container guard a container can block after 64 KiB of output. Redirect its output to /dev/null, or pass --allow-logs, with which the host reads it.',
   ),
+  'LOGS_DENIED:peer-pod': warn(
+    '"kubectl logs" will show nothing. Pass --logs-to for logs that only your team can read, or --allow-logs for logs that the host reads too. On a podVM built before eigenx-tee 0.5.0, a container without --allow-logs can block after 64 KiB of output.',
+  ),
   LOG_RECIPIENT: warn(
     (recipient: string) =>
       `The holder of the age key ${recipient} can read the output of the containers.`,
   ),
   GUARD_REQUIRED: info(
-    `The helper requests the pod’s key only in a Kata guest with the container guard: one built with eigenx-tee 0.4.0 or later.`,
+    `The helper requests the pod’s key only in a guest with the container guard: a Kata guest built with eigenx-tee 0.4.0 or later, or a podVM of "image podvm".`,
   ),
   SEALED_IN_PROBE: warn(
     (names: string, guard: string) =>
@@ -235,7 +238,7 @@ export const FINDING_TEXTS = {
   ),
   'SEALED_UNGUARDED:peer-pod': warn(
     (names: string, guard: string) =>
-      `In a peer pod the host can make unsealing fail, and the container then starts with the public text sealed.… in ${names}. Read the value with the SDK’s env(), or begin the container’s shell command with: ${guard}`,
+      `In a peer pod without the container guard, the host can make unsealing fail, and the container then starts with the public text sealed.… in ${names}. Pass --require-guard, read the value with the SDK’s env(), or begin the container’s shell command with: ${guard}`,
   ),
   LOGS_READABLE: refuse(
     'The host may read the output of the containers; a release allows that by EIGENX_TEE_ALLOW_LOGS=true.',

@@ -130,6 +130,8 @@ export const GRANT_MARKS = [
 
 /** In `/v2/info` of operators that know the mark. The others refuse a release that names it. */
 export const HARDENED_BOOT_FEATURE = 'hardened-boot'
+/** Announced by operators that accept a SHA-256 PCR in EIGENX_TEE_MEASUREMENTS. */
+export const PCR_PINS_FEATURE = 'sha256-pcr-pins'
 
 /**
  * What the release demands of the pod; `policy/judge/release.ts` makes it from the on-chain

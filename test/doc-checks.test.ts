@@ -1,23 +1,33 @@
 /** docs/reference/checks.md names every check that a verdict can contain, and no other. */
+
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { appraiseSnp, DEFAULT_SNP_POLICY, SNP_RULES } from '../certs/amd/policy.ts'
 import { verifySnp } from '../certs/amd/verify.ts'
-import { AWS_RULES } from '../certs/aws/policy.ts'
 import { AZURE_RULES, appraiseAzure, DEFAULT_AZURE_POLICY } from '../certs/azure/policy.ts'
 import { verifyAzureSnp, verifyAzureTdx } from '../certs/azure/verify.ts'
 import { bindAzureInitdata, bindInitdata, bindTdxInitdata } from '../certs/binding/launch.ts'
+import { verifierOf } from '../certs/cloud-tpm/verifiers.ts'
 import { RULES as CHECKS } from '../certs/evidence/rules.ts'
 import type { Check } from '../certs/evidence/types.ts'
 import { appraiseTdx, DEFAULT_TDX_POLICY, TDX_RULES } from '../certs/intel/policy.ts'
 import { verifyTdx } from '../certs/intel/verify.ts'
+import { PLATFORM_ROWS } from '../sdk/wire/platforms.ts'
 import { issue } from './certs/amd/kit.ts'
 import { snpAnchors, snpVm, tdxVm } from './certs/azure/kit.ts'
 import { issueTdx, tdxAuthority } from './certs/intel/kit.ts'
 import { authorityOf, NOW } from './kit/snp-authority.ts'
 
 const RULES = [
-  ...[...SNP_RULES, ...TDX_RULES, ...AZURE_RULES, ...AWS_RULES].map(({ name }) => name),
+  ...[...SNP_RULES, ...TDX_RULES, ...AZURE_RULES].map(({ name }) => name),
+  ...PLATFORM_ROWS.flatMap((row) =>
+    row.cloudTpm
+      ? [
+          `release.${row.cloudTpm.id}-opt-in`,
+          ...verifierOf(row.method).rules.map(({ name }) => name),
+        ]
+      : [],
+  ),
   ...Object.keys(CHECKS).filter((name) => !name.startsWith('*')),
 ]
 const ROOT = new URL('../', import.meta.url)

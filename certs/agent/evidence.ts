@@ -12,10 +12,9 @@ import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { parseSnpReport } from '../amd/report.ts'
 import { encodeWireSnpEvidence } from '../amd/wire.ts'
-import { parseNitroDocument } from '../aws/document.ts'
-import { encodeWireAwsEvidence } from '../aws/wire.ts'
 import { parseTpmQuote } from '../azure/tpm-quote.ts'
 import { INITDATA_PCR } from '../binding/anchor.ts'
+import { formatOf, isCloudEvidence } from '../cloud-tpm/formats.ts'
 import { parseTdxQuote } from '../intel/quote.ts'
 import { encodeWireTdxEvidence } from '../intel/wire.ts'
 import {
@@ -32,7 +31,7 @@ type AzureEvidence = Extract<KnownEvidence, { tee: 'az-snp-vtpm' | 'az-tdx-vtpm'
 export type SignedFields = {
   /** REPORT_DATA, 64 bytes; on Azure the quote's nonce, which is `azureNonce` of it. */
   reportData: Uint8Array
-  /** The initdata digest of the launch, set by the host, or on Azure and AWS by the guest. */
+  /** The initdata digest of the launch, set by the host, or in a cloud by the guest. */
   anchor: { field: (typeof ANCHORS)[Platform]; value: Uint8Array }
 }
 
@@ -70,8 +69,8 @@ export function readSignedFields(evidence: Evidence): SignedFields {
     const { reportData, mrConfigId } = parseTdxQuote(evidence.quote).report
     return { reportData, anchor: { field: ANCHORS.tdx, value: mrConfigId } }
   }
-  if (evidence.tee === 'aws-snp-nitrotpm') {
-    const value = parseNitroDocument(evidence.nitroTpm).pcrs?.[INITDATA_PCR] ?? new Uint8Array()
+  if (isCloudEvidence(evidence)) {
+    const value = formatOf(evidence.tee).readPcrs(evidence)[INITDATA_PCR] ?? new Uint8Array()
     const { reportData } = parseSnpReport(evidence.report)
     return { reportData, anchor: { field: ANCHORS[evidence.tee], value } }
   }
@@ -86,7 +85,7 @@ export function readSignedFields(evidence: Evidence): SignedFields {
 /** Encodes evidence in the wire format of its attestation method. */
 export function encodeEvidence(evidence: Evidence): Uint8Array {
   if (evidence.tee === 'snp') return encodeWireSnpEvidence(evidence)
-  if (evidence.tee === 'aws-snp-nitrotpm') return encodeWireAwsEvidence(evidence)
+  if (isCloudEvidence(evidence)) return formatOf(evidence.tee).encode(evidence)
   return evidence.tee === 'tdx' ? encodeWireTdxEvidence(evidence) : utf8ToBytes(evidence.json)
 }
 

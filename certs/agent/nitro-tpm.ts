@@ -12,7 +12,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { equalBytes } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
-import { parseSnpReport } from '../amd/report.ts'
 import { awsUserData } from '../aws/binding.ts'
 import { DOCUMENT_LIMIT, parseNitroDocument } from '../aws/document.ts'
 import { AWS_METHOD } from '../platforms.ts'
@@ -35,8 +34,8 @@ export function withNitroTpm(source: EvidenceSource, attest: NitroTpm): Evidence
     ...source,
     collect: async (reportData, carrier) => {
       const evidence = await source.collect(reportData, carrier)
-      if (evidence.tee !== 'snp' || parseSnpReport(evidence.report).signingKey !== 'VLEK')
-        throw protocolError(`${AWS_METHOD} needs an SEV-SNP report that a VLEK signed`, {
+      if (evidence.tee !== 'snp')
+        throw protocolError(`${AWS_METHOD} needs an SEV-SNP report`, {
           hint: 'Run the pod on an EC2 instance with SEV-SNP, or change attestation.method in eigenx.toml.',
         })
       const userData = awsUserData(evidence.report)

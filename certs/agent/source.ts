@@ -2,9 +2,10 @@
  * Selects the evidence source that the configuration names.
  * @module
  */
+
 import { existsSync } from 'node:fs'
 import { requestDirect } from '../../sdk/client/node-http.ts'
-import { AWS_METHOD } from '../platforms.ts'
+import { type CloudTpmPlatform, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { createNitroTpm, withNitroTpm } from './nitro-tpm.ts'
 import { createAaClient, type EvidenceSource } from './rest.ts'
 import { AGENT_SOCKET, createTtrpcSource } from './socket.ts'
@@ -15,8 +16,17 @@ type SourceChoice = {
   source: 'agent' | 'configfs-tsm'
   /** The Attestation Agent's `http://` or `unix://` URL; `undefined` selects the default. */
   aaUrl: string | undefined
-  /** `aws-snp-nitrotpm` adds a NitroTPM document to each report. */
+  /** A method with a cloud TPM adds the TPM's evidence to each report. */
   method?: string
+}
+
+type Attester = { label: string; addTo: (source: EvidenceSource) => EvidenceSource }
+
+const ATTESTERS: Readonly<Record<CloudTpmPlatform, Attester>> = {
+  'aws-snp-nitrotpm': {
+    label: 'nitro-tpm-attest',
+    addTo: (source) => withNitroTpm(source, createNitroTpm()),
+  },
 }
 
 const UNIX = 'unix://'
@@ -28,7 +38,7 @@ export const sourceOf = (name: string): EvidenceSource =>
 
 export function createEvidenceSource(choice: SourceChoice): EvidenceSource {
   const source = createReportSource(choice)
-  return choice.method === AWS_METHOD ? withNitroTpm(source, createNitroTpm()) : source
+  return usesCloudTpm(choice.method) ? ATTESTERS[choice.method].addTo(source) : source
 }
 
 function createReportSource(choice: SourceChoice): EvidenceSource {
@@ -45,7 +55,7 @@ export function describeSource(choice: SourceChoice, exists = existsSync): strin
     choice.source === 'configfs-tsm'
       ? `the guest’s kernel, ${TSM_FOLDER}`
       : `the Attestation Agent, ${agentUrl(choice, exists)}`
-  return choice.method === AWS_METHOD ? `${source}, and nitro-tpm-attest` : source
+  return usesCloudTpm(choice.method) ? `${source}, and ${ATTESTERS[choice.method].label}` : source
 }
 
 /**

@@ -5,12 +5,12 @@
  *   PCR 8     = SHA-384(48 zero bytes || the initdata digest, cut or zero-padded to 48 bytes)
  * @module
  */
+
 import { createHash } from 'node:crypto'
 import { concatBytes, utf8ToBytes } from '../../sdk/bytes.ts'
-import { fitDigest } from '../binding/anchor.ts'
+import { extendedPcr } from '../cloud-tpm/pcr.ts'
 
 const USER_DATA_DOMAIN = utf8ToBytes('eigenx-tee/nitrotpm/v1')
-const SHA384_BYTES = 48
 
 export function awsUserData(report: Uint8Array): Uint8Array {
   return concatBytes(USER_DATA_DOMAIN, createHash('sha384').update(report).digest())
@@ -18,6 +18,5 @@ export function awsUserData(report: Uint8Array): Uint8Array {
 
 /** A PCR of the SHA-384 bank after exactly one extension with this digest. */
 export function awsInitdataRegister(digest: Uint8Array): Uint8Array {
-  const extended = concatBytes(new Uint8Array(SHA384_BYTES), fitDigest(digest, SHA384_BYTES))
-  return new Uint8Array(createHash('sha384').update(extended).digest())
+  return extendedPcr('sha384', digest)
 }

@@ -6,15 +6,31 @@
  * itself.
  * @module
  */
+
 import { verify } from 'node:crypto'
 import { equalBytes } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import type { CloudTpmVerifier } from '../cloud-tpm/types.ts'
 import { type CheckLog, createCheckLog } from '../evidence/checks.ts'
 import type { Check, NitroTpmClaims } from '../evidence/types.ts'
-import type { AwsTrustAnchors } from './anchors.ts'
+import { AWS_ANCHORS, type AwsTrustAnchors } from './anchors.ts'
 import { awsUserData } from './binding.ts'
 import { verifyNitroChain } from './chain.ts'
 import { parseNitroDocument, signedBytes } from './document.ts'
+import { AWS_RULES, IMPLIED_PCRS } from './policy.ts'
+import type { AwsEvidence } from './wire.ts'
+
+export const AWS_VERIFIER: CloudTpmVerifier<AwsEvidence> = {
+  anchors: AWS_ANCHORS,
+  verify: (evidence, anchors, nowSeconds, trace) => {
+    const nitroTpm = verifyNitroTpm(evidence.nitroTpm, anchors, nowSeconds, trace)
+    checkUserData(nitroTpm, evidence.report, trace)
+    return { nitroTpm }
+  },
+  rules: AWS_RULES,
+  implied: IMPLIED_PCRS,
+  initdataRule: 'initdata.nitrotpm-pcr8',
+}
 
 /**
  * @param nowSeconds - Unix time at which the certificates must be valid.

@@ -3,12 +3,14 @@
  * attestation document in base64.
  * @module
  */
+
 import { toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { SnpEvidence } from '../amd/verify.ts'
 import { parseWireMembers, readSnpMembers, snpMembers } from '../amd/wire.ts'
+import type { CloudTpmFormat } from '../cloud-tpm/types.ts'
 import { tooLarge } from '../evidence/checks.ts'
 import { readBase64 } from '../evidence/wire-text.ts'
-import { DOCUMENT_LIMIT } from './document.ts'
+import { DOCUMENT_LIMIT, parseNitroDocument } from './document.ts'
 
 export type AwsEvidence = SnpEvidence & { nitroTpm: Uint8Array }
 
@@ -24,4 +26,10 @@ export function encodeWireAwsEvidence(evidence: AwsEvidence): Uint8Array {
   return utf8ToBytes(
     JSON.stringify({ ...snpMembers(evidence), nitro_tpm: toBase64(evidence.nitroTpm) }),
   )
+}
+
+export const AWS_FORMAT: CloudTpmFormat<{ tee: 'aws-snp-nitrotpm' } & AwsEvidence> = {
+  parse: (bytes) => ({ tee: 'aws-snp-nitrotpm', ...parseWireAwsEvidence(bytes) }),
+  encode: encodeWireAwsEvidence,
+  readPcrs: ({ nitroTpm }) => parseNitroDocument(nitroTpm).pcrs ?? [],
 }

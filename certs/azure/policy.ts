@@ -40,7 +40,7 @@ const registers = Object.fromEntries(PCRS.map((index) => [`pcr${index}`, registe
   [K in `pcr${(typeof PCRS)[number]}`]: typeof register
 }
 const image = z
-  .strictObject({ ...registers, ...imageFields })
+  .strictObject({ ...registers, ...imageFields, requireSecureBoot: z.literal(false).optional() })
   .refine(isWindow, WINDOW_ORDER)
   // PCR 4 covers the boot loader, 9 a separate kernel and initrd, 11 a unified kernel image, and 12
   // the command line.
@@ -58,11 +58,22 @@ const image = z
     message: 'hardened_boot needs pcr2',
     path: ['hardenedBoot'],
   })
+  // Without Secure Boot, only the PCRs keep other programs out of the boot.
+  .refine(
+    ({ requireSecureBoot, enforcesInitdata, pcr2 }) =>
+      requireSecureBoot !== false || (enforcesInitdata && pcr2 !== undefined),
+    {
+      message: 'require_secure_boot = false needs enforces_initdata and pcr2',
+      path: ['requireSecureBoot'],
+    },
+  )
   .refine((entry) => registersOf(entry).size > 0, { message: 'expected at least one register' })
 /** Every PCR that the entry lists must match. */
 export type AllowedAzureImage = z.output<typeof image>
 
 type Paravisors = Readonly<Record<'idKeyDigests' | 'mrtds', readonly Uint8Array[]>>
+
+const imagesOption = { images: listOf(image, 1024) }
 
 const rule = rulesFrom<AzureGuest>()
 const vmRule = rulesFrom<AzureGuest>('Microsoft, CVM guest attestation design')
@@ -97,11 +108,19 @@ export const AZURE_RULES = [
   })),
   rule('azure.policy.secure-boot', {
     requireSecureBoot: flag(true),
-  }).evaluate(({ requireSecureBoot: required }, { vm: { secureBoot } }) => ({
-    passed: secureBoot || !required,
-    inputs: { secureBoot, required },
-    message: 'the VM was started without secure boot',
-  })),
+    ...imagesOption,
+  }).evaluate(({ requireSecureBoot, images }, claims) => {
+    const { secureBoot } = claims.vm
+    // The exemption must be in the entry whose guarantees the grant relies on.
+    const required =
+      requireSecureBoot && findAzureImage(claims, images)?.requireSecureBoot !== false
+    return {
+      passed: secureBoot || !required,
+      inputs: { secureBoot, required },
+      message: 'the VM was started without secure boot',
+      hint: 'Its PCRs must match an image that is listed with require_secure_boot = false, as `image podvm` writes it: docs/how-to/azure.md.',
+    }
+  }),
   rule('azure.policy.console', {
     allowConsole: flag(true),
   }).evaluate(({ allowConsole: allowed }, { vm: { consoleEnabled: console } }) => ({
@@ -117,9 +136,7 @@ export const AZURE_RULES = [
     message: 'the hardware report was not made for this request',
     hint: 'Update the guest components of the image: their evidence must have version 2.',
   })),
-  rule('azure.policy.pcrs', {
-    images: listOf(image, 1024),
-  }).evaluate(({ images }, claims) => {
+  rule('azure.policy.pcrs', imagesOption).evaluate(({ images }, claims) => {
     const listed = new Set(images.flatMap((entry) => [...registersOf(entry).keys()]))
     const values = [...listed]
       .sort((a, b) => a - b)

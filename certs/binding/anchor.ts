@@ -4,7 +4,7 @@
  * @module
  */
 
-/** The PCR that a guest on Azure or AWS extends with the digest. */
+/** The PCR that a guest in a cloud extends with the digest. */
 export const INITDATA_PCR = 8
 
 /** Truncates a digest, or pads it with trailing zeros, as HOST_DATA and MRCONFIGID hold it. */

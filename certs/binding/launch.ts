@@ -3,7 +3,7 @@
  *
  * Source: Confidential Containers initdata specification. The host puts the digest of the initdata
  * document, by its declared algorithm, into HOST_DATA (SNP, 32 bytes) or MRCONFIGID (TDX, 48
- * bytes), cut or padded with zeros. On Azure and AWS the guest itself extends PCR 8 with
+ * bytes), cut or padded with zeros. In the clouds the guest itself extends PCR 8 with
  * it. A launch that left the field zero anchored nothing; then the guest itself vouches for its
  * initdata through REPORT_DATA.
  *
@@ -17,16 +17,24 @@
 
 import { bytesToHex, equalBytes, isZero } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { PLATFORMS } from '../../sdk/wire/platforms.ts'
 import type { InitdataBinding } from '../../sdk/wire/secrets.ts'
 import type { AllowedMeasurement } from '../amd/policy.ts'
-import { awsInitdataRegister } from '../aws/binding.ts'
-import { type AwsPolicy, findAwsImage } from '../aws/policy.ts'
 import { azureInitdataRegister } from '../azure/binding.ts'
 import { type AzurePolicy, findAzureImage, isKnownParavisor, registersOf } from '../azure/policy.ts'
 import type { AzureGuest } from '../azure/types.ts'
-import { type CheckLog, createCheckLog, type Inputs, type RuleName } from '../evidence/checks.ts'
+import { extendedPcr } from '../cloud-tpm/pcr.ts'
+import type { CloudPolicies } from '../cloud-tpm/types.ts'
+import { findCloudImage, verifierOf } from '../cloud-tpm/verifiers.ts'
+import {
+  type CheckLog,
+  createCheckLog,
+  type Inputs,
+  type Rule,
+  type RuleName,
+} from '../evidence/checks.ts'
 import { hasHardenedBoot, type ImageGuarantees, strongest } from '../evidence/images.ts'
-import type { Check, NitroTpmClaims, SnpClaims, TdxClaims } from '../evidence/types.ts'
+import type { Check, CloudTpmClaims, SnpClaims, TdxClaims } from '../evidence/types.ts'
 import { type AllowedTdxMeasurement, findMeasurement } from '../intel/policy.ts'
 import { fitDigest, INITDATA_PCR } from './anchor.ts'
 
@@ -146,29 +154,30 @@ export function bindAzureInitdata(
 }
 
 /**
- * A zero PCR 8 is refused: on AWS nothing else anchors the initdata.
+ * A zero PCR 8 is refused: with a cloud TPM, nothing else anchors the initdata.
  * @throws as `bindInitdata`
  */
-export function bindAwsInitdata(
-  { pcrs }: Pick<NitroTpmClaims, 'pcrs'>,
+export function bindCloudInitdata(
+  { platform, pcrs }: Pick<CloudTpmClaims, 'platform' | 'pcrs'>,
   { algorithm, digest }: NamedInitdata,
-  { images }: AwsPolicy,
+  policies: CloudPolicies,
   trace: Check[] = [],
 ): BoundInitdata {
   const register = pcrs[INITDATA_PCR] ?? new Uint8Array()
-  const listed = findAwsImage(pcrs, images)
+  const listed = findCloudImage({ platform, pcrs }, policies)
+  const { name, hash } = PLATFORMS[platform].cloudTpm
   return bind(
     {
-      rule: 'initdata.nitrotpm-pcr8',
+      rule: verifierOf(platform).initdataRule,
       binding: 'pcr8',
       value: register,
-      expected: awsInitdataRegister(digest),
+      expected: extendedPcr(hash, digest),
       isRequired: true,
       inputs: { pcr8: register },
       refusal: isZero(register)
-        ? 'PCR 8 of the NitroTPM is zero: the guest did not measure its initdata'
-        : 'PCR 8 of the NitroTPM was extended with other initdata, or more than once',
-      hint: 'Boot an image built with `image add-helper --nitro-tpm-attest`, and send the initdata that it was started with, unchanged.',
+        ? `PCR 8 of the ${name} is zero: the guest did not measure its initdata`
+        : `PCR 8 of the ${name} was extended with other initdata, or more than once`,
+      hint: 'Boot an image built with `image podvm`, and send the initdata that it was started with, unchanged.',
     },
     { ...guaranteesOf(listed), binds: false, inputs: isListed(listed) },
     algorithm,
@@ -184,7 +193,7 @@ const WITHOUT_INITDATA = '4b58b30becd30d16f7f60d56b32661d921ae0d3310c6a89f5d552f
 
 /** The launch field that holds the initdata's digest, or zero if none was set. */
 type Anchor = {
-  rule: RuleName
+  rule: RuleName | Rule
   binding: Exclude<InitdataBinding, 'report_data'>
   value: Uint8Array
   expected: Uint8Array

@@ -24,7 +24,7 @@ export const imageFields = {
   until: date.optional(),
 }
 
-type Days = { from?: number | undefined; until?: number | undefined }
+export type Days = { from?: number | undefined; until?: number | undefined }
 export const isWindow = ({ from, until }: Days) =>
   from === undefined || until === undefined || from <= until
 export const WINDOW_ORDER = { message: 'from must not be after until', path: ['until'] }

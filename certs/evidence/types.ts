@@ -2,6 +2,7 @@
  * What every attestation method returns, and the ordered list of named checks that led there.
  * @module
  */
+import type { CloudTpmPlatform } from '../../sdk/wire/platforms.ts'
 
 /** One named check of a verification: data for `verify --explain`, the audit log and refusals. */
 export type Check = {
@@ -84,6 +85,17 @@ export type SnpFacts = {
   currentMitigations?: bigint
 }
 
+/** What a cloud's TPM attests about an instance. */
+export type CloudTpmClaims = {
+  platform: CloudTpmPlatform
+  instanceId: string
+  /** The number of the project that owns the instance, where the cloud certifies it. */
+  project?: string
+  zone?: string
+  /** The 24 registers of the platform's bank. */
+  pcrs: readonly Uint8Array[]
+}
+
 /** What the Nitro hypervisor signed about an EC2 instance. */
 export type NitroTpmClaims = {
   /** `i-0123456789abcdef0`. */
@@ -120,6 +132,8 @@ export type SnpClaims = SnpFacts & {
   advisories: readonly Advisory[]
   /** With the method `aws-snp-nitrotpm`: the verified document that names this report. */
   nitroTpm?: NitroTpmClaims
+  /** With another cloud's TPM: the verified quote that names this report. */
+  cloudTpm?: CloudTpmClaims
 }
 
 /**

@@ -8,14 +8,16 @@
  * accepted too. It means a Go operator set, hence REPORT_DATA version 1 unless it says otherwise.
  * @module
  */
+
 import { parse as parseToml, TomlError } from 'smol-toml'
 import * as z from 'zod'
-import { AWS_METHOD, carrierOf, METHODS, platformOf } from '../../certs/platforms.ts'
+import { carrierOf, METHODS, platformOf } from '../../certs/platforms.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { CA_PIN_SYNTAX, hasValidCaPins } from '../../sdk/client/ca-pins.ts'
 import { isGenerationList, MAX_GENERATION } from '../../sdk/crypto/generation.ts'
 import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { isAgentUrl } from '../../sdk/loopback.ts'
+import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { ContainerGuardSchema } from './container-guard.ts'
 import { upgradeDeprecatedKeys } from './deprecated.ts'
 import { findEndpointProblem, withLiteralLoopback } from './endpoints.ts'
@@ -200,8 +202,8 @@ function readConfig(document: Document) {
 
 function readReportData({ attestation, operators }: Document): 'v1' | 'v2' | 'auto' {
   const { method, report_data: named } = attestation
-  if (method !== AWS_METHOD) return named ?? (operators === undefined ? 'v1' : 'auto')
-  if (named === 'v1') throw invalid('attestation.report_data', `must be "v2" with ${AWS_METHOD}`)
+  if (!usesCloudTpm(method)) return named ?? (operators === undefined ? 'v1' : 'auto')
+  if (named === 'v1') throw invalid('attestation.report_data', `must be "v2" with ${method}`)
   return 'v2'
 }
 

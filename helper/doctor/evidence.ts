@@ -11,28 +11,33 @@
 import { AMD_ANCHORS, type SnpTrustAnchors } from '../../certs/amd/anchors.ts'
 import { missingVceks, type VcekId, vcekUrl } from '../../certs/amd/vcek.ts'
 import { describeTcb, readUnverifiedClaims } from '../../certs/amd/verify.ts'
-import type { AwsTrustAnchors } from '../../certs/aws/anchors.ts'
-import { LISTED_PCRS } from '../../certs/aws/policy.ts'
 import { INITDATA_PCR } from '../../certs/binding/anchor.ts'
+import { listedPcrs } from '../../certs/cloud-tpm/images.ts'
+import type { CloudAnchors } from '../../certs/cloud-tpm/types.ts'
+import { cloudTpmOf, verifierOf } from '../../certs/cloud-tpm/verifiers.ts'
 import type { SnpClaims } from '../../certs/evidence/types.ts'
 import { INTEL_ANCHORS, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
-import type { Evidence } from '../../certs/kinds.ts'
+import { type Evidence, hasSnpReport } from '../../certs/kinds.ts'
 import { ANCHORS, AWS_METHOD } from '../../certs/platforms.ts'
 import {
+  addCloudTpm,
   appraiseEvidence,
   bindEvidence,
   DEFAULT_EVIDENCE_POLICY,
+  INSPECTION_POLICY,
   type PodClaims,
   type PodVmClaims,
   platformOfClaims,
+  SECURE_BOOT_OFF,
   type TdClaims,
   verifyInPod,
 } from '../../certs/verify.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, isZero } from '../../sdk/bytes.ts'
+import { GUEST_LISTS, PLATFORMS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { type DoctorFinding, examine, failureOf } from './finding.ts'
 
-export type TrustAnchors = { snp: SnpTrustAnchors; tdx: TdxTrustAnchors; aws?: AwsTrustAnchors }
+export type TrustAnchors = { snp: SnpTrustAnchors; tdx: TdxTrustAnchors } & CloudAnchors
 
 const VENDOR_ANCHORS: TrustAnchors = { snp: AMD_ANCHORS, tdx: INTEL_ANCHORS }
 /** Software in the guest can reset PCRs 16 and 23, and 17 to 22 belong to a dynamic launch. */
@@ -48,19 +53,19 @@ export function diagnoseEvidence(
   let claims: PodClaims
   let missing: VcekId | undefined
   try {
-    if (evidence.tee === 'snp') missing = missingVceks(evidence, anchors.snp)[0]
-    claims =
-      evidence.tee === 'snp' && missing !== undefined
-        ? readUnverifiedClaims(evidence.report, missing.product)
-        : verifyInPod(evidence, anchors, nowSeconds)
+    if (hasSnpReport(evidence)) missing = missingVceks(evidence, anchors.snp)[0]
+    if (hasSnpReport(evidence) && missing !== undefined) {
+      claims = readUnverifiedClaims(evidence.report, missing.product)
+      if (evidence.tee !== 'snp') claims = addCloudTpm(claims, evidence, anchors, nowSeconds, [])
+    } else claims = verifyInPod(evidence, anchors, nowSeconds)
   } catch (error) {
     return [failureOf('evidence', error)]
   }
   return [
     ...('hardware' in claims ? describeVm(claims) : describeGuest(claims, missing)),
     examine('appraisal', () => {
-      appraiseEvidence(claims, DEFAULT_EVIDENCE_POLICY, nowSeconds)
-      return { state: 'ok', text: APPRAISED[platformOfClaims(claims)] }
+      appraiseEvidence(claims, INSPECTION_POLICY, nowSeconds)
+      return { state: 'ok', text: APPRAISED['hardware' in claims ? 'vm' : claims.tee] }
     }),
     examine('binding', () => {
       const { binding } = bindEvidence(claims, initdata, DEFAULT_EVIDENCE_POLICY)
@@ -69,28 +74,28 @@ export function diagnoseEvidence(
   ]
 }
 
-const VM_APPRAISED =
-  'passes an operator’s default platform policy (no debugging, no migration, secure boot)'
-const APPRAISED: Readonly<Record<Evidence['tee'], string>> = {
+const APPRAISED = {
   snp: 'passes an operator’s default platform policy (no debugging, no migration agent, VMPL 0)',
   tdx: 'the TD passes an operator’s default policy (no debugging, no migration, no service TD)',
-  'az-snp-vtpm': VM_APPRAISED,
-  'az-tdx-vtpm': VM_APPRAISED,
-  [AWS_METHOD]: 'passes an operator’s default platform policy (no debugging, VMPL 0, a VLEK)',
+  vm: 'passes an operator’s default platform policy (no debugging, no migration)',
 }
 
 function describeGuest(claims: SnpClaims | TdClaims, missing?: VcekId): DoctorFinding[] {
   if (claims.tee === 'snp' && missing !== undefined) {
     const text = `not verified in the pod, since the host provides no VCEK: ${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
     const hint = `Operators fetch or import it: ${vcekUrl(missing)}`
-    return [{ subject: 'evidence', state: 'warn', text, hint }, ...describeLimits(claims)]
+    return [
+      { subject: 'evidence', state: 'warn', text, hint },
+      ...describeLimits(claims),
+      ...describeCloudTpm(claims),
+    ]
   }
   if (claims.tee === 'snp') {
     const text = `genuine ${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
     return [
       { subject: 'evidence', state: 'ok', text },
       ...describeLimits(claims),
-      ...describeNitroTpm(claims),
+      ...describeCloudTpm(claims),
     ]
   }
   const { quoteVersion, tdVersion, mrTd, rtmrs } = claims
@@ -99,27 +104,31 @@ function describeGuest(claims: SnpClaims | TdClaims, missing?: VcekId): DoctorFi
   return [{ subject: 'evidence', state: 'ok', text }, ...describeLimits(claims)]
 }
 
-function describeNitroTpm({ nitroTpm, cspId }: SnpClaims): DoctorFinding[] {
-  if (nitroTpm === undefined) {
-    if (!cspId?.endsWith('.amazonaws.com')) return []
+function describeCloudTpm(claims: SnpClaims): DoctorFinding[] {
+  const tpm = cloudTpmOf(claims)
+  if (tpm === undefined) {
+    if (!claims.cspId?.endsWith('.amazonaws.com')) return []
     const text = 'not used: on AWS the SNP report measures only firmware, not the guest image'
     const hint = `To prove the image, set attestation.method = "${AWS_METHOD}" (docs/how-to/aws.md).`
     return [{ subject: 'nitrotpm', state: 'warn', text, hint }]
   }
-  const { instanceId, pcrs } = nitroTpm
-  const values = LISTED_PCRS.map((at) => `PCR${at} ${bytesToHex(pcrs[at] ?? new Uint8Array())}`)
+  const { platform, instanceId, project, pcrs } = tpm
+  const { cloudTpm, guests } = PLATFORMS[platform]
+  const values = listedPcrs(verifierOf(platform).implied).map(
+    (at) => `PCR${at} ${bytesToHex(pcrs[at] ?? new Uint8Array())}`,
+  )
   return [
     {
-      subject: 'nitrotpm',
+      subject: cloudTpm.name.toLowerCase(),
       state: 'ok',
-      text: `genuine document of instance ${instanceId}: ${values.join(', ')}`,
-      hint: 'Operators must list this image (attestation.aws.images).',
+      text: `genuine document of instance ${instanceId}${project ? ` in project ${project}` : ''}: ${values.join(', ')}`,
+      hint: `Operators must list this image (attestation.${GUEST_LISTS[guests].path.join('.')}).`,
     },
   ]
 }
 
 /** The vTPM attests the guest, and the hardware attests the paravisor that hosts the vTPM. */
-function describeVm({ hardware, vtpm }: PodVmClaims): DoctorFinding[] {
+function describeVm({ hardware, vtpm, vm }: PodVmClaims): DoctorFinding[] {
   const [processor, paravisor] =
     hardware.tee === 'snp'
       ? [describeSnp(hardware), `id key ${bytesToHex(hardware.idKeyDigest)}`]
@@ -137,7 +146,12 @@ function describeVm({ hardware, vtpm }: PodVmClaims): DoctorFinding[] {
       hint: 'Operators must list this paravisor (attestation.azure).',
     },
     ...describeLimits(hardware),
-    { subject: 'vtpm', state: 'ok', text: `its quote holds: ${registers.join(', ')}` },
+    {
+      subject: 'vtpm',
+      state: 'ok',
+      text: `its quote holds: ${registers.join(', ')}`,
+      ...(!vm.secureBoot && { hint: SECURE_BOOT_OFF }),
+    },
   ]
 }
 
@@ -167,11 +181,11 @@ function describeBinding(
   tee: Evidence['tee'],
   isAnchored: boolean,
 ): Omit<DoctorFinding, 'subject'> {
-  if (tee === AWS_METHOD)
+  if (usesCloudTpm(tee))
     return {
       state: 'ok',
-      text: 'PCR 8 of the NitroTPM was extended once, with the digest of this initdata',
-      hint: `Operators grant on it where they list the image with enforces_initdata, and the release names ${AWS_METHOD} in EIGENX_TEE_METHODS.`,
+      text: `PCR 8 of the ${PLATFORMS[tee].cloudTpm.name} was extended once, with the digest of this initdata`,
+      hint: `Operators grant on it where they list the image with enforces_initdata, and the release names ${tee} in EIGENX_TEE_METHODS.`,
     }
   const field = ANCHORS[tee]
   if (field === 'PCR 8')

@@ -4,7 +4,7 @@
  *
  * The host can give the guest an initdata document other than the one whose digest it set at
  * launch, for example one that names other operators. So the helper stops if HOST_DATA (MRCONFIGID
- * on TDX, PCR 8 on Azure and with a NitroTPM) holds another digest. With `eigenx-snp` on AWS the
+ * on TDX, PCR 8 in the clouds) holds another digest. With `eigenx-snp` on AWS the
  * field is zero, and the document is only as trustworthy as the guest image.
  * @module
  */
@@ -13,13 +13,14 @@ import { existsSync } from 'node:fs'
 import { readSignedFields, type SignedFields } from '../../certs/agent/evidence.ts'
 import type { EvidenceSource } from '../../certs/agent/rest.ts'
 import { AGENT_SOCKET } from '../../certs/agent/socket.ts'
-import { awsInitdataRegister } from '../../certs/aws/binding.ts'
 import { azureInitdataRegister } from '../../certs/azure/binding.ts'
 import { fitDigest } from '../../certs/binding/anchor.ts'
-import { AWS_METHOD, type Platform } from '../../certs/platforms.ts'
+import { extendedPcr } from '../../certs/cloud-tpm/pcr.ts'
+import type { Platform } from '../../certs/platforms.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { equalBytes, isZero } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { PLATFORMS } from '../../sdk/wire/platforms.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'
 
 const ANCHOR_NAMES = {
@@ -53,13 +54,14 @@ export function anchoredEvidence(
       const evidence = await source.collect(reportData, carrier)
       const { anchor } = readSignedFields(evidence)
       const isAnchored = !isZero(anchor.value)
-      if (!isAnchored && evidence.tee === AWS_METHOD)
+      const { cloudTpm } = PLATFORMS[evidence.tee]
+      if (!isAnchored && cloudTpm !== undefined)
         throw new EigenxError(
           'INITDATA_MISMATCH',
-          'PCR 8 of the NitroTPM is zero: this guest did not measure its initdata',
+          `PCR 8 of the ${cloudTpm.name} is zero: this guest did not measure its initdata`,
           { anchor: 'pcr8' },
           {
-            hint: 'Build the guest image with `eigenx-tee image add-helper --nitro-tpm-attest FILE`.',
+            hint: 'Build the guest image with `eigenx-tee image podvm`.',
           },
         )
       if (
@@ -82,6 +84,7 @@ function expectedAnchor(
   { field, value }: SignedFields['anchor'],
   digest: Uint8Array,
 ): Uint8Array {
-  if (platform === AWS_METHOD) return awsInitdataRegister(digest)
+  const { cloudTpm } = PLATFORMS[platform]
+  if (cloudTpm !== undefined) return extendedPcr(cloudTpm.hash, digest)
   return field === 'PCR 8' ? azureInitdataRegister(digest) : fitDigest(digest, value.length)
 }

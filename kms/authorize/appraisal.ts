@@ -5,9 +5,9 @@
  */
 
 import { SNP_TCB_COMPONENTS, TCB_HINT } from '../../certs/amd/tcb-floor.ts'
-import { AWS_METHOD } from '../../certs/platforms.ts'
 import type { ReleaseDemand } from '../../policy/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { type CloudTpmPlatform, PLATFORMS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import type { DecisionTrail } from './trail.ts'
 import type { PlatformFacts } from './types.ts'
 
@@ -18,7 +18,7 @@ export function enforceAppraisal(
   { method, measurement, machine, cloud, tcbStatus, snpTcb }: PlatformFacts,
 ): void {
   const { methods, measurements, machines, tdxStatuses, minimumSnpTcb } = appraisal
-  if (method === AWS_METHOD) requireAwsOptIn(trail, methods)
+  if (usesCloudTpm(method)) requireOptIn(trail, method, methods)
   requireListed(trail, 'release.methods', methods, method)
   requireListed(trail, 'release.measurements', measurements, measurement)
   const isCloudListed = cloud !== undefined && machines?.includes(cloud)
@@ -41,19 +41,24 @@ export function enforceRefusedMarks(trail: DecisionTrail, { appraisal = {} }: Re
   else trail.expect(rule, found.length === 0, inputs, () => notAllowedByRelease(rule.name))
 }
 
-/** Otherwise an operator that enables the method would let AWS impersonate every app. */
-function requireAwsOptIn(trail: DecisionTrail, methods: readonly string[] = []): void {
-  const rule = { name: 'release.aws-opt-in', source: 'EIGENX_TEE_METHODS of the release' }
+/** Otherwise an operator that enables the method would let the cloud impersonate every app. */
+function requireOptIn(
+  trail: DecisionTrail,
+  method: CloudTpmPlatform,
+  methods: readonly string[] = [],
+): void {
+  const { id, vendor } = PLATFORMS[method].cloudTpm
+  const rule = { name: `release.${id}-opt-in`, source: 'EIGENX_TEE_METHODS of the release' }
   trail.expect(
     rule,
-    methods.includes(AWS_METHOD),
+    methods.includes(method),
     { allowed: methods.join(', ').slice(0, 1024) },
     () =>
       new EigenxError(
         'EVIDENCE_NOT_ALLOWED',
-        `The release has not opted in to ${AWS_METHOD}, which trusts AWS.`,
+        `The release has not opted in to ${method}, which trusts ${vendor}.`,
         { check: rule.name },
-        { hint: `Publish a release whose EIGENX_TEE_METHODS names ${AWS_METHOD}.` },
+        { hint: `Publish a release whose EIGENX_TEE_METHODS names ${method}.` },
       ),
   )
 }

@@ -9,9 +9,10 @@
 
 import { type ReportDataV3, reportDataV3 } from '../../certs/binding/report-data.ts'
 import type { KeptEvidence } from '../../certs/kinds.ts'
-import { AWS_METHOD, METHODS, TEE_NAMES } from '../../certs/platforms.ts'
+import { METHODS, TEE_NAMES } from '../../certs/platforms.ts'
 import { compareReportData } from '../../certs/verify.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { requireMethod } from './decide.ts'
 import { factsOf, verifyAndAppraise } from './pod.ts'
 import { startTrail } from './trail.ts'
@@ -38,10 +39,10 @@ export async function verifyOperator(
 ): Promise<OperatorMachine> {
   const { settings } = deps
   requireMethod(deps, METHODS[evidence.tee])
-  // The method trusts AWS. A release may accept that for its own key, but not for the master key.
-  if (evidence.tee === AWS_METHOD)
-    throw new EigenxError('METHOD_DISABLED', `operators cannot attest with ${AWS_METHOD}`, {
-      method: AWS_METHOD,
+  // The method trusts a cloud. A release may accept that for its own key, but not for the master key.
+  if (usesCloudTpm(evidence.tee))
+    throw new EigenxError('METHOD_DISABLED', `operators cannot attest with ${evidence.tee}`, {
+      method: evidence.tee,
     })
   const trail = startTrail()
   const verifier = {
@@ -52,5 +53,6 @@ export async function verifyOperator(
   const complete = await completeEvidence(verifier, evidence, trail, nowSeconds)
   const claims = verifyAndAppraise(verifier, complete, trail, nowSeconds)
   compareReportData(claims, reportDataV3(settings.domain, claimed), 3, trail.checks)
-  return { platform: TEE_NAMES[claims.tee], measurement: factsOf(claims).measurement }
+  const measurement = 'hardware' in claims ? undefined : factsOf(claims).measurement
+  return { platform: TEE_NAMES[claims.tee], measurement }
 }

@@ -5,13 +5,15 @@
  * the initdata, compare REPORT_DATA with the request, and find what anchors the initdata.
  * @module
  */
+
 import { effectiveTcb } from '../../certs/amd/tcb-floor.ts'
-import { IMAGE_PCR } from '../../certs/aws/policy.ts'
 import type { AzureClaims } from '../../certs/azure/types.ts'
 import { reportDataV1, reportDataV2 } from '../../certs/binding/report-data.ts'
+import { IMAGE_PCR } from '../../certs/cloud-tpm/images.ts'
+import { cloudTpmOf } from '../../certs/cloud-tpm/verifiers.ts'
 import type { Claims } from '../../certs/evidence/types.ts'
 import { type KeptEvidence, parseWireEvidence } from '../../certs/kinds.ts'
-import { ANCHORS, AWS_METHOD, METHODS, type Platform, PROCESSORS } from '../../certs/platforms.ts'
+import { ANCHORS, METHODS, type Platform, PROCESSORS } from '../../certs/platforms.ts'
 import {
   appraiseEvidence,
   bindEvidence,
@@ -22,6 +24,7 @@ import {
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import type { SecretsRequest } from '../../sdk/wire/secrets.ts'
 import { findListedGuest } from './guest.ts'
 import { createInitdataCache } from './initdata-cache.ts'
@@ -117,11 +120,11 @@ function verifyReportData(
     return
   }
   trail.enter('report-data')
-  // Clients that predate version 2 have no Azure or AWS method.
+  // Clients that predate version 2 have no method of a cloud.
   if ('hardware' in claims)
     throw reportDataTooOld('the methods of Azure need report data version 2', version)
-  if (platform === AWS_METHOD)
-    throw reportDataTooOld(`${AWS_METHOD} needs report data version 2`, version)
+  if (usesCloudTpm(platform))
+    throw reportDataTooOld(`${platform} needs report data version 2`, version)
   if (!settings.acceptReportDataV1)
     throw reportDataTooOld(
       'this operator does not accept report data version 1',
@@ -191,8 +194,11 @@ export function factsOf(claims: Claims | AzureClaims): Omit<PlatformFacts, 'meth
   const isVm = 'hardware' in claims
   const hardware = isVm ? claims.hardware : claims
   const launched = hardware.tee === 'snp' ? hardware.measurement : hardware.mrTd
-  // On Azure the launch measurement is the paravisor's, not the guest's.
-  const measurement = isVm ? undefined : bytesToHex(launched)
+  const tpm = hardware.tee === 'snp' ? cloudTpmOf(hardware) : undefined
+  // In a cloud, the launch measures only the firmware or the paravisor.
+  const pcrs = isVm ? claims.vtpm.pcrs : tpm?.pcrs
+  const image = pcrs === undefined ? launched : pcrs[IMAGE_PCR]
+  const measurement = image && bytesToHex(image)
   if (hardware.tee === 'tdx')
     return {
       measurement,
@@ -200,18 +206,11 @@ export function factsOf(claims: Claims | AzureClaims): Omit<PlatformFacts, 'meth
       tcbStatus: hardware.tcb.status,
       snpTcb: undefined,
     }
-  const { product, tcb, signer, chipId, cspId, nitroTpm } = hardware
+  const { product, tcb, signer, chipId, cspId } = hardware
   const machine = signer === 'VCEK' ? bytesToHex(chipId) : cspId?.toLowerCase()
   const platform = { tcbStatus: 'none', snpTcb: { product, tcb: effectiveTcb(tcb) } }
-  if (nitroTpm === undefined) return { measurement, machine, ...platform }
-  // On AWS the report measures only firmware, and its CSP_ID names a whole region.
-  const image = nitroTpm.pcrs[IMAGE_PCR]
-  return {
-    measurement: image && bytesToHex(image),
-    machine: nitroTpm.instanceId,
-    cloud: machine,
-    ...platform,
-  }
+  if (tpm === undefined) return { measurement, machine, ...platform }
+  return { measurement, machine: tpm.instanceId, cloud: tpm.project ?? machine, ...platform }
 }
 
 const notReady = (method: string) =>

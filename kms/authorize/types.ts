@@ -78,17 +78,14 @@ export type ReleaseEnv = { encryptedEnv: string; publicEnv: Readonly<Record<stri
 /** The properties of a platform that a release can restrict. */
 export type PlatformFacts = {
   method: string
-  /**
-   * MEASUREMENT, MRTD or the NitroTPM's PCR 4, lower-case hex. `undefined` where a paravisor was
-   * launched, or a token does not say.
-   */
+  /** MEASUREMENT, MRTD, or in a cloud PCR 4, as lower-case hex. `undefined` for a token. */
   measurement: string | undefined
   /**
    * CHIP_ID or PPID as lower-case hex, or the lower-case CSP_ID of the cloud that signs for its
-   * chips; with a NitroTPM the EC2 instance ID. `undefined` where the evidence names no machine.
+   * chips; with a cloud TPM the instance ID. `undefined` where the evidence names no machine.
    */
   machine: string | undefined
-  /** The lower-case CSP_ID, where `machine` is an instance in that cloud. */
+  /** Where `machine` is an instance: its project, its region's CSP_ID, or its Dedicated Host's chip. */
   cloud?: string | undefined
   /** Intel's TCB status. `none`: not a TDX platform. `unknown`: the evidence does not show it. */
   tcbStatus: string | 'none' | 'unknown'

@@ -5,24 +5,20 @@
  * it gets one entry that matches no image.
  * @module
  */
+import type { Days } from '../../certs/evidence/images.ts'
+import { byCloudTpm } from '../../sdk/wire/platforms.ts'
+import { isCurrent } from '../config/guests.ts'
 import type { DecisionSettings } from '../config/to-policy.ts'
 
-/** Unix seconds of the first moment of the first and of the last day, in UTC. */
-type ValidityPeriod = { from?: number | undefined; until?: number | undefined }
-
-const DAY_SECONDS = 86_400
 /** An empty digest matches no measurement. */
 const EMPTY_DIGEST = new Uint8Array(0)
 const UNTRUSTED = { enforcesInitdata: false, bindsInitdata: false }
 
 /** The settings with only the images that are valid at that time. */
 export function settingsAt(settings: DecisionSettings, nowSeconds: number): DecisionSettings {
-  const { snp, tdx, azure, aws } = settings
-  const current = <E extends ValidityPeriod>(list: readonly E[], unmatchable: E): readonly E[] => {
-    const valid = list.filter(
-      ({ from = Number.NEGATIVE_INFINITY, until = Number.POSITIVE_INFINITY }) =>
-        nowSeconds >= from && nowSeconds < until + DAY_SECONDS,
-    )
+  const { snp, tdx, azure } = settings
+  const current = <E extends Days>(list: readonly E[], unmatchable: E): readonly E[] => {
+    const valid = list.filter((entry) => isCurrent(entry, nowSeconds))
     return valid.length === 0 && list.length > 0 ? [unmatchable] : valid
   }
   const measurements = current(tdx.measurements, { ...UNTRUSTED, mrtd: EMPTY_DIGEST })
@@ -34,7 +30,13 @@ export function settingsAt(settings: DecisionSettings, nowSeconds: number): Deci
     ...settings,
     snp: { ...snp, measurements: current(snp.measurements, { ...UNTRUSTED, value: EMPTY_DIGEST }) },
     tdx: { ...tdx, measurements },
-    aws: { images: current(aws.images, { ...UNTRUSTED, pcr4: EMPTY_DIGEST }) },
+    ...byCloudTpm(({ section }) => [
+      section,
+      {
+        ...settings[section],
+        images: current(settings[section].images, { ...UNTRUSTED, pcr4: EMPTY_DIGEST }),
+      },
+    ]),
     azure: { ...azure, vm: { ...azure.vm, images } },
   }
 }

@@ -1,9 +1,12 @@
 /** Completes SEV-SNP evidence that carries no VCEK, before it is verified like any other. @module */
-import { appraiseSnp, type SnpPolicy } from '../../certs/amd/policy.ts'
+
+import { appraiseSnp } from '../../certs/amd/policy.ts'
 import { missingVceks, type VcekId, vcekFileName, vcekUrl } from '../../certs/amd/vcek.ts'
 import { readUnverifiedClaims } from '../../certs/amd/verify.ts'
-import type { KeptEvidence } from '../../certs/kinds.ts'
+import { hasSnpReport, type KeptEvidence } from '../../certs/kinds.ts'
+import { addCloudTpm, appraiseEvidence } from '../../certs/verify.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import type { DecisionTrail } from './trail.ts'
 import type { EvidenceDeps, VcekLookup } from './types.ts'
 
@@ -14,18 +17,23 @@ const RETRY_AFTER_SECONDS = 2
  *   EVIDENCE_NOT_ALLOWED or TCB_TOO_OLD for a report that would be refused even if genuine
  */
 export async function completeEvidence(
-  { anchors, settings, findVcek, caller = '' }: EvidenceDeps,
+  deps: EvidenceDeps,
   lazy: KeptEvidence,
   trail: DecisionTrail,
   nowSeconds: number,
 ): Promise<KeptEvidence> {
-  if (lazy.tee !== 'snp' || findVcek === undefined) return lazy
+  const { anchors, settings, findVcek, caller = '' } = deps
+  if ((lazy.tee !== 'snp' && !usesCloudTpm(lazy.tee)) || findVcek === undefined) return lazy
   trail.enter('evidence')
   const evidence = lazy.parse()
-  const missing = evidence.tee === 'snp' ? missingVceks(evidence, anchors) : []
-  if (evidence.tee !== 'snp' || missing.length === 0) return { ...lazy, parse: () => evidence }
+  const missing = hasSnpReport(evidence) ? missingVceks(evidence, anchors) : []
+  if (!hasSnpReport(evidence) || missing.length === 0) return { ...lazy, parse: () => evidence }
 
-  const ids = admissible(missing, evidence.report, settings.snp)
+  const ids = admissible(missing, ({ product }) => {
+    const claims = readUnverifiedClaims(evidence.report, product)
+    if (evidence.tee === 'snp') appraiseSnp(claims, settings.snp)
+    else appraiseEvidence(addCloudTpm(claims, evidence, deps, nowSeconds, []), settings, nowSeconds)
+  })
   const found = asOf(await findVcek(ids, evidence.report, caller), nowSeconds)
   const url = ids.map((id) => vcekUrl(id)).join(' ')
   const rule = { name: 'snp.vcek-lookup', source: 'VCEK folder or AMD KDS' }
@@ -52,11 +60,11 @@ function noVcek(
 }
 
 /** No fetch is spent on a chip, image or TCB that the operator does not serve. */
-function admissible(ids: readonly VcekId[], report: Uint8Array, policy: SnpPolicy): VcekId[] {
+function admissible(ids: readonly VcekId[], appraise: (id: VcekId) => void): VcekId[] {
   let refusal: unknown
-  const admitted = ids.filter(({ product }) => {
+  const admitted = ids.filter((id) => {
     try {
-      appraiseSnp(readUnverifiedClaims(report, product), policy)
+      appraise(id)
       return true
     } catch (error) {
       refusal = error

@@ -6,10 +6,10 @@
 
 import { AMD_ANCHORS, type SnpTrustAnchors } from '../../certs/amd/anchors.ts'
 import { INTEL_ANCHORS, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
-import { METHODS } from '../../certs/platforms.ts'
 import { AMD_CERTIFICATES } from '../../certs/roots/amd.ts'
 import { INTEL_ROOTS } from '../../certs/roots/intel.ts'
 import type { SnpRevocation, TdxTrust } from '../../certs/verify.ts'
+import { PLATFORM_ROWS } from '../../sdk/wire/platforms.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import type { Log } from '../telemetry/log.ts'
 import type { Expiry } from '../telemetry/report.ts'
@@ -19,7 +19,9 @@ import { createSeenCrls, type SeenCrls } from './seen-crls.ts'
 import { openSnpCrlFolder } from './snp-crls.ts'
 import type { OnPoll, Watch } from './watch.ts'
 
-const TDX_METHODS: ReadonlySet<string> = new Set([METHODS.tdx, METHODS['az-tdx-vtpm']])
+const TDX_METHODS: ReadonlySet<string> = new Set(
+  PLATFORM_ROWS.filter(({ processor }) => processor === 'tdx').map(({ method }) => method),
+)
 
 /** @template T - What verification needs from the service. */
 export type CollateralService<T> = Watch & {

@@ -2,6 +2,7 @@
  * The section `[attestation]` of `operator.toml`: the enabled methods and their appraisal policies.
  * @module
  */
+
 import * as z from 'zod'
 import { snpOptions } from '../../certs/amd/policy.ts'
 import { snpTcbFloors } from '../../certs/amd/tcb-floor.ts'
@@ -9,15 +10,12 @@ import { awsOptions } from '../../certs/aws/policy.ts'
 import { azureOptions } from '../../certs/azure/policy.ts'
 import { count, flag } from '../../certs/evidence/appraisal.ts'
 import { tdxOptions } from '../../certs/intel/policy.ts'
+import { PLATFORM_ROWS } from '../../sdk/wire/platforms.ts'
 import { FIXED, LIVE, path, protectedUrl } from './fields.ts'
 
 /** Attestation methods this build can verify. */
 export const KNOWN_METHODS = [
-  'eigenx-snp',
-  'eigenx-tdx',
-  'az-snp-vtpm',
-  'az-tdx-vtpm',
-  'aws-snp-nitrotpm',
+  ...PLATFORM_ROWS.map(({ method }) => method),
   'ecdsa',
   'gcp',
   'intel',
@@ -65,7 +63,7 @@ const tokenMethod = (issuerUrl: string) =>
 
 export const attestationSection = z
   .strictObject({
-    methods: z.array(method).min(1).max(8).default(['eigenx-snp']).meta(FIXED),
+    methods: z.array(method).min(1).max(16).default(['eigenx-snp']).meta(FIXED),
     allowSelfAssertedInitdata: flag(false),
     selfAssertedNeedsOptIn: flag(true),
     requireHardenedBoot: flag(false),

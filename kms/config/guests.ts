@@ -1,20 +1,20 @@
 /** The guest images of `[attestation]` in one form for all platforms. Pure. @module */
+
 import { createHash } from 'node:crypto'
 import * as z from 'zod'
-import { hasHardenedBoot, type ImageGuarantees } from '../../certs/evidence/images.ts'
+import { type Days, hasHardenedBoot, type ImageGuarantees } from '../../certs/evidence/images.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
-import type { KmsConfig } from './operator-toml.ts'
+import {
+  byCloudTpm,
+  GUEST_LISTS,
+  type GuestPlatform,
+  PLATFORM_ROWS,
+} from '../../sdk/wire/platforms.ts'
+import type { attestationSection } from './attestation.ts'
 
 export const DAY_SECONDS = 86_400
 
-/** For each platform: its list below `attestation`, its methods, and the register that releases pin. */
-export const GUEST_LISTS = {
-  snp: { path: ['measurements'], methods: ['eigenx-snp'], pinned: 'value' },
-  tdx: { path: ['tdx', 'measurements'], methods: ['eigenx-tdx'], pinned: 'mrtd' },
-  azure: { path: ['azure', 'images'], methods: ['az-snp-vtpm', 'az-tdx-vtpm'], pinned: undefined },
-  aws: { path: ['aws', 'images'], methods: ['aws-snp-nitrotpm'], pinned: 'pcr4' },
-} as const
-export type GuestPlatform = keyof typeof GUEST_LISTS
+export { GUEST_LISTS, type GuestPlatform }
 export const GUEST_PLATFORMS = Object.keys(GUEST_LISTS) as GuestPlatform[]
 export const REGISTER = /^(value|mrtd|rtmr[0-3]|pcr\d\d?)$/
 
@@ -25,6 +25,8 @@ export const Guest = z.object({
   enforcesInitdata: z.boolean(),
   bindsInitdata: z.boolean(),
   hardenedBoot: z.boolean(),
+  /** Present if this Azure image is served without Secure Boot. */
+  requireSecureBoot: z.literal(false).optional(),
   /** The first and the last day, in UTC. */
   from: z.iso.date().optional(),
   until: z.iso.date().optional(),
@@ -32,10 +34,21 @@ export const Guest = z.object({
 export type Guest = z.output<typeof Guest>
 export type GuestIdentity = Pick<Guest, 'platform' | 'registers'>
 
-type Entry = ImageGuarantees & { from?: number | undefined; until?: number | undefined }
+type Attestation = z.output<typeof attestationSection>
+type Entry = ImageGuarantees & Days & { requireSecureBoot?: false | undefined }
 
-export function listGuests({ measurements, tdx, azure, aws }: KmsConfig['attestation']): Guest[] {
-  const lists = { snp: measurements, tdx: tdx.measurements, azure: azure.images, aws: aws.images }
+/** The parsed entries of each list. */
+export function guestEntries(attestation: Attestation): Record<GuestPlatform, readonly Entry[]> {
+  return {
+    snp: attestation.measurements,
+    tdx: attestation.tdx.measurements,
+    azure: attestation.azure.images,
+    ...byCloudTpm(({ id, section }) => [id, attestation[section].images]),
+  }
+}
+
+export function listGuests(attestation: Attestation): Guest[] {
+  const lists = guestEntries(attestation)
   return GUEST_PLATFORMS.flatMap((platform) =>
     lists[platform].map((entry) => toGuest(platform, entry)),
   )
@@ -51,6 +64,7 @@ export function toGuest(platform: GuestPlatform, entry: Entry): Guest {
     enforcesInitdata: entry.enforcesInitdata,
     bindsInitdata: entry.bindsInitdata === true,
     hardenedBoot: hasHardenedBoot(entry),
+    ...(entry.requireSecureBoot === false && { requireSecureBoot: false }),
     ...(entry.from !== undefined && { from: formatDay(entry.from) }),
     ...(entry.until !== undefined && { until: formatDay(entry.until) }),
   }
@@ -71,19 +85,28 @@ export function guestName(guest: GuestIdentity): string {
 
 type Period = Pick<Guest, 'from' | 'until'>
 
+/** The first and the last day, as dates or as the Unix seconds of their midnights. */
+type AnyPeriod = Period | Days
+const secondsOf = (day: string | number): number =>
+  typeof day === 'number' ? day : Date.parse(day) / 1000
+
 /** Unix seconds. */
-export const startOf = ({ from }: Period): number =>
-  from === undefined ? Number.NEGATIVE_INFINITY : Date.parse(from) / 1000
+export const startOf = ({ from }: AnyPeriod): number =>
+  from === undefined ? Number.NEGATIVE_INFINITY : secondsOf(from)
 
-/** Unix seconds of the first moment after its last day. */
-export const endOf = ({ until }: Period): number =>
-  until === undefined ? Number.POSITIVE_INFINITY : Date.parse(until) / 1000 + DAY_SECONDS
+/** Unix seconds of the first moment after the last day. */
+export const endOf = ({ until }: AnyPeriod): number =>
+  until === undefined ? Number.POSITIVE_INFINITY : secondsOf(until) + DAY_SECONDS
 
-export const isCurrent = (guest: Period, nowSeconds: number): boolean =>
+export const isCurrent = (guest: AnyPeriod, nowSeconds: number): boolean =>
   startOf(guest) <= nowSeconds && nowSeconds < endOf(guest)
 
 export const describePeriod = ({ from, until }: Period): string =>
   [from && `from ${from}`, until && `until ${until}`].filter(Boolean).join(' ')
 
 export const isEnabled = (platform: GuestPlatform, methods: readonly string[]): boolean =>
-  GUEST_LISTS[platform].methods.some((method) => methods.includes(method))
+  PLATFORM_ROWS.some(({ guests, method }) => guests === platform && methods.includes(method))
+
+/** The value with which a release pins the guest. An Azure entry may lack it. */
+export const pinOf = ({ platform, registers }: GuestIdentity): string | undefined =>
+  registers[GUEST_LISTS[platform].pinned]

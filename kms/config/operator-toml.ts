@@ -6,12 +6,14 @@
  * Development options are refused outside a loopback devnet.
  * @module
  */
+
 import { parse as parseToml, TomlError } from 'smol-toml'
 import type * as z from 'zod'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
+import { PLATFORM_ROWS, PLATFORMS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { ConfigSchema } from './schema.ts'
 import { findUnhardenedImages } from './unhardened-images.ts'
 
@@ -133,9 +135,14 @@ export function checkConsistency(config: KmsConfig): void {
   if (required.some((bit) => refused.includes(bit)))
     throw refuse('attestation.platform_info.refused', 'a bit cannot be required and refused')
   checkParavisors(config)
-  const { methods, aws } = config.attestation
-  if (methods.includes('aws-snp-nitrotpm') && aws.images.length === 0)
-    throw refuse('attestation.aws.images', 'aws-snp-nitrotpm is enabled, so it must be given')
+  for (const method of config.attestation.methods.filter(usesCloudTpm)) {
+    const { section } = PLATFORMS[method].cloudTpm
+    if (config.attestation[section].images.length === 0)
+      throw refuse(
+        `attestation.${snakeCase(section)}.images`,
+        `${method} is enabled, so it must be given`,
+      )
+  }
   for (const [name, value] of Object.entries(config.development))
     if (value !== undefined) requireDevnet(config, `development.${snakeCase(name)}`)
   const tenants = config.delegation.map(({ chainId, contract }) => `${chainId}/${contract}`)
@@ -164,11 +171,9 @@ function checkKeys(operator: KmsConfig['operator']): void {
 /** The hardware's owner can emulate a vTPM, so its quotes count only under a known paravisor. */
 function checkParavisors({ attestation }: KmsConfig): void {
   const { methods, azure } = attestation
-  for (const [method, field, list] of [
-    ['az-snp-vtpm', 'id_key_digests', azure.idKeyDigests],
-    ['az-tdx-vtpm', 'mrtds', azure.mrtds],
-  ] as const)
-    if (methods.includes(method) && list.length === 0)
+  const lists = { id_key_digests: azure.idKeyDigests, mrtds: azure.mrtds }
+  for (const { method, paravisors: field } of PLATFORM_ROWS)
+    if (field !== undefined && methods.includes(method) && lists[field].length === 0)
       throw refuse(`attestation.azure.${field}`, `${method} is enabled, so it must be given`)
 }
 

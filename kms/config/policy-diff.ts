@@ -97,6 +97,7 @@ const isCovered = (entries: readonly Guest[], by: readonly Guest[]): boolean =>
         entry.enforcesInitdata === other.enforcesInitdata &&
         entry.bindsInitdata <= other.bindsInitdata &&
         entry.hardenedBoot <= other.hardenedBoot &&
+        (entry.requireSecureBoot !== false || other.requireSecureBoot === false) &&
         startOf(entry) >= startOf(other) &&
         endOf(entry) <= endOf(other),
     ),
@@ -110,6 +111,7 @@ function describeEntries(entries: readonly Guest[]): string {
       entry.enforcesInitdata && '+enforces_initdata',
       entry.bindsInitdata && '+binds_initdata',
       entry.hardenedBoot && '+hardened_boot',
+      entry.requireSecureBoot === false && '-require_secure_boot',
     ]
       .filter(Boolean)
       .join(' '),

@@ -5,12 +5,14 @@
  * Names are in camelCase here: `signingKeyFile` for `signing_key_file`.
  * @module
  */
+
 import * as z from 'zod'
 import { SNP_LISTS, snpListName } from '../../certs/amd/crl-names.ts'
 import { count, date, flag, listOf } from '../../certs/evidence/appraisal.ts'
 import { fmspcText } from '../../certs/intel/policy.ts'
 import { isAgentUrl } from '../../sdk/loopback.ts'
 import { MAX_OPERATORS } from '../../sdk/protocol/codec.ts'
+import { byCloudTpm } from '../../sdk/wire/platforms.ts'
 import { attestationSection } from './attestation.ts'
 import { backupSection } from './backup.ts'
 import {
@@ -202,7 +204,7 @@ export const ConfigSchema = z.strictObject({
     .strictObject({
       snpRootsFile: path.optional(),
       tdxRootsFile: path.optional(),
-      awsRootsFile: path.optional(),
+      ...byCloudTpm(({ id }) => [`${id}RootsFile` as const, path.optional()]),
       fewOperators: z.boolean().optional(),
     })
     .prefault({}),

@@ -1,33 +1,19 @@
 /** Warnings about listed guest images in which the host may be able to run code. @module */
-import { hasHardenedBoot, type ImageGuarantees } from '../../certs/evidence/images.ts'
 
-/** The lists of `[attestation]`. */
-type ListedImages = {
-  measurements: readonly ImageGuarantees[]
-  tdx: {
-    measurements: readonly (ImageGuarantees & { rtmr0?: unknown })[]
-    rtmr0: readonly unknown[]
-  }
-  azure: { images: readonly ImageGuarantees[] }
-  aws: { images: readonly ImageGuarantees[] }
-  requireHardenedBoot?: boolean | undefined
-}
+import { hasHardenedBoot, type ImageGuarantees } from '../../certs/evidence/images.ts'
+import { GUEST_LISTS, GUEST_PLATFORMS, guestEntries } from './guests.ts'
 
 /** @returns One message for each list with images that enforce initdata, but lack `hardened_boot`. */
-export function findUnhardenedImages(attestation: ListedImages): string[] {
-  const { measurements, tdx, azure, aws, requireHardenedBoot } = attestation
+export function findUnhardenedImages(attestation: Parameters<typeof guestEntries>[0]): string[] {
+  const { tdx, requireHardenedBoot } = attestation
   const isUnhardened = (image: ImageGuarantees): boolean =>
     image.enforcesInitdata && !hasHardenedBoot(image)
-  const lists: Readonly<Record<string, readonly ImageGuarantees[]>> = {
-    measurements,
-    'tdx.measurements': tdx.measurements,
-    'azure.images': azure.images,
-    'aws.images': aws.images,
-  }
+  const lists = guestEntries(attestation)
   const effect = requireHardenedBoot
     ? 'their pods are refused (require_hardened_boot)'
     : 'the host may be able to run code in those guests, and their grants carry the mark unhardened-boot'
-  const messages = Object.entries(lists).flatMap(([name, images]) => {
+  const messages = GUEST_PLATFORMS.flatMap((platform) => {
+    const [name, images] = [GUEST_LISTS[platform].path.join('.'), lists[platform]]
     const { length } = images.filter(isUnhardened)
     return length === 0
       ? []

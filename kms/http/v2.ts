@@ -6,7 +6,7 @@
  * @module
  */
 import { performance } from 'node:perf_hooks'
-import { HARDENED_BOOT_FEATURE } from '../../policy/types.ts'
+import { HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE } from '../../policy/types.ts'
 import { parseHex, toBase64 } from '../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
@@ -66,7 +66,7 @@ export function infoHandler(deps: V2Deps): RouteHandler {
         operatorSetId: deps.domain.operatorSetId,
         methods: deps.methods,
         reportDataVersions: deps.reportDataVersions,
-        features: [GENERATIONS_FEATURE, HARDENED_BOOT_FEATURE],
+        features: [GENERATIONS_FEATURE, HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE],
         key:
           key === undefined
             ? null

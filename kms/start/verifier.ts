@@ -1,4 +1,5 @@
 /** What verifies evidence: trust anchors, collateral and its refresher, VCEKs, and worker threads. @module */
+import { cloudAnchorsOf } from '../../certs/cloud-tpm/roots.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import type { EvidenceDeps } from '../authorize/types.ts'
 import { readAnchors } from '../collateral/anchors.ts'
@@ -59,7 +60,7 @@ export async function startVerifier(context: Context, reader: ChainReader): Prom
       settings: decisionSettings(config),
       anchors: anchors.snp,
       findVcek: vceks.find,
-      aws: anchors.aws,
+      ...cloudAnchorsOf(anchors),
       revocation: snp.deps,
       ...(tdx === undefined ? {} : { tdx: tdx.deps }),
     }),

@@ -1,7 +1,10 @@
 /** Which operators serve a guest, by the policies that they publish. Pure. @module */
+
 import { SNP_TCB_COMPONENTS } from '../../certs/amd/tcb-floor.ts'
-import { IMPLIED_PCRS } from '../../certs/aws/policy.ts'
+import { verifierOf } from '../../certs/cloud-tpm/verifiers.ts'
+import { strongest } from '../../certs/evidence/images.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
+import { byCloudTpm, GUEST_LISTS, PLATFORM_ROWS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import {
   DAY_SECONDS,
   describePeriod,
@@ -15,7 +18,8 @@ import { isNoWider } from '../config/policy-diff.ts'
 import type { PublishedPolicy, Setting } from '../config/published-policy.ts'
 
 /** A guest, and the flags with which its pods need it to be listed. */
-export type WantedGuest = GuestIdentity & { enforcesInitdata: boolean; hardenedBoot: boolean }
+export type WantedGuest = GuestIdentity &
+  Pick<Guest, 'enforcesInitdata' | 'hardenedBoot' | 'requireSecureBoot'>
 
 /**
  * @param fits - Whether an entry is of that guest. By default the guest has all its registers.
@@ -47,25 +51,34 @@ export function whyGuestIsRefused(
     return 'lists it without enforces_initdata'
   if (needsHardened && !current.some((entry) => entry.hardenedBoot))
     return 'lists it without hardened_boot'
+  const lacksSecureBoot =
+    wanted.requireSecureBoot === false && settings['azure.require_secure_boot'] !== false
+  if (lacksSecureBoot && strongest(current)?.requireSecureBoot !== false)
+    return 'serves it only with Secure Boot'
   return undefined
 }
 
-const IMPLIED_ON_AWS = Object.fromEntries(
-  Object.entries(IMPLIED_PCRS).map(([index, value]) => [`pcr${index}`, bytesToHex(value)]),
+const IMPLIED_BY_CLOUD_TPM = new Map<GuestPlatform, Guest['registers']>(
+  PLATFORM_ROWS.flatMap(({ method, guests }) => {
+    if (!usesCloudTpm(method)) return []
+    const implied = Object.entries(verifierOf(method).implied)
+    return [[guests, Object.fromEntries(implied.map(([at, pcr]) => [`pcr${at}`, bytesToHex(pcr)]))]]
+  }),
 )
 const IMPLIED_ON_AZURE = { pcr13: '00'.repeat(32) }
 
 /** In the clouds, an entry also requires a value of some PCRs that it omits. */
-function isEntryOf(
-  wanted: GuestIdentity,
-  { platform, registers, enforcesInitdata }: Guest,
-): boolean {
-  const implied =
-    platform === 'aws'
-      ? IMPLIED_ON_AWS
-      : platform === 'azure' && enforcesInitdata && IMPLIED_ON_AZURE
-  const real: Readonly<Record<string, string>> = { ...implied, ...wanted.registers }
-  return Object.entries({ ...implied, ...registers }).every(([name, value]) => real[name] === value)
+export const impliedRegisters = ({ platform, enforcesInitdata }: Guest): Guest['registers'] =>
+  platform === 'azure' && enforcesInitdata
+    ? IMPLIED_ON_AZURE
+    : (IMPLIED_BY_CLOUD_TPM.get(platform) ?? {})
+
+function isEntryOf(wanted: GuestIdentity, entry: Guest): boolean {
+  const implied = impliedRegisters(entry)
+  const real = { ...implied, ...wanted.registers }
+  return Object.entries({ ...implied, ...entry.registers }).every(
+    ([name, value]) => real[name] === value,
+  )
 }
 
 const SNP_HOST =
@@ -73,7 +86,7 @@ const SNP_HOST =
 /** The settings that decide on which hosts a guest is served. */
 const HOST_SETTINGS: Readonly<Record<GuestPlatform, RegExp>> = {
   snp: new RegExp(`^(${SNP_HOST})`),
-  aws: new RegExp(`^(${SNP_HOST})`),
+  ...byCloudTpm(({ id }) => [id, new RegExp(`^(${SNP_HOST}|${GUEST_LISTS[id].path[0]}\\.)`)]),
   tdx: /^tdx\./,
   azure: new RegExp(`^(${SNP_HOST}|tdx\\.|azure\\.)`),
 }

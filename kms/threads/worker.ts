@@ -6,7 +6,9 @@
  * partial keys of its current requests.
  * @module
  */
+
 import { parentPort, workerData } from 'node:worker_threads'
+import { cloudAnchorsOf } from '../../certs/cloud-tpm/roots.ts'
 import { createChainQueries } from '../authorize/chain.ts'
 import { isTokenMethod } from '../authorize/token.ts'
 import { readAnchors } from '../collateral/anchors.ts'
@@ -60,7 +62,7 @@ async function start({ config }: ThreadData): Promise<void> {
     decision: {
       settings: decisionSettings(config),
       anchors: anchors.snp,
-      aws: anchors.aws,
+      ...cloudAnchorsOf(anchors),
       findVcek: main.findVcek,
       revocation: snp.deps,
       ...(tdx === undefined ? {} : { tdx: tdx.deps }),

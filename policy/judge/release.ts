@@ -13,7 +13,7 @@
  * | EIGENX_TEE_MIN_BINDING | `launch` or `report_data` |
  * | EIGENX_TEE_ALLOW_LOGS | `true` or `false` |
  * | EIGENX_TEE_METHODS | comma-separated attestation methods; others get no key |
- * | EIGENX_TEE_MEASUREMENTS | comma-separated launch measurements (MEASUREMENT, MRTD), 96 hex digits each |
+ * | EIGENX_TEE_MEASUREMENTS | comma-separated launch measurements (MEASUREMENT, MRTD, or PCR 4 in a cloud), 96 or 64 hex digits each |
  * | EIGENX_TEE_MACHINES | comma-separated machines: CHIP_ID (128 hex digits), PPID (32 hex digits) or the CSP_ID of a cloud |
  * | EIGENX_TEE_TDX_STATUSES | comma-separated TCB statuses by Intel's names |
  * | EIGENX_TEE_MINIMUM_SNP_TCB | comma-separated product lines with their lowest TCB, `Milan=bl4.snp24.uc219`; other lines get no key |
@@ -101,7 +101,7 @@ function appraisalOf(app: string, env: ReadonlyMap<string, string>): ReleaseAppr
   const list = <T>(key: string, parse: (item: string) => T | undefined) =>
     env.has(key) ? parseItems(app, env, key, parse) : undefined
   const methods = list(PIN_KEYS.methods, parseName)
-  const measurements = list(PIN_KEYS.measurements, parseDigest48)
+  const measurements = list(PIN_KEYS.measurements, parseMeasurement)
   const machines = list(PIN_KEYS.machines, parseMachine)
   const tdxStatuses = list(PIN_KEYS.tdxStatuses, parseStatus)
   const floors = list(PIN_KEYS.minimumSnpTcb, parseTcbFloor)
@@ -179,6 +179,10 @@ function parseChoice<T extends string>(
 /**
  * Hex of either case and with or without 0x names the same digest; the comparison uses one form.
  */
+function parseMeasurement(item: string): string | undefined {
+  return /^(?:0x)?([0-9a-fA-F]{64})$/.exec(item)?.[1]?.toLowerCase() ?? parseDigest48(item)
+}
+
 function parseDigest48(item: string): string | undefined {
   const digits = item.replace(/^0x/, '').toLowerCase()
   return /^[0-9a-f]{96}$/.test(digits) ? digits : undefined

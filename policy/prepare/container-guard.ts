@@ -32,10 +32,10 @@ type PrepareInput = {
 }
 
 /** @returns The table for eigenx.toml; empty if the release does not require the guard. */
-export function describeGuard(pod: Pod, input: PrepareInput, refuse: Refuse): string {
+export function describeGuard(input: PrepareInput, refuse: Refuse): string {
   const recipients = [...new Set(input.logsTo?.map(cleanRecipient))].sort()
   if (input.requireGuard !== true && recipients.length === 0) return ''
-  if (isPeerPod(pod) || input.helperImage !== undefined) refuse('guard-unavailable', WHOLE_FILE)
+  if (input.helperImage !== undefined) refuse('guard-unavailable', WHOLE_FILE)
   if (input.files['eigenx.toml'] === undefined) refuse('guard-without-config', WHOLE_FILE)
   if (recipients.length > 0 && input.allowLogs === true) refuse('logs-twice', WHOLE_FILE)
   const wrong = recipients.find((recipient) => !isX25519Recipient(recipient))
@@ -77,13 +77,17 @@ export function checkSealedVariables(
     const checks = names.map(shellCheck).join('; ')
     return names.length === 0 ? [] : [finding(kind, path, names.join(', '), checks)]
   }
-  const onKata = isGuardRequired ? 'SEALED_UNGUARDED:required' : 'SEALED_UNGUARDED'
-  const kind = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : onKata
+  const unguarded = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : 'SEALED_UNGUARDED'
+  const kind = isGuardRequired ? 'SEALED_UNGUARDED:required' : unguarded
   return [...check(kind, [command]), ...check('SEALED_IN_PROBE', probes)]
 }
 
 /** For a release whose policy denies the host all output. */
 export function reportDeniedLogs(pod: Pod, hasSidecar: boolean): Finding {
-  const kind = isPeerPod(pod) || hasSidecar ? 'LOGS_DENIED:no-guard' : 'LOGS_DENIED'
+  const kind = hasSidecar
+    ? 'LOGS_DENIED:no-guard'
+    : isPeerPod(pod)
+      ? 'LOGS_DENIED:peer-pod'
+      : 'LOGS_DENIED'
   return finding(kind, 'policy.rego#policy_data.request_defaults.ReadStreamRequest')
 }

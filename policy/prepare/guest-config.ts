@@ -1,5 +1,6 @@
 /** The files of initdata that configure the Attestation Agent and the CDH. @module */
 
+import { type PlatformRow, rowOfMethod } from '../../sdk/wire/platforms.ts'
 import { finding } from '../findings.ts'
 import { tryParseSettings } from '../judge/guest-settings.ts'
 import type { Finding } from '../types.ts'
@@ -45,8 +46,8 @@ export function checkCredentials(files: Files, hasSidecar: boolean): Finding[] {
   return [finding('REGISTRY_CREDENTIALS_UNUSED', 'cdh.toml', REGISTRY_CREDENTIALS, remedy)]
 }
 
-/** Whether eigenx.toml names the method whose evidence includes a document of AWS's TPM. */
-export function usesNitroTpm(files: Files): boolean {
+/** The platform whose method eigenx.toml names. */
+export function namedPlatform(files: Files): PlatformRow | undefined {
   const { attestation } = asRecord(tryParseSettings(files['eigenx.toml'] ?? ''))
-  return asRecord(attestation).method === 'aws-snp-nitrotpm'
+  return rowOfMethod(asRecord(attestation).method)
 }

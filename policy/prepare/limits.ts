@@ -32,13 +32,13 @@ export const longestLine = (policy: string): number =>
 
 /**
  * A finding for each limit that the pod exceeds.
- * @param isOnAws - eigenx.toml names a method that only AWS has.
+ * @param ownCloud - The cloud whose method eigenx.toml names. Only its limit applies then.
  */
 export function checkSizes(
   { pod, annotations, isBarePod }: Manifest,
   annotation: { name: string; value: string },
   policy: string,
-  isOnAws: boolean,
+  ownCloud: keyof typeof MAX_USER_DATA | undefined,
 ): Finding[] {
   const findings: Finding[] = []
   const all = Object.entries({ ...annotations, [annotation.name]: annotation.value })
@@ -48,11 +48,11 @@ export function checkSizes(
   else if (size * (isBarePod ? 2 : 1) + sizeOf(JSON.stringify(pod)) > MAX_ANNOTATIONS)
     findings.push(finding('APPLY_TOO_LARGE', PATH, MAX_ANNOTATIONS))
   const userData = annotation.value.length + ADAPTOR_USER_DATA
-  const isLocal = !isOnAws && LOCAL_VM.test(String(pod.runtimeClassName))
+  const isLocal = LOCAL_VM.test(String(pod.runtimeClassName))
   for (const [cloud, limit] of Object.entries(MAX_USER_DATA)) {
-    if (userData <= limit) continue
+    if (userData <= limit || cloud !== (ownCloud ?? cloud)) continue
     const found = finding('USER_DATA_TOO_LARGE', PATH, cloud, userData, limit)
-    const severity = isOnAws && cloud === 'AWS' ? 'refuse' : isLocal ? 'info' : found.severity
+    const severity = ownCloud ? 'refuse' : isLocal ? 'info' : found.severity
     findings.push({ ...found, severity })
   }
   if (longestLine(policy) > MAX_OLD_POLICY_LINE)

@@ -42,7 +42,12 @@ import {
   reportDeniedLogs,
   requestGuardDevice,
 } from './container-guard.ts'
-import { checkCredentials, guestFiles, REGISTRY_CREDENTIALS, usesNitroTpm } from './guest-config.ts'
+import {
+  checkCredentials,
+  guestFiles,
+  namedPlatform,
+  REGISTRY_CREDENTIALS,
+} from './guest-config.ts'
 import { addHelper, HELPER_NEEDS } from './helper.ts'
 import { findHostScripts } from './host-scripts.ts'
 import { checkSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
@@ -166,7 +171,7 @@ export function prepareRelease(input: PrepareInput): PreparedRelease {
     sealed: brokerPort(files) === undefined ? [] : draft.sealed,
     findings: [
       ...draft.findings,
-      ...checkSizes(manifest, annotation, policyRego, usesNitroTpm(files)),
+      ...checkSizes(manifest, annotation, policyRego, namedPlatform(files)?.cloud),
       ...verdict.findings,
     ],
   }
@@ -194,7 +199,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     { ...parsed, pod: edited },
     { configOf, convert, hasSidecar, refuse },
   )
-  const guardTable = describeGuard(edited, input, refuse)
+  const guardTable = describeGuard(input, refuse)
   const isGuarded = guardTable !== ''
   if (isGuarded && !volume) refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
   const own = isGuarded ? requestGuardDevice(volume?.pod ?? edited) : (volume?.pod ?? edited)
@@ -202,7 +207,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   const written = allContainers(pod)
   if (new Set(written.map(({ name }) => name)).size !== written.length)
     refuse('names-twice', 'spec.containers')
-  const guardsTpm = usesNitroTpm(input.files)
+  const guardsTpm = namedPlatform(input.files)?.cloudTpm !== undefined
   const containers = written.map((item) =>
     makeContainer({ ...parsed, pod }, item, {
       config: configOf(item),

@@ -235,7 +235,7 @@ const REFUSALS = {
   ),
   'reaches-tpm': (names: string) =>
     text(
-      `With ${names} a container reaches the TPM, on which aws-snp-nitrotpm relies.`,
+      `With ${names} a container reaches the TPM, on which the attestation method relies.`,
       'Remove the capability.',
     ),
   'recursive-read-only': fixed('The guest does not support it.', 'Use readOnly.'),
@@ -324,8 +324,8 @@ const REFUSALS = {
     'Remove the table from eigenx.toml, and pass --require-guard or --logs-to.',
   ),
   'guard-unavailable': fixed(
-    '--require-guard and --logs-to need the container guard, which peer pods and guests without the helper do not have.',
-    'Use a Kata guest with the helper, or omit these options.',
+    '--require-guard and --logs-to need the container guard, which a guest without the helper does not have.',
+    'Use a guest image with the helper, or omit these options.',
   ),
   'guard-without-config': fixed(
     '--require-guard and --logs-to are written into eigenx.toml.',

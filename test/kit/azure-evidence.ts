@@ -6,7 +6,7 @@
  * RSA-2048 key of this process. Every part can be falsified before or after it is signed.
  * @module
  */
-import { constants, createHash, type KeyObject, sign } from 'node:crypto'
+import { constants, type KeyObject, sign } from 'node:crypto'
 import type {
   AzureSnpEvidence,
   AzureTdxEvidence,
@@ -21,16 +21,16 @@ import {
   encodeHcl,
   encodeQuote,
   encodeRuntimeData,
+  encodeTdReport,
   hashRuntimeData,
   healthyVm,
   readRegisters,
-} from './azure-vm.ts'
+} from '../../toolkit/sim/azure-vm.ts'
 import type { SnpAuthority } from './evidence/snp.ts'
 import type { SnpReportFields } from './evidence/snp-report.ts'
 import type { TdxAuthority, TdxIssueOptions } from './evidence/tdx.ts'
 
 const MICROSOFT_ID_KEY = new Uint8Array(48).fill(0x1d)
-const TDREPORT_SIZE = 1024
 
 /** Each changes one step of honest issuing. */
 export type AzureIssueOptions = {
@@ -122,25 +122,6 @@ function signQuote(
   const message = editQuote?.(honest) ?? honest
   const key = { key: signingKey ?? vtpm.privateKey, padding: constants.RSA_PKCS1_PADDING }
   return { signature: new Uint8Array(sign('sha256', message, key)), message, pcrs }
-}
-
-/**
- * The TDREPORT that a quote is made from: same fields, hashes over both parts, and a MAC that
- * nobody here can check.
- */
-function encodeTdReport(quote: Uint8Array): Uint8Array {
-  const body = quote.subarray(quote[0] === 5 ? 54 : 48)
-  const bytes = new Uint8Array(TDREPORT_SIZE)
-  bytes[0] = 0x81
-  bytes.set(body.subarray(520, 584), 128)
-  bytes.fill(0xac, 224, 256)
-  bytes.set(body.subarray(0, 120), 264)
-  bytes.set(body.subarray(120, 520), 512)
-  const hash = (from: number, to: number) =>
-    createHash('sha384').update(bytes.subarray(from, to)).digest()
-  bytes.set(hash(256, 495), 32)
-  bytes.set(hash(512, 1024), 80)
-  return bytes
 }
 
 /** The Attestation Agent's response. */

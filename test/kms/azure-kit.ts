@@ -7,6 +7,7 @@ import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Release } from '../../sdk/chain/types.ts'
 import { partialSign } from '../../sdk/crypto/bls.ts'
+import type { AzureFields } from '../../toolkit/sim/azure-vm.ts'
 import { snpVm, tdxVm } from '../certs/azure/kit.ts'
 import {
   type AzureSnpOptions,
@@ -14,7 +15,6 @@ import {
   encodeAzureSnpJson,
   encodeAzureTdxJson,
 } from '../kit/azure-evidence.ts'
-import type { AzureFields } from '../kit/azure-vm.ts'
 import { authorityOf } from '../kit/snp-authority.ts'
 import {
   APP,

@@ -5,6 +5,7 @@ import { tryJson } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { describeInvalidJson } from '../../sdk/node/documents.ts'
+import { byCloudTpm } from '../../sdk/wire/platforms.ts'
 import { renderReport } from '../inspect/html.ts'
 import { inspectApp } from '../inspect/inspect.ts'
 import { parseWallet } from '../inspect/live-rows.ts'
@@ -55,7 +56,7 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
   const roots = {
     '--snp-roots': options.snpRoots,
     '--tdx-roots': options.tdxRoots,
-    '--aws-roots': options.awsRoots,
+    ...byCloudTpm(({ id }) => [`--${id}-roots`, options[`${id}Roots`]]),
     '--sigstore-root': sigstoreRoot,
   }
   const report = await inspectApp({

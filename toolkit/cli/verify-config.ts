@@ -7,6 +7,7 @@
  * @module
  */
 
+import { cloudAnchorsOf } from '../../certs/cloud-tpm/roots.ts'
 import type { Check } from '../../certs/evidence/types.ts'
 import { recogniseEvidence } from '../../certs/kinds.ts'
 import { METHODS, platformOf } from '../../certs/platforms.ts'
@@ -130,7 +131,7 @@ export async function evidenceDeps(file: string, nowSeconds: number): Promise<Ev
     findVcek: createVcekService({ ...input, config: () => offline, anchors: anchors.snp }).find,
     settings: settingsAt(decisionSettings(config), nowSeconds),
     anchors: anchors.snp,
-    aws: anchors.aws,
+    ...cloudAnchorsOf(anchors),
     revocation: snp.deps,
     ...(tdx === undefined ? {} : { tdx: tdx.deps }),
   }

@@ -2,6 +2,7 @@
  * The other inputs of `verify`: certificates, CRLs, DCAP collateral and trust anchors.
  * @module
  */
+
 import {
   AMD_ANCHORS,
   parseSnpRoots,
@@ -10,33 +11,27 @@ import {
 } from '../../certs/amd/anchors.ts'
 import { createSnpRevocationMemory, openSnpCrl } from '../../certs/amd/crl.ts'
 import { SNP_LISTS, type SnpListName, snpListFile } from '../../certs/amd/crl-names.ts'
-import { AWS_ANCHORS, parseAwsRoots } from '../../certs/aws/anchors.ts'
+import { parseCloudRoots } from '../../certs/cloud-tpm/roots.ts'
+import type { CloudAnchors } from '../../certs/cloud-tpm/types.ts'
 import { INTEL_ANCHORS, parseTdxRoots, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
 import { COLLATERAL_LIMIT } from '../../certs/intel/collateral-bundle.ts'
 import { type OpenedCollateral, openCollateral } from '../../certs/intel/collateral-choice.ts'
 import { EVENT_LOG_LIMIT } from '../../certs/intel/event-log.ts'
-import { AWS_METHOD, type Platform, PROCESSORS } from '../../certs/platforms.ts'
+import { AWS_METHOD, type Platform } from '../../certs/platforms.ts'
 import type { SnpRevocation } from '../../certs/verify.ts'
 import { CERTIFICATE_FILE, parseDerFile } from '../../certs/x509/certificate-file.ts'
 import { CRL_LIMIT } from '../../certs/x509/crl.ts'
 import { encodeCertificatePem } from '../../certs/x509/pem.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { printable } from '../../sdk/node/printable.ts'
+import { CLOUD_TPMS, type CloudTpm, PLATFORMS, type Tee } from '../../sdk/wire/platforms.ts'
 import { type Io, listInput, readInput, readTextInput, UsageError } from '../io.ts'
 import { decodeEvidence } from './verify-files.ts'
 
-const TRUST = {
-  amd: 'amd',
-  intel: 'intel',
-  aws: 'aws',
-  amdAndAws: 'amd and aws',
-  notAws: 'NOT AWS: roots given on the command line',
-  notAmd: 'NOT AMD: roots given on the command line',
-  notIntel: 'NOT INTEL: roots given on the command line',
-} as const
-export type Trust = (typeof TRUST)[keyof typeof TRUST]
+/** The vendors whose roots were used, such as `amd and aws`, or a warning that starts with `NOT `. */
+export type Trust = string
 
-export type RootsInput = { snpRoots?: string; tdxRoots?: string; awsRoots?: string }
+export type RootsInput = { [Id in Tee | CloudTpm['id'] as `${Id}Roots`]?: string }
 
 /** An AMD CRL, identified by its file name. */
 type GivenCrl = SnpListName & { der: Uint8Array }
@@ -48,26 +43,34 @@ const EVENT_LOG = { field: 'an event log', maxBytes: EVENT_LOG_LIMIT }
 const COLLATERAL_FILES = 32
 
 /** @throws UsageError; EigenxError CONFIG_INVALID for files that hold no roots */
-export async function readAuthorities(io: Io, { snpRoots, tdxRoots, awsRoots }: RootsInput) {
+export async function readAuthorities(io: Io, input: RootsInput) {
+  const { snpRoots, tdxRoots } = input
   const amd = snpRoots === undefined ? undefined : await readTextInput(io, snpRoots, ROOTS_FILE)
   const pemOf = async (path: string): Promise<string> =>
     parseDerFile(await readInput(io, path, CERTIFICATE_FILE), path)
       .map(encodeCertificatePem)
       .join('')
+  const clouds: CloudAnchors = {}
+  for (const tpm of CLOUD_TPMS) {
+    const path = input[`${tpm.id}Roots`]
+    if (path !== undefined) clouds[tpm.id] = parseCloudRoots(tpm, await pemOf(path))
+  }
   return {
     snp: amd === undefined ? AMD_ANCHORS : parseSnpRoots(amd),
     tdx: tdxRoots === undefined ? INTEL_ANCHORS : parseTdxRoots(await pemOf(tdxRoots)),
-    aws: awsRoots === undefined ? AWS_ANCHORS : parseAwsRoots(await pemOf(awsRoots)),
+    ...clouds,
   }
 }
 
 /** @param kind - `document` is a NitroTPM document without a report. */
 export function trustOf(kind: Platform | 'document', roots: RootsInput): Trust {
-  if (kind !== 'document' && PROCESSORS[kind] === 'tdx')
-    return roots.tdxRoots === undefined ? TRUST.intel : TRUST.notIntel
-  if (kind !== 'document' && roots.snpRoots !== undefined) return TRUST.notAmd
-  if (roots.awsRoots !== undefined) return TRUST.notAws
-  return kind === 'document' ? TRUST.aws : kind === AWS_METHOD ? TRUST.amdAndAws : TRUST.amd
+  const { processor, cloudTpm } = PLATFORMS[kind === 'document' ? AWS_METHOD : kind]
+  const cpu = { id: processor, vendor: processor === 'snp' ? 'AMD' : 'Intel' }
+  const used = [...(kind === 'document' ? [] : [cpu]), ...(cloudTpm ? [cloudTpm] : [])]
+  const replaced = used.find(({ id }) => roots[`${id}Roots`] !== undefined)
+  return replaced === undefined
+    ? used.map(({ vendor }) => vendor.toLowerCase()).join(' and ')
+    : `NOT ${replaced.vendor.toUpperCase()}: roots given on the command line`
 }
 
 export async function readCertificates(io: Io, paths: readonly string[]): Promise<Uint8Array[]> {

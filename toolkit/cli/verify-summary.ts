@@ -1,6 +1,8 @@
 /** The result of `verify`: for evidence, for initdata, and for the binding between them. @module */
+
 import type { AzureClaims } from '../../certs/azure/types.ts'
 import type { Check, Claims, NitroTpmClaims } from '../../certs/evidence/types.ts'
+import { SECURE_BOOT_OFF } from '../../certs/verify.ts'
 import type { Finding } from '../../policy/types.ts'
 import { bytesToHex, isZero } from '../../sdk/bytes.ts'
 import type { EigenxErrorJson } from '../../sdk/errors.ts'
@@ -46,7 +48,10 @@ export function summarise(claims: Claims | AzureClaims) {
       vtpm.pcrs.flatMap((value, index) => (isZero(value) ? [] : [[index, bytesToHex(value)]])),
     ),
     hardware,
-    advisories: hardware.advisories,
+    advisories: [
+      ...hardware.advisories,
+      ...(vm.secureBoot ? [] : [{ id: 'no-secure-boot', message: SECURE_BOOT_OFF }]),
+    ],
   }
 }
 
@@ -62,17 +67,20 @@ export function summariseDocument(claims: NitroTpmClaims) {
 }
 
 function summariseNitroTpm({ instanceId, timestamp, pcrs, userData, nonce }: NitroTpmClaims) {
-  // Nothing in a boot extends 16 to 23.
-  const boot = [...pcrs.slice(0, 16).entries()].filter(([, value]) => !isZero(value))
   return {
     instanceId,
     /** ISO 8601. */
     signedAt: new Date(timestamp).toISOString(),
     ...(userData && { userData: bytesToHex(userData) }),
     ...(nonce && { nonce: bytesToHex(nonce) }),
-    /** Boot registers that are not zero. */
-    pcrs: Object.fromEntries(boot.map(([index, value]) => [index, bytesToHex(value)])),
+    pcrs: bootRegisters(pcrs),
   }
+}
+
+/** The registers that are not zero. Nothing in a boot extends PCR 16 to 23. */
+function bootRegisters(pcrs: readonly Uint8Array[]): Record<string, string> {
+  const boot = [...pcrs.slice(0, 16).entries()].filter(([, value]) => !isZero(value))
+  return Object.fromEntries(boot.map(([index, value]) => [index, bytesToHex(value)]))
 }
 
 function summariseHardware(claims: Claims) {
@@ -91,6 +99,9 @@ function summariseHardware(claims: Claims) {
       hostData: bytesToHex(hostData),
       tcb: tcb.reported,
       ...(claims.nitroTpm && { nitroTpm: summariseNitroTpm(claims.nitroTpm) }),
+      ...(claims.cloudTpm && {
+        cloudTpm: { ...claims.cloudTpm, pcrs: bootRegisters(claims.cloudTpm.pcrs) },
+      }),
       advisories,
     }
   }

@@ -10,7 +10,7 @@ import { AWS_ANCHORS } from '../../certs/aws/anchors.ts'
 import { verifyNitroTpm } from '../../certs/aws/verify.ts'
 import { azureNonce } from '../../certs/azure/binding.ts'
 import type { AzureClaims } from '../../certs/azure/types.ts'
-import { bindAwsInitdata } from '../../certs/binding/launch.ts'
+import { bindCloudInitdata } from '../../certs/binding/launch.ts'
 import { type CheckLog, createCheckLog } from '../../certs/evidence/checks.ts'
 import type { Check, Claims } from '../../certs/evidence/types.ts'
 import { parseCcel } from '../../certs/intel/ccel.ts'
@@ -22,9 +22,9 @@ import { AWS_METHOD, PROCESSORS } from '../../certs/platforms.ts'
 import {
   appraiseEvidence,
   bindEvidence,
-  DEFAULT_EVIDENCE_POLICY,
   type EvidencePolicy,
   type EvidenceTrust,
+  INSPECTION_POLICY,
   verifyEvidence,
 } from '../../certs/verify.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
@@ -32,11 +32,13 @@ import { analyseFiles } from '../../policy/judge/judge.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, equalBytes, parseHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { CLOUD_TPMS, PLATFORMS } from '../../sdk/wire/platforms.ts'
 import { type ExitCode, type Io, UsageError } from '../io.ts'
 import { type AppOptions, verifyAppDocument } from './verify-app.ts'
 import { decodeEvidence, type GivenFiles, readFiles } from './verify-files.ts'
 import { printVerification } from './verify-print.ts'
 import {
+  type RootsInput,
   readAuthorities,
   readCertificates,
   readCollateral,
@@ -52,23 +54,21 @@ import {
   type Verification,
 } from './verify-summary.ts'
 
-export type VerifyInput = AppOptions & {
-  files: readonly string[]
-  certificate?: readonly string[]
-  reportData?: string
-  at?: string
-  /** The required privilege level of the report; default 0. */
-  vmpl?: number
-  /** Files or folders. */
-  collateral?: readonly string[]
-  crl?: readonly string[]
-  eventLog?: string
-  snpRoots?: string
-  tdxRoots?: string
-  awsRoots?: string
-  /** Prints values in full, and the source of each rule. */
-  explain: boolean
-}
+export type VerifyInput = AppOptions &
+  RootsInput & {
+    files: readonly string[]
+    certificate?: readonly string[]
+    reportData?: string
+    at?: string
+    /** The required privilege level of the report; default 0. */
+    vmpl?: number
+    /** Files or folders. */
+    collateral?: readonly string[]
+    crl?: readonly string[]
+    eventLog?: string
+    /** Prints values in full, and the source of each rule. */
+    explain: boolean
+  }
 
 const REPORT_DATA_BYTES = 64
 
@@ -130,7 +130,7 @@ type Verifier = {
  * whether the report is genuine.
  */
 async function readVerifier(io: Io, input: VerifyInput, nowSeconds: number): Promise<Verifier> {
-  const { snp, tdx, aws } = await readAuthorities(io, input)
+  const { snp, tdx, ...clouds } = await readAuthorities(io, input)
   const collateral = await readCollateral(io, input.collateral ?? [], tdx, nowSeconds)
   const crls = await readCrls(io, input.crl ?? [])
   const inspection = { ...DEFAULT_SNP_POLICY, minimumReportVersion: 2, vmpls: [input.vmpl ?? 0] }
@@ -141,12 +141,12 @@ async function readVerifier(io: Io, input: VerifyInput, nowSeconds: number): Pro
       anchors: snp,
       revocation: revocationBy(crls, snp, nowSeconds),
       tdx: { anchors: tdx, sources: { findCollateral } },
-      aws,
+      ...clouds,
     },
     policy: {
-      ...DEFAULT_EVIDENCE_POLICY,
+      ...INSPECTION_POLICY,
       snp: inspection,
-      azure: { ...DEFAULT_EVIDENCE_POLICY.azure, snp: inspection },
+      azure: { ...INSPECTION_POLICY.azure, snp: inspection },
       crl: { required: crls.length > 0, graceSeconds: 0 },
     },
     eventLog: input.eventLog === undefined ? undefined : await readEventLog(io, input.eventLog),
@@ -166,8 +166,10 @@ function rejectUnusedOptions(input: VerifyInput, { evidence, document, ofApp }: 
   const first = (options: Readonly<Record<string, unknown>>) =>
     Object.keys(options).find((name) => options[name] !== undefined)
   const { certificate, collateral, crl, eventLog, reportData, snpRoots, tdxRoots } = input
-  if (input.awsRoots !== undefined && tee !== AWS_METHOD && document === undefined)
-    throw new UsageError('--aws-roots goes with a NitroTPM document')
+  const platform = document === undefined ? tee : AWS_METHOD
+  for (const tpm of CLOUD_TPMS)
+    if (input[`${tpm.id}Roots`] !== undefined && (platform && PLATFORMS[platform].cloudTpm) !== tpm)
+      throw new UsageError(`--${tpm.id}-roots goes with ${tpm.vendor} ${tpm.name} evidence`)
   if (tee === undefined) {
     const stray = first({
       '--report-data': reportData,
@@ -218,7 +220,12 @@ function verifyAll(input: Verifiable): Opened & Omit<Verification, 'at' | 'trust
         if (found.binding === 'report_data') enforceReportDataBinding(claims, document, checks)
       }
       if (nitroTpm !== undefined)
-        found.binding = bindAwsInitdata(nitroTpm, document, { images: [] }, checks).binding
+        found.binding = bindCloudInitdata(
+          { ...nitroTpm, platform: AWS_METHOD },
+          document,
+          {},
+          checks,
+        ).binding
       enforcePolicy(found.initdata)
     }
     return { accepted: true, checks, ...found }

@@ -3,14 +3,16 @@
  * or DCAP collateral that the evidence lacks.
  * @module
  */
+
 import { AMD_ANCHORS } from '../../certs/amd/anchors.ts'
 import { createSnpRevocationMemory, openSnpCrl } from '../../certs/amd/crl.ts'
 import { SNP_LISTS } from '../../certs/amd/crl-names.ts'
 import { missingVceks, vcekUrl } from '../../certs/amd/vcek.ts'
 import { type AttestedData, verifyAttestation } from '../../certs/attestation.ts'
+import { cloudAnchorsOf } from '../../certs/cloud-tpm/roots.ts'
 import { INTEL_ANCHORS } from '../../certs/intel/anchors.ts'
 import type { TdxCollateral } from '../../certs/intel/collateral-bundle.ts'
-import { recogniseEvidence } from '../../certs/kinds.ts'
+import { hasSnpReport, recogniseEvidence } from '../../certs/kinds.ts'
 import { TEE_NAMES } from '../../certs/platforms.ts'
 import { bindEvidence, type EvidenceTrust, platformOfClaims } from '../../certs/verify.ts'
 import { CERTIFICATE_LIMIT } from '../../certs/x509/pem.ts'
@@ -57,7 +59,7 @@ export function createEvidenceVerifier(
   const fetchVceks = async (text: unknown): Promise<Uint8Array[]> => {
     const ids = unlessRefused(() => {
       const evidence = recogniseEvidence(utf8ToBytes(String(text))).parse()
-      return evidence.tee === 'snp' ? missingVceks(evidence, anchors.snp) : []
+      return hasSnpReport(evidence) ? missingVceks(evidence, anchors.snp) : []
     })
     if (!ids?.length) return []
     for (const id of queriesAmd ? ids : []) {
@@ -76,7 +78,7 @@ export function createEvidenceVerifier(
       const policy = settingsAt(decisionSettings(config), nowSeconds)
       const trust: EvidenceTrust = {
         anchors: anchors.snp,
-        aws: anchors.aws,
+        ...cloudAnchorsOf(anchors),
         revocation: {
           memory: createSnpRevocationMemory(),
           lists: (product) => {

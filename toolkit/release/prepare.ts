@@ -20,7 +20,6 @@ import { describeWrongRecipient, splitRecipients } from '../../sdk/node/age-reci
 import { type Io, readTextInput, UsageError } from '../io.ts'
 import { forecastFindings } from './assessment/forecast.ts'
 import { toWorkload } from './assessment/workload.ts'
-import { checkAwsRelease } from './aws.ts'
 import { findBypasses } from './delay.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
@@ -29,6 +28,7 @@ import { generationsPin } from './generations.ts'
 import { UNGUARDED } from './host-access.ts'
 import { type PodImages, readImages } from './images.ts'
 import { checkPublicEnv } from './limits.ts'
+import { checkMethod } from './method.ts'
 import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { checkUnsavedFlags, type SourceOptions, withSettings } from './prepare-options.ts'
@@ -146,7 +146,7 @@ export async function preparePod(
       settings.prepare.vcpus,
     ),
     ...checkConfig(config),
-    ...checkAwsRelease({
+    ...checkMethod({
       method: config?.attestation.method,
       publicEnv: release.publicEnv,
       hasSidecar: withHelper !== undefined,

@@ -20,7 +20,7 @@ export type AttestationAgentOptions = {
   /** The evidence JSON for 64 bytes of runtime data. If it throws, the agent responds with 500. */
   getEvidence: (runtimeData: Uint8Array) => string | Promise<string>
   /** The TEE that `/info` reports. @default 'snp' */
-  tee?: 'snp' | 'tdx'
+  tee?: string
   /** @default a free port */
   port?: number
 }

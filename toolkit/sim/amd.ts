@@ -150,11 +150,13 @@ export async function createAmd(
   return {
     vceks: new Map(kind === 'VCEK' ? [[`/vcek/v1/Milan/${hwid}?${levels}`, leaf]] : []),
     anchors: new Map([['Milan', [{ ark, ask, asvk }]]]),
-    attest: ({ digest, debug }, reportData) => {
+    attest: ({ digest, debug, measurement, idKeyDigest }, reportData) => {
       const report = {
         ...healthy,
         ...(kind === 'VLEK' && { key_info: SIGNED_BY_VLEK, chip_id: repeat(0, 64) }),
         policy: debug ? healthy.policy | DEBUG : healthy.policy,
+        ...(measurement && { measurement: [...measurement] }),
+        ...(idKeyDigest && { id_key_digest: [...idKeyDigest] }),
         report_data: [...reportData],
         host_data: [...fitDigest(digest, 32)],
       }

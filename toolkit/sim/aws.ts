@@ -3,8 +3,9 @@
  * extensions and CBOR layout of AWS's documents.
  * @module
  */
+import { launchPcrs, simulatedPcr } from './pcrs.ts'
 import 'reflect-metadata'
-import { createHash, KeyObject } from 'node:crypto'
+import { KeyObject } from 'node:crypto'
 import {
   BasicConstraintsExtension,
   type Extension,
@@ -13,11 +14,8 @@ import {
 } from '@peculiar/x509'
 import { encode } from 'cborg'
 import type { AwsTrustAnchors } from '../../certs/aws/anchors.ts'
-import { awsInitdataRegister } from '../../certs/aws/binding.ts'
-import { PCR_BYTES, PROTECTED_HEADER, signedBytes } from '../../certs/aws/document.ts'
-import { IMAGE_PCR } from '../../certs/aws/policy.ts'
-import { INITDATA_PCR } from '../../certs/binding/anchor.ts'
-import { bytesToHex, concatBytes } from '../../sdk/bytes.ts'
+import { PROTECTED_HEADER, signedBytes } from '../../certs/aws/document.ts'
+import { concatBytes } from '../../sdk/bytes.ts'
 import { DAY_SECONDS, makeCertificate, makeKeys, signRaw, YEAR_SECONDS } from './certificates.ts'
 
 export const SIMULATED_INSTANCE = 'i-0123456789abcdef0'
@@ -26,22 +24,11 @@ export const SIMULATED_CSP_ID = `CN=cc-${REGION}.amazonaws.com`
 const LEAF_SECONDS = 3 * 3600
 const INDEFINITE_MAP = { start: 0xbf, end: 0xff } as const
 
-const measured = (event: Uint8Array | string): Uint8Array =>
-  awsInitdataRegister(createHash('sha384').update(event).digest())
-const KERNEL = measured('a simulated unified kernel image')
 /** PCR 4 of the simulated guest image, in hex. */
-export const SIMULATED_PCR4: string = bytesToHex(KERNEL)
+export const SIMULATED_PCR4: string = simulatedPcr('sha384', 4)
 
-/** @param digest - Of the initdata; empty for an image that does not measure it. */
-export function bootPcrs(digest: Uint8Array): Uint8Array[] {
-  return Array.from({ length: 24 }, (_, index) => {
-    if (index === IMAGE_PCR) return KERNEL
-    if (index === INITDATA_PCR && digest.length > 0) return awsInitdataRegister(digest)
-    // UEFI ends PCR 0 to 7 with a separator. 17 to 22 start with all bits set.
-    if (index < INITDATA_PCR) return measured(new Uint8Array(4))
-    return new Uint8Array(PCR_BYTES).fill(index >= 17 && index <= 22 ? 0xff : 0)
-  })
-}
+/** @param digest - The initdata's digest; empty for an image that does not measure it. */
+export const bootPcrs = (digest: Uint8Array): Uint8Array[] => launchPcrs('sha384', { digest })
 
 /** A certificate with its key. `chain` starts with the root and ends with the certificate. */
 export type NitroSigner = { name: string; key: CryptoKey; chain: readonly Uint8Array[] }

@@ -18,6 +18,12 @@ export type Launch = {
   digest: Uint8Array
   /** The host may debug the guest. */
   debug: boolean
+  /** Another guest image than the default, by its MEASUREMENT, MRTD or PCR 4. */
+  measurement?: Uint8Array | undefined
+  /** The 24 PCRs of a real TPM, which a cloud signs in place of those for `digest` and `measurement`. */
+  pcrs?: readonly Uint8Array[] | undefined
+  /** The key that signed the ID block of an SEV-SNP guest. */
+  idKeyDigest?: Uint8Array
 }
 
 export type Processor = {

@@ -187,7 +187,7 @@ async function makeCrl({ name, keys }: Party, now: number): Promise<Uint8Array> 
  * specifications.
  */
 function makeQuote(
-  { digest, debug }: Launch,
+  { digest, debug, measurement = SIM_MRTD }: Launch,
   reportData: Uint8Array,
   attestation: CryptoKeyPair,
   pck: CryptoKey,
@@ -199,7 +199,7 @@ function makeQuote(
     new Uint8Array(48 + 8), // MRSIGNERSEAM, SEAMATTRIBUTES
     uintLE(debug ? TD_ATTRIBUTES | TD_DEBUG : TD_ATTRIBUTES, 8),
     uintLE(0x602e7, 8), // XFAM
-    SIM_MRTD,
+    measurement,
     fitDigest(digest, 48),
     new Uint8Array(48 + 48), // MROWNER, MROWNERCONFIG
     ...SIM_BOOT_RTMRS,

@@ -3,8 +3,8 @@
  * the helper inside the pod as a process of its own.
  *
  * As on bare metal, the firmware puts the initdata's digest into HOST_DATA (on TDX: MRCONFIGID)
- * when the host launches a pod, before any guest code runs. With `anchored: false` that field stays zero. On
- * AWS it always does, and the guest extends PCR 8 of its NitroTPM instead.
+ * when the host launches a pod, before any guest code runs. With `anchored: false` that field stays zero. In
+ * a cloud it always does, and the guest extends PCR 8 of its TPM instead.
  * @module
  */
 import { mkdir, writeFile } from 'node:fs/promises'
@@ -15,7 +15,6 @@ import type { Initdata } from '../../policy/types.ts'
 import { type AttestationAgent, startAttestationAgent } from './aa.ts'
 import type { Launch } from './certificates.ts'
 import type { Cleanup } from './cleanup.ts'
-import { startNitroTpm } from './nitro-tpm.ts'
 import { type Program, startProgram } from './program.ts'
 import type { Vendor } from './vendor.ts'
 
@@ -30,6 +29,7 @@ export type LaunchOptions = {
   anchored?: boolean
   /** The host may debug the guest, and so read its memory. */
   debug?: boolean
+  measurement?: Launch['measurement']
   /** @default a path in the devnet's folder */
   socketPath?: string
   /** The helper's loopback port; 0 picks one. @default none */
@@ -72,24 +72,26 @@ export async function startMachine(input: MachineInput): Promise<Machine> {
     return launch
   }
   const agent = await startAttestationAgent({
-    tee: vendor.tee,
+    tee: vendor.agentTee,
     port: input.port,
     getEvidence: async (reportData) => vendor.attest(launched(), reportData),
   })
   input.cleanup.add(agent.stop)
-  const { nitroTpm } = vendor
-  const tpm =
-    nitroTpm && (await startNitroTpm(input.folder, (userData) => nitroTpm(launched(), userData)))
+  const tpm = await vendor.startTpm?.(input.folder, launched)
   if (tpm !== undefined) input.cleanup.add(tpm.stop)
-  const env = tpm === undefined ? {} : { [NITRO_TPM_VARIABLE]: tpm.program }
+  const env = tpm?.env ?? {}
   let booted = 0
   return {
     agent,
-    nitroTpmProgram: tpm?.program,
+    nitroTpmProgram: env[NITRO_TPM_VARIABLE],
     boot: async (options) => {
       booted++
       const { launchedWith = options.initdata, anchored = true, debug = false } = options
-      launch = { debug, digest: anchored ? launchedWith.digest : new Uint8Array() }
+      launch = {
+        debug,
+        measurement: options.measurement,
+        digest: anchored ? launchedWith.digest : new Uint8Array(),
+      }
       const pod = await startPod(input, options, join(input.folder, `pod-${booted}`), env)
       input.cleanup.add(pod.stop)
       return pod

@@ -1,13 +1,16 @@
 /** The `eigenx.release.toml` in a simulator's folder. @module */
+
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { AWS_METHOD, METHODS } from '../../certs/platforms.ts'
-import type { SimulatedTee } from './vendor.ts'
+import { PLATFORM_ROWS } from '../../sdk/wire/platforms.ts'
+import { rowOfTee, type SimulatedTee } from './vendor.ts'
 
-const AWS_OPT_IN = `[pins]\nmethods = ["${AWS_METHOD}"]\n`
-const TEES: readonly SimulatedTee[] = ['snp', 'tdx', 'aws']
+const TEES = PLATFORM_ROWS.map(({ shortName }) => shortName)
 
-export const methodOf = (tee: SimulatedTee): string => (tee === 'aws' ? AWS_METHOD : METHODS[tee])
+export const methodOf = (tee: SimulatedTee): string => rowOfTee(tee).method
+
+const optInOn = (tee: SimulatedTee): string | undefined =>
+  rowOfTee(tee).cloudTpm && `[pins]\nmethods = ["${methodOf(tee)}"]\n`
 
 const verifiableOn = (tee: SimulatedTee): string =>
   `disclose = true\n\n[pins]\nmethods = ["${methodOf(tee)}"]\nmin_binding = "launch"\n`
@@ -23,7 +26,7 @@ export async function updateReleaseSettings(
   const path = join(folder, 'eigenx.release.toml')
   const text = await readFile(path, 'utf8').catch(() => undefined)
   const wasVerifiable = TEES.some((one) => text === verifiableOn(one))
-  if (text !== undefined && text !== AWS_OPT_IN && !wasVerifiable) return
-  if (verifiable || wasVerifiable) await writeFile(path, verifiableOn(tee))
-  else await (tee === 'aws' ? writeFile(path, AWS_OPT_IN) : rm(path, { force: true }))
+  if (text !== undefined && !TEES.some((one) => text === optInOn(one)) && !wasVerifiable) return
+  const next = verifiable || wasVerifiable ? verifiableOn(tee) : optInOn(tee)
+  await (next === undefined ? rm(path, { force: true }) : writeFile(path, next))
 }

@@ -3,14 +3,15 @@
  * for the next run.
  * @module
  */
+
 import { join, resolve } from 'node:path'
 import { formatEther } from 'viem'
-import { AWS_METHOD } from '../../certs/platforms.ts'
 import { formatNetwork } from '../../kms/network/file.ts'
 import { equalBytes, tryJson } from '../../sdk/bytes.ts'
 import { createClient } from '../../sdk/client/client.ts'
 import { isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import { shellExports, shellWord } from '../../sdk/node/shell.ts'
+import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { renderReport } from '../inspect/html.ts'
 import { toWorkload } from '../inspect/releases.ts'
 import {
@@ -39,7 +40,7 @@ import {
   releasePod,
   simulatePod,
 } from './pod-release.ts'
-import { updateReleaseSettings } from './release-settings.ts'
+import { methodOf, updateReleaseSettings } from './release-settings.ts'
 import { containerEnvironment } from './run.ts'
 import { openStateFolder } from './state-folder.ts'
 import { interruptSignal } from './story.ts'
@@ -105,7 +106,7 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     await writeOutput(io, join(folder, CHOSEN), JSON.stringify(files))
     // The output of the release commands is too verbose for every run of the simulator.
     const quiet = { ...io, out: () => {}, err: () => {} }
-    const method = options.tee === 'aws' ? AWS_METHOD : undefined
+    const method = [methodOf(options.tee)].find(usesCloudTpm)
     await updateReleaseSettings(folder, options)
     const publish = async (input: PublishInput, next: PodSource) => {
       const published = await releasePod(quiet, folder, { ...input, method }, next)

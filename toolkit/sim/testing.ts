@@ -2,7 +2,9 @@
  * `eigenx-tee/testing`: a helper for an app's tests, alone or in a pod of a whole devnet. Node only.
  * @module
  */
+
 import { type Client, createClient } from '../../sdk/client/client.ts'
+import type { PlatformRow } from '../../sdk/wire/platforms.ts'
 import type { TestHelper, TestHelperOptions } from './testing-types.ts'
 
 export type { TestHelper, TestHelperOptions }
@@ -29,8 +31,8 @@ export async function createTestHelper(options: TestHelperOptions = {}): Promise
 export type SimulatorOptions = {
   /** The number of operators. A devnet with one operator starts fastest. @default 4 */
   operators?: number | undefined
-  /** The simulated TEE: AMD SEV-SNP, Intel TDX, or AWS SEV-SNP with a NitroTPM. @default 'snp' */
-  tee?: 'snp' | 'tdx' | 'aws' | undefined
+  /** The simulated TEE: `snp` or `tdx` on bare metal, or a cloud such as `aws`. @default 'snp' */
+  tee?: PlatformRow['shortName'] | undefined
   /** Use the registries of `network create`, not stand-ins for EigenLayer's. @default false */
   ownContracts?: boolean | undefined
   /** Also serve the API on this loopback port, as a guest does on 8010. 0 picks a free port. */

@@ -5,107 +5,126 @@
  * Each machine boots one guest image, whose measurements the operators must list.
  * @module
  */
+
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { NITRO_TPM_VARIABLE } from '../../certs/agent/nitro-tpm.ts'
 import { encodeSnpRoots } from '../../certs/amd/anchors.ts'
+import type { CloudRoots } from '../../certs/cloud-tpm/types.ts'
 import { encodeTdxRoots } from '../../certs/intel/anchors.ts'
 import { encodeTdxCollateral } from '../../certs/intel/collateral-bundle.ts'
-import { AWS_METHOD, METHODS, TEE_NAMES, type Tee } from '../../certs/platforms.ts'
+import type { Tee } from '../../certs/platforms.ts'
 import { encodeCertificatePem } from '../../certs/x509/pem.ts'
+import { mergeTables, type Table } from '../../kms/network/file.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
+import {
+  type CloudTpm,
+  type CloudTpmPlatform,
+  type GuestPlatform,
+  PLATFORM_ROWS,
+  PLATFORMS,
+  type PlatformRow,
+  usesCloudTpm,
+} from '../../sdk/wire/platforms.ts'
+import { withEntries } from '../release/network/guests.ts'
 import { type Amd, createAmd, SIMULATED_MEASUREMENT, type VcekSource } from './amd.ts'
-import { bootPcrs, createNitro, SIMULATED_CSP_ID, SIMULATED_PCR4 } from './aws.ts'
+import { createNitro, SIMULATED_CSP_ID, SIMULATED_PCR4 } from './aws.ts'
+import { createParavisor, SIMULATED_ID_KEY } from './azure.ts'
 import { SIM_BOOT_RTMRS } from './boot-log.ts'
 import type { Launch, Processor } from './certificates.ts'
 import { createIntel, SIM_MRTD, SIM_PCK } from './intel.ts'
+import { startNitroTpm } from './nitro-tpm.ts'
 import type { ConfigOverrides } from './operators.ts'
+import { launchPcrs, simulatedPcr } from './pcrs.ts'
 
-/** `aws` is SEV-SNP on EC2, with a NitroTPM. */
-export type SimulatedTee = Tee | 'aws'
+export type SimulatedTee = PlatformRow['shortName']
+
+export const rowOfTee = (tee: SimulatedTee): PlatformRow =>
+  PLATFORM_ROWS.find(({ shortName }) => shortName === tee) ?? PLATFORMS.snp
 
 const [rtmr0, rtmr1, rtmr2] = SIM_BOOT_RTMRS.map((value) => bytesToHex(value))
+const [pcr2, pcr4, pcr11, pcr12] = [2, 4, 11, 12].map((index) => simulatedPcr('sha256', index))
 
 /** The guest images of the simulated machines, as operator.toml lists them. */
 export const SIMULATED_IMAGES = {
   snp: { value: SIMULATED_MEASUREMENT },
   tdx: { mrtd: bytesToHex(SIM_MRTD), rtmr0, rtmr1, rtmr2 },
-}
+  azure: { pcr2, pcr4, pcr11, pcr12, require_secure_boot: false },
+  aws: { pcr4: SIMULATED_PCR4 },
+} satisfies Record<GuestPlatform, Table>
 
-export type Vendor = Processor & {
-  tee: Tee
-  /** The method that eigenx.toml and the release must name, where `auto` does not find it. */
-  method?: typeof AWS_METHOD
+type Hardware = Processor & {
   nitroTpm?: (launch: Launch, userData: Uint8Array, instanceId?: string) => Promise<Uint8Array>
+  /** Starts the guest's side of a cloud TPM. `env` tells the helper where it is. */
+  startTpm?: (
+    folder: string,
+    launched: () => Launch,
+  ) => Promise<{ env: Readonly<Record<string, string>>; stop: () => Promise<void> }>
   vceks?: Amd['vceks']
-  /** A display name. */
-  processor: string
-  /**
-   * Writes what operators must have into `folder`. @returns The sections of operator.toml that name
-   * it.
-   */
+  /** Writes the roots and collateral into `folder`. @returns The sections of operator.toml for them. */
   equip: (folder: string) => Promise<ConfigOverrides>
 }
 
-export function createVendor(tee: SimulatedTee, vcek?: VcekSource): Promise<Vendor> {
-  const now = Math.floor(Date.now() / 1000)
-  if (tee === 'aws') return awsVendor(now)
-  return tee === 'snp' ? amdVendor(now, vcek) : intelVendor(now)
+/** The result of its `equip` also enables the method, and lists the simulated image. */
+export type Vendor = Hardware & {
+  tee: Tee
+  /** The TEE that the Attestation Agent reports. */
+  agentTee: string
+  /** The method that eigenx.toml and the release must name, where `auto` does not find it. */
+  method?: CloudTpmPlatform
+  /** A display name. */
+  processor: string
 }
 
-async function amdVendor(now: number, vcek?: VcekSource): Promise<Vendor> {
-  const amd = await createAmd(now, vcek)
+const HARDWARE: Record<SimulatedTee, (now: number, vcek?: VcekSource) => Promise<Hardware>> = {
+  snp: amdHardware,
+  tdx: intelHardware,
+  azure: async (now) =>
+    underParavisor('snp', await amdHardware(now), { id_key_digests: [SIMULATED_ID_KEY] }),
+  'azure-tdx': async (now) =>
+    underParavisor('tdx', await intelHardware(now), { mrtds: [SIMULATED_IMAGES.tdx.mrtd] }),
+  aws: awsHardware,
+}
+
+/** @param vcek - On AWS, any value selects a Dedicated Host, whose reports a VCEK signs. */
+export async function createVendor(tee: SimulatedTee, vcek?: VcekSource): Promise<Vendor> {
+  const { method, name, processor, carrier, guests } = rowOfTee(tee)
+  const hardware = await HARDWARE[tee](Math.floor(Date.now() / 1000), vcek)
+  const image = { ...SIMULATED_IMAGES[guests], enforces_initdata: true, hardened_boot: true }
+  const served = mergeTables({ attestation: { methods: [method] } }, withEntries(guests, [image]))
   return {
-    tee: 'snp',
-    processor: `${TEE_NAMES.snp}, Milan`,
-    attest: amd.attest,
-    vceks: amd.vceks,
+    ...withSettings(hardware, async () => served),
+    tee: processor,
+    agentTee: carrier === 'vtpm' ? method : processor,
+    ...(usesCloudTpm(method) && { method }),
+    processor: processor === 'snp' ? `${name}, Milan` : name,
+  }
+}
+
+function withSettings(hardware: Hardware, more: (folder: string) => Promise<Table>): Hardware {
+  return {
+    ...hardware,
+    equip: async (folder) =>
+      mergeTables(await hardware.equip(folder), await more(folder)) as ConfigOverrides,
+  }
+}
+
+async function amdHardware(now: number, vcek?: VcekSource, cspId?: string): Promise<Hardware> {
+  const { attest, vceks, anchors } = await createAmd(now, vcek, cspId)
+  return {
+    attest,
+    vceks,
     equip: async (folder) => {
       const roots = join(folder, 'snp-roots.json')
-      await writeFile(roots, encodeSnpRoots(amd.anchors))
-      return {
-        attestation: {
-          methods: [METHODS.snp],
-          measurements: [{ ...SIMULATED_IMAGES.snp, enforces_initdata: true, hardened_boot: true }],
-        },
-        development: { snp_roots_file: roots },
-      }
+      await writeFile(roots, encodeSnpRoots(anchors))
+      return { development: { snp_roots_file: roots } }
     },
   }
 }
 
-async function awsVendor(now: number): Promise<Vendor> {
-  const [amd, nitro] = await Promise.all([
-    createAmd(now, 'evidence', SIMULATED_CSP_ID),
-    createNitro(now),
-  ])
-  return {
-    tee: 'snp',
-    method: AWS_METHOD,
-    processor: `${TEE_NAMES[AWS_METHOD]}, Milan`,
-    // EC2 leaves HOST_DATA zero.
-    attest: (launch, reportData) => amd.attest({ ...launch, digest: new Uint8Array() }, reportData),
-    nitroTpm: ({ digest }, userData, instanceId) =>
-      nitro.attest({ pcrs: bootPcrs(digest), userData, ...(instanceId && { instanceId }) }),
-    equip: async (folder) => {
-      const [snpRoots, awsRoots] = [join(folder, 'snp-roots.json'), join(folder, 'aws-roots.pem')]
-      await writeFile(snpRoots, encodeSnpRoots(amd.anchors))
-      await writeFile(awsRoots, nitro.anchors.roots.map(encodeCertificatePem).join(''))
-      return {
-        attestation: {
-          methods: [AWS_METHOD],
-          aws: { images: [{ pcr4: SIMULATED_PCR4, enforces_initdata: true, hardened_boot: true }] },
-        },
-        development: { snp_roots_file: snpRoots, aws_roots_file: awsRoots },
-      }
-    },
-  }
-}
-
-async function intelVendor(now: number): Promise<Vendor> {
+async function intelHardware(now: number): Promise<Hardware> {
   const intel = await createIntel(now)
   return {
-    tee: 'tdx',
-    processor: TEE_NAMES.tdx,
     attest: intel.attest,
     equip: async (folder) => {
       const roots = join(folder, 'tdx-roots.pem')
@@ -117,17 +136,47 @@ async function intelVendor(now: number): Promise<Vendor> {
         JSON.stringify(encodeTdxCollateral(intel.collateral)),
       )
       return {
-        attestation: {
-          methods: [METHODS.tdx],
-          tdx: {
-            collateral_dir: collateralFolder,
-            measurements: [
-              { ...SIMULATED_IMAGES.tdx, enforces_initdata: true, hardened_boot: true },
-            ],
-          },
-        },
+        attestation: { tdx: { collateral_dir: collateralFolder } },
         development: { tdx_roots_file: roots },
       }
+    },
+  }
+}
+
+const underParavisor = (tee: Tee, hardware: Hardware, azure: Table): Hardware => ({
+  ...withSettings(hardware, async () => ({ attestation: { azure } })),
+  ...createParavisor(tee, hardware),
+})
+
+/** Beside a cloud TPM, the SNP report names neither the image nor the initdata. */
+function besideCloudTpm(amd: Hardware, id: CloudTpm['id'], { roots }: CloudRoots): Hardware {
+  return {
+    ...withSettings(amd, async (folder) => {
+      const path = join(folder, `${id}-roots.pem`)
+      await writeFile(path, roots.map(encodeCertificatePem).join(''))
+      return { development: { [`${id}_roots_file`]: path } }
+    }),
+    attest: ({ debug }, reportData) => amd.attest({ debug, digest: new Uint8Array() }, reportData),
+  }
+}
+
+async function awsHardware(now: number, vcek?: VcekSource): Promise<Hardware> {
+  const [amd, nitro] = await Promise.all([
+    amdHardware(now, vcek, vcek === undefined ? SIMULATED_CSP_ID : undefined),
+    createNitro(now),
+  ])
+  const nitroTpm: Hardware['nitroTpm'] = (launch, userData, instanceId) =>
+    nitro.attest({
+      pcrs: launchPcrs('sha384', launch),
+      userData,
+      ...(instanceId && { instanceId }),
+    })
+  return {
+    ...besideCloudTpm(amd, 'aws', nitro.anchors),
+    nitroTpm,
+    startTpm: async (folder, launched) => {
+      const { program, stop } = await startNitroTpm(folder, (data) => nitroTpm(launched(), data))
+      return { env: { [NITRO_TPM_VARIABLE]: program }, stop }
     },
   }
 }

@@ -1,10 +1,12 @@
 /** Documents that AWS signed, where they are at hand. */
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { AWS_ANCHORS } from '../../../certs/aws/anchors.ts'
-import { findAwsImage } from '../../../certs/aws/policy.ts'
+import { IMPLIED_PCRS } from '../../../certs/aws/policy.ts'
 import { verifyNitroTpm } from '../../../certs/aws/verify.ts'
+import { findImage } from '../../../certs/cloud-tpm/images.ts'
 import { runCli } from '../../kit/cli.ts'
 import { refusalOf } from '../../kit/errors.ts'
 import { sharedVectors } from '../../kit/shared-vectors.ts'
@@ -41,7 +43,7 @@ describe.skipIf(folder === undefined)('genuine NitroTPM documents', () => {
   it('match an entry that names only their PCR 4', () => {
     const { pcrs } = verifyNitroTpm(read('document-2026-02-03'), AWS_ANCHORS, now)
     const entry = { pcr4: pcrs[4] ?? new Uint8Array(), enforcesInitdata: true }
-    expect(findAwsImage(pcrs, [entry])).toBe(entry)
+    expect(findImage(pcrs, [entry], IMPLIED_PCRS)).toBe(entry)
   })
 
   it('are refused with a bit changed in any byte, or any bit of the unsigned envelope', () => {

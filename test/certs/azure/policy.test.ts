@@ -12,7 +12,7 @@ import {
 } from '../../../certs/azure/policy.ts'
 import { verifyAzureTdx } from '../../../certs/azure/verify.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
-import type { AzureFields } from '../../kit/azure-vm.ts'
+import type { AzureFields } from '../../../toolkit/sim/azure-vm.ts'
 import { refusalOf } from '../../kit/errors.ts'
 import { NOW } from '../../kit/snp-authority.ts'
 import { snpVm, tdxVm, verifySnpVm } from './kit.ts'
@@ -23,6 +23,7 @@ const notAllowed = (check: string) => ({ code: 'EVIDENCE_NOT_ALLOWED', details: 
 const PCR4 = new Uint8Array(32).fill(0x44)
 const OTHER = new Uint8Array(32).fill(0x45)
 const MICROSOFT = new Uint8Array(48).fill(0x1d)
+const EXEMPT = { enforcesInitdata: true, requireSecureBoot: false } as const
 const KNOWN = { idKeyDigests: [MICROSOFT] }
 const image = (pcrs: [number, Uint8Array][], flags: Partial<AllowedAzureImage> = {}) => ({
   ...Object.fromEntries(pcrs.map(([index, value]) => [`pcr${index}`, value])),
@@ -63,6 +64,29 @@ describe('the policy for Azure VMs', () => {
       { secureBoot: false },
       { requireSecureBoot: false },
       'accepted',
+    ],
+    [
+      'accepts an exempt image without Secure Boot',
+      { secureBoot: false },
+      { images: [image([[4, PCR4]], EXEMPT)] },
+      'accepted',
+    ],
+    [
+      'does not apply the exemption of another image',
+      { secureBoot: false },
+      { images: [image([[4, PCR4]]), image([[4, OTHER]], EXEMPT)] },
+      notAllowed('azure.policy.secure-boot'),
+    ],
+    [
+      'does not apply the exemption of a weaker entry',
+      { secureBoot: false },
+      {
+        images: [
+          image([[4, PCR4]], EXEMPT),
+          image([[4, PCR4]], { enforcesInitdata: true, hardenedBoot: true }),
+        ],
+      },
+      notAllowed('azure.policy.secure-boot'),
     ],
     [
       'refuses a console if told so',
@@ -291,3 +315,13 @@ describe('the nonce of a request', () => {
     })
   })
 })
+
+it.each(['pcr2', 'pcr4', 'pcr12', 'enforcesInitdata'])(
+  'an image without %s cannot be exempt from Secure Boot',
+  (field) => {
+    const pcr = bytesToHex(PCR4)
+    const entry = { ...EXEMPT, pcr2: pcr, pcr4: pcr, pcr11: pcr, pcr12: pcr }
+    expect(azureOptions.images.safeParse([entry]).success).toBe(true)
+    expect(azureOptions.images.safeParse([{ ...entry, [field]: undefined }]).success).toBe(false)
+  },
+)

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type AllowedAzureImage, DEFAULT_AZURE_POLICY } from '../../../certs/azure/policy.ts'
 import type { AzureGuest } from '../../../certs/azure/types.ts'
 import { bindAzureInitdata, type NamedInitdata } from '../../../certs/binding/launch.ts'
-import { type AzureFields, healthyVm, readRegisters } from '../../kit/azure-vm.ts'
+import { type AzureFields, healthyVm, readRegisters } from '../../../toolkit/sim/azure-vm.ts'
 import { refusalOf } from '../../kit/errors.ts'
 
 const filled = (length: number, value: number) => new Uint8Array(length).fill(value)

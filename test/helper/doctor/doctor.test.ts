@@ -14,6 +14,7 @@ import type { Initdata } from '../../../policy/types.ts'
 import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { requestBytes } from '../../../sdk/client/node-http.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
+import type { AzureFields } from '../../../toolkit/sim/azure-vm.ts'
 import { SIM_BOOT_RTMRS } from '../../../toolkit/sim/boot-log.ts'
 import { snpVm } from '../../certs/azure/kit.ts'
 import { tdxAuthority } from '../../certs/intel/kit.ts'
@@ -24,7 +25,6 @@ import {
   encodeAzureSnpJson,
   encodeAzureTdxJson,
 } from '../../kit/azure-evidence.ts'
-import type { AzureFields } from '../../kit/azure-vm.ts'
 import { runCli } from '../../kit/cli.ts'
 import type { SnpReportFields } from '../../kit/evidence/snp-report.ts'
 import type { TdxIssueOptions } from '../../kit/evidence/tdx.ts'
@@ -295,12 +295,6 @@ describe('helper doctor', () => {
       'INITDATA_MISMATCH',
     ],
     [
-      'an Azure VM without secure boot',
-      { azure: () => ({ on: 'snp', vm: { secureBoot: false } }) },
-      'appraisal',
-      'EVIDENCE_NOT_ALLOWED',
-    ],
-    [
       'a vTPM whose quote is not over all registers',
       { azure: () => ({ on: 'tdx', vm: { selection: [4, 11] } }) },
       'evidence',
@@ -347,6 +341,12 @@ describe('helper doctor', () => {
     expect(of(findings, subject).filter(({ state }) => state === 'bad')).toMatchObject([
       { text: expect.stringContaining(text) },
     ])
+  })
+
+  test('tells an Azure VM without Secure Boot how operators must list its image', async () => {
+    const findings = await examine({ azure: () => ({ on: 'snp', vm: { secureBoot: false } }) })
+    expect(isHealthy(findings)).toBe(true)
+    expect(of(findings, 'vtpm')[0]?.hint).toContain('require_secure_boot = false')
   })
 
   test('a bug is not a finding', async () => {

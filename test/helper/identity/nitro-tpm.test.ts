@@ -18,7 +18,7 @@ import { createAttester } from '../../../helper/identity/attest.ts'
 import type { AppIdentity } from '../../../helper/identity/identity.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
-import { checkAwsRelease } from '../../../toolkit/release/aws.ts'
+import { checkMethod } from '../../../toolkit/release/method.ts'
 import { bootPcrs, SIMULATED_INSTANCE, SIMULATED_PCR4 } from '../../../toolkit/sim/aws.ts'
 import { agentAnswer, amd, nitro, TRUST } from '../../certs/aws/kit.ts'
 import { NOW } from '../../kit/snp-authority.ts'
@@ -100,11 +100,11 @@ describe('nitro-tpm-attest', () => {
     await expect(stale.collect(RAW)).rejects.toThrow(/other user_data/)
   })
 
-  it('is not run for a report that no VLEK signed', async () => {
+  it('attests the VCEK-signed report of a Dedicated Host', async () => {
     const other = { ...agent, collect: async () => parseAgentEvidence(evidenceJson(RAW)) }
-    await expect(withNitroTpm(other, () => expect.unreachable()).collect(RAW)).rejects.toThrow(
-      /VLEK/,
-    )
+    expect(await withNitroTpm(other, tpmWith(initdata.digest)).collect(RAW)).toMatchObject({
+      tee: AWS_METHOD,
+    })
   })
 })
 
@@ -179,7 +179,7 @@ it.each([
   [AWS_METHOD, 'eigenx-snp', false, ['AWS_METHOD_NOT_PINNED']],
   ['auto', 'eigenx-snp', true, []],
 ])('prepare with method %s, pin %s and sidecar %s refuses %j', (method, pin, hasSidecar, codes) => {
-  const findings = checkAwsRelease({
+  const findings = checkMethod({
     method,
     publicEnv: { EIGENX_TEE_METHODS: pin },
     hasSidecar,

@@ -106,6 +106,15 @@ async function decide(given: Case = {}) {
   return authorizeSecrets(deps, parseSecretsRequest(utf8ToBytes(JSON.stringify(body))), TEST_TIME)
 }
 
+const withVcek = async (): Promise<AwsEvidence> => {
+  const launch = { debug: false, digest: new Uint8Array() }
+  const snp = parseAaSnpEvidence((await createAmd(NOW)).attest(launch, reportDataFor(AWS_METHOD)))
+  return {
+    ...snp,
+    nitroTpm: await nitro.attest({ pcrs, userData: awsUserData(snp.report), at: NOW }),
+  }
+}
+
 it('a listed image gets its key without marks, and its machine is the EC2 instance', async () => {
   const holders: string[] = []
   const quota = (named: readonly string[]) => {
@@ -145,6 +154,7 @@ it.each<[string, Case]>([
       toml: `${BOTH}\n${image(`enforces_initdata = true\nhardened_boot = true\npcr12 = "${OTHER_HEX}"`)}`,
     },
   ],
+  ['the VCEK of a Dedicated Host', { evidence: withVcek }],
   ['a pin of PCR 4', { publicEnv: { ...OPT_IN, EIGENX_TEE_MEASUREMENTS: SIMULATED_PCR4 } }],
   ['a pin of its region', { publicEnv: { ...OPT_IN, EIGENX_TEE_MACHINES: SIMULATED_CSP_ID } }],
   ['a pin of its instance', { publicEnv: { ...OPT_IN, EIGENX_TEE_MACHINES: SIMULATED_INSTANCE } }],
@@ -156,14 +166,6 @@ describe('an AWS pod is refused', () => {
   const twice = createHash('sha384')
     .update(concatBytes(pcrs[8] ?? OTHER, initdata.digest, new Uint8Array(16)))
     .digest()
-  const withVcek = async (): Promise<AwsEvidence> => {
-    const launch = { debug: false, digest: new Uint8Array() }
-    const snp = parseAaSnpEvidence((await createAmd(NOW)).attest(launch, reportDataFor(AWS_METHOD)))
-    return {
-      ...snp,
-      nitroTpm: await nitro.attest({ pcrs, userData: awsUserData(snp.report), at: NOW }),
-    }
-  }
   const V1 = { report_data_version: undefined, freshness_block: undefined }
   const pin = (name: string, value: string): Case => ({ publicEnv: { ...OPT_IN, [name]: value } })
 
@@ -214,7 +216,18 @@ describe('an AWS pod is refused', () => {
       'REPORT_DATA_MISMATCH',
       undefined,
     ],
-    ['with a VCEK', { evidence: withVcek }, 'EVIDENCE_NOT_ALLOWED', 'aws.policy.signer'],
+    [
+      'on a Dedicated Host, if the operator serves only VLEKs',
+      { evidence: withVcek, toml: `${BOTH}\nsigners = ["VLEK"]\n${image()}` },
+      'EVIDENCE_NOT_ALLOWED',
+      'snp.policy.signer',
+    ],
+    [
+      'on a Dedicated Host, if the release pins a region',
+      { evidence: withVcek, ...pin('EIGENX_TEE_MACHINES', SIMULATED_CSP_ID) },
+      'EVIDENCE_NOT_ALLOWED',
+      'release.machines',
+    ],
     [
       'below the minimum TCB',
       { toml: `${BOTH}\nminimum_tcb.Milan.snp = 99\n${image()}` },

@@ -7,13 +7,13 @@ import { azureNonce } from '../../../certs/azure/binding.ts'
 import { reportDataV1 } from '../../../certs/binding/report-data.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { toBase64, utf8ToBytes } from '../../../sdk/bytes.ts'
+import type { AzureFields } from '../../../toolkit/sim/azure-vm.ts'
 import { DAY } from '../../certs/intel/kit.ts'
 import {
   type AzureSnpOptions,
   createAzureSnpMachine,
   encodeAzureSnpJson,
 } from '../../kit/azure-evidence.ts'
-import type { AzureFields } from '../../kit/azure-vm.ts'
 import { refusalOf } from '../../kit/errors.ts'
 import { authorityOf } from '../../kit/snp-authority.ts'
 import {

@@ -133,7 +133,7 @@ describe('/v2', () => {
       chainId: 31337,
       methods: ['eigenx-snp'],
       reportDataVersions: [1, 2],
-      features: ['key-generations', 'hardened-boot'],
+      features: ['key-generations', 'hardened-boot', 'sha256-pcr-pins'],
       key: { version: KEY_VERSION, threshold: 3 },
     })
   })

@@ -48,12 +48,12 @@ describe('a sealed variable', () => {
     return release({ podYaml: podYaml(spec, [app]), ...input }).found('SEALED')
   }
 
-  it('gets a warning that shows a shell check, and the option where a guest can have the guard', () => {
+  it('gets a warning that shows a shell check, and --require-guard', () => {
     const [[kata], [peer]] = [found({}), found({}, {}, PEER_POD)]
     for (const one of [kata, peer])
       expect(one).toMatchObject({ severity: 'warn', message: expect.stringContaining(CHECK) })
     expect(kata?.message).toContain('--require-guard')
-    expect(peer?.message).not.toContain('--require-guard')
+    expect(peer?.message).toContain('--require-guard')
   })
 
   it('gets none with that check', () => {
@@ -96,10 +96,15 @@ describe('--require-guard', () => {
     })
   })
 
+  it('a peer pod can require the guard and encrypt its logs', () => {
+    const { toml, prepared } = release({ podYaml: podYaml(PEER_POD), logsTo: [ALICE] })
+    expect(toml).toContain(`[container_guard]\nlogs_to = [\n  "${ALICE}"`)
+    expect(prepared.policyRego).toContain('VISIBLE_CDI_DEVICES')
+  })
+
   const variable = { name: 'VISIBLE_CDI_DEVICES', value: 'none' }
   const image = { [`ghcr.io/acme/app@${APP_DIGEST}`]: { env: ['VISIBLE_CDI_DEVICES=none'] } }
   it.each<[Partial<PrepareInput>, string]>([
-    [{ podYaml: podYaml(PEER_POD) }, 'need the container guard'],
     [{ helperImage: `ghcr.io/acme/helper@${APP_DIGEST}` }, 'need the container guard'],
     [{ podYaml: podYaml({}, [container({ env: [variable] })]) }, '"release prepare" sets it'],
     [{ imageConfigs: image }, 'The image sets VISIBLE_CDI_DEVICES'],

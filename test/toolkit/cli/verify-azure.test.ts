@@ -88,10 +88,10 @@ describe('an Azure VM', () => {
     expect(json.refusal).toMatchObject({ code: 'INITDATA_MISMATCH' })
   })
 
-  it('without secure boot is refused by the policy, not as a forgery', async () => {
+  it('without Secure Boot is genuine, and gets an advisory', async () => {
     const { json } = await verify('unsafe.json', ...rootsOf('snp'))
-    expect(json.refusal).toMatchObject({ code: 'EVIDENCE_NOT_ALLOWED' })
-    expect(json.checks.at(-1)).toMatchObject({ name: 'azure.policy.secure-boot' })
+    expect(json.accepted).toBe(true)
+    expect(json.evidence?.advisories.at(-1)).toMatchObject({ id: 'no-secure-boot' })
   })
 
   it('is shown to people with its registers and what lies below', async () => {

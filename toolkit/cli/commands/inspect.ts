@@ -1,11 +1,13 @@
 /** `inspect`. @module */
+
 import type { Command } from '@commander-js/extra-typings'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import { addressArgument } from './address.ts'
 import { type Context, collect, delayArgument } from './context.ts'
+import { addCloudRoots } from './roots.ts'
 
 export function addInspectCommand(program: Command, { io, exit }: Context): void {
-  program
+  const command = program
     .command('inspect')
     .description('verify somebody’s app: its code, source, history, owner and TLS key')
     .argument('<target>', 'the app’s https URL, or its app id')
@@ -38,10 +40,6 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
     .option('--sigstore-root <file>', 'trust this trusted_root.json INSTEAD of the embedded one')
     .option('--snp-roots <file>', 'trust these roots INSTEAD of AMD’s: for devnets only')
     .option('--tdx-roots <file>', 'trust these roots INSTEAD of Intel’s: for devnets only')
-    .option(
-      '--aws-roots <file>',
-      'trust these roots INSTEAD of the AWS Nitro root: for devnets only',
-    )
     .option('--html <file>', 'also write the report as a self-contained page')
     .option(...JSON_OPTION)
     .addHelpText(
@@ -56,4 +54,5 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
     .action(async (target, options) =>
       exit(await (await import('../inspect.ts')).inspect(io, target, options)),
     )
+  addCloudRoots(command)
 }

@@ -1,6 +1,8 @@
 /** `demo` and `sim`. @module */
+
 import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
+import { PLATFORM_ROWS } from '../../../sdk/wire/platforms.ts'
 import type { ExitCode } from '../../io.ts'
 import { between, type Context } from './context.ts'
 
@@ -40,9 +42,9 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     .addOption(
       new Option(
         '--tee <name>',
-        'simulated TEE: AMD SEV-SNP, Intel TDX, or AWS SEV-SNP with a NitroTPM',
+        'simulated TEE: AMD SEV-SNP or Intel TDX on bare metal, or a cloud',
       )
-        .choices(['snp', 'tdx', 'aws'] as const)
+        .choices(PLATFORM_ROWS.map(({ shortName }) => shortName))
         .default('snp' as const),
     )
     .option(

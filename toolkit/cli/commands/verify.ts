@@ -1,10 +1,12 @@
 /** `verify`. @module */
+
 import { type Command, Option } from '@commander-js/extra-typings'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import { between, type Context } from './context.ts'
+import { addCloudRoots, CLOUD_ROOTS_OPTIONS } from './roots.ts'
 
 export function addVerifyCommand(program: Command, { io, exit }: Context): void {
-  program
+  const command = program
     .command('verify')
     .description('verify evidence, initdata, or an app’s attestation or key proof')
     .argument(
@@ -37,7 +39,7 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
         'eventLog',
         'snpRoots',
         'tdxRoots',
-        'awsRoots',
+        ...CLOUD_ROOTS_OPTIONS,
         'app',
         'network',
         'masterPublicKey',
@@ -59,17 +61,13 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
     .option('--event-log <file>', 'CC event log (CCEL) that must replay to the quote’s RTMRs')
     .option('--snp-roots <file>', 'trust these roots INSTEAD of AMD’s: for devnets only')
     .option('--tdx-roots <file>', 'trust these roots INSTEAD of Intel’s: for devnets only')
-    .option(
-      '--aws-roots <file>',
-      'trust these roots INSTEAD of the AWS Nitro root: for devnets only',
-    )
     .option(...JSON_OPTION)
     .addOption(new Option('--eat', 'deprecated').conflicts(['json', 'config', 'app']).hideHelp())
     .option('--explain', 'show each check’s full inputs and the source of its rule', false)
     .addHelpText(
       'after',
       help(
-        'Works offline: the AMD, Intel and AWS roots are embedded. Evidence and initdata are recognised by content.',
+        'Works offline: the roots of AMD, Intel and the clouds are embedded. Evidence and initdata are recognised by content.',
         'Evidence is the Attestation Agent’s JSON in any of its forms (Azure included), the JSON of a /secrets request, a 1184-byte SNP report with --certificate, or a TDX quote. On Azure, --report-data requires the nonce derived from these bytes.',
         'The JSON of the SDK’s attest() or proveKey() needs --app, and --network or --master-public-key. An attestation is only as fresh as your nonce in its data.',
         'A NitroTPM attestation document is verified alone, or together with its SNP report. It expires after three hours, so older ones need --at.',
@@ -95,4 +93,5 @@ export function addVerifyCommand(program: Command, { io, exit }: Context): void 
       else
         exit(await (await import('../verify-config.ts')).verifyAsOperator(io, { ...input, config }))
     })
+  addCloudRoots(command)
 }

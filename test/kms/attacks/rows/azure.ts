@@ -9,12 +9,12 @@ import { parseInitdata } from '../../../../policy/initdata/parse.ts'
 import { toBase64, utf8ToBytes } from '../../../../sdk/bytes.ts'
 import type { Hash32 } from '../../../../sdk/chain/types.ts'
 import type { Domain } from '../../../../sdk/protocol/types.ts'
+import type { AzureFields } from '../../../../toolkit/sim/azure-vm.ts'
 import {
   type AzureSnpOptions,
   createAzureSnpMachine,
   encodeAzureSnpJson,
 } from '../../../kit/azure-evidence.ts'
-import type { AzureFields } from '../../../kit/azure-vm.ts'
 import { annotated, makeInitdata, makePolicy, type SecretsBody } from '../../kit.ts'
 import type { Attack } from '../table.ts'
 import type { AttackWorld } from '../world.ts'

@@ -11,6 +11,7 @@ import type { AzureEvidenceVersion } from '../../certs/azure/agent-json.ts'
 import { bytesToHex, concatBytes, uintBE, utf8ToBytes } from '../../sdk/bytes.ts'
 
 const HCL_SIZE = 2600
+const TDREPORT_SIZE = 1024
 const HARDWARE_SIZE = 1184
 const ATTEST_HEAD = Uint8Array.of(0xff, 0x54, 0x43, 0x47, 0x80, 0x18)
 
@@ -113,7 +114,10 @@ export function readRegisters({ pcrs, initdataDigest }: AzureFields): Uint8Array
   return registers
 }
 
-export function encodeQuote(fields: AzureFields, pcrs: readonly Uint8Array[]): Uint8Array {
+export function encodeQuote(
+  fields: Pick<AzureFields, 'nonce' | 'selection'>,
+  pcrs: readonly Uint8Array[],
+): Uint8Array {
   const sized = (bytes: Uint8Array) => concatBytes(uintBE(bytes.length, 2), bytes)
   const mask = new Uint8Array(3)
   for (const index of fields.selection)
@@ -133,6 +137,25 @@ export function encodeQuote(fields: AzureFields, pcrs: readonly Uint8Array[]): U
     mask,
     sized(sha256(...selected)),
   )
+}
+
+/**
+ * The TDREPORT that a quote is made from: same fields, hashes over both parts, and a MAC that
+ * nobody here can check.
+ */
+export function encodeTdReport(quote: Uint8Array): Uint8Array {
+  const body = quote.subarray(quote[0] === 5 ? 54 : 48)
+  const bytes = new Uint8Array(TDREPORT_SIZE)
+  bytes[0] = 0x81
+  bytes.set(body.subarray(520, 584), 128)
+  bytes.fill(0xac, 224, 256)
+  bytes.set(body.subarray(0, 120), 264)
+  bytes.set(body.subarray(120, 520), 512)
+  const hash = (from: number, to: number) =>
+    createHash('sha384').update(bytes.subarray(from, to)).digest()
+  bytes.set(hash(256, 495), 32)
+  bytes.set(hash(512, 1024), 80)
+  return bytes
 }
 
 function sha256(...parts: (Uint8Array | readonly number[])[]): Uint8Array {
