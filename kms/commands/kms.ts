@@ -4,6 +4,7 @@
  * @module
  */
 import type { Command } from '@commander-js/extra-typings'
+import { groupHelp } from '../../sdk/node/help-groups.ts'
 import { addAuditCommands } from './declare/audit.ts'
 import { addCollateralCommands } from './declare/collateral.ts'
 import { addCustodyCommands } from './declare/custody.ts'
@@ -17,4 +18,10 @@ export function registerKmsCommands(program: Command): void {
   addMembershipCommands(kms)
   addCustodyCommands(kms)
   addCollateralCommands(kms)
+  groupHelp(kms, {
+    'Commands to run an operator': 'init serve status doctor apply audit collateral',
+    'Commands to join and leave a set': 'register leave deregister',
+    'Commands for key shares': 'backup restore recover import',
+    'Commands for other tasks': 'deploy-log help',
+  })
 }

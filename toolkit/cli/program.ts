@@ -19,6 +19,7 @@ import { addSetupCommands } from './commands/setup.ts'
 import { addSimCommands } from './commands/sim.ts'
 import { addVerifyCommand } from './commands/verify.ts'
 import { addDeprecatedCommands } from './deprecated/commands.ts'
+import { layOutHelp, shortenHelp } from './help.ts'
 
 const START = [
   'Start here:',
@@ -38,7 +39,9 @@ export async function run(argv: readonly string[], io: Io): Promise<ExitCode> {
     exitCode = code
   }
   try {
-    await createProgram(io, keepCode).parseAsync([...argv], { from: 'user' })
+    const program = createProgram(io, keepCode)
+    if (argv.length === 0 || argv.includes('-h')) shortenHelp(program)
+    await program.parseAsync([...argv], { from: 'user' })
     return exitCode
   } catch (error) {
     return reportFailure(error, argv, io)
@@ -69,5 +72,6 @@ export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Comma
   registerHelperCommands(program)
   addSetupCommands(program, context)
   addDeprecatedCommands(program, context)
+  layOutHelp(program)
   return program
 }

@@ -18,7 +18,7 @@ async function helpOf(path: readonly string[]): Promise<{ help: string; commands
   const { code, out } = await runCli([...path, '--help'])
   expect(code).toBe(0)
   const help = out.join('\n')
-  const list = /^Commands:\n((?: {2}.*\n)+)/m.exec(`${help}\n`)?.[1] ?? ''
+  const list = `${help}\n`.match(/^Commands.*:\n(?: {2}.*\n)+/gm)?.join('') ?? ''
   const commands = [...list.matchAll(/^ {2}([a-z][a-z-]*)/gm)].map((match) => match[1] ?? '')
   return { help, commands: commands.filter((name) => name !== 'help') }
 }
@@ -29,6 +29,19 @@ async function leaves(path: readonly string[] = []): Promise<string[][]> {
   if (commands.length === 0) return [[...path]]
   return (await Promise.all(commands.map((name) => leaves([...path, name])))).flat()
 }
+
+test.each(['', 'release', 'secrets', 'kms'])('every command of "%s" has a group', async (name) => {
+  const { help } = await helpOf(name === '' ? [] : [name])
+  expect(help).toMatch(/^Commands \w.*:$/m)
+  expect(help).not.toMatch(/^Commands:$/m)
+})
+
+test('-h hides the rare options, and --help lists them by purpose', async () => {
+  const short = (await runCli(['release', 'publish', '-h'])).out.join('\n')
+  expect(short).toMatch(/Account options:\n {2}--key-file/)
+  expect(short).not.toMatch(/--weaken-pin|Override/)
+  expect((await helpOf(['release', 'publish'])).help).toMatch(/Override options.*--weaken-pin/s)
+})
 
 test('the help of every command and group names the exit codes, that of a command an example', async () => {
   const all = await leaves()

@@ -7,6 +7,8 @@ import type { Io } from '../../../toolkit/io.ts'
 type Entry = { name: string; term: string; meaning: string; key: string; lines: string }
 type Help = { path: string; head: string[]; entries: Entry[]; notes: string[]; examples: string[] }
 
+/** The heading of a list of arguments or options. */
+const ENTRIES = /^(Arguments|Options|\w+ options.*):\n/
 /** An entry that this many commands have moves to the table of shared options. */
 const MIN_SHARING_COMMANDS = 4
 /** A command refers to an earlier one that has this many of its other options. */
@@ -56,11 +58,11 @@ function parseHelp(path: string, text: string): Help {
     path,
     // The heading already names a command that has no arguments.
     head: usage === `Usage: ${path} [options]` ? [summary] : [usage, summary],
-    entries: titled(/^(Arguments|Options):/)
+    entries: titled(ENTRIES)
       .flatMap((part) => part.split(/\n(?= {2}\S)/).slice(1))
       .map(parseEntry)
       .filter(({ term }) => !term.endsWith('--help')),
-    notes: parts.filter((part) => !/^(Arguments|Options|Commands|Examples?):/.test(part)),
+    notes: parts.filter((part) => !ENTRIES.test(part) && !/^(Commands.*|Examples?):\n/.test(part)),
     examples: titled(/^Examples?:/).filter((part) => part !== `Example:\n  $ ${path}`),
   }
 }
