@@ -63,13 +63,25 @@ export type ClientOptions = {
 export type MnemonicOptions = { words?: 12 | 24 | undefined; scope?: KeyScope | undefined }
 
 export type Client = {
-  /** Whether a helper responds within 500 ms. Never throws. */
+  /**
+   * Whether a helper responds within 500 ms. Never throws.
+   * @example if (!(await eigenx.isReachable())) console.log('Start the app with eigenx-tee sim')
+   */
   isReachable(): Promise<boolean>
-  /** The app's BIP-39 mnemonic. */
+  /**
+   * The app's BIP-39 mnemonic.
+   * @example const mnemonic = await eigenx.getMnemonic()
+   */
   getMnemonic(options?: MnemonicOptions): Promise<string>
-  /** The mnemonic and its source: derived, or imported by the release. */
+  /**
+   * The mnemonic and its source: derived, or imported by the release.
+   * @example const { mnemonic, source } = await eigenx.getMnemonicInfo()
+   */
   getMnemonicInfo(options?: MnemonicOptions): Promise<Mnemonic>
-  /** EVM and Solana addresses of the mnemonic. */
+  /**
+   * EVM and Solana addresses of the mnemonic.
+   * @example const { evm, solana } = await eigenx.getAddresses({ count: 2 })
+   */
   getAddresses(options?: {
     count?: number | undefined
     start?: number | undefined
@@ -77,6 +89,7 @@ export type Client = {
   /**
    * A key pair for a label. The same label, algorithm and scope give the same key. The helper needs
    * a few seconds to generate an RSA key for the first time, so request it early.
+   * @example const { privateKey } = await eigenx.getKey('queue', { algorithm: 'ed25519' })
    */
   getKey(
     path: string,
@@ -86,6 +99,7 @@ export type Client = {
    * Proves to anybody that a key is this app's: the public key that `getKey` gives for this path,
    * or with `evm` and `solana` an address of `getAddresses` by its path. With `tls`, the path is a
    * domain, and the proof is of its key from `getTlsKey`.
+   * @example const proof = await eigenx.proveKey('queue', { algorithm: 'ed25519' })
    */
   proveKey(
     path: string,
@@ -100,36 +114,54 @@ export type Client = {
    * Gets attestation evidence over the data, signed by the hardware and the app key. Verifiers call
    * `verifyAttestation` of `eigenx-tee/verify`.
    * @param data - 1 to 4096 bytes; text is encoded as UTF-8. Put the reader's nonce into it.
+   * @example const attestation = await eigenx.attest(`price 42, nonce ${nonce}`)
    */
   attest(data: Uint8Array | string): Promise<Attestation>
   /**
    * A stable P-256 key as PEM: for a domain, or the ACME account. Raise `version` (0 to 16777215)
    * to rotate.
+   * @example const { privateKey } = await eigenx.getTlsKey({ domain: 'app.example.com' })
    */
   getTlsKey(
     options: { domain: string; version?: number | undefined } | { kind: 'acme-account' },
   ): Promise<TlsKeyAnswer>
-  /** 32 bytes for data at rest; without a name the key that EigenCompute apps know. */
+  /**
+   * 32 bytes for data at rest; without a name the key that EigenCompute apps know.
+   * @example const key = await eigenx.getStorageKey('uploads')
+   */
   getStorageKey(name?: string): Promise<Uint8Array>
-  /** A value of the release's environment, sealed or public. @throws SECRET_NOT_FOUND */
+  /**
+   * A value of the release's environment, sealed or public. @throws SECRET_NOT_FOUND
+   * @example const password = await eigenx.getSecret('DB_PASSWORD')
+   */
   getSecret(name: string): Promise<string>
-  /** Names of all values of the release's environment. */
+  /**
+   * Names of all values of the release's environment.
+   * @example const hasToken = (await eigenx.listSecrets()).includes('API_TOKEN')
+   */
   listSecrets(): Promise<readonly string[]>
   /**
    * A variable of this process. @throws SEALED_VALUE when it was never unsealed: better than
    * running on with the ciphertext as a password.
+   * @example const password = eigenx.env('DB_PASSWORD')
    */
   env(name: string): string | undefined
+  /**
+   * The pod's app, the operators that served the pod, and the marks on their grants.
+   * @example const { appId } = (await eigenx.info()).origin
+   */
   info(): Promise<InfoAnswer>
   /**
    * The findings of `helper doctor`, and this process's variables that are still sealed. It also
    * works while the helper has no key.
+   * @example const { healthy, findings } = await eigenx.doctor()
    */
   doctor(): Promise<DoctorReport>
   /**
    * Fetches the newest release's secrets from the operators, at most every ten seconds. Keys do
    * not change. @throws the operators' refusal; the app keeps
    * what it has.
+   * @example const { environmentSha256 } = await eigenx.refresh()
    */
   refresh(): Promise<InfoAnswer>
   /**
@@ -138,14 +170,23 @@ export type Client = {
    * watching continues.
    * @param everyMs - The average polling interval. @default 300000
    * @returns A function that stops watching.
+   * @example const stop = eigenx.onChange(async () => logIn(await eigenx.getSecret('API_TOKEN')))
    */
   onChange(listener: () => void, everyMs?: number): () => void
+  /**
+   * The versions of the helper and of its API.
+   * @example const { version, api } = await eigenx.version()
+   */
   version(): Promise<VersionAnswer>
-  /** The key generations that this pod holds, the active one first. */
+  /**
+   * The key generations that this pod holds, the active one first.
+   * @example const [active, ...others] = await eigenx.getGenerations()
+   */
   getGenerations(): Promise<readonly number[]>
   /**
    * A client whose keys, wallets and proofs are those of one key generation, to open data or move
    * funds after a rotation. Its calls throw REQUEST_INVALID if the pod does not hold it.
+   * @example const oldMnemonic = await eigenx.generation(0).getMnemonic()
    */
   generation(generation: number): Client
 }
