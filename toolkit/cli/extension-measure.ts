@@ -16,10 +16,12 @@ import {
   readBootSettings,
 } from '../image/extension/compose-cmdline.ts'
 import type { Verity } from '../image/extension/disk.ts'
+import { CPU_MODEL } from '../image/extension/kata-config.ts'
+import { findUnknownSettings } from '../image/extension/kata-settings.ts'
 import { invalidInput } from '../image/extension/tree.ts'
 import type { Io } from '../io.ts'
 import { type PreflightInput, preflightChart } from '../release/preflight.ts'
-import { readBytes } from './extension-input.ts'
+import { readBytes, readText } from './extension-input.ts'
 import { findSnpGaps } from './measure-hardening.ts'
 import { MAX_VCPUS, warnOfGaps, wholeNumber } from './measure-io.ts'
 
@@ -75,6 +77,11 @@ export async function writeMeasurements(
   options: MeasureOptions & { kataVersion: string },
 ): Promise<Finding[]> {
   const settings = readBootSettings(guest.configText, guest.dropIn)
+  const unknown = findUnknownSettings(
+    guest.configText,
+    guest.dropIn,
+    readDropIns(options.kataConfig),
+  )
   const locate = (path: string): string => locateKataFile(options.kataConfig, path)
   const read = (what: string, path: string): Buffer =>
     readBytes(`the ${what} of --kata-config,`, locate(path), MAX_BOOT_FILE_BYTES)
@@ -89,7 +96,7 @@ export async function writeMeasurements(
   const launch = {
     firmware: readSnpFirmware(firmwareBytes),
     boot: { kernel, initrd: sha256(new Uint8Array()), commandLine: cmdline },
-    cpuSignature: CPU_SIGNATURES['EPYC-v4'],
+    cpuSignature: CPU_SIGNATURES[CPU_MODEL],
     hypervisor: 'qemu',
   } as const
   const features = wholeNumber('--features', options.features ?? '0x1', 0xffffffff)
@@ -116,7 +123,8 @@ export async function writeMeasurements(
     fs.writeFileSync(join(out, PREFLIGHT, name), text)
   }
   fs.writeFileSync(join(out, CMDLINE), `${cmdline}\n`)
-  fs.writeFileSync(join(out, MEASUREMENTS), formatEntries(runtimeClass, guests, gaps.length === 0))
+  const facts = { isHardened: gaps.length === 0, areInputsKnown: unknown.length === 0 }
+  fs.writeFileSync(join(out, MEASUREMENTS), formatEntries(runtimeClass, guests, facts))
   io.out(printable(`Wrote the measurements of ${runtimeClass} to ${join(out, MEASUREMENTS)}`))
   for (const { vcpus, measurement } of guests)
     io.out(`${String(vcpus).padStart(4)} vCPU${vcpus === 1 ? ' ' : 's'}  ${measurement}`)
@@ -129,14 +137,31 @@ export async function writeMeasurements(
   )
   if (compareKata(options.kataVersion, NEWEST_KATA) > 0)
     io.err(`warning: the command line is that of Kata ${NEWEST_KATA}, the newest known release.`)
+  if (unknown.length > 0)
+    io.err(
+      printable(
+        `warning: the measurements may be wrong, because they ignore these settings of Kata: ${unknown.join(', ')}. Remove the settings, or confirm the measurements with the preflight.`,
+      ),
+    )
   warnOfGaps(io, gaps)
   return []
+}
+
+/** The files of `config.d` beside the configuration, by name. */
+function readDropIns(configPath: string): Record<string, string> {
+  const folder = join(dirname(configPath), 'config.d')
+  const entries = fs.existsSync(folder) ? fs.readdirSync(folder, { withFileTypes: true }) : []
+  return Object.fromEntries(
+    entries
+      .filter((entry) => !entry.isDirectory())
+      .map(({ name }) => [name, readText('the drop-in', join(folder, name))]),
+  )
 }
 
 function formatEntries(
   runtimeClass: string,
   guests: PreflightInput['guests'],
-  isHardened: boolean,
+  { isHardened, areInputsKnown }: { isHardened: boolean; areInputsKnown: boolean },
 ): string {
   const vcpus = Object.fromEntries(guests.map((guest) => [guest.measurement, guest.vcpus]))
   const measurements = guests.map(({ measurement: value }) => ({
@@ -144,7 +169,9 @@ function formatEntries(
     enforces_initdata: true,
     ...(isHardened && { hardened_boot: true }),
   }))
-  const tables = { network: { runtime_class: runtimeClass, vcpus }, attestation: { measurements } }
+  // Without `vcpus`, `release prepare` does not say that a pod's measurement is pinned.
+  const network = { runtime_class: runtimeClass, ...(areInputsKnown && { vcpus }) }
+  const tables = { network, attestation: { measurements } }
   return `# For --measurements of "network create" and "network update".\n${stringifyToml(tables)}`
 }
 

@@ -18,7 +18,9 @@ import { encodeErofs } from '../image/extension/erofs.ts'
 import { DISK_PARAMETER, reviewCmdlineHardening } from '../image/extension/hardening.ts'
 import {
   checkRuntimeClass,
+  DROP_IN_FILE,
   findHotPlugSettings,
+  findReplacedSettings,
   isForTdx,
   type KataConfig,
   makeDropIn,
@@ -128,11 +130,13 @@ async function build(
   const boot = { allowAcpi, firmware: firmware && join(dirname(installPath), FIRMWARE_FILE) }
   if (firmware) fs.writeFileSync(join(out, FIRMWARE_FILE), firmware)
   const dropIn = makeDropIn(config, installPath, verity, boot)
-  fs.writeFileSync(join(out, '50-eigenx.toml'), dropIn)
+  fs.writeFileSync(join(out, DROP_IN_FILE), dropIn)
   fs.writeFileSync(join(out, 'recipe.json'), `${JSON.stringify(recipe, null, 2)}\n`)
-  io.out(printable(`Wrote ${DISK}, 50-eigenx.toml and recipe.json to ${out}`))
+  io.out(printable(`Wrote ${DISK}, ${DROP_IN_FILE} and recipe.json to ${out}`))
   io.out(printable(`Every node needs the disk at ${installPath}`))
   if (firmware) io.out(printable(`Every node needs the firmware at ${boot.firmware}`))
+  for (const setting of findReplacedSettings(config))
+    io.out(`The drop-in overrides --kata-config with ${setting}, which the measurements assume.`)
   io.out(`Root hash  ${verity.root_hash}`)
 
   const version = versionIn(node)

@@ -198,3 +198,24 @@ test('no PARTUUID is taken from a disk without an MBR, in any later major versio
   const [gpt, unsigned] = [Buffer.from(mbr).fill(0xee, 450, 451), Buffer.from(mbr).fill(0, 510)]
   for (const sector of [gpt, unsigned, mbr.subarray(1)]) expect(compose(sector)).toThrow('no MBR')
 })
+
+test('another CPU model in the configuration is overridden, and keeps the measurements', async () => {
+  await build({ kataVersion: '4.4.0' })
+  const before = read('out/measurements.toml')
+  configure('enable_debug = false', 'cpu_model = "EPYC-Milan-v2"')
+  expect((await build({ kataVersion: '4.4.0' })).text).toContain('with cpu_model = "EPYC-v4"')
+  expect(read('out/50-eigenx.toml')).toContain('cpu_model = "EPYC-v4"')
+  expect(read('out/measurements.toml')).toBe(before)
+})
+
+test('unknown settings are named, also in config.d, and no measurement is tied to a pod size', async () => {
+  await build({ installPath: '/earlier.img' })
+  configure('enable_debug = false', 'igvm = "/guest.igvm"')
+  writeFiles(join(at(SNP_CONFIG_PATH), '../config.d'), {
+    '/20-debug.toml': '[agent.kata]\nenable_debug = true\n',
+    '/50-user-overrides.toml': read('out/50-eigenx.toml'),
+  })
+  const { text } = await build({ kataVersion: '4.4.0' })
+  expect(text).toContain('Kata: qemu.igvm, agent.enable_debug in config.d/20-debug.toml. Remove')
+  expect(parse(read('out/measurements.toml')).network).toEqual({ runtime_class: CLASS })
+})

@@ -52,6 +52,10 @@ const Settings = z.object({
   runtime: z.object({ name: z.literal('virt_container') }),
 })
 export type BootSettings = z.infer<typeof Settings>
+/** The settings that the measurements follow, such as `qemu.kernel`. */
+export const MEASURED_SETTINGS: readonly string[] = Object.entries(Settings.shape)
+  .flatMap(([table, { shape }]) => Object.keys(shape).map((name) => `${table}.${name}`))
+  .concat('agent.mem_agent.enable', 'agent.mem_agent.mem_agent_enable')
 
 /** @throws EigenxError CONFIG_INVALID if the line of this configuration cannot be computed */
 export function readBootSettings(configText: string, dropInText: string): BootSettings {

@@ -26,10 +26,15 @@ export const CREDENTIALS_PARAMETER = 'systemd.import_credentials=no'
 export const WITHOUT_ACPI = [ACPI_PARAMETER, 'pci=lastbus=1']
 /** For the kernel, the agents, the helper and a small unpacked image. Kata's default is 128. */
 const OVERHEAD_MEMORY_MIB = 512
+export const DROP_IN_FILE = '50-eigenx.toml'
+/** Kata 4.1 ignores `cpu_model` and always uses this model, so only this one fits every release. */
+export const CPU_MODEL = 'EPYC-v4'
+/** Inputs of an SEV-SNP measurement. `release prepare` counts a pod's vCPUs with these values. */
+const CPU_SETTINGS = { cpu_model: CPU_MODEL, default_vcpus: 1, overhead_vcpus: 0.4 }
 
 const Config = z.object({
   hypervisor: z.object({
-    qemu: z.object({
+    qemu: z.looseObject({
       image: z.string().default(''),
       tdx_quote_generation_service_socket_port: z.number().optional(),
       block_device_driver: z.string().default('virtio-scsi'),
@@ -43,7 +48,7 @@ const Config = z.object({
   agent: z
     .record(z.string(), z.object({ visible_cdi_devices: z.boolean().optional() }))
     .default({}),
-  runtime: z.object({ static_sandbox_resource_mgmt: z.boolean().optional() }).default({}),
+  runtime: z.looseObject({ static_sandbox_resource_mgmt: z.boolean().optional() }).default({}),
 })
 const BaseVerity = z.object({
   root_hash: z.string().regex(/^[0-9a-f]{64}$/),
@@ -111,6 +116,20 @@ export function findHotPlugSettings({ hypervisor, runtime }: KataConfig): string
   ]
 }
 
+/** Only SEV-SNP guests of the Rust runtime have computed measurements. */
+function cpuSettingsFor({ hypervisor, runtime }: KataConfig): Partial<typeof CPU_SETTINGS> {
+  return hypervisor.qemu.sev_snp_guest === true && runtime.name === 'virt_container'
+    ? CPU_SETTINGS
+    : {}
+}
+
+/** @returns The drop-in's CPU settings that replace another value, such as `default_vcpus = 1`. */
+export function findReplacedSettings(config: KataConfig): string[] {
+  return Object.entries(cpuSettingsFor(config))
+    .filter(([name, value]) => (config.hypervisor.qemu[name] ?? value) !== value)
+    .map(([name, value]) => `${name} = ${JSON.stringify(value)}`)
+}
+
 export function requiredParameters(verity: Verity): string[] {
   return [
     POLICY_PARAMETER,
@@ -156,6 +175,7 @@ export function makeDropIn(
       ...baseVerity,
       salt: `${baseVerity.salt} ${VERITY_OPTIONS}`,
     }),
+    ...cpuSettingsFor(config),
     // Only the Rust runtime has this setting.
     ...(overhead_memory === undefined
       ? {}
