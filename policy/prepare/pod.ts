@@ -65,11 +65,35 @@ export type Manifest = Resources & {
  * @throws EigenxError CONFIG_INVALID, INPUT_TOO_LARGE
  */
 export function parsePod(yaml: string, workload?: string, refuse?: Refuse): Manifest {
+  const file = parseManifestFile(yaml)
+  return readManifest(file, chooseWorkload(file.workloads, workload, file.documents), refuse)
+}
+
+/** A file of Kubernetes objects, with any number of pods and workloads. */
+export type ManifestFile = {
+  documents: readonly YamlDocument[]
+  objects: readonly ManifestObject[]
+  workloads: readonly Workload[]
+}
+
+/** @throws EigenxError CONFIG_INVALID, INPUT_TOO_LARGE */
+export function parseManifestFile(
+  yaml: string,
+  invalid = (cause: string): Error => podInvalid(WHOLE_FILE, cause),
+): ManifestFile {
   const documents = readYaml(yaml, (why, at) =>
-    podInvalid(WHOLE_FILE, at === undefined ? REFUSALS[why] : `${REFUSALS[why]} See ${at}.`),
+    invalid(at === undefined ? REFUSALS[why] : `${REFUSALS[why]} See ${at}.`),
   )
   const objects = documents.flatMap(({ value }, index) => locateObjects(index, value, []))
-  const chosen = chooseWorkload(objects.flatMap(readWorkload), workload, documents)
+  return { documents, objects, workloads: objects.flatMap(readWorkload) }
+}
+
+/** Reads one workload of the file. @throws as `parsePod` */
+export function readManifest(
+  { documents, objects }: ManifestFile,
+  chosen: Workload,
+  refuse?: Refuse,
+): Manifest {
   const { object, title, template, path, namespace, isIndexed } = chosen
   const document = documents[object.document]
   const lineOf = (at: string) => {
@@ -98,7 +122,9 @@ export function parsePod(yaml: string, workload?: string, refuse?: Refuse): Mani
         ),
       ]),
     )
-    return texts.join('---\n')
+    const text = texts.join('---\n')
+    // kubectl up to 1.32 reads a file that begins with a brace as JSON.
+    return text.trimStart().startsWith('{') ? `---\n${text}` : text
   }
   const values = documents.map(({ value }) => value)
   return {
@@ -173,7 +199,7 @@ const REFUSALS = {
   anchors: 'It repeats its anchors too often.',
 } as const
 
-type Workload = Pick<Manifest, 'kind' | 'name'> & {
+export type Workload = Pick<Manifest, 'kind' | 'name'> & {
   object: ManifestObject
   /** `Deployment/web` */
   title: string

@@ -133,6 +133,12 @@ export const GUEST_FILES = guestFiles({ broker: false, credentials: false })
  * @throws EigenxError CONFIG_INVALID, which names every field that has to change; INPUT_TOO_LARGE
  */
 export function prepareRelease(input: PrepareInput): PreparedRelease {
+  const { manifest: _, ...prepared } = prepareWithManifest(input)
+  return prepared
+}
+
+/** `prepareRelease`, which also returns the manifest with the pod as `podYaml` has it. */
+export function prepareWithManifest(input: PrepareInput): PreparedRelease & { manifest: Manifest } {
   const { refuse, settle } = createRefusalReport()
   const parsed = parsePod(input.podYaml, input.workload, refuse)
   const draft = draftRelease(parsed, input, refuse)
@@ -161,6 +167,7 @@ export function prepareRelease(input: PrepareInput): PreparedRelease {
   const same = containers.filter(({ imageDigest }) => imageDigest === app?.imageDigest)
   return {
     podYaml: manifest.write(manifest.pod, annotation, draft.edits),
+    manifest,
     policyRego,
     initdataToml,
     initdataSha384: bytesToHex(initdata.sha384),

@@ -356,7 +356,8 @@ export type Refuse = <Kind extends RefusalKind>(
   ...values: Values<Kind>
 ) => void
 
-const textOf = (kind: RefusalKind, values: readonly unknown[]): Text =>
+/** The reason and the remedy of a refusal. */
+export const textOf = (kind: RefusalKind, values: readonly unknown[]): Text =>
   Reflect.apply(REFUSALS[kind], undefined, values)
 
 export function podInvalid(

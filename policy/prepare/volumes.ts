@@ -88,7 +88,7 @@ export function planVolumes(
 /** A volume with only a name is an emptyDir, too. */
 export const isScratch = (volume: Volume): boolean =>
   volume.emptyDir !== undefined || Object.keys(volume).length === 1
-const isFiles = (volume: Volume): boolean => FILE_VOLUMES.some((kind) => kind in volume)
+export const isFiles = (volume: Volume): boolean => FILE_VOLUMES.some((kind) => kind in volume)
 export const isInMemory = (volume: Volume | undefined): boolean =>
   volume?.emptyDir?.medium === 'Memory'
 

@@ -6,8 +6,10 @@ import { INITDATA_ANNOTATION, parseInitdata } from '../../policy/initdata/parse.
 import { splitPolicy } from '../../policy/read/rego.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
+import { findDrift } from '../../toolkit/release/drift/check.ts'
 import { asFromKata43 } from '../policy/rule-sets/agent-requests.ts'
 import { loadAgent } from '../policy/rule-sets/rules-engine.ts'
+import { type Files, readerOf } from '../toolkit/release/kit.ts'
 import type { Cluster } from './cluster.ts'
 import type { Runtimes } from './components.ts'
 import { type Container, onNode } from './containerd.ts'
@@ -43,6 +45,15 @@ export async function prepare(
 
 export const readRelease = (folder: string): Promise<string> =>
   readFile(join(folder, 'pod.yaml'), 'utf8')
+
+/** The fields that `release status --check --manifest` names in the output of kubectl. */
+export async function driftOf(folder: string, output: string | Pod): Promise<string[]> {
+  const files: Files = { output: typeof output === 'string' ? output : JSON.stringify(output) }
+  for (const name of ['initdata.toml', 'release.json', 'pod.yaml'])
+    files[`release/${name}`] = await readFile(join(folder, name))
+  const { findings } = await findDrift(readerOf(files), 'release', { manifest: 'output' })
+  return findings.map(({ path }) => path.slice(path.indexOf('#') + 1))
+}
 
 /** As Kata gets it: from the sandbox's spec. */
 export function initdataOf([sandbox]: readonly Container[]): Initdata {

@@ -22,6 +22,7 @@ import { manifestOf, RESOURCE, TABLE, WAITING } from './pod-table.ts'
 import {
   agentRequests,
   denials,
+  driftOf,
   initdataOf,
   isReady,
   type Pod,
@@ -37,8 +38,11 @@ import {
   RUNC_WITH_VOLUMES,
   VOLUME_CLASS,
 } from './volumes.ts'
+import { addWebhook } from './webhook.ts'
 
 const TIMEOUT_MS = 600_000
+/** runc under a name for which the number of vCPUs is computed. */
+const SNP_CLASS = 'kata-qemu-snp-runtime-rs-runc'
 /** The sources of /etc/hosts, /etc/hostname, /etc/resolv.conf, /dev/shm and /dev/termination-log. */
 const POD_FILE = /\/sandboxes\/|\/pods\/[^/]+\/(etc-hosts|containers\/)/
 const DEFAULT_SYSCTLS = {
@@ -77,7 +81,7 @@ async function start(namespace: string, yaml: string, tamper = (released: string
   )
   const containers = await readContainers(cluster, pod.metadata.uid)
   const requests = agentRequests(cluster, pod, containers)
-  return { deployed, pod, containers, requests }
+  return { folder, deployed, pod, containers, requests }
 }
 
 let databases: Promise<string> | undefined
@@ -202,7 +206,11 @@ function conversionOf(requests: readonly Request[]): Record<string, unknown> {
 describe.runIf(runsCluster).concurrent('in a cluster', { timeout: TIMEOUT_MS }, () => {
   beforeAll(async () => {
     cluster = await startCluster({
-      runtimes: { ...RUNC_AS_KATA, ...RUNC_WITH_VOLUMES },
+      runtimes: {
+        ...RUNC_AS_KATA,
+        ...RUNC_WITH_VOLUMES,
+        [SNP_CLASS]: { ...RUNC_AS_KATA['kata-remote'] },
+      },
       mounts: [NODE_FOLDER],
     })
     cleanup.add(cluster.stop)
@@ -219,6 +227,7 @@ describe.runIf(runsCluster).concurrent('in a cluster', { timeout: TIMEOUT_MS }, 
     await apply(released)
     const first = await nextPod()
     expect(await checkDevices(first)).toEqual(ADMITTED_DISK)
+    expect(await driftOf(folder, first)).toEqual([])
     await queryPostgres(first, "create table kept as select 'row' as word")
     await kubectl('delete', 'pod', first.metadata.name, '--wait=false')
     const { rows } = await queryPostgres(await nextPod(first), 'select * from kept')
@@ -260,8 +269,9 @@ describe.runIf(runsCluster).concurrent('in a cluster', { timeout: TIMEOUT_MS }, 
       const image = { Env: [PATH], Cmd: WAITING, ...row.image }
       const objects = manifestOf(row, await push(name, image))
       const yaml = objects.map((object) => stringify(object, { version: '1.1' })).join('---\n')
-      const { deployed, pod, containers, requests } = await start(name, yaml)
+      const { folder, deployed, pod, containers, requests } = await start(name, yaml)
       expect.soft(await denials(initdataOf(containers), requests)).toEqual([])
+      expect.soft(await driftOf(folder, pod)).toEqual([])
 
       const { name: podName, uid, labels = {} } = pod.metadata
       const predicted = predictSpecs(deployed, () => image, {
@@ -286,6 +296,67 @@ describe.runIf(runsCluster).concurrent('in a cluster', { timeout: TIMEOUT_MS }, 
         ['4.1', '4.3'].map((kata) => expect.stringMatching(`^Kata ${kata}, .*variable MODE$`)),
       ),
     )
+  })
+
+  test('the manifest check names what a webhook and a LimitRange change', async ({ expect }) => {
+    const namespace = 'mutated'
+    const image = await push(namespace, { Env: [PATH], Cmd: WAITING })
+    const [workload] = manifestOf(
+      { workload: { kind: 'Deployment', name: 'web' }, pod: { runtimeClassName: SNP_CLASS } },
+      image,
+    )
+    const { folder, pod: first } = await start(namespace, stringify(workload))
+    const kubectl = (...args: string[]) => cluster.kubectl('--namespace', namespace, ...args)
+    const guide = readFileSync(
+      new URL('../../docs/how-to/check-a-deployment.md', import.meta.url),
+      'utf8',
+    )
+    const [recipe = ''] = /kubectl create --dry-run=client.*?-o yaml/s.exec(guide) ?? []
+    const script = recipe
+      .replaceAll('kubectl', `kubectl -n ${namespace}`)
+      .replace('release/', `${folder}/`)
+    const dryRun = () => cluster.runClient(['sh', '-c', script])
+    expect(await driftOf(folder, await dryRun())).toEqual([])
+
+    const limits = [{ type: 'Container', default: { cpu: '1' }, defaultRequest: { cpu: '1m' } }]
+    await cluster.apply({
+      apiVersion: 'v1',
+      kind: 'LimitRange',
+      metadata: { name: 'defaults', namespace },
+      spec: { limits },
+    })
+    const added = {
+      'containers/-': { name: 'proxy', image },
+      'containers/0/env': [{ name: 'ROLE', value: 'reader' }],
+      'containers/0/volumeMounts/-': { name: 'identity', mountPath: '/identity' },
+      'volumes/-': {
+        name: 'identity',
+        projected: { sources: [{ serviceAccountToken: { path: 'token' } }] },
+      },
+    }
+    await addWebhook(
+      cluster,
+      namespace,
+      Object.entries(added).map(([path, value]) => ({ op: 'add', path: `/spec/${path}`, value })),
+    )
+    const mutated = await waitFor('the webhook and the LimitRange', async () => {
+      const text = await dryRun()
+      return text.includes('name: proxy') && text.includes('limit-ranger') && text
+    })
+    const expected = ['resources.limits.cpu', 'app.env.ROLE', 'app.volumeMounts.identity', 'proxy']
+    expect(await driftOf(folder, mutated)).toEqual(expected)
+
+    await kubectl('scale', 'deployment/web', '--replicas=2')
+    const second = await waitFor('the mutated pod', async () => {
+      const pods: Pod[] = JSON.parse(await kubectl('get', 'pods', '-o', 'json')).items
+      return pods.find((pod) => isReady(pod) && pod.metadata.uid !== first.metadata.uid)
+    })
+    expect(await driftOf(folder, await kubectl('get', 'pods,configmaps', '-o', 'yaml'))).toEqual(
+      expected,
+    )
+    const denied = (await checkDevices(second)).denied.join()
+    for (const reason of ['variable ROLE', 'mount /identity', 'container proxy'])
+      expect(denied).toContain(reason)
   })
 
   test.for(['override', 'files', 'nested', 'init-disk'])(

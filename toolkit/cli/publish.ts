@@ -15,6 +15,7 @@ import { formatAppLabel } from '../release/app-label.ts'
 import { describeProbe, isUnreachable, type ProbeOptions } from '../release/bootstrap-probe.ts'
 import type { Change } from '../release/changes.ts'
 import { formatDuration } from '../release/delay.ts'
+import { type Drift, type DriftOptions, findDrift } from '../release/drift/check.ts'
 import { readEigenxToml } from '../release/folder.ts'
 import { readStatus } from '../release/folder-status.ts'
 import { type LookupOptions, listApps, withRegistry } from '../release/lookup.ts'
@@ -41,6 +42,7 @@ import {
   readView,
   windowEnd,
 } from '../release/status.ts'
+import { describeFindings } from '../release/terminal.ts'
 
 type Json = { json: boolean }
 
@@ -116,13 +118,16 @@ function report(io: Io, { view, ...outcome }: Outcome, { json }: Json): ExitCode
 export async function showStatus(
   io: Io,
   folder: string,
-  options: LookupOptions & ProbeOptions & Json & { check?: boolean },
+  flags: LookupOptions & ProbeOptions & DriftOptions & Json & { check?: boolean },
 ): Promise<ExitCode> {
+  const check = flags.check === true || (flags.manifest ?? flags.refuseSecrets) !== undefined
+  const options = { ...flags, check }
   // A folder may be named after its app.
   if (/^0x[0-9a-fA-F]{40}$/.test(folder) && !(await io.listFolder(folder).catch(() => undefined)))
     return showApp(io, appAddress(folder), options)
   if (options.network !== undefined) throw new UsageError('--network goes with an app id')
   const found = await readStatus(io, folder, options)
+  const manifest = check ? await findDrift(io, folder, options) : undefined
   const { app, name, view, place, isServed, bootstrap, guests, waitsFor } = found
   const isCutOff = isUnreachable(bootstrap)
   const { refusal } = guests
@@ -131,7 +136,7 @@ export async function showStatus(
   if (options.json)
     io.out(
       JSON.stringify(
-        { app, name, folder: place, folderIsServed, bootstrap, ...viewJson(view) },
+        { app, name, folder: place, folderIsServed, bootstrap, manifest, ...viewJson(view) },
         null,
         2,
       ),
@@ -144,13 +149,26 @@ export async function showStatus(
       for (const line of describeView(view, isCutOff && isServed)) io.out(line)
     for (const line of describeProbe(bootstrap)) io.out(printable(line))
   }
+  const matches = manifest === undefined || reportDrift(options.json ? io.err : io.out, manifest)
   for (const warning of guests.warnings) io.err(printableLines(`warning: ${warning}`))
   if (refusal !== undefined) {
     const say = options.json ? io.err : io.out
     say(`In ${folder}, ${refusal.shortMessage}. ${refusal.hint}`)
     if (isServed) return 1
   }
-  return (options.check === true ? isServed && !isCutOff : 'release' in view.served) ? 0 : 1
+  return (options.check === true ? isServed && matches && !isCutOff : 'release' in view.served)
+    ? 0
+    : 1
+}
+
+/** @returns Whether the manifest may be deployed. */
+function reportDrift(print: Io['out'], { compared, findings }: Drift): boolean {
+  for (const line of describeFindings(findings, (_, text) => text)) print(line)
+  const matches = findings.every(({ severity }) => severity !== 'refuse')
+  if (!matches) print('The manifest fails the check: see docs/how-to/check-a-deployment.md.')
+  else if (compared.length > 0)
+    print(printable(`The manifest matches the release: ${compared.join(', ')}.`))
+  return matches
 }
 
 async function showApp(

@@ -22,6 +22,7 @@ import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { type Io, readIfThere, readInput, readTextInput, UsageError } from '../io.ts'
 import { type AppLabel, parseAppLabel } from './app-label.ts'
+import { Baseline } from './drift/baseline.ts'
 import { checkGenerationsPin } from './generations.ts'
 import { type HostAccess, listHostAccess } from './host-access.ts'
 import { listPermissions, type Permission } from './host-consent.ts'
@@ -48,6 +49,7 @@ const ReleaseJson = z.strictObject({
   workload: z.string().optional(),
   /** Codes of the host permissions that an option of `release prepare` granted. */
   allowHost: z.array(z.string()).optional(),
+  baseline: Baseline.optional(),
 })
 export type ReleaseJson = z.infer<typeof ReleaseJson>
 

@@ -10,7 +10,7 @@ import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import { encodeInitdata, parseInitdata } from '../../policy/initdata/parse.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
 import type { Manifest } from '../../policy/prepare/pod.ts'
-import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
+import { type PreparedRelease, prepareWithManifest } from '../../policy/prepare/prepare.ts'
 import type { Finding } from '../../policy/types.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
@@ -22,6 +22,7 @@ import { forecastFindings } from './assessment/forecast.ts'
 import { toWorkload } from './assessment/workload.ts'
 import { findBypasses } from './delay.ts'
 import { diffInitdata } from './diff.ts'
+import { toBaseline } from './drift/baseline.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
 import { explainLineEnds, type ReleaseJson, readEigenxToml } from './folder.ts'
 import { generationsPin } from './generations.ts'
@@ -40,7 +41,7 @@ import { checkUsable, listStored, opensReference } from './secrets/listing.ts'
 import { readSecrets, type StoredSecrets } from './secrets/store.ts'
 import { settingsPath } from './settings.ts'
 import { checkFits } from './transactions.ts'
-import { checkVcpus } from './vcpus.ts'
+import { checkGuest } from './vcpus.ts'
 
 const DEFAULT_FOLDER = 'release'
 const MAX_LISTED = 16
@@ -94,7 +95,7 @@ export async function preparePod(
   if (config && earlier.config)
     checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
   const { manifest, resolved, ...images } = await readImages(io, podYaml, options)
-  const prepared = prepareRelease({
+  const { manifest: deployed, ...prepared } = prepareWithManifest({
     podYaml,
     files,
     ...images,
@@ -124,6 +125,7 @@ export async function preparePod(
     ...composed.release,
     workload: `${manifest.kind}/${manifest.name}`,
     ...(allowHost.length > 0 && { allowHost }),
+    baseline: toBaseline(deployed, settings.prepare.vcpus),
   }
   checkPins(release, path)
   checkLimits(prepared, release, secrets)
@@ -139,12 +141,7 @@ export async function preparePod(
       network: flags.networkClass,
       path,
     }),
-    ...checkVcpus(
-      manifest.pod,
-      runtimeClass ?? manifest.pod.runtimeClassName,
-      'EIGENX_TEE_MEASUREMENTS' in release.publicEnv,
-      settings.prepare.vcpus,
-    ),
+    ...checkGuest(deployed, 'EIGENX_TEE_MEASUREMENTS' in release.publicEnv, settings.prepare.vcpus),
     ...checkConfig(config),
     ...checkMethod({
       method: config?.attestation.method,

@@ -4,11 +4,30 @@
  * @module
  */
 import { makeFinding } from '../../policy/findings.ts'
+import type { Manifest } from '../../policy/prepare/pod.ts'
 import { asRecord } from '../../policy/prepare/resources.ts'
 import type { Finding } from '../../policy/types.ts'
+import { listGuestAnnotations, warnOfAnnotation } from './kata-annotations.ts'
 
-/** The default of `overhead_vcpus` in the confidential classes. */
+/** `overhead_vcpus`, as the drop-in of `image extension` sets it. */
 const OVERHEAD_MILLICORES = 400
+
+/** Says which measurement the pod's guest has, or names the annotations that leave it open. */
+export function checkGuest(
+  manifest: Pick<Manifest, 'pod' | 'annotations'>,
+  isPinned: boolean,
+  counts?: readonly number[],
+): Finding[] {
+  const warnings = listGuestAnnotations(manifest).map(warnOfAnnotation)
+  const { pod } = manifest
+  return warnings.length > 0 ? warnings : checkVcpus(pod, pod.runtimeClassName, isPinned, counts)
+}
+
+/** @returns `undefined` for a RuntimeClass whose sizing is unknown. */
+export function countVcpus(limitMillicores: number, runtimeClass: unknown): number | undefined {
+  if (!/^kata-qemu-snp-runtime-rs/.test(String(runtimeClass))) return undefined
+  return Math.ceil((limitMillicores + OVERHEAD_MILLICORES) / 1000)
+}
 
 /**
  * @param isPinned - The release names its measurements, so another one needs a new release.
@@ -20,8 +39,8 @@ export function checkVcpus(
   isPinned: boolean,
   counts?: readonly number[],
 ): Finding[] {
-  if (!/^kata-qemu-snp-runtime-rs/.test(String(runtimeClass))) return []
-  const count = Math.ceil((podLimit(pod) + OVERHEAD_MILLICORES) / 1000)
+  const count = countVcpus(podLimit(pod), runtimeClass)
+  if (count === undefined) return []
   const listers = isPinned ? 'Operators and EIGENX_TEE_MEASUREMENTS' : 'Operators'
   const size = `The guest has ${count} vCPU${count === 1 ? '' : 's'}: the pod’s CPU limits plus 0.4, rounded up.`
   if (counts?.includes(count))
@@ -34,7 +53,8 @@ export function checkVcpus(
   return [makeFinding(isPinned && count > 1 ? 'warn' : 'info', 'GUEST_VCPUS', 'spec', message)]
 }
 
-function podLimit(pod: unknown): number {
+/** The CPU limit of the whole pod, in millicores. */
+export function podLimit(pod: unknown): number {
   const listOf = (key: string): unknown[] => [asRecord(pod)[key] ?? []].flat()
   let [running, peak] = [0, 0]
   for (const container of listOf('initContainers')) {

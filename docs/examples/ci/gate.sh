@@ -4,11 +4,7 @@
 set -eu
 branch=refs/heads/deploy/$1
 shift
-eigenx-tee release status release/ --check "$@"
-if grep -Eq "^kind: *[\"']?Secret\\b" release/pod.yaml; then
-  echo 'release/pod.yaml holds a Kubernetes Secret, which must not be committed.' >&2
-  exit 1
-fi
+eigenx-tee release status release/ --check --refuse-secrets "$@"
 blob=$(git hash-object -w release/pod.yaml)
 tree=$(printf '100644 blob %s\tpod.yaml\n' "$blob" | git mktree)
 parent=$(git ls-remote origin "$branch" | cut -f1)

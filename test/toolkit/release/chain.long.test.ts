@@ -211,7 +211,15 @@ it(
     expect(await deployed()).toBe(first)
     await confirm(app)
     await mineBlocks(anvil.url, 70)
-    await expect(gate('---\nkind: Secret\n')).rejects.toThrow('must not be committed')
+    await expect(gate('---\nkind: List\nitems: [{ kind: Secret }]\n')).rejects.toMatchObject({
+      stdout: expect.stringContaining('must not be committed'),
+    })
+    await expect(gate(`---\n${first}`)).rejects.toMatchObject({
+      stdout: expect.stringContaining('RELEASE_DIFFERS'),
+    })
+    expect(await deployed()).toBe(first)
+    const piped = await own.run('release status --no-probe --json --manifest -', first)
+    expect([piped.code, JSON.parse(piped.text).manifest.compared]).toEqual([1, ['Pod/app']])
     await gate()
     expect(await deployed()).toBe(String(own.files['release/pod.yaml']))
     expect(await sh('git -C origin rev-list --count deploy/app')).toBe('2\n')

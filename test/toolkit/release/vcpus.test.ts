@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { checkVcpus } from '../../../toolkit/release/vcpus.ts'
+import { checkout, podOf } from './kit.ts'
 
 const CLASS = 'kata-qemu-snp-runtime-rs'
 const limit = (cpu: string | number, more = {}) => ({ resources: { limits: { cpu } }, ...more })
@@ -40,4 +41,23 @@ test.each([
     readFileSync(new URL(`../../../docs/${path}`, import.meta.url), 'utf8')
   const [, shim] = /shims\.([\w-]+)\.dropIn/.exec(read('how-to/production.md')) ?? []
   expect(new Set(read(page).match(/kata-qemu[\w-]*/g))).toEqual(new Set([`kata-${shim}`]))
+})
+
+test.each([
+  [CLASS, 'config.hypervisor.default_vcpus', true],
+  [CLASS, 'config.hypervisor.kernel_verity_params', true],
+  [CLASS, 'config.hypervisor.of_a_later_release', true],
+  [CLASS, 'config.agent.container_pipe_size', true],
+  [CLASS, 'config_path', true],
+  [CLASS, 'config.hypervisor.default_memory', false],
+  ['kata-qemu-tdx', 'config.hypervisor.default_memory', true],
+  ['kata-remote', 'config.hypervisor.image', true],
+  ['kata-remote', 'config.hypervisor.machine_type', false],
+])('under %s, prepare warns of the annotation %s: %s', async (runtimeClass, name, warns) => {
+  const { code, text } = await checkout({
+    'pod.yaml': podOf(0).replace('app }', `app, annotations: { io.katacontainers.${name}: "4" } }`),
+    'eigenx.release.toml': `[prepare]\nvcpus = [1]\nruntime_class = "${runtimeClass}"\n`,
+  }).prepare()
+  expect([code, text.includes(name)]).toEqual([0, warns])
+  expect(text.includes('Its measurement is pinned')).toBe(runtimeClass === CLASS && !warns)
 })

@@ -247,8 +247,13 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     .option(...RPC_URL)
     .option(
       '--check',
-      'exit with code 1 unless this folder is the newest release that operators serve, a threshold serves a guest that it pins, and one of its bootstrap_urls works',
+      'exit with code 1 unless this folder is the newest release that operators serve, a threshold serves a guest that it pins, one of its bootstrap_urls works, and its pod.yaml matches the release',
     )
+    .option(
+      '--manifest <file>',
+      'check these pods instead of pod.yaml, such as the output of "kubectl get"; - for standard input',
+    )
+    .option('--refuse-secrets', 'check, and also fail if the manifest holds a Kubernetes Secret')
     .option(...NO_PROBE)
     .option(...JSON_OPTION)
     .addHelpText(
@@ -256,6 +261,7 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       help(
         'Exit code 1 if no pod of the app gets its key.',
         '$ eigenx-tee release status release/ --app-controller 0x…',
+        '$ kubectl get pods -o yaml | eigenx-tee release status release/ --check --manifest -',
         '$ eigenx-tee release status 0x… --network network.toml      any app, without its folder',
       ),
     )
