@@ -103,10 +103,16 @@ export async function cancel(
   return report(io, await cancelPending(text, folder, options), options)
 }
 
-function report(io: Io, { view, ...outcome }: Outcome, { json }: Json): ExitCode {
+function report(io: Io, { view, isGuestServed, ...outcome }: Outcome, { json }: Json): ExitCode {
   const [code, ending] = ENDINGS[outcome.status]
   const lock = outcome.status === 'timelocked' && view?.releases.timelock?.pending
-  for (const line of view ? describeView(view, isUnreachable(outcome.bootstrap ?? [])) : [])
+  for (const line of view
+    ? describeView(
+        view,
+        isUnreachable(outcome.bootstrap ?? []),
+        isGuestServed && outcome.status === 'served',
+      )
+    : [])
     (json ? io.err : io.out)(line)
   if (lock) io.err(`The release is pending. ${describeTimelock(lock)}`)
   if (ending !== undefined) io.err(printable([ending, ...(outcome.missingFlags ?? [])].join(' ')))
@@ -146,7 +152,8 @@ export async function showStatus(
     io.out(`App ${title} is ${status}. The release in ${folder} is ${found.description}.`)
     for (const line of describeControl(view, waitsFor)) io.out(line)
     if (refusal === undefined || !isServed)
-      for (const line of describeView(view, isCutOff && isServed)) io.out(line)
+      for (const line of describeView(view, isCutOff && isServed, isServed && guests.isConfirmed))
+        io.out(line)
     for (const line of describeProbe(bootstrap)) io.out(printable(line))
   }
   const matches = manifest === undefined || reportDrift(options.json ? io.err : io.out, manifest)

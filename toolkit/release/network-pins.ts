@@ -1,17 +1,18 @@
 /** `release prepare --network`: makes eigenx.release.toml follow a network file's guests. Pure. @module */
-import { AWS_METHOD, METHODS } from '../../certs/platforms.ts'
+
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
+import { endOf, isEnabled, listGuests, pinOf } from '../../kms/config/guests.ts'
 import { type Network, parseTable } from '../../kms/network/file.ts'
 import { makeFinding } from '../../policy/findings.ts'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
 import type { Finding } from '../../policy/types.ts'
-import { bytesToHex } from '../../sdk/bytes.ts'
+import { rowOfMethod, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { UsageError } from '../io.ts'
 import { pinItems, pinName } from './pins.ts'
 import { parseSettings } from './settings.ts'
 import { setTomlValue, type TomlValue } from './toml-edit.ts'
 
-const DAY_SECONDS = 86_400
+const PEER_POD_CLASS = 'kata-remote'
 
 type Sources = {
   network: Network
@@ -48,12 +49,12 @@ export function followNetwork(sources: Sources): { text: string; findings: Findi
 
   const pinned = pinItems(env[PIN_KEYS.measurements])
   const methods = methodsOf(sources, pinItems(env[PIN_KEYS.methods]))
-  const unmeasured = methods.find((method) => method !== METHODS.snp && method !== METHODS.tdx)
+  const unmeasured = methods.find((method) => !isPinnable(network, method))
   if (unmeasured !== undefined && pinned.length === 0) {
-    const message = `No guest was pinned, because the pin would refuse the method ${unmeasured}. To pin guests, list only ${METHODS.snp} or ${METHODS.tdx} in pins.methods.`
+    const message = `No guest was pinned, because the pin would refuse the method ${unmeasured}, whose guests the network does not list by measurement. To pin guests, leave that method out of pins.methods.`
     findings.push(makeFinding('warn', 'GUESTS_NOT_PINNED', path, message))
   } else {
-    const { snp, all } = listGuests(sources, methods)
+    const { snp, all } = listPins(sources, methods)
     const added = all.filter((one) => !pinned.includes(one)).length
     const removed = pinned.filter((one) => !all.includes(one)).length
     const keys = Object.keys(Object(parseTable(text, path).pins))
@@ -65,7 +66,10 @@ export function followNetwork(sources: Sources): { text: string; findings: Findi
     const vcpus = isKnown ? counts.sort((a, b) => a - b) : undefined
     set('prepare', 'vcpus', vcpus, vcpus?.join(', ') ?? 'removed, as not every count is known')
   }
-  const { runtimeClass } = network
+  const runtimeClass = runtimeClassFor(
+    network,
+    config.attestation.method === 'auto' ? methods : [config.attestation.method],
+  )
   if (runtimeClass !== undefined) set('prepare', 'runtime_class', runtimeClass, runtimeClass)
   return { text, findings }
 }
@@ -92,30 +96,51 @@ export function findForeignSettings(network: Network, config: EigenxConfig): str
   return Object.entries(pairs).flatMap(([name, pair]) => (differs(pair) ? name : []))
 }
 
-/** With which the app's pods may attest. */
+/** Whether a release that pins measurements can still use the method. */
+function isPinnable({ config }: Network, method: string): boolean {
+  const guests = listGuests(config.attestation).filter(({ platform }) =>
+    isEnabled(platform, [method]),
+  )
+  const row = rowOfMethod(method)
+  if (row === undefined) return false
+  return row.cloud === undefined || (guests.length > 0 && guests.every(pinOf))
+}
+
+/**
+ * The RuntimeClass for an app with these methods. A network file names only one class, which in a
+ * network with bare-metal guests and podVMs suits only one of the two.
+ */
+export function runtimeClassFor(
+  { config, runtimeClass }: Network,
+  methods: readonly string[],
+): string | undefined {
+  const isCloud = (method: string): boolean => rowOfMethod(method)?.cloud !== undefined
+  const served = config.attestation.methods.filter(rowOfMethod)
+  if (runtimeClass === undefined || served.every(isCloud) || !served.some(isCloud))
+    return runtimeClass
+  if (runtimeClass.startsWith(PEER_POD_CLASS))
+    return methods.some(isCloud) ? runtimeClass : undefined
+  return methods.every(isCloud) ? PEER_POD_CLASS : runtimeClass
+}
+
+/** The methods with which the app's pods may attest. */
 function methodsOf({ network, config }: Sources, pinned: readonly string[]): readonly string[] {
   const { method } = config.attestation
-  const served = network.config.attestation.methods.filter((one) => one !== AWS_METHOD)
+  const served = network.config.attestation.methods.filter((one) => !usesCloudTpm(one))
   const methods = pinned.length > 0 ? pinned : method === 'auto' ? served : [method]
   return methods.filter((one) => one !== 'ecdsa')
 }
 
 /** Includes guests whose first day is still to come: the release has to precede them. */
-function listGuests(
+function listPins(
   { network, networkPath, nowSeconds }: Sources,
   methods: readonly string[],
 ): { snp: string[]; all: string[] } {
-  const { measurements, tdx } = network.config.attestation
-  // `until` names the start of the last valid day.
-  const isUnexpired = ({ until }: { until?: number | undefined }): boolean =>
-    until === undefined || nowSeconds < until + DAY_SECONDS
-  const snp = (methods.includes(METHODS.snp) ? measurements : [])
-    .filter(isUnexpired)
-    .map(({ value }) => bytesToHex(value))
-  const mrtds = (methods.includes(METHODS.tdx) ? tdx.measurements : [])
-    .filter(isUnexpired)
-    .map(({ mrtd }) => bytesToHex(mrtd))
-  const all = [...new Set([...snp, ...mrtds])]
+  const guests = listGuests(network.config.attestation).filter(
+    (guest) => isEnabled(guest.platform, methods) && nowSeconds < endOf(guest),
+  )
+  const snp = guests.flatMap(({ registers }) => registers.value ?? [])
+  const all = [...new Set(guests.flatMap((guest) => pinOf(guest) ?? []))]
   if (all.length > 0) return { snp, all }
   throw new UsageError(
     `${networkPath} lists no unexpired guest for ${methods.join(' or ') || 'a TEE'}: get the newest network file`,

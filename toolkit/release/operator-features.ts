@@ -1,17 +1,19 @@
 /** Checks that the operators can serve a release, before it is published. @module */
+
 import * as z from 'zod'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { withBootstrapViews } from '../../helper/quorum/bootstrap.ts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import type { OperatorEndpoint, QuorumView } from '../../helper/quorum/types.ts'
-import { HARDENED_BOOT_FEATURE } from '../../policy/types.ts'
+import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE } from '../../policy/types.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { requestBytes } from '../../sdk/client/node-http.ts'
 import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { type ChainOptions, withProviders } from './app-chain.ts'
-import { refusesUnhardenedBoot } from './pins.ts'
+import { pinItems, refusesUnhardenedBoot } from './pins.ts'
 
 const TIMEOUT_MS = 10_000
 const MAX_INFO_BYTES = 64 * 1024
@@ -29,36 +31,58 @@ export async function checkGenerationsServed(
   await withView(config, options, (view) => requireFeature(config, view))
 }
 
+type PublicEnv = Readonly<Record<string, string>>
+
+/** The pins that older operators refuse, the newest first: its feature implies the others. */
+const NEWER_PINS = [
+  {
+    feature: PCR_PINS_FEATURE,
+    name: 'a measurement of 64 digits',
+    setting: 'measurements',
+    isUsed: (env: PublicEnv) =>
+      pinItems(env[PIN_KEYS.measurements]).some(({ length }) => length === 64),
+  },
+  {
+    feature: HARDENED_BOOT_FEATURE,
+    name: 'the mark unhardened-boot',
+    setting: 'refuse_marks',
+    isUsed: refusesUnhardenedBoot,
+  },
+]
+
 /**
- * Older operators also refuse a release whose pin names a mark that they do not know. `init` writes
- * that pin by default, so only operators that are known to be too old stop the publication.
+ * Older operators also refuse a release whose pin has a value that they do not know. `init` writes
+ * such pins by default, so only operators that are known to be too old stop the publication.
  * @throws EigenxError QUORUM_NOT_REACHED
  */
-export async function checkRefusedMarksServed(
+export async function checkPinsKnown(
   config: EigenxConfig,
-  publicEnv: Readonly<Record<string, string>>,
+  publicEnv: PublicEnv,
   options: ChainOptions,
 ): Promise<void> {
-  if (!refusesUnhardenedBoot(publicEnv)) return
+  const pin = NEWER_PINS.find(({ isUsed }) => isUsed(publicEnv))
+  if (pin === undefined) return
   const view = await withView(config, options, async (found) => found).catch(refusalAsNothing())
   if (view === undefined) return
   const { operators, threshold: needed } = view
   const features = await Promise.all(operators.map((one) => readFeatures(one, config.isTest)))
   const outdated = operators
-    .filter((_, index) => features[index]?.includes(HARDENED_BOOT_FEATURE) === false)
+    .filter((_, index) => features[index]?.includes(pin.feature) === false)
     .map(({ address }) => address)
   const got = operators.length - outdated.length
   if (got >= needed) return
-  const message = 'does not know the mark unhardened-boot'
+  const message = `does not know ${pin.name}`
   throw new EigenxError(
     'QUORUM_NOT_REACHED',
-    `at most ${got} of ${needed} needed operators know the mark unhardened-boot, so no pod of this release would get its key`,
+    `at most ${got} of ${needed} needed operators know ${pin.name}, so no pod of this release would get its key`,
     {
       needed,
       got,
       refusals: outdated.map((operator) => ({ operator, code: 'OPERATOR_PROTOCOL', message })),
     },
-    { hint: `Remove it from refuse_marks until these operators upgrade: ${outdated.join(', ')}.` },
+    {
+      hint: `Remove it from ${pin.setting} until these operators upgrade: ${outdated.join(', ')}.`,
+    },
   )
 }
 

@@ -43,7 +43,7 @@ import { activeOf, windowAfterRotation } from './generations.ts'
 import { checkPublicEnv } from './limits.ts'
 import { checkMasterKey } from './master-key.ts'
 import { checkNeighbours } from './neighbours.ts'
-import { checkGenerationsServed, checkRefusedMarksServed } from './operator-features.ts'
+import { checkGenerationsServed, checkPinsKnown } from './operator-features.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
 import type { Plan } from './plan.ts'
 import { planPublication, planRollback } from './plan-app.ts'
@@ -52,7 +52,7 @@ import { isSame } from './release-info.ts'
 import { chooseRollback } from './rollback.ts'
 import { readSecrets } from './secrets/store.ts'
 import { sendSteps, type Unsigned } from './send.ts'
-import { readGuestService } from './served-guests.ts'
+import { type GuestService, readGuestService } from './served-guests.ts'
 import { describeTransfer, nameOf } from './status.ts'
 import { requireReadable } from './stored-releases.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
@@ -91,6 +91,8 @@ export type Outcome = Omit<WaitResult, 'status'> & {
   changes?: readonly Change[]
   missingFlags?: readonly string[]
   bootstrap?: readonly ProbedUrl[]
+  /** A threshold of operators is known to serve a guest of the release. */
+  isGuestServed?: boolean
   /** With `from`: the transactions for the Safe Transaction Builder. */
   batch?: unknown
 }
@@ -128,37 +130,48 @@ export async function publishFolder(
     const lines = describeProbe(bootstrap)
     if (lines.length > 0) io.err(printableLines(`warning: ${lines.join('\n')}`))
     if (isNew) await checkGenerationsServed(folder.config, options)
-    if (isNew) await checkRefusedMarksServed(folder.config, content.publicEnv, options)
+    if (isNew) await checkPinsKnown(folder.config, content.publicEnv, options)
     const named = { ...chain, name: folder.label.name }
     const plan = { content, changes }
+    let isGuestServed = false
     const requireGuest = async (now: AppReleases): Promise<void> => {
-      const refusal = await checkGuests(io, folder.config, now, content, options)
+      const { refusal, isConfirmed = false } = await checkGuests(
+        io,
+        folder.config,
+        now,
+        content,
+        options,
+        true,
+      )
       if (refusal !== undefined) throw refusal
+      isGuestServed = isConfirmed
     }
-    return { ...(await apply(io, named, releases, plan, options, requireGuest)), bootstrap }
+    return {
+      ...(await apply(io, named, releases, plan, options, requireGuest)),
+      bootstrap,
+      isGuestServed,
+    }
   })
 }
 
-/**
- * Warns of pinned guests that lack a threshold on the day when the release can take effect.
- * @returns The refusal, if all of them do.
- */
+/** Warns of guests that lack a threshold on the day when the release can take effect. */
 async function checkGuests(
   io: Io,
   config: EigenxConfig,
   { timelock, current, pending, latest }: AppReleases,
   content: ReleaseContent,
   options: ChainOptions & ProbeOptions,
-): Promise<Error | undefined> {
+  isOwnConfig: boolean,
+): Promise<GuestService> {
   const lock = timelock?.pending
   const isWaiting = lock !== undefined && lock.state !== 'expired' && isSame(pending, content)
   const isImmediate = current === undefined || isSame(current, content)
   const delay = isImmediate ? 0 : (timelock?.delaySeconds ?? 0)
   const wait = isWaiting ? Math.max(0, lock.readyAt - latest.timestamp) : delay
   const at = io.now().getTime() / 1000 + wait
-  const { warnings, refusal } = await readGuestService(config, content.publicEnv, options, at)
-  for (const warning of warnings) io.err(printableLines(`warning: ${warning}`))
-  return refusal
+  const service = await readGuestService(config, content.publicEnv, options, at, isOwnConfig)
+  for (const warning of service.warnings) io.err(printableLines(`warning: ${warning}`))
+  return service
 }
 
 /** Publishes an earlier release again, with its secrets. */
@@ -183,7 +196,7 @@ export async function rollBack(
     )
     io.err(`Back to release ${nameOf(content)}. Deploy its pod.yaml, and revert your sources.`)
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
-    await checkGuests(io, config, releases, content, options)
+    await checkGuests(io, config, releases, content, options, false)
     return apply(
       io,
       chain,

@@ -1,37 +1,51 @@
-/** Whether a threshold of operators serves a guest that a release pins, by their published policies. @module */
+/** Whether a threshold of operators serves a guest of a release, by their published policies. @module */
+
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
-import { GUEST_LISTS, isEnabled } from '../../kms/config/guests.ts'
 import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
 import { fetchPolicy } from '../../kms/peer/policy.ts'
-import { findStricterOperators, whyGuestIsRefused } from '../../kms/telemetry/guest-service.ts'
+import { findStricterOperators } from '../../kms/telemetry/guest-service.ts'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
+import { rowOfMethod } from '../../sdk/wire/platforms.ts'
 import type { ChainOptions } from './app-chain.ts'
 import type { ProbeOptions } from './bootstrap-probe.ts'
+import {
+  type Candidate,
+  listCandidates,
+  NO_METHOD,
+  type PodRelease,
+  whyPodIsRefused,
+} from './guest-refusals.ts'
+import { usablePlatforms } from './method.ts'
 import { withView } from './operator-features.ts'
-import { pinItems, refusesUnhardenedBoot } from './pins.ts'
-
-/** Evidence of the others has no measurement, so a release with that pin refuses them. */
-const PINNED_PLATFORMS = ['snp', 'tdx', 'aws'] as const
+import { pinItems } from './pins.ts'
 
 type PublicEnv = Readonly<Record<string, string>>
 
+export const ONLY_WITH_SECURE_BOOT =
+  'The operators serve the Azure image only with Secure Boot, which a peer pod lacks by default. Build the image with "image podvm": docs/how-to/azure.md.'
+
 export type GuestService = {
   warnings: string[]
-  /** Present if too many operators are known to refuse every pinned guest. */
+  /** A threshold of operators is known to serve one guest of the release. */
+  isConfirmed?: true
+  /** Present if too many operators are known to refuse every guest of the release. */
   refusal?: EigenxError<'QUORUM_NOT_REACHED'>
 }
 
-/** @param atSeconds - When its pods will start, in Unix seconds. */
+/**
+ * @param atSeconds - When its pods will start, in Unix seconds.
+ * @param isOwnConfig - Whether `config` is that release's. In a rollback it is a later release's.
+ */
 export async function readGuestService(
   config: EigenxConfig,
   publicEnv: PublicEnv,
   options: ChainOptions & ProbeOptions,
   atSeconds: number,
+  isOwnConfig = true,
 ): Promise<GuestService> {
-  if (options.probe === false || publicEnv[PIN_KEYS.measurements] === undefined)
-    return { warnings: [] }
+  if (options.probe === false) return { warnings: [] }
   const view = await withView(config, options, async (found) => found).catch(refusalAsNothing())
   if (view === undefined)
     return { warnings: ['The operators were not found, so their guests were not checked.'] }
@@ -44,7 +58,13 @@ export async function readGuestService(
         return [address, isAllowed ? await fetchPolicy({ address, socket }) : undefined] as const
       }),
   )
-  return assessPinnedGuests(publicEnv, new Map(policies), view.threshold, atSeconds)
+  return assessPinnedGuests(
+    publicEnv,
+    new Map(policies),
+    view.threshold,
+    atSeconds,
+    isOwnConfig ? config.attestation : undefined,
+  )
 }
 
 /** @param operators - Their policies; `undefined` where none is known. */
@@ -53,37 +73,66 @@ export function assessPinnedGuests(
   operators: ReadonlyMap<string, PublishedPolicy | undefined>,
   needed: number,
   nowSeconds: number,
+  helper?: PodRelease['helper'],
 ): GuestService {
   const known = new Map(
     [...operators].flatMap(([name, one]) => (one ? [[name, one] as const] : [])),
   )
   const unknown = [...operators.keys()].filter((name) => !known.has(name))
-  const methods = publicEnv[PIN_KEYS.methods]
-  const platforms = PINNED_PLATFORMS.filter((platform) =>
-    // AWS needs the release's opt-in.
-    methods === undefined ? platform !== 'aws' : isEnabled(platform, pinItems(methods)),
-  )
-  const guests = pinItems(publicEnv[PIN_KEYS.measurements]).map((measurement) => {
-    const refusals = [...known].flatMap(([operator, policy]) => {
-      const message = whyPinIsRefused(policy, { measurement, platforms, publicEnv }, nowSeconds)
+  const policies = [...known.values()]
+  const methods = pinItems(publicEnv[PIN_KEYS.methods])
+  const offered = methods.length > 0 ? methods : policies.flatMap((policy) => policy.methods)
+  // Such a release is meant for owner signatures, so it may be published.
+  if (offered.includes('ecdsa') && !offered.some(rowOfMethod))
+    return { warnings: ['No method with hardware evidence is allowed, so no pod gets a key.'] }
+  const platforms = usablePlatforms(helper?.method, publicEnv)
+  const refusalsOf = (guest: Candidate | undefined) =>
+    [...known].flatMap(([operator, policy]) => {
+      const message = guest
+        ? whyPodIsRefused(policy, guest, { publicEnv, helper, nowSeconds })
+        : NO_METHOD
       return message === undefined
         ? []
         : { operator, code: 'EVIDENCE_NOT_ALLOWED' as const, message }
     })
+  const enabled = platforms.filter(({ method }) =>
+    policies.some((policy) => policy.methods.includes(method)),
+  )
+  const pinned = pinItems(publicEnv[PIN_KEYS.measurements])
+  const guests = (pinned.length > 0 ? pinned : [undefined]).map((measurement) => {
+    const candidates = enabled.flatMap((row) =>
+      listCandidates(policies, row, measurement, nowSeconds),
+    )
+    const [refusals = refusalsOf(undefined)] = candidates
+      .map(refusalsOf)
+      .sort((a, b) => a.length - b.length || countVague(a) - countVague(b))
+    // The Cloud API Adaptor starts Azure VMs without Secure Boot.
+    const isConfirmed = candidates.some(
+      (guest) =>
+        known.size -
+          refusalsOf(guest.platform === 'azure' ? { ...guest, requireSecureBoot: false } : guest)
+            .length >=
+        needed,
+    )
     const got = operators.size - refusals.length
     const reasons = refusals.map(({ operator, message }) => `\n  ${operator} ${message}`).join('')
-    const text = `${unknown.length > 0 ? 'At most ' : ''}${got} of ${operators.size} operators serve the pinned guest ${measurement.slice(0, 12)}…, and ${needed} are needed:${reasons}`
-    return { got, refusals, text }
+    const name = measurement
+      ? `the pinned guest ${measurement.slice(0, 12)}…`
+      : 'the best guest for this release'
+    const text = `${unknown.length > 0 ? 'At most ' : ''}${got} of ${operators.size} operators serve ${name}, and ${needed} are needed:${reasons}`
+    return { got, refusals, text, isConfirmed }
   })
   const lacking = guests.filter(({ got }) => got < needed)
   const warnings = lacking.map(({ text }) => text)
+  if (guests.some(({ got, isConfirmed }) => !isConfirmed && got - unknown.length >= needed))
+    warnings.push(ONLY_WITH_SECURE_BOOT)
   if (unknown.length > 0)
     warnings.push(
       `These operators are unreachable or older than 0.4.0, so their guests are unknown: ${unknown.join(', ')}.`,
     )
   // Only a warning, because the app's hosts may meet the stricter floor.
   const stricter = new Map(
-    platforms.flatMap((platform) => [
+    enabled.flatMap(({ guests: platform }) => [
       ...findStricterOperators(known, platform, { threshold: needed, nowSeconds }),
     ]),
   )
@@ -91,11 +140,12 @@ export function assessPinnedGuests(
     warnings.push(
       `Pods get their key only on hosts that meet the stricter settings of these operators: ${[...stricter].map(([operator, setting]) => `${operator} (${setting})`).join(', ')}.`,
     )
+  if (guests.some(({ isConfirmed }) => isConfirmed)) return { warnings, isConfirmed: true }
   const [best] = guests.toSorted((a, b) => b.got - a.got)
   if (best === undefined || best.got >= needed) return { warnings }
   const refusal = new EigenxError(
     'QUORUM_NOT_REACHED',
-    `no guest that the release pins is served by ${needed} operators, so none of its pods gets a key`,
+    `no guest that the release ${pinned.length > 0 ? 'pins' : 'allows'} is served by ${needed} operators, so none of its pods gets a key`,
     { needed, got: best.got, refusals: best.refusals },
     {
       hint: 'Wait until "network status --guest" passes, or pin a guest that is served: docs/how-to/change-the-guest.md.',
@@ -104,38 +154,6 @@ export function assessPinnedGuests(
   return { warnings, refusal }
 }
 
-type Pin = {
-  measurement: string
-  platforms: readonly (typeof PINNED_PLATFORMS)[number][]
-  publicEnv: PublicEnv
-}
-
-function whyPinIsRefused(
-  policy: PublishedPolicy,
-  { measurement, platforms, publicEnv }: Pin,
-  nowSeconds: number,
-): string | undefined {
-  const marks = pinItems(publicEnv[PIN_KEYS.refusedMarks])
-  const binding = publicEnv[PIN_KEYS.minBinding]
-  const needsOptIn = policy.settings.self_asserted_needs_opt_in === true
-  const flags = {
-    hardenedBoot: refusesUnhardenedBoot(publicEnv),
-    enforcesInitdata:
-      (binding === undefined ? needsOptIn : binding !== 'report_data') ||
-      marks.includes('unvouched-image') ||
-      marks.includes('self-asserted-initdata'),
-  }
-  const reasons = platforms
-    .filter((platform) => isEnabled(platform, policy.methods))
-    .map((platform) =>
-      whyGuestIsRefused(
-        policy,
-        { platform, registers: {}, ...flags },
-        nowSeconds,
-        ({ registers }) => registers[GUEST_LISTS[platform].pinned] === measurement,
-      ),
-    )
-  if (reasons.length === 0) return 'enables no method that the release allows'
-  if (reasons.includes(undefined)) return undefined
-  return reasons.find((reason) => reason !== 'does not list it') ?? reasons[0]
-}
+/** Counts the reasons that any other platform would get too, and that explain the least. */
+const countVague = (refusals: readonly { message: string }[]): number =>
+  refusals.filter(({ message }) => message === NO_METHOD || message === 'does not list it').length

@@ -46,8 +46,13 @@ export async function readView({ reader, appController, app }: AppPlace): Promis
 /**
  * Whether the pods of each release will get their key.
  * @param isCutOff - No bootstrap URL of the folder works.
+ * @param isGuestServed - A threshold of operators is known to serve a guest of the release in effect.
  */
-export function describeView({ releases, served }: ReleaseView, isCutOff = false): string[] {
+export function describeView(
+  { releases, served }: ReleaseView,
+  isCutOff = false,
+  isGuestServed = false,
+): string[] {
   if (releases.unavailable !== undefined)
     return [
       `${releases.unavailable.shortMessage}. Operators may still serve the app from their stores; RPC providers that keep old events would show it.`,
@@ -62,7 +67,9 @@ export function describeView({ releases, served }: ReleaseView, isCutOff = false
   return [
     isCutOff
       ? `Operators serve release ${nameOf(served.release)}, but only to pods that find them.`
-      : `Pods of release ${nameOf(served.release)} get their key at every start.`,
+      : isGuestServed
+        ? `Pods of release ${nameOf(served.release)} get their key at every start.`
+        : `Release ${nameOf(served.release)} is in effect. Its pods get a key only if the operators serve their guest, which is not confirmed.`,
     ...(isFinal ? [] : ['Those of the newer release get it once its confirmation is final.']),
     ...(until === undefined
       ? []

@@ -166,7 +166,7 @@ describe('a release', () => {
     await send(anvil.url, devKey(1), transactions)
     const after = await run(argv, files)
     expect(after.out[0]).toMatch(/^done/)
-    expect(after.out[1]).toMatch(/get their key at every start/)
+    expect(after.out[1]).toMatch(/is in effect\. .* not confirmed/)
   })
 })
 

@@ -80,7 +80,10 @@ describe('a release that pins guests', () => {
     ['enables no method that the release allows', METHODS.aws + ENTRIES.aws('b')],
   ])('is refused if one operator too many %s', (reason, other) => {
     const env = { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' }
-    expect(assess([HARDENED, HARDENED, HARDENED, other], env)).toEqual({ warnings: [] })
+    expect(assess([HARDENED, HARDENED, HARDENED, other], env)).toEqual({
+      warnings: [],
+      isConfirmed: true,
+    })
     const { refusal, warnings } = assess([HARDENED, undefined, other, other], env)
     expect(refusal?.details).toMatchObject({ needed: 3, got: 2 })
     expect(warnings.join()).toContain(`op3 ${reason}`)
@@ -105,7 +108,10 @@ describe('a release that pins guests', () => {
       /1 of 4 .* aaaa/,
     ],
   ])('is only warned of %s', (_, texts, env, warning) => {
-    expect(assess(texts, env)).toEqual({ warnings: [expect.stringMatching(warning)] })
+    expect(assess(texts, env)).toEqual({
+      warnings: [expect.stringMatching(warning)],
+      isConfirmed: texts.every(Boolean) || undefined,
+    })
   })
 })
 

@@ -3,7 +3,7 @@ import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { encodeView } from '../../../sdk/wire/view.ts'
 import {
   checkGenerationsServed,
-  checkRefusedMarksServed,
+  checkPinsKnown,
 } from '../../../toolkit/release/operator-features.ts'
 import { createAgedLog } from '../../kit/aged-log.ts'
 import { startPodNetwork } from '../../kit/pod-network.ts'
@@ -46,7 +46,7 @@ it('a release that refuses unhardened-boot is stopped only by operators known to
       if (!path.endsWith('/v2/info')) return honest
       return { body: old.includes(path) ? '{"features":["key-generations"]}' : 'unreadable' }
     }
-    return checkRefusedMarksServed(config, { EIGENX_TEE_REFUSE_MARKS: marks }, {})
+    return checkPinsKnown(config, { EIGENX_TEE_REFUSE_MARKS: marks }, {})
   }
   await checkMarks(1)
   await checkMarks(4, 'tcb-grace')

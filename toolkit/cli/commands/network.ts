@@ -212,7 +212,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .option('--name <name>', 'derive the new app’s id from this name, such as staging')
     .option(
       '--method <name>',
-      'pin only this attestation method; repeatable (default: all of the network but aws-snp-nitrotpm)',
+      'pin only this attestation method; repeatable (default: all of the network, except those that trust a cloud’s TPM)',
       collect,
     )
     .option('--app-id <id>', 'id of an existing app, in the spelling that its pods use')

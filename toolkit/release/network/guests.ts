@@ -1,4 +1,5 @@
 /** The guests of a network file, as `--measurements`, `--retire` and `--guest` name them. @module */
+
 import {
   GUEST_LISTS,
   GUEST_PLATFORMS,
@@ -9,23 +10,34 @@ import {
   REGISTER,
 } from '../../../kms/config/guests.ts'
 import { isTable, NETWORK_FILE, parseTable, type Table } from '../../../kms/network/file.ts'
+import { PLATFORM_ROWS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 
-const MEASUREMENT = /^(0x|(snp|tdx|azure|aws)-)?[0-9a-f]{4,96}$/i
+const MEASUREMENT = new RegExp(`^(0x|(${GUEST_PLATFORMS.join('|')})-)?[0-9a-f]{4,96}$`, 'i')
 
 /** @param path - The output of `eigenx-tee measure`: TOML, and a pin that is not. */
 export async function readMeasurements(io: Io, path: string): Promise<Table> {
   const text = await readTextInput(io, path, NETWORK_FILE)
   const table = parseTable(text.replace(/^EIGENX_TEE_\w+=.*$/gm, ''), path)
-  if (guestsOf(table).length > 0) return table
+  const hasParavisor = PLATFORM_ROWS.some((row) => paravisorsOf(table, row).length > 0)
+  if (guestsOf(table).length > 0 || hasParavisor) return table
   throw new UsageError(`${path} has no measurement: expected the output of "eigenx-tee measure"`)
 }
 
-export function entriesOf(document: Table, platform: GuestPlatform): readonly Table[] {
-  let value = document.attestation
-  for (const key of GUEST_LISTS[platform].path) value = isTable(value) ? value[key] : undefined
-  return Array.isArray(value) ? value.map((entry) => Object(entry)) : []
+/** The value at this path below `[attestation]`. */
+export const settingAt = (document: Table, ...path: readonly string[]): unknown =>
+  path.reduce((value, key) => (isTable(value) ? value[key] : undefined), document.attestation)
+
+export function listAt(document: Table, ...path: readonly string[]): readonly unknown[] {
+  const value = settingAt(document, ...path)
+  return Array.isArray(value) ? value : []
 }
+
+export const entriesOf = (document: Table, platform: GuestPlatform): readonly Table[] =>
+  listAt(document, ...GUEST_LISTS[platform].path).map((entry) => Object(entry))
+
+export const paravisorsOf = (document: Table, { paravisors }: PlatformRow): readonly unknown[] =>
+  paravisors === undefined ? [] : listAt(document, 'azure', paravisors)
 
 /** The change of a document that replaces one platform's list. */
 export function withEntries(platform: GuestPlatform, entries: readonly Table[]): Table {
@@ -33,7 +45,10 @@ export function withEntries(platform: GuestPlatform, entries: readonly Table[]):
   return { attestation: { [first]: second === undefined ? entries : { [second]: entries } } }
 }
 
-export function identityOf(platform: GuestPlatform, entry: Table): GuestIdentity {
+export const idOf = (platform: GuestPlatform, entry: Table): string =>
+  guestId(identityOf(platform, entry))
+
+function identityOf(platform: GuestPlatform, entry: Table): GuestIdentity {
   const registers = Object.entries(entry).filter(([name]) => REGISTER.test(name))
   return {
     platform,

@@ -1,26 +1,28 @@
 /** `init`: an app's eigenx.toml and release pins, from a network file. @module */
+
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { stringify as stringifyToml } from 'smol-toml'
-import { AWS_METHOD } from '../../../certs/platforms.ts'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
-import type { KmsConfig } from '../../../kms/config/operator-toml.ts'
-import { NETWORK_FILE, type Table } from '../../../kms/network/file.ts'
-import { bytesToHex } from '../../../sdk/bytes.ts'
+import { NETWORK_FILE } from '../../../kms/network/file.ts'
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { splitRecipients } from '../../../sdk/node/age-recipient.ts'
+import { usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { readSender, type SignerOptions } from '../app-chain.ts'
 import { namedAppId, nextAppId } from '../app-id.ts'
 import { formatAppLabel } from '../app-label.ts'
 import { findNeighbours } from '../neighbours.ts'
-import { followNetwork } from '../network-pins.ts'
+import { followNetwork, runtimeClassFor } from '../network-pins.ts'
+import { pinItems } from '../pins.ts'
 import { checkLogRecipient } from '../prepare.ts'
 import { MNEMONIC } from '../secrets/entries.ts'
 import { hasEntry } from '../secrets/listing.ts'
 import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
 import { readSecrets } from '../secrets/store.ts'
-import { settingsPath } from '../settings.ts'
+import { parseSettings, readSettingsText, settingsPath } from '../settings.ts'
 import { awaitKey } from './await-key.ts'
+import { chooseMethods, helperMethod, pinsOf } from './init-pins.ts'
 import {
   type NetworkOptions,
   operatorsTable,
@@ -62,13 +64,19 @@ export async function initApp(
     )
   const network = await readNetwork(io, options.network)
   const { config } = network
-  const pins = pinsOf(config, chooseMethods(config, options.method))
   const settings = settingsPath(path)
   const hasSettings = await exists(settings)
   if (hasSettings && options.method !== undefined)
     throw new UsageError(`--method: ${settings} exists already, so set methods there`)
   if (hasSettings && options.logsTo !== undefined)
     throw new UsageError(`--logs-to: ${settings} exists already, so set prepare.logs_to there`)
+  const kept = pinItems(
+    parseSettings((await readSettingsText(io, settings)) ?? '', settings)[PIN_KEYS.methods],
+  )
+  const methods = kept.length > 0 ? kept : chooseMethods(config, options.method)
+  const [pins, method] = [pinsOf(config, methods), helperMethod(methods)]
+  for (const other of methods.filter((one) => usesCloudTpm(one) && one !== method))
+    io.err(`warning: a pod attests with ${other} only if attestation.method in ${path} names it`)
   const logsTo = options.logsTo?.flatMap(splitRecipients).map(checkLogRecipient)
   const reserved = (await findNeighbours(io, folder)).map((other) => other.appId)
   const owner = appId ?? (await readSender(options))
@@ -93,11 +101,13 @@ export async function initApp(
       master_public_key: facts.masterPublicKey,
       bootstrap_urls: network.bootstrapUrls ?? facts.bootstrapUrls,
     },
+    ...(method !== undefined && { attestation: { method } }),
   })
   const text = `${stringifyToml({ version: 1, app_id: app }).trimEnd()}\n${wallet}\n\n${tables}`
   const appConfig = parseEigenxToml(text)
+  const runtimeClass = runtimeClassFor(network, methods)
   const prepare = {
-    ...(network.runtimeClass !== undefined && { runtime_class: network.runtimeClass }),
+    ...(runtimeClass !== undefined && { runtime_class: runtimeClass }),
     ...(logsTo && { logs_to: logsTo }),
   }
   const sections = { pins, ...(Object.keys(prepare).length > 0 && { prepare }) }
@@ -117,39 +127,4 @@ export async function initApp(
   const label = appId === undefined ? `${LABEL_NOTE}${formatAppLabel({ name, origin })}\n` : ''
   await writeOutput(io, path, `${CONFIG_HEADER}${label}${text.trimEnd()}\n`)
   return { app, files: hasSettings ? [path] : [path, settings] }
-}
-
-/** The pin is a release's opt-in to trusting AWS, so that method has to be named. */
-function chooseMethods({ attestation }: KmsConfig, wanted?: readonly string[]): readonly string[] {
-  const served: readonly string[] = attestation.methods.filter((method) => method !== 'ecdsa')
-  const unknown = wanted?.find((method) => !served.includes(method))
-  if (unknown !== undefined)
-    throw new UsageError(
-      `--method ${unknown}: the network attests with ${served.join(', ') || 'nothing'}`,
-    )
-  const methods = wanted ?? served.filter((method) => method !== AWS_METHOD)
-  if (methods.length === 0 && served.length > 0)
-    throw new UsageError(
-      `the network serves only ${AWS_METHOD}, which trusts AWS with the app's key: to opt in, pass --method ${AWS_METHOD}`,
-    )
-  return [...new Set(methods)]
-}
-
-/** What the network serves today, so that operators cannot widen it for this app later. */
-function pinsOf({ attestation }: KmsConfig, methods: readonly string[]): Table {
-  const images: Readonly<Record<string, readonly Uint8Array[]>> = {
-    'eigenx-snp': attestation.measurements.map(({ value }) => value),
-    'eigenx-tdx': attestation.tdx.measurements.map(({ mrtd }) => mrtd),
-  }
-  const lists = methods.map((method) => images[method] ?? [])
-  // The pin refuses evidence without a launch measurement, as of Azure and Confidential Space.
-  const isPinnable = lists.length > 0 && lists.every((list) => list.length > 0)
-  return {
-    ...(methods.length > 0 && { methods }),
-    ...(!attestation.allowSelfAssertedInitdata && { min_binding: 'launch' }),
-    ...(attestation.requireHardenedBoot && { refuse_marks: ['unhardened-boot'] }),
-    ...(isPinnable && {
-      measurements: [...new Set(lists.flat().map((value) => bytesToHex(value)))],
-    }),
-  }
 }

@@ -8,19 +8,20 @@ import { hasHardenedBoot, type ImageGuarantees } from '../../../certs/evidence/i
 import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import {
   describePeriod,
-  GUEST_LISTS,
   type Guest,
   guestName,
   isCurrent,
   isEnabled,
   listGuests,
+  pinOf,
 } from '../../../kms/config/guests.ts'
-import type { Network, Table } from '../../../kms/network/file.ts'
+import { mergeTables, type Network, type Table } from '../../../kms/network/file.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { withEntries } from '../../release/network/guests.ts'
 import { findForeignSettings } from '../../release/network-pins.ts'
 import { pinItems } from '../../release/pins.ts'
 import type { ConfigOverrides } from '../operators.ts'
-import { SIMULATED_IMAGES } from '../vendor.ts'
+import { rowOfTee, SIMULATED_IMAGES } from '../vendor.ts'
 import type { Platform } from './sources.ts'
 
 type Release = {
@@ -56,28 +57,38 @@ function describeDates(guests: readonly Guest[], now: Date): string[] {
 export function operatorSettings(network: Network, release: Release): ConfigOverrides {
   const { attestation } = network.config
   const [image] = listImages(network, release) ?? []
-  const { tee } = release.platform
-  const measurements = image && [
-    {
-      ...SIMULATED_IMAGES[tee === 'tdx' ? 'tdx' : 'snp'],
-      enforces_initdata: image.enforcesInitdata,
-      binds_initdata: image.bindsInitdata,
-      hardened_boot: hasHardenedBoot(image),
-    },
-  ]
-  const images: Table = tee === 'tdx' ? { tdx: { measurements } } : { measurements }
+  const { guests } = rowOfTee(release.platform.tee)
+  const entry = image && {
+    ...SIMULATED_IMAGES[guests],
+    // The simulated Azure VM has no Secure Boot: see `needsSecureBoot`.
+    require_secure_boot: undefined,
+    enforces_initdata: image.enforcesInitdata,
+    ...(image.bindsInitdata && { binds_initdata: true }),
+    hardened_boot: hasHardenedBoot(image),
+  }
+  const images: Table = entry ? Object(withEntries(guests, [entry]).attestation) : {}
   return {
     attestation: {
       allow_self_asserted_initdata: attestation.allowSelfAssertedInitdata,
       self_asserted_needs_opt_in: attestation.selfAssertedNeedsOptIn,
       require_hardened_boot: attestation.requireHardenedBoot,
       accept_report_data_v1: attestation.acceptReportDataV1,
-      ...(measurements && images),
+      ...mergeTables(images, { azure: { require_secure_boot: false } }),
     },
   }
 }
 
-type Image = ImageGuarantees & { bindsInitdata: boolean }
+/** Whether the network serves the release's Azure guests only with Secure Boot, which is not simulated. */
+export function needsSecureBoot(network: Network, release: Release): boolean {
+  const isRequired =
+    rowOfTee(release.platform.tee).guests === 'azure' &&
+    network.config.attestation.azure.requireSecureBoot
+  return (
+    isRequired && !listImages(network, release)?.some((image) => image.requireSecureBoot === false)
+  )
+}
+
+type Image = ImageGuarantees & Pick<Guest, 'bindsInitdata' | 'requireSecureBoot'>
 
 /**
  * The network's guests of the release's platform that its pin admits, whatever their dates.
@@ -89,19 +100,16 @@ function listPinned({ config }: Network, { env, platform }: Release): Guest[] | 
   )
   const pinned = pinItems(env[PIN_KEYS.measurements])
   if (listed.length === 0) return undefined
-  return listed.filter(({ platform, registers }) => {
-    const register = GUEST_LISTS[platform].pinned
-    return pinned.length === 0 || (register && pinned.includes(registers[register] ?? ''))
-  })
+  return listed.filter((guest) => pinned.length === 0 || pinned.includes(pinOf(guest) ?? ''))
 }
 
 /**
  * Of those guests, today's, the most trusted first.
- * @returns `undefined` for a platform whose images have no launch measurement.
+ * @returns `undefined` for a platform that cannot be simulated.
  */
 function listImages(network: Network, release: Release): Image[] | undefined {
   const { platform, now } = release
-  if (!platform.isSimulated || platform.tee === 'aws') return undefined
+  if (!platform.isSimulated) return undefined
   const guests = listPinned(network, release)
   // Operators that list no image serve any, without vouching for it.
   if (guests === undefined) return [{ enforcesInitdata: false, bindsInitdata: false }]

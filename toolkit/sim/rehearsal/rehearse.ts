@@ -3,6 +3,7 @@
  * `network create`, and boots a simulated pod of them. It changes none of the user's files.
  * @module
  */
+
 import { createHash } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -24,10 +25,13 @@ import {
   UsageError,
   writeOutput,
 } from '../../io.ts'
+import { readEigenxToml } from '../../release/folder.ts'
 import { readNetwork } from '../../release/network/open.ts'
+import { runtimeClassFor } from '../../release/network-pins.ts'
 import { MANIFEST, type PrepareOptions, preparePod } from '../../release/prepare.ts'
 import { resealSecrets } from '../../release/secrets/edit.ts'
 import { readSecrets } from '../../release/secrets/store.ts'
+import { ONLY_WITH_SECURE_BOOT } from '../../release/served-guests.ts'
 import { settingsPath } from '../../release/settings.ts'
 import { createPaint, describeFindings } from '../../release/terminal.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from '../app.ts'
@@ -39,7 +43,7 @@ import { containerEnvironment, runCommand } from '../run.ts'
 import { openStateFolder } from '../state-folder.ts'
 import { interruptSignal } from '../story.ts'
 import { openVolume, type SimulatedVolume } from '../volume.ts'
-import { findMismatches, operatorSettings } from './network.ts'
+import { findMismatches, needsSecureBoot, operatorSettings } from './network.ts'
 import {
   choosePlatform,
   type Platform,
@@ -85,7 +89,11 @@ export async function rehearse(
   const checkOnly = {
     out: options.release,
     network: undefined,
-    networkClass: network?.runtimeClass,
+    networkClass:
+      network &&
+      runtimeClassFor(network, [
+        parseEigenxToml(await readEigenxToml(io, options.config)).attestation.method,
+      ]),
   }
   const real = await preparePod(readOnly(io), { ...options, ...checkOnly }, podYaml)
   const findings = real.findings.filter(({ severity }) => severity !== 'info')
@@ -100,6 +108,12 @@ export async function rehearse(
   const mismatches = network ? findMismatches(network, { ...release, now: io.now() }) : []
   if (mismatches.length > 0)
     return fail(io, `The operators of ${options.network} would refuse this release:`, mismatches)
+  if (network && needsSecureBoot(network, { ...release, now: io.now() })) {
+    io.err(`warning: ${ONLY_WITH_SECURE_BOOT}`)
+    replaced.set(String(options.network), [
+      { name: 'require_secure_boot', reason: 'the simulated VM has none' },
+    ])
+  }
   if (network === undefined)
     io.err('note: without --network, operators have default settings and trust your guest image')
 

@@ -3,22 +3,18 @@
  * Pure.
  * @module
  */
+
 import { stringify as stringifyToml } from 'smol-toml'
-import { AWS_METHOD, METHODS } from '../../../certs/platforms.ts'
+import { METHODS } from '../../../certs/platforms.ts'
 import { isTable, parseTable, type Table } from '../../../kms/network/file.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { GUEST_LISTS, rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { isPin, pinItems } from '../../release/pins.ts'
-import { SIMULATED_IMAGES, type SimulatedTee } from '../vendor.ts'
+import { rowOfTee, SIMULATED_IMAGES, type SimulatedTee } from '../vendor.ts'
 
 export type Replacement = { name: string; reason: string }
 type Replaced<T> = { value: T; replaced: Replacement[] }
 type PublicEnv = Readonly<Record<string, string>>
-
-const SIMULATED_METHODS: ReadonlyMap<string, SimulatedTee> = new Map([
-  [METHODS.snp, 'snp'],
-  [METHODS.tdx, 'tdx'],
-  [AWS_METHOD, 'aws'],
-])
 
 /** The settings of eigenx.toml that say nothing about a network or a machine. */
 const APP_SETTINGS = ['version', 'mnemonic', 'key_generations', 'allow_socket_get', 'test']
@@ -46,13 +42,12 @@ export function choosePlatform(
 ): Platform {
   const pinned = pinItems(env[PIN_KEYS.methods])
   const usable = (pinned.length > 0 ? pinned : served).filter(
-    (one) => one !== AWS_METHOD && one !== 'ecdsa',
+    (one) => !usesCloudTpm(one) && one !== 'ecdsa',
   )
   const common = usable.filter((one) => served.includes(one))
   const candidates = method === 'auto' ? (common.length > 0 ? common : usable) : [method]
-  const chosen =
-    candidates.find((one) => SIMULATED_METHODS.has(one)) ?? candidates[0] ?? METHODS.snp
-  const tee = SIMULATED_METHODS.get(chosen)
+  const chosen = candidates.find(rowOfMethod) ?? candidates[0] ?? METHODS.snp
+  const tee = rowOfMethod(chosen)?.shortName
   return { method: chosen, tee: tee ?? 'snp', isSimulated: tee !== undefined }
 }
 
@@ -104,7 +99,9 @@ export function replacePins(env: PublicEnv, { tee, isSimulated }: Platform): Rep
     else entries[name] = value
     replaced.push({ name, reason })
   }
-  const measurement = tee === 'tdx' ? SIMULATED_IMAGES.tdx.mrtd : SIMULATED_IMAGES.snp.value
+  const { guests } = rowOfTee(tee)
+  const image: Table = SIMULATED_IMAGES[guests]
+  const measurement = String(image[GUEST_LISTS[guests].pinned])
   replace(PIN_KEYS.measurements, measurement, 'the simulated guest image')
   if (!isSimulated) replace(PIN_KEYS.methods, METHODS.snp, 'this platform cannot be simulated')
   for (const name of HARDWARE_PINS)
