@@ -146,6 +146,15 @@ groups:
           action: "`eigenx-tee kms status` says why. Configure [backup], or repair backup.path."
           panel: Dependencies
           runbook: docs/how-to/alert-runbook.md#backupstale
+      - alert: OffsiteBackupStale
+        expr: eigenx_tee_dependency_state{dependency="offsite"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backups of {{ $labels.instance }} are not being copied off-site."
+          action: "Read the log of the copy job. With the chart, that is the container `offsite`."
+          panel: Dependencies
+          runbook: docs/how-to/alert-runbook.md#offsitebackupstale
       - alert: AccountLow
         expr: >-
           max without (dependency) (eigenx_tee_dependency_state{dependency="gas"}) > 0
@@ -238,6 +247,15 @@ groups:
           action: "`eigenx-tee kms status` names the removed members. Verify that their removal was intended."
           panel: Reshare problems
           runbook: docs/how-to/alert-runbook.md#reshareblocked
+      - alert: MemberListDiffers
+        expr: eigenx_tee_dependency_state{dependency="members"} > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The registry differs from the member list of {{ $labels.instance }}, so it joins no reshare."
+          action: "`eigenx-tee kms status` names the difference. Verify it before you change the list."
+          panel: Dependencies
+          runbook: docs/how-to/alert-runbook.md#memberlistdiffers
       - alert: EpochOverdue
         expr: time() - eigenx_tee_protocol_epoch_due_timestamp_seconds > 3600
         for: 5m

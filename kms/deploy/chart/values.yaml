@@ -9,7 +9,7 @@ imagePullSecrets: []
 # metrics [metrics] host = "0.0.0.0".
 config: ""
 
-# A change of only guests or TCB floors restarts no pod. Set it only with an image of 0.4.0 or later: an
+# A change of only guests, TCB floors or listed members restarts no pod. Set it only with an image of 0.4.0 or later: an
 # earlier operator would not notice the change, and keep serving a guest that you removed.
 reloadGuests: false
 
@@ -21,6 +21,15 @@ keysSecret: eigenx-tee-keys
 # address, url, signingKey and storeKey, and optionally maintenance. They share `config`, and keysSecret
 # is then optional. One Ingress has the hosts of all their URLs.
 operators: {}
+
+# An rclone sidecar copies each operator's encrypted backups to a bucket outside the cluster.
+offsite:
+  # An rclone remote and path, such as backups:my-bucket/kms. Each operator gets a folder there.
+  to: ""
+  # Defines that remote: --set-file offsite.config=rclone.conf
+  config: ""
+  # An image with rclone and a shell. Empty: rclone's own, from Docker Hub.
+  image: ""
 
 # Environment variables, as in a container's `env`. To trust a private CA, add its file to keysSecret:
 #   [{ name: NODE_EXTRA_CA_CERTS, value: /etc/eigenx-tee/ca.crt }]

@@ -133,6 +133,48 @@ describe.runIf(runsWith('helm'))('the operator chart', () => {
     expect(() => template({ config, operators: { 1: member(1) } })).toThrow(message)
   })
 
+  test('refuses a team’s configuration without its operators, and keeps their Secrets', () => {
+    const config = CONFIG.replace(/0x\w{40}/, `0x${'0'.repeat(40)}`)
+    for (const values of [
+      {},
+      { operators: { 1: null } },
+      { config: config.replaceAll('\n', '\r\n') },
+    ])
+      expect(() => template({ config, ...values })).toThrow('its operators are missing')
+    const objects = parseAllDocuments(template({ config, operators: { 1: member(1) } }))
+    const secret = objects.map((one) => one.toJSON()).find(({ kind }) => kind === 'Secret')
+    expect(secret.metadata.annotations).toEqual({ 'helm.sh/resource-policy': 'keep' })
+  })
+
+  test('restarts no pod for a new member list', () => {
+    const config = `${CONFIG}[[epoch.exact_members]]\noperator = "${member(1).address}"\n`
+    expect(render({ config, reloadGuests: true })).toEqual(render({ reloadGuests: true }))
+  })
+
+  const offsite = { to: 'backups:bucket/kms/', config: '[backups]\ntype = s3\n' }
+  const withBackups = `${CONFIG}[backup]\npath = "/var/lib/eigenx-tee/backups"\n`
+
+  test('gives rclone only the backups, and does not run it beside a restore', () => {
+    const podOf = (maintenance: boolean) =>
+      render({ config: withBackups, offsite, maintenance }).template.spec
+    const { env, volumeMounts } = podOf(false).containers[1]
+    expect(env).toContainEqual({ name: 'REMOTE', value: 'backups:bucket/kms/operator' })
+    expect(volumeMounts).toMatchObject([{ name: 'offsite' }, { name: 'store', subPath: 'backups' }])
+    expect(podOf(true)).toMatchObject({
+      containers: [{ name: 'operator' }],
+      initContainers: [{ env, volumeMounts }],
+    })
+  })
+
+  test.each([
+    ['a local path', withBackups, { to: '/backups/copy' }, 'must name an rclone remote'],
+    ['an empty destination', withBackups, { to: '' }, 'must name an rclone remote'],
+    ['an undefined remote', withBackups, { to: 's3://bucket' }, 'needs the section [s3]'],
+    ['no backups', withBackups.replace('[backup]\n', '# '), {}, 'nothing to copy'],
+  ])('refuses an off-site copy with %s', (_, config, change, message) => {
+    expect(() => template({ config, offsite: { ...offsite, ...change } })).toThrow(message)
+  })
+
   test('stops all replicas for maintenance, and keeps one idle pod that no probe restarts', () => {
     const config = CONFIG.replace(FILE_STORE, `url = "${DATABASE}"`)
     const { replicas, template } = render({ config, replicas: 3, maintenance: true })

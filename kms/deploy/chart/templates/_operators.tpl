@@ -19,6 +19,9 @@ The operators of this release, as YAML: one, or those of .Values.operators with 
 {{- $list = append $list (dict "name" $name "config" $own "keys" $keys "keysSecret" $name "host" (urlParse $operator.url).hostname "maintenance" (or $operator.maintenance $.Values.maintenance)) }}
 {{- end }}
 {{- end }}
+{{- if and (not $list) (regexMatch "(?m)^\\s*address\\s*=\\s*[\"']0x0{40}[\"']" $config) }}
+{{- fail "config is a team's, but its operators are missing, so Helm would delete them: pass --values team/values.yaml, or --reuse-values" }}
+{{- end }}
 {{- if not .Values.operators }}
 {{- $list = list (dict "name" .Release.Name "config" $config "keysSecret" .Values.keysSecret "host" .Values.ingress.host "maintenance" .Values.maintenance) }}
 {{- end }}
@@ -26,14 +29,14 @@ The operators of this release, as YAML: one, or those of .Values.operators with 
 {{- end }}
 
 {{- /*
-The lines of a configuration that need a restart: all but the lists of guests and TCB floors, which a
-running operator rereads.
+The lines of a configuration that need a restart: all but the lists of guests, TCB floors and members,
+which a running operator rereads.
 */}}
 {{- define "fixedSettings" -}}
 {{- $isLive := false }}
 {{- range splitList "\n" . }}
 {{- if regexMatch "^\\s*\\[" . }}
-{{- $isLive = regexMatch "^\\s*\\[(\\[attestation\\.|attestation\\.minimum_tcb)" . }}
+{{- $isLive = regexMatch "^\\s*\\[(\\[attestation\\.|attestation\\.minimum_tcb|\\[epoch\\.exact_members)" . }}
 {{- end }}
 {{- if not (or $isLive (regexMatch "^\\s*(#|$)" .)) }}
 {{ . }}

@@ -30,6 +30,8 @@ kind: Secret
 metadata:
   name: {{ .name }}
   labels: {{- include "labels" (list $ .name) | nindent 4 }}
+  # Volumes outlive the release, and only these keys open them.
+  annotations: { helm.sh/resource-policy: keep }
 stringData: {{- toYaml .keys | nindent 2 }}
 {{- end }}
 {{- end }}

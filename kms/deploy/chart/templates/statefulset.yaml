@@ -3,6 +3,7 @@
 {{- if not (has $accessMode (list "ReadWriteOncePod" "ReadWriteOnce")) }}
 {{- fail "storage.accessMode must be ReadWriteOncePod or ReadWriteOnce: the store is a file for one process" }}
 {{- end }}
+{{- $hasOffsite := (.Values.offsite | default dict).to }}
 {{- range (include "operators" . | fromYaml).list }}
 ---
 apiVersion: apps/v1
@@ -23,6 +24,9 @@ spec:
       annotations:
         # A changed configuration restarts the pod.
         checksum/config: {{ ternary (include "fixedSettings" .config) .config (eq (toString $.Values.reloadGuests) "true") | sha256sum }}
+        {{- if $hasOffsite }}
+        kubectl.kubernetes.io/default-container: operator
+        {{- end }}
     spec:
       automountServiceAccountToken: false
       {{- range $name := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" }}
@@ -86,6 +90,15 @@ spec:
           volumeMounts:
             - { name: config, mountPath: /etc/eigenx-tee, readOnly: true }
             - { name: store, mountPath: /var/lib/eigenx-tee }
+      {{- if and $hasOffsite .maintenance }}
+      # It ends before the backups' private key enters /dev/shm, which all containers of a pod share.
+      initContainers:
+        - command: [sh, -c, {{ include "offsiteDownload" . | quote }}]
+          {{- include "offsiteContainer" (list $ .name) | nindent 10 }}
+      {{- else if $hasOffsite }}
+        - command: [sh, -c, {{ include "offsiteUpload" . | quote }}]
+          {{- include "offsiteContainer" (list $ .name) | nindent 10 }}
+      {{- end }}
       volumes:
         - name: config
           projected:
@@ -96,6 +109,10 @@ spec:
               - secret: { name: {{ $.Values.keysSecret }}, optional: true }
               {{- end }}
               - secret: { name: {{ .keysSecret }} }
+        {{- if $hasOffsite }}
+        - name: offsite
+          secret: { secretName: {{ $.Release.Name }}-offsite, defaultMode: 0440 }
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: store
