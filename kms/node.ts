@@ -64,7 +64,7 @@ export async function startWithKeys(
 ): Promise<RunningOperator> {
   await startMcl()
   if (config.operator.signingCurve === 'bn254') await startBn254()
-  const { signer, account } = await readOperatorKeys(config.operator, given)
+  const { signer, signingKey, account } = await readOperatorKeys(config.operator, given)
   // Metrics are loaded only if there is a listener to serve them.
   const metrics = config.metrics && (await import('./telemetry/metrics.ts')).createMetrics()
   const closers: Context['closers'] = []
@@ -100,7 +100,7 @@ export async function startWithKeys(
     })
     closers.push(() => tokens?.stop())
     const audit = await startAudit(context, { chain, keys, signer })
-    const monitor = startMonitor(context, { chain, verifier, keys })
+    const monitor = startMonitor(context, { chain, verifier, keys, signingKey })
     const servers = await startServers(context, {
       chain,
       verifier,

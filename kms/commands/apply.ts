@@ -3,17 +3,16 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { bytesToHex, tryJson } from '../../sdk/bytes.ts'
 import { configInvalid, EigenxError, isEigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { readFileBounded, readTextFileBounded, rewriteFile } from '../../sdk/node/files.ts'
-import { printable } from '../../sdk/node/printable.ts'
 import { whyAllRequestsAreRefused } from '../config/guest-images.ts'
 import { parseKmsConfigOf } from '../config/load.ts'
+import { hashMemberList } from '../config/member-list.ts'
 import { type KmsConfig, snakeCase } from '../config/operator-toml.ts'
-import { diffPolicies } from '../config/policy-diff.ts'
 import { hashPolicy, publishPolicy } from '../config/published-policy.ts'
 import { reloadConfig } from '../config/reload.ts'
 import { usage } from '../errors.ts'
 import { checkNetwork, NETWORK_FILE, type Network, parseTable } from '../network/file.ts'
 import { isProblem } from '../telemetry/dependencies.ts'
-import { replaceAttestation } from './apply-section.ts'
+import { planChanges } from './apply-plan.ts'
 import { readOperator } from './read-operator.ts'
 import { fetchReport, statusUrl } from './status-actions.ts'
 
@@ -23,6 +22,7 @@ const REQUEST_MS = 5_000
 export type ApplyOptions = {
   config: string
   yes?: boolean
+  dryRun?: boolean
   wait: boolean
   timeout: string
   url?: string
@@ -44,47 +44,42 @@ export async function applyNetwork(
   const before = parseKmsConfigOf(path, text)
   const url = options.wait || options.url !== undefined ? await statusUrl(options) : undefined
   requireSameSet(network, before, url && (await readServedKey(url, before)), file)
-  const rewrite = (stricter: readonly string[]) => {
-    const rewritten = replaceAttestation(text, network.document.attestation ?? {}, path, stricter)
-    const after = parseKmsConfigOf(path, rewritten)
-    return { rewritten, after, changes: diffPolicies(publishPolicy(before), publishPolicy(after)) }
-  }
-  // Every new guest needs --yes, which must not also drop a floor or a list of the operator's own.
-  const widened = rewrite([]).changes.flatMap(({ name, admitsMore }) => (admitsMore ? name : []))
-  const { rewritten, after, changes } = rewrite(widened)
-  for (const name of widened.filter((one) => changes.every((change) => change.name !== one)))
-    print(printable(`kept         ${name}, which ${file} does not set`))
-  for (const { subject, before: was, after: is, admitsMore } of changes) {
-    print(printable(`${admitsMore ? 'admits more' : 'admits less'}  ${subject}`))
-    print(printable(`             ${was} -> ${is}`))
-  }
+  const { rewritten, sections, needsConsent } = planChanges({ text, path, network, file }, print)
+  const after = parseKmsConfigOf(path, rewritten)
   const refusal = whyAllRequestsAreRefused(after, Date.now() / 1000)
   if (refusal !== undefined) print(`warning: every pod will be refused, because ${refusal}`)
-  if (changes.some(({ admitsMore }) => admitsMore) && options.yes !== true)
-    throw configInvalid('--yes', `${file} admits more than ${path}, so nothing was changed`, {
-      hint: 'A guest that you admit gets the keys of apps. Verify these changes, then repeat with --yes.',
-    })
-  if (changes.length === 0) print(`${path} already has the policy of ${file}.`)
-  else {
-    const hasCrlf = (await readFileBounded(path, NETWORK_FILE)).includes(0x0d)
-    await rewriteFile(path, hasCrlf ? rewritten.replaceAll('\n', '\r\n') : rewritten).catch(
-      (cause: unknown) => {
-        throw configInvalid(path, `${path} cannot be replaced, so nothing was changed`, {
-          hint: 'You need write access to the file and to its folder.',
-          cause,
-        })
-      },
-    )
-    print(`Rewrote [attestation] of ${path}.`)
-  }
+  if (sections.length === 0) print(`${path} already has the policy of ${file}.`)
   const { needRestart } = reloadConfig(before, after)
   const restart = `A change of ${needRestart.join(', ')} needs a restart of the operator.`
-  const hash = hashPolicy(publishPolicy(changes.length === 0 ? before : after))
+  const note = needRestart.length > 0 ? `${restart} ` : ''
+  if (options.dryRun)
+    return `${note}Dry run: nothing was changed.${needsConsent ? ' These changes need --yes.' : ''}`
+  if (needsConsent !== undefined && options.yes !== true)
+    throw configInvalid('--yes', `${file} ${needsConsent} ${path}, so nothing was changed`, {
+      hint: 'A guest that you admit gets the keys of apps, and a member gets a share. Verify these changes, then repeat with --yes.',
+    })
+  if (sections.length > 0) {
+    await saveConfig(path, rewritten)
+    print(`Rewrote ${sections.join(' and ')} of ${path}.`)
+  }
+  const hash = hashPolicy(publishPolicy(after))
   if (url === undefined || !options.wait)
-    return `${needRestart.length > 0 ? `${restart} ` : ''}Not checked: whether the operator runs policy ${hash}.`
+    return `${note}Not checked: whether the operator runs policy ${hash}.`
   if (needRestart.length > 0) throw notApplied(restart)
-  await waitForPolicy(url, before.operator.address, hash, Number(timeout))
+  await waitForPolicy(url, after, hash, Number(timeout))
   return `The operator runs policy ${hash}.`
+}
+
+async function saveConfig(path: string, text: string): Promise<void> {
+  const hasCrlf = (await readFileBounded(path, NETWORK_FILE)).includes(0x0d)
+  await rewriteFile(path, hasCrlf ? text.replaceAll('\n', '\r\n') : text).catch(
+    (cause: unknown) => {
+      throw configInvalid(path, `${path} cannot be replaced, so nothing was changed`, {
+        hint: 'You need write access to the file and to its folder.',
+        cause,
+      })
+    },
+  )
 }
 
 const readText = (path: string): Promise<string> =>
@@ -126,13 +121,14 @@ function requireSameSet(
 
 async function waitForPolicy(
   url: string,
-  operator: string,
+  { operator: { address: operator }, epoch }: KmsConfig,
   hash: string,
   seconds: number,
 ): Promise<void> {
   for (const deadline = performance.now() + 1000 * seconds; ; await sleep(POLL_MS)) {
     const report = await fetchReport(url, REQUEST_MS).catch(refusalAsNothing())
-    if (report?.operator === operator && report.policyHash === hash) return
+    const hasList = report?.memberListHash === hashMemberList(epoch.exactMembers)
+    if (report?.operator === operator && report.policyHash === hash && hasList) return
     if (performance.now() < deadline) continue
     if (report?.operator !== operator)
       throw notApplied(

@@ -1,7 +1,7 @@
 /** What `kms doctor` and `kms deploy-log` do. Loaded only when one of them runs. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
-import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { EigenxError, isEigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
@@ -20,6 +20,7 @@ import { usage } from '../errors.ts'
 import { type ChecklistItem, checkJoin, REGISTER } from '../membership/membership.ts'
 import { readMembers } from '../membership/registration.ts'
 import { type OrderDeps, requireRunning } from '../membership/registration-order.ts'
+import { findWrongSigningKey, USE_REGISTERED_KEY } from '../membership/signing-key.ts'
 import { assessGas } from '../telemetry/dependencies.ts'
 import { checkCollateral } from './doctor-collateral.ts'
 import { checkAllowlist, checkAppRegistry } from './doctor-contracts.ts'
@@ -106,6 +107,10 @@ async function runChecks(
     ]
   const stalled = await checkFinalState(deps.reader, config)
   if (stalled.length > 0) return [chain, log, ...stalled]
+  const set = await deps.membership.current().catch(refusalAsNothing('OPERATOR_SET_INVALID'))
+  const wrongKey = findWrongSigningKey(set, { ...keys, address: config.operator.address })
+  if (wrongKey !== undefined)
+    return [chain, log, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
   const { publicUrl = 'no listen.public_url' } = config.listen
   const running = await attempt(`the process responds at ${publicUrl}`, () =>
     requireRunning(deps, keys, publicUrl),

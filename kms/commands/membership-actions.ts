@@ -57,6 +57,10 @@ export async function leave(options: LeaveOptions): Promise<string> {
       const accepted = await announceLeave(deps, signer, { now, holdsSeconds: hours * 3600, force })
       print(`${accepted} operators accepted the leave. Waiting for a reshare without this operator …
 If this operator left or got a new encryption key within the last hour, that epoch may come up to an hour later.`)
+      if (config.epoch.exactMembers?.some(({ operator }) => operator === signer.operator))
+        print(
+          'warning: epoch.exact_members still lists this operator. No reshare starts until the members apply a list without it.',
+        )
       print(await warnOfPinnedUrl(deps, signer.operator))
     }
     const deadline = Date.now() + hours * 3_600_000

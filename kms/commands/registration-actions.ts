@@ -9,6 +9,7 @@ import type { KmsConfig } from '../config/operator-toml.ts'
 import { readKeyFile } from '../custody/key-file.ts'
 import { type OperatorKeys, readOperatorKeys } from '../custody/signer.ts'
 import { usage } from '../errors.ts'
+import { warnOfNewSeats } from '../membership/new-seats.ts'
 import { planDeregistration, planRegistration, readMembers } from '../membership/registration.ts'
 import {
   requireEnoughSharesToJoin,
@@ -46,16 +47,14 @@ export async function register(
       planRegistration(deps, keys, { socket, allocationDelay, metadataUri: options.metadataUri })
     const steps = await plan()
     if (!options.force && steps.some(isPending)) await requireRunning(deps, keys, socket)
-    if (!options.force && steps.some((step) => isPending(step) && step.name === 'membership'))
-      await requireEnoughSharesToJoin(
-        deps,
-        await readMembers(deps, await deps.reader.latestBlock()),
-        {
-          address: keys.signer.operator,
-          socket,
-          signingKey: keys.signingKey,
-        },
-      )
+    if (steps.some((step) => isPending(step) && step.name === 'membership')) {
+      const registered = await readMembers(deps, await deps.reader.latestBlock())
+      const joining = { address: keys.signer.operator, socket, signingKey: keys.signingKey }
+      if (!options.force) await requireEnoughSharesToJoin(deps, registered, joining)
+      // Without --force, this operator is known to run.
+      const warning = options.force && warnOfNewSeats(registered.length, 1)
+      if (warning) process.stderr.write(`${warning}\n`)
+    }
     if (options.dryRun) return describe(steps, config, print)
     await executeSteps(posterConfig(config, keys), { steps, replan: plan, print })
     return 'Registered. This operator gets a share in the next reshare: `eigenx-tee kms doctor` shows the progress.'

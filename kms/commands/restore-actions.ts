@@ -2,7 +2,7 @@
 import { randomBytes } from '@noble/hashes/utils.js'
 import { mayLackHistory } from '../../sdk/chain/pruned.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { EigenxError, isEigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import type { CertifiedOutput, Domain } from '../../sdk/protocol/types.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
@@ -16,9 +16,11 @@ import {
   restoreStores,
   type SavedKey,
 } from '../custody/restore.ts'
+import { readOperatorKeys } from '../custody/signer.ts'
 import { isMemberOf } from '../epoch/recovery/plan.ts'
 import { usage } from '../errors.ts'
 import { countHolders } from '../membership/holders.ts'
+import { findWrongSigningKey, USE_REGISTERED_KEY } from '../membership/signing-key.ts'
 import { type OpenOptions, readBackups, readOpeningKey } from './backup-input.ts'
 import { followWithProgress } from './replay-progress.ts'
 import { withChain } from './with-chain.ts'
@@ -46,7 +48,7 @@ export async function restore(options: RestoreOptions): Promise<string> {
     const stores = [{ store, domain }, ...tenants]
     const { saved, skipped } = await readBackups([options.from], key, operator, stores)
     await restoreStores(stores, saved, key.how === 'identities' ? entropy() : undefined)
-    return forEachKey(stores, skipped, async (one, index) => {
+    return forEachKey(config, stores, skipped, async (one, index) => {
       const own = mergeSaved(one.domain, saved)
       if (!saved.some((found) => found.domain === one.domain))
         return { ok: index > 0, text: 'Not restored: the backup has nothing of this key.' }
@@ -116,7 +118,7 @@ export async function recover(options: RecoverOptions): Promise<string> {
     async (masterStore, { operator, domain: masterDomain }, tenants) => {
       const stores = [{ store: masterStore, domain: masterDomain }, ...tenants]
       const { saved, skipped } = await readBackups(options.from, key, operator, stores)
-      return forEachKey(stores, skipped, async ({ store, domain }, index) => {
+      return forEachKey(config, stores, skipped, async ({ store, domain }, index) => {
         const own = mergeSaved(domain, saved)
         const state = await readKeyState(config, index, own)
         if (state === undefined)
@@ -151,6 +153,7 @@ export async function recover(options: RecoverOptions): Promise<string> {
 
 /** One key's failure does not stop the others. */
 async function forEachKey(
+  config: KmsConfig,
   stores: readonly DomainStore[],
   warnings: readonly string[],
   work: (key: DomainStore, index: number) => Promise<Outcome>,
@@ -165,13 +168,22 @@ async function forEachKey(
     isOk &&= ok
     lines.push(`${labelOf(key.domain)}: ${text}`)
   }
-  if (isOk) return lines.join('\n')
+  const wrongKey = await checkSigningKey(config).catch(refusalAsNothing())
+  if (wrongKey !== undefined) lines.push(`NOT HEALTHY: ${wrongKey}. ${USE_REGISTERED_KEY}`)
+  else if (isOk) return lines.join('\n')
   throw new EigenxError(
     'KEY_NOT_READY',
     lines.join('\n'),
     {},
     { hint: 'See docs/how-to/back-up-and-restore.md.' },
   )
+}
+
+/** @throws EigenxError if the key or the chain cannot be read. A rehearsal needs neither. */
+async function checkSigningKey(config: KmsConfig): Promise<string | undefined> {
+  const { signingKey } = await readOperatorKeys(config.operator)
+  const set = await withChain(config, ({ membership }) => membership.current())
+  return findWrongSigningKey(set, { address: config.operator.address, signingKey })
 }
 
 /** @param index - 0 for the master key, then the `[[delegation]]` sections. */

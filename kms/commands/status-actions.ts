@@ -102,7 +102,9 @@ function describeReport(report: StatusReport): string {
     // The other dependencies have rows of their own, and all problems are listed above.
     ...(report.dependencies ?? [])
       .filter(
-        (one) => !isProblem(one) && ['rpc', 'clock', 'store', 'collateral'].includes(one.kind),
+        (one) =>
+          !isProblem(one) &&
+          ['rpc', 'clock', 'store', 'collateral', 'offsite', 'members'].includes(one.kind),
       )
       .map(({ state, name, summary }) => [state, `${name}: ${summary}`] as const),
     ['dealers', report.dealers.join(' ')],

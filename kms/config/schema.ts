@@ -25,6 +25,7 @@ import {
   plainUrl,
   protectedUrl,
 } from './fields.ts'
+import { memberListSetting } from './member-list.ts'
 
 /** The rate and burst per client, and the concurrency limit of the whole process. */
 const routeLimit = (perSecond: number, burst: number, concurrent: number) =>
@@ -82,6 +83,7 @@ const epoch = z.strictObject({
     .regex(/^[0-9a-f]{192}$/, 'expected 192 lower-case hex digits')
     .optional(),
   members: listOf(address, MAX_OPERATORS),
+  exactMembers: memberListSetting,
   attested: z
     .strictObject({
       measurements: z

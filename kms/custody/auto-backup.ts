@@ -3,7 +3,7 @@
  * Files are encrypted to age recipients, so the operator cannot read them back.
  * @module
  */
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { lowerHex, utf8ToBytes } from '../../sdk/bytes.ts'
@@ -20,6 +20,8 @@ export type BackupFacts = {
   automatic: boolean
   newest: BackupNote | undefined
   error: string | undefined
+  /** When the folder was last copied off-site, if a copy job reports that. */
+  copiedAtMs?: number | undefined
 }
 export type BackupService = { facts(): BackupFacts; stop(): Promise<void> }
 type BackupInput = {
@@ -33,6 +35,8 @@ type BackupInput = {
 /** A manual backup can be made beside a running operator if the store is PostgreSQL. */
 const MANUAL_POLL_MS = 60_000
 const EPOCH_DIGITS = 10
+/** A file in the backups' folder, which a copy job touches after each success. */
+const OFFSITE_STAMP = 'offsite.stamp'
 
 /** A failure is reported and retried. It never stops the operator. */
 export async function startBackups({
@@ -48,6 +52,10 @@ export async function startBackups({
     error: undefined,
   }
   const attempt = async (): Promise<void> => {
+    const stamp =
+      settings && (await stat(join(settings.path, OFFSITE_STAMP)).catch(() => undefined))
+    // A stamp that disappears must not silence the alert.
+    if (stamp !== undefined) facts.copiedAtMs = stamp.mtimeMs
     try {
       if (settings === undefined || facts.newest === undefined)
         facts.newest = await newestBackup(store)

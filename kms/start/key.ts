@@ -35,6 +35,8 @@ import type { Metrics } from '../telemetry/metrics.ts'
 /** The dependencies that all keys of an operator share. */
 export type KeyDeps = Pick<EpochDeps, 'membership' | 'signer' | 'pause'> & {
   config: KmsConfig
+  /** The configuration after the last reload. */
+  current: () => KmsConfig
   log: Log
   metrics: Metrics | undefined
   reader: ChainReader
@@ -101,7 +103,12 @@ export async function openKey(
     // The log is walked back from its head, so there is no range to narrow.
     fromBlock: 0n,
   }
-  const options = epochOptions(config, tenant)
+  const options: EpochOptions = {
+    ...epochOptions(config, tenant),
+    get exactMembers() {
+      return deps.current().epoch.exactMembers
+    },
+  }
   const node = await (shared === undefined
     ? openEpochNode(ports, options)
     : openReplica({ ...ports, store: shared }, options))

@@ -3,14 +3,17 @@
  * results. Reading a report causes no I/O.
  * @module
  */
+import type { OperatorInfo } from '../../sdk/chain/types.ts'
 import { sleep } from '../../sdk/client/retry.ts'
 import { VERSION } from '../../sdk/version.ts'
 import { collateralNeeds } from '../collateral/needs.ts'
 import { whyAllRequestsAreRefused } from '../config/guest-images.ts'
+import { hashMemberList } from '../config/member-list.ts'
 import { type KmsConfig, majorityOf } from '../config/operator-toml.ts'
 import { policyExpiries } from '../config/policy-expiries.ts'
 import { hashPolicy, type PublishedPolicy, publishPolicy } from '../config/published-policy.ts'
 import { storeFileOf } from '../custody/open-store.ts'
+import { findWrongSigningKey } from '../membership/signing-key.ts'
 import { fetchPolicy } from '../peer/policy.ts'
 import { briefOf, probePeer, readBrief } from '../peer/probe.ts'
 import { activeEpochOf, createSurvey, type Survey } from '../peer/survey.ts'
@@ -23,6 +26,8 @@ import {
   assessConfiguration,
   assessGas,
   assessGuestDates,
+  assessMemberList,
+  assessOffsiteCopy,
   assessProviders,
   assessStore,
   assessTenantChain,
@@ -44,7 +49,12 @@ import type { Context } from './context.ts'
 import type { Keys } from './keys.ts'
 import type { Verifier } from './verifier.ts'
 
-type Parts = { chain: Chain; verifier: Verifier; keys: Keys }
+type Parts = {
+  chain: Chain
+  verifier: Verifier
+  keys: Keys
+  signingKey: OperatorInfo['signingKey']
+}
 type Probed = { survey: Survey; chains: ChainProbes; stores: ReadonlyMap<string, StoreFacts> }
 
 export type Monitor = {
@@ -155,6 +165,10 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
       node: chain.status,
       backups: apps.backups,
       refusesAll: whyAllRequestsAreRefused(config, now() / 1000),
+      wrongSigningKey: findWrongSigningKey(chain.membership.lastRead(), {
+        address: config.operator.address,
+        signingKey: parts.signingKey,
+      }),
       keys: apps.keys,
       epoch: apps.node.status(),
       platforms: tenants.map((tenant) => ({ ...tenant, epoch: tenant.node.status() })),
@@ -179,7 +193,8 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
   const guests = view.guests
     ?.toSorted((a, b) => a.tolerance - b.tolerance)
     .slice(0, MAX_REPORTED_GUESTS)
-  return { ...known, reasons, set: { ...view, guests }, dependencies }
+  const memberListHash = hashMemberList(config.epoch.exactMembers)
+  return { ...known, memberListHash, reasons, set: { ...view, guests }, dependencies }
 }
 
 function dependenciesOf(
@@ -204,6 +219,7 @@ function dependenciesOf(
       ...assessProviders(key.reader.providers?.() ?? [], majorityOf(key.rpcUrls), name),
       assessStore({ outage, ...stores.get(name) }, name),
       assessBackup(report, name),
+      ...assessMemberList(report.protocol?.listDifference, name),
     ]
   })
   return [
@@ -214,6 +230,8 @@ function dependenciesOf(
     assessGas(own.money),
     assessCollateral({ needs, expiries, warnDays: current().collateral.warnDays }, nowSeconds),
     assessBackup(own),
+    ...assessOffsiteCopy(keys.apps.backups().copiedAtMs, now()),
+    ...assessMemberList(own.protocol?.listDifference),
     assessConfiguration(reloadProblem()),
     assessGuestDates(
       policyExpiries(current(), nowSeconds),

@@ -13,6 +13,7 @@ const CLOCK_SECONDS = { warning: 30, critical: 300 }
 /** Ethereum finalizes in 13 to 19 minutes. */
 const MAX_FINALITY_LAG_SECONDS = 1800
 const MIN_UNREAD_SECONDS = 120
+const MAX_OFFSITE_AGE_SECONDS = 600
 const MIN_FREE_BYTES = 64 * 2 ** 20
 
 const NAMES = {
@@ -23,6 +24,8 @@ const NAMES = {
   gas: 'gas',
   collateral: 'collateral',
   backup: 'backup',
+  offsite: 'off-site backup',
+  members: 'member list',
   configuration: 'configuration',
   guests: 'guests',
 } as const
@@ -226,6 +229,48 @@ export function describeBackup({ backup }: KeyReport): string {
   }[backup.state]
   if (backup.error !== null) return `${state}; automatic backups FAIL with ${backup.error}`
   return backup.automatic ? state : `${state}; configure [backup] for automatic backups`
+}
+
+/** @param copiedAtMs - `undefined` if no copy job reports to this operator; in 1970 before its first success. */
+export function assessOffsiteCopy(copiedAtMs: number | undefined, nowMs: number): Dependency[] {
+  if (copiedAtMs === undefined) return []
+  const subject = { kind: 'offsite' } as const
+  const seconds = Math.abs(nowMs - copiedAtMs) / 1000
+  const age =
+    new Date(copiedAtMs).getUTCFullYear() <= 1970
+      ? 'never copied'
+      : `copied ${describeSeconds(seconds)} ago`
+  if (seconds <= MAX_OFFSITE_AGE_SECONDS) return [stateOf(subject, 'ok', age)]
+  const action = 'Read the log of the copy job. With the chart, that is the container `offsite`.'
+  return [stateOf(subject, 'warning', `STALE, ${age}`, action)]
+}
+
+/** @param difference - `undefined` without an exact member list. */
+export function assessMemberList(
+  difference: NonNullable<KeyReport['protocol']>['listDifference'],
+  platform?: string,
+): Dependency[] {
+  if (difference === undefined) return []
+  const subject = { kind: 'members', platform } as const
+  const { otherKey, unlisted, missing } = difference
+  const name = (text: string, operators: readonly string[]): string[] =>
+    operators.length === 0 ? [] : [`${text}: ${operators.join(' ')}`]
+  const parts = [
+    ...name('registered with ANOTHER SIGNING KEY', otherKey),
+    ...name('registered, but not listed', unlisted),
+    ...name('listed, but unregistered, leaving or not yet admitted', missing),
+  ]
+  if (parts.length === 0) return [stateOf(subject, 'ok', 'matches the registry')]
+  const action =
+    'If those operators confirm the change, adopt a new list with `eigenx-tee kms apply`. Otherwise have the registry corrected.'
+  return [
+    stateOf(
+      subject,
+      otherKey.length > 0 ? 'critical' : 'warning',
+      `NO RESHARE; ${parts.join('; ')}`,
+      action,
+    ),
+  ]
 }
 
 /** Why the running configuration is not the file's. */

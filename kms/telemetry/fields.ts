@@ -22,7 +22,7 @@ export type Severity = z.output<typeof Severity>
 
 /** The state of one thing that an operator depends on: see `dependencies.ts`. */
 export const Dependency = z.object({
-  /** `chain`, `rpc`, `clock`, `store`, `gas`, `collateral`, `backup`, `configuration` or `guests`. */
+  /** Such as `chain`, `rpc` or `backup`: a key of `NAMES` there. */
   kind: line,
   /** Of an RPC provider in `rpc_urls`, from 1. */
   position: z.number().optional(),

@@ -40,6 +40,8 @@ export type NodeStatus = {
   accepting: boolean
 }
 
+const operators = z.array(operator).readonly()
+
 /** The progress of the epoch protocol. */
 const Protocol = z.object({
   phase: z.enum(PHASES),
@@ -71,6 +73,10 @@ const Protocol = z.object({
   membersMissing: z.number(),
   /** Operators that `epoch.members` does not list, to which this operator does not deal. */
   unnamed: z.array(operator).readonly(),
+  /** How the next epoch's members differ from `epoch.exact_members`, if that is set. */
+  listDifference: z
+    .object({ unlisted: operators, missing: operators, otherKey: operators })
+    .optional(),
   /** The latest output in the log, which may not be final or active yet. */
   latest: z
     .object({ epoch: z.number(), shareHeld: z.boolean(), threshold: z.number().optional() })
@@ -176,6 +182,8 @@ export const StatusReport = z.object({
   version: line.optional(),
   /** SHA-256 of what `/v2/policy` publishes. */
   policyHash: line.optional(),
+  /** SHA-256 of `epoch.exact_members`, if that is set. */
+  memberListHash: line.optional(),
   /** The whole set, as this operator's probes found it. It has no influence on `status`. */
   set: SetView.optional(),
   dependencies: z.array(Dependency).readonly().optional(),
@@ -207,6 +215,7 @@ export function reportStatus(
     machines?: StatusReport['machines']
     replica?: Pick<Lease, 'leader' | 'isOurs' | 'outage'> | undefined
     refusesAll?: string | undefined
+    wrongSigningKey?: string | undefined
     /** How many days ahead an expiry is reported. */
     warnDays?: number
   },
@@ -217,6 +226,7 @@ export function reportStatus(
   const outage = facts.replica?.outage
   const reasons: string[] = []
   if (!node.accepting) reasons.push('the operator is shutting down')
+  if (facts.wrongSigningKey !== undefined) reasons.push(facts.wrongSigningKey)
   if (key.keyVersion === null) reasons.push('no key version is active yet')
   else if (!key.shareHeld) reasons.push('this operator holds no share of the active key version')
   const chainProblem = chainProblemOf(node, facts.maxLagSeconds ?? 0, nowMs)

@@ -8,6 +8,7 @@ import {
 import { readBackupRecipients } from '../../kms/commands/init-config.ts'
 import { whyAllRequestsAreRefused } from '../../kms/config/guest-images.ts'
 import { describePeriod, endOf, guestName, listGuests } from '../../kms/config/guests.ts'
+import { describeListChange, describeMember } from '../../kms/config/member-list.ts'
 import type { Network } from '../../kms/network/file.ts'
 import { RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { isProblem } from '../../kms/telemetry/dependencies.ts'
@@ -24,6 +25,7 @@ import {
 import { lastingUrls } from '../release/network/bootstrap-urls.ts'
 import { type CreateOptions, createNetwork } from '../release/network/create.ts'
 import { type InitAppOptions, initApp } from '../release/network/init-app.ts'
+import { changeMembers, type MemberChanges } from '../release/network/members.ts'
 import type { NetworkOptions } from '../release/network/open.ts'
 import type { SettingOptions } from '../release/network/settings.ts'
 import { type NetworkStatus, readNetworkStatus } from '../release/network/status.ts'
@@ -34,7 +36,12 @@ import type { Unsigned } from '../release/send.ts'
 
 type Json = { json: boolean }
 
-type TeamFlags = { team?: string; fund?: bigint; backupTo?: readonly string[] }
+type TeamFlags = {
+  team?: string
+  fund?: bigint
+  backupTo?: readonly string[]
+  exactMembers?: boolean
+}
 
 export async function create(io: Io, options: CreateOptions & TeamFlags & Json): Promise<void> {
   const wanted = readTeamFlags(options)
@@ -73,10 +80,13 @@ function readTeamFlags({
   team,
   fund,
   backupTo,
+  exactMembers,
 }: TeamFlags): { urls: string[]; fund: bigint } | undefined {
   if (team === undefined) {
     if ((fund ?? backupTo) !== undefined)
       throw new UsageError('--fund and --backup-to go with --team')
+    if (exactMembers)
+      throw new UsageError('--exact-members goes with --team; otherwise use "network members"')
     return undefined
   }
   if (!fund)
@@ -85,15 +95,26 @@ function readTeamFlags({
   return { urls: teamUrls(team), fund }
 }
 
-function printTeam(io: Io, { folder, hasBackups }: Team, { out }: CreateOptions): void {
+const OFFSITE_FLAGS =
+  ' \\\n    --set offsite.to=REMOTE:BUCKET --set-file offsite.config=rclone.conf'
+
+function printTeam(
+  io: Io,
+  { folder, hasBackups, hasMemberList }: Team,
+  { out }: CreateOptions,
+): void {
   const file = (name: string): string => shellWord(join(folder, name))
   io.out(`The network is described in ${out}. ${file('values.yaml')} has the keys of its four operators. Run them:
   helm upgrade --install kms "$(npm root --global)/eigenx-tee/dist/kms/deploy/chart" \\
-    --values ${file('values.yaml')} --set-file config=${file('operator.toml')} --set image=…@sha256:…
+    --values ${file('values.yaml')} --set-file config=${file('operator.toml')} --set image=…@sha256:…${hasBackups ? OFFSITE_FLAGS : ''}
 Your team will hold every share, and so can derive every app's key. Handing seats to others later does
 not undo that: see docs/how-to/independent-operators.md.`)
   if (!hasBackups)
     io.err('warning: without --backup-to, every app’s key is lost with two of the four volumes.')
+  if (!hasMemberList)
+    io.err(
+      'warning: without --exact-members, whoever has the owner’s key can add operators that get shares.',
+    )
 }
 
 export async function administer(
@@ -115,6 +136,18 @@ export async function administer(
   else if (options.json) printJson(io, result)
 }
 
+export async function members(
+  io: Io,
+  options: NetworkOptions & MemberChanges & Json,
+): Promise<void> {
+  const { before, after } = await changeMembers(io, options)
+  if (options.json) return printJson(io, { file: options.network, members: after })
+  const changes = describeListChange(before, after)
+  if (changes.length === 0) return io.out(after.map(describeMember).join('\n'))
+  for (const line of changes) io.out(line)
+  io.out(`Each operator now runs: eigenx-tee kms apply ${shellWord(options.network)} --config …`)
+}
+
 export async function status(
   io: Io,
   options: NetworkOptions & Json & { minTolerance: number; guest?: readonly string[] },
@@ -126,6 +159,7 @@ export async function status(
   const keys = set.keys.filter(({ guest }) => guest === undefined || set.selected.length === 0)
   const ok =
     unserved.length === 0 &&
+    set.memberList?.state !== 'critical' &&
     keys.every(({ tolerance }) => tolerance !== null && tolerance >= minTolerance)
   for (const { name, summary } of set.providers.filter(isProblem))
     io.err(`warning: ${name}: ${summary}`)
@@ -133,6 +167,7 @@ export async function status(
   else {
     for (const summary of describeTolerances(set)) io.out(`tolerance ${summary}`)
     for (const guest of set.guests ?? []) io.out(`guest     ${describeGuest(guest)}`)
+    if (set.memberList) io.out(`members   ${set.memberList.summary}`)
     const epochs = set.keys.map(({ key, epoch }) => `${epoch ?? 'none'} (${key})`)
     io.out(`epoch     ${epochs.join(', ')}`)
     io.out(`chain     ${set.chainId}, final block ${set.block}`)

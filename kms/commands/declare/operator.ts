@@ -52,17 +52,21 @@ export function addOperatorCommands(kms: Command): void {
 
   kms
     .command('apply')
-    .description('adopt the guests and TCB floors of a network file, without a restart')
+    .description(
+      'adopt the guests, TCB floors and member list of a network file, without a restart',
+    )
     .argument('<network>', 'network file, from a source that you trust')
     .requiredOption(...CONFIG)
-    .option('--yes', 'also apply changes that admit more')
+    .option('--dry-run', 'only print the changes')
+    .option('--yes', 'also apply changes that admit more, and changes of the member list')
     .option('--no-wait', 'only rewrite the file, as before "helm upgrade"')
     .option('--url <url>', 'where the operator responds (default: its listen address)')
     .option('--timeout <seconds>', 'how long to wait for the operator', '30')
     .addHelpText(
       'after',
       help(
-        'Prints the differences, rewrites [attestation] of operator.toml, and waits until the operator reports the new policy. Your folders and sources of certificates and collateral stay; comments inside that section do not. It refuses a file of another chain, contract or master key.',
+        'Prints the differences, rewrites [attestation] and epoch.exact_members of operator.toml, and waits until the operator reports the new policy. Your folders and sources of certificates and collateral stay; comments inside those sections do not. It refuses a file of another chain, contract or master key.',
+        '$ eigenx-tee kms apply network.toml --config operator.toml --dry-run',
         '$ eigenx-tee kms apply network.toml --config operator.toml',
       ),
     )

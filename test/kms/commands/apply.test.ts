@@ -21,12 +21,26 @@ afterEach(() => rm(folder, { recursive: true }))
 const BASE = OWN + SHARED
 const NETWORK = `[network]\nversion = 1\nmaster_public_key = "${'ab'.repeat(96)}"\n${SHARED}`
 
+const addressOf = (digit: string): string => `0x${digit.repeat(40)}`
+/** One digit for each operator, and one for each signing key. */
+const listOf = (operators: string, keys = operators): string =>
+  [...operators]
+    .map(
+      (one, i) =>
+        `\n[[epoch.exact_members]]\noperator = "${addressOf(one)}"\nsigning_key = "${addressOf(keys.charAt(i))}"\n`,
+    )
+    .join('')
+
 describe('kms apply', () => {
+  let printed: string[]
   async function apply(own: string, network: string, options: Partial<ApplyOptions> = {}) {
     await writeFile(config, own)
     await writeFile(join(folder, 'network.toml'), network)
+    printed = []
     const all = { config, wait: false, timeout: '0', ...options }
-    const said = await applyNetwork(join(folder, 'network.toml'), all, () => {}).catch(String)
+    const said = await applyNetwork(join(folder, 'network.toml'), all, (line) =>
+      printed.push(line),
+    ).catch(String)
     return { said, text: await readFile(config, 'utf8') }
   }
 
@@ -73,6 +87,80 @@ describe('kms apply', () => {
   })
 
   it.each([
+    ['a removed guest', A, /admits less/, /nothing was changed\.$/],
+    [
+      'a new member',
+      A + B + listOf('12345'),
+      /adds +member 0x5{40}\n.*3 of 4 -> 4 of 5\n.*ZERO/,
+      /need --yes/,
+    ],
+    [
+      'a replaced signing key',
+      A + B + listOf('1234', '1239'),
+      /removes +member 0x4{40}\nadds .* SIGNING KEY 0x9{40}/,
+      /need --yes/,
+    ],
+  ])('a dry run shows %s and writes nothing, even with --yes', async (_, shared, shown, said) => {
+    const own = BASE + A + B + listOf('1234')
+    expect(await apply(own, NETWORK + shared, { dryRun: true, yes: true })).toEqual({
+      said: expect.stringMatching(said),
+      text: own,
+    })
+    expect(printed.join('\n')).toMatch(shown)
+  })
+
+  it.each(['', listOf('12345')])(
+    'writes a member list, also one without this operator (%#)',
+    async (before) => {
+      const own = `${BASE}[epoch] # Mine.\npoll_ms = 77\n${before}${A}`
+      const { said, text } = await apply(own, NETWORK + A + B + listOf('5432'), { yes: true })
+      expect(said).not.toContain('restart')
+      expect(text).toContain('# Mine.')
+      expect(await loadKmsConfig(config)).toMatchObject({
+        epoch: {
+          pollMs: 77,
+          exactMembers: [...'2345'].map((one) => ({ operator: addressOf(one) })),
+        },
+        attestation: { measurements: { length: 2 } },
+      })
+    },
+  )
+
+  it.each([
+    ['no list', ''],
+    ['the same list in another order', listOf('A321')],
+  ])('keeps the member list if the network file has %s', async (_, shared) => {
+    const own = BASE + A + listOf('123a')
+    expect(await apply(own, NETWORK + A + shared)).toEqual({
+      said: expect.stringMatching(/^Not checked/),
+      text: own,
+    })
+  })
+
+  it.each([
+    [
+      'a shorter list without --yes',
+      BASE + listOf('12345'),
+      NETWORK + listOf('1234'),
+      /changes the member list/,
+      false,
+    ],
+    [
+      'a first list without --yes',
+      BASE,
+      NETWORK + listOf('1234'),
+      /changes the member list/,
+      false,
+    ],
+    ['a repeated member', BASE, NETWORK + listOf('1233', '1234'), /listed twice/, true],
+    ['one key for two members', BASE, NETWORK + listOf('1234', '1233'), /listed twice/, true],
+    [
+      'an empty list',
+      BASE + listOf('1234'),
+      `${NETWORK}[epoch]\nexact_members = []`,
+      /exact_members/,
+      true,
+    ],
     ['more without --yes', BASE + A, NETWORK + A + B, /admits more/, false],
     ['another chain', BASE, NETWORK.replace('chain_id = 1', 'chain_id = 2') + B, /chain_id/, true],
     [

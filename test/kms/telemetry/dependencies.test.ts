@@ -5,6 +5,7 @@ import {
   assessChain,
   assessClock,
   assessCollateral,
+  assessOffsiteCopy,
   assessStore,
 } from '../../../kms/telemetry/dependencies.ts'
 
@@ -67,4 +68,14 @@ it('counts decisions by minute, for one hour', () => {
   minute = 60
   expect(activity.minutes().some(({ granted }) => granted > 0)).toBe(false)
   expect(activity.minutes()[58]).toEqual({ granted: 0, refused: 2, ownFault: 1 })
+})
+
+const NOW_MS = Date.UTC(2027, 0)
+
+it.each([
+  ['ten minutes ago', NOW_MS - 600_000, 'ok', 'copied 10 min ago'],
+  ['eleven minutes ago', NOW_MS - 660_000, 'warning', 'STALE, copied 11 min ago'],
+  ['1970', 86_400_000, 'warning', 'STALE, never copied'],
+])('assesses an off-site stamp of %s', (_, copiedAtMs, state, summary) => {
+  expect(assessOffsiteCopy(copiedAtMs, NOW_MS)).toMatchObject([{ state, summary }])
 })

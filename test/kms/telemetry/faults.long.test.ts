@@ -1,10 +1,15 @@
 /** Causes each fault in a running set, and looks for its name wherever an operator would. */
-import { rename, rm, writeFile } from 'node:fs/promises'
+import { readFile, rename, rm, utimes, writeFile } from 'node:fs/promises'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { applyNetwork } from '../../../kms/commands/apply.ts'
 import { runDoctor } from '../../../kms/commands/doctor-actions.ts'
+import { restore } from '../../../kms/commands/restore-actions.ts'
 import { fetchReport, showStatus } from '../../../kms/commands/status-actions.ts'
+import { loadKmsConfig } from '../../../kms/config/load.ts'
+import { registerOperators } from '../../../toolkit/sim/contracts/deploy.ts'
 import { chromium, openPageAt, type Page } from '../../kit/browser.ts'
 import { runCli } from '../../kit/cli.ts'
+import { deregisterOperators } from '../../kit/contracts.ts'
 import { firingCase, hasPromtool, testRules } from '../../kit/promtool.ts'
 import { RPC_SECRET, startWatchedSet, type WatchedSet } from './watched-set.ts'
 
@@ -114,6 +119,21 @@ const changeGuest = (nodes: Node[], changes: Partial<Attestation['measurements']
   changePolicy(nodes, {
     measurements: own.config.attestation.measurements.map((entry) => ({ ...entry, ...changes })),
   })
+
+const OUTSIDER = `0x${'f'.repeat(40)}` as const
+const listOf = (nodes: Node[]) =>
+  nodes.map(
+    ({
+      config: {
+        operator: { address },
+      },
+    }) => ({ operator: address, signingKey: address }),
+  )
+
+function setList(exactMembers: Node['config']['epoch']['exactMembers']) {
+  own.reload({ epoch: { ...own.config.epoch, exactMembers } })
+  return () => own.reload()
+}
 
 type Fault = {
   name: string
@@ -295,6 +315,58 @@ const FAULTS: Fault[] = [
     doctorPasses: false,
   },
   {
+    name: 'the off-site copy is stale',
+    cause: async () => {
+      const stamp = own.path('backups/offsite.stamp')
+      const then = new Date(Date.now() - 2 * HOUR_MS)
+      await writeFile(stamp, '')
+      await utimes(stamp, then, then)
+      return () => rm(stamp).then(() => own.restart())
+    },
+    named: /off-site backup:? STALE, copied 2 h ago/i,
+    metric: dependency('"offsite"', 1),
+    alerts: ['OffsiteBackupStale'],
+    doctorPasses: true,
+  },
+  {
+    name: 'the member list lacks a registered operator',
+    cause: () => setList(listOf([own, second, third])),
+    named: /NO RESHARE; registered, but not listed: 0x/,
+    metric: dependency('"members"', 1),
+    alerts: ['MemberListDiffers'],
+    doctorPasses: true,
+  },
+  {
+    name: 'the member list has another signing key than the registry',
+    cause: () =>
+      setList(
+        listOf(set.nodes).map((one, i) => (i === 1 ? { ...one, signingKey: OUTSIDER } : one)),
+      ),
+    named: /ANOTHER SIGNING KEY: 0x/,
+    metric: dependency('"members"', 2),
+    doctorPasses: false,
+  },
+  {
+    ...ZERO,
+    name: 'a fifth member never starts',
+    cause: async () => {
+      await registerOperators(set.devnet, [
+        { address: OUTSIDER, socket: `${own.url}/absent`, signingKey: { address: OUTSIDER } },
+      ])
+      await vi.waitFor(
+        async () =>
+          expect((await fetchReport(own.url)).set?.keys).toMatchObject([
+            { threshold: 4 },
+            { threshold: 4 },
+          ]),
+        WITHIN_A_MINUTE,
+      )
+      return () => deregisterOperators(set.devnet, [OUTSIDER])
+    },
+    named: /ZERO: no more share holders may fail \(4 of 5 serve the master key, 4 needed\)/,
+    console: /No more share holders may fail/,
+  },
+  {
     name: 'PostgreSQL is down',
     cause: () => set.database.end('SIGINT').then(() => set.database.start),
     observer: () => replica,
@@ -348,6 +420,47 @@ it('logs when a problem begins and when it ends', async () => {
   repair()
   await expect.poll(lastLine, WITHIN_A_MINUTE).toMatch(/"info".*RPC provider 3: responds/)
 })
+
+it('kms apply succeeds only once the operator runs the member list, and network status compares it', async () => {
+  const [config, network] = [own.path('listed.toml'), own.path('network.toml')]
+  const tables = set.nodes.map(
+    ({ address }) =>
+      `\n[[epoch.exact_members]]\noperator = "${address}"\nsigning_key = "${address}"\n`,
+  )
+  const text = set.networkFile + tables.join('')
+  await writeFile(config, await readFile(own.path('operator.toml')))
+  await writeFile(network, text)
+  const apply = () =>
+    applyNetwork(network, { config, yes: true, wait: true, timeout: '0' }, () => {})
+  await expect(apply()).rejects.toThrow('does not report the new policy')
+  onTestFinished(setList((await loadKmsConfig(config)).epoch.exactMembers))
+  expect(await apply()).toContain('The operator runs')
+  expect(await statusOf(own)).toMatch(/^ok +member list: matches the registry/m)
+  const replaced = text.replace(/signing_key = .*/, `signing_key = "${OUTSIDER}"`)
+  const { code, out } = await runCli(['network', 'status'], { 'network.toml': replaced })
+  expect([code, out.join()]).toEqual([1, expect.stringContaining('ANOTHER SIGNING KEY')])
+})
+
+it('an operator with an unregistered signing key fails status, doctor and restore, and is not counted', async () => {
+  const problem = 'the configured signing key is not the registered one'
+  const putBack = await moveAside(second.path('signing.key'))
+  onTestFinished(() => putBack().then(() => second.restart()))
+  await writeFile(second.path('signing.key'), '07'.repeat(32), { mode: 0o600 })
+  await second.restart()
+  expect(await statusOf(second)).toContain(`waiting: ${problem}`)
+  expect(await metricsOf(second)).toMatch(/^eigenx_tee_ready 0$/m)
+  expect(await doctorOf(second)).toEqual({ passes: false, text: expect.stringContaining(problem) })
+  const { code, out } = await networkStatus('--min-tolerance', '1')
+  expect([code, out.join()]).toEqual([1, expect.stringContaining(problem)])
+
+  const [config, identityFile] = [second.path('restored.toml'), second.path('identity.txt')]
+  const settings = await readFile(second.path('operator.toml'), 'utf8')
+  await writeFile(config, settings.replace('operator.db', 'restored.db'))
+  await writeFile(identityFile, set.identity, { mode: 0o600 })
+  await expect(restore({ config, identityFile, from: second.path('backups') })).rejects.toThrow(
+    RegExp(`Restored .*${problem}`, 's'),
+  )
+}, 180_000)
 
 it.each(FAULTS)(
   'status, doctor, console and metrics name it when $name',

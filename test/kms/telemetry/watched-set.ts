@@ -34,7 +34,8 @@ export async function startWatchedSet() {
   ])
   const devnet = await deployDevnet({ rpcUrl: anvil.url })
   const collateral = JSON.stringify(encodeTdxCollateral((await intel.issue()).collateral))
-  const recipient = await identityToRecipient(await generateIdentity())
+  const identity = await generateIdentity()
+  const recipient = await identityToRecipient(identity)
   /** Indexes of `proxies` that return 502. */
   const deadProviders = new Set<number>()
   const proxies = await Promise.all(
@@ -132,6 +133,8 @@ export async function startWatchedSet() {
   )
   await Promise.all(nodes.map((node) => node.restart()))
   return {
+    devnet,
+    identity,
     nodes,
     deadProviders,
     proxy,

@@ -82,6 +82,56 @@ it.each([
   expect(operatorsOf(project)).toEqual(operatorsOf(founded))
 })
 
+const listIn = ({ files }: Checkout, name: string) =>
+  [...String(files[name]).matchAll(/^operator = "(\w+)"\nsigning_key = "\1"$/gm)].map(
+    ([, one]) => one,
+  )
+const founders = () =>
+  operatorsOf(founded)
+    .map(({ address }) => address)
+    .sort()
+
+it('--exact-members lists the team in both files, and its absence draws a warning', async () => {
+  expect(printed).toContain('without --exact-members')
+  expect(listIn(founded, 'team/operator.toml')).toEqual([])
+  const { 'team/operator.toml': _, ...others } = founded.files
+  const project = checkout(others)
+  const recipient = await identityToRecipient(await generateIdentity())
+  for (let run = 0; run < 2; run++)
+    expect(
+      (await project.run(`network create ${TEAM} --exact-members --backup-to ${recipient}`)).code,
+    ).toBe(0)
+  for (const name of ['network.toml', 'team/operator.toml'])
+    expect(listIn(project, name)).toEqual(founders())
+  expect(parseKmsConfig(String(project.files['team/operator.toml'])).backup?.recipients).toEqual([
+    recipient,
+  ])
+})
+
+it('network members starts from the registry, and then changes only the named entries', async () => {
+  const project = checkout(founded.files)
+  const [first, ...rest] = founders()
+  const [fifth, sixth] = [5, 6].map((n) => devAddress(n).toLowerCase())
+  await project.run('network members')
+  expect(listIn(project, 'network.toml')).toEqual(founders())
+  expect((await project.run(`network members --remove ${first}`)).said).toContain('a set needs 4')
+  expect((await project.run(`network members --remove ${fifth}`)).said).toContain('not in the list')
+  await project.run(`network members --remove ${first} --add ${fifth}`)
+  expect((await project.run(`network members --add ${sixth}`)).text).toContain('3 of 4 -> 4 of 5')
+  expect(listIn(project, 'network.toml')).toEqual([...rest, fifth, sixth].sort())
+})
+
+it.each([
+  [[5], /never starts.*need 4 shares.*tolerance is ZERO/],
+  [[5, 6, 7], /need 5 shares.*too few shares/],
+])(
+  'network allow states the threshold with accounts %j before anything is sent',
+  async (accounts, warning) => {
+    const command = `network allow ${accounts.map((n) => devAddress(n)).join(' ')} --from ${devAddress(0)}`
+    expect((await checkout(founded.files).run(command)).said).toMatch(warning)
+  },
+)
+
 const withKey = (text: string) =>
   text.replace('[network]', `$&\nmaster_public_key = "${MASTER_PUBLIC_KEY}"`)
 

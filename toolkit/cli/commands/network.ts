@@ -92,6 +92,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'with --team: back up shares to this age key; repeatable',
       collect,
     )
+    .option(
+      '--exact-members',
+      'with --team: give shares only to these four operators, until you apply another member list',
+    )
     .option(...OUT)
     .addHelpText(
       'after',
@@ -140,6 +144,28 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       ),
     )
     .action(async (options) => (await handlers()).administer(io, 'transfer', [options.to], options))
+
+  network
+    .command('members')
+    .description('create, show or change the exact member list of the network file')
+    .option(...NETWORK)
+    .option(...RPC_URL)
+    .option(
+      '--add <address...>',
+      'list these operators, each with its registered signing key, or else with the key of its own address',
+      addresses('--add'),
+    )
+    .option('--remove <address...>', 'take these operators off the list', addresses('--remove'))
+    .option(...JSON_OPTION)
+    .addHelpText(
+      'after',
+      help(
+        'A first list starts with the registered operators. Sends nothing. An operator that has adopted the list with "kms apply" deals only to exactly these members.',
+        '$ eigenx-tee network members',
+        '$ eigenx-tee network members --add 0x…',
+      ),
+    )
+    .action(async (options) => (await handlers()).members(io, options))
 
   network
     .command('status')

@@ -3,6 +3,7 @@ import { formatEther } from 'viem'
 import { readBalance } from '../../../kms/chain/poster.ts'
 import type { ChainStep } from '../../../kms/chain/steps.ts'
 import { withChain } from '../../../kms/commands/with-chain.ts'
+import { warnOfNewSeats } from '../../../kms/membership/new-seats.ts'
 import { readMembers } from '../../../kms/membership/registration.ts'
 import { checkRemoval } from '../../../kms/membership/removal.ts'
 import { allowlistSteps, ownershipStep, readOwnership } from '../../../kms/network/registries.ts'
@@ -16,19 +17,41 @@ export type OwnerOptions = NetworkOptions & SignerOptions
 export type Administered = Unsigned | { status: 'done'; steps: readonly string[] }
 
 /** @param options.fund - Wei that each account should have. */
-export function allowOperators(
+export async function allowOperators(
   io: Io,
   given: readonly Address[],
   options: OwnerOptions & { fund?: bigint },
 ): Promise<Administered> {
   const operators = [...new Set(given)]
   const { fund } = options
+  const network = await readNetwork(io, options.network)
+  await withNetworkChain(network, options.rpcUrl, (chain) => explainAdmission(io, chain, operators))
   return administer(io, options, async (chain) => [
     ...(await allowlistSteps(chain.reader, chain.config.contracts.avs, operators, 'allowOperator')),
     ...(fund === undefined
       ? []
       : await Promise.all(operators.map((one) => fundingStep(chain, one, fund)))),
   ])
+}
+
+async function explainAdmission(
+  io: Io,
+  { reader, config: { contracts, epoch } }: NetworkChain,
+  operators: readonly Address[],
+): Promise<void> {
+  // Refuses a registry that has no allowlist of ours.
+  await readOwnership(reader, contracts.avs)
+  const registered = await readMembers({ reader, contracts }, await reader.latestBlock())
+  const joining = operators.filter((one) => !registered.includes(one))
+  const warning = warnOfNewSeats(registered.length, joining.length)
+  if (warning !== undefined) io.err(warning)
+  const unlisted = joining.filter((one) =>
+    epoch.exactMembers?.every(({ operator }) => operator !== one),
+  )
+  if (unlisted.length > 0)
+    io.err(
+      `note: an unlisted operator that registers stops all reshares. Run "network members --add ${unlisted.join(' ')}", and let every operator apply the file.`,
+    )
 }
 
 export function removeOperators(

@@ -3,11 +3,12 @@ import { guestName } from '../../../kms/config/guests.ts'
 import { describeDifferences } from '../../../kms/config/policy-diff.ts'
 import { hashPolicy, publishPolicy } from '../../../kms/config/published-policy.ts'
 import { domainOf } from '../../../kms/config/to-policy.ts'
+import { compareWithList } from '../../../kms/epoch/rules/member-list.ts'
 import { activeEpochOf, surveyOnce } from '../../../kms/peer/survey.ts'
-import { assessProviders } from '../../../kms/telemetry/dependencies.ts'
+import { assessMemberList, assessProviders } from '../../../kms/telemetry/dependencies.ts'
 import { type Dependency, tenantName } from '../../../kms/telemetry/fields.ts'
 import { MASTER_KEY, type SetView } from '../../../kms/telemetry/set-view.ts'
-import { bytesToHex, parseHex } from '../../../sdk/bytes.ts'
+import { bytesToHex, lowerHex, parseHex } from '../../../sdk/bytes.ts'
 import { followLog } from '../../../sdk/chain/follow-log.ts'
 import { readOperatorSet } from '../../../sdk/chain/operators.ts'
 import type { OperatorSet } from '../../../sdk/chain/types.ts'
@@ -31,6 +32,8 @@ export type NetworkStatus = SetView & {
   verified: boolean
   /** The caller's own RPC providers. */
   providers: readonly Dependency[]
+  /** How the registry differs from the file's exact member list, if it has one. */
+  memberList?: Dependency | undefined
   /** By reachable operator, how its policy differs from the file's; `null` if it publishes none. */
   differences: Readonly<Record<string, readonly string[] | null>>
   /** The names of the guests that `guest` selects. */
@@ -73,8 +76,11 @@ export async function readNetworkStatus(
         const own = policies.get(operator)
         return [operator, own ? describeDifferences(policy, own, MAX_DIFFERENCES) : null]
       })
+    const list = config.epoch.exactMembers
+    const registered = today.operators.map(({ address }) => lowerHex(address))
     return {
       ...set,
+      memberList: assessMemberList(list && compareWithList(list, registered, today.operators))[0],
       differences: Object.fromEntries(differences),
       selected,
       chainId: config.chain.chainId,

@@ -14,11 +14,19 @@ import { readOperatorKeys } from '../../../kms/custody/signer.ts'
 import { planRegistration, readMembers } from '../../../kms/membership/registration.ts'
 import { NETWORK_FILE, type Network } from '../../../kms/network/file.ts'
 import { bytesToHex, parseHex } from '../../../sdk/bytes.ts'
-import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
+import {
+  type Io,
+  makeOutputFolder,
+  readIfThere,
+  rewriteInput,
+  UsageError,
+  writeOutput,
+} from '../../io.ts'
 import type { Unsigned } from '../send.ts'
 import { allowOperators } from './administer.ts'
 import type { CreateOptions } from './create.ts'
 import { formatNetworkFile } from './file-text.ts'
+import { withMembers } from './members.ts'
 import { type NetworkChain, withNetworkChain } from './open.ts'
 import {
   formatTeamValues,
@@ -34,6 +42,7 @@ export type TeamOptions = CreateOptions & {
   /** Wei that each operator should have. */
   fund: bigint
   backupTo?: readonly string[] | undefined
+  exactMembers?: boolean | undefined
 }
 
 export type Team = {
@@ -41,6 +50,7 @@ export type Team = {
   folder: string
   operators: readonly TeamOperator[]
   hasBackups: boolean
+  hasMemberList: boolean
 }
 
 export async function foundTeam(
@@ -68,10 +78,14 @@ export async function foundTeam(
       throw new UsageError(`${configPath} exists, but not ${valuesPath}; nothing was overwritten`)
     if (saved?.some(({ url }, i) => url !== urls[i]))
       throw new UsageError(`--team: ${valuesPath} has other URLs; pass the same ones as before`)
+    const list = operators.map(({ address }) => ({ operator: address, signingKey: address }))
+    const hasMemberList =
+      options.exactMembers === true || network.config.epoch.exactMembers !== undefined
+    const networkText = formatNetworkFile(hasMemberList ? withMembers(network, list, out) : network)
     const config = await planConfig(SHARED_ADDRESS, {
       ...{ curve: 'ecdsa', network: out, publicUrl: SHARED_URL, deploy: 'kubernetes' },
       ...{
-        networkText: formatNetworkFile(network),
+        networkText,
         rpcUrl: settings.rpcUrls,
         ...(backupTo && { backupTo }),
       },
@@ -84,6 +98,7 @@ export async function foundTeam(
     }
     if (kept === undefined)
       await writeOutput(io, configPath, config.replace(/^# One operator\./, HEADER))
+    if (networkText !== formatNetworkFile(network)) await rewriteInput(io, out, networkText)
     io.err(
       `note: ${valuesPath} has the operators' keys, and no other copy exists. Keep it to continue.`,
     )
@@ -96,6 +111,7 @@ export async function foundTeam(
       status: 'created' as const,
       folder,
       operators,
+      hasMemberList,
       hasBackups: parseKmsConfig(kept ?? config).backup !== undefined,
     }
   })
