@@ -23,6 +23,7 @@ const SCENARIOS: readonly (readonly [row: string, file: string, title: string])[
   ['Registrar and k ≥ 1 members | withhold', REGISTRAR, 'can withhold the key'],
   ['Registrar and k ≥ 1 members | destroy', 'kms/epoch/false-urls.long.twin.test.ts', 'false URLs'],
   ['Registrar and k ≥ n/3', REGISTRAR, 'the registrar and a third'],
+  ['Administrators of EigenLayer', 'kms/epoch/member-list.long.twin.test.ts', 'a key registry'],
   ['App owner or admin', REQUESTS, 'an app’s admin'],
   ['App owner or admin', REQUESTS, 'whoever makes the app registry report a release'],
   ['Administrator of', REQUESTS, 'whoever makes the app registry report a release'],

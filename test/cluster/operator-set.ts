@@ -89,13 +89,23 @@ export async function serveChain(cluster: Cluster, cleanup: Cleanup): Promise<{ 
   return chain
 }
 
-/** Forwards a TLS port of the node to a Service, which need not exist yet. */
-export function serveService(cluster: Cluster, name: string, port: number): Promise<void> {
+/**
+ * Forwards a TLS port of the node to a Service, which need not exist yet.
+ * @returns A function to call after the Service was deleted.
+ */
+export async function serveService(
+  cluster: Cluster,
+  name: string,
+  port: number,
+): Promise<() => void> {
   let address: string | undefined
-  return serveTls(cluster, port, async () => {
+  await serveTls(cluster, port, async () => {
     address ??= await cluster.kubectl('get', 'service', name, '-o', 'jsonpath={.spec.clusterIP}')
     return cluster.network.connect(address, 80)
   })
+  return () => {
+    address = undefined
+  }
 }
 
 /** In place of an ingress controller, or of an RPC provider's front end. */
@@ -161,6 +171,7 @@ export async function addVolume(
   cluster: Cluster,
   operator: string,
   accessMode: string,
+  namespace = 'default',
 ): Promise<void> {
   const path = `/var/volumes/${operator}`
   await cluster.runOnNode(['mkdir', '-p', path])
@@ -172,7 +183,7 @@ export async function addVolume(
     spec: {
       capacity: { storage: '1Gi' },
       accessModes: [accessMode],
-      claimRef: { namespace: 'default', name: `store-${operator}-0` },
+      claimRef: { namespace, name: `store-${operator}-0` },
       local: { path },
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [onNode] }] } },
     },

@@ -1,6 +1,6 @@
 /**
- * Follows docs/how-to/production.md in a real cluster, and then hands over a seat. runc stands in for
- * Kata, whose files are made up. The firmware is made up too, unless `.ci/install-firmware` has run.
+ * Follows docs/how-to/production.md in a real cluster, hands over a seat, and restores the team after
+ * the loss of its namespace. runc stands in for Kata, whose files are made up. The firmware is made up too, unless `.ci/install-firmware` has run.
  */
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -36,12 +36,15 @@ import {
 } from './operator-set.ts'
 import { REGISTRY } from './registry.ts'
 import { isReady, RUNC_AS_KATA } from './released.ts'
+import { type Bucket, prepareMnemonicPod, serveBucket } from './team-loss.ts'
 
 const TIMEOUT_MS = 600_000
 const readPage = (name: string) => readFileSync(join(ROOT, 'docs/how-to', name), 'utf8')
 const PAGE = readPage('production.md')
 const STEPS = readSteps(PAGE)
 const HANDOVER = readSteps(readPage('independent-operators.md'))
+const DEPLOY = readSteps(readPage('deploy-an-operator.md'))
+const NAMESPACE = 'team'
 const TEAM = [1, 2, 3, 4]
 const portOf = (n: number): number => 8440 + n
 const CA_FLAGS = `--set-json 'extraEnv=[{"name":"NODE_EXTRA_CA_CERTS","value":"/etc/eigenx-tee/ca.crt"}]'`
@@ -64,6 +67,8 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
   afterAll(() => cleanup.run())
   let cluster: Cluster
   let variables: string
+  let bucket: Bucket
+  const forgetServices: (() => void)[] = []
   const unused = new Set(STEPS.filter(({ kind }) => kind === 'type').slice(1))
   const read = (name: string) => readFileSync(join(cluster.folder, name), 'utf8')
   const shell = (commands: string) =>
@@ -88,6 +93,13 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     if (steps === STEPS && next?.kind === 'read')
       expect(output).toMatch(RegExp(patternOf(next.text.trim())))
     return output
+  }
+
+  async function createNamespace(): Promise<void> {
+    await shell(`kubectl create namespace ${NAMESPACE}
+      kubectl config set-context --current --namespace ${NAMESPACE}
+      kubectl create secret generic eigenx-tee-keys --from-file=ca.crt=tls.crt`)
+    for (const n of TEAM) await addVolume(cluster, `kms-${n}`, 'ReadWriteOncePod', NAMESPACE)
   }
 
   beforeAll(async () => {
@@ -115,19 +127,19 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     cluster.push('coco', { config: {}, layers: [await makeLayer(COCO as Files)] })
     cluster.push('busybox', await shellImage({}))
     cluster.push('wallet', await shellImage({ Cmd: ['sh', '-c', WAIT] }))
-    const recipient = async () => identityToRecipient(await generateIdentity())
+    const identity = await generateIdentity()
+    writeFileSync(join(folder, 'identity.txt'), identity, { mode: 0o600 })
+    bucket = await serveBucket(cluster, cleanup)
     variables = [
       ...CLIENT_VARIABLES.map((one) => one.replace('=tls.crt', `=${folder}/tls.crt`)),
       `PATH=${folder}/bin:$PATH`,
       `IMAGE=${cluster.push('operator', await operatorImage(folder))}`,
-      `BACKUPS=${await recipient()} LOGS=${await recipient()}`,
+      `BACKUPS=${await identityToRecipient(identity)} OFFSITE=${bucket.to}`,
+      `LOGS=${await identityToRecipient(await generateIdentity())}`,
       /KATA=\S+/.exec(STEPS[0]?.text ?? '')?.[0],
     ].join(' ')
-    for (const n of TEAM) {
-      await serveService(cluster, `kms-${n}`, portOf(n))
-      await addVolume(cluster, `kms-${n}`, 'ReadWriteOncePod')
-    }
-    await shell('kubectl create secret generic eigenx-tee-keys --from-file=ca.crt=tls.crt')
+    for (const n of TEAM) forgetServices.push(await serveService(cluster, `kms-${n}`, portOf(n)))
+    await createNamespace()
   }, TIMEOUT_MS)
   beforeEach(({ onTestFailed }) => onTestFailed(cluster.report))
 
@@ -221,8 +233,17 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
   })
 
   const found = (text: string) =>
-    `${text.replace('kms-{n}.example.com', `${NODE_ADDRESS}:844{n}`).replace('0.05', '1')} ${QUICK_EPOCHS}`
-  const runOperators = () => follow('team/values.yaml', (text) => `${text} ${CA_FLAGS}`)
+    `${text.replace('kms-{n}.example.com', `${NODE_ADDRESS}:844{n}`).replace('0.05', '1')} ${QUICK_EPOCHS} --set routes.app_sign=true`
+  const withImages = (text: string) =>
+    text.replace('$IMAGE', () => `$IMAGE --set offsite.image=${bucket.image} ${CA_FLAGS}`)
+  const runOperators = () => follow('team/values.yaml', withImages)
+  const applyToTeam = async () => {
+    await follow('kms apply', undefined, DEPLOY)
+    // Any change of a pod makes the kubelet update its volumes at once.
+    await shell(
+      'kubectl annotate pods -l app.kubernetes.io/part-of=kms --overwrite synced=$(date +%s%N)',
+    )
+  }
   const servedKey = async (n: number) =>
     JSON.parse(await getFrom(cluster, portOf(n), '/pubkey')).masterPublicKey
 
@@ -238,7 +259,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     await follow('kubectl apply')
     await waitFor('the wallet', async () => {
       const { items } = JSON.parse(
-        await cluster.kubectl('get', 'pods', '-l', 'app=wallet', '-o', 'json'),
+        await cluster.kubectl('get', 'pods', '-A', '-l', 'app=wallet', '-o', 'json'),
       )
       return items.some(isReady)
     })
@@ -270,16 +291,13 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
         'jsonpath={.items[*].metadata.uid} {.items[*].status.containerStatuses[*].restartCount}',
       )
     const before = await pods()
-    expect(before).toMatch(/^([\w-]{36} ){4}\d+ \d+ \d+ \d+$/)
+    expect(before).toMatch(/^([\w-]{36} ){4}(\d+ ){7}\d+$/)
     writeFileSync(
       join(cluster.folder, 'b.toml'),
       `[[attestation.measurements]]\nvalue = "${'b0'.repeat(48)}"\nhardened_boot = true\n`,
     )
-    await shell(`eigenx-tee network update --measurements b.toml
-      eigenx-tee kms apply network.toml --config team/operator.toml --yes --no-wait`)
-    await runOperators()
-    // Any change of a pod makes the kubelet update its volumes at once.
-    await shell('kubectl annotate pods -l app.kubernetes.io/part-of=kms synced=now')
+    await shell('eigenx-tee network update --measurements b.toml')
+    await applyToTeam()
     await waitFor('guest B', () =>
       shell('eigenx-tee network status --guest b.toml --min-tolerance 1'),
     )
@@ -295,11 +313,22 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       text.replace('kms.example', `${NODE_ADDRESS}:${portOf(5)}`),
     )
     const [newcomer = ''] = /0x\w{40}/.exec(printed) ?? []
-    await onPage('network allow', (text) => text.replace('0x…', newcomer).replace('0.05', '1'))
+    expect(
+      await onPage('network allow', (text) =>
+        text.replaceAll('0x…', newcomer).replace('0.05', '1'),
+      ),
+    ).toMatch(/tolerance is ZERO.*\nsent /s)
+    await applyToTeam()
+    await onPage('kms apply')
     await onPage('kms serve', (text) => `${text} > operator.log 2>&1 &`)
     await shell('eigenx-tee kms doctor --config operator/operator.toml --timeout 240')
     const values = parseDocument(read('team/values.yaml'))
     const founder = String(values.getIn(['operators', '4', 'address']))
+    await onPage('members --remove', (text) => text.replace('0x…', founder))
+    await applyToTeam()
+    expect(await onPage('kms apply', (text) => text.replace(' --no-wait', ''))).toMatch(
+      /4 of 5 -> 3 of 4.*The operator runs/s,
+    )
     await onPage('kms leave', (text) => text.replace('0x…', founder))
 
     await expect(follow('network create', found)).rejects.toThrow(
@@ -317,5 +346,44 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     expect(status).toContain(newcomer.toLowerCase())
     expect(status).not.toContain(founder)
     expect(await servedKey(5)).toEqual(key)
+    expect(await cluster.kubectl('get', 'secrets', '-o', 'name')).toContain('secret/kms-4')
+  })
+
+  test('restores a deleted namespace from the bucket, reshares, and serves the same mnemonic', async () => {
+    const runPod = await prepareMnemonicPod(cluster)
+    const before = await runPod()
+    expect(before.mnemonic.split(' ')).toHaveLength(24)
+    const reportOf = async (n: number) =>
+      JSON.parse(await getFrom(cluster, portOf(n), '/health/ready'))
+    const waitForCopies = (epoch: number) =>
+      waitFor(`the copies of epoch ${epoch}`, async () => {
+        const names = (await bucket.list()).filter((name) =>
+          name.includes(`-${String(epoch).padStart(10, '0')}-`),
+        )
+        return [1, 2, 3].every((n) => names.some((name) => name.startsWith(`kms/kms-${n}/`)))
+      })
+    const { epoch, dependencies } = await reportOf(1)
+    expect(dependencies).toContainEqual(expect.objectContaining({ kind: 'offsite', state: 'ok' }))
+    await waitForCopies(epoch)
+
+    // One share remains, that of the independent operator.
+    await shell(`kubectl delete namespace ${NAMESPACE}; kubectl delete persistentvolumes --all`)
+    await cluster.runOnNode(['rm', '-r', ...TEAM.map((n) => `/var/volumes/kms-${n}`)])
+    for (const forget of forgetServices) forget()
+    await createNamespace()
+
+    const restored = await follow('kms restore', withImages, DEPLOY)
+    expect(restored.match(/is the latest final one/g), restored).toHaveLength(3)
+    await follow('maintenance=false', undefined, DEPLOY)
+    // A restored operator announces a new encryption key, which starts a reshare.
+    const reshared = await waitFor('a reshare', async () => {
+      const epochs = (await Promise.all([1, 2, 3, 5].map(reportOf))).map((one) => one.epoch)
+      return Math.min(...epochs) > epoch && Math.min(...epochs)
+    })
+    await waitFor('all four', () => shell('eigenx-tee network status --min-tolerance 1'))
+    const after = await runPod()
+    expect(after.mnemonic).toBe(before.mnemonic)
+    expect(after.version).toBeGreaterThan(before.version)
+    await waitForCopies(reshared)
   })
 })

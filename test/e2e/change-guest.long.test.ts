@@ -20,7 +20,9 @@ import { readSteps } from '../kit/walkthrough.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
 
 const PAGE = readFileSync(join(ROOT, 'docs/how-to/change-the-guest.md'), 'utf8')
-const COMMANDS = readSteps(PAGE).flatMap(({ text }) => text.trim().split('\n'))
+const COMMANDS = readSteps(PAGE)
+  .filter(({ kind }) => kind === 'type')
+  .flatMap(({ text }) => text.trim().split('\n'))
 const IMAGE = `registry.example.com/wallet@sha256:${'1'.repeat(64)}`
 const [A, B] = [SIMULATED_MEASUREMENT, 'b1'.repeat(48)]
 const day = (offset: number) =>

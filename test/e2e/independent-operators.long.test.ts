@@ -96,7 +96,11 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
   expect(await early.ended, 'an operator that is not yet allowed cannot register').not.toBe(0)
   expect(early.output()).toMatch(/listening.*operator stopped/s)
   const addresses = operators.map(({ address }) => address).join(' ')
-  await follow(main, 'network allow', (text) => text.replace('0x…', addresses))
+  await follow(main, 'network allow', (text) => text.replaceAll('0x…', addresses))
+  for (const { folder, terminal } of operators) {
+    copyFileSync(join(home, 'network.toml'), join(folder, 'network.toml'))
+    expect(await follow(terminal, 'kms apply')).toContain('no list -> 3 of 4')
+  }
   await Promise.all(operators.map(({ terminal }) => follow(terminal, 'kms serve')))
   const doctor = /`(eigenx-tee kms doctor .*?)`/.exec(PAGE)?.[1] ?? ''
   for (const report of await Promise.all(operators.map(({ folder }) => open(folder).run(doctor))))
