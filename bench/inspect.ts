@@ -34,12 +34,17 @@ export async function inspectRows(devnet: Devnet): Promise<Row[]> {
     await writeFile(root, JSON.stringify(sigstore.root))
     const command = [devnet.cliPath, 'inspect', app, '--network', network, '--sigstore-root', root]
     const verified = await measure(command, 'All 6 checks passed')
+    const strict = [...command, '--strict']
+    const { stdout } = await promisify(execFile)(process.execPath, strict).catch(Object)
+    const accept = /--accept \w{64}/.exec(stdout)?.[0].split(' ') ?? []
+    const reviewed = await measure([...strict, ...accept], 'All 6 checks passed')
     registry.resources.clear()
     const { value, cpu } = await measure(command, `${RELEASES} releases had this key`)
     return [
       { name: `inspect, ${RELEASES} disclosed releases`, value, unit: 's', budget: 3 },
       { name: 'CPU time of that command', value: cpu, unit: 's' },
       { name: 'with the provenance and command of each image', value: verified.value, unit: 's' },
+      { name: 'CPU time of the same with --strict', value: reviewed.cpu, unit: 's' },
     ]
   } finally {
     await registry.stop()

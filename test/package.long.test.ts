@@ -348,7 +348,7 @@ describe('the tutorial', () => {
       await page.waitFor(/Your pod has its key .* GREETING .* Release 1 /)
       await page.waitFor(/Verification report, as your users see the app/)
       await page.visit(new URL('report', url).href)
-      await page.waitFor(/Not fully verified .* passed History .* Release 1 current/)
+      await page.waitFor(/Needs review .* passed History .* Release 1 current/)
       await page.visit(url)
       await page.press('Restart the pod')
       await page.waitFor(/Restart the pod The pod has its key, from operator/)

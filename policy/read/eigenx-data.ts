@@ -18,7 +18,7 @@
 import { createFindings, type FindingSink, finding, quote, quoteList } from '../findings.ts'
 import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
-import { isBelow } from '../mount-path.ts'
+import { isBelow, MAX_PATH, resolvePath } from '../mount-path.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
 import {
   DATA_PATH,
@@ -278,9 +278,11 @@ export function reportWorkingDirectory(
   path: string,
   findings: FindingSink,
 ): void {
-  if (cwd === undefined || cwd === '/') return
-  const isPlain = /^(?:\/[^/]+)+$/.test(cwd) && !/\/\.{1,2}(?:\/|$)/.test(cwd)
-  const isOfImage = isPlain && !NOT_OF_THE_IMAGE.test(cwd)
+  if (cwd === undefined) return
+  // Where `..` leads depends on the image's links. Other spellings, such as `/root/`, do not.
+  const isPlain = cwd.startsWith('/') && cwd.length < MAX_PATH && !cwd.split('/').includes('..')
+  if (isPlain && resolvePath(cwd) === '/') return
+  const isOfImage = isPlain && !NOT_OF_THE_IMAGE.test(resolvePath(cwd))
   findings.push(
     isOfImage
       ? finding('WORKING_DIRECTORY', path, quote(cwd))

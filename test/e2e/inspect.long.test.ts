@@ -131,6 +131,16 @@ test('a released app passes every row, also on a pruned node', async () => {
   expect(rows.Release?.details).toContainEqual(['sealed', 'TOKEN (the owner chooses these values)'])
   expect((await run(`inspect ${url} ${TRUST}`)).text).toContain(`${app} (the URL’s own claim`)
 
+  const strict = await inspect(`${app} --strict`)
+  expect(strict).toMatchObject({ code: 1, report: { reviews: [{ isAccepted: false }] } })
+  const accept = `--accept ${strict.report.reviews?.[0]?.hash}`
+  expect(await inspect(`${app} --strict ${accept}`)).toMatchObject({ code: 0, open: [] })
+  const otherGuests = files['network.toml']?.replace(/"(0x)?[0-9a-f]{96}"/g, `"${'c'.repeat(96)}"`)
+  expect(await inspect(app, { 'network.toml': otherGuests })).toMatchObject({
+    code: 1,
+    rows: { History: says('unknown', 'your network file does not allow') },
+  })
+
   // The devnet's first app has only a pruned event, and no pins.
   const pruned = await inspect(devnet.app.appId)
   expect(pruned.rows.History).toMatchObject(says('failed', 'Release 0 allows the method ecdsa'))
@@ -163,6 +173,7 @@ test('a pending upgrade needs a review of its command, and names the release tha
   expect(open.report.reviews).toMatchObject([{ hash, releases: ['3'], isAccepted: false }])
   expect(open.rows.Pending?.reason).toContain('It keeps release 1 valid until 20')
   pages.review = open.html
+  pages.strict = (await inspect(`${app} --strict`)).html
   expect(await inspect(`${line} --accept ${hash}`)).toMatchObject({ code: 0, open: [] })
 
   const { contracts } = devnet
@@ -279,6 +290,7 @@ test.skipIf(chromium === undefined)(
       passing:
         /Verified .* All 9 checks passed.* What does it run.*BANNER=&lt;img .* acme\/app @ 9fceb02 .* Release 2 pending .* can be confirmed from .* Any 2 of these 2/,
       review: /Needs review .* To review: Pending.*--debug.* --accept \w{64}/,
+      strict: /Needs review .*BANNER=&lt;img .* 3 changes the settings above .*--debug/,
       failing: /Verification failed .* Failed: Release, History, Live\..* Release 1 past .* ecdsa/,
     }
     for (const [name, pattern] of Object.entries(expected)) {

@@ -197,7 +197,7 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
     const trust = '--network .eigenx-sim/network.toml --snp-roots .eigenx-sim/snp-roots.json'
     expect(
       await run(`eigenx-tee inspect https://localhost:${port} ${trust} --wallet ${wallet}`),
-    ).toEqual(succeeds(/No check failed\. Could not be verified: Source\./))
+    ).toEqual(succeeds(/No check failed\. To review: Source\./))
   })
 
   test('websites cannot reach the chain', async () => {

@@ -29,6 +29,7 @@ export type InspectOptions = RootsInput & {
   wallet?: readonly string[]
   repo?: readonly string[]
   minDelay?: number
+  strict?: boolean
   accept?: readonly string[]
   initdata?: readonly string[]
   bundle?: readonly string[]
@@ -67,6 +68,7 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
     wallets,
     repositories,
     accepted,
+    strict: options.strict,
     minDelay: options.minDelay,
     initdata: await Promise.all((options.initdata ?? []).map((path) => readWorkload(io, path))),
     bundles: bundle && (await Promise.all(bundle.map((path) => readJsonLines(io, path)))).flat(),

@@ -8,6 +8,7 @@ import { describeTimelock, describeTransfer, formatTime } from '../release/statu
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
 import { count, type Detail, type OperatorEntry, type Row, row, rowOf } from './report.ts'
 import { diffReleases } from './timeline.ts'
+import type { GuestCheck } from './unlisted-guests.ts'
 
 export type { AppFacts }
 
@@ -22,6 +23,7 @@ export type SetFacts = {
   registrar: string | undefined
   /** The network file lists a guest without `hardened_boot`, and does not refuse it. */
   servesUnhardened?: boolean
+  findUnlistedGuests?: GuestCheck | undefined
   /** How each member's published policy differs from the network file; no lines if it is unknown. */
   differences?: readonly { address: string; lines: readonly string[] | undefined }[]
 }
@@ -108,7 +110,11 @@ export function historyRow(app: AppFacts, set: SetFacts, generations: readonly n
     : []
   const details: Detail[] = [['key generation', generations.join(', ')]]
   const toRow = (verdict: Verdict): Row =>
-    rowOf('History', verdict, { details, warnings, required: hasGaps })
+    rowOf('History', verdict, {
+      details,
+      warnings,
+      required: hasGaps || admitsUnlisted(set, holders),
+    })
   const worst = evaluateAll(holders, (one) => custodyIn(set, one))
   if (worst.result === 'failed')
     return toRow({
@@ -167,13 +173,25 @@ export function pendingRow(app: AppFacts, set?: SetFacts): Row {
   return rowOf(
     'Pending',
     { ...verdict, reason: reason.join(' ') },
-    { details, warnings: [`An upgrade is waiting. ${when}`], required: isUnread },
+    {
+      details,
+      warnings: [`An upgrade is waiting. ${when}`],
+      required: isUnread || admitsUnlisted(set, [...coming, ...held]),
+    },
   )
 }
 
-function custodyIn(set: SetFacts | undefined, { custody, release }: Assessed): Verdict {
+const admitsUnlisted = (set: SetFacts | undefined, releases: readonly Assessed[]): boolean =>
+  releases.some(({ release }) => release && set?.findUnlistedGuests?.(release.publicEnv)?.isNamed)
+
+export function custodyIn(set: SetFacts | undefined, { custody, release }: Assessed): Verdict {
   const isOpen = set?.servesUnhardened === true && !refusesUnhardenedBoot(release?.publicEnv ?? {})
   const reason =
     'admits guests that the network lists without hardened_boot, whose host may get the key'
-  return worstVerdict(custody, isOpen ? unknown(reason) : undefined)
+  const unlisted = release && set?.findUnlistedGuests?.(release.publicEnv)
+  return worstVerdict(
+    custody,
+    unlisted && unknown(unlisted.reason),
+    isOpen ? unknown(reason) : undefined,
+  )
 }

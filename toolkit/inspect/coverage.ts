@@ -1,12 +1,11 @@
 /** The Source row for every holder of the key, and the reviews that an inspection requires. @module */
+
+import { SOURCE_UNKNOWN } from '../release/assessment/differences.ts'
+import { type ReadImageConfig, readImageConfigs } from '../release/assessment/overrides.ts'
+import { withoutReviews } from '../release/assessment/release.ts'
 import {
-  listOverrides,
-  type ReadImageConfig,
-  readImageConfigs,
-} from '../release/assessment/overrides.ts'
-import {
+  type Detail,
   passed,
-  type Review,
   toReview,
   unknown,
   type Verdict,
@@ -14,17 +13,22 @@ import {
 } from '../release/assessment/verdict.ts'
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
 import { type ImageSource, type ReviewEntry, type Row, rowOf } from './report.ts'
+import { reviewKnownRisks, reviewStrictly } from './reviews.ts'
 import { type SourceOptions, sourceRow } from './source.ts'
 
 export type CoverageOptions = SourceOptions & {
   accepted: readonly string[]
   readImageConfig: ReadImageConfig
+  /** Every setting that is not an attested image's own needs a review. */
+  strict?: boolean | undefined
 }
 
 export type Coverage = {
   row: Row
   sources: ImageSource[]
   reviews: ReviewEntry[]
+  unreviewed: Detail[]
+  unattested: string[]
   /** The same facts, in which a release that differs from its images needs a review. */
   app: AppFacts
 }
@@ -35,25 +39,41 @@ export async function checkCoverage(
   holders: readonly Assessed[],
   options: CoverageOptions,
 ): Promise<Coverage> {
-  const { accepted, repositories } = options
+  const { accepted, repositories, strict } = options
   const images = [...new Set(holders.toReversed().flatMap((one) => one.images))].filter(Boolean)
-  const { row, sources } = await sourceRow(images, true, options)
-  // Without provenance the image itself is unverified, so its overrides need no review.
-  const attested = sources.map(({ image }) => image)
-  const configs = await readImageConfigs(attested, options.readImageConfig)
-  const overrides = new Map(holders.map((one) => [one, listOverrides(one, configs)]))
-  const ahead = [...runningOf(app), ...comingOf(app)]
-  const reviews = listReviews(holders, accepted, (one) => [
-    ...one.reviews.code,
-    ...(ahead.includes(one) ? one.reviews.identity : []),
-    ...(overrides.get(one) ?? []),
-  ])
-  const open = holders.filter((one) =>
-    overrides.get(one)?.some(({ hash }) => !accepted.includes(hash)),
+  const containers = holders.flatMap((one) => one.workloads).flatMap((one) => one.containers)
+  const reviewable = new Set(containers.map(({ image }) => image))
+  const { row, sources, unattested } = await sourceRow(images, true, options, reviewable)
+  const configs = await readImageConfigs(
+    sources.map(({ image }) => image),
+    options.readImageConfig,
   )
-  const warnings = open.length === 0 ? [] : ['Provenance does not cover the settings under review.']
+  const { entries, openSettings, hasOpenImages, unreviewed } = (
+    strict ? reviewStrictly : reviewKnownRisks
+  )({
+    holders,
+    ahead: [...runningOf(app), ...comingOf(app)],
+    attested: new Map(
+      sources.map((one) => [one.image, { ...one, config: configs.get(one.image) }]),
+    ),
+    unattested: new Set(unattested),
+    accepted,
+  })
+  const settle = (one: Assessed): Assessed => (strict ? withoutReviews(one) : one)
+  const reviewed = new Map(
+    holders.map((one) => [one, openSettings.has(one) ? withOpenReview(settle(one)) : settle(one)]),
+  )
+  const warnings = [
+    ...(openSettings.size === 0 ? [] : ['Provenance does not cover the settings under review.']),
+    ...(hasOpenImages ? [] : unattested.map((image) => `${image}: ${SOURCE_UNKNOWN}.`)),
+  ]
   const verdict =
-    row.result === 'passed' ? evaluateSources(app, holders, sources, repositories) : row
+    row.result === 'passed'
+      ? worstVerdict(
+          evaluateSources(app, holders.map(settle), sources, repositories),
+          hasOpenImages ? toReview('An image without provenance needs a review.') : undefined,
+        )
+      : row
   const reason = verdict === row ? row.reason : `${row.reason} ${verdict.reason}`.trim()
   return {
     row: rowOf(
@@ -62,12 +82,14 @@ export async function checkCoverage(
       { details: row.details, required: row.required, warnings },
     ),
     sources,
-    reviews,
-    app: withOpenReviews(app, open),
+    reviews: entries,
+    unreviewed,
+    unattested,
+    app: replaceReleases(app, reviewed),
   }
 }
 
-/** Whether the images, which all have provenance, are all that the holders could run. */
+/** Whether the checked images are all that the holders could run. */
 function evaluateSources(
   app: AppFacts,
   holders: readonly Assessed[],
@@ -76,7 +98,9 @@ function evaluateSources(
 ): Verdict {
   const repositoriesOf = (release: Assessed | undefined): string[] =>
     sources.flatMap(({ image, repository }) => (release?.images.includes(image) ? repository : []))
-  const named = repositoriesOf(app.current)
+  // If no current image has provenance, the newest image that has it names the repository.
+  const current = repositoriesOf(app.current)
+  const named = current.length > 0 ? current : sources.slice(0, 1).map((one) => one.repository)
   const worst = evaluateAll(holders, (one) => {
     const other = repositoriesOf(one).find((repository) => !named.includes(repository))
     return worstVerdict(
@@ -98,14 +122,16 @@ function evaluateSources(
   )
 }
 
-function withOpenReviews(app: AppFacts, open: readonly Assessed[]): AppFacts {
+function withOpenReview(one: Assessed): Assessed {
   const review = toReview('has a command or settings that its provenance does not cover')
-  const changed = new Map(
-    open.map((one): [Assessed, Assessed] => [
-      one,
-      { ...one, code: worstVerdict(one.code, review), custody: worstVerdict(one.custody, review) },
-    ]),
-  )
+  return {
+    ...one,
+    code: worstVerdict(one.code, review),
+    custody: worstVerdict(one.custody, review),
+  }
+}
+
+function replaceReleases(app: AppFacts, changed: ReadonlyMap<Assessed, Assessed>): AppFacts {
   const update = (one: Assessed): Assessed => changed.get(one) ?? one
   const { releases, served, current, pending, kept } = app
   return {
@@ -116,19 +142,4 @@ function withOpenReviews(app: AppFacts, open: readonly Assessed[]): AppFacts {
     pending: pending && update(pending),
     kept: kept && { ...kept, release: kept.release && update(kept.release) },
   }
-}
-
-function listReviews(
-  releases: readonly Assessed[],
-  accepted: readonly string[],
-  reviewsOf: (release: Assessed) => readonly Review[],
-): ReviewEntry[] {
-  const entries = new Map<string, ReviewEntry>()
-  for (const release of releases)
-    for (const review of reviewsOf(release)) {
-      const ids = new Set(entries.get(review.hash)?.releases).add(String(release.id))
-      const isAccepted = accepted.includes(review.hash)
-      entries.set(review.hash, { ...review, releases: [...ids], isAccepted })
-    }
-  return [...entries.values()]
 }

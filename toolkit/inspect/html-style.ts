@@ -26,6 +26,8 @@ dl { display: grid; grid-template-columns: auto 1fr; gap: .1rem .75rem; font-siz
 dt, th { white-space: nowrap }
 .notice { margin-top: .75rem; padding: .6rem 1rem; border-radius: 8px; border: 1px solid var(--open);
   background: color-mix(in srgb, var(--open) 9%, var(--card)) }
+header .notice { grid-column: 1 / -1; margin-top: -.5rem }
+.divider > * { border-top: 1px solid var(--line) }
 ol { list-style: none; padding: 0 }
 .chain { display: grid; grid-template-columns: repeat(5, 1fr); gap: 1.4rem }
 .chain li { position: relative; display: grid; grid-template: auto 1fr auto / auto 1fr; gap: .4rem .5rem;

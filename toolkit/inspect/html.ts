@@ -12,6 +12,7 @@ import {
   count,
   type Detail,
   describeRoots,
+  listCaveats,
   listLimits,
   nameReleases,
   type ReleaseEntry,
@@ -41,6 +42,8 @@ const LINE_CLASSES: ReadonlyMap<string, string> = new Map([
   ['+', 'added'],
   ['-', 'removed'],
   ['container', 'heading'],
+  ['pod', 'heading'],
+  ['release', 'heading divider'],
 ])
 /** These lines of a release are only among the details of the Release check. */
 const BACKGROUND = [
@@ -76,15 +79,18 @@ export function renderReport(report: Report): string {
     <p>${sentence}${warnings > 0 && ` ${count(warnings, 'warning')} below.`}</p>
   </div>
   <dl>
-    <dt>App</dt><dd><code>${app ?? 'unknown'}</code>${report.isAppClaimed && ' (the URL’s own claim)'}</dd>
+    ${url !== null && html`<dt>App</dt><dd><code>${app ?? 'unknown'}</code>${report.isAppClaimed && ' (the URL’s own claim)'}</dd>`}
+    <dt>Mode</dt><dd>${report.isStrict ? 'strict' : 'not strict'}</dd>
     <dt>Chain</dt><dd>${report.chainId}${report.block !== null && `, block ${report.block}`}</dd>
     <dt>Checked</dt><dd>${dateOf(Date.parse(report.inspectedAt) / 1000)}</dd>
   </dl>
+  ${listCaveats(report).map((caveat) => html`<p class="notice">${caveat}</p>`)}
   <div class="limits"><b>This does not cover</b><ul>${listLimits(report).map((limit) => html`<li>${limit}</li>`)}</ul></div>
 </header>
 ${roots && html`<p class="notice">${roots}</p>`}
 ${changes?.length ? html`<div class="notice"><b>Changed since the earlier report</b>${changes.map((change) => html`<div>${change}</div>`)}</div>` : ''}
 ${reviews(report)}
+${report.unreviewed?.length ? html`<h2>Settings that nobody reviewed</h2><section class="card padded review unknown">${table(report.unreviewed)}</section>` : ''}
 ${running(report)}
 <h2>Chain of trust</h2>
 <ol class="chain">${chainOfTrust(report)}</ol>
@@ -94,7 +100,7 @@ ${timeline(report)}
 ${operators(report)}
 <footer>
   <p>Anybody can edit a file like this one. To be sure, repeat the checks with a network file that you trust:</p>
-  <p><code>eigenx-tee inspect ${url ?? app}${url && app && ` --app ${app}`} --network network.toml</code></p>
+  <p><code>eigenx-tee inspect ${url ?? app}${url && app && ` --app ${app}`} --network network.toml --strict</code></p>
 </footer>
 </main>
 </html>
@@ -150,7 +156,15 @@ const originOf = (image: string, sources: Report['sources']): Detail[] =>
       `${repository} at ${commit} (${[ref, trigger].filter(Boolean).join(', ')})`,
     ])
 
-function chainOfTrust({ rows, url, state, sources, releases, liveRelease }: Report): Html[] {
+function chainOfTrust({
+  rows,
+  url,
+  state,
+  sources,
+  releases,
+  liveRelease,
+  unattested,
+}: Report): Html[] {
   const find = (name: Row['name']): Row | undefined => rows.find((one) => one.name === name)
   const link = (name: Row['name'], title: string, value: string | undefined, claim: string) => {
     const { result, needsReview } = find(name) ?? {}
@@ -175,7 +189,14 @@ function chainOfTrust({ rows, url, state, sources, releases, liveRelease }: Repo
     link('Live', 'Hardware', hardware, 'Fresh attestation of this release'),
     link('History', 'App key', release, 'Only pinned code ever had it'),
     link('Release', 'Image', digest && `${shorten(digest, 7)}${more}`, 'Pinned on chain'),
-    link('Source', 'Source commit', commit && commit + more, 'Signed build provenance'),
+    link(
+      'Source',
+      'Source commit',
+      commit && commit + (unattested?.length ? '' : more),
+      unattested?.length
+        ? `${count(unattested.length, 'image')} accepted without provenance`
+        : 'Signed build provenance',
+    ),
   ]
 }
 

@@ -18,6 +18,7 @@ import { readImage } from '../release/registry/image.ts'
 import { withStoredReleases } from '../release/stored-releases.ts'
 import {
   controlRow,
+  custodyIn,
   historyRow,
   operatorsRow,
   pendingRow,
@@ -77,6 +78,7 @@ export async function inspectApp(input: Inspection): Promise<Report> {
     isAppClaimed: expected === undefined && app !== undefined,
     chainId,
     replacedRoots: input.replacedRoots,
+    isStrict: input.strict === true,
   }
   const unread = (reason: string, control?: Row): Report => {
     const rows = CHAIN_ROWS.map((name) =>
@@ -129,24 +131,30 @@ export async function evaluateApp(
       ...live.rows,
     ],
     state,
-    releases: listReleases(app),
+    releases: listReleases(app, (one) => custodyIn(set, one)),
     threshold: set.epoch?.threshold ?? null,
     operators: set.members,
     sources: source.sources,
     reviews: source.reviews,
+    isStrict: input.strict === true,
+    unreviewed: source.unreviewed,
+    unattested: source.unattested,
+    isOwnerRegistrar: [app.owner, ...(app.admins ?? [])].some(
+      (account) => account.toLowerCase() === set.registrar?.toLowerCase(),
+    ),
     liveRelease: live.release ?? null,
     changes: input.earlier ? changesSince(input.earlier.state, state) : null,
   }
 }
 
 /** @returns The reason instead, if the providers fail or disagree. */
-function readChain({ network, rpcUrls, initdata = [], accepted }: Inspection, app: Address) {
+function readChain({ network, rpcUrls, initdata = [], accepted, now }: Inspection, app: Address) {
   return withNetworkChain(network, rpcUrls, async (chain) => {
     const { contracts } = chain.config
     const { appController } = contracts
     const reader = withStoredReleases(chain.reader, appController, contracts)
     try {
-      const set = await readSet(chain)
+      const set = await readSet(chain, now().getTime() / 1000)
       const masterPublicKey = set.pinnedKey ?? set.epoch?.masterPublicKey
       const { avs, operatorSetId } = contracts
       const expected = {

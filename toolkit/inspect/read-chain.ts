@@ -28,11 +28,12 @@ import { type AppPlace, readView } from '../release/status.ts'
 import { readUpgraders } from './admins.ts'
 import type { SetFacts } from './chain-rows.ts'
 import { type AppFacts, assessReleases, type Workload } from './releases.ts'
+import { createGuestCheck } from './unlisted-guests.ts'
 
 const MAX_DIFFERENCES = 4
 
 /** @throws EigenxError CHAIN_*, OPERATOR_SET_INVALID, CONTRACT_UNEXPECTED */
-export async function readSet(chain: NetworkChain): Promise<SetFacts> {
+export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<SetFacts> {
   const { reader, config, network } = chain
   const today = await readOperatorSet(reader, config.contracts)
   const pinnedKey = network.masterPublicKey ?? config.epoch.masterPublicKey
@@ -68,13 +69,18 @@ export async function readSet(chain: NetworkChain): Promise<SetFacts> {
     }
   })
   const shared = publishPolicy(config)
-  const differences = members.map(({ address }) => {
-    const policy = policies[today.operators.findIndex((one) => one.address === address)]
+  const published = members.map(
+    ({ address }) => policies[today.operators.findIndex((one) => one.address === address)],
+  )
+  const differences = members.map(({ address }, index) => {
+    const policy = published[index]
     return { address, lines: policy && describeDifferences(shared, policy, MAX_DIFFERENCES) }
   })
   return {
     members,
     differences,
+    findUnlistedGuests:
+      winner && createGuestCheck(shared, published, winner.output.threshold, nowSeconds),
     epoch: winner && {
       number: winner.output.epoch,
       threshold: winner.output.threshold,

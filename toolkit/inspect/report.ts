@@ -1,7 +1,9 @@
 /** The result of an inspection, as `--json` prints it, and its verdict. Pure. @module */
 import { printable } from '../../sdk/node/printable.ts'
+import { SOURCE_UNKNOWN } from '../release/assessment/differences.ts'
 import {
   type Detail,
+  escapeCharacter,
   escapeInvisible,
   type Result,
   type Review,
@@ -11,6 +13,8 @@ import {
 
 /** The length limit of a text, except in a review. Nearly all texts quote untrusted input. */
 const MAX_TEXT = 4096
+/** Invisible characters, blanks other than the space, and combining marks that pile up over other lines. */
+const HIDDEN = /[\p{Default_Ignorable_Code_Point}\p{C}\u2800]|(?! )\p{Z}|\p{M}(?<=\p{M}{3})/gu
 
 export { type Detail, type Result, worstOf }
 
@@ -120,6 +124,14 @@ export type Findings = Subject & {
   sources: readonly ImageSource[]
   /** What provenance does not cover, for `--accept`. */
   reviews?: readonly ReviewEntry[]
+  /** With `--strict`: the exit code is 0 only if every row passed. */
+  isStrict?: boolean
+  /** Without `--strict`: the settings that are neither an image's own nor part of a review. */
+  unreviewed?: readonly Detail[]
+  /** The images without provenance, which a review names by their digests. */
+  unattested?: readonly string[]
+  /** The app's owner, or one of its admins, also admits and removes the operators. */
+  isOwnerRegistrar?: boolean
   /** The release whose pod served the URL, if that was verified. */
   liveRelease?: string | null
   /** With `--since`. */
@@ -166,15 +178,16 @@ export const count = (n: number, noun: string): string => `${n} ${noun}${n === 1
 
 /** Also makes every text safe for a terminal. */
 export function conclude(findings: Findings): Report {
-  const { rows, changes } = findings
+  const { rows, changes, isStrict } = findings
   const verdict = worstOf(rows.map(({ result }) => result))
-  const isUnmet = rows.some(({ required, result }) => required && result !== 'passed')
+  const isUnmet = rows.some(({ required, result }) => (required || isStrict) && result !== 'passed')
   const exitCode = verdict === 'failed' || isUnmet || (changes?.length ?? 0) > 0 ? 1 : 0
-  const { reviews = [], ...others } = findings
+  const { reviews = [], unreviewed = [], ...others } = findings
   const report: Report = { version: 1, verdict, exitCode, ...others }
   return {
-    ...mapTexts(report, (text) => printable(cut(text))),
-    reviews: mapTexts(reviews, escapeInvisible),
+    ...mapTexts(report, (text) => printable(cut(text)).replace(HIDDEN, escapeCharacter)),
+    reviews: reviews.map((one) => ({ ...one, lines: mapTexts(one.lines, escapeInvisible) })),
+    unreviewed: mapTexts(unreviewed, (text) => cut(escapeInvisible(text))),
   }
 }
 
@@ -215,6 +228,19 @@ export function summarise({ rows, verdict, reviews = [] }: Report): {
     title: verdict === 'failed' ? 'Verification failed' : otherwise,
     sentence: sentence.filter(Boolean).join(' '),
   }
+}
+
+/** What a reader must know beside the verdict, even if that is "Verified". */
+export function listCaveats(report: Report): string[] {
+  const { isOwnerRegistrar, unattested = [], unreviewed = [] } = report
+  return [
+    isOwnerRegistrar === true &&
+      'The app’s owner is also the registrar, who chooses the operators. With operators of its own, the owner can obtain the app key.',
+    unattested.length > 0 &&
+      `${count(unattested.length, 'image')} without provenance: ${SOURCE_UNKNOWN}.`,
+    unreviewed.length > 0 &&
+      `Nobody reviewed ${count(unreviewed.length, 'setting')} that no provenance covers. Pass --strict to review every setting.`,
+  ].filter((caveat) => caveat !== false)
 }
 
 export const nameReleases = ({ releases }: ReviewEntry): string =>

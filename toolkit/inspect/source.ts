@@ -49,12 +49,17 @@ export function parseRepository(text: string): string | undefined {
   return name && `https://github.com/${name.toLowerCase()}`
 }
 
-/** @param isWhole - `images` are all that the pods run. */
+/**
+ * @param isWhole - `images` are all that the pods run.
+ * @param reviewable - Images that a user may accept without provenance. Those that have none are
+ *   returned as `unattested`, and the caller must not pass the row before they are accepted.
+ */
 export async function sourceRow(
   images: readonly string[],
   isWhole: boolean,
   options: SourceOptions,
-): Promise<{ row: Row; sources: ImageSource[] }> {
+  reviewable: ReadonlySet<string> = new Set(),
+): Promise<{ row: Row; sources: ImageSource[]; unattested: string[] }> {
   const required = options.repositories.length > 0
   const listed = images.slice(0, MAX_IMAGES)
   const find = createFinder(options)
@@ -63,13 +68,19 @@ export async function sourceRow(
     checkImage(image, await find(image), digests, options.repositories),
   )
   const sources = checked.flatMap((one) => ('kind' in one ? [] : one))
-  const problems = checked.flatMap((one) => ('kind' in one ? one : []))
+  const refused = checked.flatMap((one) => ('kind' in one ? one : []))
+  // An app without any image of the required repository is not that repository's app.
+  const isAcceptable = ({ kind, image }: Problem): boolean =>
+    kind === 'missing' && reviewable.has(image) && (!required || sources.length > 0)
+  const missing = refused.filter(isAcceptable)
+  const problems = refused.filter((one) => !isAcceptable(one))
   const details = sources.flatMap((source): Detail[] =>
     Object.entries(source).filter(([, value]) => value !== ''),
   )
   const conclude = (result: Row['result'], reason: string) => ({
     row: row('Source', result, reason, { details, required }),
     sources,
+    unattested: missing.map(({ image }) => image),
   })
   // A format that this version cannot verify says nothing against the image, even with --repo.
   const failures = problems.filter(({ kind }) =>
@@ -84,7 +95,8 @@ export async function sourceRow(
   const repositories = [...new Set(sources.map(({ repository }) => repository))]
   const more = repositories.length - MAX_NAMED
   const named = repositories.slice(0, MAX_NAMED).join(', ') + (more > 0 ? ` and ${more} more` : '')
-  return conclude('passed', `GitHub Actions built ${count(listed.length, 'image')} from ${named}.`)
+  const built = `GitHub Actions built ${count(sources.length, 'image')} from ${named}.`
+  return conclude('passed', `${sources.length > 0 ? built : ''} ${describe(missing)}`.trim())
 }
 
 /** Invalid provenance comes first. Releases share the names of their images, so digests are shown. */

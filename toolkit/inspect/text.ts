@@ -5,6 +5,7 @@ import type { Paint } from '../release/terminal.ts'
 import {
   type Detail,
   describeRoots,
+  listCaveats,
   listLimits,
   nameReleases,
   type Report,
@@ -16,6 +17,7 @@ const STYLES = { passed: 'green', failed: 'red', unknown: 'yellow' } as const
 const INDENT = ' '.repeat(21)
 /** `--json` and `--html` have all. */
 const LISTED_RELEASES = 10
+const LISTED_SETTINGS = 50
 
 export function formatReport(report: Report, paint: Paint): string[] {
   const { app, url, chainId, block, changes } = report
@@ -34,6 +36,7 @@ export function formatReport(report: Report, paint: Paint): string[] {
     )
   }
   for (const review of report.reviews ?? []) lines.push('', ...formatReview(review, paint))
+  lines.push(...formatUnreviewed(report, paint))
   if (changes?.length === 0) lines.push('', 'Nothing has changed since the earlier report.')
   else if (changes)
     lines.push(
@@ -47,6 +50,7 @@ export function formatReport(report: Report, paint: Paint): string[] {
     ...lines,
     '',
     `${paint(STYLES[report.verdict], `${title}.`)} ${sentence}`,
+    ...listCaveats(report).map((caveat) => paint('yellow', caveat)),
     ...(roots === undefined ? [] : [paint('yellow', roots)]),
     'This does not cover:',
     ...listLimits(report).map((limit) => `  - ${limit}`),
@@ -60,6 +64,17 @@ function formatReview(review: ReviewEntry, paint: Paint): string[] {
     `${paint(isAccepted ? 'green' : 'yellow', title)} ${question}`,
     ...layoutColumns(lines).map((line) => `  ${line}`),
     ...(isAccepted ? [] : [`  Once you have read it: --accept ${hash}`]),
+  ]
+}
+
+function formatUnreviewed({ unreviewed = [] }: Report, paint: Paint): string[] {
+  if (unreviewed.length === 0) return []
+  const hidden = unreviewed.length - LISTED_SETTINGS
+  return [
+    '',
+    paint('yellow', 'Settings that nobody reviewed:'),
+    ...layoutColumns(unreviewed.slice(0, LISTED_SETTINGS)).map((line) => `  ${line}`),
+    ...(hidden > 0 ? [`  and ${hidden} more: see --json or --html`] : []),
   ]
 }
 

@@ -1,13 +1,16 @@
 /** The report's list of releases, with what each one changed. Pure. @module */
-import type { AppFacts, Assessed } from './releases.ts'
+import type { AppFacts, Assessed, Verdict } from './releases.ts'
 import type { Detail, ReleaseEntry } from './report.ts'
 
 const MAX_DIFF_LINES = 200
 
-export function listReleases({ releases, current, pending }: AppFacts): ReleaseEntry[] {
+export function listReleases(
+  { releases, current, pending }: AppFacts,
+  custodyOf: (release: Assessed) => Verdict,
+): ReleaseEntry[] {
   let before: Assessed | undefined
   return releases.map((release): ReleaseEntry => {
-    const { id, block, wasCurrent, images, generations = null, custody, runs } = release
+    const { id, block, wasCurrent, images, generations = null, runs } = release
     const past = wasCurrent ? 'past' : 'never current'
     const state = release === current ? 'current' : release === pending ? 'pending' : past
     const changes = before === undefined ? [] : diffReleases(before, release)
@@ -19,7 +22,7 @@ export function listReleases({ releases, current, pending }: AppFacts): ReleaseE
       images,
       generations,
     } as const
-    return { ...entry, ...custody, runs, changes }
+    return { ...entry, ...custodyOf(release), runs, changes }
   })
 }
 

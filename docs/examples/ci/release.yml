@@ -31,7 +31,7 @@ jobs:
       - name: Test the app
         run: eigenx-tee sim run -- npm test
 
-  # Signs from which commit the image was built, for "eigenx-tee inspect --repo".
+  # Signs from which commit the image was built, for "eigenx-tee inspect --strict --repo".
   image:
     if: github.event_name == 'push'
     runs-on: ubuntu-latest

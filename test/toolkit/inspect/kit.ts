@@ -42,12 +42,17 @@ export const claimOf = (env: Env): string =>
 /** The last release is the current one. */
 export function appOf(
   history: readonly (Env | 'missing')[],
-  { pending, given, trust }: { pending?: Env; given?: Workload[]; trust?: Trust } = {},
+  {
+    pending,
+    given,
+    trust,
+    encryptedEnv = '',
+  }: { pending?: Env; encryptedEnv?: string; given?: Workload[]; trust?: Trust } = {},
 ): AppFacts {
   const published = [...history, ...(pending ? [pending] : [])].map((publicEnv, index) => {
     const id = BigInt(index)
     const block = { number: id + 1n, hash: '0x00', timestamp: 1_800_000_000 + index } as const
-    const fields = { app: APP_ID, logIndex: 0, abi: 'v1.5', encryptedEnv: '' } as const
+    const fields = { app: APP_ID, logIndex: 0, abi: 'v1.5', encryptedEnv } as const
     const image = { registry: 'registry.example.com/app', imageDigest: digestOf(index) }
     const release =
       publicEnv === 'missing'

@@ -212,14 +212,14 @@ test('no history with code outside the named source is verified, and every hones
       )
       const isReviewable = escapes.every(
         ({ feature, image, isOpen, workload }) =>
-          feature.result === 'review' &&
+          feature.result !== 'failed' &&
           !isOpen &&
-          isNamed(image) &&
+          (isNamed(image) || (image === 4 && (!given.hasRepo || report.sources.length > 0))) &&
           publish(given).some((one) => one.workload === workload && !one.isHidden),
       )
       expect(trusting.report.verdict === 'passed').toBe(isReviewable)
       for (const { feature } of isReviewable ? escapes : [])
-        expect(JSON.stringify(report.reviews)).toContain(feature.shows)
+        expect(JSON.stringify(report.reviews)).toContain(feature.shows ?? 'source unknown')
       seen[isReviewable ? 'accepted' : 'refused']++
     }),
     { numRuns: 400, includeErrorInReport: true },

@@ -198,6 +198,13 @@ test('the owner cannot hide code in a sealed variable by its spelling', () => {
     'PATH SHELL PS4 PGOPTIONS RUBYOPT NODE_TLS_X REQUESTS_CA_BUNDLE ld_preload PHP_TOKEN_X'
   for (const name of [...loaders.split(' '), ' PATH', 'LD_PRELOAD=_TOKEN'])
     expect(powerOf(name), name).toBe('loads')
+  const ofFrameworks =
+    'FLASK_APP flask_run_cert DJANGO_SETTINGS_MODULE GIT_SSH_COMMAND GIT_CONFIG_KEY_0 GUNICORN_CMD_ARGS PIP_INDEX_URL'
+  for (const name of ofFrameworks.split(' ')) expect(powerOf(name), name).toBe('loads')
+  for (const name of 'FLASK_MAIL_SERVER DJANGO_DB_HOST GIT_REPO_URL LD_SDK_KEY BUNDLE_ID'.split(
+    ' ',
+  ))
+    expect(powerOf(name), name).toBe('prefix')
   const suspects = 'X_PRELOAD X_STARTUP X_LIB_DIR X_HOOK_URL CMD_ID X_EVAL_KEY'
   for (const name of [...suspects.split(' '), 'A B_TOKEN'])
     expect(powerOf(name), name).toBe('may load')

@@ -30,6 +30,10 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
       delayArgument('--min-delay'),
     )
     .option(
+      '--strict',
+      'review every setting that is not an attested image’s own, and exit with code 0 only for "Verified"',
+    )
+    .option(
       '--accept <hash>',
       'accept a review that you have read in the report; repeatable',
       collect,
@@ -45,8 +49,8 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
     .addHelpText(
       'after',
       help(
-        'Each check is passed, failed or unknown. Exit code 0 means that none failed, that the chain was read whole, and that the URL and everything you required passed. Other checks may still be unknown.',
-        '$ eigenx-tee inspect https://app.example.com --app 0x… --repo https://github.com/acme/app --min-delay 48h',
+        'Each check is passed, failed or unknown. Exit code 0 means that none failed, that the chain was read whole, and that the URL and everything you required passed. Without --strict, other checks may still be unknown.',
+        '$ eigenx-tee inspect https://app.example.com --strict --app 0x… --repo https://github.com/acme/app --min-delay 48h',
         '$ eigenx-tee inspect 0x… --json > seen.json',
         '$ eigenx-tee inspect 0x… --since seen.json      from cron',
       ),

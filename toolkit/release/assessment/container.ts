@@ -11,26 +11,23 @@ import {
   splitWords,
 } from '../../../policy/prepare/host-scripts.ts'
 import type { Container } from './policy-data.ts'
-import { isNameOfData, parseVariable, powerOf, type Variable } from './variables.ts'
-import { type Detail, type Review, reviewOf } from './verdict.ts'
+import { isCommit, isNameOfData, parseVariable, powerOf, type Variable } from './variables.ts'
+import { type Detail, type Review, reviewOf, uniqueLines } from './verdict.ts'
 
 /** A volume here would hide or replace programs, libraries or their settings. */
 const SYSTEM_FOLDERS = ['/bin', '/sbin', '/lib', '/lib64', '/etc', '/usr']
-/** Those of containerd's default, and three that servers often add. The agent also takes other spellings. */
-const PLAIN_CAPABILITIES = [
-  ...[
-    'AUDIT_WRITE',
-    'CHOWN',
-    'DAC_OVERRIDE',
-    'FOWNER',
-    'FSETID',
-    'KILL',
-    'MKNOD',
-    'NET_BIND_SERVICE',
-  ],
-  ...['NET_RAW', 'SETFCAP', 'SETGID', 'SETPCAP', 'SETUID', 'SYS_CHROOT'],
-  ...['IPC_LOCK', 'SYS_NICE', 'SYS_RESOURCE'],
+/** What containerd grants if the manifest is silent. */
+export const DEFAULT_CAPABILITIES: readonly string[] = [
+  ...['AUDIT_WRITE', 'CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'KILL', 'MKNOD'],
+  ...['NET_BIND_SERVICE', 'NET_RAW', 'SETFCAP', 'SETGID', 'SETPCAP', 'SETUID', 'SYS_CHROOT'],
 ].map((name) => `CAP_${name}`)
+/** With three that servers often add. The agent also takes other spellings. */
+const PLAIN_CAPABILITIES = [
+  ...DEFAULT_CAPABILITIES,
+  'CAP_IPC_LOCK',
+  'CAP_SYS_NICE',
+  'CAP_SYS_RESOURCE',
+]
 const MOUNT_LABELS = {
   scratch: 'empty volume',
   image_volume: 'empty volume',
@@ -44,6 +41,8 @@ export type PodContext = {
   enforcesShapes: boolean
   /** Where eigenx.toml mounts the persistent volume, whatever the policy lists. */
   volumePaths: readonly string[]
+  /** The paths of each volume that the pod mounts at several paths. */
+  sharedPaths?: readonly (readonly string[])[]
 }
 
 const variablesOf = ({ env }: Container): Variable[] => env.map(parseVariable)
@@ -73,7 +72,29 @@ export function markFillable(containers: readonly Container[]): Container[] {
   }))
 }
 
-function shapeOf(container: Container, name: string, pod: PodContext): string | undefined {
+/** A file that is written at one of a volume's paths also appears at the others. */
+export function listSharedPaths(
+  containers: readonly Container[],
+  volumePaths: readonly string[],
+): string[][] {
+  const volumes = new Map<string, Set<string>>()
+  for (const { volume, destination } of containers.flatMap(({ mounts }) => mounts))
+    if (volume !== undefined)
+      volumes.set(volume, (volumes.get(volume) ?? new Set<string>()).add(resolvePath(destination)))
+  return [...volumes.values(), new Set(volumePaths.map(resolvePath))]
+    .filter(({ size }) => size > 1)
+    .map((paths) => [...paths].sort())
+}
+
+export function describeMount(mount: Container['mounts'][number]): Detail {
+  const { kind, destination, volume, medium, read_only: isReadOnly } = mount
+  const notes = [volume, medium && 'in memory', isReadOnly && 'read-only']
+    .filter(Boolean)
+    .join(', ')
+  return [MOUNT_LABELS[kind], notes === '' ? destination : `${destination} (${notes})`]
+}
+
+export function shapeOf(container: Container, name: string, pod: PodContext): string | undefined {
   const shapes = { ...(pod.enforcesShapes && container.env_shapes), ...container.boot_values }
   return Object.hasOwn(shapes, name) ? shapes[name] : undefined
 }
@@ -100,10 +121,7 @@ export function describeContainer(container: Container, pod: PodContext): Detail
     ...container.open_env.map(
       (one): Detail => ['host sets', `${one} (${shapeOf(container, one, pod) ?? 'any word'})`],
     ),
-    ...mounts.map(({ kind, destination, volume, read_only: isReadOnly }): Detail => {
-      const notes = [volume, isReadOnly && 'read-only'].filter(Boolean).join(', ')
-      return [MOUNT_LABELS[kind], notes === '' ? destination : `${destination} (${notes})`]
-    }),
+    ...mounts.map(describeMount),
     ['user', limits.filter(Boolean).join(', ')],
     ['capabilities', capabilities.map((one) => one.replace(/^CAP_/, '')).join(' ') || 'none'],
   ]
@@ -125,8 +143,15 @@ export function findHiddenCode(container: Container): string | undefined {
   return script && `runs code from ${script}, which the host writes`
 }
 
-/** The settings that need a review whatever the image holds. */
 export function reviewAccess(container: Container, pod: PodContext): Review | undefined {
+  const lines = listAccess(container, pod)
+  const question =
+    'Can the host or the owner use these settings to run other code, or to get the key?'
+  return lines.length === 0 ? undefined : reviewWith(container, question, lines)
+}
+
+/** The settings that need a review whatever the image holds. */
+export function listAccess(container: Container, pod: PodContext): Detail[] {
   const { args, exec, cwd, mounts, capabilities } = container
   const variables = variablesOf(container)
   const isOfHost = isWithin(hostPaths(container))
@@ -137,7 +162,8 @@ export function reviewAccess(container: Container, pod: PodContext): Review | un
     ...pod.volumePaths,
   ]
   const isDefault = (destination: string): boolean => ALWAYS_OF_HOST.includes(destination)
-  const lines: Detail[] = [
+  const mounted = new Set(volumes.map(resolvePath))
+  return [
     ...exec.map((command): Detail => ['host may run', JSON.stringify(command)]),
     ...hostMounts(container)
       .filter(({ destination }) => !isDefault(destination))
@@ -154,38 +180,53 @@ export function reviewAccess(container: Container, pod: PodContext): Review | un
     ...[...new Set(volumes)]
       .filter(coversCode(container))
       .map((path): Detail => ['volume over code', path]),
+    ...(pod.sharedPaths ?? [])
+      .filter((paths) => paths.some((path) => mounted.has(path)))
+      .map((paths): Detail => ['one volume at', JSON.stringify(paths)]),
     ...capabilities
       .filter((name) => !PLAIN_CAPABILITIES.includes(name))
       .map((name): Detail => ['capability', name]),
   ]
-  if (lines.length === 0) return undefined
-  const question =
-    'Can the host or the owner use these settings to run other code, or to get the key?'
-  return reviewWith(container, question, lines)
 }
+
+/** The variables that a container of this image has if the manifest sets none. */
+export function ownVariables(image?: ImageConfig): Map<string, string> {
+  const own = new Map([['PATH', DEFAULT_PATH]])
+  for (const { name, value } of (image?.env ?? []).map(parseVariable)) own.set(name, value)
+  return own
+}
+
+export const hasOwnCommand = (container: Container, image?: ImageConfig): boolean =>
+  image !== undefined &&
+  JSON.stringify(container.args) === JSON.stringify(ownCommand(image)) &&
+  !container.args.some((word) => usesBootValue(container, word))
+
+export const hasOwnDirectory = ({ cwd }: Container, image?: ImageConfig): boolean =>
+  image !== undefined && resolvePath(cwd) === resolvePath(image.workingDir ?? '')
 
 /**
  * Provenance covers the command, directory and variables that are built into the image.
  * @param image - `undefined` if it could not be read: nothing counts as the image's own then.
+ * @param commit - Of the image's provenance. A variable such as GIT_SHA may repeat it.
  */
-export function reviewOverrides(container: Container, image?: ImageConfig): Review | undefined {
-  const { args, cwd, open_env: open } = container
-  const own = new Map([['PATH', DEFAULT_PATH]])
-  for (const { name, value } of (image?.env ?? []).map(parseVariable)) own.set(name, value)
+export function reviewOverrides(
+  container: Container,
+  image?: ImageConfig,
+  commit?: string,
+): Review | undefined {
+  const { open_env: open } = container
+  const own = ownVariables(image)
   const variables = variablesOf(container)
   const changed = variables.filter(
     ({ name, value, isSealed }) =>
       !isSealed &&
       powerOf(name) !== 'none' &&
+      !(powerOf(name) === 'prefix' && isCommit(value, commit)) &&
       (own.get(name) !== value || usesBootValue(container, value)),
   )
   const present = new Set([...variables.map(({ name }) => name), ...open])
   const removed = [...own.keys()].filter((name) => !present.has(name) && powerOf(name) !== 'none')
-  const isOwnCommand =
-    image !== undefined &&
-    JSON.stringify(args) === JSON.stringify(ownCommand(image)) &&
-    !args.some((word) => usesBootValue(container, word)) &&
-    cwd === (image.workingDir || '/')
+  const isOwnCommand = hasOwnCommand(container, image) && hasOwnDirectory(container, image)
   const declared = image?.volumes?.map(resolvePath) ?? []
   const emptied = container.mounts.filter(
     ({ kind, destination }) =>
@@ -222,24 +263,29 @@ function reviewWith(container: Container, question: string, own: readonly Detail
       .map(lineOf),
     ...open.filter((name) => words.has(name)).map((name): Detail => ['host sets', name]),
   ]
-  return reviewOf(question, [...new Map(lines.map((line) => [String(line), line])).values()])
+  return reviewOf(question, uniqueLines(lines))
 }
 
-const usesBootValue = ({ boot_values: values }: Container, text: string): boolean =>
+export const usesBootValue = ({ boot_values: values }: Container, text: string): boolean =>
   Object.keys(values).some((name) => text.includes(`$(${name})`))
 
 /** Another container, or an earlier release, may have written what the container then loads. */
 function coversCode(container: Container): (volume: string) => boolean {
   const { args, cwd } = container
   const loaded = variablesOf(container)
-    .filter(({ name }) => powerOf(name) === 'loads' && !/^(?:HOME$|XDG_)/.test(name))
+    .filter(
+      ({ name }) => ['loads', 'prefix'].includes(powerOf(name)) && !/^(?:HOME$|XDG_)/.test(name),
+    )
     .flatMap(({ value }) => splitWords(value.replaceAll(':', ' ')))
     .filter((path) => path.startsWith('/'))
-  const code = [...new Set([cwd, ...loaded, ...listPrograms(args, cwd)])].map(resolvePath)
-  const isOfSystem = isWithin(SYSTEM_FOLDERS)
+  const programs = listPrograms(args, cwd)
+  const code = [...new Set([cwd, ...loaded, ...programs])].map(resolvePath)
+  // A program loads modules from the folders beside it. Every volume is below `/`, which says nothing.
+  const folders = [...code, ...programs.map((path) => resolvePath(`${path}/..`))]
+  const isInCode = isWithin([...SYSTEM_FOLDERS, ...folders.filter((path) => path !== '/')])
   return (volume) => {
     const folder = resolvePath(volume)
     const holdsLibraries = /\/(?:node_modules|site-packages)\//.test(folder)
-    return isOfSystem(volume) || holdsLibraries || code.some((path) => path.startsWith(folder))
+    return isInCode(volume) || holdsLibraries || code.some((path) => path.startsWith(folder))
   }
 }

@@ -12,7 +12,8 @@ import { type Assessment, assessRelease, assessReleases, findHolders, keysOf } f
 import { escapeInvisible, type Review, worstVerdict } from './verdict.ts'
 import type { Workload } from './workload.ts'
 
-const PASSES = 'This release can be "Verified", if its images have build provenance.'
+const PASSES =
+  'This release can be "Verified", if its images have build provenance. With --strict, users first review what it changes in the images’ settings.'
 const LASTS = 'That lasts until the app rotates its key, which changes its wallet.'
 
 /** @returns Nothing if the release passes without a review. */

@@ -29,7 +29,11 @@ export function findOtherIdentity(
     : undefined
 }
 
-export function reviewIdentity({ mnemonic, chain, operators }: EigenxConfig): Review[] {
+/** @param hasSecrets - One of them may be MNEMONIC, which pods use unless `mnemonic = "derived"`. */
+export function reviewIdentity(
+  { mnemonic, chain, operators }: EigenxConfig,
+  hasSecrets: boolean,
+): Review[] {
   const providers = (chain?.rpcUrls ?? []).map((url) => ['RPC provider', url] as const)
   const log = ['EpochLog', operators.epochLog ?? 'none'] as const
   return [
@@ -37,6 +41,12 @@ export function reviewIdentity({ mnemonic, chain, operators }: EigenxConfig): Re
       reviewOf(
         'The wallet and TLS key come from a mnemonic that its author knows. Is that acceptable?',
         [['eigenx.toml', 'mnemonic = "imported"']],
+      ),
+    mnemonic === undefined &&
+      hasSecrets &&
+      reviewOf(
+        'The secrets may hold a mnemonic that its author knows, for the wallet and TLS key. Is that acceptable?',
+        [['eigenx.toml', 'lacks mnemonic = "derived"']],
       ),
     operators.masterPublicKey === undefined &&
       reviewOf('No master public key is pinned, so these sources choose it. Do you trust them?', [

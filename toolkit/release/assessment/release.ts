@@ -28,6 +28,16 @@ import {
 } from './verdict.ts'
 import { toWorkload, type Workload } from './workload.ts'
 
+export const SECRETS_LINE: Detail = [
+  'secrets',
+  'encrypted to the app; the owner chooses them, and they override public values',
+]
+const PASSED = {
+  code: passed('runs only its images, with the settings that are shown'),
+  custody: passed('admits only its pinned code'),
+  identity: passed('uses this app’s key'),
+}
+
 export type Assessment = {
   pins: readonly string[]
   /** Those of `pins` whose document is known. */
@@ -93,6 +103,18 @@ export function assessRelease(content: ReleaseContent, given: readonly Workload[
   return assess(content, openDocuments([content], given), {})
 }
 
+/** For `--strict`, whose one review takes the place of the release's own. */
+export function withoutReviews(release: Assessed): Assessed {
+  const settle = (part: keyof typeof PASSED): Verdict =>
+    release[part].needsReview ? PASSED[part] : release[part]
+  return {
+    ...release,
+    code: settle('code'),
+    custody: settle('custody'),
+    identity: settle('identity'),
+  }
+}
+
 function openDocuments(releases: readonly ReleaseContent[], given: readonly Workload[]): Documents {
   const texts = new Set(releases.flatMap(({ publicEnv }) => publicEnv[DISCLOSURE] ?? []))
   const open = (text: string): Workload | undefined =>
@@ -109,14 +131,14 @@ function assess(release: ReleaseContent, documents: Documents, trust: Trust): As
   const configs = workloads.flatMap(({ config }) => config ?? [])
   const reviews = {
     code: workloads.flatMap((workload) => workload.reviews),
-    identity: configs.flatMap(reviewIdentity),
+    identity: configs.flatMap((config) => reviewIdentity(config, release.encryptedEnv !== '')),
   }
   const ifOpen = (list: readonly Review[], reason: string): Verdict | undefined =>
     list.every(({ hash }) => accepted.includes(hash)) ? undefined : toReview(reason)
   const isValid = unlessRefused(() => releaseDemand({ app: '', ...release })) !== undefined
   const code = isValid
     ? worstVerdict(
-        passed('runs only its images, with the settings that are shown'),
+        PASSED.code,
         checkDisclosure(release, pins, documents),
         workloads.length < pins.length
           ? unknown(`does not disclose ${workloads.length === 0 ? 'its' : 'all its'} configuration`)
@@ -141,7 +163,7 @@ function assess(release: ReleaseContent, documents: Documents, trust: Trust): As
     code,
     custody: isValid ? assessCustody(release, pins, code) : code,
     identity: worstVerdict(
-      passed('uses this app’s key'),
+      PASSED.identity,
       ...configs.map((config) => expected && findOtherIdentity(config, expected)),
       ifOpen(reviews.identity, 'may use a wallet that somebody else knows, which needs a review'),
     ),
@@ -164,12 +186,11 @@ function checkDisclosure(
 }
 
 function describeEnvironment(release: ReleaseContent): Detail[] {
-  const secrets = 'encrypted to the app; the owner chooses them, and they override public values'
   return [
     ...Object.entries(declaredEnv(release)).map(
       ([name, value]): Detail => [isPin(name) ? 'pin' : 'public value', `${name}=${value}`],
     ),
-    ...(release.encryptedEnv === '' ? [] : [['secrets', secrets] as const]),
+    ...(release.encryptedEnv === '' ? [] : [SECRETS_LINE]),
   ]
 }
 
@@ -183,7 +204,7 @@ function assessCustody(release: ReleaseContent, pins: readonly string[], code: V
     pins.length === 0 && 'pins no pod configuration',
   ].filter(Boolean)
   if (ways.length > 0) return failed(ways.join('; '))
-  return code.result === 'passed' ? passed('admits only its pinned code') : code
+  return code.result === 'passed' ? PASSED.custody : code
 }
 
 /**

@@ -14,7 +14,7 @@ export type Verdict = {
 
 /** Something that no provenance covers. A user who has read it accepts it by its hash. */
 export type Review = {
-  /** SHA-256 of `lines`, so the same settings have the same hash in every release. */
+  /** The same settings have the same hash in every release. */
   hash: string
   /** What the reader has to decide. */
   question: string
@@ -41,8 +41,12 @@ export function reviewOf(question: string, lines: readonly Detail[]): Review {
   return { hash, question, lines }
 }
 
-/** Writes invisible characters as escapes, so that a reader sees all of a command. */
-export const escapeInvisible = (text: string): string =>
-  text.replace(/[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu, (character) =>
-    character === '\n' ? '\\n' : `\\u{${character.codePointAt(0)?.toString(16)}}`,
-  )
+export const uniqueLines = (lines: readonly Detail[]): Detail[] => [
+  ...new Map(lines.map((line) => [String(line), line])).values(),
+]
+
+export const escapeCharacter = (character: string): string =>
+  character === '\n' ? '\\n' : `\\u{${character.codePointAt(0)?.toString(16)}}`
+
+/** Escapes all but printable ASCII, so that no character of a command is invisible or imitates another. */
+export const escapeInvisible = (text: string): string => text.replace(/[^ -~]/gu, escapeCharacter)

@@ -10,8 +10,17 @@ import { splitPolicy } from '../../../policy/read/rego.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../../../policy/types.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
-import { describeContainer, findHiddenCode, markFillable, reviewAccess } from './container.ts'
+import {
+  describeContainer,
+  findHiddenCode,
+  listSharedPaths,
+  markFillable,
+  type PodContext,
+  reviewAccess,
+} from './container.ts'
+import { listFileSettings } from './file-settings.ts'
 import { type Container, MAX_POLICY_DATA, PolicyData } from './policy-data.ts'
+import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
 
 /** An initdata document without its inflated text, of which a long history would hold too much. */
@@ -22,6 +31,9 @@ export type Workload = {
   images: readonly string[]
   /** Empty unless the policy is understood. */
   containers: readonly Container[]
+  pod: PodContext
+  /** The settings of the whole pod that `--strict` puts up for review. */
+  settings: readonly Detail[]
   config: EigenxConfig | undefined
   logRecipients: readonly string[]
   /** Everything that decides what its pods run. */
@@ -65,11 +77,13 @@ export function toWorkload({ sha384, algorithm, digest, data }: Initdata): Workl
   const { analysis, findings } = analyseFiles(data)
   const policy = readPolicy(data['policy.rego'], analysis)
   const config = unlessRefused(() => parseStoredEigenxToml(data['eigenx.toml'] ?? ''))
+  const containers = markFillable(policy?.containers ?? [])
+  const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
   const pod = {
     enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
-    volumePaths: config?.volume?.mounts.map(({ path }) => path) ?? [],
+    volumePaths,
+    sharedPaths: listSharedPaths(containers, volumePaths),
   }
-  const containers = markFillable(policy?.containers ?? [])
   const listed = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
   const open = findings.filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
   const settings = listGuestSettings(data, findings)
@@ -79,6 +93,12 @@ export function toWorkload({ sha384, algorithm, digest, data }: Initdata): Workl
     digest: `${algorithm}:${bytesToHex(digest)}`,
     images: listed.map(({ image }) => image?.reference ?? 'an image that the policy does not name'),
     containers,
+    pod,
+    settings: [
+      ...listPolicySettings(analysis, policy),
+      ...listUnguarded(containers, config),
+      ...listFileSettings(data, config),
+    ],
     config,
     logRecipients: listLogRecipients(data),
     runs: [
@@ -144,7 +164,22 @@ function describePolicy(analysis?: PolicyAnalysis, policy?: PolicyData): Detail[
   return [
     ['agent policy', rules ? `${rules.name} ${rules.version}` : `unknown (${rulesSha256})`],
     ...(patterns ? [['host adds variables', patterns] as const] : []),
-    ...Object.entries(policy?.sysctls ?? {}).map((entry): Detail => ['sysctl', entry.join('=')]),
+    ...listPolicySettings(analysis, policy),
+  ]
+}
+
+function listUnguarded(containers: readonly Container[], config?: EigenxConfig): Detail[] {
+  const hasSealed = containers.some(({ env }) => env.some((item) => parseVariable(item).isSealed))
+  return hasSealed && config?.containerGuard === undefined
+    ? [['container guard', 'not required, so the host may be able to leave variables sealed']]
+    : []
+}
+
+function listPolicySettings(analysis?: PolicyAnalysis, policy?: PolicyData): Detail[] {
+  return [
+    ...Object.entries(policy?.sysctls ?? {})
+      .sort()
+      .map((entry): Detail => ['sysctl', entry.join('=')]),
     ...(analysis?.logsReadable ? [['logs', 'the host can read them'] as const] : []),
   ]
 }

@@ -1,0 +1,189 @@
+import { describe, expect, test } from 'vitest'
+import { renderReport } from '../../../toolkit/inspect/html.ts'
+import type { Report } from '../../../toolkit/inspect/report.ts'
+import { formatReport } from '../../../toolkit/inspect/text.ts'
+import { reviewOf } from '../../../toolkit/release/assessment/verdict.ts'
+import { APP_ID } from '../../helper/kit.ts'
+import { configOf } from '../release/kit.ts'
+import { commitOf, inspect, postgresOf, releaseOf, SEALED, variables } from './apps.ts'
+import { setOf } from './kit.ts'
+import { IMAGE, imageOf } from './workloads.ts'
+
+const strict = true
+const PLAIN = releaseOf([{}])
+const formsOf = (report: Report): string[] => [
+  renderReport(report),
+  formatReport(report, (_, text) => text).join('\n'),
+]
+const withPort = (PORT: string, version = 1) =>
+  releaseOf([{ image: imageOf(version), ...variables({ PORT }) }])
+
+describe('--strict', () => {
+  test('verifies an image that runs as it was built without a review', async () => {
+    expect(await inspect([PLAIN], { strict })).toMatchObject({ title: 'Verified', hashes: [] })
+  })
+
+  test('reviews the variable that the default mode only lists as unreviewed', async () => {
+    const history = [withPort('80 evil:app')]
+    const { title, report } = await inspect(history)
+    expect([title, report.unreviewed]).toEqual(['Verified', [['variable', 'PORT=80 evil:app']]])
+    for (const form of formsOf(report)) {
+      expect(form).toContain('Nobody reviewed 1 setting ')
+      expect(form.split('Settings that nobody reviewed')[1]).toContain('PORT=80 evil:app')
+    }
+    expect(await inspect(history, { strict, repositories: [] })).toMatchObject({
+      title: 'Needs review',
+      report: { exitCode: 1 },
+      shown: expect.stringContaining('PORT=80 evil:app'),
+    })
+  })
+
+  test('keeps an acceptance through an upgrade, and shows only what a later release changes', async () => {
+    const history = [withPort('81'), withPort('81', 2)]
+    const { hashes: accepted } = await inspect(history.slice(0, 1), { strict })
+    expect((await inspect(history, { strict, accepted })).title).toBe('Verified')
+    const pending = withPort('82', 3)
+    const { open, shown, hashes } = await inspect(history, { strict, accepted, pending })
+    expect(open).toEqual(['Pending'])
+    expect(shown).toMatch(
+      /release 2 changes.*\ncontainer c0\n- variable: PORT=81\n\+ variable: PORT=82$/,
+    )
+    expect((await inspect([...history, pending], { strict, accepted: hashes })).title).toBe(
+      'Verified',
+    )
+  })
+
+  test('does not let the hash of the current settings accept those of an earlier release', async () => {
+    const { hashes: accepted } = await inspect([withPort('81')], { strict })
+    const { open } = await inspect([withPort('82'), withPort('81')], { strict, accepted })
+    expect(open).toContain('History')
+  })
+
+  test('does not take the hash of a default review, which shows less', async () => {
+    const history = [releaseOf([{ command: ['other'] }])]
+    const { hashes: accepted, report } = await inspect(history)
+    expect(report.unreviewed).toEqual([])
+    expect((await inspect(history, { strict, accepted })).title).toBe('Needs review')
+  })
+
+  test('shows every setting of an image whose configuration cannot be read', async () => {
+    const { shown } = await inspect([PLAIN], { strict, readImageConfig: async () => undefined })
+    for (const part of ['server.mjs', 'directory /app', 'PORT=80', 'user 0:0'])
+      expect(shown).toContain(part)
+  })
+
+  test('shows which secret a sealed variable gets', async () => {
+    const payload = Buffer.from('{"name":"kbs:///default/env/ADMIN"}').toString('base64url')
+    const history = [releaseOf([variables({ BANNER: `sealed.eyJ.${payload}.x` })])]
+    expect((await inspect(history, { strict })).shown).toContain(
+      'BANNER (the secret kbs:///default/env/ADMIN)',
+    )
+  })
+})
+
+describe.each([false, true])('with strict = %s', (strict) => {
+  test('an image without provenance is accepted only with its digest and its settings', async () => {
+    const beside = (version: number, more = {}) => [
+      releaseOf([{}, { image: postgresOf(version), ...more }]),
+    ]
+    const { hashes: accepted, shown, report } = await inspect(beside(8), { strict })
+    expect(shown).toContain(`${postgresOf(8)} (source unknown; can obtain the app key)`)
+    expect(report.exitCode).toBe(1)
+    const trusting = await inspect(beside(8), { strict, accepted })
+    expect(trusting.title).toBe('Verified')
+    for (const form of formsOf(trusting.report))
+      expect(form).toContain('1 image without provenance')
+    for (const other of [beside(9), beside(8, variables({ A: 'b' }))])
+      expect((await inspect(other, { strict, accepted })).open).toContain('Source')
+  })
+
+  test('--repo fails an app that has no image of that repository', async () => {
+    const history = [releaseOf([{ image: postgresOf(8) }])]
+    const { hashes: accepted } = await inspect(history, { strict, repositories: [] })
+    expect((await inspect(history, { strict, accepted, repositories: [] })).title).toBe('Verified')
+    expect((await inspect(history, { strict, accepted })).title).toBe('Verification failed')
+  })
+
+  test('secrets may hold a mnemonic unless eigenx.toml says "derived"', async () => {
+    const silent = releaseOf([{}], {}, { files: { 'eigenx.toml': configOf(APP_ID) } })
+    const options = { strict, encryptedEnv: 'ab' }
+    const { hashes: accepted } = await inspect([PLAIN], options)
+    expect((await inspect([PLAIN], { ...options, accepted })).title).toBe('Verified')
+    expect((await inspect([silent], { strict })).title).toBe('Verified')
+    expect(await inspect([silent], { ...options, accepted })).toMatchObject({
+      title: 'Needs review',
+      shown: expect.stringContaining('lacks mnemonic = "derived"'),
+    })
+  })
+
+  test('no acceptance passes a sealed loader', async () => {
+    const history = [releaseOf([variables({ nPm_CoNfIg_NoDe_OpTiOnS: SEALED })])]
+    const { hashes: accepted } = await inspect(history, { strict })
+    expect((await inspect(history, { strict, accepted })).title).toBe('Verification failed')
+  })
+
+  test('a commit that is not the image’s own is shown', async () => {
+    const { shown } = await inspect([releaseOf([variables({ GIT_SHA: commitOf(2) })])], { strict })
+    expect(shown).toContain(commitOf(2))
+  })
+})
+
+test('the hash that version 0.4.0 gave a review with GIT_SHA still counts', async () => {
+  const history = [releaseOf([{ command: ['other'], ...variables({ GIT_SHA: commitOf(1) }) }])]
+  const { hash } = reviewOf('', [
+    ['image', '127.0.0.1:1/app'],
+    ['command', '["other"]'],
+    ['directory', '/app'],
+    ['variable', `GIT_SHA=${commitOf(1)}`],
+  ])
+  expect((await inspect(history, { accepted: [hash] })).title).toBe('Verified')
+})
+
+test.each([
+  ['/app/', 'Verified'],
+  ['//app/.', 'Verified'],
+  ['/dev/shm/', 'Verification failed'],
+  ['/var//./run/x', 'Verification failed'],
+  ['/app/link/..', 'Verification failed'],
+])('the working directory %s in an image with /app is: %s', async (workingDir, title) => {
+  expect((await inspect([releaseOf([{ workingDir }])], { strict })).title).toBe(title)
+})
+
+test.each([
+  [[['/uploads']], ''],
+  [[['/uploads'], ['/uploads']], ''],
+  [[['/app/routes']], 'volume over code /app/routes'],
+  [[['/srv/routes']], 'volume over code /srv/routes'],
+  [[['/uploads', '/opt/routes']], 'one volume at ["/opt/routes/","/uploads/"]'],
+  [[['/uploads'], ['/opt/routes']], 'one volume at ["/opt/routes/","/uploads/"]'],
+])('one volume at %j needs the review "%s"', async (paths, line) => {
+  const image = { ...IMAGE, cmd: ['node', '/srv/main.mjs'] }
+  const release = releaseOf(
+    paths.map((own) => ({ volumeMounts: own.map((mountPath) => ({ name: 'v', mountPath })) })),
+    { volumes: [{ name: 'v', emptyDir: { medium: 'Memory' } }] },
+    { imageConfigs: { [imageOf(1)]: image } },
+  )
+  const { shown } = await inspect([release], { readImageConfig: async () => image })
+  expect(shown.split('\n').at(-1)).toBe(line)
+})
+
+test('no form of the report hides a character, and a review has only ASCII', async () => {
+  const hidden = ['\ufe0f', '\u034f', '\u3164', '\u{e0100}', '\u00a0', '\u2800', '\u0301'.repeat(3)]
+  const command = ['sh', '-c', `true ${hidden.join(' ')}# \u0430; leak`]
+  const { report, shown } = await inspect([releaseOf([{ command }])])
+  for (const form of formsOf(report)) for (const one of hidden) expect(form).not.toContain(one)
+  expect(shown).toContain('true \\u{fe0f} ')
+  expect(shown).toContain('# \\u{430}; leak')
+})
+
+test.each([
+  ['0e', true],
+  ['0f', false],
+])('with the registrar 0x%s…, the verdict says that it is the owner: %s', async (byte, isSaid) => {
+  const { report } = await inspect([PLAIN], {
+    set: { ...setOf(), registrar: `0x${byte.repeat(20)}` },
+  })
+  const [page = '', text = ''] = formsOf(report)
+  for (const part of [page.split('</header>')[0], text.split('Verified.')[1]])
+    expect(part?.includes('owner is also the registrar')).toBe(isSaid)
+})

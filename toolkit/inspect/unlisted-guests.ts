@@ -1,0 +1,81 @@
+/** Whether operators may give a release's key to a guest that the user's network file lacks. Pure. @module */
+import { type Guest, guestName, isEnabled, pinOf } from '../../kms/config/guests.ts'
+import { isNoWider } from '../../kms/config/policy-diff.ts'
+import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
+import { whyGuestIsRefused } from '../../kms/telemetry/guest-service.ts'
+import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { pinItems, refusesUnhardenedBoot } from '../release/pins.ts'
+
+/** Settings that identify a guest's code, beside the registers of its entry. */
+const IDENTIFYING = /^(?:tdx\.rtmr\d|azure\.(?:mrtds|id_key_digests))$/
+
+export type UnlistedGuests = {
+  /** Continues "Release 3 …". */
+  reason: string
+  /** The release or an operator names such a guest. Otherwise it only cannot be ruled out. */
+  isNamed: boolean
+}
+export type GuestCheck = (publicEnv: Readonly<Record<string, string>>) => UnlistedGuests | undefined
+
+/**
+ * A partial key does not depend on the guest that obtained it, so the operators of a threshold need not
+ * serve the same guest.
+ * @param policies - One for each member. A member whose policy is unknown may serve any guest.
+ */
+export function createGuestCheck(
+  file: PublishedPolicy,
+  policies: readonly (PublishedPolicy | undefined)[],
+  threshold: number,
+  nowSeconds: number,
+): GuestCheck {
+  const known = policies.filter((policy) => policy !== undefined)
+  const extra = (hardenedBoot: boolean): Guest[][] =>
+    known.map((policy) => listExtraGuests(file, policy, hardenedBoot, nowSeconds))
+  const [hardened, all] = [extra(true), extra(false)]
+  const listed = new Set(file.guests.map(pinOf))
+  return (publicEnv) => {
+    const pins = pinItems(publicEnv[PIN_KEYS.measurements])
+    const methods = pinItems(publicEnv[PIN_KEYS.methods])
+    const isAdmitted = (guest: Guest): boolean =>
+      (methods.length === 0 || isEnabled(guest.platform, methods)) &&
+      // An entry without the register that releases pin matches any value of that register.
+      (pins.length === 0 || pins.some((pin) => pin === (pinOf(guest) ?? pin)))
+    const served = (refusesUnhardenedBoot(publicEnv) ? hardened : all).flatMap(
+      (guests) => guests.find(isAdmitted) ?? [],
+    )
+    const foreign = pins.find((pin) => !listed.has(pin))
+    const silent = pins.length === 0 || foreign !== undefined ? policies.length - known.length : 0
+    if (served.length + silent < threshold) return undefined
+    const name = served[0] ? guestName(served[0]) : foreign?.slice(0, 12)
+    const operators = `${served.length + silent} of ${policies.length} operators`
+    const reason =
+      name === undefined
+        ? `pins no guest, and ${operators} do not publish which guests they serve`
+        : `admits the guest ${name}, which your network file does not allow, and ${operators} may give such a guest the key`
+    return { reason, isNamed: name !== undefined }
+  }
+}
+
+/** The guests that an operator serves, now or from a later day, and that the network file refuses. */
+function listExtraGuests(
+  file: PublishedPolicy,
+  policy: PublishedPolicy,
+  hardenedBoot: boolean,
+  nowSeconds: number,
+): Guest[] {
+  const begun = ({ from: _, ...guest }: Guest): Guest => guest
+  const trusted = { ...file, guests: file.guests.map(begun) }
+  const widened = Object.keys(file.settings)
+    .filter((name) => IDENTIFYING.test(name))
+    .filter((name) => !isNoWider(name, file.settings[name], policy.settings[name]))
+    .map((name) => name.split('.'))
+  return policy.guests.map(begun).filter((guest) => {
+    // A release that admits guests without enforces_initdata fails for its min_binding.
+    const wanted = { ...guest, enforcesInitdata: true, hardenedBoot }
+    if (whyGuestIsRefused({ ...policy, guests: [guest] }, wanted, nowSeconds)) return false
+    return (
+      whyGuestIsRefused(trusted, wanted, nowSeconds) !== undefined ||
+      widened.some(([table, key = '']) => table === guest.platform && !(key in guest.registers))
+    )
+  })
+}
