@@ -18,6 +18,7 @@ import { encryptForApp } from '../../sdk/crypto/ibe.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { entryOf } from '../release/secrets/entries.ts'
 import { newVaultKey } from '../release/secrets/keys.ts'
+import { formatMnemonicLine } from '../release/secrets/mnemonic-line.ts'
 import { signReference, verificationEntry } from '../release/secrets/references.ts'
 import {
   contracts as compiled,
@@ -85,7 +86,7 @@ export async function publishApp(
   const reference = await signReference(key, name, 'kbs')
   const prepared = prepareRelease({
     podYaml: `${DEMO_POD}        - { name: ${name}, value: ${reference} }\n`,
-    files: { 'eigenx.toml': describeConfig(input, appId) },
+    files: { 'eigenx.toml': `${formatMnemonicLine(false)}\n${describeConfig(input, appId)}` },
   })
   const release = {
     imageDigest: prepared.imageDigest,
