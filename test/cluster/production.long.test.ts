@@ -275,9 +275,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     )
     expect(read('release/initdata.toml')).toContain(/LOGS=(\w+)/.exec(variables)?.[1])
     expect(await shell('eigenx-tee network status --min-tolerance 1')).toContain('4 of 4')
-    await waitFor('a backup', () =>
-      shell(`kubectl exec kms-1-0 -- sh -c 'ls /var/lib/eigenx-tee/backups/*.age'`),
-    )
+    await waitFor('a backup in the bucket', async () => (await bucket.list()).length > 0)
   })
 
   test('gives the running operators a second guest, without a restart', async () => {

@@ -9,7 +9,7 @@ import { ROOT } from '../kit/child.ts'
 import { startSeaweed } from '../kit/seaweedfs.ts'
 import { type Cluster, waitFor } from './cluster.ts'
 import { NODE_ADDRESS } from './components.ts'
-import { nodeImage, PATH, shellImage } from './images.ts'
+import { nodeImage, PATH, readLibraries, shellImage } from './images.ts'
 import { splice } from './network.ts'
 
 const S3_PORT = 9000
@@ -39,7 +39,11 @@ no_check_bucket = true
 `
   writeFileSync(join(cluster.folder, 'rclone.conf'), settings)
   const rclone = execFileSync('sh', ['-c', 'command -v rclone'], { encoding: 'utf8' }).trim()
-  const files = { '/bin/rclone': readFileSync(rclone), '/bin/touch': { link: 'busybox' } }
+  const files = {
+    ...readLibraries([rclone]),
+    '/bin/rclone': readFileSync(rclone),
+    '/bin/touch': { link: 'busybox' },
+  }
   return {
     to: `backups:${bucket}/kms`,
     image: cluster.push('rclone', await shellImage({ Entrypoint: ['rclone'] }, files)),
