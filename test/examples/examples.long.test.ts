@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
-import { build, type Plugin } from 'esbuild'
 import { verifyMessage } from 'viem'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parse } from 'yaml'
@@ -15,10 +14,10 @@ import { createClient } from '../../sdk/index.ts'
 import { createProgram } from '../../toolkit/cli/program.ts'
 import type { Io } from '../../toolkit/io.ts'
 import { type Child, ROOT, startChild } from '../kit/child.ts'
+import { bundleExample, EXAMPLES } from '../kit/examples.ts'
 import { type Seaweed, startSeaweed } from '../kit/seaweedfs.ts'
 import { runsWith } from '../kit/system-programs.ts'
 
-const EXAMPLES = join(ROOT, 'docs/examples')
 const WORKFLOW = join(EXAMPLES, 'ci/release.yml')
 const PATIENCE_MS = 240_000
 const hasS3 = runsWith('weed')
@@ -29,15 +28,6 @@ const step = (name: string): string =>
   Object.values(jobs)
     .flatMap(({ steps }) => steps)
     .find((one) => one.name === name)?.run ?? expect.unreachable(name)
-
-/** Stands in for installing the SDK. */
-const sdkFromSource: Plugin = {
-  name: 'sdk',
-  setup: (bundler) =>
-    bundler.onResolve({ filter: /^eigenx-tee-sdk/ }, ({ path }) => ({
-      path: join(ROOT, `sdk/${path.split('/')[1] ?? 'index'}.ts`),
-    })),
-}
 
 test.runIf(runsWith('actionlint'))('the workflow passes actionlint', async () => {
   expect(await promisify(execFile)('actionlint', [WORKFLOW])).toEqual({ stdout: '', stderr: '' })
@@ -81,12 +71,8 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
     await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
     const cli = `#!/bin/sh\nexec node '${await locateCli()}' "$@"\n`
     await writeFile(join(folder, 'eigenx-tee'), cli, { mode: 0o755 })
-    await build({
-      entryPoints: [join(EXAMPLES, 'wallet/server.mjs')],
-      outfile: join(folder, 'wallet/server.mjs'),
-      ...{ bundle: true, format: 'esm', platform: 'node', packages: 'external' },
-      plugins: [sdkFromSource],
-    })
+    await bundleExample('wallet/server.mjs', folder)
+    await bundleExample('https-sidecar/sidecar.mjs', folder)
     s3 = hasS3 ? await startSeaweed() : undefined
     const pod = (await readFile(join(folder, 'pod.yaml'), 'utf8'))
       .replace('http://127.0.0.1:8333', s3?.config.endpoint ?? 'unused')
@@ -199,6 +185,23 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
       await run(`eigenx-tee inspect https://localhost:${port} ${trust} --wallet ${wallet}`),
     ).toEqual(succeeds(/No check failed\. To review: Source\./))
   })
+
+  test.runIf(runsWith('python3'))(
+    'inspect verifies a Python server behind the sidecar',
+    async () => {
+      const app = start('exec python3 -u -m http.server --bind 127.0.0.1 --directory plain 0')
+      const [, APP_PORT = ''] = await app.waitFor(/ port (\d+) /, PATIENCE_MS)
+      const command = 'exec eigenx-tee sim run --container python -- node https-sidecar/sidecar.mjs'
+      const sidecar = start(command, { DOMAIN: 'localhost', HTTPS_PORT: '0', APP_PORT })
+      const [, port] = await sidecar.waitFor(/Listening on port (\d+)\n/, PATIENCE_MS)
+      const trust = '--network .eigenx-sim/network.toml --snp-roots .eigenx-sim/snp-roots.json'
+      const inspect = () => run(`eigenx-tee inspect https://localhost:${port} ${trust}`)
+      expect(await inspect()).toEqual(succeeds(/passed +Live.*passed +Connection.*passed +Wallet/s))
+      app.interrupt()
+      await app.ended
+      expect(await inspect()).toEqual({ code: 1, output: expect.stringMatching(/HTTP\s+503/) })
+    },
+  )
 
   test('websites cannot reach the chain', async () => {
     const [, url = ''] = /ETH_RPC_URL='?([^'\n]+)/.exec(await stateFile('env')) ?? []

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { randomBytes, X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { createServer as createHttpServer } from 'node:http'
 import { Agent, createServer, get } from 'node:https'
 import type { AddressInfo } from 'node:net'
@@ -22,6 +22,10 @@ import {
 } from '../../../sdk/tls.ts'
 import { findFreePorts } from '../../../toolkit/sim/operators.ts'
 import { type Program, startProgram } from '../../../toolkit/sim/program.ts'
+import { createTestHelper } from '../../../toolkit/sim/testing.ts'
+import { ROOT } from '../../kit/child.ts'
+import { bundleExample } from '../../kit/examples.ts'
+import { startSeaweed } from '../../kit/seaweedfs.ts'
 import { runsWith } from '../../kit/system-programs.ts'
 import { certificateFor, createApp, tlsKeyOf } from './kit.ts'
 
@@ -121,6 +125,58 @@ describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
     expect(await serialServedBy(first, options.domain)).toBe(serialNumber)
     expect((await getTlsCertificate(pod, { ...options, dns })).cert).toBe(first.cert)
   })
+
+  test.runIf(runsWith('weed'))(
+    'the example sidecar serves an app with a trusted certificate, and a restart orders none',
+    { timeout: 300_000 },
+    async ({ expect, onTestFinished }) => {
+      const s3 = await startSeaweed()
+      onTestFinished(s3.stop)
+      const helper = await createTestHelper({
+        secrets: {
+          S3_ACCESS_KEY_ID: s3.config.credentials.accessKeyId,
+          S3_SECRET_ACCESS_KEY: s3.config.credentials.secretAccessKey,
+          ACME_EAB_KEY: externalAccountBinding.hmacKey,
+        },
+      })
+      onTestFinished(helper.stop)
+      const app = createHttpServer((_, response) => response.end('from the app'))
+      await once(app.listen(0, '127.0.0.1'), 'listening')
+      onTestFinished(() => void app.close())
+      await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'))
+      await bundleExample('https-sidecar/sidecar.mjs', folder)
+      const [challengePort = 0] = await findFreePorts(1)
+      const env = {
+        DOMAIN: 'sidecar.example.test',
+        APP_PORT: String((app.address() as AddressInfo).port),
+        HTTP_PORT: String(challengePort),
+        HTTPS_PORT: '0',
+        S3_ENDPOINT: s3.config.endpoint,
+        S3_BUCKET: s3.bucket,
+        ACME_DIRECTORY: directoryUrl,
+        ACME_EAB_KID: externalAccountBinding.kid,
+        AWS_EC2_METADATA_DISABLED: 'true',
+        EIGENX_SIMULATOR_ENDPOINT: helper.endpoint,
+        NODE_EXTRA_CA_CERTS: join(folder, 'cert.pem'),
+      }
+      routes.set(env.DOMAIN, challengePort)
+      const startAndVisit = async (): Promise<string[]> => {
+        const args = [join(folder, 'https-sidecar/sidecar.mjs')]
+        const sidecar = startProgram({ name: 'sidecar', command: process.execPath, args, env })
+        try {
+          const port = await sidecar.waitFor((line) => /Listening on port (\d+)/.exec(line)?.[1])
+          const target = { host: '127.0.0.1', port, servername: env.DOMAIN }
+          const [response] = await once(get({ ...target, ca: root, agent: false }), 'response')
+          return [response.socket.getPeerCertificate().serialNumber, await text(response)]
+        } finally {
+          await sidecar.stop()
+        }
+      }
+      const first = await startAndVisit()
+      expect(first).toEqual([expect.stringMatching(/^[0-9A-F]+$/), 'from the app'])
+      expect(await startAndVisit()).toEqual(first)
+    },
+  )
 
   test('a wildcard needs DNS-01, and a wrong record gives the CA’s reason', async ({ expect }) => {
     const pod = createApp()()
