@@ -28,6 +28,7 @@ import { measureUnit, type Row } from './row.ts'
 import { startRows } from './start.ts'
 import { compareRuns, describeMachine, formatRun, type Run } from './table.ts'
 import { tdxRows } from './tdx.ts'
+import { testingRows } from './testing.ts'
 import { largeSetRows } from './thirty.ts'
 import { replicaRows, threadRows } from './threads.ts'
 import { volumeRows } from './volume.ts'
@@ -52,6 +53,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   threads: inDevnet(ONE, threadRows),
   memory: inDevnet(ONE, memoryRows),
   inspect: inDevnet(OWN_CONTRACTS, inspectRows),
+  testing: alone(testingRows),
   fleet: alone(fleetRows),
   aws: alone(awsRows),
   replicas: alone(replicaRows),
