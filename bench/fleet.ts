@@ -3,13 +3,16 @@
  * request has an RSA key and a report of its own.
  * @module
  */
+
 import { constants, createPrivateKey, type KeyObject, sign } from 'node:crypto'
 import { encodeEvidence, parseAgentEvidence } from '../certs/agent/evidence.ts'
+import { GCP_VARIABLES } from '../certs/agent/gcp-tpm.ts'
 import { parseAaSnpEvidence } from '../certs/amd/agent-json.ts'
 import type { SnpEvidence } from '../certs/amd/verify.ts'
 import { awsUserData } from '../certs/aws/binding.ts'
 import { fitDigest } from '../certs/binding/anchor.ts'
 import { reportDataV2 } from '../certs/binding/report-data.ts'
+import { GCP_METHOD, gcpExtraData } from '../certs/gcp/wire.ts'
 import { AWS_METHOD, METHODS } from '../certs/platforms.ts'
 import { parseCertificateFields } from '../certs/x509/fields.ts'
 import { encodeInitdata, parseInitdata } from '../policy/initdata/parse.ts'
@@ -25,6 +28,8 @@ import { chooseApp, DEMO_POD, describeConfig, waitForFinality } from '../toolkit
 import { SIMULATED_PCR4 } from '../toolkit/sim/aws.ts'
 import { appCall, devKey, releaseStruct, send } from '../toolkit/sim/contracts/deploy.ts'
 import { callAnvil, type Devnet, type DevnetOptions, startDevnet } from '../toolkit/sim/devnet.ts'
+import { createGoogle, gcpPcrs } from '../toolkit/sim/gcp.ts'
+import { startGcpTpm } from '../toolkit/sim/gcp-tpm.ts'
 import { createKey, postAll } from './answers.ts'
 import { cpuSecondsOf, median, ONE } from './devnet.ts'
 import { measureUnit, type Row } from './row.ts'
@@ -97,6 +102,38 @@ export function awsRows(): Promise<Row[]> {
       'Three P-384 verifications (instance CA, leaf, document) are 3 units, and OpenSSL takes a quarter to a half to import each of two new keys.'
     return [{ ...rowOf(`/secrets ${AWS_METHOD}, new instance, above eigenx-snp`, costs, 4), why }]
   })
+}
+
+/** As `awsRows`. The CAs have Google's key size, and the operator caches only the intermediate. */
+export async function gcpRows(): Promise<Row[]> {
+  const google = await createGoogle(Math.floor(Date.now() / 1000), 4096)
+  const tpm = await startGcpTpm(google, () => [])
+  const methods = [METHODS.snp, GCP_METHOD]
+  const config = {
+    attestation: { methods, allow_self_asserted_initdata: true, self_asserted_needs_opt_in: false },
+    development: { gcp_roots_file: tpm.env[GCP_VARIABLES.chain] },
+  }
+  return withDevnet({ tee: 'gcp', config }, async (devnet) => {
+    const app = pick(await createApps(devnet, 1, methods.join()), 0)
+    const launch = { debug: false, digest: app.initdata.digest }
+    const { attest } = devnet.vendor
+    const plain: Attest = (data) => encodeEvidence(parseAgentEvidence(attest(launch, data)))
+    const withQuote: Attest = (data) => {
+      const snp = parseAaSnpEvidence(attest(launch, data))
+      return encodeEvidence({
+        ...snp,
+        tee: GCP_METHOD,
+        gcpTpm: google.quote(gcpPcrs(launch), gcpExtraData(snp.report)),
+      })
+    }
+    const extra = async (count: number): Promise<number> =>
+      (await measure(devnet, GCP_METHOD, count, () => ({ app, attest: withQuote }))) -
+      (await measure(devnet, METHODS.snp, count, () => ({ app, attest: plain })))
+    await extra(WARM_UP)
+    const costs: number[] = []
+    while (costs.length < 7) costs.push(await extra(BATCH))
+    return [rowOf(`/secrets ${GCP_METHOD}, above eigenx-snp`, costs, 3)]
+  }).finally(tpm.stop)
 }
 
 async function withDevnet(

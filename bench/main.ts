@@ -14,7 +14,7 @@ import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
 import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
-import { awsRows, fleetRows } from './fleet.ts'
+import { awsRows, fleetRows, gcpRows } from './fleet.ts'
 import { generationRows } from './generations.ts'
 import { helperMemoryRows } from './helper-memory.ts'
 import { herdModelRows, herdRows } from './herd.ts'
@@ -56,6 +56,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   testing: alone(testingRows),
   fleet: alone(fleetRows),
   aws: alone(awsRows),
+  gcp: alone(gcpRows),
   replicas: alone(replicaRows),
   providers: alone(providerRows),
   reshare: alone(reshareRows),

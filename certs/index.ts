@@ -1,5 +1,5 @@
 /**
- * Offline verification of hardware evidence. `amd`, `intel`, `azure` and `aws` hold each vendor's
+ * Offline verification of hardware evidence. `amd`, `intel`, `azure`, `aws` and `gcp` hold each vendor's
  * verifier, and `tokens` verifies attestation tokens. They share `x509`, `binding`, `evidence` and
  * `roots`. `kinds.ts` detects the kind of evidence, and `verify.ts` runs the steps for all kinds.
  * `agent` collects this guest's own evidence.
@@ -52,11 +52,13 @@ export * from './deprecated/verify.ts'
 export type {
   Check,
   Claims,
+  CloudTpmClaims,
   NitroTpmClaims,
   SnpClaims,
   SnpProduct,
   TdxClaims,
 } from './evidence/types.ts'
+export { GCP_ANCHORS, parseGcpRoots } from './gcp/anchors.ts'
 export { INTEL_ANCHORS, type TdxTrustAnchors } from './intel/anchors.ts'
 export { parseCcel } from './intel/ccel.ts'
 export type { TdxCollateral } from './intel/collateral-bundle.ts'

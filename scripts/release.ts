@@ -14,7 +14,7 @@ import { readEnvironment } from '../sdk/environment.ts'
 import { ROOT } from './contents.ts'
 import { collectRelease } from './release-files.ts'
 
-const SAMPLE_FOLDERS = ['evidence', 'policy', 'measure', 'nitrotpm']
+const SAMPLE_FOLDERS = ['evidence', 'policy', 'measure', 'nitrotpm', 'gcp-vtpm']
 
 try {
   const { values } = parseArgs({ options: { verify: { type: 'string' } } })

@@ -21,9 +21,11 @@ test('a release is refused unless every folder of genuine samples has files', ()
     })
   expect(release({ EIGENX_TEE_VECTORS: folder })).toMatchObject({
     status: 1,
-    stderr: expect.stringMatching(/genuine evidence samples.* Missing: measure, nitrotpm\./),
+    stderr: expect.stringMatching(
+      /genuine evidence samples.* Missing: measure, nitrotpm, gcp-vtpm\./,
+    ),
   })
-  expect(release({}).stderr).toContain('Missing: evidence, policy, measure, nitrotpm.')
+  expect(release({}).stderr).toContain('Missing: evidence, policy, measure, nitrotpm, gcp-vtpm.')
 })
 
 test('the SBOM has each package once, and says which product contains it', () => {

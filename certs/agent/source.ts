@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs'
 import { requestDirect } from '../../sdk/client/node-http.ts'
 import { type CloudTpmPlatform, usesCloudTpm } from '../../sdk/wire/platforms.ts'
+import { withGcpTpm } from './gcp-tpm.ts'
 import { createNitroTpm, withNitroTpm } from './nitro-tpm.ts'
 import { createAaClient, type EvidenceSource } from './rest.ts'
 import { AGENT_SOCKET, createTtrpcSource } from './socket.ts'
@@ -27,6 +28,7 @@ const ATTESTERS: Readonly<Record<CloudTpmPlatform, Attester>> = {
     label: 'nitro-tpm-attest',
     addTo: (source) => withNitroTpm(source, createNitroTpm()),
   },
+  'gcp-snp-vtpm': { label: 'the vTPM', addTo: withGcpTpm },
 }
 
 const UNIX = 'unix://'

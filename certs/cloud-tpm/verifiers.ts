@@ -1,13 +1,16 @@
 /** The verifier of each cloud TPM. @module */
+
 import { type CloudTpmPlatform, PLATFORMS } from '../../sdk/wire/platforms.ts'
 import { AWS_VERIFIER } from '../aws/verify.ts'
 import type { CloudTpmClaims, SnpClaims } from '../evidence/types.ts'
+import { GCP_VERIFIER } from '../gcp/verify.ts'
 import type { CloudEvidence } from './formats.ts'
 import { type CloudImage, type CloudTpmPolicy, findImage } from './images.ts'
 import type { CloudPolicies, CloudTpmVerifier } from './types.ts'
 
 const VERIFIERS: { [P in CloudTpmPlatform]: CloudTpmVerifier<CloudEvidence<P>> } = {
   'aws-snp-nitrotpm': AWS_VERIFIER,
+  'gcp-snp-vtpm': GCP_VERIFIER,
 }
 
 export const verifierOf = (platform: CloudTpmPlatform): CloudTpmVerifier<CloudEvidence> =>

@@ -9,6 +9,7 @@ import { snpTcbFloors } from '../../certs/amd/tcb-floor.ts'
 import { awsOptions } from '../../certs/aws/policy.ts'
 import { azureOptions } from '../../certs/azure/policy.ts'
 import { count, flag } from '../../certs/evidence/appraisal.ts'
+import { gcpOptions } from '../../certs/gcp/policy.ts'
 import { tdxOptions } from '../../certs/intel/policy.ts'
 import { PLATFORM_ROWS } from '../../sdk/wire/platforms.ts'
 import { FIXED, LIVE, path, protectedUrl } from './fields.ts'
@@ -91,6 +92,7 @@ export const attestationSection = z
       })
       .prefault({}),
     aws: z.strictObject(awsOptions).prefault({}),
+    gcpVtpm: z.strictObject(gcpOptions).prefault({}),
     gcp: tokenMethod(
       'https://www.googleapis.com/service_accounts/v1/metadata/jwk/signer@confidentialspace-sign.iam.gserviceaccount.com',
     ),

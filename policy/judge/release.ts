@@ -14,7 +14,7 @@
  * | EIGENX_TEE_ALLOW_LOGS | `true` or `false` |
  * | EIGENX_TEE_METHODS | comma-separated attestation methods; others get no key |
  * | EIGENX_TEE_MEASUREMENTS | comma-separated launch measurements (MEASUREMENT, MRTD, or PCR 4 in a cloud), 96 or 64 hex digits each |
- * | EIGENX_TEE_MACHINES | comma-separated machines: CHIP_ID (128 hex digits), PPID (32 hex digits) or the CSP_ID of a cloud |
+ * | EIGENX_TEE_MACHINES | comma-separated machines: CHIP_ID (128 hex digits), PPID (32 hex digits), the CSP_ID of a cloud, an instance or a project number |
  * | EIGENX_TEE_TDX_STATUSES | comma-separated TCB statuses by Intel's names |
  * | EIGENX_TEE_MINIMUM_SNP_TCB | comma-separated product lines with their lowest TCB, `Milan=bl4.snp24.uc219`; other lines get no key |
  * | EIGENX_TEE_REFUSE_MARKS | comma-separated marks that no grant may carry |
@@ -128,8 +128,10 @@ const parseMachine = (item: string) => {
   const name = item.toLowerCase()
   const isHex = /^[0-9a-f]*$/.test(name)
   const isKnown = isHex ? [32, 128].includes(name.length) : /^[a-z][a-z0-9 ._=-]{0,63}$/.test(name)
-  return isKnown ? name : undefined
+  return isKnown || CLOUD_NUMBER.test(name) ? name : undefined
 }
+/** The number of a cloud project or instance. */
+export const CLOUD_NUMBER = /^[1-9]\d{5,19}$/
 const parseStatus = (item: string) => (/^[A-Za-z]{1,64}$/.test(item) ? item : undefined)
 
 /**

@@ -22,6 +22,7 @@ export const GUEST_LISTS = {
   tdx: { path: ['tdx', 'measurements'], pinned: 'mrtd' },
   azure: { path: ['azure', 'images'], pinned: 'pcr4' },
   aws: { path: ['aws', 'images'], pinned: 'pcr4' },
+  gcp: { path: ['gcp_vtpm', 'images'], pinned: 'pcr4' },
 } as const
 export type GuestPlatform = keyof typeof GUEST_LISTS
 
@@ -41,6 +42,8 @@ type CloudTpmInfo = {
   member: string
   /** The PCR bank. */
   hash: 'sha256' | 'sha384'
+  /** Its certificate names the project of the instance, which a release should pin. */
+  namesProject: boolean
 }
 
 type PlatformInfo = {
@@ -127,6 +130,27 @@ export const PLATFORMS = {
       section: 'aws',
       member: 'nitro_tpm',
       hash: 'sha384',
+      namesProject: false,
+    },
+    paravisors: undefined,
+  },
+  'gcp-snp-vtpm': {
+    method: 'gcp-snp-vtpm',
+    shortName: 'gcp',
+    name: 'Google vTPM with AMD SEV-SNP',
+    processor: 'snp',
+    anchor: 'PCR 8',
+    carrier: 'report',
+    guests: 'gcp',
+    cloud: 'GCP',
+    cloudTpm: {
+      id: 'gcp',
+      name: 'vTPM',
+      vendor: 'Google',
+      section: 'gcpVtpm',
+      member: 'gcp_tpm',
+      hash: 'sha256',
+      namesProject: true,
     },
     paravisors: undefined,
   },

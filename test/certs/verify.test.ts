@@ -1,6 +1,7 @@
 /**
  * The one way of all hardware evidence: recognised in every form, verified, appraised and bound.
  */
+import { type CloudTpmPlatform } from '../../sdk/wire/platforms.ts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { createSnpRevocationMemory } from '../../certs/amd/crl.ts'
 import { azureNonce } from '../../certs/azure/binding.ts'
@@ -30,7 +31,7 @@ const reportData = new Uint8Array(64).fill(7)
 const nonce = azureNonce(reportData)
 
 /** AWS has tests of its own. */
-type Kind = Exclude<Platform, 'aws-snp-nitrotpm'>
+type Kind = Exclude<Platform, CloudTpmPlatform>
 
 let trust: EvidenceTrust
 /** Each form in which somebody may have kept it, the richest first. */

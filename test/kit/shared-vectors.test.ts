@@ -12,7 +12,7 @@ test('a named folder of vectors must be there, with the part that is asked for',
     expect(sharedVectors('evidence', root)).toBe(join(root, 'evidence'))
     expect(() => sharedVectors('policy', root)).toThrow(/there is no folder .*policy/)
     expect(describeMissingVectors(root)).toEqual([
-      expect.stringContaining('LEFT OUT: no genuine policy, measure, nitrotpm in'),
+      expect.stringContaining('LEFT OUT: no genuine policy, measure, nitrotpm, gcp-vtpm in'),
     ])
     expect(() => sharedVectors('evidence', '')).toThrow(/EIGENX_TEE_VECTORS/)
   } finally {

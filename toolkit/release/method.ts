@@ -39,6 +39,10 @@ export function checkMethod({ method, publicEnv, hasSidecar, settingsPath }: Rel
     const message = `${method} needs the helper in the guest image: a container that reaches the TPM can have it vouch for any SNP report. Drop --with-helper, and build the image with "image podvm".`
     findings.push(makeFinding('refuse', `${cloud}_HELPER_IN_POD`, '--with-helper', message))
   }
+  if (tpm?.namesProject && publicEnv[PIN_KEYS.machines] === undefined) {
+    const message = `Any customer of ${tpm.vendor} who can forge the PCRs of a ${tpm.name} could get this app's key. Under [pins], set machines = ["YOUR PROJECT NUMBER"].`
+    findings.push(makeFinding('warn', 'PROJECT_NOT_PINNED', settingsPath, message))
+  }
   if (method === undefined || usablePlatforms(method, publicEnv).length > 0) return findings
   const pinned = pinItems(publicEnv[PIN_KEYS.methods])
   const wanted = pinned.find(rowOfMethod)

@@ -32,6 +32,8 @@ import { createNitro, SIMULATED_CSP_ID, SIMULATED_PCR4 } from './aws.ts'
 import { createParavisor, SIMULATED_ID_KEY } from './azure.ts'
 import { SIM_BOOT_RTMRS } from './boot-log.ts'
 import type { Launch, Processor } from './certificates.ts'
+import { createGoogle, type Google, gcpPcrs } from './gcp.ts'
+import { startGcpTpm } from './gcp-tpm.ts'
 import { createIntel, SIM_MRTD, SIM_PCK } from './intel.ts'
 import { startNitroTpm } from './nitro-tpm.ts'
 import type { ConfigOverrides } from './operators.ts'
@@ -51,6 +53,7 @@ export const SIMULATED_IMAGES = {
   tdx: { mrtd: bytesToHex(SIM_MRTD), rtmr0, rtmr1, rtmr2 },
   azure: { pcr2, pcr4, pcr11, pcr12, require_secure_boot: false },
   aws: { pcr4: SIMULATED_PCR4 },
+  gcp: { pcr4 },
 } satisfies Record<GuestPlatform, Table>
 
 type Hardware = Processor & {
@@ -60,6 +63,7 @@ type Hardware = Processor & {
     folder: string,
     launched: () => Launch,
   ) => Promise<{ env: Readonly<Record<string, string>>; stop: () => Promise<void> }>
+  google?: Google
   vceks?: Amd['vceks']
   /** Writes the roots and collateral into `folder`. @returns The sections of operator.toml for them. */
   equip: (folder: string) => Promise<ConfigOverrides>
@@ -84,6 +88,7 @@ const HARDWARE: Record<SimulatedTee, (now: number, vcek?: VcekSource) => Promise
   'azure-tdx': async (now) =>
     underParavisor('tdx', await intelHardware(now), { mrtds: [SIMULATED_IMAGES.tdx.mrtd] }),
   aws: awsHardware,
+  gcp: gcpHardware,
 }
 
 /** @param vcek - On AWS, any value selects a Dedicated Host, whose reports a VCEK signs. */
@@ -178,5 +183,14 @@ async function awsHardware(now: number, vcek?: VcekSource): Promise<Hardware> {
       const { program, stop } = await startNitroTpm(folder, (data) => nitroTpm(launched(), data))
       return { env: { [NITRO_TPM_VARIABLE]: program }, stop }
     },
+  }
+}
+
+async function gcpHardware(now: number, vcek?: VcekSource): Promise<Hardware> {
+  const [amd, google] = await Promise.all([amdHardware(now, vcek), createGoogle(now)])
+  return {
+    ...besideCloudTpm(amd, 'gcp', google.anchors),
+    google,
+    startTpm: (_, launched) => startGcpTpm(google, () => gcpPcrs(launched())),
   }
 }

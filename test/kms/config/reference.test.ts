@@ -2,12 +2,14 @@
  * docs/reference/operator-toml.md is made here: `vitest -u` writes it anew. What an option means is
  * kept from the page, where people write it; all else comes from the schema and the rules.
  */
+
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import * as z from 'zod'
 import { SNP_RULES } from '../../../certs/amd/policy.ts'
 import { AWS_RULES } from '../../../certs/aws/policy.ts'
 import { AZURE_RULES } from '../../../certs/azure/policy.ts'
+import { GCP_RULES } from '../../../certs/gcp/policy.ts'
 import { TDX_RULES } from '../../../certs/intel/policy.ts'
 import { PATH_FIELD } from '../../../kms/config/load.ts'
 import { ConfigSchema } from '../../../kms/config/schema.ts'
@@ -42,6 +44,7 @@ const SECTIONS = new Map<string, readonly { name: string; options: object }[]>([
   ['attestation.tdx', TDX_RULES],
   ['attestation.azure', AZURE_RULES],
   ['attestation.aws', AWS_RULES],
+  ['attestation.gcp_vtpm', GCP_RULES],
   ['attestation.gcp', []],
   ['attestation.intel', []],
 ])
@@ -169,8 +172,10 @@ it('docs/reference/operator-toml.md has every key with its form, default, meanin
   const sections = Object.entries(properties).flatMap(([name, node]) => [
     node.items === undefined ? sectionOf(name, node) : sectionOf(`[${name}]`, node.items),
     ...Object.entries(node.properties ?? {})
-      .filter(([key]) => SECTIONS.has(`${name}.${key}`))
-      .map(([key, child]) => sectionOf(`${name}.${key}`, child, child.reload ?? node.reload)),
+      .filter(([key]) => SECTIONS.has(`${name}.${snakeCase(key)}`))
+      .map(([key, child]) =>
+        sectionOf(`${name}.${snakeCase(key)}`, child, child.reload ?? node.reload),
+      ),
   ])
   const page = `${HEAD}${sections.join('\n')}\n`
   await expect(page).toMatchFileSnapshot(PAGE)

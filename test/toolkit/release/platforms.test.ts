@@ -1,4 +1,5 @@
 /** Every row of the platform table in the pure steps from a measurements file to a release. */
+
 import { stringify } from 'smol-toml'
 import { describe, expect, it } from 'vitest'
 import { PLATFORMS_BY_TEE } from '../../../certs/platforms.ts'
@@ -8,6 +9,7 @@ import { publishPolicy } from '../../../kms/config/published-policy.ts'
 import { checkNetwork, mergeTables, parseTable, type Table } from '../../../kms/network/file.ts'
 import { PLATFORM_ROWS, PLATFORMS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
 import { checkMethod } from '../../../toolkit/release/method.ts'
+import { projectPin } from '../../../toolkit/release/network/init-pins.ts'
 import { applySettings } from '../../../toolkit/release/network/settings.ts'
 import { followNetwork } from '../../../toolkit/release/network-pins.ts'
 import { assessPinnedGuests } from '../../../toolkit/release/served-guests.ts'
@@ -170,5 +172,27 @@ describe('Azure', () => {
 
   it.each(['azsnpvtpm', 'az-snp-vtpm'])('an agent that reports %s is recognised', (name) => {
     expect(PLATFORMS_BY_TEE.get(name)).toBe('az-snp-vtpm')
+  })
+})
+
+describe('the project pin on GCP', () => {
+  const [method, project] = ['gcp-snp-vtpm', '123456789012']
+
+  it('init requires a project number, and pins it', () => {
+    expect(projectPin([method], [project])).toEqual({ machines: [project] })
+    for (const wrong of [[], ['my-project']])
+      expect(() => projectPin([method], wrong)).toThrow(/project's number/)
+    expect(() => projectPin([method, 'eigenx-snp'], [project])).toThrow(/alone/)
+    expect(() => projectPin(['eigenx-snp'], [project])).toThrow(/goes with/)
+  })
+
+  it('prepare warns of a release without it, and refuses a helper in the pod', () => {
+    const findings = checkMethod({
+      method,
+      publicEnv: { EIGENX_TEE_METHODS: method },
+      hasSidecar: true,
+      settingsPath: '',
+    })
+    expect(findings.map(({ code }) => code)).toEqual(['GCP_HELPER_IN_POD', 'PROJECT_NOT_PINNED'])
   })
 })

@@ -2,10 +2,12 @@
  * Every parser of outside input, by name.
  * @module
  */
+
 import type { Target } from './kit.ts'
 import { AWS_TARGETS } from './targets-aws.ts'
 import { CHAIN_TARGETS } from './targets-chain.ts'
 import { CRYPTO_TARGETS } from './targets-crypto.ts'
+import { GCP_TARGETS } from './targets-gcp.ts'
 import { HELPER_TARGETS } from './targets-helper.ts'
 import { KEPT_TARGETS } from './targets-kept.ts'
 import { LAUNCH_TARGETS } from './targets-launch.ts'
@@ -25,6 +27,7 @@ export const TARGETS: readonly Target[] = [
   ...TDX_TARGETS,
   ...VTPM_TARGETS,
   ...AWS_TARGETS,
+  ...GCP_TARGETS,
   ...KEPT_TARGETS,
   ...TOKEN_TARGETS,
   ...PROTOCOL_TARGETS,

@@ -241,6 +241,11 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'pin only this attestation method; repeatable (default: all of the network, except those that trust a cloud’s TPM)',
       collect,
     )
+    .option(
+      '--project <number>',
+      'on Google Cloud: serve only instances of this project; repeatable',
+      collect,
+    )
     .option('--app-id <id>', 'id of an existing app, in the spelling that its pods use')
     .option(
       '--logs-to <recipient>',

@@ -22,7 +22,7 @@ import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
 import { readSecrets } from '../secrets/store.ts'
 import { parseSettings, readSettingsText, settingsPath } from '../settings.ts'
 import { awaitKey } from './await-key.ts'
-import { chooseMethods, helperMethod, pinsOf } from './init-pins.ts'
+import { chooseMethods, helperMethod, pinsOf, projectPin } from './init-pins.ts'
 import {
   type NetworkOptions,
   operatorsTable,
@@ -36,6 +36,7 @@ export type InitAppOptions = NetworkOptions &
     appId?: string
     name?: string
     method?: readonly string[]
+    project?: readonly string[]
     logsTo?: readonly string[]
     wait?: boolean
   }
@@ -68,13 +69,19 @@ export async function initApp(
   const hasSettings = await exists(settings)
   if (hasSettings && options.method !== undefined)
     throw new UsageError(`--method: ${settings} exists already, so set methods there`)
+  if (hasSettings && options.project !== undefined)
+    throw new UsageError(`--project: ${settings} exists already, so set machines there`)
   if (hasSettings && options.logsTo !== undefined)
     throw new UsageError(`--logs-to: ${settings} exists already, so set prepare.logs_to there`)
   const kept = pinItems(
     parseSettings((await readSettingsText(io, settings)) ?? '', settings)[PIN_KEYS.methods],
   )
   const methods = kept.length > 0 ? kept : chooseMethods(config, options.method)
-  const [pins, method] = [pinsOf(config, methods), helperMethod(methods)]
+  const pins = {
+    ...pinsOf(config, methods),
+    ...(!hasSettings && projectPin(methods, options.project)),
+  }
+  const method = helperMethod(methods)
   for (const other of methods.filter((one) => usesCloudTpm(one) && one !== method))
     io.err(`warning: a pod attests with ${other} only if attestation.method in ${path} names it`)
   const logsTo = options.logsTo?.flatMap(splitRecipients).map(checkLogRecipient)

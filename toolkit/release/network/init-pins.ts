@@ -1,7 +1,9 @@
 /** The attestation method and the pins that `init` writes. Pure. @module */
+
 import { isEnabled, listGuests, pinOf } from '../../../kms/config/guests.ts'
 import type { KmsConfig } from '../../../kms/config/operator-toml.ts'
 import type { Table } from '../../../kms/network/file.ts'
+import { CLOUD_NUMBER } from '../../../policy/judge/release.ts'
 import { PLATFORMS, rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { UsageError } from '../../io.ts'
 
@@ -51,4 +53,22 @@ export function pinsOf({ attestation }: KmsConfig, methods: readonly string[]): 
     ...(attestation.requireHardenedBoot && { refuse_marks: ['unhardened-boot'] }),
     ...(isPinnable && { measurements: [...new Set(lists.flat())] }),
   }
+}
+
+/** The pin for `--project`, which excludes the instances of the cloud's other customers. */
+export function projectPin(methods: readonly string[], projects: readonly string[] = []): Table {
+  const method = methods.find((one) => rowOfMethod(one)?.cloudTpm?.namesProject)
+  if (method === undefined) {
+    if (projects.length === 0) return {}
+    throw new UsageError('--project goes with a --method whose evidence names a project')
+  }
+  if (methods.length > 1)
+    throw new UsageError(
+      `--method ${method} pins a project, which would refuse the other methods: pass it alone`,
+    )
+  if (projects.length === 0 || !projects.every((project) => CLOUD_NUMBER.test(project)))
+    throw new UsageError(
+      `--method ${method} needs --project with the project's number, not its ID, such as 123456789012`,
+    )
+  return { machines: [...new Set(projects)] }
 }
