@@ -1,7 +1,7 @@
 /**
  * The one way of all hardware evidence: recognised in every form, verified, appraised and bound.
  */
-import { type CloudTpmPlatform } from '../../sdk/wire/platforms.ts'
+
 import { beforeAll, describe, expect, it } from 'vitest'
 import { createSnpRevocationMemory } from '../../certs/amd/crl.ts'
 import { azureNonce } from '../../certs/azure/binding.ts'
@@ -17,6 +17,7 @@ import {
   verifyInPod,
 } from '../../certs/verify.ts'
 import { concatBytes, utf8ToBytes } from '../../sdk/bytes.ts'
+import type { CloudTpmPlatform } from '../../sdk/wire/platforms.ts'
 import { SIM_PCK } from '../../toolkit/sim/intel.ts'
 import { encodeAzureSnpJson, encodeAzureTdxJson } from '../kit/azure-evidence.ts'
 import { refusalOf } from '../kit/errors.ts'
