@@ -102,8 +102,8 @@ function operation(name: string, address: number): Uint8Array {
   return record
 }
 
-/** SHA-384 of an EFI program without its checksum and its signatures. */
-function authenticodeHash(file: Uint8Array): Uint8Array {
+/** The hash of an EFI program without its checksum and its signatures. */
+export function authenticodeHash(file: Uint8Array, algorithm = 'sha384'): Uint8Array {
   const view = viewOf(file)
   const broken = () =>
     malformed('kernel', 'the kernel is not an EFI program (a bzImage with EFI stub)')
@@ -129,7 +129,7 @@ function authenticodeHash(file: Uint8Array): Uint8Array {
     const behind = file.length - view.getUint32(certificates + 4, true) - sum
     if (behind > 0) hashed.push({ from: sum, size: behind })
     if (hashed.some(({ from, size }) => size < 0 || from + size > file.length)) throw broken()
-    const digest = createHash('sha384')
+    const digest = createHash(algorithm)
     for (const { from, size } of hashed) digest.update(file.subarray(from, from + size))
     return digest.digest()
   } catch (error) {

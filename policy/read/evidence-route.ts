@@ -15,11 +15,12 @@
 
 /**
  * The files that configure the server, in ascending precedence: a podVM's unit, our drop-in for
- * that unit, and Kata's kernel command line.
+ * that unit from `add-helper` or `image podvm`, and Kata's kernel command line.
  */
 export const REST_SERVER_FILES: readonly string[] = [
   '/etc/systemd/system/api-server-rest.service',
   '/etc/systemd/system/api-server-rest.service.d/eigenx-helper.conf',
+  '/run/systemd/system.control/api-server-rest.service.d/eigenx-helper.conf',
   '/proc/cmdline',
 ]
 

@@ -13,6 +13,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { createClient } from '../../sdk/client/client.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { BOOT_TARGET, type Layout } from '../../toolkit/image/layout.ts'
+import { REQUIRED_PARAMETERS } from '../../toolkit/image/podvm/launcher.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import type { Devnet } from '../../toolkit/sim/devnet.ts'
 import { install, pack } from '../kit/installed.ts'
@@ -137,8 +138,19 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
       nitro,
     ]
     await eigenxTee(launch.project, 'image', 'add-helper', rootfs, ...options)
+    const cmdline = join(folder, 'cmdline')
+    await writeFile(cmdline, REQUIRED_PARAMETERS.join(' '))
     for (const anchor of ['host_data', 'nitro_tpm'])
-      await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', anchor)
+      await eigenxTee(
+        launch.project,
+        'image',
+        'check',
+        rootfs,
+        '--anchor',
+        anchor,
+        '--cmdline',
+        cmdline,
+      )
     const tpm = await startSwtpm(folder, 'qemu')
     onTestFinished(tpm.stop)
     const extended = Buffer.concat([Buffer.alloc(48), launch.initdata.digest], 96)

@@ -4,9 +4,8 @@
  */
 import { once } from 'node:events'
 import { mkdir } from 'node:fs/promises'
-import { connect, createServer, type Socket } from 'node:net'
+import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { WITHOUT_ACPI } from '../../toolkit/image/extension/kata-config.ts'
 import { installHelper } from '../../toolkit/image/install.ts'
@@ -15,10 +14,10 @@ import { Rootfs } from '../../toolkit/image/rootfs.ts'
 import { type Files, STOCK_KATA, writeFiles } from '../toolkit/image/kit.ts'
 import { copyBaseWithPackages } from './base.ts'
 import { GATEWAY, type Machine, startQemu } from './qemu.ts'
+import { byLines, shellOn } from './shell.ts'
 import { HELPER_LOG, script } from './stand-ins.ts'
 
 const SHELL_PORT = 2
-const END = '@@exit '
 /** By the guest's clock, which stands still while the host is busy. */
 const WAIT_SECONDS = 120
 
@@ -71,7 +70,7 @@ export async function startLiveGuest(machine: Omit<Machine, 'target'>) {
   })()
   const [socket] = await Promise.race([accepted, ended])
   if (socket === undefined) await fail('The guest opened no shell.')
-  const shell = byLines(socket)
+  const sh = shellOn(socket, fail)
   const monitor = byLines(connect(monitorPath))
 
   async function command(execute: string, args: object = {}) {
@@ -84,17 +83,6 @@ export async function startLiveGuest(machine: Omit<Machine, 'target'>) {
   }
   await command('qmp_capabilities')
 
-  /** @returns Both output streams. @throws unless all commands succeed. */
-  async function sh(commands: string): Promise<string> {
-    shell.write(`(set -eu\n${commands}\n) </dev/null 2>&1; printf '\\n${END}%s\\n' $?`)
-    const lines: string[] = []
-    for (let line = await shell.read(); line !== `${END}0`; line = await shell.read()) {
-      if (line === undefined || line.startsWith(END))
-        return await fail(`${commands}\n${lines.join('\n')}\n${line ?? 'The guest has ended.'}`)
-      lines.push(line)
-    }
-    return lines.join('\n').trim()
-  }
   const until = (condition: string): Promise<string> =>
     sh(`tries=${WAIT_SECONDS * 5}
 until ${condition}; do [ $((tries -= 1)) -gt 0 ]; sleep 0.2; done`)
@@ -145,18 +133,4 @@ export function serveVolumeKey(guest: LiveGuest, name: string, key: string): Pro
 printf 'HTTP/1.0 200 OK\\r\\n\\r\\n%s' '${JSON.stringify({ config, keys: [[0, key]] })}' > /run/response
 mkdir -p /run/eigenx
 socat UNIX-LISTEN:/run/eigenx/volume.sock,fork 'SYSTEM:read _; cat /run/response' >/dev/null 2>&1 &`)
-}
-
-function byLines(socket: Socket) {
-  const lines = createInterface({ input: socket }).on('error', () => undefined)
-  const iterator = lines[Symbol.asyncIterator]()
-  return {
-    write: (line: string): boolean => socket.write(`${line}\n`),
-    /** @returns `undefined` once the other end is gone. */
-    read: (): Promise<string | undefined> =>
-      iterator.next().then(
-        ({ value }) => value,
-        () => undefined,
-      ),
-  }
 }

@@ -2,6 +2,7 @@
 import { printable } from '../../sdk/node/printable.ts'
 import { type CheckOptions, checkImage, type ImageReport } from '../image/check.ts'
 import type { ExitCode, Io } from '../io.ts'
+import { readText } from './extension-input.ts'
 
 const ANCHORS = [
   { anchor: 'host_data', label: 'HOST_DATA', platform: 'SEV-SNP' },
@@ -10,12 +11,14 @@ const ANCHORS = [
   { anchor: 'nitro_tpm', label: 'NitroTPM', platform: 'AWS NitroTPM' },
 ] as const
 
+/** @param options - Its `cmdline` is the path of a file. */
 export async function runImageCheck(
   io: Io,
   image: string,
   options: CheckOptions,
 ): Promise<ExitCode> {
-  const report = await checkImage(image, options)
+  const cmdline = options.cmdline === undefined ? undefined : readText('--cmdline', options.cmdline)
+  const report = await checkImage(image, { ...options, cmdline })
   printReport(io, report)
   for (const warning of report.warnings) io.err(`Warning: ${printable(warning)}`)
   return report.findings.length + report.helper.problems.length === 0 ? 0 : 1

@@ -202,7 +202,7 @@ function readFirstSector(path: string): Uint8Array {
   }
 }
 
-async function readPreflightImage(
+export async function readPreflightImage(
   io: Io,
   name: string,
 ): Promise<Pick<PreflightInput, 'image' | 'imageConfig'>> {

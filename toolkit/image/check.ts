@@ -27,6 +27,7 @@ import {
 } from './layout.ts'
 import { usesNitroTpm } from './nitro-tpm.ts'
 import { checkNodeFixes } from './node-runtime.ts'
+import { checkLauncherInputs, checkPodVmCmdline, describeUnknownUnits } from './podvm/own-build.ts'
 import { invalidImage, type Rootfs, withRootfs } from './rootfs.ts'
 import { ignoresFailure, readUnit } from './systemd.ts'
 import { findVolumeProblems } from './volume-support.ts'
@@ -36,6 +37,8 @@ export type CheckOptions = {
   anchor?: Anchor | undefined
   /** Folder or tar archive of Kata's CoCo extension disk. */
   extension?: string | undefined
+  /** The text of a podVM's measured kernel command line. */
+  cmdline?: string | undefined
 }
 
 export type ImageReport = {
@@ -46,26 +49,33 @@ export type ImageReport = {
   helper: HelperStatus
   /** Why a pod with a persistent volume would not start. Other pods are not affected. */
   volumeProblems: readonly string[]
-  /** Outdated software. It does not affect whether the image enforces initdata. */
+  /** Outdated software, and units that the builder must review. */
   warnings: readonly string[]
 }
 
 /** @param image - Folder or tar archive of the root file system. */
 export function checkImage(
   image: string,
-  { anchor, extension }: CheckOptions = {},
+  { anchor, extension, cmdline }: CheckOptions = {},
 ): Promise<ImageReport> {
   return withRootfs(image, (root) =>
     extension === undefined
-      ? checkRootfs(root, anchor)
-      : withRootfs(extension, (disk) => checkRootfs(root, anchor, disk)),
+      ? checkRootfs(root, anchor, undefined, cmdline)
+      : withRootfs(extension, (disk) => checkRootfs(root, anchor, disk, cmdline)),
   )
 }
 
-export function checkRootfs(root: Rootfs, anchor?: Anchor, extension?: Rootfs): ImageReport {
+export function checkRootfs(
+  root: Rootfs,
+  anchor?: Anchor,
+  extension?: Rootfs,
+  cmdline?: string,
+): ImageReport {
   const [agent, layout] = [findAgent(root), detectLayout(root)]
   if (agent === undefined || layout === undefined)
     throw invalidImage('this is not the root file system of a guest: it has no kata-agent')
+  if (layout === 'kata' && cmdline !== undefined)
+    throw invalidImage('--cmdline goes with a root file system only for a podVM')
   const anchors = findAnchorProblems(root, layout, extension)
   const findings = [
     ...checkAgent(root, agent),
@@ -74,6 +84,11 @@ export function checkRootfs(root: Rootfs, anchor?: Anchor, extension?: Rootfs): 
     ...checkAnchors(root, anchors, anchor),
   ]
   const warnings = [...checkOutdated(root), ...(extension ? checkCaBundles(extension) : [])]
+  if (layout === 'podvm') {
+    const isOnCloud = anchors.pcr8 === undefined || anchors.nitro_tpm === undefined
+    findings.push(...checkLauncherInputs(root, isOnCloud), ...checkPodVmCmdline(root, cmdline))
+    warnings.push(...describeUnknownUnits(root))
+  }
   const helper = inspectHelper(root, layout)
   const volumeProblems = findVolumeProblems(root, layout, extension)
   return { layout, findings, anchors, helper, volumeProblems, warnings }

@@ -151,9 +151,13 @@ export function extensionUnits(
 
 /** @returns Unit files by name. */
 export function helperUnits(layout: Layout, node: GuestNode): Record<string, string> {
-  const command = serve(helperCommand(node, HELPER_PROGRAM))
-  if (layout === 'kata') return { [HELPER_UNIT]: kataService(command) }
-  return { [HELPER_UNIT]: podVmService(command), [HELPER_PORT_UNIT]: PODVM_PORT }
+  const command = helperCommand(node, HELPER_PROGRAM)
+  return layout === 'kata' ? { [HELPER_UNIT]: kataService(serve(command)) } : podVmUnits(command)
+}
+
+/** @param command - Node.js with its flags, and the helper's file. */
+export function podVmUnits(command: string): Record<string, string> {
+  return { [HELPER_UNIT]: podVmService(serve(command)), [HELPER_PORT_UNIT]: PODVM_PORT }
 }
 
 /** For a Kata image; peer pods cannot have a volume. Only the path unit is to be enabled. */

@@ -38,6 +38,7 @@ import {
   validateNitroProgram,
 } from './nitro-tpm.ts'
 import { findNode, inspectNode, NODE_PATH, versionIn } from './node-runtime.ts'
+import { closeLauncherInputs } from './podvm/own-build.ts'
 import {
   type AnchorChoice,
   DROP_IN,
@@ -107,8 +108,10 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   if (options.node !== undefined) root.write(node.path, options.node, 0o755)
   root.write(HELPER_PROGRAM, options.program)
   changes.push(...enableHelper(root, layout ?? 'podvm', node))
-  if (layout === 'kata')
-    changes.push(enableVolume(root, node), installGuard(root, helperCommand(node, HELPER_PROGRAM)))
+  if (layout === 'kata') changes.push(enableVolume(root, node))
+  if (layout === 'podvm') changes.push(...closeLauncherInputs(root))
+  if (layout === 'kata' || findAgent(root) !== undefined)
+    changes.push(installGuard(root, helperCommand(node, HELPER_PROGRAM)))
   for (const [unit, text] of layout === 'kata' ? [] : Object.entries(dropIns)) {
     root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
     changes.push(`Added a drop-in to ${unit}`)

@@ -5,6 +5,8 @@
 import { type Anchor, extendsPcr8, INITDATA_OPTION, WAIT_FOR_AA } from './anchors.ts'
 import { AA_UNIT, AGENT_UNIT, CDH_UNIT, PROVISION_UNIT, REST_UNIT } from './layout.ts'
 import { NEEDS_PCR_8 } from './nitro-tpm.ts'
+import { AGENT_WITHOUT_DISKS, FORWARDER_SANDBOX, FORWARDER_UNIT } from './podvm/launcher.ts'
+import { mountsConfigDisk } from './podvm/own-build.ts'
 import { invalidImage, type Rootfs } from './rootfs.ts'
 import { readUnit, type Unit } from './systemd.ts'
 
@@ -17,13 +19,13 @@ export const RESOURCES_ONLY = `\
 ExecStart=
 ExecStart=/usr/local/bin/api-server-rest --features resource
 `
-const POWER_OFF = '[Unit]\nFailureAction=poweroff\n'
-const NEEDS_INITDATA = `[Unit]\nRequires=${PROVISION_UNIT}\nAfter=${PROVISION_UNIT}\n`
+export const POWER_OFF = '[Unit]\nFailureAction=poweroff\n'
+export const NEEDS_INITDATA = `[Unit]\nRequires=${PROVISION_UNIT}\nAfter=${PROVISION_UNIT}\n`
 const EXTEND_PCR_8 = `/bin/sh -c 'tpm2_pcrextend 8:sha256=$$(head -c64 /run/peerpod/initdata.digest)'`
 const DECODED_INITDATA = '/run/eigenx-initdata.toml'
 
 const CREDENTIALS = 'CDH_DEFAULT_IMAGE_AUTHENTICATED_REGISTRY_CREDENTIALS'
-const REGISTRY_CREDENTIALS = `\
+export const REGISTRY_CREDENTIALS = `\
 # This variable selects the host's imagePullSecrets and overrides cdh.toml. If cdh.toml names
 # credentials, the variable gets the one value that UnsetEnvironment removes.
 [Service]
@@ -52,21 +54,31 @@ export function podVmDropIns(
   const compares = anchor === 'host_data' || anchor === 'mr_config_id'
   const needs = NEEDS_INITDATA + (hasNitroTpm ? NEEDS_PCR_8 : '')
   const gate = needs + (compares ? `[Service]\nExecStartPre=${WAIT_FOR_AA}\n` : '')
-  const extend = anchor === 'pcr8' ? requirePcr8(original(PROVISION_UNIT)) : ''
+  const extend =
+    anchor === 'pcr8' ? requirePcr8(original(PROVISION_UNIT).values('Service.ExecStartPost')) : ''
+  const noDisk = anchor === 'pcr8' || hasNitroTpm ? dropConfigDisk(original(PROVISION_UNIT)) : ''
   return {
-    [PROVISION_UNIT]: `${POWER_OFF}${extend}[X-Eigenx]\nAnchor=${anchor}\n`,
+    [PROVISION_UNIT]: `${POWER_OFF}${extend}${noDisk}[X-Eigenx]\nAnchor=${anchor}\n`,
     [AA_UNIT]: needs + (compares ? POWER_OFF + compareInitdata(original(AA_UNIT)) : ''),
     [CDH_UNIT]: gate + REGISTRY_CREDENTIALS,
-    [AGENT_UNIT]: gate,
+    [AGENT_UNIT]: gate + AGENT_WITHOUT_DISKS,
+    [FORWARDER_UNIT]: FORWARDER_SANDBOX,
     [REST_UNIT]: RESOURCES_ONLY,
   }
 }
 
-function requirePcr8(provision: Unit): string {
-  const others = provision.values('Service.ExecStartPost').filter((one) => !extendsPcr8(one))
+/** @param commands - The unit's own `ExecStartPost`. */
+export function requirePcr8(commands: readonly string[]): string {
+  const others = commands.filter((one) => !extendsPcr8(one))
   const lines = ['', EXTEND_PCR_8, ...others].map((command) => `ExecStartPost=${command}\n`)
   // Without a device, tpm2-tools would try TPM simulators over TCP.
   return `[Service]\nEnvironment=TPM2TOOLS_TCTI=device:/dev/tpmrm0\n${lines.join('')}`
+}
+
+/** A cloud serves user data from its metadata service. */
+function dropConfigDisk(provision: Unit): string {
+  const others = provision.values('Service.ExecStartPre').filter((one) => !mountsConfigDisk(one))
+  return `[Service]\n${['', ...others].map((command) => `ExecStartPre=${command}\n`).join('')}`
 }
 
 function compareInitdata(aa: Unit): string {

@@ -87,6 +87,22 @@ export const STOCK_PODVM: Files = {
   ...service('api-server-rest', '', `ExecStart=${BIN}/api-server-rest --features all`),
 }
 
+const OVERRIDE = '/usr/lib/systemd/system/process-user-data.service.d/10-override.conf'
+
+/** With the units that act on the launcher's disks and requests. */
+export const FULL_PODVM: Files = {
+  ...STOCK_PODVM,
+  [OVERRIDE]: `${STOCK_PODVM[OVERRIDE]}ExecStartPre=-/bin/mount -o ro LABEL=cidata /media/cidata\n`,
+  ...service('scratch-storage', '', ONESHOT, `ExecStart=${BIN}/setup-scratch-storage`),
+  ...onPath('scratch-storage', '/run/peerpod/scratch-space.marker'),
+  ...service(
+    'agent-protocol-forwarder',
+    'DefaultDependencies=no',
+    `ExecStart=${BIN}/agent-protocol-forwarder`,
+  ),
+  ...onPath('agent-protocol-forwarder', '/run/kata-containers/agent.sock'),
+}
+
 /** Replaces files; `undefined` removes one. */
 export function writeFiles(root: string, files: Files): void {
   for (const [path, content] of Object.entries(files)) {

@@ -11,6 +11,7 @@ import { GCP_TARGETS } from './targets-gcp.ts'
 import { HELPER_TARGETS } from './targets-helper.ts'
 import { KEPT_TARGETS } from './targets-kept.ts'
 import { LAUNCH_TARGETS } from './targets-launch.ts'
+import { PODVM_TARGETS } from './targets-podvm.ts'
 import { POLICY_TARGETS } from './targets-policy.ts'
 import { PROTOCOL_TARGETS } from './targets-protocol.ts'
 import { RELEASE_TARGETS } from './targets-release.ts'
@@ -28,6 +29,7 @@ export const TARGETS: readonly Target[] = [
   ...VTPM_TARGETS,
   ...AWS_TARGETS,
   ...GCP_TARGETS,
+  ...PODVM_TARGETS,
   ...KEPT_TARGETS,
   ...TOKEN_TARGETS,
   ...PROTOCOL_TARGETS,

@@ -1,6 +1,7 @@
 /** `image`. @module */
 import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
+import { CLOUD_NAMES } from '../../image/podvm/clouds.ts'
 import type { Context } from './context.ts'
 
 const ANCHORS = ['host_data', 'mr_config_id', 'pcr8'] as const
@@ -47,6 +48,49 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     )
     .action(async (options) =>
       exit(await (await import('../extension.ts')).buildExtension(io, options)),
+    )
+
+  image
+    .command('podvm')
+    .description('build a reproducible, hardened podVM for peer pods from the published one')
+    .argument(
+      '<base>',
+      'the Cloud API Adaptor’s podVM image for amd64, as .tar.xz, qcow2 or raw; it stays unchanged',
+    )
+    .addOption(
+      new Option('--cloud <cloud>', 'where the podVM runs')
+        .choices(CLOUD_NAMES)
+        .makeOptionMandatory(),
+    )
+    .requiredOption('--node <file>', 'Node.js binary for the guest')
+    .requiredOption(
+      '--attestation-agent <file>',
+      'the Attestation Agent with the cloud’s attester, or its .tar.xz',
+    )
+    .requiredOption(
+      '--out <folder>',
+      'for podvm.raw, measurements.toml, values.yaml and recipe.json',
+    )
+    .option(
+      '--library <file>',
+      'a library that Node.js needs, such as libstdc++.so.6; repeatable',
+      (file: string, earlier: string[] = []) => [...earlier, file],
+    )
+    .option('--nitro-tpm-attest <file>', 'AWS: this program of NitroTPM-Tools')
+    .option(
+      '--preflight <image>',
+      'write a Helm chart that confirms the PCRs in your cloud, with this BusyBox image',
+    )
+    .option('--expect <recipe>', 'fail unless the podVM is the one of this recipe.json')
+    .addHelpText(
+      'after',
+      help(
+        'The same inputs give the same disk on any machine. Needs neither root nor Docker. You trust the base image’s kernel and programs. See docs/reference/podvm.md.',
+        '$ eigenx-tee image podvm podvm.tar.xz --cloud azure --node node-v24/bin/node --library libstdc++.so.6 --attestation-agent attestation-agent.tar.xz --out guest/',
+      ),
+    )
+    .action(async (base, options) =>
+      exit(await (await import('../podvm.ts')).runImagePodVm(io, base, options)),
     )
 
   image
@@ -105,8 +149,8 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     .addOption(
       new Option(
         '--cmdline <file>',
-        'instead of an image, check the kernel command line of a guest from "image extension"',
-      ).conflicts(['anchor', 'extension']),
+        'the kernel command line of a podVM or, without <rootfs>, of a guest from "image extension"',
+      ).conflicts('extension'),
     )
     .option('--recipe <file>', 'with --cmdline: recipe.json of your own build')
     .option('--kata-config <file>', 'with --cmdline: your own copy of Kata’s configuration')
@@ -123,9 +167,9 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     )
     .action(async (rootfs, options, command) => {
       const { cmdline, recipe, kataConfig, firmware } = options
-      if (rootfs === undefined && cmdline !== undefined)
+      if (rootfs === undefined && cmdline !== undefined && options.anchor === undefined)
         return exit((await import('../extension.ts')).runCmdlineCheck(io, cmdline, options))
-      if (rootfs === undefined || (cmdline ?? recipe ?? kataConfig ?? firmware) !== undefined)
+      if (rootfs === undefined || (recipe ?? kataConfig ?? firmware) !== undefined)
         return command.error(
           'error: pass either <rootfs>, or --cmdline, --recipe and --kata-config',
         )

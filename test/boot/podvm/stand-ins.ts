@@ -1,0 +1,67 @@
+/**
+ * Stand-ins for the programs of a podVM, on the Adaptor's unit graph. kata-agent and the forwarder
+ * each give the test a shell, which has exactly the rights of that unit.
+ * @module
+ */
+import {
+  AA_SOCKET,
+  BIN,
+  CDH_SOCKET,
+  type Files,
+  FULL_PODVM,
+  UNITS,
+} from '../../toolkit/image/kit.ts'
+import { GATEWAY } from '../qemu.ts'
+import { script } from '../stand-ins.ts'
+
+/** Ports of GATEWAY. */
+export const PORT = { attester: 1, agent: 2, forwarder: 3, userData: 4, cloudTpm: 5 } as const
+/** Part of a file that no program of the guest reads. */
+export const UNUSED = 'an unused block of the root partition'
+
+const openShell = (port: number): string => `exec socat TCP:${GATEWAY}:${port},nodelay EXEC:sh`
+/** Sends the 24 PCRs of the TPM's one active bank, and then the words of `more`. */
+const callCloud = (more: string): string =>
+  `echo $(cd /sys/class/tpm/tpm0/pcr-*; cat $(seq 0 23)) ${more} | socat -t 600 - TCP:${GATEWAY}:${PORT.cloudTpm},shut-none`
+
+export const NITRO_TPM_ATTEST = script(`exec 3<> /dev/tpm0\n${callCloud('$(base64 -w0 "$2")')}`)
+
+export const ATTESTATION_AGENT = script(`\
+if [ "$1" = connection ]; then
+  ${callCloud('')}
+  exec socat - TCP:${GATEWAY}:${PORT.attester}
+fi
+mkdir -p "$(dirname ${AA_SOCKET})"
+exec socat UNIX-LISTEN:${AA_SOCKET},fork "EXEC:$0 connection"`)
+
+export const STAND_INS: Files = {
+  ...FULL_PODVM,
+  '/unused': `${' '.repeat(8 << 20)}${UNUSED}${' '.repeat(8 << 20)}`,
+  // The emulator can then reuse its translation of each library.
+  '/etc/sysctl.d/emulator.conf': 'kernel.randomize_va_space = 0\n',
+  '/media/cidata/.keep': '',
+  '/usr/lib/systemd/network/20-wired.network': '[Match]\nName=en*\n[Network]\nDHCP=ipv4\n',
+  '/usr/lib/repart.d/30-scratch.conf': '[Partition]\nType=linux-generic\nLabel=trusted_store\n',
+  // A later base may have any further unit.
+  [`${UNITS}/unknown.service`]: '[Service]\nExecStart=touch /run/marker-unit\n',
+  [`${UNITS}/multi-user.target.wants/unknown.service`]: { link: '../unknown.service' },
+  [`${BIN}/setup-scratch-storage`]: script('touch /run/marker-scratch'),
+  [`${BIN}/process-user-data`]: script(`\
+until [ -n "$(ip -4 route)" ]; do sleep 0.5; done
+cp /run/peerpod/policy.rego /run/default-policy
+socat -u TCP:${GATEWAY}:${PORT.userData} - | tar -xmC /run`),
+  // The published agent has no attester for a cloud.
+  [`${BIN}/attestation-agent`]: script(
+    `mkdir -p "$(dirname ${AA_SOCKET})"\nexec socat UNIX-LISTEN:${AA_SOCKET},fork /dev/null`,
+  ),
+  [`${BIN}/confidential-data-hub`]: script(`exec socat UNIX-LISTEN:${CDH_SOCKET},fork /dev/null`),
+  [`${BIN}/agent-protocol-forwarder`]: script(openShell(PORT.forwarder)),
+  // A shell keeps its script open as descriptor 10, whose link is what /proc/self/exe is to the agent.
+  [`${BIN}/kata-agent`]: script(`\
+# Policy support is recognised by this path: /etc/kata-opa/default-policy.rego
+if [ "$1" = init ]; then . /run/test/init; fi
+export AGENT="$(readlink /proc/$$/fd/10)"
+mkdir -p /run/kata-containers
+socat UNIX-LISTEN:/run/kata-containers/agent.sock,fork /dev/null &
+${openShell(PORT.agent)}`),
+}

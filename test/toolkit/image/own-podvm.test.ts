@@ -1,0 +1,107 @@
+/** What `add-helper` and `image check` do about the inputs of a podVM's launcher. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { checkImage } from '../../../toolkit/image/check.ts'
+import { type InstallOptions, installHelper } from '../../../toolkit/image/install.ts'
+import { REQUIRED_PARAMETERS } from '../../../toolkit/image/podvm/launcher.ts'
+import { Rootfs } from '../../../toolkit/image/rootfs.ts'
+import { readUnit } from '../../../toolkit/image/systemd.ts'
+import { runCli } from '../../kit/cli.ts'
+import { BIN, enable, type Files, FULL_PODVM, makeElf, service, UNITS, writeFiles } from './kit.ts'
+
+const GENERATORS = '/usr/lib/systemd/system-generators'
+const CMDLINE = `console=ttyS0 ${REQUIRED_PARAMETERS.join(' ')}`
+
+let image: string
+beforeEach(() => {
+  image = mkdtempSync(join(tmpdir(), 'eigenx-rootfs-'))
+  writeFiles(image, {
+    ...FULL_PODVM,
+    [`${BIN}/kata-agent`]: 'initdata /etc/kata-opa/default-policy.rego',
+    '/usr/bin/node': makeElf(),
+    '/usr/lib/systemd/systemd': makeElf(),
+    '/usr/lib/x86_64-linux-gnu/systemd/libsystemd-shared-255.so': 'code',
+    '/usr/lib/systemd/system/systemd-repart.service': '[Service]',
+    '/usr/lib/sysctl.d/55-magic-sysrq.conf': 'kernel.sysrq = 176',
+    [`${GENERATORS}/systemd-gpt-auto-generator`]: '#!',
+    [`${GENERATORS}/systemd-fstab-generator`]: '#!',
+  })
+})
+afterEach(() => rmSync(image, { recursive: true }))
+
+const install = (options: Partial<InstallOptions> = {}) =>
+  installHelper(new Rootfs(image), { program: Buffer.from('helper'), ...options })
+const refused = async (cmdline = CMDLINE): Promise<string[]> =>
+  (await checkImage(image, { cmdline })).findings.flatMap(({ code, path }) =>
+    /^(?:HOST|PARAMETER)_/.test(code) ? path : [],
+  )
+const dropIn = (unit: string, line: string): Files => ({
+  [`${UNITS}/${unit}.d/z.conf`]: `[Service]\n${line}`,
+})
+
+test('add-helper closes each input that the check finds, and installs the container guard', async () => {
+  expect(await refused()).toEqual([
+    'systemd-gpt-auto-generator',
+    'scratch-storage.path',
+    'scratch-storage.service',
+    'systemd-repart.service',
+    'kata-agent.service',
+    'agent-protocol-forwarder.service',
+    '/usr/lib/sysctl.d/55-magic-sysrq.conf',
+  ])
+  expect(install().changes).toContain('Added the container guard to kata-agent.service')
+  expect(await checkImage(image, { cmdline: CMDLINE })).toMatchObject({
+    findings: [],
+    warnings: [],
+  })
+})
+
+test('a podVM qualifies only with a command line that has every required parameter and no unknown one', async () => {
+  install()
+  writeFiles(image, { cmdline: `\ufeff${CMDLINE}\r\n` })
+  expect(
+    await runCli(['image', 'check', image, '--cmdline', join(image, 'cmdline')]),
+  ).toMatchObject({ code: 0 })
+  expect((await checkImage(image)).findings).toMatchObject([
+    { message: expect.stringContaining('efi=noruntime') },
+  ])
+  for (const parameter of REQUIRED_PARAMETERS)
+    expect(await refused(CMDLINE.replace(` ${parameter}`, ''))).toEqual(['kernel command line'])
+  expect(await refused(`${CMDLINE} efi=runtime`)).toEqual(['"efi=runtime"'])
+  expect(await refused(`${'quiet '.repeat(400)}${CMDLINE}`)).toEqual(['kernel command line'])
+})
+
+test.each<[string, Files]>([
+  ['later-generator', { [`${GENERATORS}/later-generator`]: '#!' }],
+  ['/etc/fstab', { '/etc/fstab': 'LABEL=swap none swap sw' }],
+  ['dev-sdb.swap', { [`${UNITS}/dev-sdb.swap`]: '[Swap]', ...enable('dev-sdb.swap') }],
+  ['ssh.service', { ...service('ssh', ''), ...enable('ssh.service') }],
+  [
+    'process-user-data.service',
+    dropIn('process-user-data.service', 'ExecStartPre=mount /media/cidata'),
+  ],
+  ['kata-agent.service', dropIn('kata-agent.service', 'DeviceAllow=block-sd r')],
+  [
+    'agent-protocol-forwarder.service',
+    dropIn('agent-protocol-forwarder.service', 'SystemCallFilter=@mount'),
+  ],
+  ['/etc/sysctl.d/zzz.conf', { '/etc/sysctl.d/zzz.conf': 'kernel/sysrq=1' }],
+])('the check refuses a later change of %s', async (path, files) => {
+  install()
+  writeFiles(image, files)
+  expect(await refused()).toEqual([path])
+})
+
+test('a builder’s own unit stays enabled, and gets a warning', () => {
+  writeFiles(image, { ...service('metrics', ''), ...enable('metrics.service') })
+  expect(install().warnings).toContainEqual(expect.stringMatching(/masks them: metrics\.service$/))
+})
+
+test('outside a cloud, user data may still come from a disk', async () => {
+  install({ anchor: 'host_data' })
+  const { values } = readUnit(new Rootfs(image), 'process-user-data.service')
+  expect(values('Service.ExecStartPre')).toEqual([expect.stringContaining('cidata')])
+  expect(await refused()).toEqual([])
+})

@@ -1,0 +1,58 @@
+/** Runs the script of a podVM's preflight on the real doctor's findings about simulated evidence. @module */
+import { spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { parse } from 'yaml'
+import { parseAgentEvidence } from '../../../certs/agent/evidence.ts'
+import { parseSnpRoots } from '../../../certs/amd/anchors.ts'
+import { parseAwsRoots } from '../../../certs/aws/anchors.ts'
+import { awsUserData } from '../../../certs/aws/binding.ts'
+import { INTEL_ANCHORS } from '../../../certs/intel/anchors.ts'
+import { AWS_METHOD } from '../../../certs/platforms.ts'
+import { diagnoseEvidence } from '../../../helper/doctor/evidence.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
+import { launchPcrs } from '../../../toolkit/sim/pcrs.ts'
+import { createVendor } from '../../../toolkit/sim/vendor.ts'
+import { writeFiles } from './kit.ts'
+
+/** @param guest - The output of `image podvm`. @param changed - A PCR that differs in the VM. */
+export async function runPreflight(cloud: Cloud, guest: string, changed?: number) {
+  const read = (name: string): string => readFileSync(join(guest, name), 'utf8')
+  const { metadata, spec } = parse(read('preflight/templates/pods.yaml'))
+  const initdata = parseInitdata(
+    Buffer.from(metadata.annotations['io.katacontainers.config.hypervisor.cc_init_data']),
+  )
+  const computed = JSON.parse(read('recipe.json')).pcrs
+  const pcrs = launchPcrs(CLOUDS[cloud].bank, initdata).map((value, index) => {
+    if (index === changed) return Buffer.alloc(value.length, 1)
+    return computed[`pcr${index}`] ? Buffer.from(computed[`pcr${index}`], 'hex') : value
+  })
+  const launch = { digest: new Uint8Array(), debug: false, pcrs }
+  const vendor = await createVendor(cloud)
+  await vendor.equip(guest)
+  let evidence = parseAgentEvidence(vendor.attest(launch, Buffer.alloc(64).fill('a', 0, 43)))
+  if (vendor.nitroTpm && evidence.tee === 'snp')
+    evidence = {
+      ...evidence,
+      tee: AWS_METHOD,
+      nitroTpm: await vendor.nitroTpm(launch, awsUserData(evidence.report)),
+    }
+  const findings = diagnoseEvidence(evidence, initdata, Math.floor(Date.now() / 1000), {
+    snp: parseSnpRoots(read('snp-roots.json')),
+    tdx: INTEL_ANCHORS,
+    ...(vendor.nitroTpm && { aws: parseAwsRoots(read('aws-roots.pem')) }),
+  })
+  writeFiles(guest, {
+    '/bin/wget': `#!/bin/sh\ncat <<'END'\n${JSON.stringify({ findings })}\nEND\n`,
+  })
+  const { command, env }: { command: string[]; env: { name: string; value: string }[] } =
+    spec.containers[0]
+  return spawnSync('/bin/sh', command.slice(1), {
+    env: {
+      ...Object.fromEntries(env.map(({ name, value }) => [name, value])),
+      PATH: `${guest}/bin:/usr/bin:/bin`,
+    },
+    encoding: 'utf8',
+  })
+}

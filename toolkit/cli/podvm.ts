@@ -1,0 +1,212 @@
+/** `image podvm`. @module */
+import { createHash } from 'node:crypto'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, dirname, join } from 'node:path'
+import { stringify as stringifyToml } from 'smol-toml'
+import { stringify as stringifyYaml } from 'yaml'
+import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
+import { printable } from '../../sdk/node/printable.ts'
+import { runtimeWarning } from '../../sdk/node/runtime.ts'
+import { VERSION } from '../../sdk/version.ts'
+import { sha256 } from '../image/extension/tree.ts'
+import { versionIn } from '../image/node-runtime.ts'
+import { buildPodVm, type PodVm } from '../image/podvm/build.ts'
+import { CLOUDS, type Cloud, RUNTIME_CLASS } from '../image/podvm/clouds.ts'
+import { boundedDisk, type Disk, damaged, MIB, piecesOf } from '../image/podvm/disk.ts'
+import type { Programs } from '../image/podvm/programs.ts'
+import { openDisk } from '../image/podvm/qcow2.ts'
+import { comparePodVmRecipes, type PodVmRecipe, parsePodVmRecipe } from '../image/podvm/recipe.ts'
+import { unpackIfArchive } from '../image/podvm/unpack.ts'
+import type { ExitCode, Io } from '../io.ts'
+import { podVmPreflightChart } from '../release/preflight.ts'
+import { readProgram } from './add-helper.ts'
+import { readBytes, readText } from './extension-input.ts'
+import { readPreflightImage, removeMeasurements } from './extension-measure.ts'
+
+const DISK = 'podvm.raw'
+const MAX_PROGRAM_BYTES = 256 * 1024 * 1024
+
+export type PodVmOptions = {
+  cloud: Cloud
+  node: string
+  attestationAgent: string
+  out: string
+  library?: readonly string[]
+  nitroTpmAttest?: string
+  preflight?: string
+  expect?: string
+}
+
+export async function runImagePodVm(
+  io: Io,
+  base: string,
+  options: PodVmOptions,
+  loadHelper: () => Promise<Uint8Array> = readProgram,
+): Promise<ExitCode> {
+  let fd: number | undefined
+  const scratch = fs.mkdtempSync(join(tmpdir(), 'eigenx-podvm-'))
+  try {
+    const input = fs.statSync(base)
+    if (!input.isFile()) throw configInvalid('podvm', `${base} is not a file`)
+    const output = fs.statSync(join(options.out, DISK), { throwIfNoEntry: false })
+    if (output?.ino === input.ino && output.dev === input.dev)
+      throw configInvalid('podvm', `--out would replace the base image ${base}`)
+    const attestationAgent = await unpackIfArchive(options.attestationAgent, join(scratch, 'agent'))
+    const programs = readPrograms({ ...options, attestationAgent }, await loadHelper())
+    fd = fs.openSync(await unpackIfArchive(base, join(scratch, 'base')), 'r')
+    return await build(io, openDisk(fileAsDisk(fd)), programs, options)
+  } catch (error) {
+    const { syscall, code, path = syscall === 'read' ? base : options.out } = Object(error)
+    if (isEigenxError(error) || syscall === undefined) throw error
+    throw configInvalid('podvm', `cannot ${syscall} ${path}: ${code}`)
+  } finally {
+    if (fd !== undefined) fs.closeSync(fd)
+    fs.rmSync(scratch, { recursive: true, force: true })
+  }
+}
+
+async function build(
+  io: Io,
+  base: Disk,
+  programs: Programs,
+  options: PodVmOptions,
+): Promise<ExitCode> {
+  const { cloud, out, expect, preflight } = options
+  const expected =
+    expect === undefined ? undefined : parsePodVmRecipe(readText('--expect', expect), expect)
+  const busybox = preflight === undefined ? undefined : await readPreflightImage(io, preflight)
+  const guest = buildPodVm(base, CLOUDS[cloud].bank, programs)
+  const recipe = recipeOf(cloud, base, programs, guest)
+  const difference = expected && comparePodVmRecipes(recipe, expected)
+  if (difference !== undefined) {
+    io.out(printable(`Not reproduced: ${difference}. Nothing was written.`))
+    return 1
+  }
+  const chart = busybox
+    ? podVmPreflightChart({
+        ...busybox,
+        ...CLOUDS[cloud],
+        runtimeClass: RUNTIME_CLASS,
+        pcrs: guest.pcrs,
+      })
+    : {}
+  save(out, guest, base.size, {
+    'values.yaml': stringifyYaml({
+      provider: cloud,
+      providerConfigs: { [cloud]: CLOUDS[cloud].provider },
+    }),
+    'recipe.json': `${JSON.stringify(recipe, null, 2)}\n`,
+    ...Object.fromEntries(Object.entries(chart).map(([name, text]) => [`preflight/${name}`, text])),
+    'measurements.toml': formatMeasurements(cloud, guest),
+  })
+
+  io.out(printable(`Wrote ${DISK}, measurements.toml, values.yaml and recipe.json to ${out}`))
+  io.out(`Base   ${recipe.inputs.base}`)
+  io.out(`PCR 4  ${guest.pcrs.pcr4}`)
+  const confirm = busybox ? `install the chart ${join(out, 'preflight')}` : 'build with --preflight'
+  io.out(printable(`The PCRs are computed. To confirm them in your cloud, ${confirm}.`))
+  if (expected) io.out('Reproduced the expected podVM.')
+  const version = versionIn(programs.node)
+  const outdated = version && runtimeWarning(version)
+  if (outdated) io.err(`Warning: In the podVM, ${outdated}.`)
+  if (!guest.isHardened)
+    io.err(
+      printable(
+        `Warning: The entry lacks hardened_boot, because Linux ${guest.kernel} cannot stop the guest at a failed disk read. Use a base with Linux 6.12 or later.`,
+      ),
+    )
+  return 0
+}
+
+function readPrograms(options: PodVmOptions, helper: Uint8Array): Programs {
+  const { cloud, nitroTpmAttest, library = [] } = options
+  const { hasNitroTpm } = CLOUDS[cloud]
+  if (hasNitroTpm !== (nitroTpmAttest !== undefined))
+    throw configInvalid(
+      'podvm',
+      `--cloud ${cloud} ${hasNitroTpm ? 'needs' : 'takes no'} --nitro-tpm-attest`,
+    )
+  const read = (flag: string, path: string): Buffer => readBytes(flag, path, MAX_PROGRAM_BYTES)
+  const libraries = new Map(
+    library
+      .map((path) => [basename(path), read('--library', path)] as const)
+      .sort(([a], [b]) => (a < b ? -1 : 1)),
+  )
+  if (libraries.size < library.length)
+    throw configInvalid('podvm', '--library names a library twice')
+  return {
+    helper: Buffer.from(helper),
+    node: read('--node', options.node),
+    libraries,
+    attestationAgent: read('--attestation-agent', options.attestationAgent),
+    nitroTpmAttest:
+      nitroTpmAttest === undefined ? undefined : read('--nitro-tpm-attest', nitroTpmAttest),
+  }
+}
+
+function fileAsDisk(fd: number): Disk {
+  return boundedDisk('the file', fs.fstatSync(fd).size, (offset, length) => {
+    const bytes = Buffer.allocUnsafe(length)
+    if (fs.readSync(fd, bytes, 0, length, offset) < length)
+      throw damaged('the file changed while it was read')
+    return bytes
+  })
+}
+
+function recipeOf(cloud: Cloud, base: Disk, programs: Programs, guest: PodVm): PodVmRecipe {
+  const baseHash = createHash('sha256')
+  for (const [piece] of piecesOf(base)) baseHash.update(piece)
+  const inputs = {
+    base: baseHash.digest('hex'),
+    helper: sha256(programs.helper),
+    node: sha256(programs.node),
+    'attestation-agent': sha256(programs.attestationAgent),
+    ...(programs.nitroTpmAttest && { 'nitro-tpm-attest': sha256(programs.nitroTpmAttest) }),
+    ...Object.fromEntries(
+      [...programs.libraries].map(([name, bytes]) => [`library:${name}`, sha256(bytes)]),
+    ),
+  }
+  const { rootHash, cmdline, pcrs } = guest
+  return { format: 1, version: VERSION, cloud, inputs, root_hash: rootHash, cmdline, pcrs }
+}
+
+function formatMeasurements(cloud: Cloud, { pcrs, isHardened }: PodVm): string {
+  const { method, table, entry } = CLOUDS[cloud]
+  const image = {
+    ...pcrs,
+    enforces_initdata: true,
+    ...(isHardened && { hardened_boot: true }),
+    ...entry,
+  }
+  const tables = {
+    network: { runtime_class: RUNTIME_CLASS },
+    attestation: { methods: [method], [table]: { images: [image] } },
+  }
+  return `# For --measurements of "network create" and "network update".\n${stringifyToml(tables)}`
+}
+
+/** An interrupted run leaves no measurements beside a disk that they do not describe. */
+function save(out: string, guest: PodVm, size: number, texts: Record<string, string>): void {
+  fs.mkdirSync(out, { recursive: true })
+  const draft = join(out, `${DISK}.${process.pid}.new`)
+  const fd = fs.openSync(draft, 'wx')
+  const zeros = Buffer.alloc(MIB)
+  try {
+    fs.ftruncateSync(fd, size)
+    for (const [piece, offset] of guest.pieces()) {
+      if (zeros.equals(piece)) continue
+      for (let done = 0; done < piece.length; )
+        done += fs.writeSync(fd, piece, done, piece.length - done, offset + done)
+    }
+    removeMeasurements(out)
+    fs.renameSync(draft, join(out, DISK))
+  } finally {
+    fs.closeSync(fd)
+    fs.rmSync(draft, { force: true })
+  }
+  for (const [name, text] of Object.entries(texts)) {
+    fs.mkdirSync(dirname(join(out, name)), { recursive: true })
+    fs.writeFileSync(join(out, name), text)
+  }
+}

@@ -1,0 +1,122 @@
+/** The files that `image podvm` adds to a guest. The root partition is unchanged, so all are below /run. @module */
+import { NITRO_TPM_VARIABLE } from '../../../certs/agent/nitro-tpm.ts'
+import { DENY_ALL } from '../agent-config.ts'
+import { unitGuardFiles } from '../container-guard.ts'
+import { parseElf } from '../elf.ts'
+import { HELPER_UNIT, helperCommand, podVmUnits } from '../helper-units.ts'
+import { AA_UNIT, AGENT_UNIT, BOOT_TARGET, CDH_UNIT, PROVISION_UNIT, REST_UNIT } from '../layout.ts'
+import { NEEDS_PCR_8, PCR_SCRIPT, PCR_SCRIPT_TEXT, PCR_UNIT, PCR_UNIT_TEXT } from '../nitro-tpm.ts'
+import { versionIn } from '../node-runtime.ts'
+import {
+  DROP_IN,
+  NEEDS_INITDATA,
+  POWER_OFF,
+  REGISTRY_CREDENTIALS,
+  RESOURCES_ONLY,
+  requirePcr8,
+} from '../podvm-drop-ins.ts'
+import {
+  AGENT_WITHOUT_DISKS,
+  FORWARDER_SANDBOX,
+  FORWARDER_UNIT,
+  SYSCTL_FILE,
+  SYSCTL_TEXT,
+} from './launcher.ts'
+import type { Programs } from './programs.ts'
+
+const FOLDER = '/run/eigenx-podvm'
+const LIBRARIES = `${FOLDER}/lib`
+/** Unlike /run/systemd/system, this folder takes precedence over /etc/systemd/system. */
+export const RUNTIME_UNITS = '/run/systemd/system.control'
+/** The command line selects this target, so a guest without our files boots nothing. */
+export const PODVM_TARGET = 'eigenx-podvm.target'
+export const AGENT_PROGRAM = '/usr/local/bin/kata-agent'
+export const POLICY_FILE = '/run/peerpod/policy.rego'
+const SELF_TEST_UNIT = 'eigenx-self-test.service'
+
+const AGENT_CONFIG = `\
+server_addr = "unix:///run/kata-containers/agent.sock"
+guest_components_procs = "none"
+visible_cdi_devices = true
+`
+
+const selfTest = (programs: readonly string[]): string => `\
+# Names a missing library on the console. It runs before the guest has initdata or a secret.
+[Unit]
+Description=eigenx-tee check of the added programs
+FailureAction=poweroff
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+StandardOutput=null
+StandardError=journal+console
+ExecStart=/usr/bin/env LD_LIBRARY_PATH=${LIBRARIES} ${FOLDER}/node --version
+${programs.map((name) => `ExecStart=/lib64/ld-linux-x86-64.so.2 --list ${FOLDER}/${name}\n`).join('')}`
+
+/** @returns Contents by path in the guest. */
+export function guestFiles(programs: Programs): Record<string, Buffer | string> {
+  const { node, nitroTpmAttest } = programs
+  const guestNode = { path: `${FOLDER}/node`, version: versionIn(node) }
+  const helper = helperCommand(guestNode, `${FOLDER}/helper.mjs`)
+  const attesters = {
+    'attestation-agent': programs.attestationAgent,
+    ...(nitroTpmAttest && { 'nitro-tpm-attest': nitroTpmAttest }),
+  }
+  const dynamic = Object.entries(attesters).filter(([, bytes]) => parseElf(bytes)?.interpreter)
+  const units = {
+    ...podVmUnits(helper),
+    [SELF_TEST_UNIT]: selfTest(dynamic.map(([name]) => name)),
+    ...(nitroTpmAttest && { [PCR_UNIT]: PCR_UNIT_TEXT.replace(PCR_SCRIPT, `${FOLDER}/pcr8.sh`) }),
+  }
+  const guard = unitGuardFiles(`${FOLDER}/guard`, { helper, libraries: [LIBRARIES] }, AGENT_PROGRAM)
+  return {
+    ...below(FOLDER, {
+      node,
+      'helper.mjs': programs.helper,
+      'agent-config.toml': AGENT_CONFIG,
+      ...attesters,
+      ...(nitroTpmAttest && { 'pcr8.sh': PCR_SCRIPT_TEXT }),
+      ...below('guard', guard),
+    }),
+    ...below(LIBRARIES, Object.fromEntries(programs.libraries)),
+    ...below(RUNTIME_UNITS, units),
+    ...below(RUNTIME_UNITS, dropIns(nitroTpmAttest !== undefined), `.d/${DROP_IN}`),
+    [`${RUNTIME_UNITS}/${PODVM_TARGET}`]: `[Unit]\nRequires=${BOOT_TARGET.podvm}\nWants=${Object.keys(units).join(' ')}\nAllowIsolate=yes\n`,
+    [`/run/${SYSCTL_FILE}`]: SYSCTL_TEXT,
+    // The base copies its own default policy here only if the file is absent.
+    [POLICY_FILE]: `${DENY_ALL}\n`,
+  }
+}
+
+/** Each sets whole commands, so that a later base cannot extend PCR 8 a second time. */
+function dropIns(hasNitroTpm: boolean): Record<string, string> {
+  const needs = NEEDS_INITDATA + (hasNitroTpm ? NEEDS_PCR_8 : '')
+  return {
+    [PROVISION_UNIT]: `${POWER_OFF}Requires=${SELF_TEST_UNIT}
+After=${SELF_TEST_UNIT}
+[Service]
+ExecStartPre=
+${hasNitroTpm ? 'ExecStartPost=\n' : requirePcr8([])}`,
+    [AA_UNIT]: `${needs}[Service]
+ExecStart=
+ExecStart=${FOLDER}/attestation-agent -c /run/peerpod/aa.toml
+`,
+    [CDH_UNIT]: needs + REGISTRY_CREDENTIALS,
+    [AGENT_UNIT]: `${needs}${POWER_OFF}${AGENT_WITHOUT_DISKS}ExecStartPre=${FOLDER}/guard/install
+ExecStart=
+ExecStart=${AGENT_PROGRAM} --config ${FOLDER}/agent-config.toml
+`,
+    [REST_UNIT]: RESOURCES_ONLY,
+    [FORWARDER_UNIT]: FORWARDER_SANDBOX,
+    [HELPER_UNIT]: `${needs}[Service]
+Environment=LD_LIBRARY_PATH=${LIBRARIES} ${NITRO_TPM_VARIABLE}=${FOLDER}/nitro-tpm-attest
+`,
+  }
+}
+
+function below<T>(folder: string, files: Record<string, T>, suffix = ''): Record<string, T> {
+  return Object.fromEntries(
+    Object.entries(files).map(([name, content]) => [`${folder}/${name}${suffix}`, content]),
+  )
+}

@@ -1,0 +1,30 @@
+/** Unpacks the `.tar.xz` archives in which a podVM and an Attestation Agent are published. @module */
+import { spawn } from 'node:child_process'
+import { appendFileSync, writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { configInvalid } from '../../../sdk/errors.ts'
+import { MAX_DISK_BYTES } from './disk.ts'
+
+/**
+ * Node.js cannot read xz, so this runs `tar`. No name in the archive becomes a path.
+ * @param target - A new file for the contents of the archive, which has one file.
+ * @returns `target`, or `path` if that is no such archive.
+ * @throws EigenxError CONFIG_INVALID
+ */
+export async function unpackIfArchive(path: string, target: string): Promise<string> {
+  if (!path.endsWith('.tar.xz')) return path
+  writeFileSync(target, '', { flag: 'wx' })
+  // tar takes a relative path with a colon for a remote file.
+  const tar = spawn('tar', ['-xJOf', resolve(path)], { stdio: ['ignore', 'pipe', 'ignore'] })
+  const ended = new Promise((done) => tar.on('close', done).on('error', done))
+  let size = 0
+  for await (const chunk of tar.stdout) {
+    size += chunk.length
+    if (size > MAX_DISK_BYTES) throw configInvalid('podvm', `the contents of ${path} exceed 16 GiB`)
+    appendFileSync(target, chunk)
+  }
+  if ((await ended) === 0) return target
+  throw configInvalid('podvm', `cannot unpack ${path}`, {
+    hint: 'Check that the file exists and is complete, and that tar and xz are installed.',
+  })
+}
