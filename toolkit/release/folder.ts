@@ -45,6 +45,8 @@ const ReleaseJson = z.strictObject({
   sameAppIdAs: z.array(z.string()).optional(),
   /** Publishing discloses the initdata. */
   disclose: z.boolean().optional(),
+  /** The setting `strict` of eigenx.release.toml. */
+  strict: z.boolean().optional(),
   /** `Kind/name` */
   workload: z.string().optional(),
   /** Codes of the host permissions that an option of `release prepare` granted. */
@@ -77,6 +79,7 @@ export type ReleaseFolder = {
   hostAccess: readonly HostAccess[]
   permissions: readonly Permission[] | undefined
   allowHost: readonly string[]
+  strict: boolean
   /** SHA-384 of every initdata that is known to spell app_id as `config` does. */
   sameAppIdAs: readonly string[]
   disclose?: boolean | undefined
@@ -148,6 +151,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     hostAccess: listHostAccess(verdict),
     permissions: listPermissions(initdata),
     allowHost: json.allowHost ?? [],
+    strict: json.strict === true,
     sameAppIdAs: [...sameAppIdAs, bytesToHex(initdata.sha384)],
     disclose: json.disclose,
   }

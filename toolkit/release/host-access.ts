@@ -14,7 +14,10 @@ export type HostAccess = { id: string; text: string }
 /** Not a finding: the release stops requiring the container guard. */
 export const UNGUARDED = 'SEALED_UNGUARDED'
 
-/** For each code that needs consent: its flag, and how to do without the permission. */
+/** Not a finding: a pod with several images stops allowing the image swap that newer Kata needs. */
+export const NO_IMAGE_SWAP = 'NO_IMAGE_SWAP'
+
+/** For each code that needs consent: its flag, and how to avoid the change. */
 export type Consents = ReadonlyMap<string, { requires: string; remedy: string }>
 
 /** By finding, for a release whose initdata is not at hand. */
@@ -32,6 +35,10 @@ const KINDS: ReadonlyMap<string, string> = new Map([
   ['PERSISTENT_VOLUME', 'The host may roll back, clone or swap the disks of a persistent volume.'],
   ['BLANK_VOLUME', 'The host may start the app on an empty volume.'],
   ['CONTAINER_PRIVILEGED', 'A container has capabilities that reach into the guest.'],
+  [
+    NO_IMAGE_SWAP,
+    'Without --allow-image-swap, which the last release had, this pod does not start on Kata 4.3 or later.',
+  ],
   [UNGUARDED, 'The host may start a container whose variables are still sealed.'],
 ])
 /** Warnings that are about our tools, not about the pod. */
@@ -88,6 +95,8 @@ export function compareHostAccess(
     const consent = consents.get(codeOf(id))
     if (consent === undefined) return line('add', textOf(id))
     const { remedy, requires } = consent
+    if (id === NO_IMAGE_SWAP)
+      return { ...line('change', `${textOf(id)} To keep the option, ${remedy}.`), requires }
     return { ...line('add', `${textOf(id)} To withhold it, ${remedy}.`), requires }
   }
   return [
@@ -95,6 +104,9 @@ export function compareHostAccess(
     ...[...added, ...unlisted].map(addition),
   ]
 }
+
+/** What the host may do with a permission of this code. */
+export const describeKind = (code: string): string => KINDS.get(code) ?? code
 
 export const codeOf = (id: string): string => id.replace(/:.*/, '')
 

@@ -1,6 +1,9 @@
 /**
  * Which of the host's new permissions need `--allow-host`. Pure.
  *
+ * A permission that the manifest asks for needs the flag only with `strict = true`. An option of
+ * `release prepare` that a checkout has lost always needs the flag.
+ *
  * Logs, log recipients, exec probes and image swaps never do: they exist only through an option of
  * `release prepare`, which is the consent. Nor does a new volume, whose data no release has protected.
  * `release prepare` refuses a volume in a host's folder.
@@ -12,7 +15,13 @@ import { HELPER_CONTAINER, INITDATA_FOLDER } from '../../policy/prepare/helper.t
 import { STRONG_CAPABILITIES } from '../../policy/read/eigenx-data.ts'
 import { splitPolicy } from '../../policy/read/rego.ts'
 import type { Initdata } from '../../policy/types.ts'
-import { codeOf, type HostAccess, idsInAnyContainer, UNGUARDED } from './host-access.ts'
+import {
+  codeOf,
+  type HostAccess,
+  idsInAnyContainer,
+  NO_IMAGE_SWAP,
+  UNGUARDED,
+} from './host-access.ts'
 import { fingerprint, type ReleaseInfo } from './release-info.ts'
 import { findReferences } from './secrets/references.ts'
 
@@ -36,11 +45,14 @@ type Candidate = {
   permissions: readonly Permission[] | undefined
   /** Codes that an option of `release prepare` has allowed. */
   allowHost: readonly string[]
+  images: readonly string[]
+  strict: boolean
 }
 
 const Names = z.array(z.string()).default([])
 const PolicyData = z.object({
   env_patterns: Names,
+  image_swap: z.boolean().optional(),
   containers: z.array(
     z.object({
       name: z.string(),
@@ -104,13 +116,13 @@ function permissionsOf(
 }
 
 /**
+ * The codes of the permissions that the candidate's manifest adds.
  * @param before - The record of the release that the candidate would replace.
- * @returns For each code that needs consent, how to do without that permission.
  */
-export function findUnasked(before: ReleaseInfo, candidate: Candidate): Map<string, string> {
-  const { config, initdata, permissions = [], hostAccess, allowHost } = candidate
+export function findGrown(before: ReleaseInfo, candidate: Candidate): string[] {
+  const { initdata, permissions = [], hostAccess } = candidate
   const { host, permissions: held } = before
-  if (host === undefined) return new Map()
+  if (host === undefined) return []
   const accesses = withoutHelper(hostAccess, initdata)
   const grown =
     held === undefined
@@ -121,8 +133,20 @@ export function findUnasked(before: ReleaseInfo, candidate: Candidate): Map<stri
           .filter(({ container }) => container === undefined || held.includes(container))
           .filter(({ id, includedIn }) => ![id, ...includedIn].some((one) => held.includes(one)))
           .map(({ code }) => code)
+  return [...new Set(grown)]
+}
+
+/** @returns For each code that needs consent, how to avoid that change. */
+export function findUnasked(before: ReleaseInfo, candidate: Candidate): Map<string, string> {
+  const { config, initdata, allowHost, images, strict } = candidate
+  const { host } = before
+  if (host === undefined) return new Map()
+  const grown = strict ? findGrown(before, candidate) : []
   const unasked = new Map(grown.map((code) => [code, 'undo that change of the manifest']))
   const keep = (line: string): string => `write ${line} under [prepare] in eigenx.release.toml`
+  const hadSwap = host.some((id) => codeOf(id) === 'IMAGE_SWAP')
+  if (hadSwap && images.length > 1 && readPolicy(initdata)?.image_swap !== true)
+    unasked.set(NO_IMAGE_SWAP, keep('allow_image_swap = true'))
   const wasClosed =
     before.volume?.name === config.volume?.name && !host.some((id) => codeOf(id) === 'BLANK_VOLUME')
   if (wasClosed && config.volume?.create) unasked.set('BLANK_VOLUME', keep('volume_create = false'))

@@ -67,7 +67,12 @@ export function checkSameKey(
 /** publicEnv from the generated pins, the settings, and entries that were added to release.json. */
 export function composeRelease(
   prepared: PreparedRelease,
-  settings: { path: string; env: Readonly<Record<string, string>>; disclose?: boolean },
+  settings: {
+    path: string
+    env: Readonly<Record<string, string>>
+    disclose?: boolean
+    strict?: boolean
+  },
   earlier: EarlierOutput,
   appId = '',
 ): { release: ReleaseJson; findings: Finding[] } {
@@ -104,6 +109,7 @@ export function composeRelease(
     ...(fromSettings.length > 0 && { fromSettings }),
     ...(sameAppIdAs.length > 0 && { sameAppIdAs }),
     ...(settings.disclose === true && { disclose: true }),
+    ...(settings.strict === true && { strict: true }),
   }
   return { release, findings }
 }

@@ -1,12 +1,14 @@
 /** The plan of `release publish` and `release rollback`, given all releases of the app. Pure. @module */
 import type { AppReleases, ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import type { Release } from '../../sdk/chain/types.ts'
-import { type Change, withoutFlag } from './changes.ts'
+import { type Approvals, allowHostFlag, type Change, withoutFlag } from './changes.ts'
 import type { ReleaseFolder } from './folder.ts'
 import { checkFreshGeneration, withHistory } from './history.ts'
+import { describeKind } from './host-access.ts'
+import { findGrown } from './host-consent.ts'
 import { compareReleases, type Plan, planUpgrade } from './plan.ts'
 import { incomparable } from './plan-secrets.ts'
-import { withTeam } from './plan-team.ts'
+import { recordsNewRemoval, withTeam } from './plan-team.ts'
 import { isSame, parseReleaseInfo, type SecretsSummary } from './release-info.ts'
 import { nameOf } from './status.ts'
 
@@ -27,7 +29,7 @@ export function planPublication(
   const reuse = checkFreshGeneration(served, content)
   if (pending === undefined) return { content, changes: [...fromHead, ...reuse] }
   const fromCurrent = planUpgrade(current, folder).changes
-  if (isSame(pending, content))
+  if (isSame(pending, content) && !recordsNewRemoval(pending, content))
     return { content, changes: describePending(pending, [...fromCurrent, ...reuse]) }
   // If another tool published the pending release, nobody has approved what it loses.
   const isApproved = current === undefined || parseReleaseInfo(pending) !== undefined
@@ -36,6 +38,26 @@ export function planPublication(
     .filter((change) => !guarded.some((one) => isSameLine(one, change)))
     .map((change) => (isApproved ? withoutFlag(change) : change))
   return { content, changes: [replaces(pending), ...others, ...guarded, ...reuse] }
+}
+
+/**
+ * Warnings about the host's new permissions, for an app without `strict = true`.
+ * @param head - The release that the folder's would replace.
+ */
+export function listHostWarnings(
+  head: ReleaseContent | undefined,
+  folder: ReleaseFolder,
+  { allowHost = [] }: Approvals,
+): string[] {
+  const before = head && parseReleaseInfo(head)
+  if (before === undefined || folder.strict || isSame(head, folder.content)) return []
+  const given = allowHost.map(allowHostFlag)
+  return findGrown(before, folder)
+    .filter((code) => !given.includes(allowHostFlag(code)))
+    .map(
+      (code) =>
+        `the manifest gives the host a new permission. ${describeKind(code)} To require ${allowHostFlag(code)} for such an upgrade, write strict = true at the top of eigenx.release.toml.`,
+    )
 }
 
 /** @param base - May describe the secrets of a release that has no record. */

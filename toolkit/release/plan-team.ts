@@ -8,7 +8,7 @@ import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import type { Change } from './changes.ts'
 import { RELEASE_INFO } from './release-info.ts'
 import type { StoredSecrets } from './secrets/store.ts'
-import { digestOf, historyOf } from './secrets/team.ts'
+import { digestOf, historyOf, lastChange, type Team } from './secrets/team.ts'
 import { findUntrusted, KnownTeam, knowsUnsigned, learnTeam, wasRemoved } from './secrets/trust.ts'
 
 const NO_TEAM: KnownTeam = { roots: [], members: [], former: {}, unsigned: [] }
@@ -31,6 +31,32 @@ export function withTeam(
   if (team === undefined) return content
   const text = JSON.stringify({ ...recordOf(content), team })
   return { ...content, publicEnv: { ...content.publicEnv, [RELEASE_INFO]: text } }
+}
+
+/** The removed recipients of `team` whose signatures a plan against `head` would still accept. */
+export function findUnrecordedRemovals(
+  head: ReleaseContent | undefined,
+  team: Team | undefined,
+): string[] {
+  const known = teamOf(head)
+  if (known === undefined || team === undefined) return []
+  const history = historyOf(team)
+  return [...new Set(history.flatMap(({ removed }) => removed))].filter((one) => {
+    const recorded = known.former[digestOf(one)] ?? -1
+    const times = [lastChange(history, 'added', one), lastChange(history, 'removed', one)]
+    return !team.members.includes(one) && Math.min(...times) > recorded
+  })
+}
+
+/** Whether `content` records a removal that `head` lacks, and so must be published even if pods see no change. */
+export function recordsNewRemoval(
+  head: ReleaseContent | undefined,
+  content: ReleaseContent,
+): boolean {
+  const before = teamOf(head)?.former ?? {}
+  return Object.entries(teamOf(content)?.former ?? {}).some(
+    ([one, time]) => time > (before[one] ?? -1),
+  )
 }
 
 /** @returns Also whether the team on chain vouches for all that the secrets' index says. */
@@ -69,9 +95,7 @@ export function compareTeams(
       const author = history.find((one) => one.added.includes(member))?.author
       return { ...line('add', member), ...(author && { detail: `added by ${author}` }) }
     })
-  const removed = [...new Set(history.flatMap((one) => one.removed))]
-    .filter((one) => !team.members.includes(one) && known.members.includes(digestOf(one)))
-    .map((one) => line('remove', one))
+  const removed = findUnrecordedRemovals(head, team).map((one) => line('remove', one))
   const changes = [...added, ...removed]
   if (!knowsUnsigned(known, team, index?.unsigned ?? []))
     return { changes: [...changes, ADOPTED], isVouched: false }

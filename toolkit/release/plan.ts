@@ -26,7 +26,7 @@ import {
   describeFirstSecrets,
   summaryToPublish,
 } from './plan-secrets.ts'
-import { compareTeams, withTeam } from './plan-team.ts'
+import { compareTeams, findUnrecordedRemovals, withTeam } from './plan-team.ts'
 import { compareVolumes, recordVolume } from './plan-volume.ts'
 import { compareWorkload, recordWorkload } from './plan-workload.ts'
 import {
@@ -48,8 +48,10 @@ export type Plan = { content: ReleaseContent; changes: readonly Change[] }
 /** @param head - The release on chain that the folder's would replace, if there is one. */
 export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFolder): Plan {
   const recorded = withRecord(head, folder)
+  const hasRemoval = findUnrecordedRemovals(head, folder.secrets.team).length > 0
   // Without a plan, nobody approves a change of the team.
-  if (isSame(head, recorded)) return { content: withTeam(recorded, head), changes: [] }
+  if (isSame(head, recorded) && !hasRemoval)
+    return { content: withTeam(recorded, head), changes: [] }
   const content = withTeam(recorded, head, folder.secrets)
   const { changes: team } = compareTeams(head, folder.secrets)
   if (head === undefined) return { content, changes: [...describeFirst(content, folder), ...team] }

@@ -26,7 +26,7 @@ import { toBaseline } from './drift/baseline.ts'
 import { fillPod, PLACEHOLDER } from './fill-pod.ts'
 import { explainLineEnds, type ReleaseJson, readEigenxToml } from './folder.ts'
 import { generationsPin } from './generations.ts'
-import { UNGUARDED } from './host-access.ts'
+import { NO_IMAGE_SWAP, UNGUARDED } from './host-access.ts'
 import { type PodImages, readImages } from './images.ts'
 import { checkPublicEnv } from './limits.ts'
 import { checkMethod } from './method.ts'
@@ -118,6 +118,7 @@ export async function preparePod(
   const pinned = { ...prepared, pins: { ...prepared.pins, ...generationsPin(config) } }
   const composed = composeRelease(pinned, settings, earlier, config?.appId)
   const allowHost = [
+    ...(options.allowImageSwap === false ? [NO_IMAGE_SWAP] : []),
     ...(options.volumeCreate === true ? ['BLANK_VOLUME'] : []),
     ...(options.requireGuard === false ? [UNGUARDED] : []),
   ]

@@ -46,7 +46,7 @@ import { checkNeighbours } from './neighbours.ts'
 import { checkGenerationsServed, checkPinsKnown } from './operator-features.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
 import type { Plan } from './plan.ts'
-import { planPublication, planRollback } from './plan-app.ts'
+import { listHostWarnings, planPublication, planRollback } from './plan-app.ts'
 import { readPredecessors } from './predecessors.ts'
 import { isSame } from './release-info.ts'
 import { chooseRollback } from './rollback.ts'
@@ -119,6 +119,7 @@ export async function publishFolder(
       ? await checkNeighbours(io, path, { app: chain.app, head, mayBeNew })
       : []
     const changes = [...copied, ...planned, ...describeDisclosure(head, content, isNew)]
+    for (const warning of listHostWarnings(head, folder, options)) io.err(`warning: ${warning}`)
     if (isDisclosed(content) && !isDisclosed(head)) io.err(`warning: ${DISCLOSURE_WARNING}`)
     if (options.delay && !isDisclosed(content) && (isNew || !isDisclosed(head)))
       io.err('note: with --disclose, users can see what an upgrade changes during its delay')

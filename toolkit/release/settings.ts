@@ -19,6 +19,7 @@ const PINS: readonly string[] = Object.values(PIN_KEYS).filter(
 
 const Settings = z.strictObject({
   disclose: z.boolean().default(false),
+  strict: z.boolean().default(false),
   pins: z.record(z.string(), z.union([z.string(), z.boolean(), z.array(z.string())])).default({}),
   public_env: z.record(z.string().min(1).max(512), z.string()).default({}),
   prepare: PrepareTable.default({}),
@@ -31,6 +32,8 @@ export const settingsPath = (config = '-'): string =>
 export type ReleaseSettings = {
   env: Record<string, string>
   disclose: boolean
+  /** A new host permission in the manifest needs `--allow-host`. Otherwise it gets a warning. */
+  strict: boolean
   prepare: PrepareTable
 }
 
@@ -66,5 +69,5 @@ export function parseReleaseSettings(text: string, path: string): ReleaseSetting
     if (pin in env) throw refusal(`pins.${name} is set twice`)
     env[pin] = [value].flat().join(',')
   }
-  return { env, disclose: data.disclose, prepare: data.prepare }
+  return { env, disclose: data.disclose, strict: data.strict, prepare: data.prepare }
 }

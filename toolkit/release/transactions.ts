@@ -30,6 +30,7 @@ import type { AppChain } from './app-chain.ts'
 import { findSalt } from './app-id.ts'
 import { DEFAULT_KEEP_HOURS, formatDuration, type Timing, waitSeconds } from './delay.ts'
 import { isDisclosed } from './disclosure.ts'
+import { recordsNewRemoval } from './plan-team.ts'
 import { isSame } from './release-info.ts'
 import { publishable, windowEnd } from './status.ts'
 
@@ -83,6 +84,7 @@ export async function releaseSteps(
   const isThere =
     isSame(pending ?? current, content) &&
     (isDisclosed(pending ?? current) || !isDisclosed(content)) &&
+    !recordsNewRemoval(pending ?? current, content) &&
     !shortensWindow(releases, wanted.keepPrevious) &&
     (!isStale || isSame(current, content))
   const publicEnv = { ...content.publicEnv, ...previousPin(releases, content, wanted) }

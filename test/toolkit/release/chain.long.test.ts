@@ -10,6 +10,7 @@ import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { type AppReleases, readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { createChainReader } from '../../../sdk/chain/reader.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
+import { teamOf } from '../../../toolkit/release/plan-team.ts'
 import {
   type Devnet,
   deployDevnet,
@@ -20,6 +21,7 @@ import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
 import { coordinateApp, upgradeApp } from '../../kit/contracts.ts'
 import { claim } from '../../policy/prepare/volume-kit.ts'
 import { APP, type Checkout, capitals, checkout, committed, configOf, podOf, WORDS } from './kit.ts'
+import { afterSecrets, person, pull } from './team-kit.ts'
 import { dropIndex } from './unsigned.ts'
 
 let anvil: Anvil
@@ -174,6 +176,48 @@ ${claim()}`
     })
     expect((await releasesOf(app)).pending).toBeUndefined()
     expect((await job.run(`${unsigned} --allow-host blank-volume`)).text).toContain('transactions')
+  },
+  LONG_MS,
+)
+
+it(
+  'an upgrade that mounts a ConfigMap warns, and is refused only with strict = true',
+  async () => {
+    const own = (await newApp()).fresh()
+    await own.prepare()
+    await release(own, 'publish')
+    own.files['pod.yaml'] += `      volumeMounts: [{ name: config, mountPath: /etc/app }]
+  volumes: [{ name: config, configMap: { name: config } }]\n`
+    await own.prepare()
+    expect(await own.run('release upgrade --dry-run')).toMatchObject({
+      code: 0,
+      said: expect.stringContaining('warning: the manifest gives the host a new permission'),
+    })
+    own.files['eigenx.release.toml'] = 'strict = true'
+    await own.prepare()
+    expect((await release(own, 'upgrade')).missingFlags).toEqual(['--allow-host host-files'])
+  },
+  LONG_MS,
+)
+
+it(
+  'publishes a merged removal of a recipient once, although the ciphertext stays',
+  async () => {
+    const { app, fresh } = await newApp()
+    const { key } = await person()
+    const base = await afterSecrets(fresh(), 'A=0', `add-recipient ${key}`)
+    const [main, branch] = [
+      await afterSecrets(base, 'A=1'),
+      await afterSecrets(base, `remove-recipient ${key}`),
+    ]
+    await main.prepare()
+    await release(main, 'publish')
+    const merged = await afterSecrets(pull(branch, main, branch), 'merge')
+    await release(merged, 'upgrade')
+    await confirm(app)
+    expect(Object.keys(teamOf((await releasesOf(app)).current)?.former ?? {})).toHaveLength(1)
+    await release(merged, 'upgrade')
+    expect((await releasesOf(app)).pending).toBeUndefined()
   },
   LONG_MS,
 )

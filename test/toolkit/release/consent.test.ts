@@ -3,7 +3,11 @@ import { describe, expect, it } from 'vitest'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { missingFlags } from '../../../toolkit/release/changes.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder.ts'
-import { planPublication, planRollback } from '../../../toolkit/release/plan-app.ts'
+import {
+  listHostWarnings,
+  planPublication,
+  planRollback,
+} from '../../../toolkit/release/plan-app.ts'
 import { RELEASE_INFO } from '../../../toolkit/release/release-info.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { claim } from '../../policy/prepare/volume-kit.ts'
@@ -21,13 +25,27 @@ const VOLUMES = [
   { name: 'data', persistentVolumeClaim: { claimName: 'db' } },
 ]
 
-/** `app` and `spec` change the manifest; `line` is in `[prepare]`. */
-type Sources = { app?: object; spec?: object; name?: string; flags?: string; line?: string }
+/** `app` and `spec` change the manifest; `line` is in `[prepare]`, and `top` above that table. */
+type Sources = {
+  app?: object
+  spec?: object
+  name?: string
+  flags?: string
+  line?: string
+  top?: string
+}
 
 const base = checkout()
 await base.run('secrets set TOKEN', 'value')
 
-async function folderOf({ app = {}, spec, name = 'wallet', flags, line = '' }: Sources) {
+async function folderOf({
+  app = {},
+  spec,
+  name = 'wallet',
+  flags,
+  line = '',
+  top = 'strict = true',
+}: Sources) {
   const volumes = VOLUMES.filter((one) => JSON.stringify(app).includes(`"name":"${one.name}"`))
   const pod = {
     apiVersion: 'v1',
@@ -38,7 +56,7 @@ async function folderOf({ app = {}, spec, name = 'wallet', flags, line = '' }: S
   const own = checkout({
     ...base.files,
     'pod.yaml': `${JSON.stringify(pod, null, 1)}\n${claim()}`,
-    'eigenx.release.toml': `[prepare]\n${line}`,
+    'eigenx.release.toml': `${top}\n[prepare]\n${line}`,
   })
   const { code, text, said } = await own.prepare(flags)
   expect(code, text + said).toBe(0)
@@ -133,6 +151,37 @@ describe('a new permission for the host', () => {
     const current = await releaseOf(before)
     expect((await plan(after, current)).flags).toEqual([])
     expect((await plan(after, older(current))).flags).toEqual([])
+  })
+
+  it('an option consents only to its own permission', async () => {
+    const after = { app: { ...VOLUME.app, ...open('A').app }, flags: '--volume-create=true' }
+    expect((await plan(after, await releaseOf(CLOSED))).flags).toEqual(['--allow-host env-open'])
+  })
+
+  it('without strict, the manifest’s permission gets a warning, and a lost option still needs the flag', async () => {
+    const sources = { ...mounts(config('/etc/app')), top: '' }
+    const folder = await folderOf(sources)
+    for (const current of [plain, older(plain)]) {
+      expect((await plan(sources, current)).flags).toEqual([])
+      expect(listHostWarnings(current, folder, {})).toEqual([
+        expect.stringMatching(/files of a folder.*strict = true/),
+      ])
+    }
+    expect(listHostWarnings(plain, folder, { allowHost: ['host-files'] })).toEqual([])
+    expect((await plan({ ...VOLUME, top: '' }, await releaseOf(CLOSED))).flags).toEqual([
+      '--allow-host blank-volume',
+    ])
+  })
+
+  it('a checkout that lost --allow-image-swap is refused while the pod has several images', async () => {
+    const two = { spec: { containers: [container(), SIDECAR] }, top: '' }
+    const current = await releaseOf({ ...two, flags: '--allow-image-swap' })
+    const { flags, changes } = await plan(two, current)
+    expect(flags).toEqual(['--allow-host no-image-swap'])
+    expect(JSON.stringify(changes)).toMatch(/Kata 4.3.*allow_image_swap = true/)
+    const kept = { ...two, line: 'allow_image_swap = true', flags: '--allow-logs' }
+    for (const sources of [{}, kept, { ...two, line: 'allow_image_swap = false' }])
+      expect((await plan(sources, current)).flags).toEqual([])
   })
 
   it('is not hidden by the name of the helper’s sidecar, or by what another container has', async () => {

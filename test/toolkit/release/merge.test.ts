@@ -1,4 +1,4 @@
-/** The secrets files as a git merge leaves them. The model test merges in a real repository. */
+/** The secrets files as a git merge leaves them. git-histories.long.test.ts merges in a real repository. */
 import { expect, it } from 'vitest'
 import { SECRETS_KEY } from '../../../toolkit/release/secrets/keys.ts'
 import { mergeVaults, resealVault } from '../../../toolkit/release/secrets/merge.ts'
@@ -106,6 +106,15 @@ it('lets the user decide a secret that both changed, once', async () => {
   const again = await branch(merge(merged, await branch(alice, 'F=4')), 'secrets merge')
   expect(again.secrets()).toEqual({ A: '3', B: '1', E: '3', F: '4' })
   expect((await merge(alice, await branch(base, 'A=2')).run('secrets merge')).code).toBe(0)
+})
+
+it('an unresolved conflict survives a second merge', async () => {
+  const conflicted = merge(alice, await branch(base, 'A=3'))
+  await conflicted.run('secrets merge')
+  expect(await merge(conflicted, bob).run('secrets merge')).toMatchObject({
+    code: 1,
+    said: expect.stringContaining('changed A differently'),
+  })
 })
 
 it('seals to the generation of the branch that rotated, and gives it no older mnemonic', async () => {

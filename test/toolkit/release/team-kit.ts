@@ -51,9 +51,9 @@ export const withText = ({ files }: Checkout, text: string): Checkout =>
 
 export const keyless = (from: Checkout): Checkout => checkout(committed(from))
 
-export async function plan({ files }: Checkout, current?: Release) {
+export async function plan({ files }: Checkout, current?: Release, pending?: Release) {
   const folder = await readReleaseFolder(readerOf(files), 'release')
-  const app = { status: current ? 'STARTED' : 'NONE', current, pending: undefined } as const
+  const app = { status: current ? 'STARTED' : 'NONE', current, pending } as const
   const { content, changes } = planPublication(app, folder)
   const lines = changes.map(({ action, subject, name, detail }) =>
     [action, subject, name, detail].filter(Boolean).join(' '),

@@ -5,11 +5,11 @@ import { planRollback } from '../../../toolkit/release/plan-app.ts'
 import { formatSecretsFile, parseSecretsFile } from '../../../toolkit/release/secrets/file.ts'
 import { KNOWN_TEAMS } from '../../../toolkit/release/secrets/known-teams.ts'
 import { formatMnemonicLine } from '../../../toolkit/release/secrets/mnemonic-line.ts'
-import { startTeam } from '../../../toolkit/release/secrets/team.ts'
+import { changeTeam, startTeam } from '../../../toolkit/release/secrets/team.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { forgeVault, signerOf, valuesOpenedBy } from './forgeries.ts'
 import { APP, type Checkout, checkout, configOf, decrypt, podOf, WORDS } from './kit.ts'
-import { afterSecrets, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
+import { afterSecrets, homeOf, keyless, person, plan, pull, textOf, withText } from './team-kit.ts'
 import { encodeUnsigned, keyIn, makeUnsigned, VAULT, vaultIn } from './unsigned.ts'
 
 const [owner, mate, leaver, other] = await Promise.all([person(), person(), person(), person()])
@@ -132,11 +132,87 @@ describe('a removed recipient', async () => {
     expect(removal).toEqual(['change secret A app-only', `remove recipient ${leaver.key}`])
   })
 
+  it('is recorded once after a merge that keeps the published ciphertext', async () => {
+    const main = await afterSecrets(pull(mate, three), 'B=1')
+    const { release: published } = await plan(main, first)
+    const branch = await afterSecrets(three, `remove-recipient ${leaver.key}`)
+    const merged = keyless(await afterSecrets(pull(branch, main, branch), 'merge'))
+    const { release, lines, flags } = await plan(merged, published)
+    expect([lines, flags]).toEqual([[`remove recipient ${leaver.key}`], []])
+    expect((await plan(keyless(fork), release)).flags).toContain(`--trust ${leaver.key}`)
+    expect((await plan(merged, release)).lines).toEqual([])
+  })
+
+  it('is no pretext for an outsider to record a team beside the published ciphertext', async () => {
+    const signer = await signerOf(other.files)
+    const team = changeTeam([strangersRoot], [owner.key, other.key], signer, 1)
+    const text = await formatSecretsFile(await vaultIn(removed.files), team, signer)
+    const job = keyless(withText(removed, text))
+    for (const { flags } of [await plan(job, second), await plan(job, first, second)])
+      expect(flags).toEqual([`--trust ${other.key}`])
+  })
+
   it('can be added again by a member', async () => {
     const again = await afterSecrets(pull(mate, removed), `add-recipient ${leaver.key}`, 'B=1')
     await afterSecrets(pull(removed, again), 'C=1')
     expect((await plan(keyless(again), second)).flags).toEqual([])
   })
+})
+
+describe('a file whose readable lines git has mixed', () => {
+  const without = (from: Checkout, words: string): Checkout =>
+    withText(from, textOf(from).replace(new RegExp(`^team .*${words}.*\n`, 'gm'), ''))
+  const secretLineOf = (from: Checkout): string => /^secret A .*\n/m.exec(textOf(from))?.[0] ?? ''
+
+  it('opens with its lines in any order, and with the line of a replaced value', async () => {
+    const merged = pull(mate, removed, await afterSecrets(three, 'rm A'))
+    const text = secretLineOf(three) + textOf(merged).split('\n').reverse().join('\n')
+    expect(parseSecretsFile(text, VAULT).signed).toHaveLength(2)
+  })
+
+  it('cannot hide old versions behind the line of a later value', async () => {
+    const replayed = withText(three, secretLineOf(removed) + textOf(pair) + textOf(three))
+    expect(await refusal(replayed)).toContain('no version has this secret')
+    expect((await replayed.run('secrets merge')).said).toContain(
+      'no version has the value of "secret A',
+    )
+  })
+
+  it('keeps a removal whose line is missing, and only "secrets merge" repairs it', async () => {
+    const reverted = without(pull(mate, removed, three), 'remove=')
+    expect(await refusal(reverted)).toContain('run "secrets merge"')
+    expect((await reverted.run('secrets merge')).said).toContain(`${leaver.key} stays removed`)
+    expect(await recipientsOf(keyless(reverted))).toEqual([owner.key, mate.key].sort())
+  })
+
+  it('gives no secret to a recipient whose addition no reviewer could see', async () => {
+    const again = await afterSecrets(pull(mate, removed), `add-recipient ${leaver.key}`)
+    for (const picked of [
+      without(pull(mate, pair, three), `add=${leaver.key}`),
+      without(pull(mate, removed, again), `add=${leaver.key} by=${mate.key}`),
+    ]) {
+      expect((await picked.run('secrets merge')).said).toContain('was left out')
+      expect(await valuesOpenedBy(leaver.files, textOf(picked))).toEqual({})
+    }
+  })
+
+  it('gets no root from inside a version', async () => {
+    const planted = { ...strangersRoot, author: other.key }
+    const text = await formatSecretsFile(forged, planted, await signerOf(other.files))
+    expect(await refusal(without(withText(mate, text), 'app='), 'merge')).toContain('is missing')
+  })
+})
+
+it('a checkout without the file of a known app warns of a second team, which can be undone', async () => {
+  const outdated = checkout({ ...owner.files, ...homeOf(pair) })
+  const { code, said } = await outdated.run('secrets set B', '1')
+  expect([code, said]).toEqual([0, expect.stringMatching(/second team.*treats 1 of/s)])
+  const back = await afterSecrets(pull(outdated, pair), `merge --trust ${mate.key}`)
+  for (const quiet of [back, checkout(owner.files)])
+    expect(await quiet.run('secrets set B', '1')).toMatchObject({
+      code: 0,
+      said: expect.not.stringContaining('second team'),
+    })
 })
 
 describe('honest changes', async () => {

@@ -46,6 +46,8 @@ const CONFIG_HEADER = `# Goes into the pod's initdata, so it is public, and a ch
 `
 const LABEL_NOTE =
   '# Keep the next line: "release publish" reads it to tell this app from your others.\n'
+const STRICT =
+  '# An upgrade that gives the host a new permission needs --allow-host.\nstrict = true\n\n'
 const PINS_HEADER = '# Which pods get the app key: docs/reference/release-pins.md.\n'
 
 /** @returns The files that were written. Existing release settings are kept. */
@@ -118,7 +120,7 @@ export async function initApp(
     ...(logsTo && { logs_to: logsTo }),
   }
   const sections = { pins, ...(Object.keys(prepare).length > 0 && { prepare }) }
-  const draft = `${PINS_HEADER}${stringifyToml(sections).trimEnd()}\n`
+  const draft = `${STRICT}${PINS_HEADER}${stringifyToml(sections).trimEnd()}\n`
   // Leaves out the guests that have expired, and adds the vCPU counts of the others.
   const { text: settingsText } =
     'measurements' in pins && !hasSettings

@@ -98,7 +98,7 @@ export async function removeSecret(io: Io, files: SecretsFiles, name: string): P
 
 /** Writes one signed version: the merge of those that git left, or the upgrade of an unsigned one. */
 export function mergeSecrets(io: Io, files: SecretsFiles): Promise<Edited> {
-  return editSecrets(io, files, false, ({ isNew }) => {
+  return editSecrets(io, { ...files, mayRepair: true }, false, ({ isNew }) => {
     if (isNew) throw new UsageError(`${files.release} has no secrets.jwe`)
   })
 }

@@ -7,8 +7,9 @@
  *     version by=age1… team=ID {"index":…,"values":…} signature=…     the index, and an age file
  *
  * One rename changes everything at once. A git merge leaves the lines of both branches, and each
- * version still verifies. Parsing checks every signature and needs no key; whether the root deserves
- * trust is decided in `trust.ts`.
+ * version still verifies. A cherry-pick or revert can separate a version from its team lines, so each
+ * version holds a copy of them, from which `secrets merge` repairs the file. Parsing checks every
+ * signature and needs no key; whether the root deserves trust is decided in `trust.ts`.
  * @module
  */
 import { Encrypter } from 'age-encryption'
@@ -19,18 +20,31 @@ import { UsageError } from '../../io.ts'
 import { nameOfEntry } from './entries.ts'
 import { isMarker, versionsIn } from './git.ts'
 import { type DeveloperKey, decryptWith } from './keys.ts'
-import { timeOf } from './lineage.ts'
+import { earlierVersions, timeOf } from './lineage.ts'
 import { type Signer, signText, verifyText } from './signature.ts'
-import { formatTime, historyOf, MAX_TEAM_LINES, parseTeamLine, scopeOf, type Team } from './team.ts'
+import {
+  formatTime,
+  historyOf,
+  MAX_TEAM_LINES,
+  parseTeamLines,
+  scopeOf,
+  type Team,
+} from './team.ts'
 import { parseUnsigned, type UnsignedVersion } from './unsigned.ts'
 import { type IndexedVault, isIntact, Texts, VaultIndex } from './vault.ts'
 
 const MAX_BRANCHES = 64
+/** A longer team history is not copied into the version, so that the file stays within its limit. */
+const MAX_COPIED_CHARACTERS = 256 * 1024
 const HEADER =
   '# Written by "eigenx-tee secrets". Review every change of a team line: it decides who reads the secrets.'
 const VERSION = /^(version by=(age1[a-z0-9]+) team=([\w-]{22}) (\{.*\})) signature=([\w-]{86})$/s
 
 const Payload = z.strictObject({ index: VaultIndex, values: z.string() })
+/** A version's copy of its team lines. It is in `lineage`, where 0.4.0 ignores unknown members. */
+const TeamCopy = z.object({
+  index: z.object({ lineage: z.object({ teams: z.array(z.string()).max(MAX_TEAM_LINES) }) }),
+})
 /** Names its author and team, so that nobody can sign another's ciphertext and have it decrypted. */
 const Plaintext = z.strictObject({
   author: z.string(),
@@ -40,31 +54,49 @@ const Plaintext = z.strictObject({
 })
 
 export type SignedVersion = z.infer<typeof Payload> & { author: string; team: Team }
-export type SecretsFile = { signed: SignedVersion[]; unsigned: UnsignedVersion[] }
+export type SecretsFile = {
+  signed: SignedVersion[]
+  unsigned: UnsignedVersion[]
+  /** Present if the readable lines disagree with the versions, which only `mayRepair` accepts. */
+  repair?: Repair
+}
 
-/** @returns At least one version. @throws EigenxError CONFIG_INVALID */
-export function parseSecretsFile(text: string, path: string): SecretsFile {
+export type Repair = {
+  /** The teams that the file shows to a reviewer. */
+  shown: readonly Team[]
+  /** The teams whose lines were found only inside a version. */
+  restored: readonly Team[]
+  /** The `secret` lines that no version has or has replaced. */
+  unknown: readonly string[]
+}
+
+/**
+ * @param mayRepair - Accept missing and leftover readable lines. The caller must rewrite the file.
+ * @returns At least one version.
+ * @throws EigenxError CONFIG_INVALID
+ */
+export function parseSecretsFile(text: string, path: string, mayRepair = false): SecretsFile {
   const lines = text.split('\n').map((line) => line.trim())
   const refusal = (cause: string, line?: string): Error =>
     configInvalid(path, `${path}${line ? `, line ${lines.indexOf(line) + 1}` : ''}: ${cause}`, {
-      hint: 'Restore it from version control. If you did not edit it, find out who did.',
+      hint: mayRepair
+        ? 'Restore it from version control. If you did not edit it, find out who did.'
+        : 'After a git rebase, cherry-pick or revert, run "secrets merge". Otherwise restore the file from version control, and find out who edited it.',
     })
   // Also those between conflict markers, which must not hide a removal.
   const teamLines = new Set(lines.filter((line) => line.startsWith('team ')))
   const others = versionsIn(text).filter((line) => !teamLines.has(line) && !line.startsWith('#'))
   const listed = new Set(others.filter((line) => line.startsWith('secret ')))
   const versions = others.filter((line) => !listed.has(line)).sort()
-  if (teamLines.size > MAX_TEAM_LINES) throw refusal(`it has over ${MAX_TEAM_LINES} team lines`)
   if (versions.length > MAX_BRANCHES) throw refusal(`it has over ${MAX_BRANCHES} versions`)
   if (versions.length === 0)
     throw refusal(lines.some(isMarker) ? 'a merge conflict left no version' : 'it has no version')
 
-  const teams = new Map<string, Team>()
-  for (const line of teamLines) {
-    const team = parseTeamLine(line, teams)
-    if (typeof team === 'string') throw refusal(team, line)
-    teams.set(team.id, team)
-  }
+  const allLines = new Set([...teamLines, ...(mayRepair ? versions.flatMap(copiedTeamLines) : [])])
+  if (allLines.size > MAX_TEAM_LINES) throw refusal(`it has over ${MAX_TEAM_LINES} team lines`)
+  const teams = parseTeamLines([...allLines])
+  if ('problem' in teams)
+    throw refusal(teams.problem, teamLines.has(teams.line) ? teams.line : undefined)
   const file: SecretsFile = { signed: [], unsigned: [] }
   for (const line of versions) {
     const version = line.startsWith('version ') ? parseVersion(line, teams) : parseUnsigned(line)
@@ -78,10 +110,22 @@ export function parseSecretsFile(text: string, path: string): SecretsFile {
   const unused = [...teams.values()].find(({ id }) => !used.has(id))
   if (unused) throw refusal('no version follows this change of the team', unused.line)
   const expected = new Set(file.signed.flatMap(({ index }) => listSecrets(index)))
-  const wrong = [...listed].find((line) => !expected.has(line))
-  if (wrong !== undefined) throw refusal('no version has this secret', wrong)
-  if (versions.length === 1 && listed.size < expected.size) throw refusal('a secret is not listed')
-  return file
+  const replaced = new Set(file.signed.flatMap(({ index }) => listReplaced(index)))
+  const leftover = [...listed].filter((line) => !expected.has(line))
+  const unknown = leftover.filter((line) => !replaced.has(line))
+  const [wrong] = versions.length === 1 ? leftover : unknown
+  const isIncomplete = versions.length === 1 && listed.size < expected.size
+  const shown = [...teams.values()].filter(({ line }) => teamLines.has(line))
+  const restored = [...teams.values()].filter(({ line }) => !teamLines.has(line))
+  if (wrong === undefined && !isIncomplete && restored.length === 0) return file
+  if (mayRepair) return { ...file, repair: { shown, restored, unknown } }
+  throw refusal(wrong ? 'no version has this secret' : 'a secret is not listed', wrong)
+}
+
+/** The team lines inside a version line. A root is never among them: nobody signs a root. */
+function copiedTeamLines(line: string): string[] {
+  const { data } = TeamCopy.safeParse(tryJson(VERSION.exec(line)?.[4] ?? ''))
+  return data?.index.lineage.teams.filter((copy) => copy.includes(' by=')) ?? []
 }
 
 function parseVersion(line: string, teams: ReadonlyMap<string, Team>): SignedVersion | string {
@@ -97,13 +141,19 @@ function parseVersion(line: string, teams: ReadonlyMap<string, Team>): SignedVer
   return { ...data, author, team }
 }
 
+const secretLine = (name: string, version: string): string =>
+  `secret ${name.replace(/[^\w./-]/g, '?')} ${formatTime(timeOf(version) ?? 0)}`
+
 const listSecrets = ({ summary }: VaultIndex): string[] =>
   Object.entries(summary.entries)
-    .map(([entry, version]) => {
-      const name = nameOfEntry(entry).replace(/[^\w./-]/g, '?')
-      return `secret ${name} ${formatTime(timeOf(version) ?? 0)}`
-    })
+    .map(([entry, version]) => secretLine(nameOfEntry(entry), version))
     .sort()
+
+/** The `secret` lines of the values that this version has replaced. A rebase leaves some behind. */
+const listReplaced = ({ lineage }: VaultIndex): string[] =>
+  Object.keys(lineage.earlier).flatMap((name) =>
+    earlierVersions(lineage, name).map((version) => secretLine(name, version)),
+  )
 
 /** Encrypts the values to the members of `team`. No key outlives a version. @throws UsageError */
 export async function formatSecretsFile(
@@ -113,7 +163,10 @@ export async function formatSecretsFile(
 ): Promise<string> {
   const author = signer.recipient
   const plaintext = JSON.stringify({ author, team: team.id, values, seed })
-  const payload = { index, values: await encryptTo(team.members, plaintext) }
+  const changes = historyOf(team).flatMap((one) => (one.author === undefined ? [] : one.line))
+  const copy = changes.join('').length > MAX_COPIED_CHARACTERS ? [] : changes
+  const lineage = { ...index.lineage, teams: copy }
+  const payload = { index: { ...index, lineage }, values: await encryptTo(team.members, plaintext) }
   const body = `version by=${author} team=${team.id} ${JSON.stringify(payload)}`
   const version = `${body} signature=${signText(signer, body)}`
   const teams = historyOf(team).map(({ line }) => line)

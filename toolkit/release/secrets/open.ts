@@ -7,12 +7,12 @@
 import { dirname } from 'node:path'
 import { splitRecipients } from '../../../sdk/node/age-recipient.ts'
 import { type Io, UsageError } from '../../io.ts'
-import { openSigned, type SecretsFile } from './file.ts'
+import { openSigned, type Repair, type SecretsFile } from './file.ts'
 import { type DeveloperKey, signerIn } from './keys.ts'
 import { readKnownTeam } from './known-teams.ts'
 import { cannotMerge, mergeVaults, resealVault } from './merge.ts'
 import type { Signer } from './signature.ts'
-import { changeTeam, scopeOf, startTeam, type Team } from './team.ts'
+import { changeTeam, lastChange, scopeOf, startTeam, type Team } from './team.ts'
 import {
   findUntrusted,
   type KnownTeam,
@@ -28,6 +28,8 @@ import { type IndexedVault, indexUnindexed, type SealTarget } from './vault.ts'
 export type Consent = {
   trust?: readonly string[] | undefined
   acceptUnsigned?: boolean | undefined
+  /** Rewrite readable lines that disagree with the signed versions. */
+  mayRepair?: boolean | undefined
 }
 
 export type Access = Consent & {
@@ -68,15 +70,17 @@ export async function openFile(io: Io, file: SecretsFile, access: Access): Promi
   )
   const vault = isUnchecked ? resealVault(merged) : merged
   const teams = file.signed.map(({ team }) => team)
-  const { heads, members } = mergeTeams(
+  const { heads, members: signedFor } = mergeTeams(
     teams.length > 0 ? teams : [rootOf(unsigned, vault, trustedBy(access))],
   )
   const scope = scopeOf(vault.index.target)
   if (heads.some((head) => head.scope !== scope))
     throw cannotMerge('are sealed to different apps or key generations')
-  const signer = opened(signerIn(developer, ...heads.map((head) => head.members)))
+  const members = signedFor.filter((member) => !isHidden(member, file.repair))
+  const signer = opened(signerIn(developer, members, ...heads.map((head) => head.members)))
   const [first, second] = heads
-  const team = first && !second ? first : changeTeam(heads, members, signer, 0)
+  const isSettled = first && !second && members.length === signedFor.length
+  const team = isSettled ? first : changeTeam(heads, members, signer, 0)
 
   checkAuthors(file, team, access)
   const known = await readKnownTeam(io, developer, { scope, folder: dirname(path) })
@@ -90,8 +94,34 @@ export async function openFile(io: Io, file: SecretsFile, access: Access): Promi
     vault,
     team,
     signer,
-    notes: [...describeMerge(listed, team), ...(isMixed ? [MIXED] : [])],
+    notes: [
+      ...describeRepair(file.repair, team),
+      ...describeMerge(listed, team),
+      ...(isMixed ? [MIXED] : []),
+    ],
   }
+}
+
+/** Whether a member owes its place to a line that no reviewer saw, or that a revert deleted. */
+function isHidden(member: string, repair: Repair | undefined): boolean {
+  if (repair === undefined || lastChange(repair.restored, 'added', member) < 0) return false
+  const { shown, restored } = repair
+  return (
+    lastChange(shown, 'added', member) <= lastChange([...shown, ...restored], 'removed', member)
+  )
+}
+
+function describeRepair(repair: Repair | undefined, { members }: Team): string[] {
+  if (repair === undefined) return []
+  const removed = new Set(repair.restored.flatMap((team) => team.removed))
+  return [
+    'the "team" and "secret" lines did not match the signed versions, and were rewritten. Review the diff. Unless a git rebase, cherry-pick or revert caused this, find out who edited the file.',
+    ...repair.unknown.map(
+      (line) =>
+        `no version has the value of "${line.slice(0, 200)}". If you need that value, set the secret again.`,
+    ),
+    ...[...removed].filter((one) => !members.includes(one)).map((one) => `${one} stays removed.`),
+  ]
 }
 
 /** @param members - Those of the team who matter. @throws UsageError */

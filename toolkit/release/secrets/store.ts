@@ -113,12 +113,16 @@ export async function readSecrets(
   }
 }
 
-async function readFolder(io: Io, folder: string): Promise<Folder> {
+async function readFolder(io: Io, folder: string, mayRepair = false): Promise<Folder> {
   const path = join(folder, VAULT)
   // In this order, a concurrent writer can only make the copy older than the vault.
   const copies = await readCopies(io, folder)
   const jwe = await readIfThere(io, path, FILE, decodeUnmerged)
-  return { path, copies, ...(jwe !== undefined && { jwe, file: parseSecretsFile(jwe, path) }) }
+  return {
+    path,
+    copies,
+    ...(jwe !== undefined && { jwe, file: parseSecretsFile(jwe, path, mayRepair) }),
+  }
 }
 
 function describeIndex(folder: string, index: VaultIndex, copies: string[]): StoredSecrets {
@@ -178,7 +182,7 @@ export async function unlockSecrets(
   folder: string,
   options: Consent & { key?: string | undefined; app: SealTarget },
 ): Promise<(OpenFile & { isCurrent: boolean }) | undefined> {
-  const { path, copies, file } = await readFolder(io, folder)
+  const { path, copies, file } = await readFolder(io, folder, options.mayRepair)
   if (file === undefined && copies.length === 0) return undefined
   if (file === undefined) throw missingVault(folder)
   const developer = await readDeveloperKey(io, options.key)
@@ -195,7 +199,7 @@ export async function unlockSecrets(
   const [unsigned] = isMerge ? [] : file.unsigned
   if (unsigned && !(await describeUnsigned(folder, unsigned, copies, developer)).listing)
     throw foreignCopy(folder)
-  return { ...opened, isCurrent: !isMerge && unsigned === undefined }
+  return { ...opened, isCurrent: !isMerge && unsigned === undefined && file.repair === undefined }
 }
 
 /** Why stored secrets have no listing. */

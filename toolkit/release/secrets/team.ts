@@ -41,7 +41,7 @@ export const scopeOf = (target: { appId: string; masterPublicKey: string }): str
   `${target.appId.toLowerCase()}/${target.masterPublicKey.slice(0, 32)}`
 
 /**
- * @param known - By id, the teams of the lines above this one.
+ * @param known - By id, the teams that the line may name as parents.
  * @returns The team, or what is wrong with the line.
  */
 export function parseTeamLine(line: string, known: ReadonlyMap<string, Team>): Team | string {
@@ -68,6 +68,33 @@ export function parseTeamLine(line: string, known: ReadonlyMap<string, Team>): T
     return `secrets can have at most ${MAX_RECIPIENTS} recipients`
   return { id: digestOf(body), line, scope, time, parents, author, added, removed, members }
 }
+
+/**
+ * Parses team lines in any order, because git can move a line above its parent.
+ * @returns The teams by id, or the first line that is wrong. Of two lines with one id, the first counts.
+ */
+export function parseTeamLines(
+  lines: readonly string[],
+): Map<string, Team> | { line: string; problem: string } {
+  const teams = new Map<string, Team>()
+  const waiting = lines.map((line) => ({ line, parents: LINE.exec(line)?.[6]?.split(',') ?? [] }))
+  for (;;) {
+    const ready = waiting.findIndex(({ parents }) => parents.every((id) => teams.has(id)))
+    const [next] = waiting.splice(Math.max(ready, 0), 1)
+    if (next === undefined) return teams
+    const team = parseTeamLine(next.line, teams)
+    if (typeof team === 'string') return { line: next.line, problem: team }
+    if (!teams.has(team.id)) teams.set(team.id, team)
+  }
+}
+
+/** When these lines last added or removed the recipient, in Unix milliseconds; -1 if they never did. */
+export const lastChange = (
+  teams: readonly Team[],
+  change: 'added' | 'removed',
+  recipient: string,
+): number =>
+  Math.max(-1, ...teams.filter((team) => team[change].includes(recipient)).map(({ time }) => time))
 
 /** The same arguments give the same root, so that two branches can upgrade one unsigned file. */
 export function startTeam(scope: string, members: readonly string[], time: number): Team {

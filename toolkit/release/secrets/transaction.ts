@@ -125,6 +125,8 @@ export async function editVault(
     const learned = learnTeam(team, index.unsigned, known)
     checkSize(index, learned, Buffer.byteLength(stored?.ciphertext ?? '', 'base64'))
 
+    if (known && start !== opened?.team && files.isSimulated !== true)
+      warnOfSecondTeam(io, access.path, known, team)
     if (!opened?.isCurrent || team !== opened.team || !isDeepStrictEqual(index, stored)) {
       const text = await formatSecretsFile({ content, seed: newSeed(), index }, team, signer)
       await writeSecrets(io, folder, text, index)
@@ -139,6 +141,21 @@ export async function editVault(
     const wallet = choosesWallet ? 'named' : isAffected ? 'changed' : undefined
     return { index, team, isImported, wallet }
   })
+}
+
+/** Starting over is allowed, but a missing file usually means a checkout from before its first commit. */
+function warnOfSecondTeam(io: Io, path: string, known: KnownTeam, team: Team): void {
+  const kept = team.members.map(digestOf)
+  const dropped = known.members.filter((member) => !kept.includes(member)).length
+  const lines = [
+    `warning: this machine already knows a secrets file of this app. Writing ${path} starts a second team, without the secrets of that file.`,
+    'If your checkout is only out of date, discard the new files, pull, and repeat the command.',
+  ]
+  if (dropped > 0)
+    lines.push(
+      `This machine now treats ${dropped} of the first team's recipients as removed. To undo that, run "secrets merge" on the first file, with the --trust flags that the command prints.`,
+    )
+  io.err(printableLines(lines.join('\n')))
 }
 
 function emptyVault(key: ReferenceKey): OpenVault {
