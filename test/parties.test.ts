@@ -12,7 +12,7 @@ const REGISTRAR = 'kms/epoch/registrar.long.twin.test.ts'
 const SCENARIOS: readonly (readonly [row: string, file: string, title: string])[] = [
   ['Pod host', REQUESTS, 'the pod host gets no key'],
   ['Fewer than t operators', EPOCHS, 'fewer than t operators learn nothing'],
-  ['Fewer than t operators', 'sdk/crypto/recombine.long.test.ts', 'scenario 44'],
+  ['Fewer than t operators', 'sdk/crypto/recombine.test.ts', 'scenario 44'],
   ['t colluding operators', EPOCHS, 't colluding operators'],
   ['A team that [started alone]', EPOCHS, 't colluding operators'],
   ['Host of an [attested operator]', EPOCHS, 'the host of an attested operator'],
