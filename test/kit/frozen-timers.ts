@@ -6,3 +6,6 @@ export function freezeTimers(): void {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
 }
+
+/** A timeout that is longer than a test may run, so a test that waits for the timeout fails. */
+export const NEVER_MS = 600_000

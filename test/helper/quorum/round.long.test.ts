@@ -32,6 +32,7 @@ import {
   encodeSecretsResponse,
   type SecretsResponse,
 } from '../../../sdk/wire/secrets.ts'
+import { NEVER_MS } from '../../kit/frozen-timers.ts'
 import { infoOf, openBook } from '../../kms/audit/kit.ts'
 import { DOMAIN } from '../../kms/kit.ts'
 import {
@@ -208,13 +209,11 @@ describe('a round with honest operators', () => {
     const handlers = [0, 1, 2].map((i) =>
       honest(cluster, i, { marks: ['self-asserted', 'x\u001b[31m', 'a'.repeat(99)] }),
     )
-    const started = performance.now()
-    const answer = await ask(cluster, { handlers: [...handlers, hang], timeoutMs: 60_000 })
+    const answer = await ask(cluster, { handlers: [...handlers, hang], timeoutMs: NEVER_MS })
     expect(bytesToHex(answer.appKey)).toBe(bytesToHex(cluster.appKey))
     expect(answer.used).toHaveLength(3)
     expect(answer.table?.version).toBe(VERSION)
     expect(answer.marks).toEqual(['self-asserted'])
-    expect(performance.now() - started).toBeLessThan(10_000)
   })
 
   test('retries busy operators after Retry-After, and repeats no request that gave a valid partial key', async () => {

@@ -14,6 +14,7 @@ import {
   submit,
 } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, callNode, mineBlocks, startAnvil } from '../../kit/anvil.ts'
+import { NEVER_MS } from '../../kit/frozen-timers.ts'
 import { startRpcProxy, type Tamper } from '../../kit/rpc-proxy.ts'
 
 const SECRET = 'key-never-to-be-seen-5521'
@@ -58,6 +59,17 @@ function openPort(config: Partial<PosterConfig> = {}, key = devKey(7)): Opened {
   const { epochLog, avs } = devnet
   const port = createEpochLogPort({ reader, poster, epochLog, avs, operatorSetId: 200 + sets++ })
   return { port, poster }
+}
+
+/** A poster on a chain that mines nothing. Its clock advances by one step with each broadcast's first poll. */
+async function openStalled(steps: number, config: Partial<PosterConfig> = {}) {
+  await callNode(anvil.url, 'evm_setAutomine', [false])
+  const proxy = await startRpcProxy(anvil.url, () => undefined, SECRET)
+  opened.push(proxy)
+  const now = (): number =>
+    proxy.calls.filter((_, i) => proxy.calls[i - 1]?.method === 'eth_sendRawTransaction').length
+  const timing = { now, replaceAfterMs: 1, giveUpAfterMs: steps, pollMs: 1, timeoutMs: NEVER_MS }
+  return { ...openPort({ rpcUrls: [proxy.url], ...timing, ...config }), proxy }
 }
 
 const hashOf = (byte: number): Hash32 => `0x${byte.toString(16).padStart(2, '0').repeat(32)}`
@@ -197,8 +209,7 @@ describe('scenario 37: a transaction that is not mined', () => {
   })
 
   it('before the deadline fails with an error that names the write', async () => {
-    await callNode(anvil.url, 'evm_setAutomine', [false])
-    const { port } = openPort({ giveUpAfterMs: 300 })
+    const { port } = await openStalled(2)
     await expect(port.post(entryOf(4))).rejects.toMatchObject({
       code: 'CHAIN_WRITE_FAILED',
       details: { what: 'the output of epoch 4' },
@@ -207,14 +218,10 @@ describe('scenario 37: a transaction that is not mined', () => {
   })
 
   it('never offers more than the ceiling', async () => {
-    await callNode(anvil.url, 'evm_setAutomine', [false])
     const ceiling = 3n * GWEI
-    const { port } = openPort({ giveUpAfterMs: 900, replaceAfterMs: 100, maxFeePerGas: ceiling })
-    const failed = expect(port.post(entryOf(1))).rejects.toMatchObject({
-      code: 'CHAIN_WRITE_FAILED',
-    })
-    await expect.poll(async () => (await pooled(7)).length).toBe(1)
-    await failed
+    const { port } = await openStalled(9, { maxFeePerGas: ceiling })
+    await expect(port.post(entryOf(1))).rejects.toMatchObject({ code: 'CHAIN_WRITE_FAILED' })
+    expect(await pooled(7)).toHaveLength(1)
     for (const { maxFeePerGas, maxPriorityFeePerGas } of await pooled(7)) {
       expect(BigInt(maxFeePerGas)).toBeLessThanOrEqual(ceiling)
       expect(BigInt(maxPriorityFeePerGas)).toBeLessThanOrEqual(ceiling)
@@ -222,18 +229,15 @@ describe('scenario 37: a transaction that is not mined', () => {
   })
 
   it('at the fee ceiling is rebroadcast and polled under the same hash', async () => {
-    await callNode(anvil.url, 'evm_setAutomine', [false])
-    const proxy = await startRpcProxy(anvil.url, () => undefined, SECRET)
-    opened.push(proxy)
-    const config = { replaceAfterMs: 60, giveUpAfterMs: 1500, maxFeePerGas: 5n * GWEI }
-    const { port } = openPort({ rpcUrls: [proxy.url], ...config })
+    const { port, proxy } = await openStalled(12, { maxFeePerGas: 5n * GWEI })
     await expect(port.post(entryOf(1))).rejects.toMatchObject({ code: 'CHAIN_WRITE_FAILED' })
     const asked = proxy.calls
       .filter(({ method }) => method === 'eth_getTransactionReceipt')
       .map(({ params }) => params[0])
     const names = new Set(asked)
     expect(names.size).toBeGreaterThan(1)
-    // Of the last looks: each transaction once.
+    expect(names.size).toBeLessThan(12)
+    // The last poll requests each transaction once.
     const last = asked.slice(-names.size)
     expect(new Set(last)).toEqual(names)
   })
@@ -368,12 +372,10 @@ describe('with 2 of 3 providers', () => {
     const { port } = openPort({
       rpcUrls: proxies.map(({ url }) => url),
       quorum: 2,
-      timeoutMs: 30_000,
-      giveUpAfterMs: 60_000,
+      timeoutMs: NEVER_MS,
+      giveUpAfterMs: NEVER_MS,
     })
-    const begun = performance.now()
     await port.post(entryOf(1))
-    expect(performance.now() - begun).toBeLessThan(15_000)
     expect(await epochsOf(port)).toEqual([1])
   })
 

@@ -1,8 +1,11 @@
 /** Limits, timeouts and load shedding on a real socket. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { connect, type Socket } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 import { type Listener, listen } from '../../../kms/http/server.ts'
+import { NEVER_MS } from '../../kit/frozen-timers.ts'
 import { makeBody } from '../kit.ts'
 import { makeWorld, type World, type WorldOptions } from '../world.ts'
 
@@ -23,6 +26,8 @@ shutdown_ms = 300
 const PATIENT = TIGHT.replace('= 200', '= 30000')
   .replace('= 400', '= 30000')
   .replace('= 2000', '= 30000')
+/** The header timeout is at its maximum. */
+const NO_TIMEOUTS = PATIENT.replace('= 30000', '= 120000').replaceAll('= 30000', `= ${NEVER_MS}`)
 
 async function serve(
   options: WorldOptions = {},
@@ -48,6 +53,20 @@ function open(port: number): { socket: Socket; closed: Promise<string> } {
     socket.destroy()
   })
   return { socket, closed: new Promise((resolve) => socket.once('close', () => resolve(text))) }
+}
+
+/** Opens a connection, and waits until the server has read `text` from its own end, `accepted`. */
+async function deliver(port: number, text: string) {
+  const accepting = new Promise<Socket>((resolve) => {
+    const onSocket = (message: unknown): void => resolve((message as { socket: Socket }).socket)
+    subscribe('net.server.socket', onSocket)
+    cleanups.push(() => void unsubscribe('net.server.socket', onSocket))
+  })
+  const client = open(port)
+  client.socket.write(text)
+  const accepted = await accepting
+  await expect.poll(() => accepted.bytesRead).toBe(text.length)
+  return { ...client, accepted }
 }
 
 /** A chain that answers decisions only when told to. */
@@ -166,13 +185,13 @@ describe('the socket of an operator', () => {
     const { chain, release, atWork } = blockedChain()
     const { world, port } = await serve({ toml: PATIENT, chain })
     const body = JSON.stringify(await makeBody(world.authority, { rsa: world.rsa }))
-    const { socket } = open(port)
-    socket.write(
+    const { socket, accepted } = await deliver(
+      port,
       `POST /secrets HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
     )
     await atWork
     socket.destroy()
-    await new Promise((resolve) => setTimeout(resolve, 100))
+    await once(accepted, 'close')
     release()
     await expect.poll(world.log).toContain('"verdict":"refused"')
     expect(world.log()).toContain('"code":"TIMEOUT"')
@@ -201,14 +220,11 @@ describe('the socket of an operator', () => {
 
   it('scenario 24: serves others while slow senders hold their connections', async () => {
     const { world, listener, port } = await serve({
-      toml: TIGHT.replace('body_timeout_ms = 400', 'body_timeout_ms = 5000').concat(
-        'secrets = { concurrent = 2 }\n',
-      ),
+      toml: `${PATIENT}secrets = { concurrent = 2 }\n`,
     })
     // As many as one address may have, which is not all that there are.
     for (let i = 0; i < 2; i++)
-      open(port).socket.write('POST /secrets HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{')
-    await new Promise((resolve) => setTimeout(resolve, 100))
+      await deliver(port, 'POST /secrets HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\n{')
     expect(await healthy(listener)).toBe(200)
     const answer = await world.app.request('/secrets', { method: 'POST', body: '{}' })
     expect(answer.status).toBe(400)
@@ -243,15 +259,12 @@ describe('the socket of an operator', () => {
   })
 
   it('responds to an oversized body with Go’s 400, and stops reading', async () => {
-    const { listener, port } = await serve({ toml: PATIENT })
+    const { listener, port } = await serve({ toml: NO_TIMEOUTS })
     const { socket, closed } = open(port)
     socket.write('POST /secrets HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n')
     const chunk = `10000\r\n${'a'.repeat(65_536)}\r\n`
     for (let i = 0; i < 40; i++) socket.write(chunk)
-    const started = performance.now()
     const answer = await closed
-    // Long before the time for a body is over.
-    expect(performance.now() - started).toBeLessThan(15_000)
     expect(answer).toMatch(/^HTTP\/1\.1 400 /)
     expect(answer).toContain('Failed to parse request: http: request body too large\n')
     expect(await healthy(listener)).toBe(200)
@@ -293,14 +306,11 @@ describe('the socket of an operator', () => {
   })
 
   it('closes connections that outlast the shutdown timeout', async () => {
-    // No other timeout could close the socket before the test's own.
-    const { listener, port } = await serve({ toml: PATIENT.replaceAll('= 30000', '= 120000') })
-    const { socket, closed } = open(port)
-    socket.write('GET /hea')
-    await new Promise((resolve) => setTimeout(resolve, 30))
+    const { listener, port } = await serve({ toml: NO_TIMEOUTS })
+    const { closed } = await deliver(port, 'GET /hea')
     await listener.close()
     expect(await closed).toBe('')
-  }, 60_000)
+  })
 
   it('reports a port in use as a configuration error', async () => {
     const { world, port } = await serve()

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { hashTypedData, recoverAddress } from 'viem'
 import { privateKeyToAccount } from 'viem/accounts'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { checkCommittee, type Refusal } from '../../../kms/epoch/act/permit.ts'
 import { concatBytes, toHex, uintBE } from '../../../sdk/bytes.ts'
 import type { OperatorInfo } from '../../../sdk/chain/types.ts'
@@ -431,11 +431,6 @@ describe('typed statements', () => {
     const other = outputStatement(DOMAIN, attemptId, `0x${'5f'.repeat(32)}`)
     const signature = signStatement(first.privateKey, statement)
     const flipped = signature.with(40, (signature[40] ?? 0) ^ 1)
-    const time = (check: () => boolean) => {
-      const began = performance.now()
-      const result = check()
-      return { result, took: performance.now() - began }
-    }
     for (let round = 0; round < 2; round++) {
       expect(isSignedBy(first.info, statement, signature)).toBe(true)
       expect(isSignedBy(second.info, statement, signature)).toBe(false)
@@ -443,15 +438,12 @@ describe('typed statements', () => {
       expect(isSignedBy(first.info, statement, flipped)).toBe(false)
       expect(isSignedBy(first.info, statement, signature.subarray(0, 64))).toBe(false)
     }
-    const repeats = Array.from({ length: 50 }, () =>
-      time(() => isSignedBy(first.info, statement, signature)),
-    )
-    const refusals = Array.from({ length: 50 }, () =>
-      time(() => isSignedBy(first.info, other, signature)),
-    )
-    const fastest = (times: typeof repeats) => Math.min(...times.map(({ took }) => took))
-    expect(repeats.every(({ result }) => result)).toBe(true)
-    expect(fastest(repeats)).toBeLessThan(fastest(refusals) / 3)
+    // Each verification splits r and s from the recovery byte.
+    const parse = vi.spyOn(signature, 'subarray')
+    expect(isSignedBy(first.info, statement, signature)).toBe(true)
+    expect(parse).not.toHaveBeenCalled()
+    expect(isSignedBy(first.info, other, signature)).toBe(false)
+    expect(parse).toHaveBeenCalledOnce()
   })
 
   it('refuse a signature that is high, of another length, with another v, of zeros, or of another member', () => {
