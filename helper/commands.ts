@@ -1,5 +1,5 @@
 /**
- * `eigenx-tee helper serve`, `volume`, `guard`, `logs`, `unseal` and `doctor`.
+ * `eigenx-tee helper serve`, `volume`, `guard`, `relay`, `logs`, `unseal` and `doctor`.
  *
  * Flags select only local paths and ports. The app, the operators and the chain come from the
  * attested initdata. Each command loads its own modules on demand.
@@ -8,9 +8,9 @@
 import { once } from 'node:events'
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings'
 import { readEnvironment } from '../sdk/environment.ts'
-import { EigenxError } from '../sdk/errors.ts'
+import { configInvalid, EigenxError } from '../sdk/errors.ts'
 import { help, JSON_OPTION } from '../sdk/node/commands.ts'
-import { CDI_FOLDER, GUARD_FOLDER } from './containers/paths.ts'
+import { CDH_SOCKET, CDI_FOLDER, GUARD_FOLDER } from './containers/paths.ts'
 
 const INITDATA = ['--initdata <path...>', 'the pod’s initdata; the first file that exists'] as const
 const FOLDER = ['--folder <path>', 'the container guard’s folder', GUARD_FOLDER] as const
@@ -109,6 +109,30 @@ export function registerHelperCommands(program: Command): void {
       if (output === undefined)
         throw new EigenxError('KEY_NOT_READY', 'the container is refused', {})
       process.stdout.write(`${output}\n`)
+    })
+
+  group
+    .command('relay')
+    .description('start a marked container with its secrets, its pinned files and its own image')
+    .argument('<command...>', 'runs the genuine "kata-agent init"')
+    .option(...FOLDER)
+    .option('--socket <path>', 'the Unix socket of "helper serve"', '/run/eigenx/eigenx.sock')
+    .option('--cdh-socket <path>', 'the CDH’s Unix socket', CDH_SOCKET)
+    .option(...INITDATA)
+    .addHelpText(
+      'after',
+      help(
+        'Only for a guest, whose container guard runs it for each process of a pod with guarded start.',
+        '$ eigenx-tee helper relay -- /run/eigenx-guard/kata-agent init',
+      ),
+    )
+    .action(async (command, options) => {
+      if (readEnvironment('CRFD_FD') === undefined)
+        throw configInvalid('CRFD_FD', 'CRFD_FD is not set: only kata-agent runs this command')
+      // The host may read standard error, and an error could quote a secret.
+      process.on('uncaughtException', () => process.exit(1))
+      const { runRelay } = await import('./containers/relay.ts')
+      process.exitCode = (await runRelay(command, options).catch(() => false)) ? 0 : 1
     })
 
   group

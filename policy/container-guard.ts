@@ -14,3 +14,9 @@ export const GUARD_CDI_DEVICE = `${GUARD_CDI_KIND}=${GUARD_CDI_NAME}`
 
 /** Each one adds 131 characters to every log line. */
 export const MAX_LOG_RECIPIENTS = 16
+
+/** No file exists below this path, so a command that begins with it runs only under the guard. */
+export const MARKER_ROOT = '/proc/eigenx-guard/'
+
+/** The marker: the first word of each command of a container with guarded start. */
+export const markerOf = (container: string): string => `${MARKER_ROOT}2/${container}`

@@ -221,6 +221,15 @@ export const FINDING_TEXTS = {
     (recipient: string) =>
       `The holder of the age key ${recipient} can read the output of the containers.`,
   ),
+  GUARDED_START: info(
+    'Containers start only through the container guard, which supplies their secrets and pinned files.',
+  ),
+  GUARD_NOT_ENFORCED: refuse(
+    'The agent policy does not match the container guard’s table, so a container may start without the guard.',
+  ),
+  'LOGS_DENIED:guarded': info(
+    '"kubectl logs" will show nothing. Pass --logs-to for logs that only your team can read, or --allow-logs for logs that the host reads too.',
+  ),
   GUARD_REQUIRED: info(
     `The helper requests the pod’s key only in a guest with the container guard: a Kata guest built with eigenx-tee 0.4.0 or later, or a podVM of "image podvm".`,
   ),
@@ -310,7 +319,7 @@ export const FINDING_TEXTS = {
   SCRATCH_MOUNT: info((path: string) => `An empty volume made in the guest covers ${path}.`),
   SEVERAL_IMAGES: warn(
     (count: number) =>
-      `With ${count} images this pod starts only on Kata 4.2 or earlier. From 4.3 the host could run one container’s command, with its secrets and volumes, on another of these images. Use one image for all containers, or pass --allow-image-swap if each image may be trusted with every container’s secrets.`,
+      `With ${count} images this pod starts only on Kata 4.2 or earlier. From 4.3 the host could run one container’s command, with its secrets and volumes, on another of these images. Set guarded_start = true, use one image for all containers, or pass --allow-image-swap if each image may be trusted with every container’s secrets.`,
   ),
   STOP_SIGNAL_DENIED: warn(
     (signal: string, admitted: string) =>

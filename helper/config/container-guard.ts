@@ -1,6 +1,7 @@
 /** The `[container_guard]` table of eigenx.toml, which `release prepare` writes. @module */
 import * as z from 'zod'
 import { MAX_LOG_RECIPIENTS } from '../../policy/container-guard.ts'
+import { GuardedContainers } from '../../policy/guard-table.ts'
 import { isRecipient } from '../logs/age.ts'
 
 export const ContainerGuardSchema = z.strictObject({
@@ -8,4 +9,5 @@ export const ContainerGuardSchema = z.strictObject({
     .array(z.string().refine(isRecipient, 'expected an X25519 age recipient (age1…)'))
     .max(MAX_LOG_RECIPIENTS)
     .default([]),
+  containers: GuardedContainers.optional(),
 })

@@ -194,7 +194,10 @@ function readConfig(document: Document) {
     /** The pod's persistent volume, if it has one. */
     volume: document.volume && readVolume(document.volume),
     /** Present if the pod may run only in a guest with the container guard. */
-    containerGuard: document.container_guard && { logsTo: document.container_guard.logs_to },
+    containerGuard: document.container_guard && {
+      logsTo: document.container_guard.logs_to,
+      ...(document.container_guard.containers && { isMarked: true }),
+    },
     /** Deprecated, ignored or risky settings, to be logged. */
     warnings: listIgnored(document),
   }

@@ -11,3 +11,11 @@ export const LOG_SOCKET = 'logs.sock'
 export const FIFO_SUFFIX = '.fifo'
 /** Exists if the release lets the host read plain output. */
 export const PLAIN_OUTPUT_FILE = 'plain-output'
+/** Exists once the guard has seen that the pod has guarded start. */
+export const RELAY_FILE = 'relay'
+export const FILES_FOLDER = 'files'
+export const ROOTS_FOLDER = 'roots'
+
+export const CDH_SOCKET = '/run/confidential-containers/cdh.sock'
+/** On the helper's Unix socket. The container's name follows. */
+export const SECRETS_ROUTE = '/guard/secrets/'

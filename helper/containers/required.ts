@@ -19,7 +19,8 @@ export async function waitForGuard(
   proof = join(CDI_FOLDER, GUARD_CDI_FILE),
   polls = POLLS,
 ): Promise<void> {
-  if (containerGuard === undefined) return
+  // With guarded start, the marker already keeps every container from running without the guard.
+  if (containerGuard === undefined || containerGuard.isMarked) return
   for (let poll = 0; !existsSync(proof); poll++) {
     if (poll >= polls)
       throw new EigenxError(

@@ -10,7 +10,7 @@ import { decryptWithAppKey } from '../../sdk/crypto/ibe.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import type { EncodedEnvironment } from '../quorum/types.ts'
 
-type EnvironmentValue = { value: string; sealed: boolean }
+export type EnvironmentValue = { value: string; sealed: boolean }
 export type ReleaseEnvironment = ReadonlyMap<string, EnvironmentValue>
 
 export const MAX_ENTRIES = 4096

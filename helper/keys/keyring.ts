@@ -36,6 +36,7 @@ import type { AppIdentity } from '../identity/identity.ts'
 import { mnemonicSecretOf } from '../identity/mnemonic-secret.ts'
 import type { EndpointRequest } from '../socket/schemas.ts'
 import type { RsaKeys } from './rsa-keys.ts'
+import { findSecret, listSecretNames, secretNotFound } from './secrets.ts'
 
 /** The derivation paths of the addresses that `addresses` lists. */
 const WALLET_PATHS = {
@@ -154,15 +155,9 @@ export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>)
       return { name, key: bytesToHex(deriveKey(identity.appKey, label, length)), origin }
     },
     secret: ({ name }) => {
-      if (name === undefined) return { names: [...identity.environment.keys()].sort() }
-      const entry = identity.environment.get(name)
-      if (entry === undefined)
-        throw new EigenxError(
-          'SECRET_NOT_FOUND',
-          'the release has no value of that name',
-          { name },
-          { hint: '`listSecrets()` tells the names that there are.' },
-        )
+      if (name === undefined) return { names: listSecretNames(identity.environment) }
+      const entry = findSecret(identity.environment, name)
+      if (entry === undefined) throw secretNotFound(name)
       return { name, ...entry }
     },
   }
@@ -205,7 +200,8 @@ function requireConfiguredSource(identity: AppIdentity): void {
   throw new EigenxError('RELEASE_INVALID', reason, { appId, reason }, { hint })
 }
 
-function selectMnemonic(identity: AppIdentity): MnemonicInfo {
+/** The app's wallet: the imported mnemonic, or else the derived one. */
+export function selectMnemonic(identity: AppIdentity): MnemonicInfo {
   requireConfiguredSource(identity)
   const name = secretNameOf(identity)
   const imported = identity.environment.get(name)

@@ -17,6 +17,7 @@ import { type CdhRefusal, createBrokerApp } from '../broker/app.ts'
 import { findInitdata, waitForInitdata } from '../config/find-initdata.ts'
 import { parsePod, requirePinnedConfig } from '../config/initdata-file.ts'
 import { waitForGuard } from '../containers/required.ts'
+import { withSecretsRoute } from '../containers/secrets-route.ts'
 import { createAttempts } from '../identity/attempts.ts'
 import type { Attester } from '../identity/attest.ts'
 import { CDH_WAIT_MS, createIdentityHolder, type HolderState } from '../identity/holder.ts'
@@ -162,7 +163,8 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
         kbs: await listenOnLoopback(addServer(broker), { port: kbs }, warn),
       })
     }
-    await listenOnSocket(addServer(createApp('socket')), socketPath, socketMode)
+    const socketApp = withSecretsRoute(createApp('socket'), pod.initdata, holder)
+    await listenOnSocket(addServer(socketApp), socketPath, socketMode)
     log('info', 'listening', { socket: socketPath })
     if (volume !== undefined && volumeSocket !== undefined) {
       await prepareSocket(volumeSocket)

@@ -45,6 +45,7 @@ import {
   isPause,
 } from './container.ts'
 import { checkContainerGuard, listLogRecipients } from './container-guard.ts'
+import { applyGuardedStart } from './guarded-start.ts'
 import { checkGuestFiles } from './guest-files.ts'
 import { opensSecrets } from './guest-settings.ts'
 import { PIN_KEYS } from './release.ts'
@@ -87,7 +88,7 @@ export function analyseFiles(
   )
   if (opened !== undefined && opensSecrets(data))
     findings.push(finding('HOST_OPENS_SECRETS', opened.path))
-  return { analysis, findings }
+  return { analysis, findings: applyGuardedStart(data, analysis, findings) }
 }
 
 /** @param find As in `analysePolicy`. */
@@ -179,6 +180,7 @@ function downgradeToWarning(found: Finding): Finding {
  * other files, or expose its output or the guest's loopback ports.
  */
 const ONLY_IF_PINNED: ReadonlySet<string> = new Set([
+  'GUARDED_START',
   'LOG_RECIPIENT',
   'PERSISTENT_VOLUME',
   'SCRATCH_MOUNT',

@@ -5,6 +5,7 @@
  * only the guard publishes, so an agent with `visible_cdi_devices` creates none without it. And
  * eigenx.toml gets a table, with which an earlier helper does not start, and a current one requests no
  * key until the guard has run. Any other agent still starts the containers, so a warning remains.
+ * With guarded start, the marker (`marker.ts`) replaces the device and closes that gap.
  * @module
  */
 import {
@@ -28,13 +29,14 @@ type PrepareInput = {
   logsTo?: readonly string[]
   allowLogs?: boolean
   requireGuard?: boolean
+  guardedStart?: boolean
   helperImage?: string
 }
 
 /** @returns The table for eigenx.toml; empty if the release does not require the guard. */
 export function describeGuard(input: PrepareInput, refuse: Refuse): string {
   const recipients = [...new Set(input.logsTo?.map(cleanRecipient))].sort()
-  if (input.requireGuard !== true && recipients.length === 0) return ''
+  if (!input.requireGuard && !input.guardedStart && recipients.length === 0) return ''
   if (input.helperImage !== undefined) refuse('guard-unavailable', WHOLE_FILE)
   if (input.files['eigenx.toml'] === undefined) refuse('guard-without-config', WHOLE_FILE)
   if (recipients.length > 0 && input.allowLogs === true) refuse('logs-twice', WHOLE_FILE)
@@ -64,6 +66,7 @@ export function checkSealedVariables(
   pod: Pod,
   { name, env, commands: [command = [], ...probes] }: PreparedContainer,
   isGuardRequired: boolean,
+  isMarked: boolean,
 ): Finding[] {
   const sealed = Object.keys(env).filter((variable) => isSealed(env[variable] ?? ''))
   const path = `pod.yaml#${name}.env`
@@ -79,15 +82,17 @@ export function checkSealedVariables(
   }
   const unguarded = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : 'SEALED_UNGUARDED'
   const kind = isGuardRequired ? 'SEALED_UNGUARDED:required' : unguarded
-  return [...check(kind, [command]), ...check('SEALED_IN_PROBE', probes)]
+  return [...check(kind, isMarked ? [] : [command]), ...check('SEALED_IN_PROBE', probes)]
 }
 
 /** For a release whose policy denies the host all output. */
-export function reportDeniedLogs(pod: Pod, hasSidecar: boolean): Finding {
+export function reportDeniedLogs(pod: Pod, hasSidecar: boolean, isMarked: boolean): Finding {
+  const path = 'policy.rego#policy_data.request_defaults.ReadStreamRequest'
+  if (isMarked) return finding('LOGS_DENIED:guarded', path)
   const kind = hasSidecar
     ? 'LOGS_DENIED:no-guard'
     : isPeerPod(pod)
       ? 'LOGS_DENIED:peer-pod'
       : 'LOGS_DENIED'
-  return finding(kind, 'policy.rego#policy_data.request_defaults.ReadStreamRequest')
+  return finding(kind, path)
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { MARKER_ROOT } from '../container-guard.ts'
 import { quote } from '../findings.ts'
 import { resolveSteps } from '../mount-path.ts'
 import { normalizeSysctl, opensLoopback, POD_SYSCTL } from '../read/sysctls.ts'
@@ -148,7 +149,7 @@ export function readManifest(
   }
 }
 
-/** Whether a document has a ConfigMap from which the pod takes variables. */
+/** Whether a document has a ConfigMap from which the pod takes variables or pinned files. */
 function findPinnedSources(pod: Pod): (document: unknown) => boolean {
   const names = new Set<unknown>(
     allContainers(pod).flatMap(({ env = [], envFrom = [] }) => [
@@ -156,6 +157,10 @@ function findPinnedSources(pod: Pod): (document: unknown) => boolean {
       ...envFrom.flatMap(({ configMapRef }) => configMapRef?.name ?? []),
     ]),
   )
+  const isMarked = pod.containers[0]?.command?.[0]?.startsWith(MARKER_ROOT) === true
+  for (const volume of isMarked ? (pod.volumes ?? []) : [])
+    for (const source of [volume, asRecord(volume.projected).sources].flat())
+      names.add(asRecord(asRecord(source).configMap).name)
   return (document) =>
     listObjects([document]).some(
       ({ kind, metadata }) => kind === 'ConfigMap' && names.has(asRecord(metadata).name),

@@ -42,6 +42,7 @@ import {
   reportDeniedLogs,
   requestGuardDevice,
 } from './container-guard.ts'
+import { planGuardedStart } from './guarded-start.ts'
 import {
   checkCredentials,
   guestFiles,
@@ -51,6 +52,7 @@ import {
 import { addHelper, HELPER_NEEDS } from './helper.ts'
 import { findHostScripts } from './host-scripts.ts'
 import { checkSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
+import { formatGuardTable, refuseMarked } from './marker.ts'
 import {
   describeVolume,
   markPlaceholders,
@@ -61,7 +63,7 @@ import { checkPod, type Manifest, type ManifestEdit, parsePod } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
 import { createRefusalReport, type Refuse, WHOLE_FILE } from './refusals.ts'
 import { isSealed } from './resources.ts'
-import { planVolumes } from './volumes.ts'
+import { type PolicyMount, planVolumes } from './volumes.ts'
 
 export type PrepareInput = {
   podYaml: string
@@ -81,6 +83,11 @@ export type PrepareInput = {
   logsTo?: readonly string[]
   /** The helper requests the key only in a guest that refuses containers with sealed values. */
   requireGuard?: boolean
+  /**
+   * Containers start only through the guest's container guard, which supplies `sealed.NAME`,
+   * verifies the files of ConfigMaps, and gives each container its own image.
+   */
+  guardedStart?: boolean
   /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
   allowExecProbes?: boolean
   /**
@@ -207,7 +214,9 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     { configOf, convert, hasSidecar, refuse },
   )
   const guardTable = describeGuard(input, refuse)
-  const isGuarded = guardTable !== ''
+  const isMarked = input.guardedStart === true
+  // The marker takes the place of the guard's CDI device.
+  const isGuarded = guardTable !== '' && !isMarked
   if (isGuarded && !volume) refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
   const own = isGuarded ? requestGuardDevice(volume?.pod ?? edited) : (volume?.pod ?? edited)
   const pod = hasSidecar ? addHelper(own, helperImage, input.files['eigenx.toml'] ?? '') : own
@@ -215,14 +224,22 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   if (new Set(written.map(({ name }) => name)).size !== written.length)
     refuse('names-twice', 'spec.containers')
   const guardsTpm = namedPlatform(input.files)?.cloudTpm !== undefined
-  const containers = written.map((item) =>
-    makeContainer({ ...parsed, pod }, item, {
-      config: configOf(item),
-      tagDigest: ownValue(input.tagDigests, item.image),
-      guardsTpm,
-      refuse,
-    }),
-  )
+  const makeContainers = (of: Pod, report: Refuse): PreparedContainer[] =>
+    allContainers(of).map((item) =>
+      makeContainer({ ...parsed, pod: of }, item, {
+        config: configOf(item),
+        tagDigest: ownValue(input.tagDigests, item.image),
+        guardsTpm,
+        refuse: report,
+      }),
+    )
+  const unmarked = makeContainers(pod, refuse)
+  for (const container of unmarked) refuseMarked(container, refuse)
+  const start = isMarked
+    ? planGuardedStart({ ...parsed, pod }, unmarked, configOf, refuse)
+    : undefined
+  // Refusals are about the manifest as it was written.
+  const containers = start ? makeContainers(start.pod, () => {}) : unmarked
   const app = containers.find(({ name }) => name === (appContainer ?? name))
   if (app === undefined)
     refuse('no-such-container', 'spec.containers', JSON.stringify(appContainer))
@@ -239,13 +256,27 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   const hasCredentials = input.resources?.includes(REGISTRY_CREDENTIALS) === true
   const broker = !hasSidecar && (sealed.length > 0 || encrypted.length > 0)
   const table = volume && describeVolume(volume, containers, input.volumeCreate !== false)
-  const files = {
+  const given = {
     ...guestFiles({ broker, credentials: hasCredentials && !hasSidecar }),
-    ...appendTables(input.files, (table?.toml ?? '') + guardTable, refuse),
+    ...input.files,
   }
-  const opensSealed = opensSecrets(files) || (broker && sealed.length > 0)
+  const opensSealed = opensSecrets(given) || (broker && sealed.length > 0)
 
-  const volumes = planVolumes({ ...parsed, pod }, configOf, opensSealed, refuse)
+  const volumes = planVolumes(
+    { ...parsed, pod: start?.pod ?? pod },
+    configOf,
+    opensSealed,
+    refuse,
+    start?.pin,
+  )
+  const guarded = start?.tableOf(volumes.pod)
+  const tables = [table?.toml, guardTable, guarded && formatGuardTable(guarded, refuse)]
+  const files = appendTables(given, tables.join(''), refuse)
+  const unpinnedMounts = (name: string): PolicyMount[] =>
+    (volumes.mounts.get(name) ?? []).filter(
+      ({ destination }) =>
+        !guarded?.get(name)?.mounts.some((pin) => pin.destination === destination),
+    )
   const deployed = new Map(containers.map((item) => [item.name, item.deployed]))
   const final = mapContainers(volumes.pod, (item) => ({ ...item, ...deployed.get(item.name) }))
   const entries = containers.map(({ name, data }) => {
@@ -254,7 +285,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   })
   const imageCount = new Set(containers.map(({ imageDigest }) => imageDigest)).size
   const allowsReading = input.allowLogs === true || (input.logsTo ?? []).length > 0
-  const allowsSwap = imageCount > 1 && input.allowImageSwap === true
+  const allowsSwap = imageCount > 1 && (isMarked || input.allowImageSwap === true)
   return {
     manifest: { ...parsed, pod: final },
     edits: volume?.edits ?? [],
@@ -269,15 +300,17 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     },
     findings: [
       ...containers.flatMap((container) => container.findings),
-      ...containers.flatMap((container) => checkSealedVariables(pod, container, isGuarded)),
-      ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar)]),
+      ...containers.flatMap((container) =>
+        checkSealedVariables(pod, container, isGuarded, isMarked),
+      ),
+      ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar, isMarked)]),
       ...volumes.findings,
       ...(volume?.findings ?? []),
       ...(table?.findings ?? []),
       ...(imageCount > 1 && !allowsSwap
         ? [finding('SEVERAL_IMAGES', 'pod.yaml#spec.containers', imageCount)]
         : []),
-      ...containers.flatMap((item) => findHostScripts(item, volumes.mounts.get(item.name) ?? [])),
+      ...unmarked.flatMap((item) => findHostScripts(item, unpinnedMounts(item.name))),
       ...(hasSidecar ? HELPER_NEEDS : []),
       ...(hasCredentials ? checkCredentials(files, hasSidecar) : []),
     ],

@@ -254,7 +254,7 @@ const REFUSALS = {
   ),
   'sealed-file': fixed(
     'The host could replace a sealed file with another secret of the app, or with its own value.',
-    'Use a sealed variable, which an init container can write into an emptyDir with medium: Memory (docs/how-to/seal-secrets.md).',
+    'Set guarded_start = true, write sealed.NAME as the file’s content, and mount no file of the host with it (docs/how-to/seal-secrets.md).',
   ),
   'sealed-for-hub': fixed(
     'The CDH would open the value, and cannot reach a helper sidecar.',
@@ -319,16 +319,35 @@ const REFUSALS = {
     'The host could read and change everything in this volume.',
     USE_OWN_VOLUME,
   ),
+  'marked-twice': fixed(
+    'This command already has the container guard’s marker, which "release prepare" adds.',
+    'Prepare your own manifest, not the pod.yaml of a release folder.',
+  ),
+  'guard-entry': (field: string, reason: string) =>
+    text(
+      `The container guard would refuse this container’s ${field}: ${reason}.`,
+      'docs/reference/limits.md lists the limits of guarded start.',
+    ),
+  'pinned-file-size': (key: string, most: number) =>
+    text(
+      `The ConfigMap’s file ${key} is larger than ${most} bytes.`,
+      'Put the file into the image.',
+    ),
+  'unpinned-volume': (annotation: string, name: string) =>
+    text(
+      `The annotation ${annotation} names ${name}, which is not a volume of the pod.`,
+      'List names of spec.volumes, separated by commas.',
+    ),
   'guard-table': fixed(
     'eigenx.toml has a [container_guard] table, which "release prepare" writes.',
     'Remove the table from eigenx.toml, and pass --require-guard or --logs-to.',
   ),
   'guard-unavailable': fixed(
-    '--require-guard and --logs-to need the container guard, which a guest without the helper does not have.',
+    '--guarded-start, --require-guard and --logs-to need the container guard, which a guest without the helper does not have.',
     'Use a guest image with the helper, or omit these options.',
   ),
   'guard-without-config': fixed(
-    '--require-guard and --logs-to are written into eigenx.toml.',
+    '--guarded-start, --require-guard and --logs-to are written into eigenx.toml.',
     'Pass --config.',
   ),
   'log-recipients': (most: number, found: string) =>

@@ -15,6 +15,7 @@ import { finding, quote } from '../findings.ts'
 import { isBelow } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { ImageConfig } from './container.ts'
+import type { PinMount } from './pinned-files.ts'
 import type { Manifest } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
 import type { Refuse } from './refusals.ts'
@@ -51,12 +52,16 @@ export type VolumePlan = {
   findings: readonly Finding[]
 }
 
-/** @param opensSealed - The CDH has a KBS. */
+/**
+ * @param opensSealed - The CDH has a KBS.
+ * @param pin - With guarded start. The guard writes the sealed files of a pinned mount.
+ */
 export function planVolumes(
   manifest: Manifest,
   configOf: (container: PodContainer) => ImageConfig | undefined,
   opensSealed: boolean,
   refuse: Refuse,
+  pin?: PinMount,
 ): VolumePlan {
   const findings: Finding[] = []
   const files = new Map(
@@ -64,7 +69,10 @@ export function planVolumes(
   )
   for (const container of allContainers(manifest.pod))
     for (const mount of container.volumeMounts ?? [])
-      if (files.get(mount.name)?.some((file) => file.isSealed && shows(mount, file.path)))
+      if (
+        files.get(mount.name)?.some((file) => file.isSealed && shows(mount, file.path)) &&
+        !pin?.(mount)
+      )
         refuse('sealed-file', pathOf(container, mount))
   const parted = splitScratch(manifest.pod, findings, refuse)
   const pod = splitFiles(parted, files, opensSealed, findings, refuse)

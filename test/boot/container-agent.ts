@@ -12,8 +12,14 @@ import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 
-/** The agent's `init` subcommand. The genuine one gets its process over a pipe. */
-export const INIT_COMMAND = 'if [ "$*" = init ]; then exec /bin/sh -c "$PROCESS"; fi'
+/** The agent's `init` subcommand. Only `marked-agent.ts` sends it messages, as the genuine agent does. */
+export const INIT_COMMAND = `if [ "$*" = init ]; then
+  if [ -n "\${CRFD_FD-}" ]; then
+    take() { set -- $(dd bs=1 count=8 status=none <&4 | od -An -tu1); [ $# = 8 ] && head -c $(($6 << 16 | $7 << 8 | $8)) <&4; }
+    take >&3 && echo >&3 && take >&3 && echo >&3 && PROCESS=$(take) || exit 1
+  fi
+  exec /bin/sh -c "$PROCESS"
+fi`
 
 export type ProcessRequest = {
   /** The path of the running agent, which it executes again. */
@@ -77,7 +83,7 @@ export async function startProcess(request: ProcessRequest) {
 }
 
 /** Node's own pipes to a child are sockets, which /proc cannot open again. */
-function openPipe(folder: string): { reader: Socket; writer: number } {
+export function openPipe(folder: string): { reader: Socket; writer: number } {
   const path = join(folder, 'pipe')
   execFileSync('mkfifo', [path])
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)

@@ -3,30 +3,35 @@
  * `.ci/install-qemu`.
  */
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { GUARD_FOLDER, RELAY_FILE } from '../../helper/containers/paths.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { analysePolicy } from '../../policy/read/analyse.ts'
 import type { Initdata } from '../../policy/types.ts'
+import type { Address } from '../../sdk/chain/types.ts'
 import { createClient } from '../../sdk/client/client.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { BOOT_TARGET } from '../../toolkit/image/layout.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
+import { inspectDevnet } from '../../toolkit/sim/inspection.ts'
 import { ROOT } from '../kit/child.ts'
 import { install, pack } from '../kit/installed.ts'
 import { container, podYaml, prepare } from '../policy/prepare/kit.ts'
-import { CDH_SOCKET, type Files, STOCK_KATA, writeFiles } from '../toolkit/image/kit.ts'
+import { CDH_SOCKET, type Files, writeFiles } from '../toolkit/image/kit.ts'
 import { copyBaseWithPackages } from './base.ts'
 import { INIT_COMMAND } from './container-agent.ts'
 import { agent, buildExtensionGuest, INITDATA } from './extension.ts'
 import { startFirmware } from './firmware.ts'
+import { MARKED_SOURCES, markedPodFiles, SITE, writeImages } from './marked-release.ts'
 import { BASE, BOOT_MS, bootForResults, GATEWAY, type Machine } from './qemu.ts'
 import { eigenxTee, PASSWORD, releasePod } from './release.ts'
-import { FIRMWARE_PORT, script } from './stand-ins.ts'
+import { FIRMWARE_PORT, script, standIns } from './stand-ins.ts'
 
 const KEY = ['--key', 'secrets-key.json']
 const REFUSED = /^eigenx-tee: the container does not start, .* did not unseal "DB_PASSWORD"$/
@@ -36,6 +41,9 @@ const serve = (scenario: string): string => `\
 # Policy support is recognised by this path: /etc/kata-opa/default-policy.rego
 node /launch/pod.mjs ${scenario} "$(readlink /proc/$$/fd/10)" | cat > /dev/ttyS1
 sleep 1; systemctl reboot -ff`
+
+const listen = (port: number): string =>
+  `socat TCP-LISTEN:${port},bind=127.0.0.1,fork TCP:${GATEWAY}:${port} &`
 
 describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
   'a guest with the container guard',
@@ -54,9 +62,9 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
     afterAll(() => cleanup.run())
 
     test('starts a pod only with its variable opened, and its team reads the last line of a crash', async () => {
-      const { launch, forwards, mnemonic } = await releaseWithLogs()
-      const listen = (port: number) =>
-        `socat TCP-LISTEN:${port},bind=127.0.0.1,fork TCP:${GATEWAY}:${port} &`
+      const [recipient = ''] =
+        /age1\w+/.exec(await eigenxTee(project, 'secrets', 'public-key', ...KEY)) ?? []
+      const { launch, forwards, mnemonic } = await release(project, ['--logs-to', recipient])
       const agentScript = agent(`base64 -d /launch/initdata | gzip -d > ${INITDATA}`, serve('logs'))
       const guest = await buildExtensionGuest(join(folder, 'extension'), launch, {
         files: {
@@ -83,29 +91,66 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
         expect(log + JSON.stringify(results)).not.toContain(secret)
     })
 
-    test('of "image add-helper" guards and drains a pod whose release does not ask for it', async () => {
+    test('of "image add-helper" runs unmodified images with guarded start, and guards a pod that does not ask for it', async () => {
+      const sources = join(folder, 'marked')
+      await mkdir(sources)
+      await symlink(join(project, 'node_modules'), join(sources, 'node_modules'))
+      const { devnet, launch, forwards, mnemonic, address } = await release(
+        sources,
+        [],
+        MARKED_SOURCES,
+      )
+      const app = parseEigenxToml(launch.initdata.data['eigenx.toml'] ?? '').appId as Address
+      const first = await inspectDevnet(devnet, { app })
+      expect(JSON.stringify(first)).toContain(SITE)
+      const { rows } = await inspectDevnet(devnet, {
+        app,
+        accepted: (first.reviews ?? []).map(({ hash }) => hash),
+      })
+      expect(rows.filter(({ name }) => name === 'Release' || name === 'History')).toMatchObject([
+        { result: 'passed' },
+        { result: 'passed' },
+      ])
+
       const env = [{ name: 'DB_PASSWORD', value: 'sealed.a.b.c' }]
       const { initdataToml } = prepare({ podYaml: podYaml({}, [container({ env })]) })
-      const start = `mkdir -p "$(dirname ${INITDATA})"; cp /launch/initdata.toml ${INITDATA}`
+      // One boot serves two pods: the second one needs no key.
+      const start = `mkdir -p "$(dirname ${INITDATA})"
+base64 -d /launch/initdata | gzip -d > ${INITDATA}
+attestation-agent --initdata-toml ${INITDATA} &
+${launch.ports.map(listen).join('\n')}
+node /launch/marked.mjs "$(readlink /proc/$$/fd/10)" 2>&1 | cat > /dev/ttyS1
+rm -f ${GUARD_FOLDER}/${RELAY_FILE}
+cp /launch/initdata.toml ${INITDATA}`
       const agentScript = script(`${start}\n${serve('released')}`)
       const rootfs = join(folder, 'kata/rootfs')
       await copyBaseWithPackages(rootfs)
       writeFiles(rootfs, {
-        ...STOCK_KATA,
+        ...(await standIns('kata', launch)),
+        ...(await markedPodFiles(launch.initdata)),
         ...(await podFiles(parseInitdata(Buffer.from(initdataToml)), agentScript)),
         '/launch/initdata.toml': initdataToml,
       })
       await eigenxTee(project, 'image', 'add-helper', rootfs, '--node', process.execPath)
+      await writeImages(rootfs)
       const { log, results } = await boot({
         rootfs,
         folder: join(folder, 'kata'),
-        forwards: new Map(),
+        forwards,
       })
       expect(results, log).toEqual({
+        // The agent had the proxy's image under the wallet's container id.
+        wallet: `${address} uid 1000 pid 1`,
+        proxy: `${SITE} | ${PASSWORD}`,
+        unguarded: 'the file /proc/eigenx-guard/2/wallet was not found',
+        changed: expect.stringMatching(/does not start.* released file "\/etc\/proxy\/site.conf"$/),
+        swapped: expect.stringMatching(/does not start, because the CDH did not pull/),
+        mounts: '0',
         pause: '',
         unopened: expect.stringMatching(REFUSED),
         status: '0',
       })
+      for (const secret of [PASSWORD, mnemonic]) expect(log).not.toContain(secret)
     })
 
     const boot = (machine: Omit<Machine, 'signal' | 'target'>) =>
@@ -116,31 +161,31 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
         signal: cleanup.signal,
       })
 
-    async function releaseWithLogs() {
+    async function release(project: string, options: string[], sources = {}) {
       const file = join(project, 'node_modules/eigenx-tee/dist/toolkit/sim/devnet.js')
       const { startDevnet }: typeof import('../../toolkit/sim/devnet.ts') = await import(
         pathToFileURL(file).href
       )
-      const devnet = await startDevnet({ operators: 3, vcek: 'kds' })
+      const devnet = await startDevnet({ operators: 3, vcek: 'kds', ownContracts: true })
       cleanup.add(devnet.stop)
       const { contracts, genesis, machine, operators } = devnet
-      const [recipient = ''] =
-        /age1\w+/.exec(await eigenxTee(project, 'secrets', 'public-key', ...KEY)) ?? []
       const input = {
         ...{ contracts, bootstrapUrls: operators.map(({ url }) => url), signal: cleanup.signal },
         masterPublicKey: genesis.masterPublicKey,
         agentUrl: machine.agent.url,
       }
-      const released = await releasePod(project, input, ['--logs-to', recipient])
+      const released = await releasePod(project, input, options, sources)
       const launch = { ...released, project, ports: operators.map(({ port }) => port) }
       const forwards = new Map(launch.ports.map((port) => [port, `TCP:127.0.0.1:${port}`]))
       const firmware = await startFirmware(devnet, launch.initdata)
       cleanup.add(firmware.stop)
       forwards.set(FIRMWARE_PORT, `UNIX-CONNECT:${firmware.socketPath}`)
       const pod = await machine.boot({ initdata: launch.initdata })
-      const mnemonic = await createClient({ endpoint: pod.socketPath }).getMnemonic()
+      const client = createClient({ endpoint: pod.socketPath })
+      const mnemonic = await client.getMnemonic()
+      const address = (await client.getAddresses({ count: 1 })).evm[0]?.address
       await pod.stop()
-      return { launch, forwards, mnemonic }
+      return { devnet, launch, forwards, mnemonic, address }
     }
 
     async function readLogs(lines = ''): Promise<string[]> {

@@ -14,10 +14,12 @@ export async function eigenxTee(project: string, ...args: string[]): Promise<str
   return (await run(join(project, 'node_modules/.bin/eigenx-tee'), args, project)).stdout
 }
 
+/** @param sources - Files of the project, in place of the default ones. */
 export async function releasePod(
   project: string,
   input: PublishInput,
   prepareOptions: readonly string[] = [],
+  sources: Readonly<Record<string, string>> = {},
 ): Promise<{ initdata: Initdata; sealed: string }> {
   const save = (name: string, text: string) => writeFile(join(project, name), text, { mode: 0o600 })
   const { appController, rpcUrl } = input.contracts
@@ -50,6 +52,7 @@ spec:
   )
   // With --image-config, no registry is asked.
   await save('image.json', JSON.stringify({ config: { Entrypoint: ['/wallet'] } }))
+  for (const [name, text] of Object.entries(sources)) await save(name, text)
   const files = [
     '--config',
     'eigenx.toml',

@@ -117,3 +117,22 @@ test('stops where release prepare would', async () => {
     output: expect.stringContaining('mutable tag'),
   })
 })
+
+test('with guarded start, every kind of secret and the wallet reach both a variable and the SDK', async () => {
+  const names = ['PLAIN', 'KBS', 'PLUGIN', 'MNEMONIC']
+  const env = names.map((name) => `{ name: ${name}, value: sealed.${name} }`).join(', ')
+  const app = `ask() { curl -s --unix-socket $EIGENX_SIMULATOR_ENDPOINT -H eigenx-request:true http://pod/$1 -d "$2"; }
+echo "variables $PLAIN $KBS $PLUGIN $OF_KBS $OF_PLUGIN"
+for name in PLAIN KBS PLUGIN; do ask GetSecret '{"name":"'$name'"}'; done
+ask GetMnemonic '' | grep -c '"mnemonic":"'"$MNEMONIC"'"'`
+  writeFileSync(join(home, 'app.sh'), app)
+  const { code, output } = await run(`mkdir guarded; cp eigenx.toml guarded; cd guarded
+printf '[prepare]\\nguarded_start = true\\nresolve_tags = true\\n' > eigenx.release.toml
+printf ' one ' | eigenx-tee secrets set PLAIN
+reference() { printf $2 | eigenx-tee secrets set $1 --provider $3 --json | grep -o 'sealed[^"]*'; }
+references="{ name: OF_KBS, value: $(reference KBS two kbs) }, { name: OF_PLUGIN, value: $(reference PLUGIN three eigenx) }"
+sed "s/env: .*/env: [${env}, $references]/" ../pod.yaml > pod.yaml
+eigenx-tee release rehearse pod.yaml -- sh ../app.sh`)
+  expect(code, output).toBe(0)
+  expect(output).toMatch(/variables one two three two three\n.*" one ".*"two".*"three".*\}1$/m)
+}, 300_000)

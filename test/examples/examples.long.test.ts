@@ -17,6 +17,7 @@ import { type Child, ROOT, startChild } from '../kit/child.ts'
 import { bundleExample, EXAMPLES } from '../kit/examples.ts'
 import { type Seaweed, startSeaweed } from '../kit/seaweedfs.ts'
 import { runsWith } from '../kit/system-programs.ts'
+import { podOf } from '../toolkit/release/kit.ts'
 
 const WORKFLOW = join(EXAMPLES, 'ci/release.yml')
 const PATIENCE_MS = 240_000
@@ -224,6 +225,17 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
       succeeds(/would need: --remove-volume data/),
     )
     expect(await run('cat .eigenx-sim/volumes/data/kept')).toEqual(succeeds(/^development/))
+  })
+
+  test('sealed.MNEMONIC gives an unmodified app the same wallet', async () => {
+    const client = createClient({ endpoint: join(folder, '.eigenx-sim/eigenx.sock') })
+    const mnemonic = await client.getMnemonic()
+    await writeFile(join(folder, 'pod.yaml'), podOf(1, '{ name: SEED, value: sealed.MNEMONIC }'))
+    expect(await run('eigenx-tee sim upgrade')).toEqual(succeeds(/The pod has its key/))
+    expect(await run('eigenx-tee sim run -- printenv SEED')).toEqual({
+      code: 0,
+      output: `${mnemonic}\n`,
+    })
   })
 
   test('without a quorum, restart-pod and upgrade fail', async () => {

@@ -23,6 +23,7 @@ import { ensureDeveloperKey } from '../release/secrets/keys.ts'
 import { describeConflicts, type ListedSecret, listStored } from '../release/secrets/listing.ts'
 import { explainUnlisted, readSecrets } from '../release/secrets/store.ts'
 import { MAX_SECRETS_BYTES } from '../release/secrets/transaction.ts'
+import { hasGuardedStart } from '../release/settings.ts'
 
 export { addRecipient, removeRecipient, removeSecret } from '../release/secrets/edit.ts'
 
@@ -57,7 +58,22 @@ export async function importSecrets(io: Io, file: string, options: SetOptions): 
     delivery: isMnemonicName(name) ? undefined : deliveryOf(options),
   }))
   if (secrets.length === 0) throw new UsageError(`${file} has no variables`)
+  const wallets = Object.keys(values).filter(isMnemonicName)
+  if (await hasGuardedStart(io, options.config)) {
+    for (const name of wallets)
+      io.err(
+        `Skipped ${name}: sealed.${MNEMONIC} is the app’s own wallet. To import a wallet, run "secrets set ${name}".`,
+      )
+    const others = secrets.filter(({ name }) => !wallets.includes(name))
+    if (others.length > 0) await store(io, others, options)
+    else await print(io, [], options)
+    return
+  }
   await store(io, secrets, options)
+  for (const name of wallets)
+    io.err(
+      `warning: ${name} of ${printable(file)} is now the app’s wallet, so anyone with that file can spend from it. To keep the derived wallet, run "secrets rm ${name}".`,
+    )
 }
 
 export async function listSecrets(
@@ -67,7 +83,7 @@ export async function listSecrets(
   const stored = await readSecrets(io, options.release, options.key)
   if (stored.listing === undefined && (stored.jwe !== undefined || stored.encryptedEnv !== ''))
     throw await explainUnlisted(io, options.release, options.key)
-  print(io, listStored(stored), options.json)
+  await print(io, listStored(stored), options)
 }
 
 export async function reseal(io: Io, files: SecretsFiles): Promise<void> {
@@ -114,18 +130,25 @@ async function store(
     throw new UsageError(
       `${empty.join(', ')}: the value is empty; pass --allow-empty if that is intended`,
     )
-  print(io, await setSecrets(io, options, secrets, { isByName }), options.json)
+  await print(io, await setSecrets(io, options, secrets, { isByName }), options)
 }
 
-function print(io: Io, secrets: readonly ListedSecret[], json: boolean): void {
-  if (json) io.out(JSON.stringify(secrets, null, 2))
-  else for (const secret of secrets) io.out(printableLines(describeUse(secret)))
+async function print(
+  io: Io,
+  secrets: readonly ListedSecret[],
+  { json, config }: SecretsFiles & { json: boolean },
+): Promise<void> {
+  if (json) return io.out(JSON.stringify(secrets, null, 2))
+  const isGuarded = await hasGuardedStart(io, config)
+  for (const secret of secrets) io.out(printableLines(describeUse(secret, isGuarded)))
 }
 
 /** Entries of a container's `env`, or comments. */
-function describeUse({ name, delivery, reference }: ListedSecret): string {
+function describeUse({ name, delivery, reference }: ListedSecret, isGuarded: boolean): string {
   if (name === MNEMONIC) return `# ${name}: the helper takes the app's wallets from it`
-  if (delivery === 'app-only') return `# ${name}: for the app alone, getSecret('${name}')`
+  if (delivery === 'app-only' && !isGuarded)
+    return `# ${name}: for the app alone, getSecret('${name}')`
   if (delivery === 'resource') return `# kbs:///${name}`
-  return stringify([{ name, value: reference }], { version: '1.1', lineWidth: 0 }).trimEnd()
+  const value = isGuarded ? `sealed.${name}` : reference
+  return stringify([{ name, value }], { version: '1.1', lineWidth: 0 }).trimEnd()
 }

@@ -9,7 +9,12 @@
  * Source: kata-agent 4.1, `rustjail/src/container.rs` (`start`) and `src/rpc.rs` (`setup_bundle`).
  * @module
  */
-import { GUARD_FOLDER, LOG_SOCKET, PLAIN_OUTPUT_FILE } from '../../helper/containers/paths.ts'
+import {
+  GUARD_FOLDER,
+  LOG_SOCKET,
+  PLAIN_OUTPUT_FILE,
+  RELAY_FILE,
+} from '../../helper/containers/paths.ts'
 import { AGENT_UNIT, findAgent } from './layout.ts'
 import { MALLOC_SETTINGS } from './node-settings.ts'
 import type { Rootfs } from './rootfs.ts'
@@ -36,23 +41,33 @@ const variables = ({ libraries }: GuardSetting): string[] => [
 /**
  * @param agent - The genuine kata-agent.
  * @param options - Of `helper guard`, for other paths than the guest's.
+ * @param relayOptions - The same for `helper relay`.
  */
 export const guardScript = (
   setting: GuardSetting,
   agent: string,
   folder = GUARD_FOLDER,
   options = '',
+  relayOptions = '',
 ): string => `\
 #!/bin/sh
 set -eu
 [ "\${1-}" = init ] || exec ${agent} "$@"
-if [ "\${INIT-}" = false ]; then
+if [ -e ${folder}/${RELAY_FILE} ]; then
+  output=relay
+elif [ "\${INIT-}" = false ]; then
   # A probe or a lifecycle hook.
   output=/dev/null
   if [ -e ${folder}/${PLAIN_OUTPUT_FILE} ]; then output=plain; fi
 else
   output=$(PATH=/usr/bin:/bin ${variables(setting).join(' ')} \\
     ${setting.helper} guard --pid $$ --reason-fd "$CWFD_FD" ${options} </dev/null 2>/dev/null)
+fi
+if [ "$output" = relay ]; then
+  # Node.js raises its limit of open files, which the container must not inherit.
+  init="ulimit -Sn $(ulimit -Sn); unset LD_LIBRARY_PATH; exec ${agent} init"
+  export PATH=/usr/bin:/bin ${variables(setting).join(' ')}
+  exec ${setting.helper} relay ${relayOptions} -- /bin/sh -c "$init"
 fi
 if [ "$output" = plain ]; then exec ${agent} "$@"; fi
 # A FIFO is opened for reading too, so that the container outlives the log unit without SIGPIPE.

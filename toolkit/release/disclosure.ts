@@ -8,11 +8,12 @@ import { encodeInitdata } from '../../policy/initdata/parse.ts'
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import { UsageError } from '../io.ts'
 import type { Change } from './changes.ts'
+import { discloseFiles } from './disclosed-files.ts'
 import type { ReleaseFolder } from './folder.ts'
 import { DISCLOSURE } from './release-info.ts'
 
 export const DISCLOSURE_WARNING =
-  'Disclosure makes the initdata public for ever: image names, commands, plain variables and eigenx.toml. Sealed values stay secret.'
+  'Disclosure makes the initdata public for ever: image names, commands, plain variables, pinned files and eigenx.toml. Sealed values stay secret.'
 
 export const isDisclosed = (release: ReleaseContent | undefined): boolean =>
   release?.publicEnv[DISCLOSURE] !== undefined
@@ -20,14 +21,24 @@ export const isDisclosed = (release: ReleaseContent | undefined): boolean =>
 /** @throws UsageError if the initdata may hold an API key */
 export function withDisclosure(
   content: ReleaseContent,
-  { initdata, config }: Pick<ReleaseFolder, 'initdata' | 'config'>,
+  {
+    initdata,
+    config,
+    podYaml,
+    workload,
+  }: Pick<ReleaseFolder, 'initdata' | 'config' | 'podYaml'> &
+    Partial<Pick<ReleaseFolder, 'workload'>>,
 ): ReleaseContent {
   // A fragment only pins CAs.
   if (!arePublic((config.chain?.rpcUrls ?? []).map((url) => url.replace(/#.*/, ''))))
     throw new UsageError(
       'disclosure would publish chain.rpc_urls of eigenx.toml, whose path, query or credentials may hold an API key: use operators.bootstrap_urls instead',
     )
-  const publicEnv = { ...content.publicEnv, [DISCLOSURE]: encodeInitdata(initdata.toml) }
+  const publicEnv = {
+    ...content.publicEnv,
+    [DISCLOSURE]: encodeInitdata(initdata.toml),
+    ...discloseFiles(initdata.data, podYaml, workload),
+  }
   return { ...content, publicEnv }
 }
 

@@ -3,11 +3,11 @@
  * and the runtime class.
  * @module
  */
+
+import { PLACEHOLDER } from '../../policy/prepare/marker.ts'
 import type { Pod, PodContainer } from '../../policy/prepare/pod-spec.ts'
 import type { ResourceData, Resources } from '../../policy/prepare/resources.ts'
 import type { ListedSecret } from './secrets/listing.ts'
-
-export const PLACEHOLDER = /^sealed\.(\w+)$/
 
 export type PodFilling = {
   /** Image as written -> image with its digest. */

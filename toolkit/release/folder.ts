@@ -15,6 +15,7 @@ import { MAX_INITDATA_ENCODED, parseInitdata } from '../../policy/initdata/parse
 import { brokerPort } from '../../policy/judge/guest-settings.ts'
 import { judgePolicy } from '../../policy/judge/judge.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
+import { MAX_YAML_CHARACTERS } from '../../policy/prepare/pod-yaml.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, tryJson } from '../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
@@ -22,17 +23,20 @@ import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { type Io, readIfThere, readInput, readTextInput, UsageError } from '../io.ts'
 import { type AppLabel, parseAppLabel } from './app-label.ts'
+import { listPinnedHashes } from './disclosed-files.ts'
 import { Baseline } from './drift/baseline.ts'
 import { checkGenerationsPin } from './generations.ts'
 import { type HostAccess, listHostAccess } from './host-access.ts'
 import { listPermissions, type Permission } from './host-consent.ts'
 import { imageNameOf } from './plan-workload.ts'
 import { homeOf } from './release-info.ts'
+import { findMissingSecrets } from './secret-use.ts'
 import { checkUsable, hasEntry, opensReference } from './secrets/listing.ts'
 import { findReferences } from './secrets/references.ts'
 import { readSecrets, type StoredSecrets } from './secrets/store.ts'
 
 const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
+const POD_FILE = { field: 'the release’s pod.yaml', maxBytes: 2 * MAX_YAML_CHARACTERS }
 export const RELEASE_FILE = { field: 'a file of the release', maxBytes: MAX_INITDATA_ENCODED }
 
 const ReleaseJson = z.strictObject({
@@ -83,6 +87,8 @@ export type ReleaseFolder = {
   /** SHA-384 of every initdata that is known to spell app_id as `config` does. */
   sameAppIdAs: readonly string[]
   disclose?: boolean | undefined
+  /** The prepared manifest, if the release pins files. */
+  podYaml?: string | undefined
 }
 
 /** The text of the pod's eigenx.toml. @throws UsageError */
@@ -154,6 +160,10 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     strict: json.strict === true,
     sameAppIdAs: [...sameAppIdAs, bytesToHex(initdata.sha384)],
     disclose: json.disclose,
+    podYaml:
+      listPinnedHashes(initdata.data).length > 0
+        ? await readIfThere(io, join(folder, 'pod.yaml'), POD_FILE)
+        : undefined,
   }
 }
 
@@ -170,12 +180,14 @@ export async function readPublishableFolder(io: Io, folder: string): Promise<Rel
   const { secrets, initdata } = release
   checkUsable(folder, secrets, parseEigenxToml(initdata.data['eigenx.toml'] ?? ''))
   checkGenerationsPin(release.config, release.content)
-  if (brokerPort(initdata.data) === undefined) return release
   const isPublic = (entry: string): boolean => Object.hasOwn(release.content.publicEnv, entry)
   const lacking = (what: string): Error =>
     new UsageError(
       `${folder}: the pod needs ${what}, which its secrets lack; set the secret, or run "release prepare" again`,
     )
+  for (const { name, isCertain } of findMissingSecrets(initdata.data, secrets))
+    if (isCertain) throw lacking(name)
+  if (brokerPort(initdata.data) === undefined) return release
   for (const reference of findReferences(initdata.data['policy.rego'] ?? ''))
     if ((await opensReference(secrets, reference)) === false) throw lacking('a sealed value')
   const uris = (initdata.data['cdh.toml'] ?? '').matchAll(

@@ -11,6 +11,7 @@
  */
 import * as z from 'zod'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
+import { readGuardTable } from '../../policy/guard-table.ts'
 import { HELPER_CONTAINER, INITDATA_FOLDER } from '../../policy/prepare/helper.ts'
 import { STRONG_CAPABILITIES } from '../../policy/read/eigenx-data.ts'
 import { splitPolicy } from '../../policy/read/rego.ts'
@@ -152,14 +153,21 @@ export function findUnasked(before: ReleaseInfo, candidate: Candidate): Map<stri
   if (wasClosed && config.volume?.create) unasked.set('BLANK_VOLUME', keep('volume_create = false'))
   const hasSealed = findReferences(initdata.data['policy.rego'] ?? '').length > 0
   if (before.guard === true && config.containerGuard === undefined && hasSealed)
-    unasked.set(UNGUARDED, keep('require_guard = true or logs_to'))
+    unasked.set(UNGUARDED, keep('guarded_start = true, require_guard = true or logs_to'))
   for (const code of allowHost) unasked.delete(code)
   return unasked
 }
 
 function readPolicy({ data }: Initdata): z.infer<typeof PolicyData> | undefined {
   const read = splitPolicy(data['policy.rego'] ?? '')?.data
-  return PolicyData.safeParse(read?.ok === true && read.value).data
+  const policy = PolicyData.safeParse(read?.ok === true && read.value).data
+  const table = readGuardTable(data)
+  // The host cannot change the files of a pinned mount.
+  const containers = (policy?.containers ?? []).map((one) => {
+    const pinned = table?.get(one.name)?.mounts.map(({ destination }) => destination) ?? []
+    return { ...one, mounts: one.mounts.filter(({ destination }) => !pinned.includes(destination)) }
+  })
+  return policy && { ...policy, containers }
 }
 
 function withoutHelper(accesses: readonly HostAccess[], initdata: Initdata): HostAccess[] {

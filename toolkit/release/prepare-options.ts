@@ -19,6 +19,7 @@ export type SourceOptions = ImageOptions & {
   allowLogs?: boolean
   logsTo?: readonly string[]
   requireGuard?: boolean
+  guardedStart?: boolean
   allowExecProbes?: boolean
   allowImageSwap?: boolean
   volumeCreate?: boolean
@@ -47,6 +48,7 @@ export const PrepareTable = z
     allow_logs: z.boolean(),
     logs_to: listOf(Text),
     require_guard: z.boolean(),
+    guarded_start: z.boolean(),
     convert_volumes: z.boolean(),
     volume_create: z.boolean(),
     with_helper: Text,

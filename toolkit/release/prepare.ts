@@ -8,7 +8,7 @@ import { type EigenxConfig, parseEigenxToml } from '../../helper/config/eigenx-t
 import { isRecipient } from '../../helper/logs/age.ts'
 import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import { encodeInitdata, parseInitdata } from '../../policy/initdata/parse.ts'
-import { releaseDemand } from '../../policy/judge/release.ts'
+import { PIN_KEYS, releaseDemand } from '../../policy/judge/release.ts'
 import type { Manifest } from '../../policy/prepare/pod.ts'
 import { type PreparedRelease, prepareWithManifest } from '../../policy/prepare/prepare.ts'
 import type { Finding } from '../../policy/types.ts'
@@ -22,8 +22,9 @@ import { forecastFindings } from './assessment/forecast.ts'
 import { toWorkload } from './assessment/workload.ts'
 import { findBypasses } from './delay.ts'
 import { diffInitdata } from './diff.ts'
+import { discloseFiles, listPinnedHashes, readManifestFiles } from './disclosed-files.ts'
 import { toBaseline } from './drift/baseline.ts'
-import { fillPod, PLACEHOLDER } from './fill-pod.ts'
+import { fillPod } from './fill-pod.ts'
 import { explainLineEnds, type ReleaseJson, readEigenxToml } from './folder.ts'
 import { generationsPin } from './generations.ts'
 import { NO_IMAGE_SWAP, UNGUARDED } from './host-access.ts'
@@ -32,9 +33,11 @@ import { checkPublicEnv } from './limits.ts'
 import { checkMethod } from './method.ts'
 import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
+import { pinItems } from './pins.ts'
 import { checkUnsavedFlags, type SourceOptions, withSettings } from './prepare-options.ts'
 import { DISCLOSURE } from './release-info.ts'
 import { checkPodRuntimeClass } from './runtime-class.ts'
+import { checkGuardSecrets, checkSecretUse, explainUnopened } from './secret-use.ts'
 import { readDeveloperKey } from './secrets/keys.ts'
 import { isDevnet, isKnownFingerprint } from './secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from './secrets/listing.ts'
@@ -88,6 +91,7 @@ export async function preparePod(
     ...withSettings(flags, settings.prepare, path),
   }
   const { out, check, workload, appContainer, allowLogs, withHelper, runtimeClass } = options
+  const guardedStart = options.guardedStart === true
   const folder = out ?? check ?? DEFAULT_FOLDER
   const files = await readGuestFiles(io, toml, options)
   const secrets = await readSecrets(io, folder, options.key)
@@ -104,16 +108,23 @@ export async function preparePod(
     allowImageSwap: options.allowImageSwap === true,
     logsTo: (options.logsTo ?? []).flatMap(splitRecipients).map(checkLogRecipient),
     requireGuard: options.requireGuard === true,
+    guardedStart,
     volumeCreate: options.volumeCreate !== false,
     convertVolumes: options.convertVolumes === true,
     editPod: (pod) =>
-      fillPod(pod, { resolved, secrets: listStored(secrets), manifest, runtimeClass }),
+      fillPod(pod, {
+        resolved,
+        secrets: guardedStart ? [] : listStored(secrets),
+        manifest,
+        runtimeClass,
+      }),
     ...(workload !== undefined && { workload }),
     ...(appContainer !== undefined && { appContainer }),
     ...(allowLogs !== undefined && { allowLogs }),
     ...(withHelper !== undefined && { helperImage: withHelper }),
   })
-  if (config && (out !== undefined || prepared.sealed.length > 0))
+  const { data } = parseInitdata(utf8ToBytes(prepared.initdataToml))
+  if (config && (out !== undefined || guardedStart || prepared.sealed.length > 0))
     checkUsable(folder, secrets, config)
   const pinned = { ...prepared, pins: { ...prepared.pins, ...generationsPin(config) } }
   const composed = composeRelease(pinned, settings, earlier, config?.appId)
@@ -151,9 +162,19 @@ export async function preparePod(
       settingsPath: path,
     }),
     ...composed.findings,
-    ...(config ? forecastInspection(prepared, release, images.imageConfigs) : []),
+    ...(config ? forecastInspection(prepared, release, secrets, images.imageConfigs) : []),
     ...checkVolumeApp(earlier.config, config),
     ...checkMnemonic(secrets, config),
+    ...checkGuardSecrets(data, secrets, folder),
+    ...checkSecretUse({
+      data,
+      secrets,
+      methods: [
+        config?.attestation.method ?? 'auto',
+        ...pinItems(release.publicEnv[PIN_KEYS.methods]),
+      ],
+      imageVariables: Object.values(images.imageConfigs).flatMap(({ env = [] }) => env),
+    }),
     ...(await checkSealed(io, { ...options, out: folder }, secrets, prepared)),
     ...(check === undefined ? [] : await checkAgainst(io, check, prepared)),
   ]
@@ -165,20 +186,26 @@ export async function preparePod(
 
 /** Only for a developer who discloses the release, or has set the pins that `inspect` requires. */
 function forecastInspection(
-  { initdataToml }: PreparedRelease,
+  { initdataToml, podYaml }: PreparedRelease,
   release: ReleaseJson,
+  { encryptedEnv }: StoredSecrets,
   imageConfigs: PodImages['imageConfigs'],
 ): Finding[] {
   const isDisclosed = release.disclose === true
   if (!isDisclosed && Object.values(findBypasses(release)).includes(true)) return []
-  const workload = toWorkload(parseInitdata(utf8ToBytes(initdataToml)))
+  const initdata = parseInitdata(utf8ToBytes(initdataToml))
+  const hasFiles = listPinnedHashes(initdata.data).length > 0
+  const workload = toWorkload(
+    initdata,
+    hasFiles ? readManifestFiles(podYaml, release.workload) : undefined,
+  )
   const configs = new Map(
     workload.images.map((image) => {
       const digest = image.slice(image.indexOf('@'))
       return [image, Object.entries(imageConfigs).find(([name]) => name.endsWith(digest))?.[1]]
     }),
   )
-  const content = { ...release, encryptedEnv: '', containerPolicy: EMPTY_POLICY }
+  const content = { ...release, encryptedEnv, containerPolicy: EMPTY_POLICY }
   return forecastFindings(content, { workload, configs, isDisclosed })
 }
 
@@ -203,16 +230,20 @@ async function readGuestFiles(
 }
 
 function checkLimits(
-  { initdataToml }: PreparedRelease,
-  { publicEnv, registry, disclose }: ReleaseJson,
+  { initdataToml, podYaml }: PreparedRelease,
+  { publicEnv, registry, disclose, workload }: ReleaseJson,
   { encryptedEnv }: StoredSecrets,
 ): void {
-  // `release publish` adds the release's record, and the initdata if it is disclosed.
-  checkPublicEnv(publicEnv, disclose === true ? 2 : 1)
-  const disclosed = disclose === true && { [DISCLOSURE]: encodeInitdata(utf8ToBytes(initdataToml)) }
+  const { data, toml: document } = parseInitdata(utf8ToBytes(initdataToml))
+  // `release publish` adds the release's record and, if it is disclosed, the initdata and the files.
+  const disclosed = disclose === true && {
+    [DISCLOSURE]: encodeInitdata(document),
+    ...discloseFiles(data, podYaml, workload),
+  }
+  checkPublicEnv(publicEnv, 1 + Object.keys(disclosed).length)
   checkFits({ publicEnv: { ...publicEnv, ...disclosed }, registry, encryptedEnv })
   // The pod reads eigenx.toml with the tables that were appended to it.
-  const toml = parseInitdata(utf8ToBytes(initdataToml)).data['eigenx.toml']
+  const toml = data['eigenx.toml']
   if (toml !== undefined) parseEigenxToml(toml)
 }
 
@@ -338,9 +369,7 @@ async function checkSealed(
     const isUnknown = (opens === undefined || isDeferred) && value.split('.').length === 4
     const message = isUnknown
       ? `Not checked: the secrets in ${out} are missing, or cannot be listed without their key (--key).`
-      : PLACEHOLDER.test(value)
-        ? `${out} has no secret of that name for containers. Run "secrets set ${value.slice('sealed.'.length)}", without --app-only.`
-        : `No secret in ${out} opens this value. Set it, and write sealed.NAME or the reference that "secrets list" prints.`
+      : explainUnopened(value, out)
     findings.push(makeFinding(isUnknown ? 'warn' : 'refuse', 'SEALED_VALUE_UNKNOWN', path, message))
   }
   return findings

@@ -18,6 +18,8 @@ import { PREVIOUS_RELEASE } from '../../sdk/chain/previous-release.ts'
 export const RELEASE_INFO = 'EIGENX_RELEASE_INFO'
 /** The value of the pod's initdata annotation, if the release discloses it. */
 export const DISCLOSURE = 'EIGENX_RELEASE_INITDATA'
+/** Beside it, the contents of the pinned files: see `disclosed-files.ts`. */
+export const DISCLOSED_FILES = 'EIGENX_RELEASE_FILES'
 
 export const SecretsSummary = z.object({
   /** Fingerprint of the ciphertext that this describes. */
@@ -113,6 +115,7 @@ export function declaredEnv({
     [PREVIOUS_RELEASE]: _window,
     [RELEASE_INFO]: _info,
     [DISCLOSURE]: _initdata,
+    [DISCLOSED_FILES]: _files,
     ...declared
   } = publicEnv
   return declared

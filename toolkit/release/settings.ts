@@ -10,7 +10,7 @@ import { configInvalid } from '../../sdk/errors.ts'
 import { type Io, readIfThere } from '../io.ts'
 import { isPin, pinName } from './pins.ts'
 import { PrepareTable } from './prepare-options.ts'
-import { DISCLOSURE, RELEASE_INFO } from './release-info.ts'
+import { DISCLOSED_FILES, DISCLOSURE, RELEASE_INFO } from './release-info.ts'
 
 const FILE = { field: 'release settings', maxBytes: 64 * 1024 }
 const PINS: readonly string[] = Object.values(PIN_KEYS).filter(
@@ -41,6 +41,19 @@ export type ReleaseSettings = {
 export const readSettingsText = (io: Io, path: string): Promise<string | undefined> =>
   readIfThere(io, path, FILE)
 
+/**
+ * Whether the app has `guarded_start = true`. A malformed file counts only if it names the setting.
+ * @param config - The path of the app's eigenx.toml.
+ */
+export async function hasGuardedStart(io: Io, config?: string): Promise<boolean> {
+  const path = settingsPath(config)
+  const text = (await readSettingsText(io, path)) ?? ''
+  return (
+    text.includes('guarded_start') &&
+    parseReleaseSettings(text, path).prepare.guarded_start === true
+  )
+}
+
 /** @returns Entries of publicEnv. @throws EigenxError CONFIG_INVALID */
 export function parseSettings(text: string, path: string): Record<string, string> {
   return parseReleaseSettings(text, path).env
@@ -60,7 +73,7 @@ export function parseReleaseSettings(text: string, path: string): ReleaseSetting
     throw refusal(`${error.issues[0]?.path.join('.')} ${error.issues[0]?.message}`.trim())
   const env = { ...data.public_env }
   const reserved = Object.keys(env).find(
-    (name) => isPin(name) || name === RELEASE_INFO || name === DISCLOSURE,
+    (name) => isPin(name) || [RELEASE_INFO, DISCLOSURE, DISCLOSED_FILES].includes(name),
   )
   if (reserved !== undefined) throw refusal(`public_env.${reserved} is reserved; pins go in [pins]`)
   for (const [name, value] of Object.entries(data.pins)) {

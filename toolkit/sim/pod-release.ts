@@ -25,7 +25,10 @@ import { nextAppId } from '../release/app-id.ts'
 import { preparePod } from '../release/prepare.ts'
 import { type PublishOptions, publishFolder } from '../release/publish.ts'
 import { type NewSecret, setSecrets } from '../release/secrets/edit.ts'
+import { isMnemonicName, MNEMONIC } from '../release/secrets/entries.ts'
+import { formatMnemonicLine } from '../release/secrets/mnemonic-line.ts'
 import { secretNamedBy } from '../release/secrets/references.ts'
+import { hasGuardedStart } from '../release/settings.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from './app.ts'
 import { appCall, contracts as compiled, devAddress, devKey, send } from './contracts/deploy.ts'
 
@@ -33,6 +36,8 @@ type PodManifest = {
   yaml: string
   /** Selects one of several workloads in the manifest. */
   workload?: string
+  /** As `guarded_start = true` in the app's settings. */
+  guardedStart?: boolean
 }
 
 export type PodSource = PodManifest & {
@@ -47,10 +52,11 @@ const ANNOTATION = { name: 'eigenx-tee/simulated', value: 'true' }
 
 /** What the manifest lacks for a release here, and references to secrets that this devnet knows. */
 export function simulatePod(
-  { yaml, workload }: PodManifest,
+  { yaml, workload, guardedStart }: PodManifest,
   references: Readonly<Record<string, string>>,
 ): string {
   const known = new Map(Object.entries(references))
+  if (guardedStart) known.set(MNEMONIC, `sealed.${MNEMONIC}`)
   const filled = yaml.replace(SEALED, (value) => known.get(secretNamedBy(value)) ?? value)
   const { pod, write } = parsePod(filled, workload)
   const simulate = <C extends (typeof pod.containers)[number]>(container: C): C => ({
@@ -65,6 +71,33 @@ export function simulatePod(
   const containers = pod.containers.map(simulate)
   const initContainers = pod.initContainers?.map(simulate)
   return write({ ...pod, containers, ...(initContainers && { initContainers }) }, ANNOTATION)
+}
+
+/**
+ * Gives the pod guarded start if the project in the working directory has it, or if the pod needs it
+ * for `sealed.MNEMONIC`. As `secrets import` does then, it skips the mnemonics among the secrets.
+ */
+export async function followGuardedStart(io: Io, source: PodSource): Promise<PodSource> {
+  const needsWallet = source.yaml.match(SEALED)?.includes(`sealed.${MNEMONIC}`)
+  if (!needsWallet && !(await hasGuardedStart(io))) return source
+  const entries = Object.entries(source.secrets)
+  for (const [name] of entries)
+    if (isMnemonicName(name)) io.err(`Skipped ${name} of --secrets: the pod has its own wallet.`)
+  const secrets = Object.fromEntries(entries.filter(([name]) => !isMnemonicName(name)))
+  return { ...source, secrets, guardedStart: true }
+}
+
+/** Refuses a pod that cannot be released, before a devnet exists. @throws as `prepareOffline` */
+export async function checkSource(
+  io: Io,
+  { yaml, secrets, workload, guardedStart }: PodSource,
+): Promise<void> {
+  const which = workload === undefined ? {} : { workload }
+  const names = [...Object.keys(secrets), ...(guardedStart ? [MNEMONIC] : [])]
+  const plain = Object.fromEntries(names.map((name) => [name, name]))
+  // The project's own release folder and settings play no part on a devnet.
+  const readFile = () => Promise.reject(Object.assign(new Error('not read'), { code: 'ENOENT' }))
+  await prepareOffline({ ...io, readFile }, which, simulatePod({ yaml, ...which }, plain))
 }
 
 /** Names of the variables that the CDH unseals for the pod's containers. */
@@ -102,8 +135,9 @@ export async function releasePod(
   const release = join(folder, 'release')
   const key = join(folder, 'secrets-key.json')
   const appId = (await knownApp(io, config, input)) ?? (await nextApp(input))
-  await writeOutput(io, config, describeConfig(input, appId))
-  const sealed = sealedNames(source)
+  const wallet = formatMnemonicLine(Object.hasOwn(secrets, MNEMONIC))
+  await writeOutput(io, config, `${wallet}\n${describeConfig(input, appId)}`)
+  const sealed = source.guardedStart ? [] : sealedNames(source)
   const wanted = Object.entries(secrets).map(
     ([name, value]): NewSecret => ({
       name,
@@ -114,7 +148,9 @@ export async function releasePod(
   const listed = await setSecrets(io, { config, release, key, isSimulated: true }, wanted, {
     replace: true,
   })
-  const references = Object.fromEntries(listed.map(({ name, reference = '' }) => [name, reference]))
+  const references = Object.fromEntries(
+    listed.map(({ name, reference = `sealed.${name}` }) => [name, reference]),
+  )
   const options = { ...which, config, key, out: release, changeWallet: true }
   const prepared = await prepareOffline(io, options, simulatePod(source, references))
   const flags = await publishOnDevnet(io, folder, release, appId, input)

@@ -3,10 +3,12 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import * as z from 'zod'
+import { readGuardTable } from '../../policy/guard-table.ts'
 import { splitPolicy } from '../../policy/read/rego.ts'
+import type { Initdata } from '../../policy/types.ts'
 import { systemReason, UsageError } from '../io.ts'
-import { openSealed } from './cdh.ts'
 import { callSimulator, type EnvironmentRoute } from './control.ts'
+import { openReference, type RunningPod, readGuardSecrets } from './pod-secrets.ts'
 
 /** A container's values of these would be wrong on this machine. */
 const LOCAL: readonly string[] = ['PATH', 'HOME']
@@ -16,16 +18,16 @@ const PolicyData = z.object({
 })
 
 /**
- * The variables that the agent policy fixes, with sealed values opened as the CDH opens them.
+ * The variables that the agent policy fixes, with sealed values opened as a guest opens them.
  * @param container - Empty for the first.
- * @param brokerUrl - Without it, sealed values stay sealed.
+ * @param pod - Without it, sealed values stay sealed.
  */
 export async function containerEnvironment(
-  policyRego: string,
+  initdata: Initdata,
   container: string,
-  brokerUrl: string | undefined,
+  pod: RunningPod | undefined,
 ): Promise<Record<string, string>> {
-  const data = splitPolicy(policyRego)?.data
+  const data = splitPolicy(initdata.data['policy.rego'] ?? '')?.data
   const { containers } = PolicyData.parse(data?.ok === true && data.value)
   const found = containers.find(({ name }) => container === '' || name === container)
   if (found === undefined)
@@ -35,13 +37,17 @@ export async function containerEnvironment(
   const variables: Record<string, string> = {}
   for (const entry of found.env) {
     const [, name = '', value = ''] = /^([^=]*)=(.*)$/s.exec(entry) ?? []
-    if (!LOCAL.includes(name))
-      variables[name] =
-        brokerUrl !== undefined && value.startsWith('sealed.')
-          ? await openSealed(brokerUrl, value)
-          : value
+    variables[name] = pod && value.startsWith('sealed.') ? await openReference(pod, value) : value
   }
-  return variables
+  const secrets = pod && (await readGuardSecrets(pod, found.name))
+  for (const { name, secret } of readGuardTable(initdata.data)?.get(found.name)?.variables ?? [])
+    variables[name] = secrets?.get(secret) ?? `sealed.${secret}`
+  // kata-agent trims the value of every variable.
+  return Object.fromEntries(
+    Object.entries(variables).flatMap(([name, value]) =>
+      LOCAL.includes(name) ? [] : [[name, value.trim()]],
+    ),
+  )
 }
 
 /** @returns The command's exit status, as a shell reports it. @throws UsageError */

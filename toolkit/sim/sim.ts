@@ -34,11 +34,11 @@ import { inspectDevnet, networkOf } from './inspection.ts'
 import type { Pod } from './machine.ts'
 import { openPlatform, type Reader, startReader } from './platform.ts'
 import {
+  checkSource,
+  followGuardedStart,
   type PodSource,
-  prepareOffline,
   readHistory,
   releasePod,
-  simulatePod,
 } from './pod-release.ts'
 import { methodOf, updateReleaseSettings } from './release-settings.ts'
 import { containerEnvironment } from './run.ts'
@@ -185,14 +185,16 @@ async function chooseFiles(io: Io, folder: string, options: SimOptions): Promise
 async function readSource(io: Io, { pod, workload, secrets: path }: Files): Promise<PodSource> {
   const secrets =
     path === undefined ? {} : parseEnvFile(await readTextInput(io, path, ENV_FILE), path, io.err)
-  if (pod === undefined) return { ...DEMO, secrets: { ...DEMO.secrets, ...secrets } }
+  if (pod === undefined)
+    return await followGuardedStart(io, { ...DEMO, secrets: { ...DEMO.secrets, ...secrets } })
   const yaml = await readTextInput(io, pod, MANIFEST)
-  const some = Object.fromEntries(Object.keys(secrets).map((name) => [name, name]))
-  const which = workload === undefined ? {} : { workload }
-  // The project's own release folder and settings play no part on a devnet.
-  const readFile = () => Promise.reject(Object.assign(new Error('not read'), { code: 'ENOENT' }))
-  await prepareOffline({ ...io, readFile }, which, simulatePod({ yaml, ...which }, some))
-  return { yaml, secrets, ...which }
+  const source = await followGuardedStart(io, {
+    yaml,
+    secrets,
+    ...(workload !== undefined && { workload }),
+  })
+  await checkSource(io, source)
+  return source
 }
 
 /** Prints one line for each finished step, and for each that takes long. */
@@ -400,11 +402,11 @@ async function createSimulator(
   const funded = await fundIfNew().catch(() => [])
   await pace('rest')
   const environment = async (container: string, isProcess: boolean) => {
-    const { policyRego } = app.prepared
+    const running = pod ?? { initdata: app.initdata, socketPath, brokerUrl: '' }
     const variables = await containerEnvironment(
-      policyRego,
+      app.initdata,
       container,
-      isProcess ? (pod?.brokerUrl ?? '') : undefined,
+      isProcess ? running : undefined,
     )
     return isProcess && volume ? volume.localize(variables) : variables
   }

@@ -18,18 +18,23 @@ import {
 
 type Container = Pick<ProcessRequest, 'command' | 'readAfter' | 'spec'> & { env?: string[] }
 
-/** @param program - The helper's bundle. */
-export function createGuest(folder: string, program: string, initdataToml: string) {
+/** @param program - The helper's bundle. @param sockets - Options of `helper relay`. */
+export function createGuest(folder: string, program: string, initdataToml: string, sockets = '') {
   const path = (name: string): string => join(folder, name)
   const node = [process.execPath, ...nodeFlags(process.versions.node), program]
   const options = `--folder ${folder} --cdi-folder ${path('cdi')} --initdata ${path('initdata')}`
+  const relayOptions = `--folder ${folder} --initdata ${path('initdata')} ${sockets}`
   const setting = { helper: node.join(' '), libraries: [] }
   mkdirSync(folder, { recursive: true })
   writeFileSync(path('initdata'), initdataToml)
   writeFileSync(path('genuine'), `#!/bin/sh\n${INIT_COMMAND}\n`, { mode: 0o755 })
-  writeFileSync(path('agent'), guardScript(setting, path('genuine'), folder, options), {
-    mode: 0o755,
-  })
+  writeFileSync(
+    path('agent'),
+    guardScript(setting, path('genuine'), folder, options, relayOptions),
+    {
+      mode: 0o755,
+    },
+  )
   const { data } = parseInitdata(Buffer.from(initdataToml))
   const common = {
     agent: path('agent'),

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { parsePod } from '../../../policy/prepare/pod.ts'
 import { APP_DIGEST } from '../rule-sets/agent-requests.ts'
 import { container, dataOf, FILES, type Manifest, podYaml, prepare } from './kit.ts'
@@ -148,18 +149,19 @@ describe('a Secret with a sealed value', () => {
   })
 })
 
-it('the manual’s pod with a sealed file is released, with a KBS and no folder of the host', () => {
-  const page = readFileSync(
-    new URL('../../../docs/how-to/seal-secrets.md', import.meta.url),
-    'utf8',
+it.each([
+  ['seal-secrets', 'path = "tls.key", mode = 0o440, secret = "TLS_KEY"'],
+  ['run-an-existing-image', 'path = "site.conf", mode = 0o644, sha256'],
+])('the pod in %s.md is released with its file and without a warning', (name, entry) => {
+  const page = readFileSync(new URL(`../../../docs/how-to/${name}.md`, import.meta.url), 'utf8')
+  const yaml = (/```yaml\n(apiVersion.+?)```/s.exec(page)?.[1] ?? '').replaceAll(
+    'sha256:…',
+    APP_DIGEST,
   )
-  const yaml = (/```yaml\n(.+?)```/s.exec(page)?.[1] ?? '')
-    .replaceAll('sha256:…', APP_DIGEST)
-    .replace('sealed.…', SEALED)
   const images = yaml.match(/\S+@sha256:\w+/g) ?? []
   const imageConfigs = Object.fromEntries(images.map((image) => [image, { cmd: ['/app'] }]))
-  const { sealed, findings } = prepare({ podYaml: yaml, files: {}, imageConfigs })
-  expect(sealed).toEqual([{ path: 'write-files.env.TLS_KEY', value: SEALED }])
+  const { initdataToml, findings } = prepare({ podYaml: yaml, guardedStart: true, imageConfigs })
+  expect(parseInitdata(Buffer.from(initdataToml)).data['eigenx.toml']).toContain(entry)
   expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
 })
 

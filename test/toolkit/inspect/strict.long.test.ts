@@ -48,6 +48,12 @@ const HONEST: Record<string, (image: string, commit: string) => Env> = {
     releaseOf([{ image, ...sealed('FLASK_SQLALCHEMY_DATABASE_URI') }]),
   'a sealed setting of Django': (image) =>
     releaseOf([{ image, ...sealed('DJANGO_AWS_ACCESS_KEY_ID') }]),
+  'two images and MNEMONIC, with guarded start': (image) =>
+    releaseOf(
+      [{ image, ...variables({ MNEMONIC: 'sealed.MNEMONIC' }) }, { image: imageOf(2) }],
+      {},
+      { guardedStart: true },
+    ),
   'PostgreSQL without provenance': (image) =>
     releaseOf([{ image }, { image: postgresOf(8), ...DATABASE }], VOLUME),
 }

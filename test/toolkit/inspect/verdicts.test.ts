@@ -29,7 +29,7 @@ const documents = [
   workloadOf({ ...FEATURES['a ConfigMap'] }),
   workloadOf({ files: { 'eigenx.toml': `mnemonic = "imported"\n${configOf(APP_ID)}` } }),
 ]
-const given = documents.map(toWorkload)
+const given = documents.map((one) => toWorkload(one))
 const [CLEAN = {}, FORK = {}, UNATTESTED = {}, COMMAND = {}, FILES = {}, IMPORTED = {}] =
   documents.map((one) => envOf(one, { [DISCLOSURE]: undefined }))
 const rotated = (env: Env, generations = '1') => ({

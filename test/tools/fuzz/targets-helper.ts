@@ -1,7 +1,17 @@
+import { gzipSync } from 'node:zlib'
 import { parseAgentEvidence, readSignedFields } from '../../../certs/agent/evidence.ts'
 import { parseBytesMessage, parseTtrpcResponse } from '../../../certs/agent/ttrpc-messages.ts'
 import { carrierOf } from '../../../certs/platforms.ts'
+import {
+  encodeMessage,
+  HEADER_BYTES,
+  OciProcess,
+  parseBody,
+  parseHeader,
+} from '../../../helper/containers/messages.ts'
+import { Refusal } from '../../../helper/containers/refusal.ts'
 import { parseUnsealRequest } from '../../../helper/unseal/unseal.ts'
+import { readGuardTable } from '../../../policy/guard-table.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { parseProblem } from '../../../sdk/client/problem.ts'
 import {
@@ -12,10 +22,20 @@ import {
   parseStorageKey,
   parseTlsKey,
 } from '../../../sdk/client/responses.ts'
+import { parseDisclosedFiles } from '../../../toolkit/release/disclosed-files.ts'
 import { encodeAzureSnpJson, encodeAzureTdxJson } from '../../kit/azure-evidence.ts'
 import { encodeField, encodeResponse } from '../../kit/ttrpc-agent.ts'
 import { azureSnp, azureTdx, snp, tdx } from './issued.ts'
-import { JSON_TOKENS, json, ofJson, ofText, type Target, total } from './kit.ts'
+import {
+  JSON_TOKENS,
+  json,
+  ofJson,
+  ofText,
+  type Target,
+  TOML_TOKENS,
+  textual,
+  total,
+} from './kit.ts'
 
 const APP = `0x${'12'.repeat(20)}`
 const responseTarget = (
@@ -56,6 +76,41 @@ export const HELPER_TARGETS: readonly Target[] = [
       ),
     cost: 4,
   },
+  {
+    name: 'agent-message',
+    seeds: () => [encodeMessage({ args: ['/app', '"\\'], env: ['A='], rlimits: [2 ** 63] })],
+    dictionary: JSON_TOKENS,
+    prepare: () =>
+      total((bytes) => {
+        try {
+          parseHeader(Buffer.from(bytes.subarray(0, HEADER_BYTES)))
+          return parseBody(OciProcess, bytes.subarray(HEADER_BYTES))
+        } catch (error) {
+          if (error instanceof Refusal) return undefined
+          throw error
+        }
+      }),
+    cost: 1,
+  },
+  textual(
+    'guard-table',
+    [
+      '[[container_guard.containers.app.mounts]]\ndestination = "/a"\ngroup = 0\nfiles = [{ path = "b/c", mode = 0o400, secret = "A" }]\n',
+    ],
+    (text) => readGuardTable({ 'eigenx.toml': text })?.get('app'),
+    ({ mounts }) =>
+      mounts.every(({ files }) => files.every(({ path }) => !`/${path}/`.includes('/../'))),
+    [...TOML_TOKENS, '../'],
+    4,
+  ),
+  textual(
+    'disclosed-files',
+    [gzipSync('["a","b"]').toString('base64')],
+    parseDisclosedFiles,
+    undefined,
+    ['=', 'AAAA'],
+    4,
+  ),
   {
     name: 'ttrpc-response',
     seeds: () => [

@@ -101,6 +101,10 @@ const addSourceOptions = (command: Command) =>
       (recipient: string, earlier: string[] | undefined) => [...(earlier ?? []), recipient],
     )
     .option(
+      '--guarded-start',
+      'start containers only through the guard, which supplies sealed.NAME, pins ConfigMap files and keeps images apart (guests from 0.5.0)',
+    )
+    .option(
       '--require-guard',
       'request the key only in a guest that refuses containers whose variables are still sealed (0.4.0 and later)',
     )

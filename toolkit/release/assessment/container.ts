@@ -122,6 +122,7 @@ export function describeContainer(container: Container, pod: PodContext): Detail
       (one): Detail => ['host sets', `${one} (${shapeOf(container, one, pod) ?? 'any word'})`],
     ),
     ...mounts.map(describeMount),
+    ...(container.guarded?.lines ?? []),
     ['user', limits.filter(Boolean).join(', ')],
     ['capabilities', capabilities.map((one) => one.replace(/^CAP_/, '')).join(' ') || 'none'],
   ]
@@ -139,7 +140,10 @@ export function findHiddenCode(container: Container): string | undefined {
   if (usesBootValue(container, args[0] ?? '')) return 'lets the host choose the program'
   const path = variables.find(({ name }) => name === 'PATH')?.value
   const ofHost = hostPaths(container)
-  const script = findHostCode({ commands: [args, ...exec], cwd, path }, ofHost)?.path
+  const program = { commands: [args, ...exec], cwd, path }
+  const hidden = findHostCode(program, container.guarded?.hiddenFiles ?? [])?.path
+  if (hidden) return `runs code from ${hidden}, which the release does not disclose`
+  const script = findHostCode(program, ofHost)?.path
   return script && `runs code from ${script}, which the host writes`
 }
 
@@ -186,6 +190,7 @@ export function listAccess(container: Container, pod: PodContext): Detail[] {
     ...capabilities
       .filter((name) => !PLAIN_CAPABILITIES.includes(name))
       .map((name): Detail => ['capability', name]),
+    ...(container.guarded?.lines ?? []),
   ]
 }
 

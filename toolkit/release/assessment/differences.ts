@@ -72,6 +72,7 @@ export function compareContainer(
 ): Section {
   const { name, stage, image, args, cwd } = container
   const config = attested?.config
+  const { guarded, ...unguarded } = container
   const lines: (Detail | false)[] = [
     !hasOwnCommand(container, config) && ['command', JSON.stringify(args)],
     !hasOwnDirectory(container, config) && ['directory', normalise(cwd)],
@@ -79,9 +80,11 @@ export function compareContainer(
     ...compareMounts(container, config).sort(),
     ...comparePrivileges(container, config),
     // The strict review replaces the default one, so it must not show less.
-    ...listAccess(container, pod)
+    ...listAccess(unguarded, pod)
       .filter(([label]) => label !== 'host sets')
       .sort(),
+    // Unsorted, so that a file's lines keep their order.
+    ...(guarded?.lines ?? []),
   ]
   const origin = attested
     ? `${repositoryOf(image)} (built from ${attested.repository.toLowerCase()})`
@@ -131,8 +134,10 @@ function compareVariables(container: Container, pod: PodContext, image?: Atteste
 
 /** Names the secret too, if the variable has another name. The reference's signature does not count. */
 function describeSealed({ name, value }: Variable): string {
-  const [, , payload = ''] = value.split('.')
-  const { name: secret } = Object(tryJson(Buffer.from(payload, 'base64url')))
+  const [, placeholder, payload = ''] = value.split('.')
+  const { name: secret = payload === '' ? placeholder : undefined } = Object(
+    tryJson(Buffer.from(payload, 'base64url')),
+  )
   const isOther = typeof secret === 'string' && secret.split('/').at(-1) !== name
   return isOther ? `${name} (the secret ${secret})` : name
 }

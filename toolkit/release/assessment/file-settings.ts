@@ -22,6 +22,8 @@ const EXEMPT_KEYS: readonly string[] = [
   // The host can restore an earlier state of the disk with either value.
   'volume.create',
 ]
+/** guarded.ts shows these with their containers. */
+const GUARD_ENTRIES = 'container_guard.containers.'
 /** A pod reads no contract unless it has RPC providers. */
 const CONTRACT_KEYS: readonly string[] = [
   'operators.allocation_manager',
@@ -48,7 +50,9 @@ export function listFileSettings(data: Initdata['data'], config?: EigenxConfig):
   const keys = [...EXEMPT_KEYS, ...(config?.chain?.rpcUrls.length ? [] : CONTRACT_KEYS)]
   const isExempt = (name: string, line: string): boolean =>
     name === 'eigenx.toml'
-      ? DEFAULTS.includes(line) || keys.some((key) => line.startsWith(`${key} = `))
+      ? DEFAULTS.includes(line) ||
+        line.startsWith(GUARD_ENTRIES) ||
+        keys.some((key) => line.startsWith(`${key} = `))
       : STANDARD.includes(line)
   return ['eigenx.toml', 'aa.toml', 'cdh.toml'].flatMap((name) =>
     listAssignments(data[name] ?? '')

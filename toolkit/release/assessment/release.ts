@@ -12,9 +12,10 @@ import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import { findBypasses } from '../delay.ts'
+import { listPinnedHashes, parseDisclosedFiles } from '../disclosed-files.ts'
 import { generationsOf } from '../generations.ts'
 import { isPin, pinItems } from '../pins.ts'
-import { DISCLOSURE, declaredEnv } from '../release-info.ts'
+import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../release-info.ts'
 import { type ExpectedIdentity, findOtherIdentity, reviewIdentity } from './identity.ts'
 import {
   type Detail,
@@ -68,6 +69,8 @@ export type Trust = {
 type Documents = {
   known: ReadonlyMap<string, Workload>
   disclosed: ReadonlyMap<string, Workload | undefined>
+  /** The releases that disclose other files than their initdata pins. */
+  mismatched: ReadonlySet<ReleaseContent>
 }
 
 /**
@@ -117,11 +120,30 @@ export function withoutReviews(release: Assessed): Assessed {
 
 function openDocuments(releases: readonly ReleaseContent[], given: readonly Workload[]): Documents {
   const texts = new Set(releases.flatMap(({ publicEnv }) => publicEnv[DISCLOSURE] ?? []))
+  const mismatched = new Set<ReleaseContent>()
+  const withFiles = releases.filter(({ publicEnv }) => DISCLOSED_FILES in publicEnv)
   const open = (text: string): Workload | undefined =>
-    unlessRefused(() => toWorkload(parseInitdata(utf8ToBytes(text))))
+    unlessRefused(() => {
+      const initdata = parseInitdata(utf8ToBytes(text))
+      const pinned = listPinnedHashes(initdata.data)
+      const files = new Map<string, Buffer>()
+      for (const release of withFiles) {
+        const { [DISCLOSURE]: own, [DISCLOSED_FILES]: entry = '' } = release.publicEnv
+        if (own !== text) continue
+        const contents = parseDisclosedFiles(entry)
+        if (contents === undefined || [...contents.keys()].sort().join() !== pinned.join())
+          mismatched.add(release)
+        else for (const [hash, bytes] of contents) files.set(hash, bytes)
+      }
+      return toWorkload(initdata, files)
+    })
   const disclosed = new Map([...texts].map((text) => [text, open(text)]))
   const opened = [...disclosed.values()].filter((one) => one !== undefined)
-  return { disclosed, known: new Map([...given, ...opened].map((one) => [one.sha384, one])) }
+  return {
+    disclosed,
+    mismatched,
+    known: new Map([...given, ...opened].map((one) => [one.sha384, one])),
+  }
 }
 
 function assess(release: ReleaseContent, documents: Documents, trust: Trust): Assessment {
@@ -140,6 +162,9 @@ function assess(release: ReleaseContent, documents: Documents, trust: Trust): As
     ? worstVerdict(
         PASSED.code,
         checkDisclosure(release, pins, documents),
+        documents.mismatched.has(release)
+          ? failed('discloses other files than those that it pins')
+          : undefined,
         workloads.length < pins.length
           ? unknown(`does not disclose ${workloads.length === 0 ? 'its' : 'all its'} configuration`)
           : undefined,

@@ -4,12 +4,14 @@
  * @module
  */
 import { type EigenxConfig, parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { readGuardTable } from '../../../policy/guard-table.ts'
 import { listLogRecipients } from '../../../policy/judge/container-guard.ts'
 import { analyseFiles } from '../../../policy/judge/judge.ts'
 import { splitPolicy } from '../../../policy/read/rego.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../../../policy/types.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
+import type { FileContents } from '../disclosed-files.ts'
 import {
   describeContainer,
   findHiddenCode,
@@ -19,6 +21,7 @@ import {
   reviewAccess,
 } from './container.ts'
 import { listFileSettings } from './file-settings.ts'
+import { applyGuard } from './guarded.ts'
 import { type Container, MAX_POLICY_DATA, PolicyData } from './policy-data.ts'
 import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
@@ -62,6 +65,7 @@ const ASSESSED_BY_FIELD: ReadonlySet<string> = new Set([
 ])
 /** Refusals that make a release `failed`. Any other makes it `unknown`. */
 const WAYS_IN: ReadonlySet<string> = new Set([
+  'GUARD_NOT_ENFORCED',
   'HOST_OPENS_SECRETS',
   'HOST_POWER',
   'IMAGE_CONTRADICTS',
@@ -73,11 +77,18 @@ const WAYS_IN: ReadonlySet<string> = new Set([
   'WORKING_DIRECTORY',
 ])
 
-export function toWorkload({ sha384, algorithm, digest, data }: Initdata): Workload {
+/** @param files - The contents of pinned files, as far as they are known. */
+export function toWorkload(
+  { sha384, algorithm, digest, data }: Initdata,
+  files: FileContents = new Map(),
+): Workload {
   const { analysis, findings } = analyseFiles(data)
   const policy = readPolicy(data['policy.rego'], analysis)
   const config = unlessRefused(() => parseStoredEigenxToml(data['eigenx.toml'] ?? ''))
-  const containers = markFillable(policy?.containers ?? [])
+  const table = findings.some(({ code }) => code === 'GUARDED_START')
+    ? readGuardTable(data)
+    : undefined
+  const containers = applyGuard(markFillable(policy?.containers ?? []), table, files)
   const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
   const pod = {
     enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,

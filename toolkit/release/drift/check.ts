@@ -149,10 +149,14 @@ function compareWorkload(
     ),
   }))
   const configMaps = new Map([...prepared.configMaps, ...found.configMaps])
+  const binaryData = new Map([...prepared.binaryData, ...found.binaryData])
   const secrets = new Map([...prepared.secrets, ...found.secrets])
   return [
     ...findings,
-    ...comparePod({ ...found, kind, name, isIndexed, pod, configMaps, secrets }, released),
+    ...comparePod(
+      { ...found, kind, name, isIndexed, pod, configMaps, binaryData, secrets },
+      released,
+    ),
   ]
 }
 

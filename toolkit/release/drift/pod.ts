@@ -14,6 +14,7 @@ import { warnOfAnnotation } from '../kata-annotations.ts'
 import { countVcpus } from '../vcpus.ts'
 import { type Baseline, toBaseline } from './baseline.ts'
 import { compareContainer, type Difference } from './container.ts'
+import { comparePinnedFiles } from './files.ts'
 
 export type ReleasedPod = {
   initdata: Initdata
@@ -64,7 +65,11 @@ export function comparePod(manifest: Manifest, released: ReleasedPod): Finding[]
       'The containers were not compared, because this version cannot read the policy. Prepare the release again.'
     return [...findings, makeFinding('warn', 'NOT_COMPARED', 'spec', message)]
   }
-  for (const [path, message] of compareSpec(manifest, policy, baseline, collectRefusals(findings)))
+  const differences = [
+    ...compareSpec(manifest, policy, baseline, collectRefusals(findings)),
+    ...comparePinnedFiles(manifest, released.initdata),
+  ]
+  for (const [path, message] of differences)
     findings.push(refusal('POD_DIFFERS', path, `${message} ${REMEDY}`))
   return findings
 }

@@ -3,6 +3,7 @@ import { type EigenxConfig, parseStoredEigenxToml } from '../../../helper/config
 import { activeGeneration } from '../../../sdk/crypto/generation.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readEigenxToml } from '../folder.ts'
+import { hasGuardedStart } from '../settings.ts'
 import {
   checkName,
   type Delivery,
@@ -41,7 +42,7 @@ export type { NewWallet, SecretsFiles }
 export type NewSecret = {
   name: string
   value: Uint8Array
-  /** Default: as before, and `kbs` for a new variable. */
+  /** Default: as before, and for a new variable `kbs`, or `app-only` with guarded start. */
   delivery?: Exclude<Delivery, 'resource'> | undefined
 }
 
@@ -59,6 +60,8 @@ export async function setSecrets(
 ): Promise<ListedSecret[]> {
   for (const { name } of secrets) checkName(name)
   checkLeastSize(secrets)
+  // The guard gets its values from the helper, so the CDH need not serve them to every container.
+  const ofNew = (await hasGuardedStart(io, files.config)) ? 'app-only' : 'kbs'
   const written: Record<string, string> = {}
   const { index } = await editSecrets(io, files, replace, async (draft) => {
     review(io, secrets, draft.config, isByName)
@@ -67,7 +70,7 @@ export async function setSecrets(
     if (replace) draft.values = {}
     for (const secret of secrets) {
       const { name, value } = secret
-      const delivery = chooseDelivery(secret, deliveries.get(name))
+      const delivery = chooseDelivery(secret, deliveries.get(name) ?? ofNew)
       dropValue(draft, name)
       written[entryOf(name, delivery)] = encodeValue(name, delivery, value)
       if (delivery === 'app-only') delete draft.references[referenceKey(name, 'eigenx')]
@@ -164,9 +167,9 @@ function review(
   for (const { message } of concerns) io.err(`warning: ${message}`)
 }
 
-function chooseDelivery({ name, delivery }: NewSecret, before: Delivery | undefined): Delivery {
+function chooseDelivery({ name, delivery }: NewSecret, fallback: Delivery): Delivery {
   const fixed = isMnemonicName(name) ? 'app-only' : isVariableName(name) ? undefined : 'resource'
-  if (fixed === undefined) return delivery ?? before ?? 'kbs'
+  if (fixed === undefined) return delivery ?? fallback
   if (fixed === 'app-only' && (delivery ?? fixed) !== fixed)
     throw new UsageError(`${name} is never served to the CDH: read it through the SDK`)
   if (fixed === 'resource' && (delivery ?? 'kbs') !== 'kbs')

@@ -96,6 +96,10 @@ export function secretNamedBy(value: string): string {
   return data?.name.split('/').at(-1) ?? placeholder
 }
 
+/** The CDH provider that a reference names. Verifies nothing. */
+export const providerOf = (reference: string): Provider | undefined =>
+  Payload.safeParse(tryJson(Buffer.from(reference.split('.')[2] ?? '', 'base64url'))).data?.provider
+
 /** The references in an agent policy. */
 export const findReferences = (policy: string): string[] =>
   policy.match(/(?<=["=])sealed\.eyJ[\w-]+\.[\w-]+\.[\w-]+(?=")/g) ?? []

@@ -10,6 +10,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { readGuardTable } from '../../../policy/guard-table.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import type { Initdata } from '../../../policy/types.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
@@ -35,10 +36,10 @@ import { ONLY_WITH_SECURE_BOOT } from '../../release/served-guests.ts'
 import { settingsPath } from '../../release/settings.ts'
 import { createPaint, describeFindings } from '../../release/terminal.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from '../app.ts'
-import { openSealed } from '../cdh.ts'
 import { describeFailure } from '../control.ts'
 import { type Devnet, startDevnet } from '../devnet.ts'
 import { nextApp, publishOnDevnet } from '../pod-release.ts'
+import { openReference, readGuardSecrets } from '../pod-secrets.ts'
 import { containerEnvironment, runCommand } from '../run.ts'
 import { openStateFolder } from '../state-folder.ts'
 import { interruptSignal } from '../story.ts'
@@ -257,15 +258,20 @@ async function bootPod(
   { machine, app, chain }: Devnet,
   { command, volume, signal }: PodRun,
 ): Promise<number> {
-  const { socketPath, brokerUrl } = await machine.boot({ initdata: app.initdata })
+  const pod = await machine.boot({ initdata: app.initdata })
+  const { socketPath } = pod
   const client = createClient({ endpoint: socketPath, signal, retry: false })
   try {
     const { quorum, marks } = await client.info()
     const warnings = marks.length > 0 ? ` The grant has the warning flags ${marks.join(', ')}.` : ''
     io.out(`The pod has its key, from ${quorum.length} of ${OPERATORS} operators.${warnings}`)
     for (const { path, value } of app.prepared.sealed) {
-      await openSealed(brokerUrl, value)
+      await openReference(pod, value)
       io.out(printable(`The CDH can unseal ${path}.`))
+    }
+    for (const container of readGuardTable(app.initdata.data)?.keys() ?? []) {
+      const names = [...(await readGuardSecrets(pod, container)).keys()]
+      if (names.length > 0) io.out(`The container ${container} gets ${names.join(', ')}.`)
     }
     const { source } = await client.getMnemonicInfo()
     const [wallet] = (await client.getAddresses({ count: 1 })).evm
@@ -281,7 +287,7 @@ async function bootPod(
   }
   if (command.length === 0) return 0
   if (volume !== undefined) io.out(volume.notice)
-  const variables = await containerEnvironment(app.prepared.policyRego, '', brokerUrl)
+  const variables = await containerEnvironment(app.initdata, '', pod)
   return runCommand(command, {
     ...(volume?.localize(variables) ?? variables),
     EIGENX_SIMULATOR_ENDPOINT: socketPath,

@@ -53,8 +53,8 @@ export function choosePlatform(
 
 /** @param own - The user's eigenx.toml. @param devnet - The one that the devnet would write. */
 export function replaceConfig(own: string, devnet: string, platform: Platform): Replaced<string> {
-  // `release prepare` derives the volume from the manifest again.
-  const { volume: _volume, ...before } = parseTable(own, 'eigenx.toml')
+  // `release prepare` derives these tables from the manifest again.
+  const { volume: _volume, container_guard: _guard, ...before } = parseTable(own, 'eigenx.toml')
   const local = parseTable(devnet, 'eigenx.toml')
   const { source: _, method, ...kept } = Object(before.attestation)
   const after = {

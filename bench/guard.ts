@@ -1,0 +1,90 @@
+/** What guarded start adds to a container, below a stand-in for kata-agent. @module */
+import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { bundleGuest } from '../scripts/bundle.ts'
+import { startMarkedProcess } from '../test/boot/marked-agent.ts'
+import { createGuest } from '../test/helper/containers/kit.ts'
+import { specOf, startMarkedGuest } from '../test/helper/containers/marked-kit.ts'
+import { prepare } from '../test/policy/prepare/kit.ts'
+import type { Row } from './row.ts'
+
+const RUNS = 20
+const TICK_MS = 10
+
+export async function guardRows(): Promise<Row[]> {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'guard-')))
+  const program = join(folder, 'helper.mjs')
+  await bundleGuest(program)
+  const plain = createGuest(join(folder, 'plain'), program, prepare().initdataToml)
+  const marked = await startMarkedGuest(join(folder, 'marked'), program, { allowLogs: true })
+  try {
+    const spec = specOf(['/bin/true'])
+    const before = await measureCpuMs(() =>
+      startMarkedProcess({
+        agent: plain.path('agent'),
+        bundle: plain.path('bundle'),
+        spec: { ...spec, process: { args: ['/bin/true'], env: [] } },
+      }),
+    )
+    const after = await measureCpuMs(() => marked.start(spec))
+    const probe = await measureCpuMs(() => marked.start(spec, { exec: spec.process }))
+    const running = await marked.start(specOf(['/bin/sleep', '2']))
+    await sleep(1000)
+    const kept = anonymousMibOf(program)
+    await running.output
+    const note = `a secret and a second pull; ${Math.round(before)} ms without guarded start`
+    return [
+      {
+        name: 'guarded start, added CPU time',
+        value: after - before,
+        unit: 'ms',
+        budget: 150,
+        note,
+      },
+      { name: 'guarded start, CPU time of an exec probe', value: probe, unit: 'ms' },
+      {
+        name: 'guarded start, anonymous memory kept',
+        value: kept,
+        unit: 'MiB',
+        budget: 15,
+        note: 'all processes of the guard, a second after the container started',
+      },
+    ]
+  } finally {
+    await marked.stop()
+    rmSync(folder, { recursive: true })
+  }
+}
+
+/** The mean CPU time of this process, which serves the secrets, and of its children. */
+async function measureCpuMs(
+  start: () => Promise<{ guardExited: Promise<unknown> }>,
+): Promise<number> {
+  // utime, stime, cutime and cstime of proc_pid_stat(5).
+  const ticks = (): number =>
+    readFileSync('/proc/self/stat', 'utf8')
+      .replace(/^.*\) /, '')
+      .split(' ')
+      .slice(11, 15)
+      .reduce((sum, field) => sum + Number(field), 0)
+  await (await start()).guardExited
+  const first = ticks()
+  for (let run = 0; run < RUNS; run++) await (await start()).guardExited
+  return ((ticks() - first) * TICK_MS) / RUNS
+}
+
+function anonymousMibOf(program: string): number {
+  let kib = 0
+  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name)))
+    try {
+      if (readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(program))
+        kib += Number(
+          /RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0,
+        )
+    } catch {
+      // The process has ended.
+    }
+  return kib / 1024
+}

@@ -1,0 +1,91 @@
+/**
+ * `[container_guard.containers.NAME]` in eigenx.toml: the variables and files that the container
+ * guard gives a marked container. In unpinned initdata the host writes this table, so the table
+ * names no image and no path of the guest.
+ * @module
+ */
+import * as z from 'zod'
+import { GUARD_TABLE } from './container-guard.ts'
+import { readHelperConfig } from './judge/helper-config.ts'
+import type { Initdata } from './types.ts'
+
+/** Kubernetes allows a whole ConfigMap this size. */
+export const MAX_PINNED_FILE_BYTES = 1024 * 1024
+const MAX_FILES = 256
+const MAX_MOUNTS = 256
+const MAX_VARIABLES = 1024
+const MAX_PATH = 512
+
+const isInsideFolder = (path: string): boolean =>
+  !path.includes('\0') && path.split('/').every((step) => !['', '.', '..'].includes(step))
+
+const secret = z.string().regex(/^\w{1,128}$/)
+const file = {
+  /** Relative to the mount. Empty if the mount is this one file. */
+  path: z
+    .string()
+    .max(MAX_PATH)
+    .refine((path) => path === '' || isInsideFolder(path), 'expected a path inside the volume'),
+  mode: z.int().min(0).max(0o777),
+}
+
+const PinnedFile = z.union([
+  z.strictObject({ ...file, sha256: z.string().regex(/^[0-9a-f]{64}$/) }),
+  z.strictObject({ ...file, secret }),
+])
+export type PinnedFile = z.infer<typeof PinnedFile>
+
+function areDistinct(files: readonly PinnedFile[]): boolean {
+  const paths = new Set(files.map(({ path }) => path))
+  return paths.size === files.length && (!paths.has('') || paths.size === 1)
+}
+
+const PinnedMount = z.strictObject({
+  /** The mount's path in the container. */
+  destination: z.string().startsWith('/').max(MAX_PATH),
+  /** The files' group: the pod's fsGroup, or 0. Their owner is root. */
+  group: z.int().min(0).max(0x7fff_ffff),
+  files: z.array(PinnedFile).max(MAX_FILES).refine(areDistinct, 'expected distinct paths'),
+})
+export type PinnedMount = z.infer<typeof PinnedMount>
+
+export const GuardedContainer = z.strictObject({
+  variables: z
+    .array(z.strictObject({ name: z.string().regex(/^[\w.-]{1,256}$/), secret }))
+    .max(MAX_VARIABLES)
+    .default([]),
+  mounts: z
+    .array(PinnedMount)
+    .max(MAX_MOUNTS)
+    .refine(
+      (mounts) => new Set(mounts.map(({ destination }) => destination)).size === mounts.length,
+      'expected distinct destinations',
+    )
+    .default([]),
+})
+export type GuardedContainer = z.infer<typeof GuardedContainer>
+
+export const GuardedContainers = z.record(
+  z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/),
+  GuardedContainer,
+)
+
+/** The table's entries by container name. */
+export type GuardTable = ReadonlyMap<string, GuardedContainer>
+
+/** @returns `undefined` for a pod without guarded start, and no entry if the table is malformed. */
+export function readGuardTable(data: Initdata['data']): GuardTable | undefined {
+  const { containers } = Object(readHelperConfig(data)[GUARD_TABLE])
+  if (containers === undefined) return undefined
+  return new Map(Object.entries(GuardedContainers.safeParse(containers).data ?? {}))
+}
+
+/** The names of the secrets that a container gets, as variables or as files. */
+export function listSecretsOf({ variables, mounts }: GuardedContainer): string[] {
+  const uses = [...variables, ...mounts.flatMap(({ files }) => files)]
+  return [...new Set(uses.flatMap((use) => ('secret' in use ? use.secret : [])))]
+}
+
+/** The file's path in the container. */
+export const pathInContainer = ({ destination }: PinnedMount, { path }: PinnedFile): string =>
+  path === '' ? destination : `${destination}/${path}`

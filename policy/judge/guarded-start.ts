@@ -1,0 +1,80 @@
+/** Whether a pod's policy enforces its guarded start, and which findings the guard then resolves. @module */
+import * as z from 'zod'
+import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
+import { finding } from '../findings.ts'
+import { type GuardTable, readGuardTable } from '../guard-table.ts'
+import { splitPolicy } from '../read/rego.ts'
+import { DATA_PATH } from '../read/shape.ts'
+import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
+
+const PATH = `eigenx.toml#${GUARD_TABLE}.containers`
+/** The first of our rule sets that pins the whole image annotation, which the guard pulls. */
+const FIRST_RULE_SET = 5
+
+const texts = z.array(z.string())
+const Container = z.object({
+  name: z.string(),
+  args: texts,
+  exec: z.array(texts).default([]),
+  env: texts,
+  mounts: z.array(z.object({ destination: z.string(), kind: z.string() })),
+})
+type Container = z.infer<typeof Container>
+const PolicyData = z.object({ containers: z.array(Container) })
+
+/**
+ * The findings of an initdata, without IMAGE_SWAP and those about pinned mounts if known rules pin
+ * each container's own marker in every command. Anything less resolves nothing.
+ */
+export function applyGuardedStart(
+  data: Initdata['data'],
+  analysis: PolicyAnalysis | undefined,
+  findings: readonly Finding[],
+): readonly Finding[] {
+  const table = readGuardTable(data)
+  const hasMarker = analysis?.containers.some(({ args }) => args[0]?.startsWith(MARKER_ROOT))
+  if (table === undefined && hasMarker !== true) return findings
+  const containers = readContainers(data, analysis)
+  if (table === undefined || !containers?.every((one) => isGuarded(one, table)))
+    return [...findings, finding('GUARD_NOT_ENFORCED', PATH)]
+  const pinned = new Set(
+    containers.flatMap(({ name, mounts }, index) =>
+      mounts.flatMap(({ destination }, at) =>
+        table.get(name)?.mounts.some((pin) => pin.destination === destination)
+          ? `${DATA_PATH}.containers[${index}].mounts[${at}]`
+          : [],
+      ),
+    ),
+  )
+  const isResolved = ({ code, path }: Finding): boolean =>
+    code === 'IMAGE_SWAP' || code === 'GUARD_REQUIRED' || (isHostMount(code) && pinned.has(path))
+  return [...findings.filter((one) => !isResolved(one)), finding('GUARDED_START', PATH)]
+}
+
+const isHostMount = (code: string): boolean => code === 'HOST_FILE' || code === 'HOST_FILES'
+
+function readContainers(
+  data: Initdata['data'],
+  analysis?: PolicyAnalysis,
+): Container[] | undefined {
+  const { name, version } = analysis?.rules ?? {}
+  if (name !== 'eigenx-tee' || !(Number(version) >= FIRST_RULE_SET)) return undefined
+  const policy = splitPolicy(data['policy.rego'] ?? '')?.data
+  return PolicyData.safeParse(policy?.ok === true && policy.value).data?.containers
+}
+
+function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTable): boolean {
+  const entry = table.get(name)
+  if (entry === undefined) return false
+  const variables = new Set(env)
+  const copied = new Set(
+    mounts.flatMap(({ kind, destination }) =>
+      kind === 'files' || kind === 'file' ? destination : [],
+    ),
+  )
+  return (
+    [args, ...exec].every(([first]) => first === markerOf(name)) &&
+    entry.variables.every((variable) => variables.has(`${variable.name}=`)) &&
+    entry.mounts.every(({ destination }) => copied.has(destination))
+  )
+}

@@ -1,0 +1,133 @@
+/**
+ * The files that a release with guarded start pins: those of the manifest's ConfigMaps, by their
+ * hashes, and files whose whole content is `sealed.NAME`. Other values of a Secret are never pinned,
+ * because a hash in the public initdata would let anybody guess them.
+ * Sources for names and modes: Kubernetes, `pkg/volume/configmap` and `pkg/volume/volume_linux.go`.
+ * @module
+ */
+import { createHash } from 'node:crypto'
+import { quote } from '../findings.ts'
+import { MAX_PINNED_FILE_BYTES, type PinnedFile, type PinnedMount } from '../guard-table.ts'
+import { resolveSteps } from '../mount-path.ts'
+import { PLACEHOLDER } from './marker.ts'
+import type { Manifest } from './pod.ts'
+import type { PodContainer } from './pod-spec.ts'
+import { type Refuse, WHOLE_FILE } from './refusals.ts'
+import { asRecord, isSealed, type Resources } from './resources.ts'
+
+/** An annotation of the pod: the volumes, separated by commas, whose files the host may change. */
+export const UNPINNED_VOLUMES = 'eigenx.dev/unpinned-volumes'
+const DEFAULT_MODE = 0o644
+/** kubelet adds these bits in a read-only volume of a pod with an fsGroup. */
+const GROUP_READABLE = 0o440
+
+type VolumeMount = NonNullable<PodContainer['volumeMounts']>[number]
+type Content = { sha256: string } | { secret: string }
+/** `content` is absent if the host chooses it. An empty path stands for files of unknown names. */
+type VolumeFile = { path: string; mode: number; content?: Content | undefined }
+const UNKNOWN: VolumeFile = { path: '', mode: 0 }
+
+/** @returns `undefined` for a mount that has any file of the host's choice. */
+export type PinMount = (mount: VolumeMount) => PinnedMount | undefined
+
+export const hashFile = (bytes: Uint8Array): string =>
+  createHash('sha256').update(bytes).digest('hex')
+
+export function createPinner(manifest: Manifest, refuse: Refuse): PinMount {
+  const { volumes = [], securityContext: { fsGroup } = {} } = manifest.pod
+  const unpinned: string[] =
+    String(manifest.annotations[UNPINNED_VOLUMES] ?? '').match(/[^\s,]+/g) ?? []
+  for (const name of unpinned)
+    if (!volumes.some((volume) => volume.name === name))
+      refuse('unpinned-volume', WHOLE_FILE, UNPINNED_VOLUMES, quote(name))
+  const contents = createContentReader(manifest, refuse)
+  const listed = new Map(
+    volumes
+      .filter(({ name }) => !unpinned.includes(name))
+      .map((volume) => [volume.name, listFiles(volume, contents)]),
+  )
+  return ({ name, mountPath, subPath = '' }) => {
+    const part = resolveSteps(subPath).join('/')
+    const files: PinnedFile[] = []
+    for (const { path, mode, content } of listed.get(name) ?? [UNKNOWN]) {
+      if (path !== '' && part !== '' && !`${path}/`.startsWith(`${part}/`)) continue
+      if (content === undefined) return undefined
+      files.push({
+        path: part === '' ? path : path.slice(part.length + 1),
+        mode: fsGroup === undefined ? mode : mode | GROUP_READABLE,
+        ...content,
+      })
+    }
+    files.sort((a, b) => (a.path < b.path ? -1 : 1))
+    return { destination: mountPath, group: fsGroup ?? 0, files }
+  }
+}
+
+/** The files of a ConfigMap, by key. */
+export function readConfigMap(
+  { configMaps, binaryData }: Resources,
+  name: string,
+): Map<string, Buffer> {
+  const decode = (data: object | undefined, encoding: BufferEncoding): [string, Buffer][] =>
+    Object.entries(data ?? {}).map(([key, text]) => [key, Buffer.from(text, encoding)])
+  return new Map([
+    ...decode(binaryData.get(name), 'base64'),
+    ...decode(configMaps.get(name), 'utf8'),
+  ])
+}
+
+/** By key; `undefined` if the manifest lacks the object. */
+type Contents = ReadonlyMap<string, Content | undefined> | undefined
+type ContentReader = (kind: 'configMap' | 'secret', name: string) => Contents
+
+/** Hashes each ConfigMap once, however many volumes have it. */
+function createContentReader(resources: Resources, refuse: Refuse): ContentReader {
+  const secretIn = (text: string): Content | undefined => {
+    const secret = PLACEHOLDER.exec(text.trim())?.[1]
+    return secret === undefined ? undefined : { secret }
+  }
+  const describe = (key: string, bytes: Buffer): Content | undefined => {
+    if (bytes.length > MAX_PINNED_FILE_BYTES)
+      refuse('pinned-file-size', WHOLE_FILE, quote(key), MAX_PINNED_FILE_BYTES)
+    const text = bytes.toString()
+    return secretIn(text) ?? (isSealed(text) ? undefined : { sha256: hashFile(bytes) })
+  }
+  const cache = new Map<string, Contents>()
+  return (kind, name) => {
+    if (kind === 'secret') {
+      const data = resources.secrets.get(name)
+      return data && new Map(Object.entries(data).map(([key, text]) => [key, secretIn(text)]))
+    }
+    if (resources.configMaps.has(name) && !cache.has(name)) {
+      const files = [...readConfigMap(resources, name)]
+      cache.set(name, new Map(files.map(([key, bytes]) => [key, describe(key, bytes)])))
+    }
+    return cache.get(name)
+  }
+}
+
+function listFiles(volume: Readonly<Record<string, unknown>>, read: ContentReader): VolumeFile[] {
+  const { sources } = asRecord(volume.projected)
+  const { defaultMode = DEFAULT_MODE } = asRecord(
+    volume.projected ?? volume.configMap ?? volume.secret,
+  )
+  const files = (Array.isArray(sources) ? sources : [volume]).map(asRecord).flatMap((source) => {
+    const kind = source.configMap === undefined ? 'secret' : 'configMap'
+    const { name, secretName = name, items, optional } = asRecord(source[kind])
+    const contents = typeof secretName === 'string' ? read(kind, secretName) : undefined
+    if (contents === undefined) return [UNKNOWN]
+    const hasItems = Array.isArray(items) && items.length > 0
+    return (hasItems ? items : [...contents.keys()].map((key) => ({ key, path: key })))
+      .map(asRecord)
+      .filter(({ key }) => optional !== true || contents.has(String(key)))
+      .map(
+        ({ key, path, mode = defaultMode }): VolumeFile => ({
+          path: resolveSteps(String(path)).join('/'),
+          mode: Number(mode),
+          content: contents.get(String(key)),
+        }),
+      )
+  })
+  // A later source of a projected volume replaces a file of the same path.
+  return [...new Map(files.map((file) => [file.path, file])).values()]
+}

@@ -1,0 +1,103 @@
+/**
+ * The pod of `marked-release.ts`, as the stand-in agent runs it in the guest, with a stand-in for the
+ * CDH's image pull. It prints `name=value` lines. Argument: the path that the agent would execute again.
+ * @module
+ */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { join } from 'node:path'
+import { CDH_SOCKET, GUARD_FOLDER } from '../../helper/containers/paths.ts'
+import { HOST_FILES } from '../../helper/containers/sealed.ts'
+import { describeSpec, quote, startProcess } from './container-agent.ts'
+import { type Process, READY, type Spec, startMarkedProcess } from './marked-agent.ts'
+
+type Released = Required<Process> & {
+  name: string
+  image: string
+  mounts: { destination: string }[]
+}
+
+const [guard = ''] = process.argv.slice(2)
+const pod: { containers: [Released, Released]; files: Record<string, string> } = JSON.parse(
+  readFileSync('/launch/marked.json', 'utf8'),
+)
+const [wallet, proxy] = pod.containers
+const VOLUME = `${HOST_FILES}a-0123456789abcdef-proxy`
+const report = (name: string, value: unknown): boolean =>
+  process.stdout.write(`${name}=${String(value).trim().replaceAll('\n', ' | ')}\n`)
+
+function mountImage(image: string, bundle: string): void {
+  const root = join(bundle, 'rootfs')
+  mkdirSync(root, { recursive: true })
+  execFileSync('mount', ['--bind', `/launch/images/${/(\w+)@/.exec(image)?.[1]}`, root])
+}
+
+let isRegistryUp = true
+const cdh = createServer((socket) =>
+  socket.once('data', (request) => {
+    const text = request.toString('latin1')
+    if (!isRegistryUp) return socket.destroy()
+    mountImage(text, /\/run\/[\w/-]+/.exec(text)?.[0] ?? '')
+    // A ttrpc response without a status or a payload.
+    return socket.end(Buffer.from([0, 0, 0, 0, 0, 0, 0, 1, 2, 0]))
+  }),
+).listen(CDH_SOCKET)
+
+function enter({ root, mounts }: Spec, { args, env, user }: Process): string {
+  const inside = `mount --bind ${root.path} /mnt
+${mounts.map((one) => `mount --bind ${one.source} /mnt${one.destination}`).join('\n')}
+echo ready
+exec env -i ${env.map(quote).join(' ')} /usr/sbin/chroot --userspec=${user?.uid}:${user?.gid} \
+/mnt ${args.map(quote).join(' ')}`
+  return `(exec 3>&- 4>&- 5>&-; exec unshare --mount --pid --fork sh -ec ${quote(inside)}) | { read -r _; ${READY}; cat; } &`
+}
+
+let count = 0
+/** @param options.root - The image that the agent finds under the container's id. */
+async function run(
+  container: Released,
+  { root = container.image, agent = guard } = {},
+): Promise<string> {
+  const { args, env, user, image } = container
+  const bundle = `/run/kata-containers/marked${count++}`
+  mountImage(root, bundle)
+  const mounts = container.mounts.map(({ destination }) => ({
+    destination,
+    source: VOLUME,
+    options: ['rbind', 'ro'],
+  }))
+  const spec = {
+    process: { args, env, user },
+    mounts,
+    annotations: { 'io.kubernetes.cri.image-name': image },
+  }
+  return await startMarkedProcess({ agent, bundle, spec, enter }).then(
+    ({ guardExited, output }) => guardExited.then(() => output),
+    ({ message }) => message,
+  )
+}
+
+mkdirSync(`${VOLUME}/..data`, { recursive: true })
+for (const [name, text] of Object.entries(pod.files)) {
+  writeFileSync(`${VOLUME}/..data/${name}`, text)
+  symlinkSync(`..data/${name}`, `${VOLUME}/${name}`)
+}
+const bundle = '/run/kata-containers/sandbox0'
+const annotations = { 'io.katacontainers.pkg.oci.container_type': 'pod_sandbox' }
+const spec = describeSpec(bundle, [], { annotations })
+await (await startProcess({ agent: guard, bundle, spec, command: 'true', mayRead: true })).wait()
+
+// As kubelet does, if the operators are too slow for the first attempt.
+let printed = await run(wallet, { root: proxy.image })
+for (let retry = 0; retry < 5 && printed.includes('the helper'); retry++)
+  printed = await run(wallet, { root: proxy.image })
+report('wallet', printed)
+report('proxy', await run(proxy))
+report('unguarded', await run(wallet, { agent: `${GUARD_FOLDER}/kata-agent` }))
+writeFileSync(`${VOLUME}/site.conf`, pod.files['site.conf']?.replace('3000', '3001') ?? '')
+report('changed', await run(proxy))
+isRegistryUp = false
+report('swapped', await run(wallet, { root: proxy.image }))
+report('mounts', spawnSync('grep', ['-c', `${GUARD_FOLDER}/roots`, '/proc/mounts']).stdout)
+cdh.close()

@@ -1,0 +1,269 @@
+import { describe, expect, it } from 'vitest'
+import { stringify } from 'yaml'
+import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { markerOf } from '../../../policy/container-guard.ts'
+import { MAX_PINNED_FILE_BYTES, readGuardTable } from '../../../policy/guard-table.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { analyseFiles, judgePolicy } from '../../../policy/judge/judge.ts'
+import { hashFile, UNPINNED_VOLUMES } from '../../../policy/prepare/pinned-files.ts'
+import { parsePod } from '../../../policy/prepare/pod.ts'
+import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
+import { listPermissions } from '../../../toolkit/release/host-consent.ts'
+import { demandOf, refusals } from '../samples.ts'
+import { appOf, container, dataOf, type Manifest, podYaml, prepare } from './kit.ts'
+import { CONFIG, claim, DATA, VOLUMES } from './volume-kit.ts'
+
+const MARKER = markerOf('app')
+const IMAGE = String(container().image)
+const PROXY = container({ name: 'proxy', image: `ghcr.io/acme/proxy@sha256:${'cd'.repeat(32)}` })
+const TOKEN = { name: 'TOKEN', value: 'sealed.TOKEN' }
+const sha256 = (text: string): string => hashFile(Buffer.from(text))
+const object = (kind: string, name: string, fields: Manifest): string =>
+  `---\n${stringify({ apiVersion: 'v1', kind, metadata: { name }, ...fields })}`
+const OBJECTS =
+  object('ConfigMap', 'site', { data: { a: 'é\n' }, binaryData: { b: 'AAE=' } }) +
+  object('Secret', 'keys', { stringData: { key: 'sealed.TLS_KEY\n', plain: 'guessable' } })
+
+function release(yaml: string, changes: Partial<PrepareInput> = {}) {
+  const prepared = prepare({
+    podYaml: yaml,
+    files: { 'eigenx.toml': CONFIG },
+    guardedStart: true,
+    ...changes,
+  })
+  const initdata = parseInitdata(Buffer.from(prepared.initdataToml))
+  return {
+    prepared,
+    initdata,
+    entry: readGuardTable(initdata.data)?.get('app'),
+    deployed: parsePod(prepared.podYaml).pod.containers[0],
+    warnings: prepared.findings.flatMap(({ severity, code }) => (severity === 'info' ? [] : code)),
+  }
+}
+
+describe('the marker', () => {
+  it('begins each command, exec probe and hook, in the manifest and in the policy', () => {
+    const handlers = (...first: string[]) => ({
+      livenessProbe: { exec: { command: [...first, '/check'] }, periodSeconds: 30 },
+      readinessProbe: { tcpSocket: { port: 80 } },
+      lifecycle: { preStop: { exec: { command: [...first, '/stop'] } } },
+    })
+    const yaml = podYaml({ initContainers: [container({ name: 'init' })] }, [container(handlers())])
+    const { prepared, deployed } = release(yaml, { allowExecProbes: true })
+    expect(deployed).toMatchObject({ command: [MARKER, '/usr/bin/app'], ...handlers(MARKER) })
+    expect(dataOf(prepared.policyRego).containers).toMatchObject([
+      {
+        args: [MARKER, '/usr/bin/app', '--serve'],
+        exec: [
+          [MARKER, '/check'],
+          [MARKER, '/stop'],
+        ],
+      },
+      { args: [markerOf('init'), '/usr/bin/app', '--serve'] },
+    ])
+  })
+
+  it.each([
+    [undefined, ['/run $(MODE) $$', 'default']],
+    [['$(MODE)'], ['/run $(MODE) $$', 'production']],
+  ])('keeps the image’s own command with args %j', (args, expected) => {
+    const imageConfigs = { [IMAGE]: { entrypoint: ['/run $(MODE) $$'], cmd: ['default'] } }
+    const { prepared } = release(podYaml({}, [container({ command: undefined, args })]), {
+      imageConfigs,
+    })
+    expect(appOf(prepared).args).toEqual([MARKER, ...expected])
+  })
+
+  it('replaces the guard’s CDI device, and keeps that of a persistent volume', () => {
+    const yaml = podYaml({ volumes: VOLUMES }, [container({ volumeMounts: [DATA] })]) + claim()
+    const { prepared, initdata } = release(yaml, { requireGuard: true })
+    expect(appOf(prepared).env.VISIBLE_CDI_DEVICES).toBe('eigenx.dev/volume=0')
+    expect(parseEigenxToml(initdata.data['eigenx.toml'] ?? '')).toMatchObject({
+      volume: {},
+      containerGuard: { isMarked: true },
+    })
+  })
+
+  it.each([true, false])('is refused in a manifest, with guarded start %s', (guardedStart) => {
+    expect(() => release(release(podYaml()).prepared.podYaml, { guardedStart })).toThrow('already')
+  })
+
+  it('is refused with a helper sidecar', () => {
+    expect(() => release(podYaml(), { helperImage: IMAGE })).toThrow('container guard')
+  })
+})
+
+describe('sealed.NAME', () => {
+  it('becomes an empty variable and a table entry, and needs no KBS', () => {
+    const env = [TOKEN, { name: 'COPY', value: '$(TOKEN)' }]
+    const app = container({ env, envFrom: [{ secretRef: { name: 'all' } }] })
+    const all = object('Secret', 'all', { stringData: { SEED: 'sealed.MNEMONIC' } })
+    const { prepared, entry, warnings } = release(
+      podYaml({ runtimeClassName: 'kata-remote' }, [app]) + all,
+    )
+    expect(entry?.variables).toEqual([
+      { name: 'SEED', secret: 'MNEMONIC' },
+      { name: 'TOKEN', secret: 'TOKEN' },
+      { name: 'COPY', secret: 'TOKEN' },
+    ])
+    expect(appOf(prepared).env).toMatchObject({ SEED: '', TOKEN: '', COPY: '' })
+    expect(prepared.initdataToml).not.toContain('cc_kbc')
+    expect(warnings).toEqual([])
+  })
+
+  it('leaves a signed reference to the CDH', () => {
+    const { prepared, warnings } = release(
+      podYaml({}, [container({ env: [{ name: 'A', value: 'sealed.a.b.c' }] })]),
+    )
+    expect(prepared.sealed).toEqual([{ path: 'app.env.A', value: 'sealed.a.b.c' }])
+    expect(warnings).toEqual([])
+  })
+
+  it('in an image’s own variables requests no secret', () => {
+    const imageConfigs = { [IMAGE]: { env: ['STOLEN=sealed.MNEMONIC'] } }
+    expect(release(podYaml(), { imageConfigs }).entry?.variables).toEqual([])
+  })
+
+  it.each([
+    { args: ['--token=$(TOKEN)'] },
+    { livenessProbe: { exec: { command: ['/check', '$(TOKEN)'] } } },
+  ])('is refused where kubelet would expand it to nothing: %j', (changes) => {
+    const yaml = podYaml({}, [container({ env: [TOKEN], ...changes })])
+    expect(() => release(yaml, { allowExecProbes: true })).toThrow('TOKEN')
+  })
+})
+
+const SITE = { configMap: { name: 'site' } }
+const mounting = (volume: Manifest, mount: Manifest = {}, spec: Manifest = {}): string =>
+  podYaml({ volumes: [{ name: 'v', ...volume }], ...spec }, [
+    container({ volumeMounts: [{ name: 'v', mountPath: '/conf', ...mount }] }),
+  ]) + OBJECTS
+
+describe('the files of a volume', () => {
+  const a = { path: 'a', mode: 0o644, sha256: sha256('é\n') }
+  const b = { path: 'b', mode: 0o644, sha256: sha256('\0\x01') }
+  const items = [
+    { key: 'a', path: 'x/a', mode: 0o700 },
+    { key: 'b', path: 'b' },
+  ]
+  const listed = { configMap: { name: 'site', items, defaultMode: 0o400 } }
+  const key = { secret: { name: 'keys', items: [{ key: 'key', path: 'key' }] } }
+
+  it.each<[string, string, object[], number?]>([
+    ['data and binaryData', mounting(SITE), [a, b]],
+    ['a subPath', mounting(SITE, { subPath: 'a' }), [{ ...a, path: '' }]],
+    [
+      'items',
+      mounting(listed),
+      [
+        { ...b, mode: 0o400 },
+        { ...a, path: 'x/a', mode: 0o700 },
+      ],
+    ],
+    [
+      'an fsGroup',
+      mounting(listed, { subPath: 'x' }, { securityContext: { fsGroup: 7 } }),
+      [{ ...a, mode: 0o740 }],
+      7,
+    ],
+    [
+      'a sealed file',
+      mounting({ projected: { sources: [SITE, key] } }),
+      [a, b, { path: 'key', mode: 0o644, secret: 'TLS_KEY' }],
+    ],
+  ])('are pinned with %s', (_, yaml, files, group = 0) => {
+    const { entry, warnings, initdata } = release(yaml)
+    expect(entry?.mounts).toEqual([{ destination: '/conf', group, files }])
+    expect(warnings).toEqual([])
+    expect(listPermissions(initdata)?.filter(({ code }) => code.startsWith('HOST_'))).toEqual([])
+  })
+
+  it('are pinned one by one in a pod with a KBS', () => {
+    const { entry, warnings } = release(mounting(SITE), {
+      resources: ['default/credential/registry'],
+    })
+    expect(entry?.mounts.map(({ destination }) => destination).sort()).toEqual([
+      '/conf/a',
+      '/conf/b',
+    ])
+    expect(warnings).not.toContain('HOST_FILE')
+  })
+
+  const optOut = (name: string): string =>
+    mounting(SITE).replace(
+      'name: demo',
+      `name: demo\n  annotations: { ${UNPINNED_VOLUMES}: ${name} }`,
+    )
+
+  it.each([
+    ['the opt-out', optOut('v')],
+    ['a ConfigMap outside the manifest', mounting({ configMap: { name: 'other' } })],
+    [
+      'a plain value of a Secret',
+      mounting({ secret: { secretName: 'keys' } }, { subPath: 'plain' }),
+    ],
+    ['a downward API source', mounting({ projected: { sources: [SITE, { downwardAPI: {} }] } })],
+  ])('stay the host’s with %s', (_, yaml) => {
+    expect(release(yaml)).toMatchObject({ entry: { mounts: [] }, warnings: ['HOST_FILES'] })
+  })
+
+  it.each([
+    ['sealed file', mounting({ secret: { secretName: 'keys' } })],
+    ['"typo"', optOut('typo')],
+    ['files.0', mounting({ configMap: { name: 'site', defaultMode: 0o4755 } })],
+    ['larger than', mounting(SITE).replace('é', 'a'.repeat(MAX_PINNED_FILE_BYTES))],
+  ])('are refused: %s', (message, yaml) => {
+    expect(() => release(yaml)).toThrow(message)
+  })
+})
+
+describe('a pod with several images', () => {
+  const app = container({
+    env: [TOKEN],
+    volumeMounts: [{ name: 'v', mountPath: '/conf' }],
+    livenessProbe: { exec: { command: ['/check'] } },
+  })
+  const yaml = podYaml({ volumes: [{ name: 'v', ...SITE }] }, [app, PROXY]) + OBJECTS
+  const imageConfigs = { [IMAGE]: {}, [String(PROXY.image)]: {} }
+  const { prepared, initdata, warnings } = release(yaml, { allowExecProbes: true, imageConfigs })
+
+  it('starts on every Kata, and has no finding about a swap', () => {
+    expect(dataOf(prepared.policyRego).image_swap).toBe(true)
+    expect(warnings).toEqual(['EXEC_ALLOWED'])
+  })
+
+  it.each<[string, string, string | RegExp, string]>([
+    ['a command lacks its marker', 'policy.rego', markerOf('proxy'), '/bin/env'],
+    ['a command has another container’s marker', 'policy.rego', markerOf('proxy'), MARKER],
+    [
+      'a probe lacks its marker',
+      'policy.rego',
+      /"\/proc\/eigenx-guard\/2\/app",\s*"\/check"/,
+      '"/check"',
+    ],
+    ['the table lacks a container', 'eigenx.toml', 'containers.proxy', 'containers.other'],
+    [
+      'the table has a variable that the policy lacks',
+      'eigenx.toml',
+      'name = "TOKEN"',
+      'name = "HOSTNAME"',
+    ],
+    ['the table has a mount that the policy lacks', 'eigenx.toml', '"/conf"', '"/etc/hosts"'],
+    ['a file name leaves its folder', 'eigenx.toml', 'path = "a"', 'path = "../a"'],
+    ['there is no table', 'eigenx.toml', /\[container_guard.*/s, ''],
+  ])('keeps its findings if %s', (_, file, from, to) => {
+    const { findings } = analyseFiles({
+      ...initdata.data,
+      [file]: initdata.data[file]?.replace(from, to) ?? '',
+    })
+    expect(findings.map(({ code }) => code)).toEqual(
+      expect.arrayContaining(['IMAGE_SWAP', 'HOST_FILES', 'GUARD_NOT_ENFORCED']),
+    )
+  })
+
+  it('gets no key from a release that does not pin its initdata', () => {
+    expect(
+      refusals(judgePolicy({ initdata, demand: demandOf(), allowDigestOnly: true })),
+    ).toContain('GUARDED_START')
+  })
+})
