@@ -40,7 +40,8 @@ no_check_bucket = true
   writeFileSync(join(cluster.folder, 'rclone.conf'), settings)
   const rclone = execFileSync('sh', ['-c', 'command -v rclone'], { encoding: 'utf8' }).trim()
   const files = {
-    ...readLibraries([rclone]),
+    // rclone needs the dynamic loader, which ldd lists only for a program with libraries.
+    ...readLibraries([rclone, '/bin/sh']),
     '/bin/rclone': readFileSync(rclone),
     '/bin/touch': { link: 'busybox' },
   }
