@@ -1,8 +1,10 @@
 /** Whole operators in one process: a real chain, real stores, genesis over HTTP, then keys. */
+
 import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { randomBytes } from '@noble/hashes/utils.js'
+import pg from 'pg'
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { encodeSnpRoots } from '../../certs/amd/anchors.ts'
@@ -252,6 +254,22 @@ async function start(
       }),
     },
   )
+}
+
+/** From now on a leader's lease never expires, so a follower leads only after the leader has resigned. */
+async function stopLeaseExpiry(): Promise<void> {
+  const { folder: host, password } = database
+  const client = new pg.Client({ host, password, user: 'operator', database: 'postgres' })
+  await client.connect()
+  await client.query(`CREATE FUNCTION endless() RETURNS trigger LANGUAGE plpgsql
+    AS $$ BEGIN NEW.ends = 'infinity'; RETURN NEW; END $$`)
+  const { rows } = await client.query("SELECT schemaname FROM pg_tables WHERE tablename = 'lease'")
+  expect(rows).not.toEqual([])
+  for (const { schemaname } of rows)
+    await client.query(`CREATE TRIGGER endless BEFORE UPDATE ON ${schemaname}.lease
+      FOR EACH ROW WHEN (isfinite(NEW.ends)) EXECUTE FUNCTION endless();
+      UPDATE ${schemaname}.lease SET ends = ends`)
+  await client.end()
 }
 
 async function ready(operator: RunningOperator): Promise<void> {
@@ -575,11 +593,9 @@ describe('four operators', () => {
     const state = async () => JSON.parse(await showStatus({ url: follower.url, json: true }))
     expect(await state()).toMatchObject({ replica: { isOurs: false }, shareHeld: true })
     const before = (await askAll(N))[N - 1]
+    await stopLeaseExpiry()
     await leader?.stop()
-    const since = Date.now()
-    while (!(await state()).replica.isOurs) await new Promise((resolve) => setTimeout(resolve, 50))
-    // The lease would have lasted for ten seconds.
-    expect(Date.now() - since).toBeLessThan(9000)
+    await expect.poll(state).toMatchObject({ replica: { isOurs: true } })
     expect((await askAll(N))[N - 1]).toEqual(before)
   })
 

@@ -475,9 +475,13 @@ it.each(FAULTS)(
       expect(seen[1]).toMatch(fault.metric)
       return seen
     }, WITHIN_A_MINUTE)
-    const doctor = await doctorOf(node)
-    expect(doctor.text.replace(/^yes .*$/gm, '')).toMatch(fault.named)
-    expect(doctor.passes, doctor.text).toBe(fault.doctorPasses)
+    // Each command probes live operators, which may be between two epochs.
+    const doctor = await vi.waitFor(async () => {
+      const seen = await doctorOf(node)
+      expect(seen.text.replace(/^yes .*$/gm, '')).toMatch(fault.named)
+      expect(seen.passes, seen.text).toBe(fault.doctorPasses)
+      return seen
+    }, WITHIN_A_MINUTE)
     const shown = await consoleOf(node, fault.console ?? fault.named)
     if (fault.alerts !== undefined) await expectAlerts(metrics, fault.alerts)
     expect([status, metrics, doctor.text, shown, ...set.logLines].join()).not.toContain(RPC_SECRET)
@@ -485,10 +489,13 @@ it.each(FAULTS)(
     expect(status.split('\n')[0]).toMatch(fault.named)
     expect(doctor.text).not.toMatch(/^no +(member|its running process)/m)
     expect((await fetch(`${node.url}/health/ready`)).status).toBe(200)
-    const { code, out } = await networkStatus('--json')
     const { tolerance } = fault
-    expect(JSON.parse(out.join())).toMatchObject({ tolerance, ok: tolerance >= 0, verified: true })
-    expect(code).toBe(tolerance >= 0 ? 0 : 1)
+    const ok = tolerance >= 0
+    await vi.waitFor(async () => {
+      const { code, out } = await networkStatus('--json')
+      expect(JSON.parse(out.join())).toMatchObject({ tolerance, ok, verified: true })
+      expect(code).toBe(ok ? 0 : 1)
+    }, WITHIN_A_MINUTE)
   },
   180_000,
 )

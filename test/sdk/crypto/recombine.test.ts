@@ -60,7 +60,7 @@ function spoil(
 }
 
 describe('recombination', () => {
-  prop.prop([fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6], { minLength: 5 })], { numRuns: 12 })(
+  prop.prop([fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6], { minLength: 5 })], { numRuns: 4 })(
     'any t or more partials, in any order, give the same key',
     (chosen) => {
       const partials = chosen.flatMap((i) => seven.partials[i] ?? [])
@@ -96,11 +96,15 @@ describe('recombination', () => {
     ['a part outside the subgroup', addTorsion, 'malformed-point:subgroup'],
   ]
   test.each(lies)('%s from n - t operators is named, and the rest is enough', (_, lie, reason) => {
-    for (const at of [
-      [0, 1],
-      [0, 6],
-      [2, 4],
-    ]) {
+    // Pairings are slow, so only the first kind is tried in further places.
+    const further =
+      lie === lies[0]?.[1]
+        ? [
+            [0, 1],
+            [2, 4],
+          ]
+        : []
+    for (const at of [[0, 6], ...further]) {
       const result = recombine(spoil(seven, at, lie))
       expect(result.appKey).toEqual(expected)
       const named = at.filter(

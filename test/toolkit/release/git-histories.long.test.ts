@@ -10,7 +10,6 @@ import { type Checkout, checkout } from './kit.ts'
 import { afterSecrets, keyless, person } from './team-kit.ts'
 
 const FILES = ['secrets.jwe', 'encryptedEnv.hex', '.gitattributes'].map((name) => `release/${name}`)
-const SEED = Number(readEnvironment('EIGENX_TEE_TEST_SEED') ?? 1)
 const HISTORIES = 8
 
 const [owner, leaver] = [await person(), await person()]
@@ -56,7 +55,6 @@ const steps = fc.array(
   { minLength: 2, maxLength: 4 },
 )
 const histories = fc.sample(fc.record({ main: steps, feature: steps }), {
-  seed: SEED,
   numRuns: HISTORIES,
 })
 
