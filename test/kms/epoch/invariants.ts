@@ -25,6 +25,8 @@
  * - I17: fewer than t members cannot compute what an operator deals (`secrecy.ts`).
  * - I18: the honest operators hold a threshold of shares from which the set can continue
  *   (`survival.ts`).
+ * - I19: with at most n − t injected faults, t honest members hold or can derive their shares of
+ *   every settled output (`service.ts`).
  *
  * Three more are properties of whole runs. I11: every member ends at the newest output, including
  * those that had no share to deal (lost disks, newcomers). I12: the above holds with clocks that
@@ -46,6 +48,7 @@ import { isAbsent, isOrigin, operatorsByAddress } from '../../../sdk/protocol/te
 import type { LogComplaint, LogEntry, Output } from '../../../sdk/protocol/types.ts'
 import { assertErased } from './erased.ts'
 import { GROUP, publicShareOf } from './group.ts'
+import { assertService } from './service.ts'
 import { DOMAIN } from './sim-chain.ts'
 import { assertSurvival } from './survival.ts'
 import { assertObtainable, assertTranscripts } from './transcripts.ts'
@@ -66,12 +69,13 @@ export function assertInvariants(world: World): void {
   assertObtainable(world, fail)
   for (const sim of running) {
     assertShares(world, sim, fail)
-    assertService(world, sim, fail)
+    assertVersions(world, sim, fail)
   }
   assertErased(world, running, fail)
   assertPromises(world, fail)
   assertCommands(world, fail)
   assertConvictions(world, fail)
+  assertService(world, fail)
   world.witness.looks += 1
 }
 
@@ -249,7 +253,7 @@ function isNeeded(world: World, hash: Hash32): boolean {
  * version that it holds, given its view of the chain. A node with a full view must know every
  * settled output.
  */
-function assertService(world: World, sim: SimNode, fail: Fail): void {
+function assertVersions(world: World, sim: SimNode, fail: Fail): void {
   const service = keyServiceOf(world, sim)
   const { outputs, retainedSince } = ringOf(sim)
   // It holds no share of a forged output, and refuses until that is repudiated.

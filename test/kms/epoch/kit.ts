@@ -23,6 +23,7 @@ import type { Domain, Output } from '../../../sdk/protocol/types.ts'
 import { createMemoryMedium } from '../../kit/memory-store.ts'
 import { Fn, lagrangeAtZero, operatorX, publicShareOf } from './group.ts'
 import { assertInvariants } from './invariants.ts'
+import { noteFaults } from './service.ts'
 import { ChainDown, createChain, DOMAIN, HEALTHY_RPC } from './sim-chain.ts'
 import { Crash, depsOf, seededRng } from './sim-ports.ts'
 import {
@@ -205,6 +206,7 @@ function sight({ chain, clock }: World, sim: SimNode): string {
  */
 export async function turn(world: World, ms = TURN_MS): Promise<void> {
   world.clock += ms
+  if (!world.isBenchmark) noteFaults(world)
   for (const sim of world.nodes) sim.clockReads = 0
   while ((world.chain.now() + 2) * 1000 <= world.clock) world.chain.mine()
   const due = world.timers.filter(({ at }) => at <= world.clock)

@@ -10,7 +10,7 @@ export function checkpointsOf(world: World, sim: SimNode): CheckpointPort {
   const { chain } = world
   return {
     // Less than an epoch, so that short outages lead to checkpoints too.
-    lagSeconds: world.checkpoints && 10,
+    lagSeconds: world.checkpoints && (world.checkpointLagSeconds ?? 10),
     blockAt: async (number) => chain.blockAt(number),
     scan: async (final, cursor) => {
       const from = cursor?.next ?? 0n

@@ -112,6 +112,12 @@ export type Witness = {
   erased: Set<string>
   /** Removals and deregistrations that a command's guard has let pass, with the chain's time. */
   commands: { epoch: number; at: number; remaining: ReadonlySet<Address> }[]
+  /** When each member last had an injected fault, and the first epoch that the fault did not affect. */
+  faults: Map<Address, { at: number; healedEpoch: number }>
+  /** Each node's restart count when it last ran. */
+  processes: Map<Address, number>
+  /** Outputs that had t members without a fault, so that I19 applied. */
+  served: Set<Hash32>
 }
 
 export function createWitness(): Witness {
@@ -133,6 +139,9 @@ export function createWitness(): Witness {
     forged: new Set(),
     erased: new Set(),
     commands: [],
+    faults: new Map(),
+    processes: new Map(),
+    served: new Set(),
   }
 }
 
@@ -153,6 +162,8 @@ export type World = {
   proofs?: (sim: SimNode) => PeerAttestationPort
   /** How peers respond to requests for a checkpoint; absent: nodes always replay the log. */
   checkpoints?: 'honest' | 'withheld' | 'stale' | 'forged'
+  /** How far behind a node must be to request a checkpoint. */
+  checkpointLagSeconds?: number
   options: EpochOptions
   reports: (EpochReport & { node: Address })[]
   /** Every operator that has been Byzantine. No other may be convicted. */

@@ -2,6 +2,7 @@
 
 import { ATTACK_NAMES, type AttackName, corrupt } from '../../kms/epoch/byzantine/attacks.ts'
 import { LEAVE_SECONDS } from '../../kms/epoch/byzantine/keys.ts'
+import { proposesMutants } from '../../kms/epoch/byzantine/own-attempts.ts'
 import { kill } from '../../kms/epoch/kit.ts'
 import { HEALTHY_RPC } from '../../kms/epoch/sim-chain.ts'
 import { clockOf, type SimNode, type World } from '../../kms/epoch/world.ts'
@@ -9,6 +10,8 @@ import type { Ledger } from './ledger.ts'
 import type { ChaosKind, CheckpointKind, Fault, FaultKind } from './plan.ts'
 
 export type Undo = () => void | Promise<void>
+/** Runs the world between the stages of a fault, for this long or until `done`. */
+export type Wait = (seconds: number, done?: () => boolean) => Promise<boolean>
 
 /** A fault that touches one node, and how. */
 type OnNode = (world: World, sim: SimNode, fault: Fault, ledger: Ledger) => Undo
@@ -159,6 +162,24 @@ const NEVER_WITH_ATTACKS: readonly FaultKind[] = [
   'rolling restart',
 ]
 
+/** Half of the attackers stop at some time of their attack, and stay down until its end. */
+function stopDuring(world: World, sim: SimNode, { span, amount }: Fault, ledger: Ledger): void {
+  const [{ act }, stopAt] = [sim, world.clock + 2 * amount * span]
+  sim.act = async () => {
+    if (world.clock < stopAt) return act?.()
+    kill(sim)
+    ledger.heldDown.add(sim)
+  }
+}
+
+/** Stops an honest member even if n − t others are Byzantine, so that it misses veto windows. */
+function beginOutage(sim: SimNode | undefined, ledger: Ledger): Undo | undefined {
+  if (sim === undefined || ledger.isExcused(sim)) return undefined
+  kill(sim)
+  ledger.heldDown.add(sim)
+  return () => void ledger.heldDown.delete(sim)
+}
+
 /**
  * Begins a fault of the network, the chain or single nodes.
  * @returns How to end it; `undefined` when it may not happen now.
@@ -166,13 +187,17 @@ const NEVER_WITH_ATTACKS: readonly FaultKind[] = [
 export function beginFault(world: World, fault: Fault, ledger: Ledger): Undo | undefined {
   const { kind, mode, who } = fault
   const member = ledger.memberAt(who)
-  if (isLie(kind)) {
+  if (kind === 'outage beyond the tolerance') return beginOutage(member, ledger)
+  if (isLie(kind) || kind === 'proposes mutants') {
     if (member === undefined || !ledger.mayFail(member)) return undefined
+    // The end of a second attack by the same member would also end the first.
+    if (!isLie(kind) && ledger.byzantine.has(member)) return undefined
     const isWandering = kind === 'leaves and returns'
     if (isWandering && !ledger.mayWander(member)) return undefined
     ledger.byzantine.add(member)
     if (isWandering) ledger.wandering.set(member, { until: Number.POSITIVE_INFINITY, outputs: 0 })
-    const reform = corrupt(world, member, kind)
+    const reform = corrupt(world, member, isLie(kind) ? kind : proposesMutants)
+    if (!isLie(kind)) stopDuring(world, member, fault, ledger)
     member.isSlow = fault.amount % 2 === 0
     const isProvable = kind.startsWith('deals wrong shares')
     if (isProvable) ledger.suspect(member)
@@ -186,6 +211,7 @@ export function beginFault(world: World, fault: Fault, ledger: Ledger): Undo | u
           outputs: world.witness.history.length + 2,
         })
       ledger.byzantine.delete(member)
+      if (!isLie(kind)) ledger.heldDown.delete(member)
       member.isSlow = false
       reform()
     }

@@ -10,6 +10,7 @@ import { parseCertifiedBody } from '../../../sdk/protocol/output.ts'
 import { isAbsent } from '../../../sdk/protocol/terms.ts'
 import type { Output } from '../../../sdk/protocol/types.ts'
 import { activeHash } from '../../kms/epoch/kit.ts'
+import { isFaulty } from '../../kms/epoch/service.ts'
 import type { SimNode, World } from '../../kms/epoch/world.ts'
 
 export type Ledger = {
@@ -70,11 +71,15 @@ export function createLedger(world: World): Ledger {
     const since = barred.get(addressOf(sim))
     return since !== undefined && world.witness.history.length - since <= BARRED_OUTPUTS
   }
-  /** A member that was unreachable during the last epochs holds no share of their outputs. */
+  /** Members that the last outputs omit after an injected fault. Any other omission violates I19. */
   const withoutShare = (): ReadonlySet<Address> =>
     new Set(
-      [...postedOutputs(world), ...[newestOutput()?.output ?? []].flat()].flatMap(({ members }) =>
-        members.filter(isAbsent).map(({ address }) => address),
+      [...postedOutputs(world), ...[newestOutput()?.output ?? []].flat()].flatMap(
+        ({ members, epoch }) =>
+          members
+            .filter(isAbsent)
+            .map(({ address }) => address)
+            .filter((address) => isFaulty(world, address, epoch)),
       ),
     )
   const mayGo = (sim: SimNode): boolean => ledger.wandering.has(sim) || ledger.isLeaving(sim)

@@ -8,14 +8,15 @@ import {
   type Sealed,
   seal,
 } from '../../kms/epoch/kit.ts'
+import { MAINNET, mainnetStepMs } from '../../kms/epoch/mainnet.ts'
 import type { SimNode, World } from '../../kms/epoch/world.ts'
-import { beginFault, type Undo } from './faults.ts'
+import { beginFault, type Undo, type Wait } from './faults.ts'
 import { createLedger, type Ledger } from './ledger.ts'
 import { beginLoss, type Copies, copyOf } from './losses.ts'
 import { changeMembers, dismiss, isIn, register } from './membership.ts'
 import { type Fault, isLoss, isMemberChange, isRegistrarFault, type Plan } from './plan.ts'
 import { beginDisaster } from './recovery.ts'
-import { beginRegistrarFault } from './registrar.ts'
+import { beginRegistrarFault, forgeBeforeRecovery } from './registrar.ts'
 import { surplusOf } from './tidy.ts'
 import { createTrace, type Trace } from './trace.ts'
 
@@ -34,6 +35,8 @@ export type RunReport = {
    */
   compared: number
   unseen: number
+  /** Outputs that had t members without a fault, so that I19 applied. */
+  served: number
   virtualSeconds: number
   faults: Map<string, number>
   /**
@@ -48,6 +51,7 @@ export type RunReport = {
  * from it.
  */
 const PATIENCE_SECONDS = 240
+const MAINNET_PATIENCE_SECONDS = 4 * 3_600
 /**
  * Clock steps while messages are in flight, while nodes are busy, and while they wait for the
  * chain.
@@ -96,19 +100,21 @@ function startRun(plan: Plan, isDetailed: boolean): Run {
     n: plan.pool,
     depth: plan.depth,
     options: {
-      admission: { leastMembers: 1, newcomerSeconds: plan.newcomerSeconds ?? 0 },
       reshareSeconds: 2,
       postSeconds: 8,
       vetoSeconds: 16,
       finalitySeconds: 2 * plan.depth + 4,
-      graceSeconds: plan.graceSeconds,
-      keyRotationSeconds: plan.keyRotationSeconds,
       slotMs: 1_500,
       patienceMs: 2_000,
       attemptMs: 20_000,
+      ...(plan.family === 'mainnet' && MAINNET),
+      admission: { leastMembers: 1, newcomerSeconds: plan.newcomerSeconds ?? 0 },
+      graceSeconds: plan.graceSeconds,
+      keyRotationSeconds: plan.keyRotationSeconds,
     },
   })
   world.checkpoints = 'honest'
+  if (plan.family === 'mainnet') world.checkpointLagSeconds = 3_600
   if (plan.hasProductionRatio) world.peerTimeoutMs = (world.options.vetoSeconds * 1000) / 30
   const ledger = createLedger(world)
   const events = new Map<string, number>()
@@ -132,6 +138,7 @@ function startRun(plan: Plan, isDetailed: boolean): Run {
       opened: 0,
       compared: 0,
       unseen: 0,
+      served: 0,
       virtualSeconds: 0,
       faults: new Map(),
       most: { blobs: 0, secrets: 0, headBytes: 0, memoryEntries: 0 },
@@ -150,13 +157,18 @@ async function runSlot(run: Run, slot: number): Promise<void> {
   let quietSince = begun
   for (;;) {
     await revive(run)
+    const isDisturbed = waiting.length > 0
     await beginDue(run, waiting, begun)
+    // A fault with stages takes time.
+    if (isDisturbed) quietSince = world.clock
     await endDue(run)
     if (waiting.length > 0 || run.open.some(({ fault }) => fault.kind !== 'away for slots'))
       quietSince = world.clock
     else if (world.witness.history.length > before && isConverged(world, ledger)) break
     // A join or a removal may have to wait for the limits, one after the other.
-    const patience = PATIENCE_SECONDS + 2 * (report.plan.newcomerSeconds ?? 0)
+    const patience =
+      (report.plan.family === 'mainnet' ? MAINNET_PATIENCE_SECONDS : PATIENCE_SECONDS) +
+      2 * (report.plan.newcomerSeconds ?? 0)
     if (world.clock - quietSince > patience * 1000)
       throw new Error(`stalled: no convergence ${patience} s after the last fault`)
     await runUntil(world, () => false, 1, undefined, stepOf(run))
@@ -181,7 +193,9 @@ async function assertTidy(run: Run): Promise<void> {
   if (surplus !== undefined) throw new Error(`leak: ${surplus}`)
 }
 
-function stepOf({ world, open }: Run): number {
+function stepOf({ world, open, report }: Run): number {
+  if (report.plan.family === 'mainnet')
+    return Math.min(mainnetStepMs(world), world.timers.length > 0 ? world.peerTimeoutMs : Infinity)
   if (world.timers.length > 0) return STEP_MS.travelling
   const isQuiet = world.nodes.every(({ node }) => {
     const { phase } = node?.status() ?? { phase: 'idle' }
@@ -224,7 +238,14 @@ async function beginDue(run: Run, waiting: Fault[], begun: number): Promise<void
   ledger.review()
 }
 
-async function begin({ world, ledger, copies }: Run, fault: Fault): Promise<Undo | undefined> {
+async function begin(run: Run, fault: Fault): Promise<Undo | undefined> {
+  const { world, ledger, copies } = run
+  const wait: Wait = (seconds, done = () => false) =>
+    runUntil(world, done, seconds, async () => afterTurn(run), STEP_MS.busy)
+  if (fault.kind === 'recovery after a forged output')
+    return (await forgeBeforeRecovery(world, ledger, wait)) ? () => undefined : undefined
+  if (fault.kind === 'every volume restored')
+    return (await beginDisaster(world, ledger, copies, wait)) ? () => undefined : undefined
   if (fault.kind === 'every disk lost')
     return (await beginDisaster(world, ledger, copies)) ? () => undefined : undefined
   if (isRegistrarFault(fault)) return beginRegistrarFault(world, fault, ledger)
@@ -267,6 +288,7 @@ function afterTurn(run: Run): void {
   report.looks = world.witness.looks
   report.epochs = world.witness.history.length
   report.compared = world.witness.compared
+  report.served = world.witness.served.size
   report.unseen = report.epochs - report.compared - world.witness.unread.length
   report.virtualSeconds = world.clock / 1000 - 1_800_000_000
   trace.look()
@@ -283,7 +305,7 @@ function afterTurn(run: Run): void {
 
 /**
  * What was sealed to the first output must open with the active output's shares, whenever enough
- * holders are running.
+ * holders are running. I19 checks that there are enough.
  */
 function openOld(run: Run): void {
   const { world, ledger } = run

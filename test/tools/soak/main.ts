@@ -1,5 +1,6 @@
 /**
- * `npm run soak -- [--epochs N] [--seed S] [--life SLOTS] [--workers W] [--real] [--plan FILE]`:
+ * `npm run soak -- [--epochs N | --cpu-seconds N] [--seed S] [--life SLOTS] [--workers W]
+ * [--family NAME] [--real] [--plan FILE]`:
  * simulated operator sets under random faults, one run after the other, every invariant asserted
  * after every step. Exit code 1 when one is broken: then the seed, the smallest plan that breaks it
  * and what happened are printed, and the plan is written to a file for `--plan`.
@@ -15,12 +16,15 @@ import { Worker } from 'node:worker_threads'
 import { build } from 'esbuild'
 import { readFlags, wholeNumber } from '../../kit/flags.ts'
 import { twinsInBundle } from '../../twin/swap.ts'
+import { FAMILIES, familyOf } from './families.ts'
 import type { Plan } from './plan.ts'
-import { createSummary, describeFailure } from './summary.ts'
+import { cpuSeconds, createSummary, describeFailure } from './summary.ts'
 import type { Result, Task } from './worker.ts'
 
 const values = readFlags({
   epochs: { type: 'string', default: '2000' },
+  'cpu-seconds': { type: 'string' },
+  family: { type: 'string' },
   seed: { type: 'string', default: '1' },
   life: { type: 'string', default: '60' },
   workers: { type: 'string', default: String(availableParallelism()) },
@@ -31,6 +35,15 @@ const epochs = wholeNumber('epochs', values.epochs, 1)
 const seed = wholeNumber('seed', values.seed, 1)
 const slotsPerRun = wholeNumber('life', values.life, 1)
 const workers = wholeNumber('workers', values.workers, 1)
+const cpuLimit =
+  values['cpu-seconds'] === undefined
+    ? undefined
+    : wholeNumber('cpu-seconds', values['cpu-seconds'], 1)
+const family = FAMILIES.find((name) => name === values.family)
+if (family !== values.family) {
+  process.stderr.write(`--family is one of ${FAMILIES.join(', ')}\n`)
+  process.exit(2)
+}
 const write = (text: string) => process.stdout.write(`${text}\n`)
 
 const folder = mkdtempSync(join(tmpdir(), 'eigenx-tee-soak-'))
@@ -52,15 +65,19 @@ await build({
 
 const summary = createSummary()
 let runs = 0
-/** Every tenth run is ten times as long. With `--plan` there is only one run. */
+let mixedRuns = 0
+/** Every tenth `mixed` run is ten times as long. With `--plan` there is only one run. */
 function nextTask(): Task | undefined {
   if (values.plan !== undefined)
     return runs++ === 0
       ? { plan: JSON.parse(readFileSync(values.plan, 'utf8')) as Plan }
       : undefined
-  if (summary.epochs() >= epochs || summary.failed()) return undefined
+  const isDone = cpuLimit === undefined ? summary.epochs() >= epochs : cpuSeconds() >= cpuLimit
+  if ((isDone && runs > 0) || summary.failed()) return undefined
   const index = runs++
-  return { seed: seed + index, slots: index % 10 === 9 ? 10 * slotsPerRun : slotsPerRun }
+  const next = family ?? familyOf(seed + index)
+  const isLong = next === 'mixed' && ++mixedRuns % 10 === 0
+  return { family: next, seed: seed + index, slots: isLong ? 10 * slotsPerRun : slotsPerRun }
 }
 
 function runOn(worker: Worker, task: Task): Promise<Result> {
@@ -97,13 +114,15 @@ function reportFailure(plan: Plan, small: Parameters<typeof describeFailure>[0])
   const file = join(tmpdir(), `eigenx-tee-soak-${plan.seed}.json`)
   writeFileSync(file, `${JSON.stringify(small.plan, undefined, 2)}\n`)
   write(describeFailure(small))
-  write(`again, whole: npm run soak -- --epochs 1 --seed ${plan.seed} --life ${plan.slots}`)
+  write(
+    `again, whole: npm run soak -- --epochs 1 --seed ${plan.seed} --life ${plan.slots} --family ${plan.family ?? 'mixed'}`,
+  )
   write(`again, small: npm run soak -- --plan ${file}`)
   process.exitCode = 1
 }
 
 write(
-  `${values.real ? 'curves' : 'twins'}, ${workers} workers, seeds from ${seed}, ${epochs} epochs or more`,
+  `${values.real ? 'curves' : 'twins'}, ${workers} workers, seeds from ${seed}, ${cpuLimit === undefined ? `${epochs} epochs` : `${cpuLimit} s of CPU`} or more`,
 )
 try {
   await Promise.all(Array.from({ length: workers }, work))

@@ -82,6 +82,10 @@ export type FaultKind =
   | AttackName
   | CheckpointKind
   | 'every disk lost'
+  | 'every volume restored'
+  | 'recovery after a forged output'
+  | 'outage beyond the tolerance'
+  | 'proposes mutants'
 
 export type Fault = {
   slot: number
@@ -98,6 +102,8 @@ export type Fault = {
 
 export type Plan = {
   seed: number
+  /** See `families.ts`. Absent: `mixed`. */
+  family?: 'proposers' | 'mainnet' | 'disasters'
   /** Members at genesis, and operators in all. */
   n: number
   pool: number
@@ -122,7 +128,7 @@ type Dice = { below(limit: number): number; chance(p: number): boolean }
 /** About three epochs. */
 const NEWCOMER_SECONDS = 120
 
-function diceOf(seed: number, name = 'plan'): Dice {
+export function diceOf(seed: number, name = 'plan'): Dice {
   const rng = seededRng(seed, name)
   const below = (limit: number) => Number(fromUintBE(rng(6)) % BigInt(limit))
   return { below, chance: (p) => below(1_000_000) < p * 1_000_000 }

@@ -2,15 +2,22 @@
 import { canRecoverFrom, dealersNeeded, isMemberOf } from '../../../kms/epoch/recovery/plan.ts'
 import { createMemoryMedium } from '../../kit/memory-store.ts'
 import { backUp, destroy, requestRecovery } from '../../kms/epoch/disaster.ts'
+import { boot } from '../../kms/epoch/kit.ts'
 import type { World } from '../../kms/epoch/world.ts'
+import type { Wait } from './faults.ts'
 import type { Ledger } from './ledger.ts'
-import type { Copies } from './losses.ts'
+import { type Copies, copyOf } from './losses.ts'
 
-/** @returns False, with nothing done, if an epoch is in flight or the backups would not suffice. */
+/**
+ * @param wait - If given, the operators first run from the old copies of their volumes, and then
+ * recover with what is left on them.
+ * @returns False, with nothing done, if an epoch is in flight or the backups would not suffice.
+ */
 export async function beginDisaster(
   world: World,
   ledger: Ledger,
   copies: Copies,
+  wait?: Wait,
 ): Promise<boolean> {
   const latest = world.witness.history.at(-1)?.output
   const members = [...ledger.registered]
@@ -39,11 +46,21 @@ export async function beginDisaster(
   )
   if (!isCommon || !members.every(({ identity }) => isMemberOf(latest, identity.info.address)))
     return false
+  // Operators with recent volumes need no recovery.
+  if (wait && shares.some(({ output }) => output.epoch >= latest.epoch - 1)) return false
   destroy(
     world,
     world.nodes,
     shares.map(({ output }) => output),
   )
-  for (const { sim, saved } of backups) await requestRecovery(world, sim, [saved])
+  if (wait !== undefined) {
+    for (const sim of members) {
+      sim.medium = copyOf(copies.get(sim) ?? sim.medium)
+      await boot(world, sim)
+    }
+    await wait(20)
+  }
+  for (const { sim, saved } of backups)
+    await requestRecovery(world, sim, [wait ? await backUp(world, sim) : saved])
   return true
 }

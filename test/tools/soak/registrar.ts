@@ -1,8 +1,11 @@
 /** Actions of the operator registry's owner, with `network remove` and without it. */
+import { thresholdOf } from '../../../sdk/crypto/bls.ts'
 import { collude, postForgedOutput, setRegistry } from '../../kms/epoch/coalition.ts'
 import { networkRemove } from '../../kms/epoch/commands.ts'
+import { backUp, requestRecovery } from '../../kms/epoch/disaster.ts'
+import { boot } from '../../kms/epoch/kit.ts'
 import type { SimNode, World } from '../../kms/epoch/world.ts'
-import type { Undo } from './faults.ts'
+import type { Undo, Wait } from './faults.ts'
 import type { Ledger } from './ledger.ts'
 import { isIn, register } from './membership.ts'
 import type { Fault, RegistrarKind } from './plan.ts'
@@ -79,4 +82,56 @@ function forge(world: World, member: SimNode, ledger: Ledger): Undo | undefined 
     world.coalition.clear()
     register(world, ledger)
   }
+}
+
+/**
+ * The registrar removes as many members as the limit allows, and then all but a threshold. It adds
+ * its own operators, which forge an output with fewer than half of the members. The members of that
+ * output have no share of it, so their administrators run `kms recover`.
+ * @returns Whether the output was forged.
+ */
+export async function forgeBeforeRecovery(
+  world: World,
+  ledger: Ledger,
+  wait: Wait,
+): Promise<boolean> {
+  const all = [...ledger.registered]
+  const members = all.slice(0, thresholdOf(all.length))
+  const kept = members.slice(0, thresholdOf(members.length))
+  const added = world.nodes
+    .filter((sim) => isOutside(world, ledger, sim))
+    .slice(0, Math.floor(kept.length / 2))
+  const committee = [...kept, ...added]
+  const colluding = kept.slice(0, thresholdOf(committee.length) - added.length)
+  const status = () => all[0]?.node?.status()
+  const isAtRest =
+    all.every((sim) => !ledger.isExcused(sim)) &&
+    status()?.removals?.established.length === all.length &&
+    status()?.removals?.removable === all.length - members.length
+  if (!isAtRest || 2 * colluding.length >= members.length) return false
+  const newest = () => world.witness.history.at(-1)
+  setRegistry(world, members)
+  await wait(120, () => newest()?.output.members.length === members.length)
+  for (const sim of added) ledger.registered.add(sim)
+  for (const sim of added) await boot(world, sim)
+  setRegistry(world, committee)
+  // An epoch that was already proposed ends.
+  await wait(60)
+  const previous = newest()
+  const isOverLimit = (status()?.removals?.waiting?.until ?? 0) > world.chain.now() + 60
+  if (previous !== undefined && isOverLimit) {
+    collude(world, [...colluding, ...added])
+    const epoch = status()?.nextEpoch ?? 0
+    const forged = await postForgedOutput(world, previous, committee, { epoch })
+    await wait(20, () => status()?.unverifiedEpoch === epoch)
+    for (const sim of kept) {
+      await requestRecovery(world, sim, [await backUp(world, sim)], undefined, forged.output)
+      await boot(world, sim)
+    }
+    await wait(30)
+    world.coalition.clear()
+  }
+  for (const sim of added) ledger.registered.delete(sim)
+  register(world, ledger)
+  return isOverLimit
 }

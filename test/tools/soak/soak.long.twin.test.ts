@@ -160,6 +160,7 @@ describe('a failure', () => {
       opened: 0,
       compared: 0,
       unseen: 0,
+      served: 0,
       virtualSeconds: 0,
       events: new Map(),
       faults: new Map(),
@@ -218,18 +219,42 @@ describe('npm run soak', () => {
     })
 
   it('tells seeds, faults and counts, over twins or over the curves', () => {
-    const twins = soak('--epochs', '4', '--seed', '7', '--life', '4', '--workers', '1')
+    const twins = soak(
+      '--epochs',
+      '4',
+      '--seed',
+      '7',
+      '--life',
+      '4',
+      '--workers',
+      '1',
+      '--family',
+      'mixed',
+    )
     expect(twins.stderr).toBe('')
     expect(twins.stdout).toMatch(/twins.*\n.*seed 7: .* held[\s\S]*Every invariant held\./)
     expect(twins.stdout).toMatch(/seeds 7 to 7, 1 runs, \d+ epochs/)
     expect(twins.status).toBe(0)
-    const curves = soak('--epochs', '1', '--seed', '6', '--life', '1', '--workers', '1', '--real')
+    const curves = soak(
+      '--epochs',
+      '1',
+      '--seed',
+      '6',
+      '--life',
+      '1',
+      '--workers',
+      '1',
+      '--real',
+      '--family',
+      'mixed',
+    )
     expect(curves.stdout).toMatch(/^curves/)
     expect(curves.status).toBe(0)
   })
 
   it.each([
     [['--epochs', 'many'], /^--epochs is a whole number, 1 or more\n$/],
+    [['--family', 'all'], /^--family is one of mixed, [^\n]*\n$/],
     [['--epochs', '0'], /^--epochs is a whole number, 1 or more\n$/],
     [['--epochs'], /^Option '--epochs <value>' argument missing[^\n]*\n$/],
     [['--epoch', '5'], /^Unknown option '--epoch'[^\n]*\n$/],

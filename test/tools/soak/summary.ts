@@ -9,6 +9,12 @@ export type Summary = {
   text(): string
 }
 
+/** The CPU time of this process, with all its threads. */
+export function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1e6
+}
+
 export function createSummary(): Summary {
   const begun = performance.now()
   const faults = new Map<string, number>()
@@ -22,6 +28,7 @@ export function createSummary(): Summary {
     opened: 0,
     compared: 0,
     unseen: 0,
+    served: 0,
     days: 0,
     failures: 0,
   }
@@ -38,6 +45,7 @@ export function createSummary(): Summary {
       sums.opened += report.opened
       sums.compared += report.compared
       sums.unseen += report.unseen
+      sums.served += report.served
       sums.days += report.virtualSeconds / 86_400
       sums.failures += report.failure === undefined ? 0 : 1
       for (const key of ['blobs', 'secrets', 'headBytes', 'memoryEntries'] as const)
@@ -47,14 +55,15 @@ export function createSummary(): Summary {
       merge(events, report.events)
     },
     line: ({ plan, epochs, failure }) =>
-      `seed ${plan.seed}: ${plan.n} members at first, ${epochs} epochs, ${failure === undefined ? 'held' : failure.message}` +
-      ` (${sums.epochs} in all, ${perMinute()} a minute)`,
+      `seed ${plan.seed}: ${plan.family ?? 'mixed'}, ${plan.n} members at first, ${epochs} epochs, ${failure === undefined ? 'held' : failure.message}` +
+      ` (${sums.epochs} in all, ${perMinute()} a minute, ${Math.round(cpuSeconds())} s of CPU)`,
     text: () =>
       [
         `\n${sums.failures === 0 ? 'Every invariant held.' : 'AN INVARIANT WAS BROKEN.'}`,
         `seeds ${Math.min(...seeds)} to ${Math.max(...seeds)}, ${seeds.length} runs, ${sums.epochs} epochs, ${perMinute()} epochs a minute`,
         `${sums.turns} steps, invariants asserted ${sums.looks} times, old ciphertexts opened ${sums.opened} times, ${sums.days.toFixed(1)} days of virtual time`,
         `${sums.compared} outputs compared with their dealings, ${sums.unseen} not: no member that could be looked at had all of them in time`,
+        `${sums.served} outputs had t members without a fault, and were checked for service`,
         `largest disk: ${most.blobs} bodies, ${most.secrets} secrets, a head of ${most.headBytes} bytes; largest memory: ${most.memoryEntries} things beside the state`,
         `\nlives by members at genesis: ${[...sizes]
           .sort(([a], [b]) => a - b)

@@ -1,10 +1,11 @@
 /** A worker thread of the soak. It runs plans and shrinks failing ones. */
 import { parentPort } from 'node:worker_threads'
+import { type Family, planOfFamily } from './families.ts'
 import { live, type RunReport } from './life.ts'
-import { type Plan, planOf } from './plan.ts'
+import type { Plan } from './plan.ts'
 import { shrink } from './shrink.ts'
 
-export type Task = { seed: number; slots: number } | { plan: Plan }
+export type Task = { family: Family; seed: number; slots: number } | { plan: Plan }
 /** `small` is present if the run failed. */
 export type Result = { report: RunReport; small: RunReport | undefined }
 
@@ -16,7 +17,7 @@ parentPort?.on('message', (task: Task) => {
 })
 
 async function runTask(task: Task): Promise<void> {
-  const plan = 'plan' in task ? task.plan : planOf(task.seed, task.slots)
+  const plan = 'plan' in task ? task.plan : planOfFamily(task.family, task.seed, task.slots)
   const report = await live(plan)
   const small = report.failure === undefined ? undefined : await shrink(report)
   parentPort?.postMessage({ report, small } satisfies Result)

@@ -125,9 +125,13 @@ export const ATTACK_NAMES = Object.keys(ATTACKS) as AttackName[]
  * Makes the member run this attack.
  * @returns A function that makes it honest again.
  */
-export function corrupt(world: World, sim: SimNode, name: AttackName): () => void {
+export function corrupt(
+  world: World,
+  sim: SimNode,
+  which: AttackName | ((attacker: Attacker) => Attack),
+): () => void {
   const seed = `${world.seed}/${world.clock}/${sim.identity.info.address}`
-  const attack: Attack = ATTACKS[name]({
+  const attack: Attack = (typeof which === 'string' ? ATTACKS[which] : which)({
     world,
     sim,
     rng: seededRng(world.seed, seed),

@@ -1,5 +1,6 @@
 /** A member that proposes altered terms at every turn, and deals and signs only in those attempts. */
 
+import { checkCommittee, checkTerms } from '../../../../kms/epoch/act/permit.ts'
 import { nextCommittee } from '../../../../kms/epoch/rules/state.ts'
 import { toHex } from '../../../../sdk/bytes.ts'
 import { thresholdOf } from '../../../../sdk/crypto/bls.ts'
@@ -22,7 +23,7 @@ import { type Attacker, proposalOf, sendToAll } from './proposer.ts'
 type Attack = { tamper: Tamper; withholds: true; act(): Promise<void> }
 
 /** The proposal that an honest member would make now, if it knew every running member's key. */
-export function honestProposal(world: World, { node, identity }: SimNode): Proposal | undefined {
+function honestProposal(world: World, { node, identity }: SimNode): Proposal | undefined {
   if (node?.cache === undefined) return undefined
   const { runtime, peerKeys } = node.cache
   const [{ log }, view] = [runtime.state(), runtime.view()]
@@ -92,7 +93,10 @@ export function proposesInstead(
   }
 }
 
-/** Tries the mutants of an honest proposal (`mutants.ts`) in random order, until one is accepted. */
+/**
+ * Tries the mutants of an honest proposal (`mutants.ts`), in random order or the shortest first,
+ * until one is accepted.
+ */
 export function proposesMutants({ world, sim }: Attacker): Attack {
   const forge: Forger = (operator, statement) =>
     operator === sim.identity.info.address
@@ -106,24 +110,33 @@ export function proposesMutants({ world, sim }: Attacker): Attack {
     if (made.name !== name) {
       const bytes = await proposalOf(sim, honest)
       donor ??= bytes
-      const ranked = FORMS.proposal(bytes, [donor], forge).map(({ value }) => ({
-        value,
-        rank: world.dice.below(2 ** 30),
-      }))
-      const byTerms = new Map(
-        ranked
-          .flatMap((mutant) => {
-            const terms = unlessRefused(() => parseProposal(mutant.value))?.terms
-            return terms ? [[attemptIdOf(world.domain, terms), mutant] as const] : []
-          })
-          .reverse(),
-      )
+      const byTerms = new Map<string, Uint8Array>()
+      for (const { value } of FORMS.proposal(bytes, [donor], forge)) {
+        const mutant = unlessRefused(() => parseProposal(value))
+        if (mutant && isPlausible(world, sim, mutant))
+          byTerms.set(attemptIdOf(world.domain, mutant.terms), value)
+      }
       byTerms.delete(attemptIdOf(world.domain, honest.terms))
-      const mutants = [...byTerms.values()]
-        .sort((a, b) => a.rank - b.rank)
-        .map(({ value }) => value)
+      const mutants: Uint8Array[] = []
+      for (const value of byTerms.values())
+        mutants.splice(world.dice.below(mutants.length + 1), 0, value)
+      // Even a refused proposal changes what its receivers know, so the order matters.
+      if (world.dice.chance(0.7)) mutants.sort((a, b) => a.length - b.length)
       made = { name, mutants }
     }
     return made.mutants
   })
+}
+
+/**
+ * Whether the proposal passes the checks that depend only on the chain. To save time, the others
+ * are not sent. A check that is missing from the product is missing here too.
+ */
+function isPlausible({ chain, domain }: World, { node }: SimNode, proposal: Proposal): boolean {
+  const { terms } = proposal
+  if (node?.cache === undefined || checkTerms(node.cache, terms) !== undefined) return false
+  const last = lastWinner(node.cache.runtime.state().log)
+  return (
+    checkCommittee(domain, proposal, chain.membersAt(terms.configBlock.number), last) === undefined
+  )
 }
