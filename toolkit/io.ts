@@ -19,6 +19,11 @@ export type RegistryImage = {
 export type Io = {
   /** Standard output, for results. */
   out: (text: string) => void
+  /**
+   * For output of any size. Resolves once the reader has taken the lines; with `false` if it has closed
+   * the pipe. Without it, a command calls `out` for each line.
+   */
+  outLines?: (lines: readonly string[]) => Promise<boolean>
   /** Standard error, for progress and errors. */
   err: (text: string) => void
   /** @throws EigenxError INPUT_TOO_LARGE above the limit, and file system errors. */

@@ -1,8 +1,10 @@
 /** `logs`: decrypts the output of a pod that was prepared with `--logs-to`. @module */
 import { createReadStream } from 'node:fs'
+import { setFlagsFromString } from 'node:v8'
 import { printable } from '../../sdk/node/printable.ts'
 import { type ExitCode, type Io, systemReason, UsageError } from '../io.ts'
-import { createLogReader, splitLines } from '../logs/reader.ts'
+import { decodeChunks } from '../logs/input.ts'
+import { pipeLogs } from '../logs/pipe.ts'
 import { readDeveloperKey, SECRETS_KEY } from '../release/secrets/keys.ts'
 
 export async function decryptLogs(io: Io, file: string, keyPath?: string): Promise<ExitCode> {
@@ -15,16 +17,17 @@ export async function decryptLogs(io: Io, file: string, keyPath?: string): Promi
     throw new UsageError('expected logs on standard input: kubectl logs POD | eigenx-tee logs')
   // The author of a log line must not control the reader's terminal.
   const show = (text: string): string => text.split('\t').map(printable).join('\t')
-  const reader = createLogReader(key.identities, {
-    line: (text) => io.out(process.stdout.isTTY ? show(text) : text),
+  // Buffers and OpenSSL objects are freed only when V8 collects its young generation, so that stays small.
+  if (io.outLines) setFlagsFromString('--semi-space-growth-factor=1')
+  const { decrypted, unreadable, plain } = await pipeLogs(readChunks(file), key.identities, {
+    async write(lines) {
+      const shown = process.stdout.isTTY ? lines.map(show) : lines
+      if (io.outLines) return io.outLines(shown)
+      for (const line of shown) io.out(line)
+      return true
+    },
     notice: (text) => io.err(show(`eigenx-tee: ${text}`)),
   })
-  for await (const line of splitLines(readChunks(file))) {
-    await reader.read(line)
-    // The reader closed the pipe, as `| head` does.
-    if (process.stdout.errored) break
-  }
-  const { decrypted, unreadable, plain } = reader.end()
   if (unreadable > 0) {
     const total = decrypted + unreadable
     io.err(
@@ -37,12 +40,12 @@ export async function decryptLogs(io: Io, file: string, keyPath?: string): Promi
   return plain > 0 ? 1 : 0
 }
 
-async function* readChunks(file: string): AsyncGenerator<Uint8Array> {
+async function* readChunks(file: string): AsyncGenerator<string> {
   try {
-    yield* file === '-' ? process.stdin : createReadStream(file)
+    yield* decodeChunks(file === '-' ? process.stdin : createReadStream(file))
   } catch (cause) {
-    throw new UsageError(
-      `cannot read ${file === '-' ? 'standard input' : file}: ${systemReason(cause)}`,
-    )
+    const isOfZlib = String(Object(cause).code).startsWith('Z_')
+    const reason = isOfZlib ? 'its gzip data is damaged or cut off' : systemReason(cause)
+    throw new UsageError(`cannot read ${file === '-' ? 'standard input' : file}: ${reason}`)
   }
 }

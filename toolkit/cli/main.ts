@@ -19,6 +19,11 @@ const noColor = process.env.NO_COLOR !== undefined && process.env.NO_COLOR !== '
 
 const io: Io = {
   ...openOutput(),
+  outLines: (lines) =>
+    new Promise((resolve) => {
+      const text = lines.length === 0 ? '' : `${lines.join('\n')}\n`
+      process.stdout.write(text, (error) => resolve(!error))
+    }),
   readFile: readFileBounded,
   listFolder: async (path) => ((await stat(path)).isDirectory() ? readdir(path) : undefined),
   readStdin: (limit) => collectBounded(process.stdin, limit),

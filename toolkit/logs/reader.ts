@@ -1,16 +1,20 @@
 /**
- * Turns the lines of `kubectl logs`, or of a log store, back into the containers' output. The host
- * writes this input: it may drop, repeat and reorder lines, and add its own.
+ * Turns encrypted lines back into the containers' output. The host writes this input: it may drop,
+ * repeat and reorder lines, and add its own.
  * @module
  */
-import { Decrypter } from 'age-encryption'
-import { LINE_MARKER, type Piece, parsePiece } from '../../helper/logs/line.ts'
+import { type Piece, parsePiece } from '../../helper/logs/line.ts'
+import { createDecrypter } from './decrypt.ts'
+import { type Entry, readText } from './entries.ts'
+import { MAX_LINE_BYTES } from './input.ts'
 
-/** A longer line, of the input or of a container, is split. */
-export const MAX_LINE_BYTES = 1024 * 1024
 /** Container runs whose position is kept. The one that was silent longest is evicted. */
-const MAX_STREAMS = 256
-const ENCRYPTED = new RegExp(`${LINE_MARKER}((?:[A-Za-z0-9+/=]|\\\\/)*)`, 'g')
+const MAX_STREAMS = 2048
+/** Separate ranges of one run's output that are known to be printed. The oldest is evicted. */
+const MAX_RANGES = 128
+/** Of the unfinished lines of all runs together. Above it, a line is split. */
+const MAX_UNFINISHED_BYTES = 16 * 1024 * 1024
+const NOTHING = Buffer.alloc(0)
 
 export type LogSink = {
   /** One line of output, without its line feed. */
@@ -20,85 +24,102 @@ export type LogSink = {
 
 export type LogCounts = { decrypted: number; unreadable: number; plain: number }
 
-/** `rest` is the start of a line whose end is in a later piece. */
-type Stream = { next: number; prefix: string; rest: Buffer }
+export type LogReader = {
+  add: (entry: Entry) => void
+  /** For one line of `kubectl logs`. */
+  read: (line: string) => void
+  end: () => LogCounts
+}
 
-export function createLogReader(identities: readonly string[], sink: LogSink) {
-  const decrypter = new Decrypter()
-  for (const identity of identities) decrypter.addIdentity(identity)
+type Range = readonly [start: number, end: number]
+/**
+ * `rest` is the start of a line whose end is in a later piece. Its `prefix` is a copy, because a substring
+ * would keep a whole chunk of the input in memory.
+ */
+type Stream = { next: number; printed: Range[]; prefix: Buffer; rest: Buffer }
+
+export function createLogReader(identities: readonly string[], sink: LogSink): LogReader {
+  const decrypt = createDecrypter(identities)
   const streams = new Map<string, Stream>()
   const counts: LogCounts = { decrypted: 0, unreadable: 0, plain: 0 }
+  let unfinished = 0
 
-  function flush(stream: Stream): void {
-    if (stream.rest.length > 0) sink.line(stream.prefix + stream.rest.toString())
-    stream.rest = Buffer.alloc(0)
+  function setRest(stream: Stream, rest: Buffer, prefix = ''): void {
+    unfinished += rest.length - stream.rest.length
+    stream.rest = rest.length > 0 ? Buffer.from(rest) : NOTHING
+    stream.prefix = rest.length > 0 ? Buffer.from(prefix) : NOTHING
   }
 
-  function add({ stream: id, offset, bytes }: Piece, prefix: string): void {
-    const stream = streams.get(id) ?? { next: 0, prefix, rest: Buffer.alloc(0) }
+  function flush(stream: Stream): void {
+    if (stream.rest.length > 0) sink.line(`${stream.prefix}${stream.rest}`)
+    setRest(stream, NOTHING)
+  }
+
+  function streamOf(id: string): Stream {
+    const stream = streams.get(id) ?? { next: 0, printed: [], prefix: NOTHING, rest: NOTHING }
     streams.delete(id)
     streams.set(id, stream)
-    if (offset !== stream.next) {
-      flush(stream)
-      sink.notice(prefix + describeGap(stream.next, offset))
-    }
-    let text = Buffer.concat([stream.rest, bytes])
-    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n')) {
-      sink.line(prefix + text.toString('utf8', 0, end))
-      text = text.subarray(end + 1)
-    }
-    Object.assign(stream, { next: offset + bytes.length, prefix, rest: text })
-    if (text.length >= MAX_LINE_BYTES) flush(stream)
     for (const [oldId, old] of streams) {
       if (streams.size <= MAX_STREAMS) break
       flush(old)
       streams.delete(oldId)
     }
+    return stream
+  }
+
+  function print({ stream: id, offset, bytes }: Piece, prefix: string): void {
+    const stream = streamOf(id)
+    const next = offset + bytes.length
+    if (stream.printed.some(([start, end]) => start <= offset && next <= end)) return
+    stream.printed = withRange(stream.printed, [offset, next])
+    if (offset !== stream.next) {
+      flush(stream)
+      sink.notice(prefix + describeGap(stream.next, offset))
+    }
+    stream.next = next
+    const text = stream.rest.length > 0 ? Buffer.concat([stream.rest, bytes]) : bytes
+    const end = text.lastIndexOf('\n')
+    if (end >= 0)
+      for (const line of text.toString('utf8', 0, end).split('\n')) sink.line(prefix + line)
+    setRest(stream, text.subarray(end + 1), prefix)
+    if (stream.rest.length >= MAX_LINE_BYTES || unfinished > MAX_UNFINISHED_BYTES) flush(stream)
+  }
+
+  function add(entry: Entry): void {
+    if ('plain' in entry) {
+      if (entry.plain.trim() !== '') counts.plain++
+      sink.line(entry.plain)
+      return
+    }
+    const message = decrypt(Buffer.from(entry.base64, 'base64'))
+    const piece = message && parsePiece(message)
+    counts[piece === undefined ? 'unreadable' : 'decrypted']++
+    if (piece !== undefined) print(piece, entry.prefix)
+    // Reported at once, because the input never ends with --follow.
+    else if (counts.unreadable === 1) sink.notice('cannot decrypt a line')
   }
 
   return {
-    async read(line: string): Promise<void> {
-      const all = [...line.matchAll(ENCRYPTED)]
-      if (all.length === 0) {
-        if (line.trim() !== '') counts.plain++
-        return sink.line(line)
-      }
-      for (const { 0: whole, 1: base64 = '', index } of all) {
-        const message = await decrypter
-          .decrypt(Buffer.from(base64, 'base64'))
-          .catch(() => undefined)
-        const piece = message && parsePiece(Buffer.from(message))
-        counts[piece === undefined ? 'unreadable' : 'decrypted']++
-        // Reported at once, because the input never ends with --follow.
-        if (piece === undefined && counts.unreadable === 1) sink.notice('cannot decrypt a line')
-        // What --prefix and --timestamps add is kept. A JSON record around the line is not.
-        const isLast = all.length === 1 && line.slice(index + whole.length).trim() === ''
-        if (piece !== undefined) add(piece, isLast ? line.slice(0, index) : '')
-      }
-    },
-    end(): LogCounts {
+    add,
+    read: (line) => readText(line).forEach(add),
+    end() {
       for (const stream of streams.values()) flush(stream)
       return counts
     },
   }
 }
 
+function withRange(ranges: readonly Range[], added: Range): Range[] {
+  const touches = ([start, end]: Range): boolean => start <= added[1] && added[0] <= end
+  const bounds = [added, ...ranges.filter(touches)].flat()
+  const others = ranges.filter((range) => !touches(range)).slice(1 - MAX_RANGES)
+  return [...others, [Math.min(...bounds), Math.max(...bounds)]]
+}
+
 function describeGap(expected: number, offset: number): string {
-  if (offset < expected) return `what follows is repeated or out of order (byte ${offset})`
+  if (offset < expected)
+    return `what follows is out of order (byte ${offset}); export the oldest record first`
   return expected === 0
     ? `the first ${offset} bytes of this container’s output are not in the input`
     : `${offset - expected} bytes are missing here`
-}
-
-/** The lines of a UTF-8 or UTF-16 text, as they arrive. PowerShell's `>` writes UTF-16. */
-export async function* splitLines(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  let decoder: InstanceType<typeof TextDecoder> | undefined
-  let rest = ''
-  for await (const chunk of chunks) {
-    decoder ??= new TextDecoder(chunk[0] === 0xff && chunk[1] === 0xfe ? 'utf-16le' : 'utf-8')
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split(/\r?\n/)
-    rest = (lines.at(-1) ?? '').length < MAX_LINE_BYTES ? (lines.pop() ?? '') : ''
-    yield* lines
-  }
-  if (rest !== '') yield rest
 }

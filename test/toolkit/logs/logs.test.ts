@@ -59,10 +59,10 @@ describe('logs', () => {
     expect(await read(input)).toMatchObject({ code: 0, out: ['one', 'two'], err: [] })
   })
 
-  it('reports a missing start, a gap and a repetition, and joins nothing across them', async () => {
+  it('reports a missing start and a gap, joins nothing across them, and drops a repetition', async () => {
     const { out, err } = await read(line(5, 'cut') + line(20, 'next\n') + line(20, 'next\n'))
-    expect(out).toEqual(['cut', 'next', 'next'])
-    expect(err.join('\n')).toMatch(/first 5 bytes.*\n.*12 bytes are missing.*\n.*repeated/)
+    expect(out).toEqual(['cut', 'next'])
+    expect(err.join('\n')).toMatch(/first 5 bytes.*\n.*12 bytes are missing here$/)
   })
 
   it.each([

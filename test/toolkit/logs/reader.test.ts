@@ -25,7 +25,7 @@ test('a damaged line is counted and reported, and never read as other output', a
       const line = encryptLine({ stream: 'a'.repeat(16), offset, bytes }, recipients).trimEnd()
       offset += bytes.length
       const at = LINE_MARKER.length + ((change?.[0] ?? 0) % (line.length - LINE_MARKER.length))
-      await reader.read(change ? line.slice(0, at) + change[1] + line.slice(at + 1) : line)
+      reader.read(change ? line.slice(0, at) + change[1] + line.slice(at + 1) : line)
     }
     const { decrypted, unreadable } = reader.end()
     expect(decrypted + unreadable).toBe(given.length)

@@ -3,6 +3,8 @@ import { bech32 } from '@scure/base'
 import { parseKeystore } from '../../../kms/custody/keystore.ts'
 import { nameOf, parsePlace } from '../../../kms/releases/store.ts'
 import { toBase64Url, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { createDecrypter } from '../../../toolkit/logs/decrypt.ts'
+import { createEntryParser } from '../../../toolkit/logs/entries.ts'
 import { parseImageConfig } from '../../../toolkit/release/registry/image-config.ts'
 import {
   fingerprint,
@@ -23,6 +25,14 @@ const target = (name: string, seed: string | object, parse: (text: string) => un
   prepare: () => total(ofText(parse)),
   cost: 1,
 })
+
+function parseLogExport(text: string): unknown {
+  const parser = createEntryParser()
+  const segments = text.split('\n').map((line) => ({ text: line, isCut: line.endsWith('#') }))
+  return [...segments.flatMap(parser.write), ...parser.end()]
+}
+const LOG_LINE = 'eigenx-log-v1:AAAA'
+const AGE_FILE = 'age-encryption.org/v1\n-> X25519 *\n*\n--- *\n*'.replaceAll('*', 'B'.repeat(43))
 
 const summary = {
   revision: fingerprint('000000'),
@@ -45,6 +55,7 @@ const signer = {
   identity: bech32.encodeFromBytes('AGE-SECRET-KEY-', secret).toUpperCase(),
   recipient: bech32.encodeFromBytes('age', x25519.getPublicKey(secret)),
 }
+const decryptLog = createDecrypter([signer.identity])
 const members = [signer.recipient, bech32.encodeFromBytes('age', secret)]
 const root = startTeam(scopeOf(index.target), [signer.recipient], 1)
 const team = changeTeam([root], members, signer, 2)
@@ -104,5 +115,12 @@ export const RELEASE_TARGETS: readonly Target[] = [
   target('image-config', { os: 'linux', config: { Cmd: ['a'], Volumes: { '/a': {} } } }, (text) =>
     parseImageConfig(tryJson(text), 'file'),
   ),
+  target(
+    'log-json',
+    [{ time: 1800000000, pod: 'a', log: `{"log":"${LOG_LINE}"}` }],
+    parseLogExport,
+  ),
+  target('log-csv', `time,message\n1800000000,"${LOG_LINE}"\n`, parseLogExport),
+  target('log-age-file', AGE_FILE, (text) => decryptLog(Buffer.from(text))),
   target('keystore', { crypto }, parseKeystore),
 ]

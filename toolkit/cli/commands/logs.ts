@@ -10,14 +10,14 @@ export function addLogsCommand(program: Command, { io, exit }: Context): void {
     .description('decrypt the logs of a pod that was prepared with --logs-to')
     .argument(
       '[file]',
-      'output of kubectl logs, or an export of a log store; - is standard input',
+      'output of kubectl logs, or an export of a log store as text, JSON or CSV; - is standard input',
       '-',
     )
     .option(...SECRETS_KEY_OPTION)
     .addHelpText(
       'after',
       help(
-        'Prefixes and timestamps are kept, and lines that are not encrypted pass unchanged. Gaps are reported on standard error. Exit code 1 if a line cannot be decrypted, or if the input has only other lines.',
+        'Each record keeps its time and pod, repeated records are printed once, and lines that are not encrypted pass unchanged. Gaps are reported on standard error. Exit code 1 if a line cannot be decrypted, or if the input has only other lines.',
         '$ kubectl logs wallet --follow | eigenx-tee logs',
         '$ kubectl logs wallet --previous --timestamps | eigenx-tee logs --key identity.txt',
       ),

@@ -1,0 +1,155 @@
+/**
+ * Finds the records in JSON of any size, without holding the document. A record is a value at the top,
+ * or an item of an array. Pure.
+ * @module
+ */
+import { LINE_MARKER } from '../../helper/logs/line.ts'
+import { tryJson } from '../../sdk/bytes.ts'
+import { MAX_LINE_BYTES, type Segment } from './input.ts'
+import { addField, isTime, mergeOrigin, type Origin } from './origin.ts'
+
+const MAX_DEPTH = 64
+const MAX_COLUMNS = 1024
+const LITERAL = /^(?:true|false|null|-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)$/
+
+/** `texts` are the strings that contain an encrypted line. */
+export type JsonRecord = { origin: Origin; texts: string[] }
+
+/** An object or array that is still open. */
+type Frame = JsonRecord & {
+  isArray: boolean
+  /** The key under which its parent has it. */
+  name: string
+  /** The key whose value comes next. */
+  key: string | undefined
+  items: number
+  /** CloudWatch Logs Insights writes each field as `{ "field": NAME, "value": VALUE }`. */
+  field: string | undefined
+}
+
+export type JsonScanner = {
+  /** @returns The rest of the segment from where it is not JSON, if there is such a place. */
+  write: (segment: Segment) => string | undefined
+  isOpen: () => boolean
+  /** Emits the records of a document that is cut off. */
+  end: () => void
+}
+
+export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScanner {
+  const frames: Frame[] = []
+  /** Azure Monitor names the `columns` once, and then lists `rows` of values. */
+  let columns: string[] = []
+  let carried = ''
+  let heldBytes = 0
+
+  function emitFrame(frame: Frame): void {
+    // Loki names the pod once for all records of a stream.
+    const origin: Origin = Object.assign({}, ...frames.map((one) => one.origin), frame.origin)
+    emit({ origin, texts: frame.texts.splice(0) })
+  }
+
+  function close(): void {
+    const [frame, parent] = [frames.pop(), frames.at(-1)]
+    if (frame === undefined) return
+    if (parent !== undefined && (!parent.isArray || frame.field !== undefined)) {
+      mergeOrigin(parent.origin, frame.origin)
+      parent.texts = parent.texts.concat(frame.texts)
+    } else if (frame.texts.length > 0 || frame.origin.message) {
+      for (const text of frame.texts) heldBytes -= text.length
+      emitFrame(frame)
+    }
+  }
+
+  function nameNext({ isArray, name, key, field, items }: Frame, value: string): string {
+    if (!isArray) return key === 'value' && field !== undefined ? field : `${name}.${key}`
+    const list = frames.at(-2)?.name
+    if (list === 'rows') return columns[items] ?? ''
+    if (list === 'values' && items === 1) return 'line'
+    return name === '' && isTime(value) ? 'time' : name
+  }
+
+  function addValue(frame: Frame, value: string): void {
+    const { key, items } = frame
+    if (value.includes(LINE_MARKER)) {
+      frame.texts.push(value)
+      heldBytes += value.length
+    } else if (key === 'field' && items === 0) frame.field = value
+    else if (key === 'name' && frames.at(-2)?.name === 'columns') {
+      if (columns.length < MAX_COLUMNS) columns.push(value.slice(0, 64))
+    } else addField(frame.origin, nameNext(frame, value), value)
+    if (heldBytes < MAX_LINE_BYTES) return
+    for (const one of frames) if (one.texts.length > 0) emitFrame(one)
+    heldBytes = 0
+  }
+
+  /** @returns Whether JSON can have this token here. */
+  function take(token: string): boolean {
+    const frame = frames.at(-1)
+    if (token === '}' || token === ']') {
+      if (frame?.isArray !== (token === ']')) return false
+      close()
+      return true
+    }
+    const text = token.startsWith('"') ? tryJson(token) : undefined
+    if (frame?.isArray === false && frame.key === undefined) {
+      if (typeof text === 'string') frame.key = text
+      return frame.key !== undefined
+    }
+    if (token === '{' || token === '[') {
+      if (frames.length === MAX_DEPTH) return false
+      const name = frame?.key ?? ''
+      if (name === 'columns') columns = []
+      frames.push({
+        isArray: token === '[',
+        name,
+        key: undefined,
+        items: 0,
+        field: undefined,
+        origin: {},
+        texts: [],
+      })
+    } else if (frame && typeof text === 'string') addValue(frame, text)
+    else if (frame && LITERAL.test(token)) addValue(frame, token === 'null' ? '' : token)
+    else return false
+    if (frame) {
+      frame.key = undefined
+      frame.items++
+    }
+    return true
+  }
+
+  function end(): void {
+    while (frames.length > 0) close()
+  }
+
+  return {
+    write({ text: added, isCut }) {
+      const text = carried + added
+      carried = ''
+      const tokens = /["[\]{}]|[^\s,:"[\]{}]+/g
+      for (let found = tokens.exec(text); found !== null; found = tokens.exec(text)) {
+        if (found[0] === '"') tokens.lastIndex = findStringEnd(text, found.index)
+        const token = text.slice(found.index, tokens.lastIndex)
+        if (isCut && tokens.lastIndex === text.length && token.length < MAX_LINE_BYTES)
+          carried = token
+        else if (!take(token)) {
+          end()
+          return text.slice(found.index)
+        }
+      }
+      return undefined
+    },
+    isOpen: () => frames.length > 0 || carried !== '',
+    end,
+  }
+}
+
+/** @returns The index after the closing quote, or the text's length if there is none. */
+function findStringEnd(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0
+    while (text[at - 1 - backslashes] === '\\') backslashes++
+    if (backslashes % 2 === 0) return at + 1
+  }
+  return text.length
+}
