@@ -20,6 +20,7 @@ import { helperMemoryRows } from './helper-memory.ts'
 import { herdModelRows, herdRows } from './herd.ts'
 import { inspectRows, OWN_CONTRACTS } from './inspect.ts'
 import { logRows } from './log.ts'
+import { logReaderRows } from './log-reader.ts'
 import { logUnitRows } from './log-unit.ts'
 import { memoryRows } from './memory.ts'
 import { overloadRows } from './overload.ts'
@@ -61,6 +62,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   providers: alone(providerRows),
   reshare: alone(reshareRows),
   waiting: alone(waitingRows),
+  'log-reader': alone(logReaderRows),
   'log-unit': alone(logUnitRows),
   volume: alone(volumeRows),
   thirty: alone(largeSetRows),
