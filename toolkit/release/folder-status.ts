@@ -7,7 +7,7 @@ import { type ProbedUrl, type ProbeOptions, probeBootstrapUrls } from './bootstr
 import { readReleaseFolder } from './folder.ts'
 import { readPredecessors } from './predecessors.ts'
 import { isSame, parseReleaseInfo, workloadId } from './release-info.ts'
-import { type GuestService, readGuestService } from './served-guests.ts'
+import { type GuestService, readGuestService, readReleasedPod } from './served-guests.ts'
 import {
   describeWait,
   formatTime,
@@ -45,11 +45,12 @@ export async function readStatus(
   options: ChainOptions & ProbeOptions,
 ): Promise<FolderStatus> {
   const { config, content, label } = await readReleaseFolder(io, folder)
+  const pod = await readReleasedPod(io, folder, config)
   return withAppChain<FolderStatus>(config, options, async (chain) => {
     const [view, bootstrap, guests] = await Promise.all([
       readView(chain),
       probeBootstrapUrls(config, options),
-      readGuestService(config, content.publicEnv, options, io.now().getTime() / 1000),
+      readGuestService(config, content.publicEnv, options, io.now().getTime() / 1000, pod),
     ])
     const { releases, served } = view
     return {

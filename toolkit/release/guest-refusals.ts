@@ -16,12 +16,10 @@ import { pinItems, refusesUnhardenedBoot } from './pins.ts'
 /** Bounds the work that one operator's policy can cause. */
 const MAX_CANDIDATES = 128
 
-export type PodRelease = {
-  publicEnv: Readonly<Record<string, string>>
-  /** `[attestation]` of the release's eigenx.toml, if it is known. */
-  helper: Pick<EigenxConfig['attestation'], 'method' | 'reportData'> | undefined
-  nowSeconds: number
-}
+/** What a release folder says about how its pod attests. */
+export type ReleasedPod = Pick<EigenxConfig['attestation'], 'method' | 'reportData'> & { isPeerPod?: boolean }
+
+type PodRelease = { publicEnv: Readonly<Record<string, string>>; pod: ReleasedPod | undefined; nowSeconds: number }
 
 /** A guest that a pod might boot, with the registers that are known. */
 export type Candidate = GuestIdentity & { method: string; requireSecureBoot?: false }
@@ -57,13 +55,13 @@ export const NO_METHOD = 'enables no method that the release allows'
 export function whyPodIsRefused(
   policy: PublishedPolicy,
   guest: Candidate,
-  { publicEnv, helper, nowSeconds }: PodRelease,
+  { publicEnv, pod, nowSeconds }: PodRelease,
 ): string | undefined {
   if (!policy.methods.includes(guest.method)) return NO_METHOD
   const marks = pinItems(publicEnv[PIN_KEYS.refusedMarks])
   const refusesV1 =
     policy.settings.accept_report_data_v1 === false || marks.includes('report-data-v1')
-  if (helper?.reportData === 'v1' && refusesV1) return 'refuses report_data = "v1" of eigenx.toml'
+  if (pod?.reportData === 'v1' && refusesV1) return 'refuses report_data = "v1" of eigenx.toml'
   const binding = publicEnv[PIN_KEYS.minBinding]
   const needsOptIn = policy.settings.self_asserted_needs_opt_in === true
   const wanted = {

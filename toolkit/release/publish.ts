@@ -5,6 +5,7 @@
  * @module
  */
 
+import { type ReleasedPod } from './guest-refusals.ts'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import type { ChainStep } from '../../kms/chain/steps.ts'
 import {
@@ -52,7 +53,7 @@ import { isSame } from './release-info.ts'
 import { chooseRollback } from './rollback.ts'
 import { readSecrets } from './secrets/store.ts'
 import { sendSteps, type Unsigned } from './send.ts'
-import { type GuestService, readGuestService } from './served-guests.ts'
+import { type GuestService, readGuestService, readReleasedPod } from './served-guests.ts'
 import { describeTransfer, nameOf } from './status.ts'
 import { requireReadable } from './stored-releases.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
@@ -142,7 +143,7 @@ export async function publishFolder(
         now,
         content,
         options,
-        true,
+        await readReleasedPod(io, path, folder.config),
       )
       if (refusal !== undefined) throw refusal
       isGuestServed = isConfirmed
@@ -162,7 +163,7 @@ async function checkGuests(
   { timelock, current, pending, latest }: AppReleases,
   content: ReleaseContent,
   options: ChainOptions & ProbeOptions,
-  isOwnConfig: boolean,
+  pod?: ReleasedPod,
 ): Promise<GuestService> {
   const lock = timelock?.pending
   const isWaiting = lock !== undefined && lock.state !== 'expired' && isSame(pending, content)
@@ -170,7 +171,7 @@ async function checkGuests(
   const delay = isImmediate ? 0 : (timelock?.delaySeconds ?? 0)
   const wait = isWaiting ? Math.max(0, lock.readyAt - latest.timestamp) : delay
   const at = io.now().getTime() / 1000 + wait
-  const service = await readGuestService(config, content.publicEnv, options, at, isOwnConfig)
+  const service = await readGuestService(config, content.publicEnv, options, at, pod)
   for (const warning of service.warnings) io.err(printableLines(`warning: ${warning}`))
   return service
 }
@@ -197,7 +198,7 @@ export async function rollBack(
     )
     io.err(`Back to release ${nameOf(content)}. Deploy its pod.yaml, and revert your sources.`)
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
-    await checkGuests(io, config, releases, content, options, false)
+    await checkGuests(io, config, releases, content, options)
     return apply(
       io,
       chain,

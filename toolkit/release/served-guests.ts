@@ -1,5 +1,8 @@
 /** Whether a threshold of operators serves a guest of a release, by their published policies. @module */
 
+import { RELEASE_FILE } from './folder.ts'
+import { type Io, readIfThere } from '../io.ts'
+import { join } from 'node:path'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
 import { fetchPolicy } from '../../kms/peer/policy.ts'
@@ -14,7 +17,7 @@ import {
   type Candidate,
   listCandidates,
   NO_METHOD,
-  type PodRelease,
+  type ReleasedPod,
   whyPodIsRefused,
 } from './guest-refusals.ts'
 import { usablePlatforms } from './method.ts'
@@ -26,6 +29,9 @@ type PublicEnv = Readonly<Record<string, string>>
 export const ONLY_WITH_SECURE_BOOT =
   'The operators serve the Azure image only with Secure Boot, which a peer pod lacks by default. Build the image with "image podvm": docs/how-to/azure.md.'
 
+const ONLY_ON_BARE_METAL =
+  'The pod is a peer pod, but the operators serve this release only on bare-metal guests. Name your cloud’s method in attestation.method and pins.methods, as "init --method" does.'
+
 export type GuestService = {
   warnings: string[]
   /** A threshold of operators is known to serve one guest of the release. */
@@ -34,16 +40,22 @@ export type GuestService = {
   refusal?: EigenxError<'QUORUM_NOT_REACHED'>
 }
 
+export async function readReleasedPod(io: Io, folder: string, { attestation }: EigenxConfig): Promise<ReleasedPod> {
+  // The manifest only refines a warning, so an unreadable one is no error here.
+  const manifest = await readIfThere(io, join(folder, 'pod.yaml'), RELEASE_FILE).catch(() => '')
+  return { ...attestation, isPeerPod: /\bruntimeClassName"?: ["']?kata-remote\b/.test(manifest ?? '') }
+}
+
 /**
  * @param atSeconds - When its pods will start, in Unix seconds.
- * @param isOwnConfig - Whether `config` is that release's. In a rollback it is a later release's.
+ * @param pod - Unknown in a rollback, where the folder holds a later release.
  */
 export async function readGuestService(
   config: EigenxConfig,
   publicEnv: PublicEnv,
   options: ChainOptions & ProbeOptions,
   atSeconds: number,
-  isOwnConfig = true,
+  pod?: ReleasedPod,
 ): Promise<GuestService> {
   if (options.probe === false) return { warnings: [] }
   const view = await withView(config, options, async (found) => found).catch(refusalAsNothing())
@@ -63,7 +75,7 @@ export async function readGuestService(
     new Map(policies),
     view.threshold,
     atSeconds,
-    isOwnConfig ? config.attestation : undefined,
+    pod,
   )
 }
 
@@ -73,7 +85,7 @@ export function assessPinnedGuests(
   operators: ReadonlyMap<string, PublishedPolicy | undefined>,
   needed: number,
   nowSeconds: number,
-  helper?: PodRelease['helper'],
+  pod?: ReleasedPod,
 ): GuestService {
   const known = new Map(
     [...operators].flatMap(([name, one]) => (one ? [[name, one] as const] : [])),
@@ -85,11 +97,11 @@ export function assessPinnedGuests(
   // Such a release is meant for owner signatures, so it may be published.
   if (offered.includes('ecdsa') && !offered.some(rowOfMethod))
     return { warnings: ['No method with hardware evidence is allowed, so no pod gets a key.'] }
-  const platforms = usablePlatforms(helper?.method, publicEnv)
+  const platforms = usablePlatforms(pod?.method, publicEnv)
   const refusalsOf = (guest: Candidate | undefined) =>
     [...known].flatMap(([operator, policy]) => {
       const message = guest
-        ? whyPodIsRefused(policy, guest, { publicEnv, helper, nowSeconds })
+        ? whyPodIsRefused(policy, guest, { publicEnv, pod, nowSeconds })
         : NO_METHOD
       return message === undefined
         ? []
@@ -98,6 +110,15 @@ export function assessPinnedGuests(
   const enabled = platforms.filter(({ method }) =>
     policies.some((policy) => policy.methods.includes(method)),
   )
+  const isCloud = (method: string): boolean => rowOfMethod(method)?.cloud !== undefined
+  // A network without a cloud's method may serve peer pods of a local hypervisor.
+  const needsCloud = pod?.isPeerPod === true && policies.some((policy) => policy.methods.some(isCloud))
+  const isServed = (guest: Candidate): boolean => known.size - refusalsOf(guest).length >= needed
+  const doubtAbout = (guest: Candidate): string | undefined => {
+    if (needsCloud && !isCloud(guest.method)) return ONLY_ON_BARE_METAL
+    const needsSecureBoot = guest.platform === 'azure' && !isServed({ ...guest, requireSecureBoot: false })
+    return needsSecureBoot ? ONLY_WITH_SECURE_BOOT : undefined
+  }
   const pinned = pinItems(publicEnv[PIN_KEYS.measurements])
   const guests = (pinned.length > 0 ? pinned : [undefined]).map((measurement) => {
     const candidates = enabled.flatMap((row) =>
@@ -106,26 +127,16 @@ export function assessPinnedGuests(
     const [refusals = refusalsOf(undefined)] = candidates
       .map(refusalsOf)
       .sort((a, b) => a.length - b.length || countVague(a) - countVague(b))
-    // The Cloud API Adaptor starts Azure VMs without Secure Boot.
-    const isConfirmed = candidates.some(
-      (guest) =>
-        known.size -
-          refusalsOf(guest.platform === 'azure' ? { ...guest, requireSecureBoot: false } : guest)
-            .length >=
-        needed,
-    )
     const got = operators.size - refusals.length
     const reasons = refusals.map(({ operator, message }) => `\n  ${operator} ${message}`).join('')
     const name = measurement
       ? `the pinned guest ${measurement.slice(0, 12)}…`
       : 'the best guest for this release'
     const text = `${unknown.length > 0 ? 'At most ' : ''}${got} of ${operators.size} operators serve ${name}, and ${needed} are needed:${reasons}`
-    return { got, refusals, text, isConfirmed }
+    return { got, refusals, text, served: candidates.filter(isServed) }
   })
   const lacking = guests.filter(({ got }) => got < needed)
   const warnings = lacking.map(({ text }) => text)
-  if (guests.some(({ got, isConfirmed }) => !isConfirmed && got - unknown.length >= needed))
-    warnings.push(ONLY_WITH_SECURE_BOOT)
   if (unknown.length > 0)
     warnings.push(
       `These operators are unreachable or older than 0.4.0, so their guests are unknown: ${unknown.join(', ')}.`,
@@ -140,7 +151,9 @@ export function assessPinnedGuests(
     warnings.push(
       `Pods get their key only on hosts that meet the stricter settings of these operators: ${[...stricter].map(([operator, setting]) => `${operator} (${setting})`).join(', ')}.`,
     )
-  if (guests.some(({ isConfirmed }) => isConfirmed)) return { warnings, isConfirmed: true }
+  const doubts = new Set(guests.flatMap(({ served }) => served.map(doubtAbout)))
+  if (doubts.has(undefined)) return { warnings, isConfirmed: true }
+  warnings.push(...[...doubts].flatMap((doubt) => doubt ?? []))
   const [best] = guests.toSorted((a, b) => b.got - a.got)
   if (best === undefined || best.got >= needed) return { warnings }
   const refusal = new EigenxError(

@@ -53,6 +53,14 @@ it('a release that refuses unhardened-boot is stopped only by operators known to
   await expect(checkMarks(2)).rejects.toMatchObject({ details: { needed: 3, got: 2 } })
 })
 
+it('a release that pins a SHA-256 PCR is stopped by operators of 0.4.0', async () => {
+  const config = parseEigenxToml(network.toml([`${network.url}/a`]))
+  network.tamper = (path, honest) => path.endsWith('/v2/info') ? { body: '{"features":["hardened-boot"]}' } : honest
+  const checkPin = (digits: number) => checkPinsKnown(config, { EIGENX_TEE_MEASUREMENTS: 'a'.repeat(digits) }, { rpcUrl: [] })
+  await checkPin(96)
+  await expect(checkPin(64)).rejects.toThrow(/64 digits/)
+})
+
 it('a bootstrap server does not decide who the operators are, if the chain can be read', async () => {
   const toml = `key_generations = [1, 0]\n${network.toml([`${network.url}/false`])}`
   const operators = log.members.map(({ address }) => ({ address, url: `${network.url}/false` }))

@@ -12,7 +12,7 @@ import { checkMethod } from '../../../toolkit/release/method.ts'
 import { projectPin } from '../../../toolkit/release/network/init-pins.ts'
 import { applySettings } from '../../../toolkit/release/network/settings.ts'
 import { followNetwork } from '../../../toolkit/release/network-pins.ts'
-import { assessPinnedGuests } from '../../../toolkit/release/served-guests.ts'
+import { assessPinnedGuests, readReleasedPod } from '../../../toolkit/release/served-guests.ts'
 import { operatorSettings } from '../../../toolkit/sim/rehearsal/network.ts'
 import { measurementOf, measurementsFile } from '../../kit/platforms.ts'
 import { NOW, SHARED } from '../../kms/config/policy-kit.ts'
@@ -125,6 +125,17 @@ it('a release whose pins refuse its own report data version is not served', asyn
     { reportData: 'v1' },
   )
   expect(warnings.join()).toContain('refuses report_data = "v1"')
+})
+
+it('a served bare-metal guest does not confirm a peer pod whose cloud image is refused', async () => {
+  const both = mergeTables(measurementsFile(PLATFORMS.snp, 'a'), measurementsFile(AZURE, 'b', { hardened_boot: false }))
+  const withClass = async (name: string) => {
+    const io = readerOf({ 'release/pod.yaml': `spec:\n  runtimeClassName: ${name}\n` })
+    const pod = await readReleasedPod(io, 'release', parseEigenxToml(configOf(APP)))
+    return assess(AZURE, [both], { EIGENX_TEE_METHODS: 'eigenx-snp,az-snp-vtpm' }, pod)
+  }
+  expect(await withClass('kata-qemu-snp')).toEqual({ warnings: [], isConfirmed: true })
+  expect(await withClass('kata-remote')).toEqual({ warnings: [expect.stringContaining('only on bare-metal')] })
 })
 
 describe('Azure', () => {
