@@ -36,6 +36,7 @@ const SCENARIOS: readonly (readonly [row: string, file: string, title: string])[
   ['CPU vendor', REQUESTS, 'the CPU vendor'],
   ['Microsoft', REQUESTS, 'Microsoft gets any key'],
   ['AWS', 'kms/authorize/aws.test.ts', 'AWS gets any key'],
+  ['Google, with', 'kms/authorize/gcp.test.ts', 'Google gets any key'],
   ['Token issuers', REQUESTS, 'whoever controls a token issuer’s JWKS'],
 ]
 

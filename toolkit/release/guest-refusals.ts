@@ -17,9 +17,15 @@ import { pinItems, refusesUnhardenedBoot } from './pins.ts'
 const MAX_CANDIDATES = 128
 
 /** What a release folder says about how its pod attests. */
-export type ReleasedPod = Pick<EigenxConfig['attestation'], 'method' | 'reportData'> & { isPeerPod?: boolean }
+export type ReleasedPod = Pick<EigenxConfig['attestation'], 'method' | 'reportData'> & {
+  isPeerPod?: boolean
+}
 
-type PodRelease = { publicEnv: Readonly<Record<string, string>>; pod: ReleasedPod | undefined; nowSeconds: number }
+type PodRelease = {
+  publicEnv: Readonly<Record<string, string>>
+  pod: ReleasedPod | undefined
+  nowSeconds: number
+}
 
 /** A guest that a pod might boot, with the registers that are known. */
 export type Candidate = GuestIdentity & { method: string; requireSecureBoot?: false }

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { type ReleasedPod } from './guest-refusals.ts'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import type { ChainStep } from '../../kms/chain/steps.ts'
 import {
@@ -41,6 +40,7 @@ import {
 } from './disclosure.ts'
 import { readFolderConfig, readPublishableFolder } from './folder.ts'
 import { activeOf, windowAfterRotation } from './generations.ts'
+import type { ReleasedPod } from './guest-refusals.ts'
 import { checkPublicEnv } from './limits.ts'
 import { checkMasterKey } from './master-key.ts'
 import { checkNeighbours } from './neighbours.ts'

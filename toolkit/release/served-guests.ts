@@ -1,7 +1,5 @@
 /** Whether a threshold of operators serves a guest of a release, by their published policies. @module */
 
-import { RELEASE_FILE } from './folder.ts'
-import { type Io, readIfThere } from '../io.ts'
 import { join } from 'node:path'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
@@ -11,8 +9,10 @@ import { PIN_KEYS } from '../../policy/judge/release.ts'
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { rowOfMethod } from '../../sdk/wire/platforms.ts'
+import { type Io, readIfThere } from '../io.ts'
 import type { ChainOptions } from './app-chain.ts'
 import type { ProbeOptions } from './bootstrap-probe.ts'
+import { RELEASE_FILE } from './folder.ts'
 import {
   type Candidate,
   listCandidates,
@@ -40,10 +40,17 @@ export type GuestService = {
   refusal?: EigenxError<'QUORUM_NOT_REACHED'>
 }
 
-export async function readReleasedPod(io: Io, folder: string, { attestation }: EigenxConfig): Promise<ReleasedPod> {
+export async function readReleasedPod(
+  io: Io,
+  folder: string,
+  { attestation }: EigenxConfig,
+): Promise<ReleasedPod> {
   // The manifest only refines a warning, so an unreadable one is no error here.
   const manifest = await readIfThere(io, join(folder, 'pod.yaml'), RELEASE_FILE).catch(() => '')
-  return { ...attestation, isPeerPod: /\bruntimeClassName"?: ["']?kata-remote\b/.test(manifest ?? '') }
+  return {
+    ...attestation,
+    isPeerPod: /\bruntimeClassName"?: ["']?kata-remote\b/.test(manifest ?? ''),
+  }
 }
 
 /**
@@ -70,13 +77,7 @@ export async function readGuestService(
         return [address, isAllowed ? await fetchPolicy({ address, socket }) : undefined] as const
       }),
   )
-  return assessPinnedGuests(
-    publicEnv,
-    new Map(policies),
-    view.threshold,
-    atSeconds,
-    pod,
-  )
+  return assessPinnedGuests(publicEnv, new Map(policies), view.threshold, atSeconds, pod)
 }
 
 /** @param operators - Their policies; `undefined` where none is known. */
@@ -112,11 +113,13 @@ export function assessPinnedGuests(
   )
   const isCloud = (method: string): boolean => rowOfMethod(method)?.cloud !== undefined
   // A network without a cloud's method may serve peer pods of a local hypervisor.
-  const needsCloud = pod?.isPeerPod === true && policies.some((policy) => policy.methods.some(isCloud))
+  const needsCloud =
+    pod?.isPeerPod === true && policies.some((policy) => policy.methods.some(isCloud))
   const isServed = (guest: Candidate): boolean => known.size - refusalsOf(guest).length >= needed
   const doubtAbout = (guest: Candidate): string | undefined => {
     if (needsCloud && !isCloud(guest.method)) return ONLY_ON_BARE_METAL
-    const needsSecureBoot = guest.platform === 'azure' && !isServed({ ...guest, requireSecureBoot: false })
+    const needsSecureBoot =
+      guest.platform === 'azure' && !isServed({ ...guest, requireSecureBoot: false })
     return needsSecureBoot ? ONLY_WITH_SECURE_BOOT : undefined
   }
   const pinned = pinItems(publicEnv[PIN_KEYS.measurements])

@@ -2,20 +2,23 @@
  * Boots a podVM under OVMF and swtpm, with every marker. Its network reaches only the test's own servers.
  * @module
  */
+
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
+import type { Google } from '../../../toolkit/sim/gcp.ts'
 import { startProgram } from '../../../toolkit/sim/program.ts'
+import { provisionGcpTpm } from '../../kit/gcp-swtpm.ts'
 import { startSwtpm } from '../../kit/swtpm.ts'
 import { type Files, writeFiles } from '../../toolkit/image/kit.ts'
 import { GATEWAY } from '../qemu.ts'
 import { type Shell, shellOn } from '../shell.ts'
 import { PARTS, shell } from './base.ts'
 import { addMarkers } from './markers.ts'
-import { PORT } from './stand-ins.ts'
+import { GOOGLE_CHAIN, PORT } from './stand-ins.ts'
 
 /** Generous: emulation is slow on a busy machine. */
 export const PODVM_MS = 1_800_000
@@ -25,6 +28,8 @@ export type PodVmLaunch = {
   disk: string
   /** The TPM's only active bank. Each further bank would hash the boot file twice more. */
   bank: string
+  /** Certifies an attestation key in the TPM, as on Compute Engine. */
+  google?: Google | undefined
   /** Files below /run. */
   userData: Files
   /** By port of GATEWAY, the socat address of a loopback port or Unix socket. */
@@ -38,12 +43,16 @@ export type RunningPodVm = { agent: Shell; forwarder: Shell; console: () => Prom
 /** @throws with the console's text if the guest ends before kata-agent and the forwarder run. */
 export async function bootPodVm(launch: PodVmLaunch, cleanup: Cleanup): Promise<RunningPodVm> {
   const { folder, disk } = launch
-  writeFiles(join(folder, 'user-data'), launch.userData)
+  writeFiles(join(folder, 'user-data'), {
+    ...launch.userData,
+    [GOOGLE_CHAIN]: launch.google?.chainPem,
+  })
   const markers = await addMarkers(folder, disk)
   await shell(
     `(cd user-data; tar -cf ../user-data.tar *)\nswtpm_setup --tpm2 --tpmstate . --pcr-banks ${launch.bank}`,
     folder,
   )
+  if (launch.google) await provisionGcpTpm(folder, launch.google)
   const tpm = await startSwtpm(folder, 'qemu')
   cleanup.add(tpm.stop)
   const forwards = new Map(launch.forwards).set(PORT.userData, `OPEN:${folder}/user-data.tar`)

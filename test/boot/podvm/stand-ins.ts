@@ -3,6 +3,7 @@
  * each give the test a shell, which has exactly the rights of that unit.
  * @module
  */
+import { GCP_VARIABLES } from '../../../certs/agent/gcp-tpm.ts'
 import {
   AA_SOCKET,
   BIN,
@@ -16,6 +17,8 @@ import { script } from '../stand-ins.ts'
 
 /** Ports of GATEWAY. */
 export const PORT = { attester: 1, agent: 2, forwarder: 3, userData: 4, cloudTpm: 5 } as const
+/** Below /run: the simulated CAs, which replace Google's root and the helper's download. */
+export const GOOGLE_CHAIN = '/test/google-chain.pem'
 /** Part of a file that no program of the guest reads. */
 export const UNUSED = 'an unused block of the root partition'
 
@@ -39,6 +42,7 @@ export const STAND_INS: Files = {
   '/unused': `${' '.repeat(8 << 20)}${UNUSED}${' '.repeat(8 << 20)}`,
   // The emulator can then reuse its translation of each library.
   '/etc/sysctl.d/emulator.conf': 'kernel.randomize_va_space = 0\n',
+  [`${UNITS}/eigenx-helper.service.d/simulator.conf`]: `[Service]\nEnvironment=${GCP_VARIABLES.chain}=/run${GOOGLE_CHAIN}\n`,
   '/media/cidata/.keep': '',
   '/usr/lib/systemd/network/20-wired.network': '[Match]\nName=en*\n[Network]\nDHCP=ipv4\n',
   '/usr/lib/repart.d/30-scratch.conf': '[Partition]\nType=linux-generic\nLabel=trusted_store\n',

@@ -8,6 +8,7 @@ import { CLOUD_NAMES, CLOUDS } from '../../../toolkit/image/podvm/clouds.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { SIMULATED_INSTANCE } from '../../../toolkit/sim/aws.ts'
 import { SIMULATED_ID_KEY } from '../../../toolkit/sim/azure.ts'
+import { SIMULATED_GCE } from '../../../toolkit/sim/gcp.ts'
 import { makeElf, writeFiles } from './kit.ts'
 import { makeDisk, makeEsp, makeUki } from './podvm-kit.ts'
 import { runPreflight } from './podvm-preflight.ts'
@@ -39,7 +40,13 @@ test.each(CLOUD_NAMES)(
     )
     const { status, stdout } = await runPreflight(cloud, out)
     expect(status, stdout).toBe(0)
-    expect(stdout).not.toContain(SIMULATED_INSTANCE)
+    for (const id of [SIMULATED_INSTANCE, ...Object.values(SIMULATED_GCE)])
+      expect(stdout).not.toContain(id)
+    if (cloud === 'gcp')
+      expect(await runPreflight(cloud, out, 0)).toMatchObject({
+        status: 1,
+        stdout: expect.stringMatching(/bad appraisal.*PCR 0/),
+      })
     const { attestation } = parse(readFileSync(join(out, 'measurements.toml'), 'utf8') + stdout)
     expect(Object(attestation).azure?.id_key_digests).toEqual(
       hasParavisor ? [SIMULATED_ID_KEY] : undefined,

@@ -1,4 +1,5 @@
 /** Runs the script of a podVM's preflight on the real doctor's findings about simulated evidence. @module */
+
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,6 +8,8 @@ import { parseAgentEvidence } from '../../../certs/agent/evidence.ts'
 import { parseSnpRoots } from '../../../certs/amd/anchors.ts'
 import { parseAwsRoots } from '../../../certs/aws/anchors.ts'
 import { awsUserData } from '../../../certs/aws/binding.ts'
+import { SEV_SNP_PCR0 } from '../../../certs/gcp/firmware.ts'
+import { GCP_METHOD, gcpExtraData } from '../../../certs/gcp/wire.ts'
 import { INTEL_ANCHORS } from '../../../certs/intel/anchors.ts'
 import { AWS_METHOD } from '../../../certs/platforms.ts'
 import { diagnoseEvidence } from '../../../helper/doctor/evidence.ts'
@@ -26,6 +29,7 @@ export async function runPreflight(cloud: Cloud, guest: string, changed?: number
   const computed = JSON.parse(read('recipe.json')).pcrs
   const pcrs = launchPcrs(CLOUDS[cloud].bank, initdata).map((value, index) => {
     if (index === changed) return Buffer.alloc(value.length, 1)
+    if (index === 0 && cloud === 'gcp') return SEV_SNP_PCR0
     return computed[`pcr${index}`] ? Buffer.from(computed[`pcr${index}`], 'hex') : value
   })
   const launch = { digest: new Uint8Array(), debug: false, pcrs }
@@ -38,9 +42,16 @@ export async function runPreflight(cloud: Cloud, guest: string, changed?: number
       tee: AWS_METHOD,
       nitroTpm: await vendor.nitroTpm(launch, awsUserData(evidence.report)),
     }
+  if (vendor.google && evidence.tee === 'snp')
+    evidence = {
+      ...evidence,
+      tee: GCP_METHOD,
+      gcpTpm: vendor.google.quote(pcrs, gcpExtraData(evidence.report)),
+    }
   const findings = diagnoseEvidence(evidence, initdata, Math.floor(Date.now() / 1000), {
     snp: parseSnpRoots(read('snp-roots.json')),
     tdx: INTEL_ANCHORS,
+    gcp: vendor.google?.anchors,
     ...(vendor.nitroTpm && { aws: parseAwsRoots(read('aws-roots.pem')) }),
   })
   writeFiles(guest, {

@@ -55,8 +55,10 @@ it('a release that refuses unhardened-boot is stopped only by operators known to
 
 it('a release that pins a SHA-256 PCR is stopped by operators of 0.4.0', async () => {
   const config = parseEigenxToml(network.toml([`${network.url}/a`]))
-  network.tamper = (path, honest) => path.endsWith('/v2/info') ? { body: '{"features":["hardened-boot"]}' } : honest
-  const checkPin = (digits: number) => checkPinsKnown(config, { EIGENX_TEE_MEASUREMENTS: 'a'.repeat(digits) }, { rpcUrl: [] })
+  network.tamper = (path, honest) =>
+    path.endsWith('/v2/info') ? { body: '{"features":["hardened-boot"]}' } : honest
+  const checkPin = (digits: number) =>
+    checkPinsKnown(config, { EIGENX_TEE_MEASUREMENTS: 'a'.repeat(digits) }, { rpcUrl: [] })
   await checkPin(96)
   await expect(checkPin(64)).rejects.toThrow(/64 digits/)
 })

@@ -128,14 +128,19 @@ it('a release whose pins refuse its own report data version is not served', asyn
 })
 
 it('a served bare-metal guest does not confirm a peer pod whose cloud image is refused', async () => {
-  const both = mergeTables(measurementsFile(PLATFORMS.snp, 'a'), measurementsFile(AZURE, 'b', { hardened_boot: false }))
+  const both = mergeTables(
+    measurementsFile(PLATFORMS.snp, 'a'),
+    measurementsFile(AZURE, 'b', { hardened_boot: false }),
+  )
   const withClass = async (name: string) => {
     const io = readerOf({ 'release/pod.yaml': `spec:\n  runtimeClassName: ${name}\n` })
     const pod = await readReleasedPod(io, 'release', parseEigenxToml(configOf(APP)))
     return assess(AZURE, [both], { EIGENX_TEE_METHODS: 'eigenx-snp,az-snp-vtpm' }, pod)
   }
   expect(await withClass('kata-qemu-snp')).toEqual({ warnings: [], isConfirmed: true })
-  expect(await withClass('kata-remote')).toEqual({ warnings: [expect.stringContaining('only on bare-metal')] })
+  expect(await withClass('kata-remote')).toEqual({
+    warnings: [expect.stringContaining('only on bare-metal')],
+  })
 })
 
 describe('Azure', () => {

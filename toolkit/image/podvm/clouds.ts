@@ -1,4 +1,5 @@
 /** Everything in which the podVMs of two clouds differ. @module */
+import { GUEST_LISTS, PLATFORMS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
 
 export type CloudProfile = {
   /** The attestation method that operators enable. */
@@ -17,30 +18,48 @@ export type CloudProfile = {
   provider: Readonly<Record<string, string>>
 }
 
+function fromTable({
+  method,
+  guests,
+  cloudTpm,
+  paravisors,
+}: PlatformRow): Pick<CloudProfile, 'method' | 'table' | 'bank' | 'hasParavisor'> {
+  return {
+    method,
+    table: GUEST_LISTS[guests].path[0],
+    bank: cloudTpm?.hash ?? 'sha256',
+    hasParavisor: paravisors !== undefined,
+  }
+}
+
 export const CLOUDS = {
   aws: {
-    method: 'aws-snp-nitrotpm',
-    table: 'aws',
-    bank: 'sha384',
+    ...fromTable(PLATFORMS['aws-snp-nitrotpm']),
     entry: {},
     hasNitroTpm: true,
-    hasParavisor: false,
     provider: { DISABLECVM: 'false', PODVM_INSTANCE_TYPE: 'm6a.large' },
   },
   azure: {
-    method: 'az-snp-vtpm',
-    table: 'azure',
-    bank: 'sha256',
+    ...fromTable(PLATFORMS['az-snp-vtpm']),
     entry: { require_secure_boot: false },
     hasNitroTpm: false,
-    hasParavisor: true,
     provider: {
       DISABLECVM: 'false',
       ENABLE_SECURE_BOOT: 'false',
       AZURE_INSTANCE_SIZE: 'Standard_DC2as_v5',
     },
   },
-} as const satisfies Record<string, CloudProfile>
+  gcp: {
+    ...fromTable(PLATFORMS['gcp-snp-vtpm']),
+    entry: {},
+    hasNitroTpm: false,
+    provider: {
+      DISABLECVM: 'false',
+      GCP_CONFIDENTIAL_TYPE: 'SEV_SNP',
+      GCP_MACHINE_TYPE: 'n2d-standard-2',
+    },
+  },
+} as const satisfies Record<Lowercase<NonNullable<PlatformRow['cloud']>>, CloudProfile>
 
 export type Cloud = keyof typeof CLOUDS
 export const CLOUD_NAMES = Object.keys(CLOUDS) as Cloud[]
