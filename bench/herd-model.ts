@@ -1,41 +1,56 @@
 /**
- * A herd of any size by a clock of its own: operators keep their line, and pods their pauses, with
- * the very functions of `kms` and `helper`. Only the work is a number of milliseconds.
+ * A discrete-event model of many pods that start at once. Admission control and the pods' retries are
+ * the production code; only the work is a number of milliseconds.
  * @module
  */
 import { jitteredRetryAfterMs } from '../helper/quorum/round.ts'
-import { createGate } from '../kms/http/gate.ts'
+import type { RouteLimit } from '../kms/config/operator-toml.ts'
+import { createAdmission, withBestEffort } from '../kms/http/admission.ts'
 
 export type Herd = {
   pods: number
   operators: number
   threshold: number
-  /** Processor time of an operator for one key, and for turning a pod away. */
+  /** An operator's CPU time for a grant, and for a refusal. */
   grantMs: number
   refusalMs: number
-  /** Pieces of work that an operator has at once. */
-  places: number
+  /** How long a grant also waits for the chain. @default 0 */
+  chainMs?: number
+  /** `limits.secrets` of every operator. */
+  limit: RouteLimit
+  /** @default an address for each pod */
+  addressOf?: (pod: number) => string
   /** All pods start within this time. */
   startMs: number
+  /** A pod that has no key by then counts as waiting forever. */
+  endMs?: number
 }
 
-/** @returns Milliseconds until the last pod has its key, and tries of a pod at an operator. */
-export function simulateHerd(herd: Herd): { lastMs: number; tries: number } {
-  const { pods, operators: count } = herd
+type Outcome = {
+  lastMs: number
+  /** By pod, the time from its start to its key. */
+  waitsMs: Float64Array
+  /** Requests of a pod to one operator, on average. */
+  tries: number
+}
+
+export function simulateHerd(herd: Herd): Outcome {
+  const { pods, operators: count, chainMs = 0, endMs = Infinity, addressOf = String } = herd
   const random = createRandom()
   let nowMs = 0
   const operators = Array.from({ length: count }, () => ({
-    gate: createGate(herd.places, () => nowMs),
+    admission: createAdmission(withBestEffort(herd.limit), pods, () => nowMs),
     freeMs: 0,
   }))
   const got = new Uint8Array(pods)
-  // A pod has one thing to come with each operator: its next try, or the end of its work there.
+  const waitsMs = new Float64Array(pods).fill(Infinity)
+  // A pod has one pending event with each operator: its next request, or the end of its grant.
   const dueMs = new Float64Array(pods * count).map((_, id) => startOf(herd, id, random))
   const tickets = new Map<number, string>()
   const leaves = new Map<number, () => void>()
   const queue = createQueue(dueMs)
   let [ready, tries] = [0, 0]
-  while (ready < pods) {
+  while (ready < pods && nowMs < endMs) {
     const id = queue.first()
     const pod = Math.floor(id / count)
     const operator = operators[id % count]
@@ -44,28 +59,28 @@ export function simulateHerd(herd: Herd): { lastMs: number; tries: number } {
     nowMs = dueMs[id] ?? 0
     const leave = leaves.get(id)
     leave?.()
-    leaves.delete(id)
-    if (leave !== undefined) {
-      got[pod] = partials + 1
-      if (partials + 1 === herd.threshold) ready++
+    if (leave !== undefined) got[pod] = partials + 1
+    if (leave !== undefined && partials + 1 === herd.threshold) {
+      waitsMs[pod] = nowMs - (herd.startMs * pod) / pods
+      ready++
     }
     if (leave !== undefined || partials >= herd.threshold) {
       queue.drop()
       continue
     }
     tries++
-    const { gate } = operator
-    const caller = `pod ${pod}`
-    const number = gate.positionOf(caller, tickets.get(id) ?? '')
-    const turn = gate.shed(caller, number)
-    const workMs = turn === undefined ? herd.grantMs : herd.refusalMs
-    operator.freeMs = Math.max(operator.freeMs, nowMs) + workMs
-    if (turn === undefined) leaves.set(id, gate.enter(caller, number))
-    else tickets.set(id, turn.ticket)
-    const pause = turn === undefined ? 0 : jitteredRetryAfterMs(turn.retryAfterSeconds, random())
-    queue.delay(operator.freeMs + pause)
+    const start = operator.admission.admit(addressOf(pod), tickets.get(id) ?? '')
+    const result = typeof start === 'function' ? start() : start
+    const isServed = typeof result === 'function'
+    operator.freeMs = Math.max(operator.freeMs, nowMs) + (isServed ? herd.grantMs : herd.refusalMs)
+    if (isServed) leaves.set(id, result)
+    else if (result.ticket !== undefined) tickets.set(id, result.ticket)
+    queue.delay(
+      operator.freeMs +
+        (isServed ? chainMs : jitteredRetryAfterMs(result.retryAfterSeconds, random())),
+    )
   }
-  return { lastMs: nowMs, tries: tries / pods / count }
+  return { lastMs: nowMs, waitsMs, tries: tries / pods / count }
 }
 
 /** A pod asks all operators at the same time, and reaches them within a tenth of a second. */

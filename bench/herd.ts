@@ -19,6 +19,7 @@ import type { Devnet } from '../toolkit/sim/devnet.ts'
 import { cpuSecondsOf } from './devnet.ts'
 import { simulateHerd } from './herd-model.ts'
 import type { Row } from './row.ts'
+import { DEFAULT_LIMIT, sharedAddressRows } from './shared-address.ts'
 
 const IDEAL_SECONDS = 10
 const MAX_TIMES = 2
@@ -54,7 +55,7 @@ export async function herdRows(devnet: Devnet): Promise<Row[]> {
  */
 export async function herdModelRows(): Promise<Row[]> {
   const [grantMs, refusalMs] = [20, 0.3]
-  return [
+  const rows = [
     { pods: 1_000, each: 1, operators: 4, threshold: 3 },
     { pods: 100_000, each: 50, operators: 10, threshold: 7 },
   ].map(({ each, ...size }) => {
@@ -63,7 +64,7 @@ export async function herdModelRows(): Promise<Row[]> {
       pods: size.pods / each,
       grantMs: grantMs * each,
       refusalMs: refusalMs * each,
-      places: 10,
+      limit: DEFAULT_LIMIT,
       startMs: 5_000,
     })
     const idealMs = (size.pods * size.threshold * grantMs) / size.operators
@@ -75,6 +76,7 @@ export async function herdModelRows(): Promise<Row[]> {
       note: `${tries.toFixed(1)} tries of a pod at an operator`,
     }
   })
+  return [...rows, ...sharedAddressRows()]
 }
 
 /** A pod with its evidence, which asks the operators once it is started. */

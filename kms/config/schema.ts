@@ -135,7 +135,7 @@ const collateral = z.strictObject({
 })
 
 const limits = z.strictObject({
-  secrets: routeLimit(10, 20, 10),
+  secrets: routeLimit(10, 1000, 10),
   appSign: routeLimit(50, 100, 20),
   delegate: routeLimit(50, 200, 16),
   read: routeLimit(50, 200, 64),

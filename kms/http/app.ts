@@ -9,7 +9,7 @@ import { VIEW_PATH } from '../../sdk/wire/view.ts'
 import type { AuditLog } from '../audit/audit-log.ts'
 import { createDelegations, type DelegationTenant } from '../authorize/delegation.ts'
 import type { DecisionDeps } from '../authorize/types.ts'
-import type { KmsConfig, RouteLimit } from '../config/operator-toml.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
 import { POLICY_PATH, type PublishedPolicy } from '../config/published-policy.ts'
 import type { Foreground } from '../epoch/foreground.ts'
 import type { KeyService } from '../epoch/key-versions.ts'
@@ -19,6 +19,7 @@ import { PEER_PATHS } from '../peer/transport.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
 import type { Metrics, RouteClass } from '../telemetry/metrics.ts'
 import type { StatusReport } from '../telemetry/report.ts'
+import { type AdmissionLimit, withBestEffort } from './admission.ts'
 import { appSignHandler, MAX_APP_SIGN_BODY } from './app-sign.ts'
 import { auditHeadsHandler, grantsHandler, MAX_GRANTS_BODY } from './audit.ts'
 import { delegateHandler, MAX_DELEGATE_BODY, sessionHandler } from './delegate.ts'
@@ -93,7 +94,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
       run(() => handle(c, admitted))
   const onForwarded = createForwardedWarning(log)
   const proxies = createProxies(config.listen.trustedProxies)
-  const guardOf = (route: RouteClass, limit: RouteLimit) =>
+  const guardOf = (route: RouteClass, limit: AdmissionLimit) =>
     createGuard(
       {
         limits: config.limits,
@@ -107,7 +108,14 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     )
   const read = guardOf('read', config.limits.read)
   const peer = guardOf('peer', config.limits.peer)
-  const secrets = guardOf('secrets', config.limits.secrets)
+  const secrets = guardOf('secrets', withBestEffort(config.limits.secrets))
+  // A pod reads the view before it requests its key, so the view allows the same burst.
+  const burst = Math.max(config.limits.read.burst, config.limits.secrets.burst)
+  const view = guardOf('read', {
+    ...config.limits.read,
+    burst,
+    queuedBurst: config.limits.read.burst,
+  })
   const appSign = guardOf('app_sign', config.limits.appSign)
   const delegate = guardOf('delegate', config.limits.delegate)
   const { keys, settings } = decision
@@ -171,7 +179,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     app.all(POLICY_PATH, guardRoute(read, OWN_GET, policyHandler(operator, deps.policy)))
   app.all(
     VIEW_PATH,
-    guardRoute(read, OWN_GET, viewHandler({ keys, operatorSet: deps.operatorSet })),
+    guardRoute(view, OWN_GET, viewHandler({ keys, operatorSet: deps.operatorSet })),
   )
   app.all('/v2/output', guardRoute(read, OWN_GET, routeByKey(allKeys, outputHandler)))
   app.all(`${PEER_PATHS.blob}/:hash`, guardRoute(read, OWN_GET, routeByKey(allKeys, blobHandler)))

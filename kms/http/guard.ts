@@ -16,9 +16,9 @@ import { TICKET_HEADER } from '../../sdk/wire/limits.ts'
 import { within } from '../../sdk/within.ts'
 import type { KmsConfig, RouteLimit } from '../config/operator-toml.ts'
 import { asEigenxError } from '../errors.ts'
-import { createRateLimiter, type RateLimiter, rateLimited } from '../rate-limiter.ts'
+import { rateLimited } from '../rate-limiter.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
-import { createGate, type Gate, type Rejection } from './gate.ts'
+import { type Admission, type AdmissionLimit, createAdmission, type Refusal } from './admission.ts'
 import { goResponseOf } from './go-responses.ts'
 import {
   type BodyReader,
@@ -59,48 +59,29 @@ export type GuardDeps = {
 /** The state of the limits that the routes of one class share. */
 export type Guard = GuardDeps & {
   limit: RouteLimit
-  rate: RateLimiter
+  admission: Admission
   readBody: BodyReader
-  gate: Gate
   /** Connections on which the body of a shed request is being discarded. */
   discarding: SlotPool<Socket>
 }
 
-export function createGuard(deps: GuardDeps, limit: RouteLimit): Guard {
+export function createGuard(deps: GuardDeps, limit: AdmissionLimit): Guard {
   return {
     ...deps,
     limit,
-    rate: createRateLimiter((1000 * limit.burst) / limit.perSecond, deps.limits.callers),
+    admission: createAdmission(limit, deps.limits.callers, deps.now),
     readBody: createBodyReader(MAX_BODIES_IN_FLIGHT),
-    gate: createGate(limit.concurrent, deps.now),
     discarding: createSlotPool(MAX_BODIES_IN_FLIGHT),
   }
 }
 
-type Admission = {
-  caller: string
-  /** The queue position on the request's ticket, if it has a valid one. */
-  position: number | undefined
-  /** Set if the request is shed. A rate-limited request gets no ticket. */
-  rejection: (Omit<Rejection, 'ticket'> & Partial<Rejection>) | undefined
-}
-
-/** Applies the rate limit and the concurrency limit before any of the body is read. */
-function admit(guard: Guard, c: Context<Env>): Admission {
+function identifyCaller(guard: Guard, c: Context<Env>): string {
   const remote = c.env?.incoming?.socket.remoteAddress
   const forwarded = c.req.header('x-forwarded-for')
   const caller = callerKey(remote, forwarded, guard.proxies)
   const isPeer = forwarded !== undefined && caller === callerKey(remote, undefined, guard.proxies)
   if (isPeer && !isTrusted(remote, guard.proxies)) guard.onForwarded?.(remote ?? 'unknown')
-  const position = guard.gate.positionOf(caller, c.req.header(TICKET_HEADER) ?? '')
-  // A ticket holder was charged when the ticket was issued. Many pods may share one address.
-  if (position === undefined) {
-    const nowMs = guard.now()
-    const waitMs = guard.rate.wait(caller, nowMs)
-    if (waitMs > 0) return { caller, position, rejection: rateLimited(waitMs).details }
-    guard.rate.take(caller, 1000 / guard.limit.perSecond, nowMs)
-  }
-  return { caller, position, rejection: guard.gate.shed(caller, position) }
+  return caller
 }
 
 /**
@@ -155,12 +136,15 @@ async function respond(
 ): Promise<RouteResponse> {
   const arrivedMs = guard.now()
   const { incoming, outgoing } = c.env ?? {}
-  const { caller, position, rejection } = admit(guard, c)
-  if (rejection !== undefined) {
+  const caller = identifyCaller(guard, c)
+  const start = guard.admission.admit(caller, c.req.header(TICKET_HEADER) ?? '')
+  if (typeof start !== 'function') {
     if (incoming !== undefined) await discard(incoming, guard, caller)
     if (options.backpressure && incoming !== undefined)
-      outgoing?.once('finish', () => pauseReading(incoming.socket, guard.gate.backpressureMs()))
-    return refuseShed(guard, options, c, rejection)
+      outgoing?.once('finish', () =>
+        pauseReading(incoming.socket, guard.admission.backpressureMs()),
+      )
+    return refuseShed(guard, options, c, start)
   }
   // Load balancers probe our own routes with HEAD. On Go's routes it gets 405, as it does from Go.
   const method = c.req.raw.method === 'HEAD' && options.style === 'own' ? 'GET' : c.req.raw.method
@@ -169,10 +153,8 @@ async function respond(
     const body = await readBody(guard, options, c, caller)
     const isGone = () => incoming?.socket.writable === false
     if (isGone()) return clientClosed(c)
-    // The slots may have filled up while the body was arriving.
-    const lateRejection = guard.gate.shed(caller, position)
-    if (lateRejection !== undefined) return refuseShed(guard, options, c, lateRejection)
-    const leave = guard.gate.enter(caller, position)
+    const leave = start()
+    if (typeof leave !== 'function') return refuseShed(guard, options, c, leave)
     // Work that has timed out keeps its slot until it ends, so it cannot pile up.
     const work = handle(c, { body, caller, arrivedMs, isGone }).finally(leave)
     return await within(work, {
@@ -208,7 +190,7 @@ function refuseShed(
   guard: Guard,
   options: RouteOptions,
   c: RequestContext,
-  { ticket, retryAfterSeconds }: NonNullable<Admission['rejection']>,
+  { ticket, retryAfterSeconds }: Refusal,
 ): RouteResponse {
   if (ticket === undefined)
     return refuseThrown(guard, options, c, rateLimited(1000 * retryAfterSeconds))

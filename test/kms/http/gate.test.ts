@@ -132,7 +132,12 @@ it('serves the last pod of a herd within twice the time that the work takes', ()
   const size = { pods: 1_000, operators: 4, threshold: 3 }
   const { lastMs } = simulateHerd({
     ...size,
-    ...{ grantMs: 20, refusalMs: 0.3, places: 10, startMs: 1_000 },
+    ...{
+      grantMs: 20,
+      refusalMs: 0.3,
+      limit: { perSecond: 10, burst: 20, concurrent: 10 },
+      startMs: 1_000,
+    },
   })
   expect(lastMs).toBeLessThan((2 * size.pods * size.threshold * 20) / size.operators)
 })

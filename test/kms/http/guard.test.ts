@@ -33,6 +33,14 @@ describe('request ids and limits', () => {
     await expectPlain(answer, 429, 'too many requests')
   })
 
+  it('admits the view and the key request of 250 pods behind one address by default', async () => {
+    const world = await makeWorld({ toml: '[limits]' })
+    for (let pod = 0; pod < 250; pod++) {
+      expect((await world.app.request('/v2/view')).status).not.toBe(429)
+      expect((await post(world, '/secrets', '{}')).status).toBe(400)
+    }
+  })
+
   it('responds with Go’s 503 while all slots are taken, and then serves again', async () => {
     let release = () => {}
     const blocked = new Promise<void>((resolve) => {

@@ -1,0 +1,69 @@
+/** Best-effort admission of the pods behind one address. `npm run bench -- herd-model` has the times. */
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { ConfigSchema } from '../../../kms/config/schema.ts'
+import { createAdmission, type Refusal, withBestEffort } from '../../../kms/http/admission.ts'
+
+const LIMIT = ConfigSchema.shape.limits.parse({}).secrets
+
+function operator(burst = LIMIT.burst) {
+  const clock = { ms: 0 }
+  const { admit } = createAdmission(withBestEffort({ ...LIMIT, burst }), 100, () => clock.ms)
+  const request = (caller: string): Refusal | (() => void) => {
+    const start = admit(caller, '')
+    return typeof start === 'function' ? start() : start
+  }
+  /** @returns How many of these consecutive requests were served. */
+  const serve = (count: number): number =>
+    Array.from({ length: count }).filter(() => {
+      const leave = request('nat')
+      if (typeof leave === 'function') leave()
+      return typeof leave === 'function'
+    }).length
+  return { clock, admit, request, serve }
+}
+
+test('one address gets a burst of a thousand, and then ten requests a second', () => {
+  const { clock, serve } = operator()
+  expect(serve(1100)).toBe(1001)
+  clock.ms += 1000
+  expect(serve(100)).toBe(10)
+})
+
+test('five best-effort requests run at once, and the refused ones get no ticket and no charge', () => {
+  const { admit, serve } = operator()
+  serve(21)
+  const starts = Array.from({ length: 50 }, () => admit('nat', ''))
+  const results = starts.map((start) => (typeof start === 'function' ? start() : start))
+  expect(results.slice(5)).toEqual(Array(45).fill({ retryAfterSeconds: 1 }))
+  for (const leave of results) if (typeof leave === 'function') leave()
+  expect(serve(1000)).toBe(1001 - 21 - 5)
+})
+
+test('best-effort requests wait while other addresses use half of the slots', () => {
+  const { request, serve } = operator()
+  serve(21)
+  for (const caller of 'abcde') request(caller)
+  expect(serve(1)).toBe(0)
+})
+
+test('during a flood, other addresses get the slots and queue positions that a burst of 20 leaves them', () => {
+  const step = fc.record({ afterMs: fc.nat(80), flood: fc.nat(40), others: fc.nat(12) })
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
+      const [now, before] = [operator(), operator(20)].map(({ clock, request }) =>
+        steps.map(({ afterMs, flood, others }) => {
+          const flooded = Array.from({ length: flood }, () => request('flood'))
+          const results = Array.from({ length: others }, (_, i) => request(`pod ${i}`))
+          clock.ms += afterMs
+          for (const leave of [...flooded, ...results]) if (typeof leave === 'function') leave()
+          return results.map((one) =>
+            typeof one === 'function' ? 'served' : one.ticket?.split('.')[0],
+          )
+        }),
+      )
+      expect(now).toEqual(before)
+    }),
+    { numRuns: 30 },
+  )
+})
