@@ -78,7 +78,8 @@ function kindsOf(devnet: Devnet, recorded: SecretsRequest): Kind[] {
     {
       ...secrets,
       name: '/secrets eigenx-snp, a new pod of a known release',
-      budget: 4,
+      // 0.8 times the CPU time of eigenx-kms-go on the same input.
+      budget: 7,
       why: 'About a quarter is V8, which compiles and collects garbage. The report’s signature takes one unit, the other checks of the evidence 0.6 and the audit log 0.4.',
       body: pod,
     },

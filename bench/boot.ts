@@ -1,26 +1,28 @@
 /**
- * Boot to mnemonic of the built helper with a pinned master public key, by the age and size of the
+ * Boot to mnemonic of the guest's helper bundle with a pinned master public key, by the age and size of the
  * operator set. Provider, operators and Attestation Agent are stand-ins.
  * @module
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { locateCli } from '../scripts/checkout/programs.ts'
+import { bundleGuest } from '../scripts/bundle.ts'
 import { createClient } from '../sdk/client/client.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
 import { initdataToml } from '../test/helper/kit.ts'
 import { createAgedLog, EPOCHS_A_YEAR } from '../test/kit/aged-log.ts'
 import { type PodNetwork, startPodNetwork } from '../test/kit/pod-network.ts'
+import { MALLOC_SETTINGS, nodeFlags } from '../toolkit/image/node-settings.ts'
 import { createCleanup } from '../toolkit/sim/cleanup.ts'
 import { startProgram } from '../toolkit/sim/program.ts'
+import { median } from './devnet.ts'
 import type { Row } from './row.ts'
 
 const LATENCY_MS = 80
-/** The fastest boot counts: the search for an RSA key takes a random time. */
-const BOOTS = 7
+/** Many, because the search for an RSA key takes a random time. */
+const BOOTS = 15
 
-type Place = { cliPath: string; folder: string }
+type Place = { bundle: string; folder: string }
 type Networks = Record<'young' | 'old' | 'large', PodNetwork>
 
 export async function bootRows(): Promise<Row[]> {
@@ -34,7 +36,8 @@ export async function bootRows(): Promise<Row[]> {
   try {
     const folder = await mkdtemp(join(tmpdir(), 'eigenx-boot-'))
     cleanup.add(() => rm(folder, { recursive: true, force: true }))
-    const place = { cliPath: await locateCli(), folder }
+    const place = { bundle: join(folder, 'helper.mjs'), folder }
+    await bundleGuest(place.bundle)
     const networks = {
       young: await start(4, 0),
       old: await start(4, 5 * EPOCHS_A_YEAR),
@@ -55,20 +58,21 @@ async function measure(
   mode: 'bootstrap_urls' | 'rpc_urls',
 ): Promise<Row[]> {
   const usesRpc = mode === 'rpc_urls'
-  const seconds = { young: Infinity, old: Infinity, large: Infinity }
+  const boots: Record<keyof Networks, number[]> = { young: [], old: [], large: [] }
   for (let i = 0; i < BOOTS; i++)
     for (const name of ['young', 'old', 'large'] as const) {
       const { reset, toml, url } = networks[name]
       reset()
-      seconds[name] = Math.min(seconds[name], await boot(place, toml(usesRpc ? undefined : [url])))
+      boots[name].push(await boot(place, toml(usesRpc ? undefined : [url])))
     }
+  const seconds = { young: median(boots.young), old: median(boots.old), large: median(boots.large) }
   const { rpcMethods, rpcRoundTrips } = networks.large.seen
   const rows: Row[] = [
     {
       name: 'n=4 on day one',
       value: seconds.young,
       unit: 's',
-      note: `${LATENCY_MS} ms a request, best of ${BOOTS}`,
+      note: `${LATENCY_MS} ms a request, median of ${BOOTS}`,
     },
     {
       name: 'five years against day one',
@@ -89,12 +93,13 @@ async function measure(
 }
 
 /** @returns Seconds from the start of the process to the mnemonic. */
-async function boot({ cliPath, folder }: Place, toml: string): Promise<number> {
+async function boot({ bundle, folder }: Place, toml: string): Promise<number> {
   const [initdata, socket] = [join(folder, 'initdata'), join(folder, 'socket')]
   await writeFile(initdata, initdataToml(toml))
   const startedMs = performance.now()
-  const args = [cliPath, 'helper', 'serve', '--initdata', initdata, '--socket', socket]
-  const helper = startProgram({ name: 'helper', command: process.execPath, args })
+  const node = [...MALLOC_SETTINGS, process.execPath, ...nodeFlags(process.versions.node)]
+  const args = [...node, bundle, 'serve', '--initdata', initdata, '--socket', socket]
+  const helper = startProgram({ name: 'helper', command: 'env', args })
   try {
     await helper.waitFor((line) => line.includes('"socket"') || undefined, 30_000)
     await createClient({ endpoint: socket }).getMnemonic()

@@ -18,6 +18,7 @@ import { awsRows, fleetRows, gcpRows } from './fleet.ts'
 import { generationRows } from './generations.ts'
 import { helperMemoryRows } from './helper-memory.ts'
 import { herdModelRows, herdRows } from './herd.ts'
+import { initdataWaitRows } from './initdata-wait.ts'
 import { inspectRows, OWN_CONTRACTS } from './inspect.ts'
 import { logRows } from './log.ts'
 import { logReaderRows } from './log-reader.ts'
@@ -64,6 +65,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   waiting: alone(waitingRows),
   'log-reader': alone(logReaderRows),
   'log-unit': alone(logUnitRows),
+  'initdata-wait': alone(initdataWaitRows),
   volume: alone(volumeRows),
   thirty: alone(largeSetRows),
 }

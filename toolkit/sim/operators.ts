@@ -61,7 +61,7 @@ export type Operator = OperatorSetup & {
    * Restarts it with the same folder. @param platform - It also shares the tenant's key from now
    * on.
    */
-  restart: (platform?: boolean) => Promise<void>
+  restart: (platform?: boolean, nodeFlags?: readonly string[]) => Promise<void>
   stop: () => Promise<void>
 }
 
@@ -104,11 +104,11 @@ export async function startOperator(
   index: number,
 ): Promise<Operator> {
   const configPath = await writeOperatorFolder(environment, setup)
-  const start = async () => {
+  const start = async (nodeFlags: readonly string[] = []) => {
     const program = startProgram({
       name: `operator ${index + 1}`,
       command: process.execPath,
-      args: [...FLAGS, environment.cliPath, 'kms', 'serve', '--config', configPath],
+      args: [...FLAGS, ...nodeFlags, environment.cliPath, 'kms', 'serve', '--config', configPath],
       cwd: setup.folder,
       env: SMALL.env,
     })
@@ -124,10 +124,10 @@ export async function startOperator(
     program: () => program,
     crash: () => program.kill(),
     stop: () => program.stop(),
-    restart: async (platform = environment.platform) => {
+    restart: async (platform = environment.platform, nodeFlags = []) => {
       await program.stop()
       await writeOperatorFolder({ ...environment, platform }, setup)
-      program = await start()
+      program = await start(nodeFlags)
     },
   }
 }
