@@ -36,11 +36,12 @@ import { openEntries } from '../../sdk/tls/entries.ts'
 import { checkCmdline } from '../../toolkit/image/extension/cmdline.ts'
 import { parseKataConfig } from '../../toolkit/image/extension/kata-config.ts'
 import { parseRecipe } from '../../toolkit/image/extension/recipe.ts'
+import { findDrift } from '../../toolkit/release/drift/check.ts'
 import { parseSettings } from '../../toolkit/release/settings.ts'
 import { clientOf, identityOf, makeHelper } from '../helper/kit.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
 import { type Fixture, openFixture, RELEASES, type Release } from '../kit/releases.ts'
-import { checkout } from '../toolkit/release/kit.ts'
+import { checkout, readerOf } from '../toolkit/release/kit.ts'
 import { deserialize } from '../tools/releases/archive.ts'
 
 const fromHex = (hex: string): Uint8Array => parseHex(hex.trim()) ?? expect.unreachable()
@@ -151,6 +152,15 @@ describe.each(RELEASES)('data of %s', (release) => {
 
   // 6951a60 had none of the following formats; migration.test.ts reads its head and log.
   if (release === '6951a60') return
+
+  test.each(folders)('the manifest in %s matches its release', async (folder) => {
+    const paths = ['initdata.toml', 'release.json', 'pod.yaml'].map((name) => `${folder}/${name}`)
+    const io = readerOf(Object.fromEntries(paths.map((path) => [path, fixture.read(path)])))
+    expect(await findDrift(io, folder, {})).toEqual({
+      compared: [expect.any(String)],
+      findings: [],
+    })
+  })
 
   test('the head record is written back as it was, so that the release still reads it', () =>
     fixture.withStore(1, async (store) => {

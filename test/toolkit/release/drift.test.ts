@@ -29,7 +29,7 @@ spec:
         - name: app
           image: ${IMAGE}
           args: [--port, "80"]
-          workingDir: /srv
+          workingDir: /srv/../app
           envFrom: [{ configMapRef: { name: settings } }]
           env: [{ name: MODE, value: strict }, { name: IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }]
           securityContext: { runAsUser: 1000, runAsGroup: 1000 }

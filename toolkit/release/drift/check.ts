@@ -1,5 +1,6 @@
 /** `release status --check`: finds the release's pods in a manifest file, and compares each. @module */
 import { join } from 'node:path'
+import * as z from 'zod'
 import { createFindings, makeFinding, refusal } from '../../../policy/findings.ts'
 import { JOB_INDEX_VARIABLE } from '../../../policy/prepare/downward-api.ts'
 import {
@@ -14,11 +15,17 @@ import { asRecord } from '../../../policy/prepare/resources.ts'
 import { splitPolicy } from '../../../policy/read/rego.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
-import { PolicyData } from '../assessment/policy-data.ts'
+import { Container, PolicyData } from '../assessment/policy-data.ts'
 import { readFolderConfig, readReleaseJson } from '../folder.ts'
 import { MANIFEST } from '../prepare.ts'
 import { toBaseline } from './baseline.ts'
 import { collectRefusals, comparePod, hasInitdata, type ReleasedPod } from './pod.ts'
+
+/** `release prepare` writes paths, such as `/srv/../etc`, that the assessment's schema does not admit. */
+const Mount = Container.shape.mounts.element.extend({ destination: z.string() })
+const Policy = PolicyData.extend({
+  containers: z.array(Container.extend({ cwd: z.string(), mounts: z.array(Mount) })),
+})
 
 export type DriftOptions = {
   /** A path, or `-`. Default: the folder's pod.yaml. */
@@ -27,7 +34,7 @@ export type DriftOptions = {
 }
 
 export type Drift = {
-  /** The pods and workloads that were compared, as `Kind/name`. */
+  /** The pods and workloads whose containers were compared, as `Kind/name`. */
   compared: readonly string[]
   findings: readonly Finding[]
 }
@@ -78,7 +85,7 @@ export async function findDrift(io: Io, folder: string, options: DriftOptions): 
       makeFinding(refuseSecrets ? 'refuse' : 'warn', 'SECRET_IN_MANIFEST', name, message),
     )
   }
-  return { compared: workloads.map(titleOf), findings: findings.list() }
+  return { compared: released.policy ? workloads.map(titleOf) : [], findings: findings.list() }
 }
 
 const titleOf = ({ kind, name }: Workload): string => `${kind}/${name}`
@@ -98,7 +105,7 @@ function lacksPod(path: string): Drift {
 
 function readPolicy({ data }: Initdata): PolicyData | undefined {
   const parsed = splitPolicy(data['policy.rego'] ?? '')?.data
-  return parsed?.ok ? PolicyData.safeParse(parsed.value).data : undefined
+  return parsed?.ok ? Policy.safeParse(parsed.value).data : undefined
 }
 
 /** A chart or a namespace may also have workloads that are not confidential, or of another app. */
