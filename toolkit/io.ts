@@ -101,13 +101,15 @@ export async function readIfThere(
   limit: ReadLimit,
   decode = decodeText,
 ): Promise<string | undefined> {
+  let bytes: Uint8Array
   try {
-    return decode(await io.readFile(path, limit), path)
+    bytes = await io.readFile(path, limit)
   } catch (cause) {
     if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
     // Other errors are reported like those of any input file.
-    return await readTextInput(io, path, limit)
+    bytes = await readInput(io, path, limit)
   }
+  return decode(bytes, path)
 }
 
 /** Writes a file named on the command line. It gets mode 600, even if it existed. */

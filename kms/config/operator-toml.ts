@@ -15,6 +15,7 @@ import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import { PLATFORM_ROWS, PLATFORMS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { ConfigSchema } from './schema.ts'
+import { quoteDates } from './toml-dates.ts'
 import { findUnhardenedImages } from './unhardened-images.ts'
 
 /** By chain id, the intervals of the Go operators; 600 on all other chains. */
@@ -48,7 +49,7 @@ export function parseKmsConfig(text: string): KmsConfig {
   if (text.length > MAX_CONFIG_BYTES) throw refuse('', 'the file is larger than 256 KiB')
   let document: unknown
   try {
-    document = parseToml(text, { maxDepth: 16, unsafeKeyBehaviour: 'throw' })
+    document = parseToml(quoteDates(text), { maxDepth: 16, unsafeKeyBehaviour: 'throw' })
   } catch (cause) {
     const line = cause instanceof TomlError ? ` (line ${cause.line})` : ''
     throw refuse('', `not valid TOML${line}`)
@@ -215,7 +216,7 @@ function refuse(field: string, reason: string): EigenxError<'CONFIG_INVALID'> {
   })
 }
 
-function inCamelCase(node: unknown): unknown {
+export function inCamelCase(node: unknown): unknown {
   if (Array.isArray(node)) return node.map(inCamelCase)
   if (typeof node !== 'object' || node === null || node instanceof Date) return node
   return Object.fromEntries(

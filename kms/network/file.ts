@@ -8,6 +8,7 @@ import * as z from 'zod'
 import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { type KmsConfig, MAX_CONFIG_BYTES, parseKmsConfig } from '../config/operator-toml.ts'
+import { quoteDates } from '../config/toml-dates.ts'
 
 export const NETWORK_FILE = { field: 'a network file', maxBytes: MAX_CONFIG_BYTES }
 export const MAX_BOOTSTRAP_URLS = 16
@@ -42,7 +43,7 @@ const SharedSections = z
   .catchall(z.unknown())
 export type SharedSections = z.infer<typeof SharedSections>
 
-const NetworkSection = z.strictObject({
+export const NetworkSection = z.strictObject({
   version: z.literal(1, 'this release reads version 1 only'),
   master_public_key: z
     .string()
@@ -80,7 +81,7 @@ export function isBootstrapUrl(url: string): boolean {
 /** @throws EigenxError CONFIG_INVALID, which quotes nothing of the text */
 export function parseTable(text: string, path: string): Table {
   try {
-    return parseToml(text, { maxDepth: 16, unsafeKeyBehaviour: 'throw' })
+    return parseToml(quoteDates(text), { maxDepth: 16, unsafeKeyBehaviour: 'throw' })
   } catch (error) {
     const line = error instanceof TomlError ? ` (line ${error.line})` : ''
     throw configInvalid(path, `${path}: not valid TOML${line}`)

@@ -6,7 +6,7 @@ type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be'
 /** From web pages and word processors. */
 const PASTED = /[\u00a0\u200b\u2018\u2019\u201c\u201d]/
 /** A string or a comment. */
-const TOML_TEXT =
+export const TOML_TEXT =
   /"""(?:\\.|[^\\])*?(?:"{3,5}|\\?$)|'''.*?(?:'{3,5}|$)|"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|#[^\n]*/gs
 
 /**

@@ -66,7 +66,11 @@ export function parseReleaseSettings(text: string, path: string): ReleaseSetting
   try {
     document = parseToml(text)
   } catch (error) {
-    throw refusal(`invalid TOML${error instanceof TomlError ? ` on line ${error.line}` : ''}`)
+    if (!(error instanceof TomlError)) throw refusal('invalid TOML')
+    const cause = error.message.includes('already defined')
+      ? ': this table or key is defined twice; merge it into the first'
+      : ''
+    throw refusal(`invalid TOML on line ${error.line}${cause}`)
   }
   const { data, error } = Settings.safeParse(document)
   if (data === undefined)

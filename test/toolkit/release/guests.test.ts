@@ -35,6 +35,12 @@ describe.each(PLATFORMS)('on %s', (name) => {
     expect(ends).toEqual(['2020-01-31', undefined])
   })
 
+  it('a wrong type is reported with the measurements file and its own entry number', async () => {
+    const add = (file: string) => update(a, { measurements: ['file'] }, file)
+    await expect(add(`${b}until = 5\n`)).rejects.toThrow(/file: attestation\.[\w.]+\.0\.until/)
+    await expect(add(`${b}[network]\nvcpus = 5\n`)).rejects.toThrow('file: network.vcpus')
+  })
+
   it('--retire takes a file or a unique prefix, and a date', async () => {
     const until = '2027-05-01'
     expect(await update(a + b, { retire: ['file'], until }, a + b)).toEqual([until, until])

@@ -3,6 +3,7 @@ import { checkNetwork, formatNetwork, parseTable } from '../../../kms/network/fi
 import { lastingUrls } from '../../../toolkit/release/network/bootstrap-urls.ts'
 import {
   formatNetworkFile,
+  formatWithinLimit,
   isOutdated,
   parseNetworkFile,
 } from '../../../toolkit/release/network/file-text.ts'
@@ -43,4 +44,29 @@ it('the key that 0.3 wrote is read, and is a reason to rewrite the file', () => 
   expect(isOutdated(earlier, network, 'n')).toBe(true)
   expect(isOutdated(`# mine\n${text}`, network, 'n')).toBe(false)
   expect(isOutdated(text, networkWith([]), 'n')).toBe(true)
+})
+
+it('a file that would be too large to read is not written', () => {
+  const vcpus = Object.fromEntries(
+    Array.from({ length: 2600 }, (_, i) => [String(i).padStart(96, '0'), 1]),
+  )
+  const large = checkNetwork({ ...network.document, network: { version: 1, vcpus } }, 'n')
+  expect(() => formatWithinLimit(large, 'n')).toThrow('n would be larger than 256 KiB')
+  expect(formatWithinLimit(network, 'n')).toBe(text)
+})
+
+it('a TOML date is read and written as the quoted one, and must exist', () => {
+  const until = (date: string) =>
+    parseNetworkFile(
+      `${text}[[attestation.measurements]]\nvalue = "${'ab'.repeat(48)}"\nenforces_initdata = true\nuntil = ${date}`,
+      'n',
+    )
+  for (const end of ['', '\r\n', ' # last day\n'])
+    expect(until(`2027-05-01${end}`)).toEqual(until('"2027-05-01"'))
+  for (const wrong of ['2027-02-30', '2027-05-01 12:00:00Z'])
+    expect(() => until(wrong)).toThrow('expected a date')
+  expect(parseTable('a = "b = 2027-05-01, c"\nd = { e = 2027-05-01 }', 'n')).toEqual({
+    a: 'b = 2027-05-01, c',
+    d: { e: '2027-05-01' },
+  })
 })

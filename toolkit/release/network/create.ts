@@ -19,7 +19,7 @@ import { EigenxError, isEigenxError } from '../../../sdk/errors.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { readSender, type SignerOptions } from '../app-chain.ts'
 import { sendSteps, type Unsigned } from '../send.ts'
-import { formatNetworkFile, parseNetworkFile } from './file-text.ts'
+import { formatNetworkFile, formatWithinLimit, parseNetworkFile } from './file-text.ts'
 import { requireRpcUrls, withNetworkChain } from './open.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
 
@@ -50,6 +50,8 @@ export async function createNetwork(
   const existing = await readExisting(io, out, chainId, contracts.operators.address)
   const document = existing?.document ?? describe(chainId, rpcUrls, contracts)
   const edited = checkNetwork(await applySettings(io, document, options), out)
+  // Before a contract is deployed.
+  formatWithinLimit(edited, out)
   const network = existing === undefined ? requireHardenedBoot(io, edited, out) : edited
   return withNetworkChain(network, rpcUrls, async ({ config, reader }) => {
     await requireFinality(reader)

@@ -10,11 +10,13 @@ import {
   formatNetwork,
   MAX_BOOTSTRAP_URLS,
   mergeTables,
+  NETWORK_FILE,
   type Network,
   parseTable,
   type Table,
 } from '../../../kms/network/file.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
+import { configInvalid } from '../../../sdk/errors.ts'
 
 const KEY = /^operator_urls = /m
 const COMMENT = '# Keep this line. "network update" replaces only these of the URLs: '
@@ -22,6 +24,15 @@ const Urls = z.array(z.string().max(2048)).max(MAX_BOOTSTRAP_URLS)
 
 export const formatNetworkFile = (network: Network): string =>
   formatNetwork(network).replace(KEY, COMMENT)
+
+/** The text to write. @throws EigenxError CONFIG_INVALID if no command could read the file again */
+export function formatWithinLimit(network: Network, path: string): string {
+  const text = formatNetworkFile(network)
+  if (Buffer.byteLength(text) <= NETWORK_FILE.maxBytes) return text
+  throw configInvalid(path, `${path} would be larger than ${NETWORK_FILE.maxBytes / 1024} KiB`, {
+    hint: 'List fewer measurements, and delete the entries of expired guests.',
+  })
+}
 
 /** Without a readable comment, no URL counts as an operator's. @throws EigenxError CONFIG_INVALID */
 export function parseNetworkFile(text: string, path: string): Network {

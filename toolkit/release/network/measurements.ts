@@ -10,6 +10,7 @@ import {
   type PlatformRow,
 } from '../../../sdk/wire/platforms.ts'
 import { type Io, UsageError } from '../../io.ts'
+import { checkGuestFields } from './guest-fields.ts'
 import {
   entriesOf,
   idOf,
@@ -40,6 +41,7 @@ export async function addMeasurements(
   let result = document
   for (const path of paths) {
     const file = await readMeasurements(io, path)
+    checkGuestFields(addGuests(addParavisors(addRuntime({}, file), file), file), path)
     warnAbout(io, file, path)
     result = addGuests(addParavisors(addRuntime(result, file), file), file)
     files.push(file)

@@ -21,7 +21,7 @@ import {
   writeOutput,
 } from '../../io.ts'
 import { replaceOperatorUrls } from './bootstrap-urls.ts'
-import { formatNetworkFile, isOutdated, parseNetworkFile } from './file-text.ts'
+import { formatWithinLimit, isOutdated, parseNetworkFile } from './file-text.ts'
 import { type NetworkOptions, readSetFacts, type SetFacts, withNetworkChain } from './open.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
 
@@ -53,7 +53,8 @@ export async function updateNetwork(
       })
     : reading)
   const network = facts === undefined ? edited : withFacts(edited, facts, path)
-  if (isOutdated(text, network, path)) await rewriteInput(io, path, formatNetworkFile(network))
+  if (isOutdated(text, network, path))
+    await rewriteInput(io, path, formatWithinLimit(network, path))
   return { network, facts }
 }
 
@@ -88,7 +89,7 @@ export async function exportNetwork(
   const draft = checkNetwork(document, path)
   const facts = await withNetworkChain(draft, rpcUrls, readSetFacts)
   const network = withFacts(draft, facts, out)
-  await writeOutput(io, out, formatNetworkFile(network))
+  await writeOutput(io, out, formatWithinLimit(network, out))
   return { network, facts }
 }
 

@@ -1,15 +1,32 @@
 /** What git needs to merge the secrets files, and what a merge leaves in them. @module */
 import { join } from 'node:path'
+import { configInvalid } from '../../../sdk/errors.ts'
 import { decodeText } from '../../../sdk/node/text.ts'
 import { type Io, readIfThere, writeOutput } from '../../io.ts'
 
 const ATTRIBUTES = { field: '.gitattributes', maxBytes: 1024 * 1024 }
+/** Each line costs far more memory than its bytes. */
+const MAX_LINES = 262_144
 const MARKER = /^(?:<{7}|={7}|>{7})/
 
 /** As `decodeText`, which refuses conflict markers. */
 export function decodeUnmerged(bytes: Uint8Array, name: string): string {
+  if (hasTooManyLines(bytes))
+    throw configInvalid(name, `${name} has over ${MAX_LINES} lines`, {
+      hint: 'Restore the file from version control.',
+    })
   const text = Buffer.from(bytes).toString()
   return /^<{7} /m.test(text) ? text : decodeText(bytes, name)
+}
+
+/** Counts LF and CR in the bytes, before any string exists. */
+function hasTooManyLines(bytes: Uint8Array): boolean {
+  return [0x0a, 0x0d].some((end) => {
+    let count = 0
+    for (let at = bytes.indexOf(end); at >= 0 && count <= MAX_LINES; count++)
+      at = bytes.indexOf(end, at + 1)
+    return count > MAX_LINES
+  })
 }
 
 export const isMarker = (line: string): boolean => MARKER.test(line)

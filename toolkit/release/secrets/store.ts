@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path'
 import { bytesToHex, parseHex } from '../../../sdk/bytes.ts'
-import { generationOfEnvelope, MAX_IBE_PLAINTEXT_BYTES } from '../../../sdk/crypto/ibe.ts'
+import { generationOfEnvelope } from '../../../sdk/crypto/ibe.ts'
 import { isMnemonic } from '../../../sdk/crypto/mnemonic.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
@@ -28,7 +28,7 @@ import {
 
 export const VAULT = 'secrets.jwe'
 const SEALED = 'encryptedEnv.hex'
-const FILE = { field: 'a file of encrypted secrets', maxBytes: 4 * MAX_IBE_PLAINTEXT_BYTES }
+const FILE = { field: 'a file of encrypted secrets', maxBytes: 64 * 1024 * 1024 }
 /** Magic, version, ephemeral key, nonce and tag of the IBE envelope. */
 const ENVELOPE_BYTES = 128
 
