@@ -39,6 +39,7 @@ export function registerHelperCommands(program: Command): void {
       '--guard-file <path>',
       'if the pod requires the container guard, wait for this file (default: the guard’s CDI file)',
     )
+    .option('--aa-url <url>', 'for the simulator: use this in place of attestation.aa_url')
     .option(...INITDATA)
     .option('--wait-for-initdata', 'wait until the initdata exists (Kata’s agent writes it late)')
     .addOption(

@@ -46,6 +46,8 @@ export type Io = {
   ) => Promise<RegistryImage | undefined>
   /** Whether `out` is a terminal that supports colours. */
   color: boolean
+  /** Whether a person reads `out`. Only then may a command shorten its output. */
+  isTerminal?: boolean
   now: () => Date
   /** Resolves at the first SIGINT, SIGTERM or SIGHUP. */
   interrupted: () => Promise<void>

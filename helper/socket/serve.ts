@@ -57,6 +57,8 @@ export type HelperOptions = {
   volumeSocket?: string | undefined
   /** The file that shows that the guest runs the container guard. @default its CDI file */
   guardFile?: string | undefined
+  /** Replaces `attestation.aa_url`, for the simulator. */
+  aaUrl?: string | undefined
   /** Where to look for initdata. `anchored.ts` verifies the document against the launch digest. */
   initdataPaths?: readonly string[] | undefined
   /** Wait until the initdata exists, instead of failing. */
@@ -84,6 +86,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   const find = options.waitForInitdata ? waitForInitdata : findInitdata
   const pod = parsePod(await find(options.initdataPaths))
   if (options.configSha256 !== undefined) requirePinnedConfig(pod, options.configSha256)
+  if (options.aaUrl !== undefined) pod.config.attestation.aaUrl = options.aaUrl
   for (const warning of pod.config.warnings) log('warn', 'config-warning', { warning })
   const cache = createQuorumCache()
   const obtain = createAttempts(pod, cache, options.guardFile)

@@ -59,7 +59,7 @@ export const PIN_KEYS = {
   previous: PREVIOUS_RELEASE,
 } as const
 
-const MAX_ITEMS = 64
+export const MAX_ITEMS = 64
 
 /** @throws EigenxError RELEASE_INVALID */
 export function releaseDemand(release: ReleaseFacts): ReleaseDemand {

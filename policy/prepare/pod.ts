@@ -302,6 +302,8 @@ function chooseWorkload(
   if (only !== undefined && more.length === 0) return only
   const titles = all.map(({ title }) => title.slice(0, 128)).join(', ')
   if (titles !== '') throw podRefusal('one-workload', WHOLE_FILE, titles)
+  if (documents.some(({ value }) => Object.hasOwn(Object(value), 'services')))
+    throw podRefusal('compose-file', WHOLE_FILE)
   const kinds = listObjects(documents.map(({ value }) => value)).map(({ kind }) =>
     typeof kind === 'string' ? quote(kind) : 'a document without a kind',
   )

@@ -210,6 +210,11 @@ const REFUSALS = {
     'The pod has no volume of that name.',
     'Add it to volumes, or to the volumeClaimTemplates of a StatefulSet.',
   ),
+  'compose-file': () =>
+    text(
+      'This is a Compose file, and a release needs a Kubernetes manifest.',
+      '"eigenx-tee init --image NAME" writes one. docs/how-to/port-an-app.md shows where each Compose setting goes.',
+    ),
   'no-workload': (found: string, known: string) =>
     text(
       `The file holds no pod and no workload${found && `, only ${found}`}.`,

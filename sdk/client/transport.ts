@@ -109,7 +109,7 @@ function helperUnreachable({ name }: Endpoint, cause: unknown): EigenxError<'AGE
     {
       hint: isClosed
         ? 'Run the app as the owner of the socket, or the helper with --socket-mode 660 and a common group.'
-        : `In a pod, mount the helper's socket; on a laptop run "npx eigenx-tee sim", and ". .eigenx-sim/env" before the app.`,
+        : `In a pod, mount the helper's socket; on a laptop start the app with "npx eigenx-tee sim -- COMMAND".`,
       cause,
     },
   )

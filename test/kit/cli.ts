@@ -16,7 +16,13 @@ export type CliResult = {
 export async function runCli(
   argv: readonly string[],
   files: Readonly<Record<string, string | Uint8Array>> = {},
-  world: { now?: Date; stdin?: Uint8Array; readOnly?: boolean; noRegistry?: boolean } = {},
+  world: {
+    now?: Date
+    stdin?: Uint8Array
+    readOnly?: boolean
+    noRegistry?: boolean
+    isTerminal?: boolean
+  } = {},
 ): Promise<CliResult> {
   const result: Omit<CliResult, 'code'> = { out: [], err: [], files: new Map() }
   const requireWritable = () => {
@@ -55,6 +61,7 @@ export async function runCli(
       return world.noRegistry === true ? undefined : { digest, config: {} }
     },
     color: false,
+    isTerminal: world.isTerminal === true,
     now: () => world.now ?? new Date('2026-06-01T00:00:00Z'),
     interrupted: () => new Promise(() => {}),
   }

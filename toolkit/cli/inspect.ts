@@ -36,6 +36,7 @@ export type InspectOptions = RootsInput & {
   sigstoreRoot?: string
   since?: string
   html?: string
+  verbose?: boolean
   json: boolean
 }
 
@@ -81,8 +82,9 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
     replacedRoots: Object.entries(roots).flatMap(([flag, path]) => (path ? flag : [])),
     now: io.now,
   })
+  const isBrief = io.isTerminal === true && options.verbose !== true
   if (options.json) io.out(JSON.stringify(report, null, 2))
-  else for (const line of formatReport(report, createPaint(io.color))) io.out(line)
+  else for (const line of formatReport(report, createPaint(io.color), isBrief)) io.out(line)
   if (options.html !== undefined) await writeOutput(io, options.html, renderReport(report))
   return report.exitCode
 }

@@ -35,6 +35,7 @@ const io: Io = {
   readImage: async (reference, options) =>
     (await import('../release/registry/image.ts')).readImage(reference, io.err, options),
   color: process.stdout.isTTY === true && !noColor,
+  isTerminal: process.stdout.isTTY === true,
   now: () => new Date(),
   interrupted: () =>
     new Promise((resolve) => {

@@ -1,5 +1,5 @@
 /** Output of the `network` commands and of `init`. @module */
-import { join } from 'node:path'
+import { isAbsolute, join, relative } from 'node:path'
 import {
   describeGuest,
   describeOperators,
@@ -215,6 +215,16 @@ export async function exportFile(
 export async function init(io: Io, folder: string, options: InitAppOptions & Json): Promise<void> {
   const result = await initApp(io, folder, options)
   if (options.json) return printJson(io, result)
+  if (options.image !== undefined) {
+    const key =
+      options.keyFile &&
+      (isAbsolute(options.keyFile) ? options.keyFile : relative(folder, options.keyFile))
+    return io.out(`Wrote ${result.files.join(', ')} for app ${result.app}.
+Next${folder === '.' ? '' : `, in ${folder}`}:
+  eigenx-tee secrets import .env    # if the app has secrets
+  eigenx-tee release prepare
+  eigenx-tee release publish${key ? ` --key-file ${shellWord(key)}` : ''}`)
+  }
   const release = join(folder, 'release/')
   io.out(`Wrote ${result.files.join(' and ')} for app ${result.app}. Next:
   eigenx-tee release prepare pod.yaml --config ${shellWord(result.files[0] ?? '')} --out ${shellWord(release)}

@@ -23,13 +23,11 @@ import { layOutHelp, shortenHelp } from './help.ts'
 
 const START = [
   'Start here:',
-  '  $ eigenx-tee demo                          a devnet, a pod, its keys, some attacks',
-  '  $ eigenx-tee sim                           the same devnet, to develop against',
-  '  $ eigenx-tee init                          an app’s configuration, from a network file',
-  '  $ eigenx-tee release prepare pod.yaml      initdata and on-chain pins of a pod',
-  '  $ eigenx-tee policy explain initdata.toml  what a pod’s policy really allows',
-  '  $ eigenx-tee verify evidence.json          verify attestation evidence offline',
-  '  $ eigenx-tee inspect https://app.example   verify somebody’s running app',
+  '  $ eigenx-tee sim -- npm start     run your app beside a simulated pod',
+  '  $ eigenx-tee init --image NAME    write the app’s configuration and Deployment',
+  '  $ eigenx-tee secrets import .env  encrypt its secrets',
+  '  $ eigenx-tee release prepare      write the release to release/',
+  '  $ eigenx-tee release publish      put the release on chain',
 ]
 
 /** @returns The exit code; never throws. */

@@ -1,8 +1,10 @@
 /** Output and exit codes of the `release` commands that read the chain. @module */
 
+import { join } from 'node:path'
 import { appAddress } from '../../sdk/chain/release.ts'
 import type { Address, Release } from '../../sdk/chain/types.ts'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
+import { shellWord } from '../../sdk/node/shell.ts'
 import { type ExitCode, type Io, UsageError } from '../io.ts'
 import {
   type ChainOptions,
@@ -82,7 +84,10 @@ export async function changeApp(
   const outcome = await (command === 'start' || command === 'stop'
     ? setAppStatus(text, folder, command === 'start' ? 'STARTED' : 'STOPPED', options)
     : (command === 'publish' ? publishFolder : rollBack)(text, folder, { ...options, onPlan }))
-  return report(io, outcome, options)
+  const code = report(io, outcome, options)
+  if (io.isTerminal && command === 'publish' && outcome.status === 'served')
+    io.err(`Next: kubectl apply -f ${shellWord(join(folder, 'pod.yaml'))}`)
+  return code
 }
 
 export async function handOver(

@@ -1,24 +1,45 @@
 /** Output of `release prepare` and `release diff`. @module */
+import { basename, dirname, join } from 'node:path'
 import { INITDATA_ANNOTATION } from '../../policy/initdata/parse.ts'
 import { describeInitdata } from '../../policy/prepare/prepare.ts'
 import { printable } from '../../sdk/node/printable.ts'
+import { shellWord } from '../../sdk/node/shell.ts'
 import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { decodeText } from '../../sdk/node/text.ts'
-import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
+import { type ExitCode, type Io, readIfThere, readInput, UsageError } from '../io.ts'
+import { DEFAULT_MANIFEST } from '../release/deployment.ts'
 import { diffReleases } from '../release/diff.ts'
-import { MANIFEST, type PrepareOptions, preparePod } from '../release/prepare.ts'
-import { createPaint, describeFindings, type Paint } from './terminal.ts'
+import { GUEST_FILE, MANIFEST, type PrepareOptions, preparePod } from '../release/prepare.ts'
+import { createPaint, describeFindings, needsAttention, type Paint } from './terminal.ts'
 
+const DEFAULT_CONFIG = 'eigenx.toml'
 /** Base64 of gzip, or TOML below its comments: no manifest begins like that. */
 const INITDATA = /^H4sI|^(?:\s|#[^\n]*\n)*(?:\[|["'\w-]+\s*=)/
 
-type ReleaseInput = PrepareOptions & { pod: string; json: boolean }
+type ReleaseInput = PrepareOptions & { pod: string; json: boolean; verbose?: boolean }
 
-export async function prepareReleaseFiles(io: Io, input: ReleaseInput): Promise<ExitCode> {
+export async function prepareReleaseFiles(
+  io: Io,
+  given: Omit<ReleaseInput, 'pod'> & { pod: string | undefined },
+): Promise<ExitCode> {
+  const project = dirname(given.config ?? DEFAULT_CONFIG)
+  // With a pod argument, a missing --out makes the command a filter.
+  const out = (given.pod ?? given.check) === undefined && { out: join(project, 'release') }
+  if (out && given.out === undefined && basename(given.config ?? DEFAULT_CONFIG) !== DEFAULT_CONFIG)
+    throw new UsageError(`pass --out too: the folder release belongs to ${DEFAULT_CONFIG}`)
+  const input = { ...out, ...given, pod: given.pod ?? join(project, DEFAULT_MANIFEST) }
   const bytes = await readInput(io, input.pod, MANIFEST)
   const text = decodeText(bytes, input.pod === '-' ? 'standard input' : input.pod)
   if (INITDATA.test(text)) return describeDocument(io, input, bytes)
-  const options = { isFromStdin: input.pod === '-', ...input }
+  const hasConfig =
+    (given.config ?? (await readIfThere(io, DEFAULT_CONFIG, GUEST_FILE))) !== undefined
+  if (!hasConfig && given.pod === undefined)
+    throw new UsageError(`${DEFAULT_CONFIG} does not exist: run "eigenx-tee init" first`)
+  const options = {
+    isFromStdin: input.pod === '-',
+    ...(hasConfig && { config: DEFAULT_CONFIG }),
+    ...input,
+  }
   const { prepared, release, findings, isRefused } = await preparePod(io, options, text)
   const { podYaml } = prepared
   if (input.json) {
@@ -32,9 +53,10 @@ export async function prepareReleaseFiles(io: Io, input: ReleaseInput): Promise<
   const report = isFilter ? io.err : io.out
   const paint = createPaint(io.color)
   report(`${paint('bold', 'Image')}  ${release.imageDigest}`)
+  const isBrief = io.isTerminal === true && input.verbose !== true
   for (const line of [
-    ...describeEnv(release.publicEnv, paint),
-    ...describeFindings(findings, paint),
+    ...(isBrief ? [] : describeEnv(release.publicEnv, paint)),
+    ...describeFindings(isBrief ? findings.filter(needsAttention) : findings, paint),
   ])
     report(line)
   if (isRefused) {
@@ -43,6 +65,10 @@ export async function prepareReleaseFiles(io: Io, input: ReleaseInput): Promise<
   }
   if (input.out !== undefined)
     report(`\nWrote pod.yaml, policy.rego, initdata.toml and release.json to ${input.out}`)
+  if (isBrief && hasConfig && input.out !== undefined)
+    report(
+      `--verbose lists the pins, and what the host may choose.\nNext: eigenx-tee release publish ${shellWord(input.out)}`,
+    )
   if (isFilter) io.out(podYaml.replace(/\n$/, ''))
   return 0
 }
@@ -65,7 +91,7 @@ export async function printDiff(
 
 /** Initdata from another tool: its pin, and what its policy admits. */
 function describeDocument(io: Io, input: ReleaseInput, bytes: Uint8Array): ExitCode {
-  const { pod: _pod, json: _json, key: _key, ...further } = input
+  const { pod: _pod, json: _json, key: _key, verbose: _verbose, ...further } = input
   if (Object.values(further).some((value) => value !== undefined && value !== false))
     throw new UsageError('a finished initdata document is only described: no further options apply')
   const { pins, verdict } = describeInitdata(bytes)

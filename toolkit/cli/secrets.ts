@@ -1,8 +1,18 @@
 /** Input and output of the `secrets` commands. No value is ever printed. @module */
+import { dirname, join } from 'node:path'
 import { stringify } from 'yaml'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
-import { type ExitCode, type Io, readInput, readTextInput, UsageError } from '../io.ts'
+import {
+  type ExitCode,
+  type Io,
+  readIfThere,
+  readInput,
+  readTextInput,
+  rewriteInput,
+  UsageError,
+} from '../io.ts'
+import { addVariables, DEFAULT_MANIFEST } from '../release/deployment.ts'
 import {
   mergeSecrets,
   type NewSecret,
@@ -27,6 +37,7 @@ import { hasGuardedStart } from '../release/settings.ts'
 
 export { addRecipient, removeRecipient, removeSecret } from '../release/secrets/edit.ts'
 
+const MANIFEST = { field: 'a manifest', maxBytes: 8 * 1024 * 1024 }
 const VALUE = { field: 'a secret', maxBytes: MAX_SECRETS_BYTES }
 
 type SetOptions = SecretsFiles & {
@@ -65,8 +76,15 @@ export async function importSecrets(io: Io, file: string, options: SetOptions): 
         `Skipped ${name}: sealed.${MNEMONIC} is the app’s own wallet. To import a wallet, run "secrets set ${name}".`,
       )
     const others = secrets.filter(({ name }) => !wallets.includes(name))
-    if (others.length > 0) await store(io, others, options)
-    else await print(io, [], options)
+    const isBrief = io.isTerminal === true && !options.json
+    const output = isBrief ? { ...io, out: () => {} } : io
+    if (others.length > 0) await store(output, others, options)
+    else await print(output, [], options)
+    if (options.appOnly !== true) await extendManifest(io, options, Object.keys(values))
+    if (isBrief)
+      io.out(
+        `Secrets encrypted: ${others.length}. A container gets one as the variable value sealed.NAME.\nNext: eigenx-tee release prepare`,
+      )
     return
   }
   await store(io, secrets, options)
@@ -74,6 +92,16 @@ export async function importSecrets(io: Io, file: string, options: SetOptions): 
     io.err(
       `warning: ${name} of ${printable(file)} is now the app’s wallet, so anyone with that file can spend from it. To keep the derived wallet, run "secrets rm ${name}".`,
     )
+}
+
+/** Gives the container the new variables, if `init --image` wrote its manifest. */
+async function extendManifest(io: Io, { config }: SecretsFiles, names: string[]): Promise<void> {
+  const path = join(dirname(config), DEFAULT_MANIFEST)
+  const { text, added } = addVariables((await readIfThere(io, path, MANIFEST)) ?? '', names)
+  if (added.length === 0) return
+  const hasCrLf = Buffer.from(await readInput(io, path, MANIFEST)).includes('\r')
+  await rewriteInput(io, path, hasCrLf ? text.replaceAll('\n', '\r\n') : text)
+  io.err(`Added to the container in ${path}: ${added.join(', ')}`)
 }
 
 export async function listSecrets(
@@ -140,15 +168,20 @@ async function print(
 ): Promise<void> {
   if (json) return io.out(JSON.stringify(secrets, null, 2))
   const isGuarded = await hasGuardedStart(io, config)
-  for (const secret of secrets) io.out(printableLines(describeUse(secret, isGuarded)))
+  for (const secret of secrets)
+    io.out(printableLines(describeUse(secret, isGuarded, io.isTerminal)))
 }
 
 /** Entries of a container's `env`, or comments. */
-function describeUse({ name, delivery, reference }: ListedSecret, isGuarded: boolean): string {
+function describeUse(
+  { name, delivery, reference }: ListedSecret,
+  isGuarded: boolean,
+  isShort = false,
+): string {
   if (name === MNEMONIC) return `# ${name}: the helper takes the app's wallets from it`
   if (delivery === 'app-only' && !isGuarded)
     return `# ${name}: for the app alone, getSecret('${name}')`
   if (delivery === 'resource') return `# kbs:///${name}`
-  const value = isGuarded ? `sealed.${name}` : reference
+  const value = isGuarded || isShort ? `sealed.${name}` : reference
   return stringify([{ name, value }], { version: '1.1', lineWidth: 0 }).trimEnd()
 }

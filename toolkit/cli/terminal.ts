@@ -2,6 +2,7 @@
 export {
   createPaint,
   describeFindings,
+  needsAttention,
   type Paint,
   shorten,
 } from '../release/terminal.ts'

@@ -19,7 +19,8 @@ const INDENT = ' '.repeat(21)
 const LISTED_RELEASES = 10
 const LISTED_SETTINGS = 50
 
-export function formatReport(report: Report, paint: Paint): string[] {
+/** @param isBrief - Leaves out the details of the checks that passed. Reviews stay whole. */
+export function formatReport(report: Report, paint: Paint, isBrief = false): string[] {
   const { app, url, chainId, block, changes } = report
   const claim = report.isAppClaimed ? ' (the URL’s own claim; pin it with --app)' : ''
   const lines = [
@@ -28,7 +29,10 @@ export function formatReport(report: Report, paint: Paint): string[] {
     '',
   ]
   for (const { name, result, needsReview, reason, warnings, details } of report.rows) {
-    const all = [...details, ...listsOf(report, name)]
+    const all =
+      isBrief && result === 'passed' && name !== 'Wallet'
+        ? []
+        : [...details, ...listsOf(report, name)]
     lines.push(
       `${paint(STYLES[result], (needsReview ? 'review' : result).padEnd(7))}  ${paint('bold', name.padEnd(10))}  ${reason}`,
       ...warnings.map((warning) => `${INDENT}${paint('yellow', `warning: ${warning}`)}`),
@@ -54,6 +58,7 @@ export function formatReport(report: Report, paint: Paint): string[] {
     ...(roots === undefined ? [] : [paint('yellow', roots)]),
     'This does not cover:',
     ...listLimits(report).map((limit) => `  - ${limit}`),
+    ...(isBrief ? ['--verbose shows the settings, the releases and the operators.'] : []),
   ]
 }
 

@@ -17,7 +17,12 @@ import { signStatement } from '../../sdk/protocol/digest.ts'
 import { UsageError } from '../io.ts'
 import { withStoredReleases } from './stored-releases.ts'
 
-export type ChainOptions = { appController?: string; rpcUrl?: readonly string[] }
+export type ChainOptions = {
+  appController?: string
+  rpcUrl?: readonly string[]
+  /** The providers of ./network.toml, which apply if nothing else names one. */
+  defaultProviders?: readonly string[]
+}
 
 export type SignerOptions = {
   keyFile?: string
@@ -43,14 +48,18 @@ const KEY_VARIABLE = 'ECLOUD_PRIVATE_KEY'
 
 /**
  * The configuration with the RPC providers of this machine: `--rpc-url`, else `EIGENX_RPC_URLS`, else
- * the pod's. A majority must agree. Errors quote no URL, which may hold an API key.
+ * the pod's, else the network file's. A majority must agree. Errors quote no URL, which may hold an API key.
  * @throws UsageError
  */
-export function withProviders(config: EigenxConfig, { rpcUrl }: ChainOptions): ChainConfig {
+export function withProviders(
+  config: EigenxConfig,
+  { rpcUrl, defaultProviders }: ChainOptions,
+): ChainConfig {
   const { chain } = config
   if (chain === undefined) throw new UsageError('eigenx.toml names no chain')
   const rpcUrls = [...new Set(rpcUrl ?? readEnvironment(RPC_VARIABLE)?.match(/[^\s,]+/g))]
   if (rpcUrls.length === 0 && chain.rpcUrls.length > 0) return { ...config, chain }
+  if (rpcUrls.length === 0) rpcUrls.push(...new Set(defaultProviders))
   if (rpcUrls.length === 0)
     throw new UsageError(`no RPC provider: pass --rpc-url or set ${RPC_VARIABLE}`)
   if (

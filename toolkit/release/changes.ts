@@ -35,6 +35,7 @@ export type Approvals = {
   replaceSecrets?: boolean
   replaceApp?: boolean
   allowStale?: boolean
+  allowUnverifiable?: boolean
 }
 
 type Difference = Pick<Change, 'action'> & {
@@ -56,6 +57,7 @@ export function missingFlags(changes: readonly Change[], approvals: Approvals): 
     approvals.replaceSecrets && '--replace-secrets',
     approvals.replaceApp && '--replace-app',
     approvals.allowStale && '--allow-stale',
+    approvals.allowUnverifiable && '--allow-unverifiable',
   ]
   const required = new Set(changes.flatMap(({ requires }) => requires ?? []))
   return [...required].filter((flag) => !given.includes(flag))

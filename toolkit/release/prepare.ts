@@ -35,6 +35,7 @@ import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { pinItems } from './pins.ts'
 import { checkUnsavedFlags, type SourceOptions, withSettings } from './prepare-options.ts'
+import { PLACEHOLDER_DIGEST, PLACEHOLDER_REGISTRY } from './registry/placeholder.ts'
 import { DISCLOSURE } from './release-info.ts'
 import { checkPodRuntimeClass } from './runtime-class.ts'
 import { checkGuardSecrets, checkSecretUse, explainUnopened } from './secret-use.ts'
@@ -164,6 +165,7 @@ export async function preparePod(
     ...composed.findings,
     ...(config ? forecastInspection(prepared, release, secrets, images.imageConfigs) : []),
     ...checkVolumeApp(earlier.config, config),
+    ...checkPlaceholders(prepared, config),
     ...checkMnemonic(secrets, config),
     ...checkGuardSecrets(data, secrets, folder),
     ...checkSecretUse({
@@ -294,6 +296,12 @@ function checkVolumeApp(earlier?: EigenxConfig, config?: EigenxConfig): Finding[
     return []
   const message = `The disks of the volume "${earlier.volume.name}" open only for the app ${earlier.appId}, which this folder held before. Give the new app its own claim, and restore a dump into it.`
   return [makeFinding('warn', 'VOLUME_OF_OTHER_APP', 'eigenx.toml#app_id', message)]
+}
+
+function checkPlaceholders({ podYaml }: PreparedRelease, config?: EigenxConfig): Finding[] {
+  if (!podYaml.includes(PLACEHOLDER_DIGEST) || (config && isDevnet(config))) return []
+  const message = `An image of ${PLACEHOLDER_REGISTRY} exists only for the simulator’s network. Name your own image.`
+  return [makeFinding('refuse', 'IMAGE_PLACEHOLDER', 'spec.containers', message)]
 }
 
 function checkMnemonic({ listing }: StoredSecrets, config: EigenxConfig | undefined): Finding[] {

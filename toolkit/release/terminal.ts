@@ -5,6 +5,9 @@
 import type { Finding } from '../../policy/types.ts'
 import { printable } from '../../sdk/node/printable.ts'
 
+/** Begins the forecast of a release that no review can make "Verified". */
+export const WILL_FAIL = '"inspect" will fail this release'
+
 const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const
 
 export type Style = keyof typeof CODES
@@ -14,6 +17,13 @@ export type Paint = (style: Style, text: string) => string
 /** ANSI SGR sequences (ECMA-48), or none. */
 export function createPaint(color: boolean): Paint {
   return (style, text) => (color ? `\u001b[${CODES[style]}m${text}\u001b[0m` : text)
+}
+
+/** Whether brief output shows the finding: a refusal, a warning, or a note that asks for an action. */
+export function needsAttention({ severity, code, message }: Finding): boolean {
+  if (severity !== 'info') return true
+  if (code === 'INSPECT') return message.includes(WILL_FAIL)
+  return code === 'SECRET_UNUSED' || code === 'OPTIONS_NOT_SAVED'
 }
 
 /** Two lines for each. */

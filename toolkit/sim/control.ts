@@ -23,6 +23,7 @@ const TIMEOUT_MS = 3_600_000
 
 export type SimCommand =
   | 'upgrade'
+  | 'apply'
   | 'restart-pod'
   | 'kill-operator'
   | 'start-operator'

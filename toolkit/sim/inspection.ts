@@ -14,6 +14,9 @@ import { type Inspection, inspectApp } from '../inspect/inspect.ts'
 import type { Report } from '../inspect/report.ts'
 import type { Devnet } from './devnet.ts'
 
+/** No cluster runs the simulator's releases, but `release prepare` expects a RuntimeClass. */
+const SIMULATED_CLASS = 'kata-qemu-coco-dev'
+
 export async function networkOf({ operators, genesis }: Devnet): Promise<Network> {
   const path = join(operators[0]?.folder ?? '', 'operator.toml')
   const { chain, contracts, epoch, attestation, development } = sharedSections(
@@ -21,7 +24,11 @@ export async function networkOf({ operators, genesis }: Devnet): Promise<Network
     path,
   )
   const { members: _, ...timing } = epoch ?? {}
-  const network = { version: 1, master_public_key: bytesToHex(genesis.masterPublicKey) }
+  const network = {
+    version: 1,
+    runtime_class: SIMULATED_CLASS,
+    master_public_key: bytesToHex(genesis.masterPublicKey),
+  }
   const shared = { chain, contracts, epoch: { ...timing, genesis: false }, attestation }
   return checkNetwork({ network, ...shared, development }, path)
 }

@@ -92,7 +92,15 @@ export async function startMachine(input: MachineInput): Promise<Machine> {
         measurement: options.measurement,
         digest: anchored ? launchedWith.digest : new Uint8Array(),
       }
-      const pod = await startPod(input, options, join(input.folder, `pod-${booted}`), env)
+      // A production release names no Attestation Agent, and this machine's is not on the usual port.
+      const namesAgent = options.initdata.data['eigenx.toml']?.includes('aa_url') === true
+      const flags = namesAgent ? [] : ['--aa-url', agent.url]
+      const pod = await startPod(
+        input,
+        { ...options, flags },
+        join(input.folder, `pod-${booted}`),
+        env,
+      )
       input.cleanup.add(pod.stop)
       return pod
     },
@@ -101,7 +109,7 @@ export async function startMachine(input: MachineInput): Promise<Machine> {
 
 async function startPod(
   input: MachineInput,
-  options: LaunchOptions,
+  options: LaunchOptions & { flags: readonly string[] },
   folder: string,
   env: Readonly<Record<string, string>>,
 ): Promise<Pod> {
@@ -117,6 +125,7 @@ async function startPod(
     args: [
       ...[input.cliPath, 'helper', 'serve', '--kbs', '0'],
       ...['--initdata', initdataPath, '--socket', socketPath],
+      ...options.flags,
       ...(options.port === undefined ? [] : ['--port', String(options.port)]),
       // The simulator runs no containers, so there is nothing to guard. Earlier helpers lack the flag.
       ...(Buffer.from(options.initdata.toml).includes('container_guard')

@@ -79,10 +79,10 @@ export function simulatePod(
  */
 export async function followGuardedStart(io: Io, source: PodSource): Promise<PodSource> {
   const needsWallet = source.yaml.match(SEALED)?.includes(`sealed.${MNEMONIC}`)
-  if (!needsWallet && !(await hasGuardedStart(io))) return source
+  if (!source.guardedStart && !needsWallet && !(await hasGuardedStart(io))) return source
   const entries = Object.entries(source.secrets)
   for (const [name] of entries)
-    if (isMnemonicName(name)) io.err(`Skipped ${name} of --secrets: the pod has its own wallet.`)
+    if (isMnemonicName(name)) io.err(`Skipped the given ${name}: the pod has its own wallet.`)
   const secrets = Object.fromEntries(entries.filter(([name]) => !isMnemonicName(name)))
   return { ...source, secrets, guardedStart: true }
 }
@@ -114,7 +114,7 @@ const isSealed = ({ value }: { value?: string | undefined }) =>
 
 function missing(name: string): never {
   throw new UsageError(
-    `${name} is a sealed variable of the pod: give its value for the simulator in the file of --secrets`,
+    `${name} is a sealed variable of the pod: give its value for the simulator in .env, or in the file of --secrets`,
   )
 }
 
@@ -202,6 +202,7 @@ async function publishAnyway(
     changeWallet: true,
     replaceSecrets: true,
     allowStale: true,
+    allowUnverifiable: true,
   }
   const { status } =
     first.status === 'refused'
@@ -240,7 +241,7 @@ export async function prepareOffline(
   const { prepared, findings } = await preparePod(offline, options, podYaml)
   const refusal = findings.find(({ severity }) => severity === 'refuse')
   if (refusal !== undefined) throw new UsageError(`${refusal.path}: ${refusal.message}`)
-  return prepared
+  return { ...prepared, findings }
 }
 
 /** The releases of an app, newest first. */

@@ -7,25 +7,18 @@
 import { join, resolve } from 'node:path'
 import { formatEther } from 'viem'
 import { formatNetwork } from '../../kms/network/file.ts'
-import { equalBytes, tryJson } from '../../sdk/bytes.ts'
+import { bytesToHex, equalBytes } from '../../sdk/bytes.ts'
+import { appAddress } from '../../sdk/chain/release.ts'
 import { createClient } from '../../sdk/client/client.ts'
 import { isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import { shellExports, shellWord } from '../../sdk/node/shell.ts'
 import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { renderReport } from '../inspect/html.ts'
 import { toWorkload } from '../inspect/releases.ts'
-import {
-  type ExitCode,
-  type Io,
-  readIfThere,
-  readTextInput,
-  systemReason,
-  UsageError,
-  writeOutput,
-} from '../io.ts'
-import { MANIFEST } from '../release/prepare.ts'
-import { ENV_FILE, parseEnvFile } from '../release/secrets/env-file.ts'
-import { DEMO_POD, DEMO_SECRET, type PublishInput } from './app.ts'
+import { type ExitCode, type Io, systemReason, UsageError, writeOutput } from '../io.ts'
+import { readPublishableFolder } from '../release/folder.ts'
+import { createPaint, describeFindings, needsAttention, WILL_FAIL } from '../release/terminal.ts'
+import type { PublishedApp, PublishInput } from './app.ts'
 import { openSealed } from './cdh.ts'
 import { describeFailure, openControl, openPage, type SimCommands } from './control.ts'
 import { callAnvil, type Devnet, type DevnetProgress, startDevnet } from './devnet.ts'
@@ -33,15 +26,10 @@ import { waitForGenesis } from './genesis.ts'
 import { inspectDevnet, networkOf } from './inspection.ts'
 import type { Pod } from './machine.ts'
 import { openPlatform, type Reader, startReader } from './platform.ts'
-import {
-  checkSource,
-  followGuardedStart,
-  type PodSource,
-  readHistory,
-  releasePod,
-} from './pod-release.ts'
+import { type PodSource, readHistory, releasePod } from './pod-release.ts'
 import { methodOf, updateReleaseSettings } from './release-settings.ts'
-import { containerEnvironment } from './run.ts'
+import { containerEnvironment, runCommand } from './run.ts'
+import { chooseFiles, readSource, saveChoice } from './source.ts'
 import { openStateFolder } from './state-folder.ts'
 import { interruptSignal } from './story.ts'
 import type { SimulatedTee } from './vendor.ts'
@@ -61,12 +49,15 @@ export type SimOptions = {
   /** A file of `NAME=value` lines. */
   secrets?: string
   state: string
+  /** The helper's loopback port. */
+  port?: number
+  /** Runs beside the pod, and the simulator ends with it. */
+  command?: readonly string[]
+  verbose?: boolean
   /** @deprecated The socket is `eigenx.sock` in the state folder. */
   socket?: string
 }
 
-const CHOSEN = 'files.json'
-const FILES = { field: CHOSEN, maxBytes: 64 * 1024 }
 /** 100 ether, in wei. */
 const WALLET_BALANCE = `0x${(100n * 10n ** 18n).toString(16)}`
 /**
@@ -76,10 +67,6 @@ const WALLET_BALANCE = `0x${(100n * 10n ** 18n).toString(16)}`
 const BLOCK_TIMES = { upgrade: 1, rest: 4 }
 /** The time without progress after which a status line is printed. */
 const QUIET_MS = 5000
-const DEMO: PodSource = {
-  yaml: `${DEMO_POD}        - { name: API_TOKEN, value: sealed.token }\n`,
-  secrets: { [DEMO_SECRET.name]: DEMO_SECRET.value, API_TOKEN: 'the CDH opens this' },
-}
 
 export async function runSim(io: Io, options: SimOptions): Promise<ExitCode> {
   const folder = resolve(options.state)
@@ -96,18 +83,26 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
   const interruption = interruptSignal(io)
   void interruption.happened.then(() => io.err('stopping'))
   const control = await openControl(folder)
-  const progress = createProgressPrinter(io)
+  const { command = [] } = options
+  const hasCommand = command.length > 0
+  const verifiable = options.verifiable === true || hasCommand
+  // A command has standard output to itself.
+  const print = hasCommand ? io.err : io.out
+  const isBrief = (hasCommand || io.isTerminal === true) && options.verbose !== true
+  const progress = createProgressPrinter({ ...io, out: isBrief ? () => {} : print })
+  // An interrupted start must not look as if the command had succeeded.
+  let status = hasCommand ? 1 : 0
   let devnet: Devnet | undefined
   let page: Awaited<ReturnType<typeof openPage>> | undefined
   let secrets: readonly string[] = []
   try {
-    const files = await chooseFiles(io, folder, options)
+    const files = await chooseFiles(io, folder, { ...options, ...(hasCommand && { project: '.' }) })
     const source = await readSource(io, files)
-    await writeOutput(io, join(folder, CHOSEN), JSON.stringify(files))
+    await saveChoice(io, folder, files)
     // The output of the release commands is too verbose for every run of the simulator.
     const quiet = { ...io, out: () => {}, err: () => {} }
     const method = [methodOf(options.tee)].find(usesCloudTpm)
-    await updateReleaseSettings(folder, options)
+    await updateReleaseSettings(folder, { ...options, verifiable })
     const publish = async (input: PublishInput, next: PodSource) => {
       const published = await releasePod(quiet, folder, { ...input, method }, next)
       secrets = Object.keys(next.secrets)
@@ -117,7 +112,7 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
       folder,
       operators: options.operators,
       tee: options.tee,
-      ownContracts: options.ownContracts || options.verifiable,
+      ownContracts: options.ownContracts || verifiable,
       bootstrap: true,
       gated: true,
       signal: interruption.signal,
@@ -129,6 +124,8 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
       {
         socketPath: resolve(options.socket ?? join(folder, 'eigenx.sock')),
         volumes: join(folder, 'volumes'),
+        port: options.port,
+        readFolder: (path) => readPublishableFolder(io, path),
       },
       async (input) => publish(input, await readSource(io, files)),
       interruption.signal,
@@ -147,16 +144,21 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     const environment = join(folder, 'env')
     await writeOutput(io, environment, shellExports(variables))
     await devnet.save()
-    control.serve({
-      ...controls,
-      environment: async (name, isProcess) => ({
-        ...(await simulator.environment(name, isProcess)),
-        ...variables,
-      }),
+    const environmentOf = async (name: string, isProcess: boolean) => ({
+      ...(await simulator.environment(name, isProcess)),
+      ...variables,
     })
+    control.serve({ ...controls, environment: environmentOf })
+    for (const line of describeWarnings(devnet.app)) io.err(line)
+    if (source.yaml.includes('ETH_RPC_URL'))
+      io.err('note: commands get the simulator’s chain as ETH_RPC_URL, in place of your value')
+    const use = hasCommand
+      ? [`Status page: ${page.url}`]
+      : describeUse(folder, socketPath, page.url)
     // Last, since scripts send commands as soon as they read this.
-    for (const line of [...started, ...describeUse(folder, socketPath, page.url)]) io.out(line)
-    await interruption.happened
+    for (const line of [...started, ...use]) if (line !== '' || !isBrief) print(line)
+    if (hasCommand) status = await runCommand(command, await environmentOf('', true))
+    else await interruption.happened
     await devnet.save()
   } catch (error) {
     if (!interruption.signal.aborted) throw error
@@ -166,35 +168,20 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     await devnet?.stop()
     await control.close()
   }
-  return 0
+  return status as ExitCode
 }
 
-type Files = Partial<Record<'pod' | 'secrets' | 'workload', string | undefined>>
-
-/** Defaults to those of the last run in this folder. */
-async function chooseFiles(io: Io, folder: string, options: SimOptions): Promise<Files> {
-  const kept = await readIfThere(io, join(folder, CHOSEN), FILES)
-  const files: Files = { ...Object(tryJson(kept ?? '')) }
-  for (const name of ['pod', 'secrets'] as const)
-    if (options[name] !== undefined) files[name] = resolve(options[name])
-  if ((options.pod ?? options.workload) !== undefined) files.workload = options.workload
-  return files
-}
-
-/** Refuses a pod that cannot be released, before anything is started for it. */
-async function readSource(io: Io, { pod, workload, secrets: path }: Files): Promise<PodSource> {
-  const secrets =
-    path === undefined ? {} : parseEnvFile(await readTextInput(io, path, ENV_FILE), path, io.err)
-  if (pod === undefined)
-    return await followGuardedStart(io, { ...DEMO, secrets: { ...DEMO.secrets, ...secrets } })
-  const yaml = await readTextInput(io, pod, MANIFEST)
-  const source = await followGuardedStart(io, {
-    yaml,
-    secrets,
-    ...(workload !== undefined && { workload }),
-  })
-  await checkSource(io, source)
-  return source
+/** Lists the warnings of `release prepare`, except those about the simulator's own configuration. */
+function describeWarnings({ prepared }: PublishedApp): string[] {
+  const own = prepared.findings.filter(
+    (finding) =>
+      needsAttention(finding) &&
+      !finding.path.includes('eigenx.toml') &&
+      !['OPTIONS_NOT_SAVED', 'RUNTIME_CLASS_MISSING'].includes(finding.code) &&
+      // The reviews would be those of the simulator's made-up images.
+      (finding.code !== 'INSPECT' || finding.message.includes(WILL_FAIL)),
+  )
+  return describeFindings(own, createPaint(false))
 }
 
 /** Prints one line for each finished step, and for each that takes long. */
@@ -224,15 +211,26 @@ function createProgressPrinter(io: Io) {
   return { print, stop: () => clearInterval(timer) }
 }
 
+type PodPlace = {
+  socketPath: string
+  volumes: string
+  port: number | undefined
+  readFolder: (path: string) => ReturnType<typeof readPublishableFolder>
+}
+
+type RunningApp = Omit<PublishedApp, 'prepared'> & {
+  prepared: Pick<PublishedApp['prepared'], 'sealed' | 'pins'>
+}
+
 /** The pod of a devnet, and what a developer can do to it. */
 async function createSimulator(
   devnet: Devnet,
-  { socketPath, volumes }: Record<'socketPath' | 'volumes', string>,
+  { socketPath, volumes, port, readFolder }: PodPlace,
   release: (input: PublishInput) => ReturnType<typeof releasePod>,
   signal: AbortSignal,
 ) {
   const { contracts, chain, genesis, machine, operators } = devnet
-  let { app } = devnet
+  let app: RunningApp = devnet.app
   let pod: Pod | undefined
   let volume: SimulatedVolume | undefined
   let reader: Reader | undefined
@@ -247,7 +245,7 @@ async function createSimulator(
   /** @throws UsageError with the whole report, if the pod gets no key */
   const boot = async (...report: string[]) => {
     await pod?.stop()
-    pod = await machine.boot({ initdata: app.initdata, socketPath })
+    pod = await machine.boot({ initdata: app.initdata, socketPath, port })
     volume = await openVolume(volumes, app.initdata)
     if (volume !== undefined) report.push(volume.notice)
     try {
@@ -319,9 +317,25 @@ async function createSimulator(
       await devnet.save()
       const isSame = equalBytes(before, app.initdata.toml)
       return boot(
+        ...describeWarnings(published),
         `The release is on chain. Initdata ${isSame ? 'unchanged' : 'changed'}.`,
         ...(flags.length === 0 ? [] : [`"release upgrade" would need: ${flags.join(' ')}`]),
       )
+    },
+    apply: async (path) => {
+      const { config, initdata, content } = await readFolder(path)
+      if (config.operators.masterPublicKey !== bytesToHex(genesis.masterPublicKey))
+        throw new UsageError(
+          `${path} was prepared for another network: try it with "release rehearse"`,
+        )
+      const prepared = { sealed: [], pins: content.publicEnv }
+      app = {
+        appId: appAddress(config.appId),
+        imageDigest: content.imageDigest,
+        initdata,
+        prepared,
+      }
+      return [...(await boot(`The pod now runs app ${config.appId}.`)), ...(await fundIfNew())]
     },
     'restart-pod': () => boot(),
     'kill-operator': async (given) => {

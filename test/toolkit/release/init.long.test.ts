@@ -1,12 +1,13 @@
 /** `init` and `network update` on a real node, for a set whose DKG is stubbed. */
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { parse as parseToml } from 'smol-toml'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { EigenxError } from '../../../sdk/errors.ts'
 import * as neighbours from '../../../toolkit/release/neighbours.ts'
 import * as open from '../../../toolkit/release/network/open.ts'
 import { deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
+import { runCli } from '../../kit/cli.ts'
 import { type Checkout, checkout, MASTER_PUBLIC_KEY, podOf, readerOf, WORDS } from './kit.ts'
 
 const MEASUREMENT = 'ab'.repeat(48)
@@ -202,4 +203,46 @@ it('init --wait outlasts a missing key and an outage, and records the key in the
   await follow(project, 'init app --wait')
   for (const file of ['network.toml', 'app/eigenx.toml'])
     expect(project.files[file]).toContain(MASTER_PUBLIC_KEY)
+})
+
+it('init --image, import, prepare and publish release an app, and a failing verdict needs consent', async () => {
+  const image = `registry.example.com/app@sha256:${'ab'.repeat(32)}`
+  const project = checkout({
+    'network.toml': network,
+    '.env': 'TOKEN=1\n',
+    'image.json': '{"config":{"Cmd":["/app"]}}',
+  })
+  const { files } = project
+  delete files['eigenx.toml']
+  const init = `init --name short --image ${image}`
+  expect((await project.run(init)).said).toContain('pod.yaml exists already')
+  expect(files['pod.yaml']).toBe(podOf(0))
+  delete files['pod.yaml']
+  const prepare = `release prepare --image-config ${image}=image.json`
+  await follow(project, init, 'secrets import .env', prepare)
+  expect(parseToml(String(files['eigenx.release.toml'])).prepare).toMatchObject({
+    resolve_tags: true,
+    guarded_start: true,
+    logs_to: [(await project.run('secrets public-key')).text],
+  })
+  // The network file names the provider.
+  vi.stubEnv('EIGENX_RPC_URLS', undefined)
+  onTestFinished(() => void vi.stubEnv('EIGENX_RPC_URLS', anvil.url))
+  const plan = 'release publish --disclose --dry-run --json'
+  await follow(project, plan)
+
+  files['.env'] = 'TOKEN=1\nLD_PRELOAD=/tmp/a.so\n'
+  await follow(project, 'secrets import .env', prepare, `${plan} --allow-unverifiable`)
+  const missingFlags = async (isTerminal: boolean) =>
+    JSON.parse((await runCli(plan.split(' '), files, { isTerminal })).out.join('')).missingFlags
+  expect(await missingFlags(false)).toEqual(['--allow-unverifiable'])
+  files['eigenx.release.toml'] = String(files['eigenx.release.toml']).replace(
+    'guarded_start = true',
+    '',
+  )
+  await follow(project, 'secrets import .env --no-app-only', prepare)
+  expect([await missingFlags(false), await missingFlags(true)]).toEqual([
+    [],
+    ['--allow-unverifiable'],
+  ])
 })

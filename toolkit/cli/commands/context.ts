@@ -44,3 +44,8 @@ export function delayArgument(flag: string): (text: string) => number {
     )
   }
 }
+
+export const VERBOSE_OPTION = [
+  '--verbose',
+  'at a terminal, print every detail, as for a pipe',
+] as const

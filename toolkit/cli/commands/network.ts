@@ -235,6 +235,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .argument('[folder]', 'created if missing; no file is overwritten', '.')
     .option(...NETWORK)
     .option('--from <address>', 'the Safe or other wallet that will own the app')
+    .option(
+      '--image <name>',
+      'also write pod.yaml, a Deployment of this image, and turn on guarded start, resolved tags and logs to your key',
+    )
     .option('--name <name>', 'derive the new app’s id from this name, such as staging')
     .option(
       '--method <name>',
@@ -257,7 +261,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'Verifies the master public key against the EpochLog, and sends nothing. Without --name it takes the next app id of your account that is not on chain or in a folder nearby.',
-        '$ eigenx-tee init --network network.toml --key-file key.hex',
+        '$ eigenx-tee init --image registry.example.com/my-app:1.0 --key-file key.hex',
         '$ eigenx-tee init staging --name staging --key-file key.hex',
       ),
     )

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import type { ExitCode } from '../../io.ts'
-import type { Context } from './context.ts'
+import { type Context, VERBOSE_OPTION } from './context.ts'
 import { SECRETS_KEY_OPTION } from './secrets.ts'
 
 export const CHANGE_WALLET = [
@@ -13,13 +13,22 @@ export const CHANGE_WALLET = [
 export function addPrepareCommand(release: Command, { io, exit }: Context): void {
   addSourceOptions(release.command('prepare'))
     .description('generate the agent policy, initdata and on-chain pins of a pod')
-    .argument('<pod>', 'Kubernetes manifests or finished initdata; - is standard input')
-    .option('--config <file>', 'eigenx.toml to put into the initdata')
+    .argument(
+      '[pod]',
+      'Kubernetes manifests or finished initdata; - is standard input (default: pod.yaml)',
+    )
+    .option(
+      '--config <file>',
+      'eigenx.toml to put into the initdata (default: ./eigenx.toml, if it exists)',
+    )
     .option(
       '--network <file>',
       'pin this network file’s unexpired guests and take its RuntimeClass; updates eigenx.release.toml',
     )
-    .option('--out <folder>', 'write pod.yaml, policy.rego, initdata.toml and release.json there')
+    .option(
+      '--out <folder>',
+      'write pod.yaml, policy.rego, initdata.toml and release.json there (default without a pod argument: release)',
+    )
     .addOption(
       new Option(
         '--check <folder>',
@@ -29,12 +38,13 @@ export function addPrepareCommand(release: Command, { io, exit }: Context): void
     .option(...SECRETS_KEY_OPTION)
     .option(...CHANGE_WALLET)
     .option(...JSON_OPTION)
+    .option(...VERBOSE_OPTION)
     .addHelpText(
       'after',
       help(
-        'Further pins and public variables come from eigenx.release.toml beside eigenx.toml. Its table [prepare] keeps the options that shape the release, such as volume_create = false; flags override it. Deploy the generated manifest: it carries the initdata annotation. A variable with the value sealed.NAME gets the signed reference of that secret. Without --out, standard output is the manifest alone, with other resources unchanged, so the command works as a Helm post-renderer.',
-        '$ eigenx-tee release prepare pod.yaml --config eigenx.toml --out release/',
-        '$ helm template app ./chart | eigenx-tee release prepare - --config eigenx.toml --out release/',
+        'Further pins and public variables come from eigenx.release.toml beside eigenx.toml. Its table [prepare] keeps the options that shape the release, such as volume_create = false; flags override it. Deploy the generated manifest: it carries the initdata annotation. A variable with the value sealed.NAME gets the signed reference of that secret. With a pod argument and without --out, standard output is the manifest alone, with other resources unchanged, so the command works as a Helm post-renderer.',
+        '$ eigenx-tee release prepare',
+        '$ helm template app ./chart | eigenx-tee release prepare - --out release/',
       ),
     )
     .action(async (pod, options) =>

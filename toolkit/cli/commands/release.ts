@@ -39,6 +39,11 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
   const release = program
     .command('release')
     .description('prepare, publish, inspect and roll back releases')
+    .hook('preAction', async (_, command) => {
+      if (!command.options.some(({ long }) => long === '--rpc-url')) return
+      const { readDefaultProviders } = await import('../default-providers.ts')
+      command.setOptionValue('defaultProviders', await readDefaultProviders(io))
+    })
 
   addPrepareCommand(release, { io, exit })
   addRehearseCommand(release, { io, exit })
@@ -117,6 +122,7 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       )
       .option('--replace-secrets', 'accept secrets that cannot be compared with those on chain')
       .option(...CHANGE_WALLET)
+      .option('--allow-unverifiable', 'accept that "inspect" will fail this disclosed release')
   // The default must not shorten the window of a release that is already published.
   const chosenWindow = (command: Pick<Command, 'getOptionValueSource'>, hours: number) => ({
     keepPrevious: command.getOptionValueSource('keepPrevious') === 'default' ? undefined : hours,

@@ -1,10 +1,11 @@
 /** `demo` and `sim`. @module */
 
+import { resolve } from 'node:path'
 import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
 import { PLATFORM_ROWS } from '../../../sdk/wire/platforms.ts'
 import type { ExitCode } from '../../io.ts'
-import { between, type Context } from './context.ts'
+import { between, type Context, VERBOSE_OPTION } from './context.ts'
 
 const operatorCount = between('--operators', 'a number', 2, 30)
 const teeOption = () =>
@@ -29,7 +30,12 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
 
   const sim = program
     .command('sim')
-    .description('simulate your pod on a local devnet until Ctrl-C')
+    .description('simulate your pod on a local devnet, and run your app beside it')
+    .argument(
+      '[command...]',
+      'after --: run this with the pod’s variables and keys, and end with it',
+    )
+    .usage('[options] [-- command...]')
     .option(
       '--pod <file>',
       'pod manifest (default: the one last used with this state, else a demo pod)',
@@ -38,6 +44,12 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     .option('--secrets <file>', '.env file with secrets for the app and for sealed variables')
     .option('--state <folder>', 'keeps chain, operators and keys between runs', '.eigenx-sim')
     .option('--operators <n>', 'number of operators of a new devnet, 2 to 30', operatorCount, 3)
+    .option(
+      '--port <number>',
+      'also serve the helper’s API on this loopback port, as a guest does on 8010',
+      between('--port', 'a port', 1, 65_535),
+    )
+    .option(...VERBOSE_OPTION)
     .addOption(new Option('--socket <path>', 'deprecated: path of the helper socket').hideHelp())
     .addOption(
       new Option(
@@ -58,12 +70,18 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     .addHelpText(
       'after',
       help(
-        'Run your app beside it with "sim run". Only the TEE is simulated. The state folder holds unprotected development keys, which no production operator accepts. Delete it to start over.',
+        'With a command, pod.yaml and .env are read if they exist, and --verifiable is implied. Without a command, the simulator runs until Ctrl-C, and "sim run" starts your app. Only the TEE is simulated. The state folder holds unprotected development keys, which no production operator accepts. Delete it to start over.',
+        '$ eigenx-tee sim -- npm start',
         '$ eigenx-tee sim --pod pod.yaml --secrets .env',
         '$ eigenx-tee sim run -- node app.js     in another terminal',
       ),
     )
-    .action(async (options) => exit(await (await import('../../sim/sim.ts')).runSim(io, options)))
+    .action(async (command, options) => {
+      // Without this check, a misspelled subcommand would start a devnet and run as a program.
+      if (command.length > 0 && !Object(program).rawArgs.includes('--'))
+        sim.error(`error: unknown command '${command[0]}'; a program to run goes after --`)
+      exit(await (await import('../../sim/sim.ts')).runSim(io, { ...options, command }))
+    })
 
   sim
     .command('run')
@@ -104,8 +122,10 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       .addHelpText('after', help(...text))
     return command.action(async () => {
       const { commandSimulator } = await import('../../sim/control.ts')
+      // The simulator may have another working directory.
+      const argument = name === 'apply' ? resolve(command.args[0] ?? 'release') : command.args[0]
       // `sim` has the same option and consumes it first.
-      exit(await commandSimulator(io, sim.opts().state, name, command.args[0]))
+      exit(await commandSimulator(io, sim.opts().state, name, argument))
     })
   }
   control(
@@ -114,6 +134,12 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     'Runs "release prepare" and "release upgrade", and confirms the upgrade. Exit code 1 if the new pod gets no key.',
     '$ eigenx-tee sim upgrade',
   )
+  control(
+    'apply',
+    'replace the pod by that of a release on the simulator’s network',
+    'The simulator’s counterpart of "kubectl apply". Exit code 1 if the pod gets no key. "sim upgrade" returns to the simulator’s own app.',
+    '$ eigenx-tee sim apply release/',
+  ).argument('[folder]', 'a published release folder (default: release)')
   control(
     'restart-pod',
     'restart the pod: it attests again and gets the same keys',

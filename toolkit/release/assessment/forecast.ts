@@ -7,6 +7,7 @@ import { refusalAsNothing } from '../../../sdk/errors.ts'
 import type { Io } from '../../io.ts'
 import type { Change } from '../changes.ts'
 import type { AppPlace } from '../status.ts'
+import { WILL_FAIL } from '../terminal.ts'
 import { type ImageConfigs, listOverrides, readImageConfigs } from './overrides.ts'
 import { type Assessment, assessRelease, assessReleases, findHolders, keysOf } from './release.ts'
 import { escapeInvisible, type Review, worstVerdict } from './verdict.ts'
@@ -20,7 +21,7 @@ const LASTS = 'That lasts until the app rotates its key, which changes its walle
 function listObstacles(assessment: Assessment, configs: ImageConfigs): string[] {
   const { custody, identity, reviews } = assessment
   const { result, reason, needsReview } = worstVerdict(custody, identity)
-  if (result === 'failed') return [`"inspect" will fail this release: it ${reason}. ${LASTS}`]
+  if (result === 'failed') return [`${WILL_FAIL}: it ${reason}. ${LASTS}`]
   if (result === 'unknown' && !needsReview)
     return [`"inspect" cannot verify this release: it ${reason}.`]
   return [...reviews.code, ...reviews.identity, ...listOverrides(assessment, configs)].map(
@@ -87,7 +88,16 @@ export async function forecastChanges(
   if (current && history === undefined) obstacles.push('The earlier releases could not be read.')
   if (!isOwnRegistry(appController))
     obstacles.push('"inspect" cannot verify the history of an app in this AppController.')
+  // No script of an earlier version publishes an app with guarded start.
+  const needsConsent =
+    io.isTerminal === true ||
+    assessment.workloads.some(({ config }) => config?.containerGuard?.isMarked)
   return obstacles.length === 0
     ? [{ subject: 'inspect', action: 'add', detail: PASSES }]
-    : obstacles.map((detail) => ({ subject: 'inspect', action: 'unknown', detail }))
+    : obstacles.map((detail) => ({
+        subject: 'inspect',
+        action: 'unknown',
+        detail,
+        ...(needsConsent && detail.startsWith(WILL_FAIL) && { requires: '--allow-unverifiable' }),
+      }))
 }

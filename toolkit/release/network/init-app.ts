@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { stringify as stringifyToml } from 'smol-toml'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { NETWORK_FILE } from '../../../kms/network/file.ts'
-import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { MAX_ITEMS, PIN_KEYS } from '../../../policy/judge/release.ts'
 import { splitRecipients } from '../../../sdk/node/age-recipient.ts'
 import { usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
@@ -22,6 +22,7 @@ import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
 import { readSecrets } from '../secrets/store.ts'
 import { parseSettings, readSettingsText, settingsPath } from '../settings.ts'
 import { awaitKey } from './await-key.ts'
+import { draftDeployment, safeSettings } from './init-image.ts'
 import { chooseMethods, helperMethod, pinsOf, projectPin } from './init-pins.ts'
 import {
   type NetworkOptions,
@@ -35,6 +36,7 @@ export type InitAppOptions = NetworkOptions &
   SignerOptions & {
     appId?: string
     name?: string
+    image?: string
     method?: readonly string[]
     project?: readonly string[]
     logsTo?: readonly string[]
@@ -60,7 +62,7 @@ export async function initApp(
   const exists = async (file: string): Promise<boolean> =>
     (await readIfThere(io, file, NETWORK_FILE)) !== undefined
   if (await exists(path)) throw new UsageError(`${path} exists already; nothing was overwritten`)
-  const { name, appId } = options
+  const { name, appId, image } = options
   if (name !== undefined && appId !== undefined)
     throw new UsageError(
       '--name makes a new app, and --app-id names an existing one: pass only one',
@@ -75,6 +77,9 @@ export async function initApp(
     throw new UsageError(`--project: ${settings} exists already, so set machines there`)
   if (hasSettings && options.logsTo !== undefined)
     throw new UsageError(`--logs-to: ${settings} exists already, so set prepare.logs_to there`)
+  if (hasSettings && image !== undefined)
+    throw new UsageError(`--image: ${settings} exists already; nothing was overwritten`)
+  const manifest = image === undefined ? undefined : await draftDeployment(io, folder, image)
   const kept = pinItems(
     parseSettings((await readSettingsText(io, settings)) ?? '', settings)[PIN_KEYS.methods],
   )
@@ -112,12 +117,14 @@ export async function initApp(
     },
     ...(method !== undefined && { attestation: { method } }),
   })
-  const text = `${stringifyToml({ version: 1, app_id: app }).trimEnd()}\n${wallet}\n\n${tables}`
+  const head = { version: 1, app_id: app, ...(manifest && { allow_socket_get: false }) }
+  const text = `${stringifyToml(head).trimEnd()}\n${wallet}\n\n${tables}`
   const appConfig = parseEigenxToml(text)
   const runtimeClass = runtimeClassFor(network, methods)
   const prepare = {
     ...(runtimeClass !== undefined && { runtime_class: runtimeClass }),
     ...(logsTo && { logs_to: logsTo }),
+    ...(manifest && (await safeSettings(io, logsTo))),
   }
   const sections = { pins, ...(Object.keys(prepare).length > 0 && { prepare }) }
   const draft = `${STRICT}${PINS_HEADER}${stringifyToml(sections).trimEnd()}\n`
@@ -129,11 +136,20 @@ export async function initApp(
           ...{ text: draft, path: settings, nowSeconds: io.now().getTime() / 1000 },
         })
       : { text: draft }
+  const { length } = pinItems(parseSettings(settingsText, settings)[PIN_KEYS.measurements])
+  if (length > MAX_ITEMS && !hasSettings)
+    io.err(
+      `warning: ${settings} pins ${length} measurements, and a release can pin ${MAX_ITEMS}. Delete those of the guests that your pod does not use.`,
+    )
   await makeOutputFolder(io, folder)
+  if (manifest) await writeOutput(io, manifest.path, manifest.text)
   // eigenx.toml comes last: an interrupted run can be repeated.
   if (!hasSettings) await writeOutput(io, settings, settingsText)
   const origin = randomBytes(8).toString('hex')
   const label = appId === undefined ? `${LABEL_NOTE}${formatAppLabel({ name, origin })}\n` : ''
   await writeOutput(io, path, `${CONFIG_HEADER}${label}${text.trimEnd()}\n`)
-  return { app, files: hasSettings ? [path] : [path, settings] }
+  return {
+    app,
+    files: hasSettings ? [path] : [path, settings, ...(manifest ? [manifest.path] : [])],
+  }
 }

@@ -15,6 +15,7 @@ import { openRegistry, type Registry } from './client.ts'
 import { openFileSystem } from './file-system.ts'
 import { parseImageConfig } from './image-config.ts'
 import { LayerError, scanLayer } from './layer.ts'
+import { findPlaceholder } from './placeholder.ts'
 
 const descriptor = z.looseObject({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) })
 const platform = z.looseObject({
@@ -42,6 +43,8 @@ export async function readImage(
   warn: (message: string) => void = () => {},
   { layers } = { layers: true },
 ): Promise<RegistryImage | undefined> {
+  const placeholder = findPlaceholder(reference)
+  if (placeholder !== undefined) return placeholder
   const registry = openRegistry(reference)
   try {
     const { digest, value } = await registry.json(

@@ -1,0 +1,61 @@
+/** The manifest and secrets that `sim` releases, from its options and the working directory. @module */
+import { join, resolve } from 'node:path'
+import { tryJson } from '../../sdk/bytes.ts'
+import { type Io, readIfThere, readTextInput, writeOutput } from '../io.ts'
+import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, formatDeployment } from '../release/deployment.ts'
+import { MANIFEST } from '../release/prepare.ts'
+import { PLACEHOLDER_REGISTRY } from '../release/registry/placeholder.ts'
+import { ENV_FILE, parseEnvFile } from '../release/secrets/env-file.ts'
+import { DEMO_POD, DEMO_SECRET } from './app.ts'
+import { checkSource, followGuardedStart, type PodSource } from './pod-release.ts'
+
+export type SourceFiles = Partial<Record<'pod' | 'secrets' | 'workload', string | undefined>> & {
+  /** The folder whose pod.yaml and .env are the defaults, if they exist. */
+  project?: string | undefined
+}
+
+const CHOSEN = 'files.json'
+const FILES = { field: CHOSEN, maxBytes: 64 * 1024 }
+const DEMO: PodSource = {
+  yaml: `${DEMO_POD}        - { name: API_TOKEN, value: sealed.token }\n`,
+  secrets: { [DEMO_SECRET.name]: DEMO_SECRET.value, API_TOKEN: 'the CDH opens this' },
+}
+
+/** A file that is not given defaults to the file of the last run in this state folder. */
+export async function chooseFiles(
+  io: Io,
+  folder: string,
+  given: SourceFiles,
+): Promise<SourceFiles> {
+  const kept = await readIfThere(io, join(folder, CHOSEN), FILES)
+  const files: SourceFiles = { ...Object(tryJson(kept ?? '')) }
+  for (const name of ['pod', 'secrets', 'project'] as const)
+    if (given[name] !== undefined) files[name] = resolve(given[name])
+  if ((given.pod ?? given.workload) !== undefined) files.workload = given.workload
+  return files
+}
+
+export const saveChoice = (io: Io, folder: string, files: SourceFiles): Promise<void> =>
+  writeOutput(io, join(folder, CHOSEN), JSON.stringify(files))
+
+/** Refuses a pod that cannot be released, before anything is started for it. */
+export async function readSource(io: Io, files: SourceFiles): Promise<PodSource> {
+  const { project, workload } = files
+  const read = async (path: string | undefined, name: string, limit: typeof MANIFEST) =>
+    path === undefined
+      ? project && readIfThere(io, join(project, name), limit)
+      : readTextInput(io, path, limit)
+  const env = await read(files.secrets, DEFAULT_ENV_FILE, ENV_FILE)
+  const secrets = parseEnvFile(env ?? '', files.secrets ?? DEFAULT_ENV_FILE, io.err)
+  const yaml = await read(files.pod, DEFAULT_MANIFEST, MANIFEST)
+  if (yaml !== undefined) {
+    const which = workload === undefined ? {} : { workload }
+    const source = await followGuardedStart(io, { yaml, secrets, ...which })
+    await checkSource(io, source)
+    return source
+  }
+  if (project === undefined)
+    return await followGuardedStart(io, { ...DEMO, secrets: { ...DEMO.secrets, ...secrets } })
+  const written = formatDeployment(`${PLACEHOLDER_REGISTRY}/app`, Object.keys(secrets))
+  return await followGuardedStart(io, { yaml: written, secrets, guardedStart: true })
+}
