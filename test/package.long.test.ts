@@ -16,7 +16,7 @@ import {
 } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
@@ -31,6 +31,7 @@ import { chromium, openPageAt } from './kit/browser.ts'
 import { isRunning, namedProcesses } from './kit/child.ts'
 import { install, pack, snapshotCheckout } from './kit/installed.ts'
 import { openTerminal, readSteps, saveFile, type Terminal } from './kit/walkthrough.ts'
+import { selectedTiers } from './tiers.ts'
 import { makeElf, STOCK_KATA, writeFiles } from './toolkit/image/kit.ts'
 
 const run = promisify(execFile)
@@ -54,7 +55,10 @@ afterAll(async () => {
   for (const folder of [project, outside]) await rm(folder, { recursive: true, force: true })
 }, 600_000)
 
-describe.each(['tarball', 'git'])('the package from %s', (source) => {
+// An installation from git builds the package again, so only the extended tier has one.
+const SOURCES = selectedTiers().includes('extended') ? ['tarball', 'git'] : ['tarball']
+
+describe.each(SOURCES)('the package from %s', (source) => {
   let cwd = ''
   const program = (name: string, ...args: string[]) =>
     run(join(cwd, 'node_modules/.bin', name), args, { cwd })
@@ -79,6 +83,11 @@ describe.each(['tarball', 'git'])('the package from %s', (source) => {
       readFile(join(cwd, 'node_modules/eigenx-tee/docs/reference', name), 'utf8')
     expect(await read('command-line.md')).toContain('## eigenx-tee release prepare')
     expect(await read('sdk.md')).toContain('## eigenx-tee-sdk')
+  })
+
+  test('has the helper’s OpenAPI document', async () => {
+    const text = await readFile(join(cwd, 'node_modules/eigenx-tee/dist/openapi.json'), 'utf8')
+    expect(JSON.parse(text).paths).toHaveProperty(['/GetMnemonic', 'post'])
   })
 
   test('has the same SDK package as the checkout', async () => {
@@ -123,21 +132,24 @@ describe.each(['tarball', 'git'])('the package from %s', (source) => {
   })
 })
 
-test('builds in two folders give the same package, guest bundle included', async () => {
-  const installed = (source: string) => join(outside, source, 'node_modules/eigenx-tee')
-  const compared = run('diff', [
-    '-rq',
-    '-x',
-    'node_modules',
-    installed('tarball'),
-    installed('git'),
-  ])
-  expect(await compared.catch((end) => end)).toMatchObject({ stdout: '', stderr: '' })
-})
+test.runIf(SOURCES.includes('git'))(
+  'builds in two folders give the same package, guest bundle included',
+  async () => {
+    const installed = (source: string) => join(outside, source, 'node_modules/eigenx-tee')
+    const compared = run('diff', [
+      '-rq',
+      '-x',
+      'node_modules',
+      installed('tarball'),
+      installed('git'),
+    ])
+    expect(await compared.catch((end) => end)).toMatchObject({ stdout: '', stderr: '' })
+  },
+)
 
 test('a release has both packages, the guest bundle, the SBOM and their sums', async () => {
   const folder = join(outside, 'release')
-  collectRelease(tarball, join(outside, 'git/node_modules/eigenx-tee/dist'), folder)
+  collectRelease(tarball, join(outside, `${SOURCES.at(-1)}/node_modules/eigenx-tee/dist`), folder)
   const { stdout } = await run('shasum', ['-a', '256', '-c', 'SHA256SUMS'], { cwd: folder })
   const packages = ['eigenx-tee', 'eigenx-tee-sdk'].map((name) => `${name}-${manifest.version}.tgz`)
   const names = [...packages, 'helper.mjs', 'sbom.cdx.json']
@@ -268,10 +280,8 @@ test('types hold in strict projects: nodenext, bundler and CommonJS of node16', 
 
 describe('the tutorial', () => {
   const terminals: Terminal[] = []
-  const [READY, GREETING] = [
-    'Ctrl-C stops everything.',
-    /^Good (\w+) from (0x\w{40}), .*: 0x\w{64}$/m,
-  ]
+  const READY = 'Ctrl-C stops everything.'
+  const GREETING = /^Good (\w+) from (0x\w{40})$/gm
   let home = ''
   let app = ''
   let env: Record<string, string> = {}
@@ -286,12 +296,12 @@ describe('the tutorial', () => {
   beforeAll(async () => {
     home = await mkdtemp(join(tmpdir(), 'eigenx-tee-tutorial-'))
     app = join(home, 'my-app')
-    // All comes from this checkout, the one package of others, too.
     env = { HOME: home, npm_config_offline: 'true', npm_config_audit: 'false' }
+    // The tarball's dependencies are installed beforehand, so that the tutorial's commands need no registry.
     await mkdir(app)
-    const dependencies = { viem: `file:${join(ROOT, 'node_modules/viem')}` }
-    await writeFile(join(app, 'package.json'), JSON.stringify({ dependencies }))
-  })
+    await copyFile(tarball, join(app, basename(tarball)))
+    await install(app, `./${basename(tarball)}`)
+  }, 600_000)
   afterAll(async () => {
     for (const terminal of terminals) terminal.interrupt()
     await Promise.all(terminals.map(({ ended }) => ended))
@@ -303,42 +313,39 @@ describe('the tutorial', () => {
     const [port = 0] = await findFreePorts(1)
     const page = await readFile(join(ROOT, 'docs/tutorial.md'), 'utf8')
     const steps = readSteps(page.replaceAll('8443', String(port)))
-    // The package above is what these two lines make.
-    const [first] = steps
-    expect(first?.text).toMatch(/^npm ci\nnpm run build\n/)
-    if (first !== undefined) first.text = first.text.replace(/^.*\n.*\n/, '')
-    const greetings: string[][] = []
-    for (const [index, step] of steps.entries()) {
+    // The first block makes the tarball, which exists already.
+    expect(steps.shift()?.text).toMatch(/^npm ci\n.*\nnpm pack /)
+    expect(page).not.toContain('```yaml')
+    const terminal = open()
+    for (const [index, step] of steps.slice(0, -1).entries()) {
       if (step.kind === 'file') saveFile(app, step)
       if (step.kind !== 'type') continue
-      const terminal = terminals[Number(step.name)] ?? open()
       const next = steps[index + 1]
-      const said = await terminal.run(step.text, next?.kind === 'read' ? next.text : undefined)
-      greetings.push(...[GREETING.exec(said) ?? []].filter(({ length }) => length > 0))
-      visit = /^curl .*$/m.exec(step.text)?.[0] ?? visit
+      await terminal.run(step.text, next?.kind === 'read' ? next.text : undefined)
+      if (step.text.includes('sim -- node')) await terminal.run('true')
     }
-    expect(greetings.map(([, time]) => time)).toEqual(['morning', 'evening'])
-    expect(greetings[0]?.[2]).toBe(greetings[1]?.[2])
-    greeting = greetings[1] ?? []
-  }, 240_000)
-
-  test('has paid for two transactions', async () => {
-    const url = /chain +(\S+),/.exec(simulator()?.output() ?? '')?.[1] ?? ''
-    const ask = (method: string) => callNode(url, method, [greeting[2], 'latest'])
-    await expect.poll(() => ask('eth_getTransactionCount'), { timeout: 20_000 }).toBe('0x2')
-    expect(Number(await ask('eth_getBalance'))).toBeLessThan(100e18)
-  }, 30_000)
+    // The last block leaves the simulator's shell.
+    await terminal.run(steps.at(-1)?.text ?? '')
+    const greetings = [...terminal.output().matchAll(GREETING)]
+    expect(greetings.map(([, time]) => time)).toEqual(['morning', 'morning', 'evening'])
+    expect(greetings[1]?.[2]).toBe(greetings[2]?.[2])
+    expect(terminal.output()).not.toMatch(/^warn /m)
+    greeting = greetings[0] ?? []
+    visit = `https://localhost:${port}`
+  }, 600_000)
 
   test('has commands for what else can happen, which say what came of them', async () => {
     const terminal = open()
     const sim = `cd ${app}; npx eigenx-tee sim`
+    await open().run(sim, READY)
+    await terminal.run(`${sim} kill-operator`, 'Operator 3 is gone')
     await terminal.run(`${sim} read-data || true`, 'start operator 3 again first')
     await terminal.run(`${sim} start-operator`, 'Operator 3 serves again.')
     await terminal.run(`${sim} fund 0x${'ab'.repeat(20)}`, `0x${'ab'.repeat(20)} has 100 ether.`)
     await terminal.run(`${sim} read-data 2`, 'A wrong part came from operator 2.')
     await terminal.run(`${sim} kill-operator 9 || true`, 'no operator 9 runs')
     expect(await terminal.run(`${sim} || true`)).toMatch(/a simulator runs in .+ already/)
-  }, 120_000)
+  }, 240_000)
 
   test.skipIf(chromium === undefined)(
     'has a page whose buttons do the same, and which says why a pod has no key',
@@ -381,15 +388,16 @@ describe('the tutorial', () => {
     const other = createServer().listen(port, '127.0.0.1')
     const said = await open().run(`cd ${app}; npx eigenx-tee sim`, READY)
     expect(said).toContain(`${greeting[2]} has ${formatEther(BigInt(String(balance)))} ether.`)
-    const [, time, wallet] = GREETING.exec(await open().run(visit)) ?? []
-    expect([time, wallet]).toEqual(greeting.slice(1, 3))
+    const ran = await open().run(`cd ${app}; npx eigenx-tee sim run -- node app.mjs`)
+    expect(ran).toContain(`Good evening from ${greeting[2]}`)
     other.close()
   }, 120_000)
 
   test('lets a user verify the wallet, and notice a new image', async () => {
     const terminal = open()
     const trust = '--network .eigenx-sim/network.toml --snp-roots .eigenx-sim/snp-roots.json'
-    const inspect = `npx eigenx-tee inspect ${/https:\S+/.exec(visit)?.[0]} ${trust}`
+    const inspect = `npx eigenx-tee inspect ${visit} ${trust}`
+    await open().run(`cd ${app}; . .eigenx-sim/env; node server.mjs`, 'Listening')
     await terminal.run(`cd ${app}; ${inspect} --wallet ${greeting[2]} --json > seen.json`)
     const seen = JSON.parse(await readFile(join(app, 'seen.json'), 'utf8'))
     expect(seen.rows.at(-1)).toMatchObject({ name: 'Wallet', result: 'passed' })

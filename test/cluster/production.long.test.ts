@@ -49,7 +49,7 @@ const TEAM = [1, 2, 3, 4]
 const portOf = (n: number): number => 8440 + n
 const CA_FLAGS = `--set-json 'extraEnv=[{"name":"NODE_EXTRA_CA_CERTS","value":"/etc/eigenx-tee/ca.crt"}]'`
 
-test('the page has eight distinct commands and one file, and marks what is not run', () => {
+test('the page has eight distinct commands and no file, and marks what is not run', () => {
   const blocks = [...PAGE.matchAll(/([\s\S]*?)```(\w*)\n([\s\S]*?)```/g)]
   const inLanguages = (...names: string[]) =>
     blocks.filter(([, , name = '']) => names.includes(name))
@@ -58,7 +58,7 @@ test('the page has eight distinct commands and one file, and marks what is not r
     .filter((line) => !line.startsWith('export '))
     .map((line) => /^\S+( [a-z][a-z-]*){0,2}/.exec(line)?.[0])
   expect(new Set(commands).size).toBe(8)
-  expect(inLanguages('yaml', 'toml')).toHaveLength(1)
+  expect(inLanguages('yaml', 'toml')).toEqual([])
   for (const [, before] of inLanguages('bash')) expect(before).toContain('(**untested**)')
 })
 
@@ -135,7 +135,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       `PATH=${folder}/bin:$PATH`,
       `IMAGE=${cluster.push('operator', await operatorImage(folder))}`,
       `BACKUPS=${await identityToRecipient(identity)} OFFSITE=${bucket.to}`,
-      `LOGS=${await identityToRecipient(await generateIdentity())}`,
+      `EIGENX_SECRETS_KEY=${await generateIdentity()}`,
       /KATA=\S+/.exec(STEPS[0]?.text ?? '')?.[0],
     ].join(' ')
     for (const n of TEAM) forgetServices.push(await serveService(cluster, `kms-${n}`, portOf(n)))
@@ -250,19 +250,19 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
   test('creates four operators, releases the pod with team logs, and adds a timelock', async () => {
     await follow('network create', found)
     await runOperators()
-    const manifest = STEPS.find(({ name }) => name === 'pod.yaml')?.text ?? ''
-    writeFileSync(
-      join(cluster.folder, 'pod.yaml'),
-      manifest.replace(/registry.example.com\S+/, `${REGISTRY}/wallet:latest`),
+    await follow('eigenx-tee init', (text) =>
+      text.replace(/registry.example.com\S+/, `${REGISTRY}/wallet:latest`),
     )
-    await follow('eigenx-tee init')
     await follow('kubectl apply')
-    await waitFor('the wallet', async () => {
-      const { items } = JSON.parse(
-        await cluster.kubectl('get', 'pods', '-A', '-l', 'app=wallet', '-o', 'json'),
-      )
-      return items.some(isReady)
-    })
+    const wallets = async () =>
+      JSON.parse(await cluster.kubectl('get', 'pods', '-A', '-l', 'app=wallet', '-o', 'json')).items
+    // runc has no container guard, so the pod starts only once this test removes the marker.
+    await waitFor('the refusal of the marker', async () =>
+      JSON.stringify((await wallets())[0].status).includes('/proc/eigenx-guard/'),
+    )
+    const unmark = [{ op: 'remove', path: '/spec/template/spec/containers/0/command/0' }]
+    await shell(`kubectl patch deployment wallet --type json --patch '${JSON.stringify(unmark)}'`)
+    await waitFor('the wallet', async () => (await wallets()).some(isReady))
     await follow('--delay')
     expect([...unused]).toEqual([])
 
@@ -273,7 +273,9 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     expect(read('eigenx.release.toml')).toMatch(
       /runtime_class = "kata-qemu-snp-runtime-rs"[\s\S]*vcpus = \[\s*1,\s*2,\s*3,\s*5,\s*9/,
     )
-    expect(read('release/initdata.toml')).toContain(/LOGS=(\w+)/.exec(variables)?.[1])
+    expect(read('release/initdata.toml')).toContain(
+      (await shell('eigenx-tee secrets public-key')).trim(),
+    )
     expect(await shell('eigenx-tee network status --min-tolerance 1')).toContain('4 of 4')
     await waitFor('a backup in the bucket', async () => (await bucket.list()).length > 0)
   })

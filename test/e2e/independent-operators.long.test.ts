@@ -16,7 +16,7 @@ import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { findFreePorts, isFree } from '../../toolkit/sim/operators.ts'
 import { callNode, startAnvil } from '../kit/anvil.ts'
 import { isRunning, ROOT } from '../kit/child.ts'
-import { openTerminal, readSteps, saveFile, type Terminal } from '../kit/walkthrough.ts'
+import { openTerminal, readSteps, type Terminal } from '../kit/walkthrough.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
 
 const read = (page: string) => readFileSync(join(ROOT, 'docs/how-to', page), 'utf8')
@@ -71,7 +71,6 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
   }
 
   const main = open(home)
-  for (const step of steps) if (step.name === 'pod.yaml') saveFile(home, step)
   const inputs = typed.find(({ text }) => text.includes('> owner.key'))
   await main.run(inputs?.text.replace('http://127.0.0.1:8545', chain.url) ?? '')
   if (inputs !== undefined) unused.delete(inputs)
@@ -109,7 +108,7 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
     )
 
   await follow(main, 'network update')
-  await follow(main, 'init', (text) => text.replace(' --logs-to $LOGS', ''))
+  await follow(main, 'init')
   await follow(main, 'release publish')
   const config = parseEigenxToml(readFileSync(join(home, 'eigenx.toml'), 'utf8'))
   expect(config.chain).toMatchObject({ chainId: CHAIN_ID, rpcUrls: [] })

@@ -3,13 +3,13 @@ import { CLOUD_NAMES, CLOUDS } from '../../../toolkit/image/podvm/clouds.ts'
 import { commandsOf, guideOf } from './guide.ts'
 
 test.each(CLOUD_NAMES)(
-  'the guide for %s has at most ten distinct commands, and no file but the pod',
+  'the guide for %s has at most ten distinct commands, and no file to write',
   (cloud) => {
     const names = commandsOf(cloud).map((line) => /^\S+( [a-z][a-z-]*(?= |$)){0,2}/.exec(line)?.[0])
     expect(names).toContain('eigenx-tee image podvm')
     expect(new Set(names).size).toBeLessThanOrEqual(10)
     const guide = guideOf(cloud)
-    expect(guide.match(/```(?:yaml|toml|json)/g)).toHaveLength(1)
+    expect(guide).not.toMatch(/```(?:yaml|toml|json)/)
     expect(guide).toContain(`export METHOD=${CLOUDS[cloud].method} `)
     expect(guide).not.toMatch(/(?<!\(\*\*untested\*\*\):\n\n)```bash/)
   },
