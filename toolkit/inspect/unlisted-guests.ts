@@ -1,13 +1,16 @@
 /** Whether operators may give a release's key to a guest that the user's network file lacks. Pure. @module */
-import { type Guest, guestName, isEnabled, pinOf } from '../../kms/config/guests.ts'
+import { type Guest, guestName, pinOf } from '../../kms/config/guests.ts'
 import { isNoWider } from '../../kms/config/policy-diff.ts'
 import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
 import { whyGuestIsRefused } from '../../kms/telemetry/guest-service.ts'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { PLATFORM_ROWS, type PlatformRow } from '../../sdk/wire/platforms.ts'
 import { pinItems, refusesUnhardenedBoot } from '../release/pins.ts'
 
 /** Settings that identify a guest's code, beside the registers of its entry. */
-const IDENTIFYING = /^(?:tdx\.rtmr\d|azure\.(?:mrtds|id_key_digests))$/
+const IDENTIFYING = /^tdx\.rtmr\d$/
+
+type ServedGuest = Guest & { method: string }
 
 export type UnlistedGuests = {
   /** Continues "Release 3 …". */
@@ -29,15 +32,15 @@ export function createGuestCheck(
   nowSeconds: number,
 ): GuestCheck {
   const known = policies.filter((policy) => policy !== undefined)
-  const extra = (hardenedBoot: boolean): Guest[][] =>
+  const extra = (hardenedBoot: boolean): ServedGuest[][] =>
     known.map((policy) => listExtraGuests(file, policy, hardenedBoot, nowSeconds))
   const [hardened, all] = [extra(true), extra(false)]
   const listed = new Set(file.guests.map(pinOf))
   return (publicEnv) => {
     const pins = pinItems(publicEnv[PIN_KEYS.measurements])
     const methods = pinItems(publicEnv[PIN_KEYS.methods])
-    const isAdmitted = (guest: Guest): boolean =>
-      (methods.length === 0 || isEnabled(guest.platform, methods)) &&
+    const isAdmitted = (guest: ServedGuest): boolean =>
+      (methods.length === 0 || methods.includes(guest.method)) &&
       // An entry without the register that releases pin matches any value of that register.
       (pins.length === 0 || pins.some((pin) => pin === (pinOf(guest) ?? pin)))
     const served = (refusesUnhardenedBoot(publicEnv) ? hardened : all).flatMap(
@@ -62,20 +65,40 @@ function listExtraGuests(
   policy: PublishedPolicy,
   hardenedBoot: boolean,
   nowSeconds: number,
-): Guest[] {
+): ServedGuest[] {
   const begun = ({ from: _, ...guest }: Guest): Guest => guest
   const trusted = { ...file, guests: file.guests.map(begun) }
   const widened = Object.keys(file.settings)
     .filter((name) => IDENTIFYING.test(name))
     .filter((name) => !isNoWider(name, file.settings[name], policy.settings[name]))
     .map((name) => name.split('.'))
-  return policy.guests.map(begun).filter((guest) => {
+  const platforms = PLATFORM_ROWS.filter(({ method }) => policy.methods.includes(method)).map(
+    (row) => ({ ...row, isForeign: hasUnlistedParavisor(file, policy, row) }),
+  )
+  const allowsAnyBoot = policy.settings['azure.require_secure_boot'] === false
+  return policy.guests.map(begun).flatMap((guest) => {
     // A release that admits guests without enforces_initdata fails for its min_binding.
-    const wanted = { ...guest, enforcesInitdata: true, hardenedBoot }
-    if (whyGuestIsRefused({ ...policy, guests: [guest] }, wanted, nowSeconds)) return false
-    return (
+    const wanted: Guest = { ...guest, enforcesInitdata: true, hardenedBoot }
+    if (allowsAnyBoot && guest.platform === 'azure') wanted.requireSecureBoot = false
+    if (whyGuestIsRefused({ ...policy, guests: [guest] }, wanted, nowSeconds)) return []
+    const isUnlisted =
       whyGuestIsRefused(trusted, wanted, nowSeconds) !== undefined ||
       widened.some(([table, key = '']) => table === guest.platform && !(key in guest.registers))
+    return platforms.flatMap(({ guests, method, isForeign }) =>
+      guests === guest.platform && (isUnlisted || isForeign) ? { ...guest, method } : [],
     )
   })
+}
+
+/** A paravisor holds the vTPM, so an unlisted paravisor can claim the PCRs of any listed image. */
+function hasUnlistedParavisor(
+  file: PublishedPolicy,
+  policy: PublishedPolicy,
+  { paravisors }: PlatformRow,
+): boolean {
+  if (paravisors === undefined) return false
+  const listOf = ({ settings }: PublishedPolicy): unknown[] =>
+    [settings[`azure.${paravisors}`] ?? []].flat()
+  const [listed, served] = [new Set(listOf(file)), listOf(policy)]
+  return served.length === 0 || served.some((paravisor) => !listed.has(paravisor))
 }

@@ -25,10 +25,38 @@ const HARDENED = { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' }
 const RETIRED = policy(guest('b', { until: '2026-01-01' }))
 const COMING = policy(guest('b', { from: '2028-01-01' }))
 const SOFT = policy(guest('b', { hardenedBoot: false }))
+const azure = (settings = {}, more: Partial<Guest> = {}): PublishedPolicy => ({
+  methods: ['az-snp-vtpm'],
+  guests: [guest('', { platform: 'azure', registers: { pcr4: hex('4') }, ...more })],
+  settings: { 'azure.id_key_digests': [hex('1')], 'azure.mrtds': [], ...settings },
+})
+const WITH_TDX = {
+  ...azure({ 'azure.mrtds': [hex('2')] }),
+  methods: ['az-snp-vtpm', 'az-tdx-vtpm'],
+}
+const ANY_BOOT = azure({ 'azure.require_secure_boot': false })
 
 test.each<[string, boolean, PublishedPolicy, (PublishedPolicy | undefined)[], object]>([
   ['a pinned guest that the file lacks', true, A, three(B), pins('ab')],
   ['that pin in upper case', true, A, three(B), pins('B')],
+  ['the paravisor of the file', false, azure(), three(azure()), {}],
+  ['another paravisor', true, azure(), three(azure({ 'azure.id_key_digests': [hex('2')] })), {}],
+  ['a paravisor for a method that the file lacks', true, azure(), three(WITH_TDX), {}],
+  [
+    'a paravisor for an excluded method',
+    false,
+    azure(),
+    three(WITH_TDX),
+    { EIGENX_TEE_METHODS: 'az-snp-vtpm' },
+  ],
+  ['Secure Boot that only the file requires', true, azure(), three(ANY_BOOT), {}],
+  [
+    'an image that the file exempts from Secure Boot',
+    false,
+    azure({}, { requireSecureBoot: false }),
+    three(ANY_BOOT),
+    {},
+  ],
   ['no pin', true, A, three(B), {}],
   ['only listed pins', false, A, three(B), pins('a')],
   ['fewer operators than the threshold', false, A, [A, A, B, B], pins('ab')],
