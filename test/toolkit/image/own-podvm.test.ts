@@ -77,6 +77,30 @@ test.each<[string, Files]>([
   ['later-generator', { [`${GENERATORS}/later-generator`]: '#!' }],
   ['/etc/fstab', { '/etc/fstab': 'LABEL=swap none swap sw' }],
   ['dev-sdb.swap', { [`${UNITS}/dev-sdb.swap`]: '[Swap]', ...enable('dev-sdb.swap') }],
+  ['/etc/fstab', { '/etc/fstab': 'LABEL=data /run/kata-containers ext4 nofail' }],
+  ['/etc/fstab', { '/etc/fstab': '/dev/sdb /var' }],
+  [
+    'var.mount',
+    { [`${UNITS}/var.mount`]: '[Mount]\nWhat=/dev/sdb', ...enable('var.mount', 'local-fs') },
+  ],
+  [
+    'var.automount',
+    {
+      [`${UNITS}/var.mount`]: '[Mount]\nWhat=/dev/sdb',
+      [`${UNITS}/var.automount`]: '[Automount]',
+      ...enable('var.automount'),
+    },
+  ],
+  ['sshd.service', { ...service('sshd', ''), ...enable('sshd.service', 'default') }],
+  [
+    'sshd.service',
+    {
+      ...service('sshd', ''),
+      ...enable('sshd.service', 'graphical'),
+      [`${UNITS}/default.target`]: { link: 'graphical.target' },
+      [`${UNITS}/graphical.target`]: '[Unit]',
+    },
+  ],
   ['ssh.service', { ...service('ssh', ''), ...enable('ssh.service') }],
   [
     'process-user-data.service',
@@ -92,6 +116,17 @@ test.each<[string, Files]>([
   install()
   writeFiles(image, files)
   expect(await refused()).toEqual([path])
+})
+
+test('the root, bind mounts and file systems in memory may be mounted', async () => {
+  install()
+  writeFiles(image, {
+    '/etc/fstab':
+      '# comment\r\n\r\n/dev/mapper/root / squashfs ro\n/run/a /srv none ro,bind\ntmpfs /var tmpfs\r\n',
+    [`${UNITS}/tmp.mount`]: '[Mount]\nWhat=tmpfs\nType=tmpfs',
+    ...enable('tmp.mount'),
+  })
+  expect(await refused()).toEqual([])
 })
 
 test('a builder’s own unit stays enabled, and gets a warning', () => {

@@ -3,6 +3,7 @@
  * requires. The builder's own units stay enabled, and the check names them.
  * @module
  */
+import { basename } from 'node:path'
 import { quote, refusal } from '../../../policy/findings.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { MAX_CMDLINE_LENGTH } from '../extension/hardening.ts'
@@ -30,6 +31,13 @@ const GENERATORS = 'systemd/system-generators'
 const DISK_UNITS = ['scratch-storage.path', 'scratch-storage.service', 'systemd-repart.service']
 const LOGIN_UNIT =
   /^(?:sshd?|dropbear|debug-shell|wa(?:linux)?agent|amazon-ssm-agent|google-guest-agent)\./
+/** The types of file system that need no disk. */
+const DISKLESS_TYPE =
+  /^(?:(?:tmp|ram|devtmp|sys|config|debug|trace|security|hugetlb)fs|proc|devpts|mqueue|cgroup2?|bpf|fusectl|binfmt_misc|overlay)$/
+/** systemd reaches these targets at every boot. */
+const BOOT_TARGETS = ['default', 'local-fs', 'swap', 'sockets'].map((name) => `${name}.target`)
+const USES_DISK =
+  'It uses swap or mounts a disk, which the launcher can read and write. Remove that.'
 const RUN_AGAIN = 'Run "image add-helper" of this version.'
 
 export const mountsConfigDisk = (command: string): boolean => /\bcidata\b/.test(command)
@@ -61,13 +69,9 @@ export function* checkLauncherInputs(root: Rootfs, isOnCloud: boolean): Generato
     )
   for (const name of findDiskUnits(root))
     yield refusal('HOST_DISK', name, `This unit uses the launcher's disks. ${RUN_AGAIN}`)
-  const started = startedUnits(root)
-  const fstab = (root.text('/etc/fstab') ?? '').split('\n').map((line) => line.trim().split(/\s+/))
-  if (fstab.some(([source = '', , type]) => !source.startsWith('#') && type === 'swap'))
-    started.push('/etc/fstab')
-  for (const name of started)
-    if (/(?:\.swap|fstab)$/.test(name))
-      yield refusal('HOST_DISK', name, 'Swap puts guest memory on a disk. Remove it.')
+  if (fstabUsesDisk(root)) yield refusal('HOST_DISK', '/etc/fstab', USES_DISK)
+  for (const name of startedUnits(root))
+    if (unitUsesDisk(root, name)) yield refusal('HOST_DISK', name, USES_DISK)
     else if (LOGIN_UNIT.test(name))
       yield refusal(
         'HOST_SHELL',
@@ -127,9 +131,35 @@ export function describeUnknownUnits(root: Rootfs): string[] {
 }
 
 function startedUnits(root: Rootfs): string[] {
-  return [...startedBy(root, BOOT_TARGET.podvm, () => true)].filter(
+  const link = PREFIXES.map((prefix) => `${prefix}/systemd/system/default.target`).find((path) =>
+    root.has(path),
+  )
+  const targets = [
+    BOOT_TARGET.podvm,
+    ...BOOT_TARGETS,
+    ...(link ? [basename(root.resolve(link))] : []),
+  ]
+  const started = new Set(targets.flatMap((target) => [...startedBy(root, target, () => true)]))
+  return [...started].filter(
     (name) => UNIT_TYPES.some((type) => name.endsWith(`.${type}`)) && readUnit(root, name).exists,
   )
+}
+
+const isDiskless = (type = '', options = ''): boolean =>
+  DISKLESS_TYPE.test(type) || /(?:^|,)r?bind(?:,|$)/.test(options)
+
+function fstabUsesDisk(root: Rootfs): boolean {
+  return (root.text('/etc/fstab') ?? '').split('\n').some((line) => {
+    const [source, target, type, options] = line.trim().split(/\s+/)
+    if (!source || source.startsWith('#')) return false
+    return type === 'swap' || (target !== '/' && !isDiskless(type, options))
+  })
+}
+
+function unitUsesDisk(root: Rootfs, name: string): boolean {
+  if (!/\.(?:auto)?mount$/.test(name)) return name.endsWith('.swap')
+  const { exists, values } = readUnit(root, name.replace(/automount$/, 'mount'))
+  return exists && !isDiskless(values('Mount.Type').at(-1), values('Mount.Options').at(-1))
 }
 
 const findDiskUnits = (root: Rootfs): string[] =>
