@@ -23,6 +23,7 @@ import {
 import { usablePlatforms } from './method.ts'
 import { withView } from './operator-features.ts'
 import { pinItems } from './pins.ts'
+import { findHostConflict } from './served-hosts.ts'
 
 type PublicEnv = Readonly<Record<string, string>>
 
@@ -120,7 +121,11 @@ export function assessPinnedGuests(
     if (needsCloud && !isCloud(guest.method)) return ONLY_ON_BARE_METAL
     const needsSecureBoot =
       guest.platform === 'azure' && !isServed({ ...guest, requireSecureBoot: false })
-    return needsSecureBoot ? ONLY_WITH_SECURE_BOOT : undefined
+    if (needsSecureBoot) return ONLY_WITH_SECURE_BOOT
+    const serving = policies.filter(
+      (policy) => whyPodIsRefused(policy, guest, { publicEnv, pod, nowSeconds }) === undefined,
+    )
+    return findHostConflict(serving, needed, guest.method, publicEnv)
   }
   const pinned = pinItems(publicEnv[PIN_KEYS.measurements])
   const guests = (pinned.length > 0 ? pinned : [undefined]).map((measurement) => {
