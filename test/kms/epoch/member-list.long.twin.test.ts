@@ -1,6 +1,8 @@
 /** Sets with an exact member list, against the registrar and the key registry's administrators. */
 import { expect, it } from 'vitest'
 import { listedMemberOf, type MemberList } from '../../../kms/epoch/rules/member-list.ts'
+import { activeEpochOf } from '../../../kms/peer/survey.ts'
+import { assessSet, MASTER_KEY, type Observation } from '../../../kms/telemetry/set-view.ts'
 import { ADMISSION } from '../../../sdk/protocol/admission.ts'
 import { ristrettoPublicKey } from '../../../sdk/protocol/ristretto.ts'
 import { encodeEncryptionKey, encryptionKeyStatement } from '../../../sdk/protocol/terms.ts'
@@ -72,6 +74,30 @@ it('a registered operator that never starts does not raise the threshold', async
   })
   kill(nodeAt(world, 0))
   assertOneKey(world, sealed, world.nodes.slice(1, 4))
+})
+
+it('without a list, that operator raises the threshold, and the reported tolerance is zero', async () => {
+  const { world, sealed } = await begin(5, 4, false)
+  kill(nodeAt(world, 4))
+  setRegistry(world, world.nodes)
+  await goOn(world, sealed, { who: world.nodes.slice(0, 4) })
+  const active = activeEpochOf(nodeAt(world, 0).node?.keyRing().outputs.at(-1) ?? expect.fail())
+  const observations = world.nodes.map((sim): Observation => {
+    const shareHeld = sim.node?.status().latest?.shareHeld === true
+    const keys = new Map([[MASTER_KEY, { ...active, shareHeld, whyNot: undefined }]])
+    return {
+      operator: addressOf(sim),
+      url: sim.identity.info.socket,
+      version: null,
+      lastContactSeconds: null,
+      report: sim.node && { version: null, keys },
+      problem: undefined,
+    }
+  })
+  expect(assessSet([{ key: MASTER_KEY, active }], observations, () => false)).toMatchObject({
+    tolerance: 0,
+    summary: expect.stringMatching(/^ZERO.*4 of 5 serve the master key, 4 needed/),
+  })
 })
 
 it('a removal and a join each wait until the running operators have the new list', async () => {

@@ -6,10 +6,8 @@ import { runDoctor } from '../../../kms/commands/doctor-actions.ts'
 import { restore } from '../../../kms/commands/restore-actions.ts'
 import { fetchReport, showStatus } from '../../../kms/commands/status-actions.ts'
 import { loadKmsConfig } from '../../../kms/config/load.ts'
-import { registerOperators } from '../../../toolkit/sim/contracts/deploy.ts'
 import { chromium, openPageAt, type Page } from '../../kit/browser.ts'
 import { runCli } from '../../kit/cli.ts'
-import { deregisterOperators } from '../../kit/contracts.ts'
 import { firingCase, hasPromtool, testRules } from '../../kit/promtool.ts'
 import { RPC_SECRET, startWatchedSet, type WatchedSet } from './watched-set.ts'
 
@@ -345,26 +343,6 @@ const FAULTS: Fault[] = [
     named: /ANOTHER SIGNING KEY: 0x/,
     metric: dependency('"members"', 2),
     doctorPasses: false,
-  },
-  {
-    ...ZERO,
-    name: 'a fifth member never starts',
-    cause: async () => {
-      await registerOperators(set.devnet, [
-        { address: OUTSIDER, socket: `${own.url}/absent`, signingKey: { address: OUTSIDER } },
-      ])
-      await vi.waitFor(
-        async () =>
-          expect((await fetchReport(own.url)).set?.keys).toMatchObject([
-            { threshold: 4 },
-            { threshold: 4 },
-          ]),
-        WITHIN_A_MINUTE,
-      )
-      return () => deregisterOperators(set.devnet, [OUTSIDER])
-    },
-    named: /ZERO: no more share holders may fail \(4 of 5 serve the master key, 4 needed\)/,
-    console: /No more share holders may fail/,
   },
   {
     name: 'PostgreSQL is down',

@@ -133,7 +133,6 @@ export async function startWatchedSet() {
   )
   await Promise.all(nodes.map((node) => node.restart()))
   return {
-    devnet,
     identity,
     nodes,
     deadProviders,
