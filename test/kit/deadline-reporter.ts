@@ -7,6 +7,9 @@
  */
 import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node'
 
+/** A boot reports nothing until the guest runs, and emulation is slow on a busy machine. */
+const BOOT_FACTOR = 4
+
 export class DeadlineReporter implements Reporter {
   readonly #limitMs: number
   readonly #timers = new Map<string, NodeJS.Timeout>()
@@ -37,14 +40,21 @@ export class DeadlineReporter implements Reporter {
     this.#timers.delete(module.id)
   }
 
+  #limitOf({ relativeModuleId }: TestModule): number {
+    return this.#limitMs * (/\bboot\//.test(relativeModuleId) ? BOOT_FACTOR : 1)
+  }
+
   #restart(module: TestModule): void {
     clearTimeout(this.#timers.get(module.id))
-    this.#timers.set(module.id, setTimeout(() => this.#abort(module), this.#limitMs).unref())
+    this.#timers.set(
+      module.id,
+      setTimeout(() => this.#abort(module), this.#limitOf(module)).unref(),
+    )
   }
 
   #abort(module: TestModule): void {
     const last = this.#lastEnded.get(module.id) ?? 'none'
-    const message = `${module.relativeModuleId} made no progress for ${this.#limitMs / 1000} s. Last reported test: ${last}`
+    const message = `${module.relativeModuleId} made no progress for ${this.#limitOf(module) / 1000} s. Last reported test: ${last}`
     this.#vitest?.state.catchError(new Error(message), 'Stuck Test File')
     // The first call stops the workers gracefully; the second kills them.
     for (let i = 0; i < 2; i++) void this.#vitest?.cancelCurrentRun('test-failure')

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect } from 'vitest'
+import { vi } from 'vitest'
 import { startProgram } from '../../toolkit/sim/program.ts'
 
 /** `.ci/install-qemu` installs both. */
@@ -23,6 +23,6 @@ export async function startSwtpm(folder: string, user: 'tools' | 'qemu'): Promis
   const sockets = user === 'tools' ? [socket, control] : [control]
   for (const path of sockets) rmSync(path, { force: true })
   const { stop } = startProgram({ name: 'swtpm', command: 'swtpm', args })
-  await expect.poll(() => sockets.every(existsSync), { timeout: 30_000 }).toBe(true)
+  await vi.waitUntil(() => sockets.every(existsSync), { timeout: 30_000 })
   return { tcti: `swtpm:path=${socket}`, control, stop }
 }
