@@ -58,7 +58,13 @@ export const ALLOWED_UNITS: readonly string[] = [
   ...ADAPTOR_UNITS.map((name) => `${name}.*`),
   ...['netns@*', 'setup-nat-for-imds.service', 'azure-ready.service', 'afterburn-checkin.service'],
   ...['initrd-*', 'eigenx-*', 'dbus.*', 'dbus-broker.*', 'modprobe@*', 'kmod-static-nodes.service'],
-  ...['tmp.mount', 'run-lock.mount', 'dev-mqueue.mount', 'dev-hugepages.mount'],
+  ...[
+    'tmp.mount',
+    'run-lock.mount',
+    'dev-mqueue.mount',
+    'dev-hugepages.mount',
+    'sys-kernel-config.mount',
+  ],
   ...['journald', 'udev', 'networkd', 'resolved', 'tmpfiles-setup', 'fsck'].map(
     (name) => `systemd-${name}*`,
   ),
