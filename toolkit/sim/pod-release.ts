@@ -16,7 +16,8 @@ import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { parseImageReference } from '../../policy/image.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { parsePod } from '../../policy/prepare/pod.ts'
-import type { PreparedRelease } from '../../policy/prepare/prepare.ts'
+import { allContainers } from '../../policy/prepare/pod-spec.ts'
+import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
 import { bytesToHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
@@ -47,6 +48,9 @@ export type PodSource = PodManifest & {
 
 const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
 const SEALED = /\bsealed\.[\w.-]+/g
+const MADE_UP_IMAGE = { entrypoint: ['/of/the/image'] }
+/** The simulator has no flags for these: it runs no exec probe, and attaches no disk. */
+const OFFLINE_OPTIONS = { allowExecProbes: true, convertVolumes: true }
 const CONFIRM_MS = 500
 const ANNOTATION = { name: 'eigenx-tee/simulated', value: 'true' }
 
@@ -88,16 +92,19 @@ export async function followGuardedStart(io: Io, source: PodSource): Promise<Pod
 }
 
 /** Refuses a pod that cannot be released, before a devnet exists. @throws as `prepareOffline` */
-export async function checkSource(
-  io: Io,
-  { yaml, secrets, workload, guardedStart }: PodSource,
-): Promise<void> {
-  const which = workload === undefined ? {} : { workload }
-  const names = [...Object.keys(secrets), ...(guardedStart ? [MNEMONIC] : [])]
-  const plain = Object.fromEntries(names.map((name) => [name, name]))
-  // The project's own release folder and settings play no part on a devnet.
-  const readFile = () => Promise.reject(Object.assign(new Error('not read'), { code: 'ENOENT' }))
-  await prepareOffline({ ...io, readFile }, which, simulatePod({ yaml, ...which }, plain))
+export function checkSource({ secrets, ...manifest }: PodSource): void {
+  const { yaml: _, ...which } = manifest
+  const placeholders = Object.keys(secrets).map((name) => [name, `sealed.${name}`])
+  const podYaml = simulatePod(manifest, Object.fromEntries(placeholders))
+  const containers = allContainers(parsePod(podYaml, which.workload).pod)
+  const imageConfigs = Object.fromEntries(containers.map(({ image }) => [image, MADE_UP_IMAGE]))
+  prepareRelease({
+    ...OFFLINE_OPTIONS,
+    ...which,
+    podYaml,
+    imageConfigs,
+    files: { 'eigenx.toml': '' },
+  })
 }
 
 /** Names of the variables that the CDH unseals for the pod's containers. */
@@ -234,10 +241,11 @@ export async function prepareOffline(
   input: Parameters<typeof preparePod>[1],
   podYaml: string,
 ): Promise<PreparedRelease> {
-  const config = { entrypoint: ['/of/the/image'] }
-  const offline: Io = { ...io, readImage: async ({ digest = '' }) => ({ digest, config }) }
-  // The simulator has no flags for these: it runs no exec probe, and attaches no disk.
-  const options = { allowExecProbes: true, convertVolumes: true, ...input }
+  const offline: Io = {
+    ...io,
+    readImage: async ({ digest = '' }) => ({ digest, config: MADE_UP_IMAGE }),
+  }
+  const options = { ...OFFLINE_OPTIONS, ...input }
   const { prepared, findings } = await preparePod(offline, options, podYaml)
   const refusal = findings.find(({ severity }) => severity === 'refuse')
   if (refusal !== undefined) throw new UsageError(`${refusal.path}: ${refusal.message}`)

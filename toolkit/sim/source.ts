@@ -51,7 +51,7 @@ export async function readSource(io: Io, files: SourceFiles): Promise<PodSource>
   if (yaml !== undefined) {
     const which = workload === undefined ? {} : { workload }
     const source = await followGuardedStart(io, { yaml, secrets, ...which })
-    await checkSource(io, source)
+    checkSource(source)
     return source
   }
   if (project === undefined)
