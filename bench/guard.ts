@@ -10,7 +10,7 @@ import { specOf, startMarkedGuest } from '../test/helper/containers/marked-kit.t
 import { prepare } from '../test/policy/prepare/kit.ts'
 import type { Row } from './row.ts'
 
-const RUNS = 20
+const RUNS = 10
 const TICK_MS = 10
 
 export async function guardRows(): Promise<Row[]> {

@@ -16,6 +16,7 @@ import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
 import { awsRows, fleetRows, gcpRows } from './fleet.ts'
 import { generationRows } from './generations.ts'
+import { guardRows } from './guard.ts'
 import { helperMemoryRows } from './helper-memory.ts'
 import { herdModelRows, herdRows } from './herd.ts'
 import { initdataWaitRows } from './initdata-wait.ts'
@@ -47,6 +48,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   epoch: epochRows,
   boot: bootRows,
   log: logRows,
+  guard: guardRows,
   start: inDevnet(FOUR, startRows),
   'helper-memory': inDevnet(FOUR, helperMemoryRows),
   herd: inDevnet(FOUR, herdRows),
