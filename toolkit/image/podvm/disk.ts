@@ -2,7 +2,7 @@
 import { configInvalid, type EigenxError } from '../../../sdk/errors.ts'
 
 export const MIB = 1024 * 1024
-export const MAX_DISK_BYTES = 16 * 1024 * MIB
+export const MAX_DISK_BYTES = 16 * 1024 ** 3
 
 /** A disk, a partition or a file. `read` throws for a range beyond `size`. */
 export type Disk = { size: number; read: (offset: number, length: number) => Buffer }

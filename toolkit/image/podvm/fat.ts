@@ -5,7 +5,7 @@
  */
 import { type Disk, damaged, MIB, roundUp, totalLength, unknownLayout } from './disk.ts'
 
-export const MAX_UKI_BYTES = 256 * MIB
+export const MAX_UKI_BYTES = 256 * 1024 * 1024
 const MAX_FOLDER_BYTES = 2 * MIB
 const BOOT_FILE = 'EFI/BOOT/BOOTX64.EFI'
 const [EFI, BOOT, FILE] = ['EFI        ', 'BOOT       ', 'BOOTX64 EFI']
