@@ -18,6 +18,8 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
   extended: [
     'boot/firmware.',
     'boot/output.',
+    'boot/podvm/azure.',
+    'boot/podvm/control.',
     'boot/stops.',
     'boot/volume.',
     'tools/evidence/every-byte.',

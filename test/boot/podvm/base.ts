@@ -10,7 +10,7 @@ import { readEnvironment } from '../../../sdk/environment.ts'
 import { run } from '../../kit/installed.ts'
 import { type Files, writeFiles } from '../../toolkit/image/kit.ts'
 
-export const PARTS = `/var/cache/eigenx-tee/podvm-1-${readEnvironment('EIGENX_TEE_PODVM_SUITE') ?? 'trixie'}`
+export const PARTS = '/var/cache/eigenx-tee/podvm-1-trixie'
 export const lacksParts: boolean = !existsSync(PARTS) && !readEnvironment('CI')
 export const LIBRARIES = ['libstdc++.so.6', 'libatomic.so.1'].map((name) => join(PARTS, name))
 
@@ -33,7 +33,7 @@ export async function copyRootfs(folder: string, files: Files): Promise<string> 
 /** Makes `base.raw` and `base.efi` from the folder's `rootfs`. @returns The disk's path. */
 export async function assembleBase(
   folder: string,
-  { parameters = '', fatBits = 32 } = {},
+  { initrd = join(PARTS, 'initrd.img'), fatBits = 32 } = {},
 ): Promise<string> {
   await shell(
     String.raw`
@@ -41,16 +41,16 @@ mksquashfs rootfs root.img -quiet -no-progress -noappend -all-root -b 16K -noI -
 truncate -s %1M root.img
 hash=$(veritysetup format root.img hashes.img | sed -n 's/^Root hash:\s*//p')
 printf 'IMAGE_ID="podvm"\nVARIANT_ID="production"\n' > os-release
-/usr/bin/python3 ${PARTS}/ukify build --stub ${PARTS}/linuxx64.efi.stub --linux ${PARTS}/vmlinuz --initrd ${PARTS}/initrd.img \
-  --uname "$(cat ${PARTS}/uname)" --os-release @os-release --cmdline "roothash=$hash ${CMDLINE} ${parameters}" --output base.efi
+/usr/bin/python3 ${PARTS}/ukify build --stub ${PARTS}/linuxx64.efi.stub --linux ${PARTS}/vmlinuz --initrd ${initrd} \
+  --uname "$(cat ${PARTS}/uname)" --os-release @os-release --cmdline "roothash=$hash ${CMDLINE}" --output base.efi
 size=$(($(stat -c %s root.img) >> 20))
 uuid() { echo $hash | cut -c $1 | sed -E 's/(.{8})(.{4})(.{4})(.{4})/\1-\2-\3-\4-/'; }
-truncate -s $((size + 522))M base.raw
+truncate -s $((size + 530))M base.raw
 sfdisk --quiet --no-tell-kernel base.raw <<END
 label: gpt
 start=1M, size=512M, type=uefi
 size=$((size))M, type=4f68bce3-e8cd-4db1-96e7-fbcaf984b709, uuid=$(uuid 1-32)
-size=8M, type=2c7357ed-ebd2-46d9-aec1-23d437ec2bf5, uuid=$(uuid 33-64)
+size=16M, type=2c7357ed-ebd2-46d9-aec1-23d437ec2bf5, uuid=$(uuid 33-64)
 END
 mkfs.vfat -F ${fatBits} -n ESP --offset 2048 base.raw $((512 * 1024))
 mmd -i base.raw@@1M ::loader ::EFI ::EFI/BOOT

@@ -1,0 +1,137 @@
+/**
+ * The boot test of one cloud: the podVM of the packed package, with every marker, runs a released pod.
+ * The operators know only the computed PCRs. Needs `.ci/install-podvm`.
+ * @module
+ */
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { validateMnemonic } from 'bip39'
+import { build } from 'esbuild'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { encodeInitdata } from '../../../policy/initdata/parse.ts'
+import { analysePolicy } from '../../../policy/read/analyse.ts'
+import type { Initdata } from '../../../policy/types.ts'
+import { bytesToHex } from '../../../sdk/bytes.ts'
+import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
+import { createCleanup } from '../../../toolkit/sim/cleanup.ts'
+import { ROOT } from '../../kit/child.ts'
+import type { Files } from '../../toolkit/image/kit.ts'
+import { INIT_COMMAND } from '../container-agent.ts'
+import { GATEWAY } from '../qemu.ts'
+import { PASSWORD } from '../release.ts'
+import { script } from '../stand-ins.ts'
+import { lacksParts, shell } from './base.ts'
+import { bootPodVm, PODVM_MS, type RunningPodVm } from './machine.ts'
+import { findEffects } from './markers.ts'
+import { followGuide } from './release.ts'
+import { startSigner } from './signer.ts'
+import { UNUSED } from './stand-ins.ts'
+
+const GET_MNEMONIC = String.raw`printf 'POST /GetMnemonic HTTP/1.0\r\nhost: 127.0.0.1:8010\r\neigenx-request: true\r\ncontent-length: 2\r\n\r\n{}' |
+  socat -t 600 - TCP:127.0.0.1:8010,shut-none | tail -1`
+
+export function describeCloud(cloud: Cloud): void {
+  describe.skipIf(lacksParts)(`a podVM for ${cloud}`, { timeout: PODVM_MS }, () => {
+    const { bank } = CLOUDS[cloud]
+    const cleanup = createCleanup()
+    let team: Awaited<ReturnType<typeof followGuide>>
+    let guest: RunningPodVm
+
+    beforeAll(async () => {
+      const folder = await mkdtemp(join(tmpdir(), 'eigenx-podvm-'))
+      cleanup.add(() => rm(folder, { recursive: true, force: true }))
+      team = await followGuide(cloud, folder, cleanup)
+      const { chain, operators, vendor } = team.devnet
+      const ports = [chain, ...operators].map(({ url }) => Number(new URL(url).port))
+      const forwards = new Map([
+        ...ports.map((port) => [port, `TCP:127.0.0.1:${port}`] as const),
+        ...(await startSigner(vendor, folder, cleanup)),
+      ])
+      const disk = join(team.project, 'guest/podvm.raw')
+      const userData = await userDataOf(team.initdata)
+      guest = await bootPodVm({ folder, disk, bank, userData, forwards }, cleanup)
+      for (const port of ports)
+        await guest.agent(
+          `socat TCP-LISTEN:${port},bind=127.0.0.1,fork TCP:${GATEWAY}:${port} >/dev/null 2>&1 &`,
+        )
+    }, 2 * PODVM_MS)
+    afterAll(() => cleanup.run(), PODVM_MS)
+
+    test('has the computed PCRs in its TPM', async () => {
+      const { pcrs } = JSON.parse(await readFile(join(team.project, 'guest/recipe.json'), 'utf8'))
+      const real = await guest.agent(`cd /sys/class/tpm/tpm0/pcr-${bank}; cat 2 4 11 12 13`)
+      expect(real.toLowerCase().split('\n')).toEqual([
+        ...Object.values(pcrs),
+        expect.stringMatching(/^0+$/),
+      ])
+    })
+
+    test('lets no marker take effect', async () => {
+      expect(await findEffects(guest)).toEqual([])
+    })
+
+    test('lets the forwarder reach kata-agent and configure the pod’s network', async () => {
+      const rules =
+        await guest.forwarder(`socat -u /dev/null UNIX-CONNECT:/run/kata-containers/agent.sock
+nsenter --net=/run/netns/podns sh -ec 'ip address add 192.0.2.1/32 dev lo; iptables -w -t raw -N pod; iptables -t raw -S'`)
+      expect(rules).toContain('-N pod')
+    })
+
+    test('gives its pod the sealed variable and the mnemonic, and only the team reads its log', async () => {
+      await guest.agent(`tries=20
+until nsenter --net=/run/netns/podns /run/test/bin/get-mnemonic | grep -q '"mnemonic"'; do
+  [ $((tries -= 1)) -gt 0 ] || { journalctl -u eigenx-helper -u attestation-agent -o cat | tail -30; exit 1; }
+  sleep 3
+done`)
+      const log = await guest.agent(
+        'cd /run/eigenx-podvm; LD_LIBRARY_PATH=lib ./node /run/test/pod.mjs "$AGENT"',
+      )
+      await writeFile(join(team.project, 'pod.log'), log)
+      const [password, response = ''] = (await team.type('eigenx-tee logs pod.log')).split('\n')
+      expect(password).toBe(PASSWORD)
+      const { mnemonic } = JSON.parse(response)
+      expect(validateMnemonic(mnemonic)).toBe(true)
+      for (const secret of [PASSWORD, mnemonic])
+        expect(log + (await guest.console())).not.toContain(secret)
+    })
+
+    test('has dm-verity’s panic options, and stops at a block that was changed later', async () => {
+      expect(await guest.agent('dmsetup table root')).toMatch(
+        / 2 panic_on_corruption panic_on_error$/,
+      )
+      await shell(
+        `at=$(grep -abozm1 '${UNUSED}' podvm.raw | cut -d: -f1)\nprintf A | dd of=podvm.raw bs=1 seek=$at conv=notrunc`,
+        join(team.project, 'guest'),
+      )
+      await expect(guest.agent('cat /unused > /dev/null')).rejects.toThrow(
+        /Kernel panic.*dm-verity device corrupted/,
+      )
+    })
+  })
+}
+
+/** What `process-user-data` writes, and the test's pod. */
+async function userDataOf({ toml, digest, data }: Initdata): Promise<Files> {
+  const { containers } = analysePolicy(data['policy.rego'] ?? '')
+  const { args, env } = containers.find(({ isSandbox }) => !isSandbox) ?? expect.unreachable()
+  const { outputFiles } = await build({
+    entryPoints: [join(ROOT, 'test/boot/podvm/pod.ts')],
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    write: false,
+  })
+  return {
+    ...Object.fromEntries(
+      ['aa.toml', 'cdh.toml', 'policy.rego'].map((name) => [`/peerpod/${name}`, data[name]]),
+    ),
+    '/peerpod/initdata': encodeInitdata(toml),
+    '/peerpod/initdata.digest': bytesToHex(digest),
+    '/test/init': INIT_COMMAND,
+    '/test/pod.mjs': outputFiles[0]?.text,
+    '/test/process.json': JSON.stringify({ args, env }),
+    '/test/bin/get-mnemonic': script(GET_MNEMONIC),
+    '/test/bin/app': script(`echo "$DB_PASSWORD"\n${GET_MNEMONIC}`),
+  }
+}

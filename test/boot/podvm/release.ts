@@ -1,0 +1,83 @@
+/** Follows a cloud's guide with the packed package: builds the podVM, lists it, and releases a pod. @module */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { expect } from 'vitest'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { readEnvironment } from '../../../sdk/environment.ts'
+import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
+import type { PublishedApp } from '../../../toolkit/sim/app.ts'
+import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
+import { devKey } from '../../../toolkit/sim/contracts/deploy.ts'
+import { install, pack } from '../../kit/installed.ts'
+import { writeFiles } from '../../toolkit/image/kit.ts'
+import { runPreflight } from '../../toolkit/image/podvm-preflight.ts'
+import { startReferrersRegistry } from '../../toolkit/inspect/sigstore-kit.ts'
+import { PASSWORD } from '../release.ts'
+import { assembleBase, copyRootfs, LIBRARIES, shell } from './base.ts'
+import { commandsOf } from './guide.ts'
+import { ATTESTATION_AGENT, NITRO_TPM_ATTEST, STAND_INS } from './stand-ins.ts'
+
+export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup) {
+  const project = join(folder, 'project')
+  await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
+  const variables = [
+    `HOME=${folder}`,
+    `PATH=${project}/node_modules/.bin:$PATH`,
+    `METHOD=${CLOUDS[cloud].method}`,
+  ]
+  const type = (command: string): Promise<string> =>
+    shell(`export ${variables.join(' ')}\n${command}`, project)
+  const fromGuide = (name: string): string =>
+    commandsOf(cloud).find((line) => line.startsWith(`eigenx-tee ${name}`)) ??
+    expect.unreachable(name)
+
+  const registry = await startReferrersRegistry()
+  cleanup.add(registry.stop)
+  const config = { architecture: 'amd64', os: 'linux', config: { Cmd: ['/run/test/bin/app'] } }
+  const manifest = { config: { digest: registry.store('blobs', config) }, layers: [] }
+  const image = `${registry.name}@${registry.store('manifests', manifest)}`
+  writeFiles(project, {
+    'attestation-agent': ATTESTATION_AGENT,
+    'bin/nitro-tpm-attest': NITRO_TPM_ATTEST,
+    'owner.key': devKey(0).slice(2),
+    '.env': `DB_PASSWORD="${PASSWORD}"\n`,
+  })
+  await type('chmod 600 owner.key; tar -cJf attestation-agent.tar.xz attestation-agent')
+  await copyRootfs(folder, STAND_INS)
+  await type(
+    fromGuide('image podvm')
+      .replace('podvm.tar.xz', await assembleBase(folder))
+      .replace('/opt/node/bin/node', process.execPath)
+      .replace(/--library \S+/, LIBRARIES.map((path) => `--library ${path}`).join(' '))
+      .replace(/--preflight \S+/, `--preflight ${image}`),
+  )
+  if (CLOUDS[cloud].hasParavisor) {
+    writeFiles(project, { report: (await runPreflight(cloud, join(project, 'guest'))).stdout })
+    await type('cat report >> guest/measurements.toml')
+  }
+
+  const { startDevnet }: typeof import('../../../toolkit/sim/devnet.ts') = await import(
+    pathToFileURL(join(project, 'node_modules/eigenx-tee/dist/toolkit/sim/devnet.js')).href
+  )
+  const publish = async (): Promise<PublishedApp> => ({}) as PublishedApp
+  const devnet = await startDevnet({ tee: cloud, operators: 2, ownContracts: true, publish })
+  cleanup.add(devnet.stop)
+  variables.push(`EIGENX_RPC_URLS=${devnet.chain.url}`)
+  // The devnet's operators take the place of the guide's team, and replace their policy by the network's.
+  const members = devnet.operators.map(({ address }) => `--operator ${address}`)
+  await type(fromGuide('network create').replace(/--team .*/, members.join(' ')))
+  for (const operator of devnet.operators)
+    await type(
+      `eigenx-tee kms apply network.toml --config ${operator.folder}/operator.toml --yes --timeout 300`,
+    )
+
+  await type(fromGuide('init').replace(/--image \S+/, `--image ${image}`))
+  await type('eigenx-tee secrets import .env')
+  await type(fromGuide('release prepare'))
+  expect(await type(`${fromGuide('release publish')} 2>&1`)).toContain(
+    'get their key at every start',
+  )
+  const initdata = parseInitdata(await readFile(join(project, 'release/initdata.toml')))
+  return { project, devnet, initdata, type }
+}

@@ -1,0 +1,49 @@
+/** The simulated cloud behind a podVM's attesters. It signs the PCRs that the guest's TPM holds. @module */
+import { createServer } from 'node:net'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { Launch } from '../../../toolkit/sim/certificates.ts'
+import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
+import type { Vendor } from '../../../toolkit/sim/vendor.ts'
+import {
+  encodeField,
+  encodeFrame,
+  encodeResponse,
+  readField,
+  startTtrpcAgent,
+} from '../../kit/ttrpc-agent.ts'
+import { PORT } from './stand-ins.ts'
+
+/** @returns The guest's forwards. */
+export async function startSigner(
+  vendor: Vendor,
+  folder: string,
+  cleanup: Cleanup,
+): Promise<[number, string][]> {
+  let launch: Launch = { digest: new Uint8Array(), debug: false, pcrs: [] }
+  const tpmPath = join(folder, 'cloud-tpm')
+  const tpm = createServer((socket) => {
+    const lines = createInterface({ input: socket }).on('error', () => undefined)
+    lines.once('line', async (line) => {
+      const words = line.trim().split(' ')
+      launch = { ...launch, pcrs: words.slice(0, 24).map((hex) => Buffer.from(hex, 'hex')) }
+      const userData = words[24] && Buffer.from(words[24], 'base64')
+      socket.end((userData && (await vendor.nitroTpm?.(launch, userData))) ?? '')
+    })
+  }).listen(tpmPath)
+  cleanup.add(async () => void tpm.close())
+
+  const attester = await startTtrpcAgent(({ method, payload, streamId }, socket) => {
+    const other = method === 'GetTeeType' ? vendor.agentTee : ''
+    const text =
+      method === 'GetEvidence'
+        ? vendor.attest(launch, Buffer.concat([readField(payload)], 64))
+        : other
+    socket.write(encodeFrame(encodeResponse(encodeField(Buffer.from(text))), streamId))
+  })
+  cleanup.add(attester.stop)
+  return [
+    [PORT.cloudTpm, `UNIX-CONNECT:${tpmPath}`],
+    [PORT.attester, `UNIX-CONNECT:${attester.socketPath}`],
+  ]
+}
