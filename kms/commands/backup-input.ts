@@ -22,6 +22,10 @@ const PASSPHRASE = {
 const PART = { what: "a custodian's part", field: '--part-file', maxBytes: 1024 }
 const IDENTITY = { what: 'the age identity', field: '--identity-file', maxBytes: 16_384 }
 const MAX_FILES = 20_000
+/** The most that `backup.keep_epochs` allows. */
+const NEWEST_FILES = 1_000
+/** The end of an automatic backup's name. What precedes it names the operator and the key. */
+const EPOCH_SUFFIX = /-\d{10}-[0-9a-f]{8}\.age$/
 
 export type KeyOptions = { passphraseFile?: string; keyFile?: string }
 export type OpenOptions = KeyOptions & { partFile?: string[]; identityFile?: string }
@@ -59,13 +63,19 @@ export async function readBackups(
   operator: Address,
   stores: readonly DomainStore[],
 ): Promise<{ saved: SavedKey[]; skipped: string[] }> {
-  const files = (
+  const found = (
     await Promise.all(paths.map((path) => filesAt(path).catch((error) => unreadable(path, error))))
   ).flat()
+  // An off-site copy gains a file with every epoch.
+  const files = found.length > MAX_FILES ? newestOfEachKey(found) : found
   if (files.length > MAX_FILES) throw usage(`--from takes at most ${MAX_FILES} files.`)
   const domains = stores.map(({ domain }) => domain)
   const saved: SavedKey[] = []
   const skipped: string[] = []
+  if (files.length < found.length)
+    skipped.push(
+      `Skipped the ${found.length - files.length} oldest backups. To use one, name its file with --from.`,
+    )
   let firstError: unknown
   for (const path of files)
     try {
@@ -78,6 +88,12 @@ export async function readBackups(
     }
   if (saved.length === 0) throw firstError ?? usage('--from names no .age file.')
   return { saved, skipped }
+}
+
+function newestOfEachKey(paths: readonly string[]): string[] {
+  const sorted = paths.toSorted()
+  const series = sorted.map((path) => path.replace(EPOCH_SUFFIX, ''))
+  return sorted.filter((_, i) => series[i] !== series[i + NEWEST_FILES])
 }
 
 async function filesAt(path: string): Promise<string[]> {
