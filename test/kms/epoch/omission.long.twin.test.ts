@@ -9,7 +9,8 @@ import { createMemoryMedium } from '../../kit/memory-store.ts'
 import { proposesInstead } from './byzantine/own-attempts.ts'
 import { proposalOf } from './byzantine/proposer.ts'
 import { setRegistry } from './coalition.ts'
-import { assertOneKey, boot, bootAll, kill, nodeAt, runUntil } from './kit.ts'
+import { backUp, destroy, requestRecovery } from './disaster.ts'
+import { assertOneKey, boot, bootAll, kill, nodeAt, runUntil, turn } from './kit.ts'
 import { DAY, establishMainnet, runFor, skip } from './mainnet.ts'
 import { addressOf, epochOf, establish, goOn, newest, pass } from './scenario-kit.ts'
 import type { SimNode, World } from './world.ts'
@@ -144,4 +145,29 @@ describe('refreshes continue', () => {
     assertOneKey(world, sealed)
     expect(serving(world)).toBe(6)
   })
+})
+
+it('a recovery that a half-reachable member pauses completes once the others block it and restart', async () => {
+  const options = { admission: ADMISSION, reshareSeconds: 0 }
+  const { world, sealed } = await establish({ seed: 1, n: 4, options })
+  const [faulty, others] = [addressOf(nodeAt(world, 3)), world.nodes.slice(0, 3)]
+  const backups = await Promise.all(others.map((sim) => backUp(world, sim)))
+  destroy(world, world.nodes, [newest(world).output])
+  world.byzantine.add(faulty)
+  const reached = addressOf(nodeAt(world, 0))
+  world.partition = (...ends) => ends.includes(faulty) && !ends.includes(reached)
+  for (let i = 0; i < 5; i++) await turn(world, 2_000)
+  for (const [i, sim] of others.entries())
+    await requestRecovery(world, sim, backups.slice(i, i + 1))
+  await bootAll(world)
+  const isRecovered = (): boolean => others.every((sim) => epochOf(world, sim) > 0)
+  for (let i = 0; i < 120; i++) await turn(world, world.options.attemptMs / 8)
+  expect(isRecovered()).toBe(false)
+  expect(refusals(world)).toContain('omitted-key')
+
+  world.partition = (...ends) => ends.includes(faulty)
+  others.forEach(kill)
+  for (const sim of others) await boot(world, sim)
+  expect(await runUntil(world, isRecovered, 800)).toBe(true)
+  assertOneKey(world, sealed, others)
 })
