@@ -18,7 +18,7 @@ const LINES = 2000
 const EXPORT_BYTES = 400e6
 const PAUSE_MS = 3000
 /** Makes the command report its own CPU time and peak memory. */
-const PROBE = `process.on('exit', () => {
+export const PROBE = `process.on('exit', () => {
   const fs = require('node:fs')
   const kib = /VmHWM:\\s+(\\d+)/.exec(fs.readFileSync('/proc/self/status', 'utf8'))[1]
   const { user, system } = process.cpuUsage()

@@ -26,6 +26,7 @@ import { logReaderRows } from './log-reader.ts'
 import { logUnitRows } from './log-unit.ts'
 import { memoryRows } from './memory.ts'
 import { overloadRows } from './overload.ts'
+import { podVmRows } from './podvm.ts'
 import { providerRows } from './providers.ts'
 import { measureUnit, type Row } from './row.ts'
 import { startRows } from './start.ts'
@@ -68,6 +69,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   'log-reader': alone(logReaderRows),
   'log-unit': alone(logUnitRows),
   'initdata-wait': alone(initdataWaitRows),
+  podvm: alone(podVmRows),
   volume: alone(volumeRows),
   thirty: alone(largeSetRows),
 }
