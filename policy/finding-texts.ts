@@ -225,7 +225,7 @@ export const FINDING_TEXTS = {
     'Containers start only through the container guard, which supplies their secrets and pinned files.',
   ),
   GUARD_NOT_ENFORCED: refuse(
-    'The agent policy does not match the container guard’s table, so a container may start without the guard.',
+    'The agent policy does not match the container guard’s table, so a container may start without the guard, or with other files than the pinned ones.',
   ),
   'LOGS_DENIED:guarded': info(
     '"kubectl logs" will show nothing. Pass --logs-to for logs that only your team can read, or --allow-logs for logs that the host reads too.',

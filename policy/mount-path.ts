@@ -36,3 +36,11 @@ export function isBelow(folders: readonly string[]): (path: string) => boolean {
     return prefixes.some((prefix) => resolved !== prefix && resolved.startsWith(prefix))
   }
 }
+
+/**
+ * The pinned mounts that lie in a mount of the host's files. The host can replace any entry there,
+ * and Linux then detaches what was mounted on the entry.
+ * @param copied - The destinations of all of a container's file mounts, pinned or not.
+ */
+export const findReplaceable = (pinned: readonly string[], copied: readonly string[]): string[] =>
+  pinned.filter(isWithin(copied.filter((path) => !pinned.includes(path))))

@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import { type GuardTable, readGuardTable } from '../guard-table.ts'
+import { findReplaceable } from '../mount-path.ts'
 import { splitPolicy } from '../read/rego.ts'
 import { DATA_PATH } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
@@ -72,9 +73,11 @@ function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTab
       kind === 'files' || kind === 'file' ? destination : [],
     ),
   )
+  const pinned = entry.mounts.map(({ destination }) => destination)
   return (
     [args, ...exec].every(([first]) => first === markerOf(name)) &&
     entry.variables.every((variable) => variables.has(`${variable.name}=`)) &&
-    entry.mounts.every(({ destination }) => copied.has(destination))
+    pinned.every((destination) => copied.has(destination)) &&
+    findReplaceable(pinned, [...copied]).length === 0
   )
 }

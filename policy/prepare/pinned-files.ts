@@ -8,7 +8,6 @@
 import { createHash } from 'node:crypto'
 import { quote } from '../findings.ts'
 import { MAX_PINNED_FILE_BYTES, type PinnedFile, type PinnedMount } from '../guard-table.ts'
-import { resolveSteps } from '../mount-path.ts'
 import { PLACEHOLDER } from './marker.ts'
 import type { Manifest } from './pod.ts'
 import type { PodContainer } from './pod-spec.ts'
@@ -33,6 +32,13 @@ export type PinMount = (mount: VolumeMount) => PinnedMount | undefined
 export const hashFile = (bytes: Uint8Array): string =>
   createHash('sha256').update(bytes).digest('hex')
 
+/** A path inside a volume, without empty and `.` segments. Kubernetes refuses `..` there. */
+const cleanPath = (path: string): string =>
+  path
+    .split('/')
+    .filter((step) => step !== '' && step !== '.')
+    .join('/')
+
 export function createPinner(manifest: Manifest, refuse: Refuse): PinMount {
   const { volumes = [], securityContext: { fsGroup } = {} } = manifest.pod
   const unpinned: string[] =
@@ -47,7 +53,7 @@ export function createPinner(manifest: Manifest, refuse: Refuse): PinMount {
       .map((volume) => [volume.name, listFiles(volume, contents)]),
   )
   return ({ name, mountPath, subPath = '' }) => {
-    const part = resolveSteps(subPath).join('/')
+    const part = cleanPath(subPath)
     const files: PinnedFile[] = []
     for (const { path, mode, content } of listed.get(name) ?? [UNKNOWN]) {
       if (path !== '' && part !== '' && !`${path}/`.startsWith(`${part}/`)) continue
@@ -122,7 +128,7 @@ function listFiles(volume: Readonly<Record<string, unknown>>, read: ContentReade
       .filter(({ key }) => optional !== true || contents.has(String(key)))
       .map(
         ({ key, path, mode = defaultMode }): VolumeFile => ({
-          path: resolveSteps(String(path)).join('/'),
+          path: cleanPath(String(path)),
           mode: Number(mode),
           content: contents.get(String(key)),
         }),

@@ -333,6 +333,11 @@ const REFUSALS = {
       `The container guard would refuse this container’s ${field}: ${reason}.`,
       'docs/reference/limits.md lists the limits of guarded start.',
     ),
+  'pinned-in-host-folder': (destination: string) =>
+    text(
+      `${destination} lies in a folder that the host writes, so the host could replace the pinned files.`,
+      'Mount the pinned files elsewhere, or mount each of the host’s files with subPath.',
+    ),
   'pinned-file-size': (key: string, most: number) =>
     text(
       `The ConfigMap’s file ${key} is larger than ${most} bytes.`,

@@ -12,7 +12,7 @@
 
 import { createHash } from 'node:crypto'
 import { finding, quote } from '../findings.ts'
-import { isBelow } from '../mount-path.ts'
+import { findReplaceable, isBelow } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { ImageConfig } from './container.ts'
 import type { PinMount } from './pinned-files.ts'
@@ -79,7 +79,7 @@ export function planVolumes(
   const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
   const own = allContainers(pod).map((container) => ({
     container,
-    mounts: makeMounts(pod, container, volumes, opensSealed, refuse),
+    mounts: makeMounts(pod, container, volumes, { opensSealed, pin }, refuse),
   }))
   const copied = own.flatMap(({ mounts }) => mounts.filter(({ kind }) => kind !== 'scratch'))
   const copies = new Set(copied.map(({ destination }) => lastStep(destination)))
@@ -259,7 +259,7 @@ function makeMounts(
   pod: Pod,
   container: PodContainer,
   volumes: ReadonlyMap<string, Volume>,
-  opensSealed: boolean,
+  { opensSealed, pin }: { opensSealed: boolean; pin: PinMount | undefined },
   refuse: Refuse,
 ): PolicyMount[] {
   const mounts = (container.volumeMounts ?? []).flatMap((mount): PolicyMount[] => {
@@ -286,6 +286,9 @@ function makeMounts(
   const ofHost = mounts.filter(({ kind }) => kind !== 'scratch').map((item) => item.destination)
   for (const mount of scratchBelow(ofHost, container, volumes))
     refuse('volume-in-host-folder', pathOf(container, mount))
+  const pinned = container.volumeMounts?.flatMap((mount) => pin?.(mount)?.destination ?? []) ?? []
+  for (const destination of findReplaceable(pinned, ofHost))
+    refuse('pinned-in-host-folder', `${container.name}.volumeMounts`, quote(destination))
   return mounts
 }
 

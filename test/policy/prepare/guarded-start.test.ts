@@ -161,6 +161,11 @@ describe('the files of a volume', () => {
       ],
     ],
     [
+      'an item in var/run, which is no link in a volume',
+      mounting({ configMap: { name: 'site', items: [{ key: 'a', path: './var/run/a' }] } }),
+      [{ ...a, path: 'var/run/a' }],
+    ],
+    [
       'an fsGroup',
       mounting(listed, { subPath: 'x' }, { securityContext: { fsGroup: 7 } }),
       [{ ...a, mode: 0o740 }],
@@ -214,6 +219,49 @@ describe('the files of a volume', () => {
     ['larger than', mounting(SITE).replace('é', 'a'.repeat(MAX_PINNED_FILE_BYTES))],
   ])('are refused: %s', (message, yaml) => {
     expect(() => release(yaml)).toThrow(message)
+  })
+})
+
+describe('a pinned mount inside another volume', () => {
+  const nested = (outerMap: string, mountPath: string): string => {
+    const volumes = [
+      { name: 'outer', configMap: { name: outerMap } },
+      { name: 'inner', ...SITE },
+    ]
+    const volumeMounts = [
+      { name: 'outer', mountPath: '/run/conf' },
+      { name: 'inner', mountPath },
+    ]
+    return (
+      podYaml({ volumes, automountServiceAccountToken: true }, [container({ volumeMounts })]) +
+      OBJECTS
+    )
+  }
+  const replaceable = [
+    '/run/conf/inner',
+    '/var/run/conf',
+    '/run/secrets/kubernetes.io/serviceaccount/inner',
+  ]
+
+  it.each(replaceable)('is refused at %s, where the host could replace it', (path) => {
+    expect(() => release(nested('unlisted', path))).toThrow('the host could replace')
+  })
+
+  it.each(replaceable)('counts as the host’s at %s in hand-written initdata', (path) => {
+    const { data } = release(nested('unlisted', '/elsewhere')).initdata
+    const codesOf = (text: string) =>
+      analyseFiles(JSON.parse(text)).findings.map(({ code }) => code)
+    expect(codesOf(JSON.stringify(data))).toContain('GUARDED_START')
+    expect(codesOf(JSON.stringify(data).replaceAll('/elsewhere', path))).toContain(
+      'GUARD_NOT_ENFORCED',
+    )
+  })
+
+  it('is accepted if that volume is pinned too', () => {
+    expect(release(nested('site', '/run/conf/inner'))).toMatchObject({
+      entry: { mounts: [{}, {}] },
+      warnings: [],
+    })
   })
 })
 
