@@ -60,6 +60,24 @@ test('no URL, Host header or CONNECT request reaches another port', async () => 
   expect(connections).toBe(0)
 })
 
+test('a Trailer header in a request does not crash the proxy', async () => {
+  const { send } = await start()
+  expect(await send('GET /', 'host: a\r\ntrailer: x')).toContain(' 200 ')
+  expect(await send('GET /', `host: a\r\ntrailer: x\r\n${WEBSOCKET}`, 'ping')).toContain(' 101 ')
+})
+
+test.each([
+  ['200 OK', 'trailer: x', /^HTTP\/1.1 200.*ok$/s],
+  ['200 OK', 'content-disposition: attachment; filename="日本.txt"', /^HTTP\/1.1 200.*日本.*ok$/s],
+  ['099 Invalid', 'a: b', /^$/],
+])('the response %s with %s does not crash the proxy', async (status, header, expected) => {
+  const { app, send } = await start()
+  app.removeAllListeners('request').on('request', ({ socket }) => {
+    socket.end(`HTTP/1.1 ${status}\r\ncontent-length: 2\r\n${header}\r\n\r\nok`)
+  })
+  expect(await send('GET /', 'host: a')).toMatch(expected)
+})
+
 test('the proxy responds with 503 once the app has stopped', async () => {
   const { app, proxy, send } = await start()
   expect(await proxy.isAppListening()).toBe(true)

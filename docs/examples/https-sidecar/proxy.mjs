@@ -8,7 +8,8 @@ const HOST = '127.0.0.1'
 /** The guest serves attestation evidence, secrets and keys on these ports. */
 const GUEST_PORTS = [8006, 8009, 8010]
 /** Headers that describe one connection, or that an app trusts because a proxy sets them. */
-const OWN_HEADERS = /^(connection|keep-alive|upgrade|forwarded|x.real.ip|x.forwarded.*|proxy.*)$/
+const OWN_HEADERS =
+  /^(connection|keep-alive|trailer|upgrade|forwarded|x.real.ip|x.forwarded.*|proxy.*)$/
 
 export function createProxy(portText) {
   const port = Number(portText)
@@ -40,8 +41,15 @@ export function createProxy(portText) {
       if (!isPath(request.url)) return response.writeHead(400).end()
       const upstream = open(request)
       upstream.on('response', (reply) => {
-        const { connection, 'transfer-encoding': encoding, ...headers } = reply.headers
-        pipeline(reply, response.writeHead(reply.statusCode, headers), ignore)
+        const { connection, trailer, 'transfer-encoding': encoding, ...headers } = reply.headers
+        // Node.js garbles a non-ASCII Content-Disposition that comes after Content-Length.
+        const { 'content-length': length, ...others } = headers
+        try {
+          response.writeHead(reply.statusCode, { ...others, ...headers })
+        } catch {
+          return response.destroy()
+        }
+        pipeline(reply, response, ignore)
       })
       upstream.on('error', () =>
         response.headersSent ? response.destroy() : response.writeHead(503).end(),
