@@ -196,6 +196,24 @@ describe('a file whose readable lines git has mixed', () => {
     }
   })
 
+  it('keeps a removal that a hidden line undoes by joining an older team', async () => {
+    const teamOf = (from: Checkout) =>
+      parseSecretsFile(textOf(from), VAULT).signed[0]?.team ?? expect.unreachable()
+    const [byLeaver, byOther] = [await signerOf(leaver.files), await signerOf(other.files)]
+    const unmerged = teamOf(await afterSecrets(pull(mate, removed), `add-recipient ${other.key}`))
+    const all = [...teamOf(three).members, other.key]
+    const joined = changeTeam(
+      [unmerged, changeTeam([teamOf(three)], all, byLeaver, 0)],
+      all,
+      byOther,
+      0,
+    )
+    const text = await formatSecretsFile(await vaultIn(three.files), joined, byLeaver)
+    const fresh = without(withText(mate, text), other.key)
+    expect(textOf(fresh).match(/^team .*/gm)).toEqual(textOf(removed).match(/^team .*/gm))
+    expect(await refusal(fresh, 'merge')).toContain(`has a version by ${leaver.key}`)
+  })
+
   it('gets no root from inside a version', async () => {
     const planted = { ...strangersRoot, author: other.key }
     const text = await formatSecretsFile(forged, planted, await signerOf(other.files))

@@ -102,9 +102,12 @@ export async function openFile(io: Io, file: SecretsFile, access: Access): Promi
   }
 }
 
-/** Whether a member owes its place to a line that no reviewer saw, or that a revert deleted. */
+/**
+ * Whether a member owes its place to a line that no reviewer saw, or that a revert deleted. Such a
+ * line needs no `add=`: joining an older team brings back that team's members.
+ */
 function isHidden(member: string, repair: Repair | undefined): boolean {
-  if (repair === undefined || lastChange(repair.restored, 'added', member) < 0) return false
+  if (repair === undefined || repair.restored.length === 0) return false
   const { shown, restored } = repair
   return (
     lastChange(shown, 'added', member) <= lastChange([...shown, ...restored], 'removed', member)
