@@ -40,6 +40,7 @@ export function checkSecretUse({ data, secrets, methods, imageVariables }: Secre
   )
   return [
     ...written.flatMap(checkPlaceholder),
+    ...checkEmbedded(written, secrets),
     ...checkUnused(data, variables, secrets),
     ...(methods.some(isAzure) ? checkUnsealingTime(variables) : []),
   ]
@@ -93,6 +94,18 @@ function checkPlaceholder({ container, name, value }: Variable): Finding[] {
   if (wanted === undefined) return []
   const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. For a secret, write sealed.${wanted} as the whole value.`
   return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)]
+}
+
+/** Finds `sealed.NAME` inside a longer value, such as `postgres://app:sealed.PASSWORD@db`. */
+function checkEmbedded(variables: readonly Variable[], secrets: StoredSecrets): Finding[] {
+  const names = [MNEMONIC, ...listStored(secrets).map(({ name }) => name)]
+  const placeholders = new Set(names.map((name) => `sealed.${name}`))
+  return variables.flatMap(({ container, name, value }) => {
+    const found = value.match(/\bsealed\.\w+/g)?.find((word) => placeholders.has(word))
+    if (found === undefined || isSealed(value)) return []
+    const message = `${name} holds the public text ${found}, because only a variable’s whole value becomes a secret. Store the whole value as one secret.`
+    return makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)
+  })
 }
 
 /** With guarded start, any secret may be meant for `getSecret` alone, so an unused one is no warning. */

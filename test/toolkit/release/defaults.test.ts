@@ -112,3 +112,28 @@ test('a Deployment without variables can be prepared', async () => {
   const { code, said } = await project.prepare(`--guarded-start --image-config ${image}=image.json`)
   expect(code, said).toBe(0)
 })
+
+test('prepare warns of sealed.NAME inside a longer value, which stays public text', async () => {
+  const values: Record<string, string> = {
+    URL: 'postgres://app:sealed.PASSWORD@db',
+    PADDED: ' sealed.MNEMONIC',
+    QUOTED: '"sealed.PASSWORD"',
+    WHOLE: 'sealed.PASSWORD',
+    FILE: '/data/sealed.json',
+  }
+  const image = `registry.example.com/app@sha256:${'ab'.repeat(32)}`
+  const project = checkout({
+    'pod.yaml': formatDeployment(image, Object.keys(values)).replace(
+      /value: sealed\.(\w+)/g,
+      (_, name) => `value: ${JSON.stringify(values[name])}`,
+    ),
+    'eigenx.release.toml': '[prepare]\nguarded_start = true\n',
+    'image.json': '{"config":{"Cmd":["/app"]}}',
+  })
+  await project.run('secrets set PASSWORD', '1')
+  const { code, text } = await project.prepare(`--image-config ${image}=image.json`)
+  expect([code, text.match(/\w+(?= holds the public text)/g)]).toEqual([
+    0,
+    ['URL', 'PADDED', 'QUOTED'],
+  ])
+})
