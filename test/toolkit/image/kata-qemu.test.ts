@@ -95,6 +95,14 @@ test.each([
   expect(findUnknownSettings(CONFIG.replace(from, to), dropInOf(CONFIG))).toEqual([name])
 })
 
+test('a later drop-in that repeats our kernel parameters and adds one is named', () => {
+  const ours = dropInOf(CONFIG)
+  const edited = ours.replace(' quiet', ' quiet agent.https_proxy=http://proxy.example')
+  expect(
+    findUnknownSettings(CONFIG, ours, { '50-eigenx.toml': edited, '60-proxy.toml': edited }),
+  ).toEqual(['qemu.kernel_params in config.d/60-proxy.toml'])
+})
+
 test('the guides install Kata with the values of its own release, not those of the last one', () => {
   const folder = new URL('../../../docs/how-to/', import.meta.url)
   const commands = readdirSync(folder)

@@ -10,6 +10,9 @@ import { MEASURED_SETTINGS } from './compose-cmdline.ts'
 import { DROP_IN_FILE, POLICY_PARAMETER } from './kata-config.ts'
 import { invalidInput } from './tree.ts'
 
+/** Our drop-in's name in `config.d`: when copied by hand, and when installed by Kata's chart. */
+const INSTALLED_NAMES: readonly string[] = [DROP_IN_FILE, '50-user-overrides.toml']
+
 const within = (table: string, names: string): string[] =>
   names.split(/\s+/).map((name) => `${table}.${name}`)
 
@@ -79,7 +82,7 @@ export function findUnknownSettings(
   )
   for (const [file, text] of Object.entries(otherDropIns)) {
     // The drop-in of an earlier build, which the new one replaces.
-    if (text.includes(POLICY_PARAMETER)) continue
+    if (INSTALLED_NAMES.includes(file) && text.includes(POLICY_PARAMETER)) continue
     for (const [name, value] of readSettings(`config.d/${file}`, text)) {
       const isOverridden = file < DROP_IN_FILE && ours.has(name)
       if (!isOverridden && !isHarmless(name, value) && !isDeepStrictEqual(value, assumed.get(name)))
