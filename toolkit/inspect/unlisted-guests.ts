@@ -47,7 +47,8 @@ export function createGuestCheck(
       (guests) => guests.find(isAdmitted) ?? [],
     )
     const foreign = pins.find((pin) => !listed.has(pin))
-    const silent = pins.length === 0 || foreign !== undefined ? policies.length - known.length : 0
+    const admitsUnlisted = pins.length === 0 || foreign !== undefined || served.length > 0
+    const silent = admitsUnlisted ? policies.length - known.length : 0
     if (served.length + silent < threshold) return undefined
     const name = served[0] ? guestName(served[0]) : foreign?.slice(0, 12)
     const operators = `${served.length + silent} of ${policies.length} operators`

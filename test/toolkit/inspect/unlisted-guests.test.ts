@@ -62,6 +62,13 @@ test.each<[string, boolean, PublishedPolicy, (PublishedPolicy | undefined)[], ob
   ['fewer operators than the threshold', false, A, [A, A, B, B], pins('ab')],
   ['different unlisted guests', true, A, [A, B, B, policy(guest('c'))], {}],
   ['a silent operator that completes the threshold', true, A, [A, B, B, undefined], pins('b')],
+  [
+    'a silent operator that completes the threshold for a listed MRTD with any kernel',
+    true,
+    policy(tdx({ rtmr1: hex('1') })),
+    [A, policy(tdx()), policy(tdx()), undefined],
+    pins('d'),
+  ],
   ['silent operators and no pin', true, A, three(), {}],
   ['silent operators and listed pins', false, A, three(), pins('a')],
   ['a guest that the operators retired', false, A, three(RETIRED), pins('b')],
