@@ -7,7 +7,9 @@ import {
   listDifferences,
   type Section,
 } from '../release/assessment/differences.ts'
+import { WALLET_IN_VARIABLE } from '../release/assessment/guarded.ts'
 import type { Container } from '../release/assessment/policy-data.ts'
+import { parseVariable } from '../release/assessment/variables.ts'
 import { type Detail, type Review, reviewOf, uniqueLines } from '../release/assessment/verdict.ts'
 import type { Assessed } from './releases.ts'
 import type { ReviewEntry } from './report.ts'
@@ -106,10 +108,13 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   const entries = new Map<string, ReviewEntry>()
   const openSettings = new Set<Assessed>()
   let hasOpenImages = false
+  const wallets = new Set<string>()
   for (const release of holders) {
-    const overrides = release.workloads
-      .flatMap(({ containers }) => containers)
-      .flatMap((container) => findOverrides(container, input) ?? [])
+    const containers = release.workloads.flatMap((workload) => workload.containers)
+    for (const name of containers.flatMap(listWalletVariables)) wallets.add(name)
+    const overrides = containers
+      .flatMap((one) => [findOverrides(one, input), reviewReplacedWallet(one, wallets)])
+      .filter((review) => review !== undefined)
     const images = reviewUnattested(release, input)
     if (overrides.some(isOpen)) openSettings.add(release)
     hasOpenImages ||= images.some(isOpen)
@@ -121,6 +126,23 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   }
   const unreviewed = uniqueLines(holders.toReversed().flatMap((one) => listUnreviewed(one, input)))
   return { entries: [...entries.values()], openSettings, hasOpenImages, unreviewed }
+}
+
+const listWalletVariables = ({ guarded }: Container): string[] =>
+  (guarded?.lines ?? []).flatMap(([label, name]) => (label === WALLET_IN_VARIABLE ? name : []))
+
+/** @param wallets - The variables in which this release or an earlier one delivers the app's wallet. */
+function reviewReplacedWallet(
+  container: Container,
+  wallets: ReadonlySet<string>,
+): Review | undefined {
+  const kept = new Set(listWalletVariables(container))
+  const lines = [...container.env.map((one) => parseVariable(one).name), ...container.open_env]
+    .filter((name) => wallets.has(name) && !kept.has(name))
+    .map((name): Detail => ['wallet replaced in', `${container.name}: ${name}`])
+  const question =
+    'These variables had the app’s wallet, but here the owner or the host chooses their values. Is that acceptable?'
+  return lines.length === 0 ? undefined : reviewOf(question, lines)
 }
 
 function findOverrides(container: Container, input: ReviewInput): Review | undefined {

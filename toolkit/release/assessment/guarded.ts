@@ -7,13 +7,15 @@ import {
   pathInContainer,
 } from '../../../policy/guard-table.ts'
 import type { FileContents } from '../disclosed-files.ts'
-import { isMnemonicName } from '../secrets/entries.ts'
+import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
 import type { Container } from './policy-data.ts'
 import type { Detail } from './verdict.ts'
 
 /** Of one pod, which can mount one file many times. Further files count as not disclosed. */
 export const MAX_SHOWN_LINES = 10_000
 const MAX_SHOWN_BYTES = 512 * 1024
+
+export const WALLET_IN_VARIABLE = 'wallet in variable'
 
 /** @returns The file's lines, or `undefined` if the reader does not get to see them. */
 type Show = (sha256: string) => string[] | undefined
@@ -62,7 +64,13 @@ function unmark(
     ),
     guarded: {
       lines: [
-        ...wallets.map(({ name }): Detail => ['wallet in variable', name]),
+        // Only MNEMONIC is the app's wallet. The guard reads MNEMONIC_1 from the owner's secrets.
+        ...wallets.map(
+          ({ name, secret }): Detail =>
+            secret === MNEMONIC
+              ? [WALLET_IN_VARIABLE, name]
+              : ['sealed', `${name} (the secret ${secret})`],
+        ),
         ...described.flatMap(({ lines }) => lines),
       ],
       hiddenFiles: described.flatMap(({ hiddenFiles }) => hiddenFiles),
@@ -78,10 +86,11 @@ function describePinned(mount: PinnedMount, show: Show): NonNullable<Container['
     const mode = `mode ${file.mode.toString(8)}`
     if ('secret' in file) {
       hiddenFiles.push(path)
-      lines.push([
-        isMnemonicName(file.secret) ? 'wallet in file' : 'sealed file',
-        `${path} (${mode})`,
-      ])
+      lines.push(
+        file.secret === MNEMONIC
+          ? ['wallet in file', `${path} (${mode})`]
+          : ['sealed file', `${path} (${mode}, the secret ${file.secret})`],
+      )
       continue
     }
     const content = show(file.sha256)
