@@ -20,6 +20,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/output.',
     'boot/podvm/azure.',
     'boot/podvm/control.',
+    'boot/podvm/control.',
     'boot/stops.',
     'boot/volume.',
     'tools/evidence/every-byte.',

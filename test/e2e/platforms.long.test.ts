@@ -25,6 +25,7 @@ import { SIM_PCK } from '../../toolkit/sim/intel.ts'
 import { runCli } from '../kit/cli.ts'
 import { measurementOf, measurementsFile } from '../kit/platforms.ts'
 import { ROOT_CRL_PATH, startVendorServices } from '../kit/vendor-services.ts'
+import { selectedTiers } from '../tiers.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
 import {
   createSigstore,
@@ -49,16 +50,6 @@ const recipient = await identityToRecipient(await generateIdentity())
 afterEach(() => void vi.unstubAllEnvs())
 afterAll(() => Promise.all([registry.stop(), intel.stop()]))
 
-/** A preload for the helper, which looks for the Attestation Agent on the port that a guest has. */
-const redirectAgent = ({ machine }: Devnet): string => `
-const { prototype } = require('node:net').Socket
-const { connect } = prototype
-prototype.connect = function (...args) {
-  const [options] = args.flat()
-  if (Number(options.port) === 8006) options.port = ${new URL(machine.agent.url).port}
-  return connect.apply(this, args)
-}`
-
 /** Gives `inspect` the simulated vendors in place of the real ones. @returns Its options. */
 function trustSimulator({ folder, vendor }: Devnet, files: Record<string, string>): string {
   const read = (name: string) => readFileSync(join(folder, name), 'utf8')
@@ -77,7 +68,12 @@ function trustSimulator({ folder, vendor }: Devnet, files: Record<string, string
   return `--network simulated.toml --sigstore-root sigstore.json ${flags.join(' ')}`
 }
 
-test.each(PLATFORM_ROWS)(
+// Other devnet tests cover bare metal and TDX, so only the extended tier has those rows.
+const ROWS = PLATFORM_ROWS.filter(
+  ({ shortName }) => selectedTiers().includes('extended') || !/snp|tdx/.test(shortName),
+)
+
+test.each(ROWS)(
   '$method: a pod gets its key exactly when publish and status say so',
   async (row) => {
     const devnet = await startDevnet({
@@ -96,7 +92,6 @@ test.each(PLATFORM_ROWS)(
       'b.toml': stringify(measurementsFile(row, 'b')),
       'unhardened.toml': stringify(measurementsFile(row, 'b', { hardened_boot: false })),
       'pod.yaml': `{ apiVersion: v1, kind: Pod, metadata: { name: app }, spec: { containers: [{ name: app, image: "${registry.name}@${digest}", command: [/app] }] } }`,
-      'agent.cjs': redirectAgent(devnet),
     }
     const run = async (line: string, code = 0): Promise<string> => {
       const result = await runCli(line.trim().split(' '), files, { now: new Date() })
@@ -117,7 +112,6 @@ test.each(PLATFORM_ROWS)(
       await applyNetwork(join(team, 'network.toml'), options, () => {})
     }
     const boot = async (digit: string) => {
-      vi.stubEnv('NODE_OPTIONS', `--require ${join(team, 'agent.cjs')}`)
       const pod = await devnet.machine.boot({
         initdata: parseInitdata(Buffer.from(files['release/initdata.toml'] ?? '')),
         measurement: Buffer.from(measurementOf(row, digit), 'hex'),

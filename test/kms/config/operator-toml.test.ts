@@ -386,8 +386,8 @@ intel = { project_id = "pods" }`,
       'azure.mrtds',
     ],
     [
-      'a date without quotes',
-      { attestation: 'tcb_floors = [{ product = "Milan", since = 2026-05-01, reason = "x" }]' },
+      'a time of day in place of a date',
+      { attestation: 'tcb_floors = [{ product = "Milan", since = 07:32:00, reason = "x" }]' },
       'tcb_floors.0.since',
     ],
   ])('refuses %s', (_name, changes, path) => {
