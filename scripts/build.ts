@@ -1,7 +1,7 @@
 /**
- * `npm run build`: builds the package into dist/, its generated pages into docs/reference, and the
- * standalone SDK package into dist/eigenx-tee-sdk and its tarball. `build.ts cli` builds only the
- * programs, which is all that the demo needs.
+ * `npm run build`: builds the package into dist/, and the standalone SDK package into
+ * dist/eigenx-tee-sdk and its tarball. `build.ts cli` builds only the programs, which is all that
+ * the demo needs.
  * `build.ts images` assembles the contents of the container images in dist/images.
  * @module
  */
@@ -52,7 +52,6 @@ function run(program: string, args: readonly string[]): void {
 async function buildPackages(): Promise<void> {
   rmSync(dist, { recursive: true, force: true })
   run(join(root, 'node_modules/.bin/tsc'), ['-p', 'tsconfig.build.json'])
-  run(process.execPath, ['--import', 'tsx', 'test/tools/reference/main.ts', 'untracked'])
   const entries = Object.values(manifest.exports).flatMap((target) =>
     typeof target === 'object' ? target.types.replace('./dist/', '') : [],
   )

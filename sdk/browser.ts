@@ -76,6 +76,10 @@ export type VerifyKeyProofInput = {
 /**
  * Whether the proof shows that the key or address belongs to this app. Works offline.
  * @throws EigenxError POINT_INVALID, REQUEST_INVALID for a malformed master public key or proof.
+ * @example
+ * ```ts
+ * if (!verifyKeyProof({ appId, masterPublicKey, proof })) throw new Error('not a key of the app')
+ * ```
  */
 export function verifyKeyProof(input: VerifyKeyProofInput): boolean {
   const { appId, masterPublicKey, proof } = input
@@ -84,7 +88,14 @@ export function verifyKeyProof(input: VerifyKeyProofInput): boolean {
   return verifySignature({ ...readKeyProof(proof), appId, generation, masterPublicKey: operators })
 }
 
-/** The arguments of `isKeyOfGeneration` in the contract KeyProof. */
+/**
+ * The arguments of `isKeyOfGeneration` in the contract KeyProof.
+ * @example
+ * ```ts
+ * const args = toGenerationProofArgs({ appId, masterPublicKey, generation: 1, proof })
+ * await publicClient.readContract({ address, abi, functionName: 'isKeyOfGeneration', args })
+ * ```
+ */
 export function toGenerationProofArgs(
   input: VerifyKeyProofInput,
 ): readonly [Hex, string, number, string, Hex, Hex] {
@@ -92,7 +103,14 @@ export function toGenerationProofArgs(
   return [operators, appId, parseGeneration(input.generation), ...statement]
 }
 
-/** The arguments of `isKeyOf` in the contract KeyProof, which does the same check on chain. */
+/**
+ * The arguments of `isKeyOf` in the contract KeyProof, which does the same check on chain.
+ * @example
+ * ```ts
+ * const args = toKeyProofArgs({ appId, masterPublicKey, proof })
+ * await publicClient.readContract({ address, abi, functionName: 'isKeyOf', args })
+ * ```
+ */
 export function toKeyProofArgs({
   appId,
   generation = 0,
@@ -131,6 +149,10 @@ const MAX_RESPONSE_BYTES = 256 * 1024
  * Downloads the master public key and compares it with the pin.
  * @throws EigenxError CONFIG_INVALID without a pin, KEY_MISMATCH if the response is another key,
  *   AGENT_UNREACHABLE, AGENT_PROTOCOL, TIMEOUT
+ * @example
+ * ```ts
+ * const masterPublicKey = await loadMasterPublicKey({ url: 'https://kms.example/pubkey', pin })
+ * ```
  */
 export async function loadMasterPublicKey(input: LoadMasterPublicKeyInput): Promise<Uint8Array> {
   const pin = parsePin(input.pin)
@@ -149,7 +171,13 @@ export async function loadMasterPublicKey(input: LoadMasterPublicKeyInput): Prom
   return key
 }
 
-/** The pin that belongs to a key: its SHA-256 as hex. */
+/**
+ * The pin that belongs to a key: its SHA-256 as hex.
+ * @example
+ * ```ts
+ * const pin = pinOfMasterPublicKey('…192 hex digits…')
+ * ```
+ */
 export function pinOfMasterPublicKey(masterPublicKey: Uint8Array | string): string {
   return bytesToHex(sha256(parseMasterPublicKey(masterPublicKey, 'masterPublicKey')))
 }

@@ -77,6 +77,10 @@ export type DelegationKey = {
  * The key to which secrets are encrypted for a reader.
  * @param options.sealed - Each operator encrypts its partial result to the reader, and the tenant's
  *   manager sees nothing.
+ * @example
+ * ```ts
+ * const { encryptionPubKey, privateKey } = await createDelegationKey({ sealed: true })
+ * ```
  */
 export async function createDelegationKey(
   options: { sealed?: boolean | undefined } = {},
@@ -113,6 +117,10 @@ export type Decrypted = {
 
 /**
  * @throws EigenxError CIPHERTEXT_INVALID, REQUEST_INVALID; CANDIDATE_INVALID for a malformed output
+ * @example
+ * ```ts
+ * const { data } = await decryptDelegated({ iv, ciphertext, encryptedSharedSecret, privateKey })
+ * ```
  */
 export async function decryptDelegated(input: DecryptDelegatedInput): Promise<Decrypted> {
   const sealed = {
@@ -189,6 +197,10 @@ export type EncryptStreamInput = {
  * For data of any size: a file in the format age-encryption.org/v1, whose key is encrypted as
  * `encryptForKey` does it.
  * @throws EigenxError POINT_INVALID, REQUEST_INVALID
+ * @example
+ * ```ts
+ * const encrypted = await encryptStreamForKey({ publicKey: '0x02…', data: file.stream() })
+ * ```
  */
 export async function encryptStreamForKey({
   publicKey,
@@ -205,6 +217,13 @@ export async function encryptStreamForKey({
  *   returns what `decryptDelegated` makes of both.
  * @returns The data. Each part is authenticated before it is handed on, and a file that was cut off
  *   ends in an error.
+ * @example
+ * ```ts
+ * const plaintext = await decryptDelegatedStream(file.stream(), async (key) => {
+ *   const encryptedSharedSecret = await requestFromTenant(key.ephemeralPubKey, encryptionPubKey)
+ *   return (await decryptDelegated({ ...key, encryptedSharedSecret, privateKey })).data
+ * })
+ * ```
  */
 export async function decryptDelegatedStream(
   data: ReadableStream<Uint8Array>,

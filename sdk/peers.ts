@@ -39,7 +39,10 @@ export type PeersOptions = {
 }
 
 export type Peers = {
-  /** An HTTPS server that drops every connection not from a pod of `appIds`. */
+  /**
+   * An HTTPS server that drops every connection not from a pod of `appIds`.
+   * @example peers.createServer((request, response) => response.end('hello')).listen(8443)
+   */
   createServer(listener: RequestListener): Server
   /** For `node:https`: a request reaches a pod of any app in `appIds`, or fails. */
   agent: Agent
@@ -47,6 +50,7 @@ export type Peers = {
    * As `agent`, but a request reaches only this app. Use it whenever `appIds` lists several: the
    * network decides where a connection goes.
    * @throws EigenxError CONFIG_INVALID if `appIds` does not list it
+   * @example get('https://prices.internal:8443/', { agent: peers.agentFor(prices) }, onResponse)
    */
   agentFor(appId: string): Agent
   /** For `node:tls`: call `verifyPeer` before you read or write. */
@@ -54,6 +58,7 @@ export type Peers = {
   /**
    * @returns The id of the app at the other end.
    * @throws EigenxError APP_ID_MISMATCH
+   * @example const caller = peers.verifyPeer(request.socket)
    */
   verifyPeer(socket: Socket): string
 }

@@ -20,6 +20,11 @@ export type Pkcs12Input = {
  * to call.
  * @throws REQUEST_INVALID when a part does not parse, the leaf is not of this key, or the password
  *   is empty.
+ * @example
+ * ```ts
+ * const { privateKey } = await createClient().getKey('tls/app', { algorithm: 'rsa-3072' })
+ * const file = toPkcs12({ privateKey, certificates: [leafPem, intermediatePem], password })
+ * ```
  */
 export function toPkcs12(input: Pkcs12Input): Uint8Array {
   const { privateKey, certificates, password, friendlyName } = input

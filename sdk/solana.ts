@@ -18,6 +18,11 @@ export type SolanaOptions = {
 /**
  * A web3.js v1 key pair of the app's mnemonic.
  * @throws EigenxError of the client; REQUEST_INVALID for a bad index
+ * @example
+ * ```ts
+ * const keypair = await toSolanaKeypair(createClient())
+ * console.log(keypair.publicKey.toBase58())
+ * ```
  */
 export async function toSolanaKeypair(
   client: Pick<Client, 'getMnemonic'>,
@@ -31,6 +36,11 @@ export async function toSolanaKeypair(
 /**
  * A signer for @solana/kit whose key cannot be exported.
  * @throws EigenxError of the client; REQUEST_INVALID for a bad index
+ * @example
+ * ```ts
+ * const signer = await toSolanaSigner(createClient(), { index: 1 })
+ * console.log(signer.address)
+ * ```
  */
 export async function toSolanaSigner(
   client: Pick<Client, 'getMnemonic'>,

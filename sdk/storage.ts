@@ -43,22 +43,33 @@ export type StorageOptions = {
 }
 
 export type EncryptedStorage = {
-  /** For any other place that takes a stream. The result is an age file. */
+  /**
+   * For any other place that takes a stream. The result is an age file.
+   * @example await pipeline(storage.encrypt('march', 'a,b'), createWriteStream('march.age'))
+   */
   encrypt(name: string, data: StorageData): Readable
   /**
    * The stream fails with CIPHERTEXT_INVALID if the data was modified, truncated or encrypted under
    * another name. Whatever it emitted until then is authentic.
+   * @example const csv = await text(storage.decrypt('march', createReadStream('march.age')))
    */
   decrypt(name: string, data: AsyncIterable<Uint8Array>): Readable
-  /** Files in a local folder, which the first `set` creates. */
+  /**
+   * Files in a local folder, which the first `set` creates.
+   * @example const reports = storage.folder('/data/reports')
+   */
   folder(path: string): EncryptedFolder
   /**
    * Objects in an S3-compatible bucket. Errors of the S3 client are passed on.
    * @param s3 - `new S3(config)` of `@aws-sdk/client-s3`.
    * @throws EigenxError CONFIG_INVALID
+   * @example const reports = storage.bucket(new S3(), { bucket: 'my-app', prefix: 'reports/' })
    */
   bucket(s3: S3Api, options: BucketOptions): EncryptedFolder
-  /** Strings in a key-value store. */
+  /**
+   * Strings in a key-value store.
+   * @example const sessions = storage.map(new Keyv())
+   */
   map(store: TextStore): EncryptedMap
 }
 
@@ -108,6 +119,10 @@ async function loadGenerations(
  * database must not be relied on for integrity, and builds without encryption ignore it silently.
  * Prefer a database in guest memory whose snapshots go through `openStorage`.
  * @param name - Of the storage key; one for each database.
+ * @example
+ * ```ts
+ * db.pragma(await sqliteKey(createClient(), 'app.db')) // before any other statement
+ * ```
  */
 export async function sqliteKey(
   client: Pick<Client, 'getStorageKey'>,

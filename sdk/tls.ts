@@ -98,6 +98,10 @@ export async function getTlsCertificate(
  * The URL of the app's ACME account, for `accounturi` in a CAA record (RFC 8657). Creates the account
  * if there is none.
  * @throws EigenxError TLS_CERTIFICATE_UNAVAILABLE
+ * @example
+ * ```ts
+ * const accountUrl = await getAcmeAccountUrl(createClient())
+ * ```
  */
 export async function getAcmeAccountUrl(
   client: Pick<Client, 'getTlsKey'>,

@@ -1,23 +1,23 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { commandsIn, fault } from './kit/documented-commands.ts'
-import { deadLinks } from './kit/documents.ts'
-import { ROOT, TRACKED_PAGES, UNTRACKED_PAGES } from './tools/reference/pages.ts'
+import { PAGES, ROOT } from './tools/reference/pages.ts'
 
 const read = (path: string) => readFileSync(new URL(path, ROOT), 'utf8')
 
-test.each(Object.entries(TRACKED_PAGES))('%s is what `npm run reference` writes', (path, write) => {
+test.each(Object.entries(PAGES))('%s is what `npm run reference` writes', (path, write) => {
   expect(read(path)).toBe(write())
 })
 
-test.each(Object.entries(UNTRACKED_PAGES))('%s has valid links and commands', (path, write) => {
-  const text = write()
-  expect(text.match(/^## /gm)?.length).toBeGreaterThan(10)
-  expect(deadLinks(path, text)).toEqual([])
-  expect(commandsIn(text).flatMap((command) => fault(command) ?? [])).toEqual([])
+test.each(Object.keys(PAGES))('the index links to %s', (path) => {
+  expect(read('docs/README.md')).toContain(`](${path.replace('docs/', '')})`)
 })
 
-test.each(Object.keys(UNTRACKED_PAGES))('%s is in the index, and git ignores it', (path) => {
-  expect(read('docs/README.md')).toContain(`\`${path.replace('docs/', '')}\``)
-  expect(read('.gitignore').split('\n')).toContain(`/${path}`)
+test('every function of eigenx-tee-sdk has an example', () => {
+  const [sdk = ''] = read('docs/reference/sdk.md').split('\n## eigenx-tee/')
+  const [introduction = '', ...exports] = sdk.split('\n### ')
+  const functions = exports.filter((part) => part.includes('```ts\nfunction '))
+  const without = functions.filter((part) => !part.includes('\nExample:\n'))
+  expect(functions.length).toBeGreaterThan(20)
+  const names = without.map((part) => part.split('\n')[0])
+  expect(names.filter((name) => !introduction.includes(`${name}(`))).toEqual([])
 })

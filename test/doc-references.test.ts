@@ -56,10 +56,10 @@ describe('references to documents', () => {
     expect(wrong).toEqual([])
   })
 
-  it('finds a link to a page that only a build writes', () => {
+  it('finds a link to a page that does not exist', () => {
     expect(
-      deadLinks('docs/tutorial.md', '[a](reference/sdk.md#x) [b](reference/errors.md)'),
-    ).toEqual(['docs/tutorial.md: docs/reference/sdk.md'])
+      deadLinks('docs/tutorial.md', '[a](reference/absent.md#x) [b](reference/errors.md)'),
+    ).toEqual(['docs/tutorial.md: docs/reference/absent.md'])
   })
 
   it('links only to files that are there, in every document', () => {

@@ -21,7 +21,7 @@ it('has each listed page, also as text', () => {
   expect(pages).toContain('/docs/tutorial.md')
   for (const name of ['command-line', 'sdk']) {
     expect(pages).toContain(`/docs/reference/${name}.md`)
-    expect(read('docs/index.html')).toContain(`>reference/${name}.md</a>`)
+    expect(read('docs/index.html')).toContain(`reference/${name}.html"`)
   }
   for (const page of pages) {
     expect(read(page)).toBe(readFileSync(join(ROOT, page), 'utf8'))

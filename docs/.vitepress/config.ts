@@ -20,11 +20,6 @@ function titleOf(link: string): string {
   return /^# (.+)$/m.exec(readFileSync(join(ROOT, link), 'utf8'))?.[1] ?? link
 }
 
-/** docs/README.md names the pages that git does not track without a link, which would be dead there. */
-function linkGeneratedPages(markdown: string): string {
-  return markdown.replace(/`(reference\/[\w-]+\.md)`/g, '[$1]($1)')
-}
-
 function pagesIn(markdown: string): Page[] {
   return [...markdown.matchAll(/\]\(([^)#]+\.md)/g)].map(([, path = '']) => {
     const link = new URL(path, 'site:/docs/').pathname
@@ -34,7 +29,7 @@ function pagesIn(markdown: string): Page[] {
 
 /** The headings of docs/README.md. Each row of a table is a group. */
 function sections(): Section[] {
-  return linkGeneratedPages(readFileSync(join(ROOT, 'docs/README.md'), 'utf8'))
+  return readFileSync(join(ROOT, 'docs/README.md'), 'utf8')
     .split(/^## /m)
     .slice(1)
     .map((part) => ({
@@ -115,9 +110,6 @@ export default defineConfig({
           .replaceAll(' ', '-'),
     },
     config: (markdown) => {
-      markdown.core.ruler.before('normalize', 'generated-pages', (state) => {
-        if (state.env.relativePath === 'docs/index.md') state.src = linkGeneratedPages(state.src)
-      })
       // `rewrites` renames the pages, but not the links to them.
       const normalize = markdown.normalizeLink
       markdown.normalizeLink = (url) =>

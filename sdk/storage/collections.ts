@@ -24,20 +24,35 @@ export type TextStore = {
 
 /** Encrypted strings in a key-value store. */
 export type EncryptedMap = {
-  /** @throws EigenxError CIPHERTEXT_INVALID */
+  /**
+   * @throws EigenxError CIPHERTEXT_INVALID
+   * @example const session = await sessions.get('alice')
+   */
   get(name: string): Promise<string | undefined>
+  /** @example await sessions.set('alice', JSON.stringify({ cart: 3 })) */
   set(name: string, value: string): Promise<void>
+  /** @example await sessions.delete('alice') */
   delete(name: string): Promise<void>
 }
 
 /** Encrypted files in a folder or a bucket. A name has at most 175 bytes. */
 export type EncryptedFolder = {
-  /** Read the stream to its end or destroy it. It fails as that of `decrypt` does. */
+  /**
+   * Read the stream to its end or destroy it. It fails as that of `decrypt` does.
+   * @example const stream = await reports.get('march.csv')
+   */
   get(name: string): Promise<Readable | undefined>
-  /** Atomic: the old value stays until all of the new one is stored, and if `data` fails. */
+  /**
+   * Atomic: the old value stays until all of the new one is stored, and if `data` fails.
+   * @example await reports.set('march.csv', 'a,b')
+   */
   set(name: string, data: StorageData): Promise<void>
+  /** @example await reports.delete('march.csv') */
   delete(name: string): Promise<void>
-  /** In no particular order. Files that this storage did not write are left out. */
+  /**
+   * In no particular order. Files that this storage did not write are left out.
+   * @example for (const name of await reports.names()) console.log(name)
+   */
   names(): Promise<readonly string[]>
 }
 

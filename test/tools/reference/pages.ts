@@ -12,13 +12,22 @@ export const ROOT = new URL('../../../', import.meta.url)
 
 const GENERATED = '<!-- Written by `npm run reference`: change the code, not this page. -->'
 
-/** By path in the repository. */
-type Pages = Readonly<Record<string, () => string>>
+const SDK_EXAMPLE = `\`\`\`ts
+import { createClient, isEigenxError, toHex } from 'eigenx-tee-sdk'
 
-export const TRACKED_PAGES: Pages = { 'docs/reference/errors.md': errors }
+const eigenx = createClient()
+try {
+  const { key } = await eigenx.proveKey('queue', { algorithm: 'ed25519' })
+  console.log(toHex(key)) // the public key, as 0x…
+} catch (error) {
+  if (isEigenxError(error, 'QUORUM_NOT_REACHED')) console.error(error.details.refusals)
+  throw error
+}
+\`\`\``
 
-/** Written for the site and the package, and listed in .gitignore. */
-export const UNTRACKED_PAGES: Pages = {
+/** The function that writes each page, by the page's path in the repository. */
+export const PAGES: Readonly<Record<string, () => string>> = {
+  'docs/reference/errors.md': errors,
   'docs/reference/command-line.md': commandLine,
   'docs/reference/sdk.md': sdk,
 }
@@ -48,6 +57,7 @@ function sdk(): string {
   return page(
     'SDK reference',
     'Apps install `eigenx-tee-sdk`, which has no dependencies. The package `eigenx-tee` exports the same entry points under its own name, and those for verifiers, tests and operators. Failures are an `EigenxError` with a [code](errors.md). Other languages use the [helper’s HTTP API](helper-http-api.md).',
+    SDK_EXAMPLE,
     ...describeSdk(fileURLToPath(ROOT)),
   )
 }
