@@ -74,6 +74,13 @@ function writeForReaders(out: string): void {
   cpSync(join(ROOT, 'docs/diagrams'), join(out, 'docs/diagrams'), { recursive: true })
 }
 
+/** Copies the tests that SECURITY.md links to, as `.txt` so that browsers show them. */
+function writeLinkedTests(out: string): void {
+  const page = readFileSync(join(ROOT, 'SECURITY.md'), 'utf8')
+  for (const [, path = ''] of page.matchAll(/\]\((test\/[\w./-]+)\)/g))
+    cpSync(join(ROOT, path), join(out, `${path}.txt`))
+}
+
 /** Keeps the old addresses in docs/reference/moved-pages.md working, as HTML and as text. */
 function writeRedirects(out: string): void {
   const table = readFileSync(join(ROOT, 'docs/reference/moved-pages.md'), 'utf8')
@@ -113,11 +120,12 @@ export default defineConfig({
       // `rewrites` renames the pages, but not the links to them.
       const normalize = markdown.normalizeLink
       markdown.normalizeLink = (url) =>
-        normalize(url.replace(/^([\w./-]*)README\.md/, '$1index.md'))
+        normalize(url.replace(/^([\w./-]*)README\.md/, '$1index.md').replace(/^test\/.+/, '$&.txt'))
     },
   },
   buildEnd: ({ outDir }) => {
     writeForReaders(outDir)
+    writeLinkedTests(outDir)
     writeRedirects(outDir)
   },
   themeConfig: {

@@ -17,7 +17,9 @@ export function deadLinks(name: string, text: string): string[] {
   return [...text.matchAll(LINK)]
     .map(([, target = '']) => normalize(join(dirname(name), target)))
     .filter((target) =>
-      /\.(svg|png)$/.test(target) ? !existsSync(join(ROOT, target)) : !DOCUMENTS.includes(target),
+      /\.(svg|png|test\.ts)$/.test(target)
+        ? !existsSync(join(ROOT, target))
+        : !DOCUMENTS.includes(target),
     )
     .map((target) => `${name}: ${target}`)
 }

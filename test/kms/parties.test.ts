@@ -53,6 +53,7 @@ async function outcomeOf(world: World, body: SecretsBody): Promise<string> {
   return 'key'
 }
 
+// Threat model: P1
 it('the pod host gets no key, whichever initdata it launches or request it rewrites', async () => {
   const world = await makeWorld()
   // The release's guest makes its own RSA key. Only a guest with the host's image uses the host's.
@@ -72,6 +73,7 @@ it('the pod host gets no key, whichever initdata it launches or request it rewri
   expect(() => openPartial(rsa, replayed)).toThrow()
 })
 
+// Threat model: P8
 it('an app’s admin gets its key without a TEE only where operator and release allow it', async () => {
   const privateKey = new Uint8Array(32).fill(5)
   const admin = lowerHex(privateKeyToAddress(toHex(privateKey)))
@@ -88,6 +90,7 @@ it('an app’s admin gets its key without a TEE only where operator and release 
   expect(await outcome('ecdsa', {})).toBe('NOT_APP_CREATOR')
 })
 
+// Threat model: P8, P9
 it('whoever makes the app registry report a release gets the key with a genuine guest', async () => {
   const world = await makeWorld()
   const request = await makeBody(world.authority, { rsa, initdata: ownInitdata })
@@ -96,6 +99,7 @@ it('whoever makes the app registry report a release gets the key with a genuine 
   expect(await outcomeOf(await makeWorld({ chain }), request)).toBe('key')
 })
 
+// Threat model: P14
 it('the CPU vendor gets any key by signing evidence, from operators that trust its root', async () => {
   const world = await makeWorld()
   const request = await makeBody(world.authority, { rsa })
@@ -103,12 +107,14 @@ it('the CPU vendor gets any key by signing evidence, from operators that trust i
   expect(await outcomeOf(await makeWorld({ anchors: new Map() }), request)).not.toBe('key')
 })
 
+// Threat model: P15
 it('Microsoft gets any key by making vTPM quotes, from operators that enable its methods', async () => {
   const request = await azureBody('snp', {})
   expect((await ask(await azureWorld({}), request)).code).toBeUndefined()
   expect(await outcomeOf(await makeWorld(), request)).toBe('METHOD_DISABLED')
 })
 
+// Threat model: P18
 it('whoever controls a token issuer’s JWKS gets any key, from operators that enable its method', async () => {
   const [own, genuine] = [makeIssuerKey('own'), makeIssuerKey('genuine')]
   const claims = makeClaims({ provider: 'gcp', appId: APP, rsaPem: rsa.pem, now: TEST_TIME })

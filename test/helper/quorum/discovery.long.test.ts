@@ -63,6 +63,7 @@ describe('with bootstrap servers', () => {
   })
 
   const reordered = log.winner(EPOCH).output.publicShares.toReversed()
+  // Threat model: P12
   test.each<[string, Reply, string]>([
     ['is too old', { status: 404, body: '' }, 'OPERATOR_PROTOCOL'],
     ['is down', { status: 502, body: '' }, 'INTERNAL'],

@@ -326,6 +326,7 @@ describe('a pod that differs from its release is refused by every operator, with
   })
 })
 
+// Threat model: P13
 describe('a man in the middle who knows all public data', () => {
   /** Anybody can seal words to an app. */
   const seal = (value: object) =>

@@ -130,6 +130,7 @@ it('a listed image gets its key without marks, and its machine is the EC2 instan
   expect(holders).toContain(`machine ${SIMULATED_INSTANCE}`)
 })
 
+// Threat model: P16
 it('AWS gets any key by signing boot measurements, of releases that opt in', async () => {
   expect(await decide()).toMatchObject({ verdict: 'granted' })
   expect(await decide({ publicEnv: {} })).toMatchObject({

@@ -99,6 +99,7 @@ function decide(given: Case) {
   return authorizeSecrets(deps, parseSecretsRequest(utf8ToBytes(JSON.stringify(body))), TEST_TIME)
 }
 
+// Threat model: P17
 it('Google gets any key by signing boot measurements, of releases that opt in', async () => {
   expect(await decide({})).toMatchObject({ verdict: 'granted' })
   expect(

@@ -80,6 +80,7 @@ it('a member complains in time if a config block has the true URLs', async () =>
   expect(epochOf(world, nodeAt(world, 1))).toBe(0)
 })
 
+// Threat model: R6
 it('false URLs in every config block leave the key only in backups', async () => {
   const { world, sealed, dealer, reshare } = await attack()
   const honest = world.nodes.slice(1)

@@ -30,6 +30,7 @@ async function wait(world: World): Promise<void> {
   for (let i = 0; i < 40; i++) await turn(world, 10_000)
 }
 
+// Threat model: P7
 it.each([
   ['obtains the master key of a set without lists', false],
   ['gets no dealing from a set with lists', true],

@@ -54,6 +54,7 @@ function pushesThiefKey(world: World, sim: SimNode) {
   return announcement
 }
 
+// Threat model: P2
 it('fewer than t operators learn nothing, and n − t of them cannot stop the set', async () => {
   const { world, sealed } = await establish({ seed: 3101, n: 7, options })
   corrupt(world, nodeAt(world, 0), 'floods with attempts')
@@ -64,12 +65,14 @@ it('fewer than t operators learn nothing, and n − t of them cannot stop the se
   expect(adversary.hasMasterSecret(outputsOf(world))).toBe(false)
 })
 
+// Threat model: P3, P4
 it('t colluding operators have the master secret', async () => {
   const { world } = await establish({ seed: 3102, n: 7, options })
   const adversary = createAdversary(world, world.nodes.slice(0, 5).map(lootOf))
   expect(adversary.hasMasterSecret(outputsOf(world))).toBe(true)
 })
 
+// Threat model: P13
 it('the network between operators learns nothing, and only delays them', async () => {
   const { world, sealed } = await establish({ seed: 3103, n: 4, options })
   const adversary = createAdversary(world)
@@ -99,6 +102,7 @@ it('the network cannot bring back an erased key by replaying its record to resta
   expect(newest(world).output.members[3]?.encryptionKey).not.toEqual(encryptionKey)
 })
 
+// Threat model: P5
 describe('the host of an attested operator, with its signing key and its traffic,', () => {
   it('gets no share from complaints about a dealing that it has changed', async () => {
     const { world, sealed } = await establish({

@@ -1,4 +1,4 @@
-/** Each row of SECURITY.md's table about the registrar, with exactly that party's powers. */
+/** Each row of the threat model's table about the registrar, with exactly that party's powers. */
 import { describe, expect, it } from 'vitest'
 import { MAX_ENTRIES } from '../../../kms/custody/backup-file.ts'
 import { restoreWrites } from '../../../kms/custody/restore.ts'
@@ -74,7 +74,9 @@ async function setOf(n: number, k: number, own: number, hasAllowlist = false) {
   return { world, sealed, colluding, honest, added, members: nodes.slice(0, n) }
 }
 
+// Threat model: P6
 describe('the registrar alone', () => {
+  // Threat model: R1
   it('stops all reshares by deregistering members, and destroys nothing', async () => {
     const { world, sealed, members, added } = await setOf(6, 0, 1)
     expect(await reshareTo(world, [...members.slice(0, 3), ...added])).toBe(false)
@@ -82,6 +84,7 @@ describe('the registrar alone', () => {
     assertOneKey(world, sealed)
   })
 
+  // Threat model: R2
   it('obtains the master key once its operators are established, and not before', async () => {
     const { world, members, added } = await setOf(4, 0, 4)
     const takeover = [...members.slice(0, 2), ...added]
@@ -202,6 +205,7 @@ it('one retired operator cannot roll a set back while its members start a recove
   expect(member?.status().latest?.epoch).toBe(genuine.output.epoch)
 })
 
+// Threat model: R3, R4
 describe('the registrar and fewer than a third of the members', () => {
   /** Seven members. The two that collude and a newcomer are a threshold of the shrunken registry. */
   async function shrunken(hasAllowlist = false) {
@@ -691,6 +695,7 @@ describe('the registrar and fewer than a third of the members', () => {
     expect(honest.filter((sim) => sim.node?.keyRing().shares.has(genuine.hash)).length).toBe(7)
   })
 
+  // Threat model: R5
   it('can withhold the key after a reshare that the limits allow, unless members keep a list', async () => {
     for (const hasAllowlist of [true, false]) {
       const { world, members, added } = await setOf(4, 1, 2, hasAllowlist)
@@ -704,6 +709,7 @@ describe('the registrar and fewer than a third of the members', () => {
   })
 })
 
+// Threat model: R7
 describe('the registrar and a third of the members', () => {
   it('obtain the master key at once, by replacing another third', async () => {
     const { world, colluding, honest, added } = await setOf(6, 2, 2)

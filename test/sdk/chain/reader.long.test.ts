@@ -130,6 +130,7 @@ describe('2 of 3 providers', () => {
       undefined,
     ],
   ]
+  // Threat model: P10
   it.each(outvoted)('decide while one %s', async (_name, tamper, alarm) => {
     const setup = await setUp([tamper, honest, honest], 2)
     expect(await decide(setup)).toBe('STARTED')
@@ -142,6 +143,7 @@ describe('2 of 3 providers', () => {
     }
   })
 
+  // Threat model: P10
   it('accept what two of them forge', async () => {
     expect(await decide(await setUp([statusOf(3), honest, statusOf(3)], 2))).toBe('APP_NOT_RUNNING')
   })

@@ -159,6 +159,7 @@ describe('outgoing TLS', async () => {
     for (const root of namesakes) await expect(under(root)).rejects.toThrow(REFUSED)
   })
 
+  // Threat model: P11
   test('accepts only the pinned CAs, also beside an open connection to the same host', async () => {
     trustExtra(good.pem, bad.pem)
     const url = `https://127.0.0.1:${await listen(httpsServer(honest))}/key`

@@ -207,6 +207,7 @@ describe('recombination', () => {
   })
 
   // A subset search would need more than 10^7 tries here and never end.
+  // Threat model: P2
   test('scenario 44: n - t liars among 30 operators are all named, and the rest is enough', () => {
     const set = createSet(30)
     const result = recombine(
