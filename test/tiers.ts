@@ -21,6 +21,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/podvm/azure.',
     'boot/podvm/control.',
     'boot/podvm/control.',
+    'boot/podvm/gcp.',
     'boot/stops.',
     'boot/volume.',
     'tools/evidence/every-byte.',

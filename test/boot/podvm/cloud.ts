@@ -50,7 +50,17 @@ export function describeCloud(cloud: Cloud): void {
       ])
       const disk = join(team.project, 'guest/podvm.raw')
       const userData = await userDataOf(team.initdata)
-      guest = await bootPodVm({ folder, disk, bank, userData, forwards }, cleanup)
+      guest = await bootPodVm(
+        { folder, disk, bank, userData, forwards, google: vendor.google },
+        cleanup,
+      )
+      if (vendor.google) {
+        // OVMF is not Google's firmware, so the entry has to override PCR 0.
+        const pcr0 = (await guest.agent('cat /sys/class/tpm/tpm0/pcr-sha256/0')).toLowerCase()
+        await team.type(`echo 'pcr0 = "${pcr0}"' >> guest/measurements.toml
+eigenx-tee network update --measurements guest/measurements.toml`)
+        await team.apply()
+      }
       for (const port of ports)
         await guest.agent(
           `socat TCP-LISTEN:${port},bind=127.0.0.1,fork TCP:${GATEWAY}:${port} >/dev/null 2>&1 &`,

@@ -1,4 +1,5 @@
 /** Follows a cloud's guide with the packed package: builds the podVM, lists it, and releases a pod. @module */
+
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -9,6 +10,7 @@ import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
 import type { PublishedApp } from '../../../toolkit/sim/app.ts'
 import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
 import { devKey } from '../../../toolkit/sim/contracts/deploy.ts'
+import { SIMULATED_GCE } from '../../../toolkit/sim/gcp.ts'
 import { install, pack } from '../../kit/installed.ts'
 import { writeFiles } from '../../toolkit/image/kit.ts'
 import { runPreflight } from '../../toolkit/image/podvm-preflight.ts'
@@ -25,6 +27,7 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
     `HOME=${folder}`,
     `PATH=${project}/node_modules/.bin:$PATH`,
     `METHOD=${CLOUDS[cloud].method}`,
+    `PIN_PROJECT=${cloud === 'gcp' ? SIMULATED_GCE.project : ''}`,
   ]
   const type = (command: string): Promise<string> =>
     shell(`export ${variables.join(' ')}\n${command}`, project)
@@ -67,10 +70,13 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   // The devnet's operators take the place of the guide's team, and replace their policy by the network's.
   const members = devnet.operators.map(({ address }) => `--operator ${address}`)
   await type(fromGuide('network create').replace(/--team .*/, members.join(' ')))
-  for (const operator of devnet.operators)
-    await type(
-      `eigenx-tee kms apply network.toml --config ${operator.folder}/operator.toml --yes --timeout 300`,
-    )
+  const apply = async (): Promise<void> => {
+    for (const operator of devnet.operators)
+      await type(
+        `eigenx-tee kms apply network.toml --config ${operator.folder}/operator.toml --yes --timeout 300`,
+      )
+  }
+  await apply()
 
   await type(fromGuide('init').replace(/--image \S+/, `--image ${image}`))
   await type('eigenx-tee secrets import .env')
@@ -79,5 +85,5 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
     'get their key at every start',
   )
   const initdata = parseInitdata(await readFile(join(project, 'release/initdata.toml')))
-  return { project, devnet, initdata, type }
+  return { project, devnet, initdata, type, apply }
 }
