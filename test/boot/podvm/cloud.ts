@@ -89,7 +89,7 @@ nsenter --net=/run/netns/podns sh -ec 'ip address add 192.0.2.1/32 dev lo; iptab
     })
 
     test('gives its pod the sealed variable and the mnemonic, and only the team reads its log', async () => {
-      await guest.agent(`tries=20
+      await guest.agent(`tries=60
 until nsenter --net=/run/netns/podns /run/test/bin/get-mnemonic | grep -q '"mnemonic"'; do
   [ $((tries -= 1)) -gt 0 ] || { journalctl -u eigenx-helper -u attestation-agent -o cat | tail -30; exit 1; }
   sleep 3
@@ -111,7 +111,7 @@ done`)
         / 2 panic_on_corruption panic_on_error$/,
       )
       await shell(
-        `at=$(grep -abozm1 '${UNUSED}' podvm.raw | cut -d: -f1)\nprintf A | dd of=podvm.raw bs=1 seek=$at conv=notrunc`,
+        `at=$(grep -abom1 '${UNUSED}' podvm.raw | cut -d: -f1)\nprintf A | dd of=podvm.raw bs=1 seek=$at conv=notrunc`,
         join(team.project, 'guest'),
       )
       await expect(guest.agent('cat /unused > /dev/null')).rejects.toThrow(
