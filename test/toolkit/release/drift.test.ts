@@ -1,4 +1,5 @@
 /** The manifest check of `release status --check`. test/cluster/specs.long.test.ts gives it real pods. */
+import { gzipSync } from 'node:zlib'
 import { beforeAll, expect, test } from 'vitest'
 import { parseAllDocuments, stringify } from 'yaml'
 import { INITDATA_ANNOTATION } from '../../../policy/initdata/parse.ts'
@@ -214,9 +215,28 @@ test('a folder without a baseline takes it from pod.yaml', async () => {
   expect(await checkLive(live, older)).toEqual(['refuse Pod/web-1#resources.limits.cpu'])
 })
 
+test('a policy that cannot be read fails the gate, and only warns with --check alone', async () => {
+  const toml = String(files['release/initdata.toml']).replaceAll('cwd', 'later')
+  const { objects, template } = patch('app/args', ['--other'])
+  template.metadata.annotations[INITDATA_ANNOTATION] = gzipSync(toml).toString('base64')
+  const changed = { 'release/initdata.toml': toml, 'release/pod.yaml': yamlOf(...objects) }
+  expect(await check(changed)).toEqual(['warn Deployment/web#spec'])
+  expect(await check(changed, { refuseSecrets: true })).toEqual(['refuse Deployment/web#spec'])
+  expect(await checkLive(yamlOf(podOf(template)), changed)).toEqual(['refuse Pod/web-1#spec'])
+})
+
+const secretWith = (fields: object): string =>
+  stringify({ kind: 'Secret', metadata: { name: 'db' }, stringData: { a: 'sealed.A' }, ...fields })
+const APPLIED = { 'kubectl.kubernetes.io/last-applied-configuration': 'sample-password' }
 const SECRET = '{ "kind": "Secret", metadata: { name: db }, stringData: { a: sample-password } }'
 test.each([
   [SECRET, ['Secret/db']],
+  [secretWith({ data: { b: btoa('sealed.B\n'), c: btoa('sealed.eyJh.eyJ2.c2ln') } }), []],
+  [secretWith({ data: { a: btoa('sample-password') } }), ['Secret/db']],
+  [secretWith({ data: { b: `${btoa('sealed.B')}sample-password` } }), ['Secret/db']],
+  [secretWith({ stringData: { a: 'sealed.A\nsample-password' } }), ['Secret/db']],
+  [secretWith({ stringdata: { a: 'sample-password' } }), ['Secret/db']],
+  [secretWith({ metadata: { name: 'db', annotations: APPLIED } }), ['Secret/db']],
   [`kind: List\nitems: [{ kind: List, items: [${SECRET}] }]`, ['Secret/db']],
   [`kind: Template\nobjects: [${SECRET}]`, ['Secret/db']],
   ['kind: SecretList\nitems: [{ stringData: { a: sample-password } }]', ['SecretList']],

@@ -20,6 +20,7 @@ import { readFolderConfig, readReleaseJson } from '../folder.ts'
 import { MANIFEST } from '../prepare.ts'
 import { toBaseline } from './baseline.ts'
 import { collectRefusals, comparePod, hasInitdata, type ReleasedPod } from './pod.ts'
+import { listSecrets } from './secrets.ts'
 
 /** `release prepare` writes paths, such as `/srv/../etc`, that the assessment's schema does not admit. */
 const Mount = Container.shape.mounts.element.extend({ destination: z.string() })
@@ -60,6 +61,7 @@ export async function findDrift(io: Io, folder: string, options: DriftOptions): 
   const released = {
     initdata,
     policy: readPolicy(initdata),
+    requiresPolicy: !isOptional,
     baseline: baseline ?? toBaseline(prepared),
   }
   const workloads = selectWorkloads(
@@ -165,20 +167,4 @@ function compareWorkload(
       released,
     ),
   ]
-}
-
-/**
- * The Secrets in a document, also in lists and in custom resources that embed objects.
- * @param isObject - The value is a document or an item of a list, and so not a reference to a Secret.
- */
-function listSecrets(value: unknown, isObject: boolean): string[] {
-  if (typeof value !== 'object' || value === null) return []
-  if (Array.isArray(value)) return value.flatMap((item) => listSecrets(item, isObject))
-  const { kind, metadata, data, stringData } = asRecord(value)
-  if (kind === 'SecretList') return [kind]
-  if (kind === 'Secret' && (isObject || (data ?? stringData) !== undefined))
-    return [`Secret/${asRecord(metadata).name ?? ''}`]
-  return Object.entries(value).flatMap(([key, member]) =>
-    listSecrets(member, isObject && key === 'items'),
-  )
 }

@@ -20,6 +20,8 @@ export type ReleasedPod = {
   initdata: Initdata
   /** `undefined` for a policy that `release prepare` did not write. */
   policy: PolicyData | undefined
+  /** Whether the check fails without `policy`. */
+  requiresPolicy: boolean
   baseline: Baseline
 }
 
@@ -63,7 +65,8 @@ export function comparePod(manifest: Manifest, released: ReleasedPod): Finding[]
   if (policy === undefined) {
     const message =
       'The containers were not compared, because this version cannot read the policy. Prepare the release again.'
-    return [...findings, makeFinding('warn', 'NOT_COMPARED', 'spec', message)]
+    const severity = released.requiresPolicy ? 'refuse' : 'warn'
+    return [...findings, makeFinding(severity, 'NOT_COMPARED', 'spec', message)]
   }
   const differences = [
     ...compareSpec(manifest, policy, baseline, collectRefusals(findings)),
