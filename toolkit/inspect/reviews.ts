@@ -109,11 +109,14 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   const openSettings = new Set<Assessed>()
   let hasOpenImages = false
   const wallets = new Set<string>()
+  const allWallets = new Set(holders.flatMap(containersOf).flatMap(listWalletVariables))
   for (const release of holders) {
-    const containers = release.workloads.flatMap((workload) => workload.containers)
+    const containers = containersOf(release)
     for (const name of containers.flatMap(listWalletVariables)) wallets.add(name)
+    // A served release must not pass on the review of a later one, which may never run.
+    const expected = ahead.includes(release) ? allWallets : wallets
     const overrides = containers
-      .flatMap((one) => [findOverrides(one, input), reviewReplacedWallet(one, wallets)])
+      .flatMap((one) => [findOverrides(one, input), reviewReplacedWallet(one, expected)])
       .filter((review) => review !== undefined)
     const images = reviewUnattested(release, input)
     if (overrides.some(isOpen)) openSettings.add(release)
@@ -128,10 +131,13 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   return { entries: [...entries.values()], openSettings, hasOpenImages, unreviewed }
 }
 
+const containersOf = ({ workloads }: Assessed): Container[] =>
+  workloads.flatMap(({ containers }) => containers)
+
 const listWalletVariables = ({ guarded }: Container): string[] =>
   (guarded?.lines ?? []).flatMap(([label, name]) => (label === WALLET_IN_VARIABLE ? name : []))
 
-/** @param wallets - The variables in which this release or an earlier one delivers the app's wallet. */
+/** @param wallets - The variables in which the reader expects the app's wallet. */
 function reviewReplacedWallet(
   container: Container,
   wallets: ReadonlySet<string>,
@@ -141,7 +147,7 @@ function reviewReplacedWallet(
     .filter((name) => wallets.has(name) && !kept.has(name))
     .map((name): Detail => ['wallet replaced in', `${container.name}: ${name}`])
   const question =
-    'These variables had the app’s wallet, but here the owner or the host chooses their values. Is that acceptable?'
+    'These variables have the app’s wallet elsewhere, but here the owner or the host chooses their values. Is that acceptable?'
   return lines.length === 0 ? undefined : reviewOf(question, lines)
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { inspect, releaseOfPod, variables } from './apps.ts'
+import { CONFIG, inspect, releaseOf, releaseOfPod, variables } from './apps.ts'
 import type { Env } from './kit.ts'
 import { imageOf } from './workloads.ts'
 
@@ -42,4 +42,31 @@ describe.each([false, true])('with strict = %s', (strict) => {
     expect((await inspect(history, { ...options, accepted: hashes })).title).toBe('Verified')
     expect((await inspect(history.slice(1), options)).shown).not.toContain('wallet in')
   })
+})
+
+test('a pending release with the wallet does not hide the owner’s value in the served release', async () => {
+  const [own, pending] = [PLACES.variable('known words'), PLACES.variable('sealed.MNEMONIC')]
+  const { hashes: accepted } = await inspect([pending])
+  expect(await inspect([own], { pending, accepted })).toMatchObject({
+    title: 'Needs review',
+    shown: expect.stringContaining('wallet replaced in app: WALLET_SEED'),
+  })
+  expect((await inspect([own, pending], { accepted })).title).toBe('Verified')
+})
+
+test('without --strict, an imported mnemonic is reviewed only in served and pending releases', async () => {
+  const files = { 'eigenx.toml': CONFIG.replace('derived', 'imported') }
+  const [imported, derived] = [releaseOf([{}], {}, { files }), releaseOf([{}])]
+  const outcomes = await Promise.all([
+    inspect([derived, imported]),
+    inspect([derived], { pending: imported }),
+    inspect([imported, derived]),
+    inspect([imported, derived], { strict: true }),
+  ])
+  expect(outcomes.map(({ shown }) => shown.includes('"imported"'))).toEqual([
+    true,
+    true,
+    false,
+    true,
+  ])
 })

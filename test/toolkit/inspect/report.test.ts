@@ -45,13 +45,28 @@ test('foreign text stays text in every output', () => {
   expect(renderReport(report)).toContain('&quot;&gt;&lt;script&gt;')
 })
 
+test('a review tells a character from the text of its escape', () => {
+  const values = ['\n', '\\n', '\\u{a}', '\\\n']
+  const review = reviewOf(
+    'Is it safe?',
+    values.map((value) => ['variable', value]),
+  )
+  const reviews = [{ ...review, releases: ['0'], isAccepted: false }]
+  expect(conclude({ ...reportOf([]), reviews }).reviews).toMatchObject([
+    {
+      hash: review.hash,
+      lines: ['\\u{a}', '\\n', '\\u{5c}u{a}', '\\\\u{a}'].map((shown) => ['variable', shown]),
+    },
+  ])
+})
+
 test('a review is shown whole in every output, with its invisible characters', () => {
   const command = `${'x'.repeat(5000)}\u202e\nend`
   const review = { ...reviewOf('Is it safe?', [['command', command]]), releases: ['0'] }
   const rows = [rowOf('Source', toReview(''), { required: true })]
   const report = conclude({ ...reportOf(rows), reviews: [{ ...review, isAccepted: false }] })
   for (const form of [renderReport(report), formatReport(report, createPaint(false)).join('\n')])
-    for (const part of [`${'x'.repeat(5000)}\\u{202e}\\nend`, review.hash, 'Needs review'])
+    for (const part of [`${'x'.repeat(5000)}\\u{202e}\\u{a}end`, review.hash, 'Needs review'])
       expect(form).toContain(part)
   expect(report).toMatchObject({ verdict: 'unknown', exitCode: 1 })
 })

@@ -46,7 +46,11 @@ export const uniqueLines = (lines: readonly Detail[]): Detail[] => [
 ]
 
 export const escapeCharacter = (character: string): string =>
-  character === '\n' ? '\\n' : `\\u{${character.codePointAt(0)?.toString(16)}}`
+  `\\u{${character.codePointAt(0)?.toString(16)}}`
 
-/** Escapes all but printable ASCII, so that no character of a command is invisible or imitates another. */
-export const escapeInvisible = (text: string): string => text.replace(/[^ -~]/gu, escapeCharacter)
+/**
+ * Escapes all but printable ASCII, so that no character of a command is invisible or imitates another.
+ * A backslash is escaped only where the text would read as an escape.
+ */
+export const escapeInvisible = (text: string): string =>
+  text.replace(/[^ -~]|\\(?=u\{)/gu, escapeCharacter)
