@@ -86,7 +86,7 @@ export function checkRootfs(
   const warnings = [...checkOutdated(root), ...(extension ? checkCaBundles(extension) : [])]
   if (layout === 'podvm') {
     const isOnCloud = anchors.pcr8 === undefined || anchors.nitro_tpm === undefined
-    findings.push(...checkLauncherInputs(root, isOnCloud), ...checkPodVmCmdline(root, cmdline))
+    findings.push(...checkLauncherInputs(root, isOnCloud), ...checkPodVmCmdline(cmdline))
     warnings.push(...describeUnknownUnits(root))
   }
   const helper = inspectHelper(root, layout)

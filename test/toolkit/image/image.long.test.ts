@@ -7,6 +7,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { DISTRUSTED_ROOTS } from '../../../sdk/client/distrusted-roots.ts'
 import { checkImage, checkRootfs } from '../../../toolkit/image/check.ts'
 import { type InstallOptions, installHelper } from '../../../toolkit/image/install.ts'
+import { detectLayout } from '../../../toolkit/image/layout.ts'
+import { REQUIRED_PARAMETERS } from '../../../toolkit/image/podvm/launcher.ts'
 import { Rootfs } from '../../../toolkit/image/rootfs.ts'
 import { readUnit } from '../../../toolkit/image/systemd.ts'
 import { runCli } from '../../kit/cli.ts'
@@ -26,6 +28,7 @@ import {
 const BASE = { '/usr/lib/systemd/systemd': makeElf(), '/usr/bin/node': makeElf() }
 const POLICY = '/etc/kata-opa/allow-all.rego'
 const CONFIG = '/etc/agent-config.toml'
+const CMDLINE = REQUIRED_PARAMETERS.join(' ')
 const NO_ANCHOR = 'ANCHOR_NOT_ENFORCED'
 
 let folder: string
@@ -45,7 +48,8 @@ function install(files: Files, options: Partial<InstallOptions> = {}) {
 }
 function check(files: Files = {}) {
   writeFiles(image, files)
-  const { findings, anchors, helper } = checkRootfs(root)
+  const cmdline = detectLayout(root) === 'podvm' ? CMDLINE : undefined
+  const { findings, anchors, helper } = checkRootfs(root, undefined, undefined, cmdline)
   const enforced = Object.entries(anchors).flatMap(([name, problem]) => (problem ? [] : name))
   return { codes: findings.map(({ code }) => code), enforced, ...helper }
 }
@@ -202,7 +206,9 @@ describe('NitroTPM', () => {
 
   test('the program alone does not enforce it', () => {
     install({ ...STOCK_PODVM, [`${BIN}/nitro-tpm-attest`]: nitroTpmAttest })
-    expect(checkRootfs(root, 'nitro_tpm').findings).toMatchObject([{ code: NO_ANCHOR }])
+    expect(checkRootfs(root, 'nitro_tpm', undefined, CMDLINE).findings).toMatchObject([
+      { code: NO_ANCHOR },
+    ])
   })
 
   test.each<[RegExp, Files, Buffer]>([

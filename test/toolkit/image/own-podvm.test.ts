@@ -22,7 +22,6 @@ beforeEach(() => {
     [`${BIN}/kata-agent`]: 'initdata /etc/kata-opa/default-policy.rego',
     '/usr/bin/node': makeElf(),
     '/usr/lib/systemd/systemd': makeElf(),
-    '/usr/lib/x86_64-linux-gnu/systemd/libsystemd-shared-255.so': 'code',
     '/usr/lib/systemd/system/systemd-repart.service': '[Service]',
     '/usr/lib/sysctl.d/55-magic-sysrq.conf': 'kernel.sysrq = 176',
     [`${GENERATORS}/systemd-gpt-auto-generator`]: '#!',
@@ -83,6 +82,16 @@ test.each<[string, Files]>([
     'var.mount',
     { [`${UNITS}/var.mount`]: '[Mount]\nWhat=/dev/sdb', ...enable('var.mount', 'local-fs') },
   ],
+  ...['RequiresMountsFor=/tmp /var/lib', 'WantsMountsFor="/var/lib/a"'].map(
+    (line): [string, Files] => [
+      'var-lib.mount',
+      {
+        [`${UNITS}/var-lib.mount`]: '[Mount]\nWhat=/dev/sdb\nWhere=/var/lib',
+        [`${UNITS}/mnt.mount`]: '[Mount]\nWhat=/dev/sdc\nWhere=/mnt',
+        [`${UNITS}/basic.target`]: `[Unit]\n${line}`,
+      },
+    ],
+  ),
   [
     'var.automount',
     {

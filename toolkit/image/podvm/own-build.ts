@@ -5,6 +5,7 @@
  */
 import { basename } from 'node:path'
 import { quote, refusal } from '../../../policy/findings.ts'
+import { isWithin } from '../../../policy/mount-path.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { MAX_CMDLINE_LENGTH } from '../extension/hardening.ts'
 import { AGENT_UNIT, BOOT_TARGET, findAgent, PROVISION_UNIT } from '../layout.ts'
@@ -97,8 +98,7 @@ export function* checkLauncherInputs(root: Rootfs, isOnCloud: boolean): Generato
 }
 
 /** @param cmdline - The measured one, if the user has passed it. */
-export function* checkPodVmCmdline(root: Rootfs, cmdline: string | undefined): Generator<Finding> {
-  if (cmdline === undefined && !hasSystemdLibrary(root)) return
+export function* checkPodVmCmdline(cmdline: string | undefined): Generator<Finding> {
   const parameters = splitParameters(cmdline ?? '')
   const missing = REQUIRED_PARAMETERS.filter((one) => !parameters.includes(one))
   if (missing.length > 0)
@@ -140,6 +140,17 @@ function startedUnits(root: Rootfs): string[] {
     ...(link ? [basename(root.resolve(link))] : []),
   ]
   const started = new Set(targets.flatMap((target) => [...startedBy(root, target, () => true)]))
+  const mounts = effectiveFiles(root, 'systemd/system')
+    .filter(([name]) => name.endsWith('.mount'))
+    .map(([name]) => ({ name, holds: isWithin(readUnit(root, name).values('Mount.Where')) }))
+  // A mount unit needs no enabling if a unit requests a path in it, as basic.target does for /var.
+  for (const unit of started) {
+    const paths = readUnit(root, unit)
+      .dependencies('RequiresMountsFor', 'WantsMountsFor')
+      .map((path) => path.replace(/["']/g, ''))
+    for (const { name, holds } of mounts)
+      if (name !== '-.mount' && paths.some(holds)) started.add(name)
+  }
   return [...started].filter(
     (name) => UNIT_TYPES.some((type) => name.endsWith(`.${type}`)) && readUnit(root, name).exists,
   )
@@ -201,16 +212,4 @@ function hasSettings(root: Rootfs, name: string, dropIn: string): boolean {
       wanted.flatMap((one) => (one.key === key ? one.value : [])).join('\n')
     )
   })
-}
-
-/** The library has the code that reads UEFI variables and credentials. */
-function hasSystemdLibrary(root: Rootfs): boolean {
-  return ['/usr/lib', '/usr/lib64', '/lib']
-    .flatMap((folder) => [
-      folder,
-      ...root.list(folder).flatMap((name) => (name.includes('-linux-') ? `${folder}/${name}` : [])),
-    ])
-    .some((folder) =>
-      root.list(`${folder}/systemd`).some((name) => name.startsWith('libsystemd-shared')),
-    )
 }
