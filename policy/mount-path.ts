@@ -1,4 +1,5 @@
 /** Compares the paths at which a container mounts volumes. @module */
+import type { PinnedMount } from './guard-table.ts'
 
 /** Longer paths cannot be mounted (PATH_MAX). */
 export const MAX_PATH = 4096
@@ -44,3 +45,20 @@ export function isBelow(folders: readonly string[]): (path: string) => boolean {
  */
 export const findReplaceable = (pinned: readonly string[], copied: readonly string[]): string[] =>
   pinned.filter(isWithin(copied.filter((path) => !pinned.includes(path))))
+
+/** The rules let the host mount these files in every container. */
+export const POD_FILES: readonly string[] = [
+  '/etc/hosts',
+  '/etc/hostname',
+  '/etc/resolv.conf',
+  '/dev/termination-log',
+  '/run/.containerenv',
+]
+
+/** The pinned files that one of `POD_FILES` would cover. The guard replaces only mounts at a pin's own destination. */
+export function findCovered(pins: readonly PinnedMount[]): string[] {
+  const ofHost = POD_FILES.filter((path) => pins.every(({ destination }) => destination !== path))
+  return pins
+    .flatMap(({ destination, files }) => files.map(({ path }) => `${destination}/${path}`))
+    .filter(isWithin(ofHost))
+}

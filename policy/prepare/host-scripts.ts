@@ -5,21 +5,14 @@
  */
 
 import { finding, quote } from '../findings.ts'
-import { isWithin, resolveSteps } from '../mount-path.ts'
+import { isWithin, POD_FILES, resolveSteps } from '../mount-path.ts'
 import { SERVICE_ACCOUNT } from '../read/eigenx-data.ts'
 import type { Finding } from '../types.ts'
 import type { PreparedContainer } from './container.ts'
 import type { PolicyMount } from './volumes.ts'
 
 /** The host writes these in a container whose manifest mounts nothing. */
-export const ALWAYS_OF_HOST: readonly string[] = [
-  SERVICE_ACCOUNT,
-  '/etc/hosts',
-  '/etc/hostname',
-  '/etc/resolv.conf',
-  '/dev/termination-log',
-  '/run/.containerenv',
-]
+export const ALWAYS_OF_HOST: readonly string[] = [SERVICE_ACCOUNT, ...POD_FILES]
 
 const SCRIPT = /\.(?:sh|bash|py|rb|pl|lua|php|jar|[cm]?js)$/
 /** Tokens after which a shell expects a program. */

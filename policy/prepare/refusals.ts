@@ -338,6 +338,11 @@ const REFUSALS = {
       `${destination} lies in a folder that the host writes, so the host could replace the pinned files.`,
       'Mount the pinned files elsewhere, or mount each of the host’s files with subPath.',
     ),
+  'pinned-file-covered': (path: string) =>
+    text(
+      `The host could mount its own file over the pinned file ${path}.`,
+      'Give that file a mount of its own, with subPath.',
+    ),
   'pinned-file-size': (key: string, most: number) =>
     text(
       `The ConfigMap’s file ${key} is larger than ${most} bytes.`,

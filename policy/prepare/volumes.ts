@@ -12,7 +12,7 @@
 
 import { createHash } from 'node:crypto'
 import { finding, quote } from '../findings.ts'
-import { findReplaceable, isBelow } from '../mount-path.ts'
+import { findCovered, findReplaceable, isBelow } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { ImageConfig } from './container.ts'
 import type { PinMount } from './pinned-files.ts'
@@ -286,7 +286,10 @@ function makeMounts(
   const ofHost = mounts.filter(({ kind }) => kind !== 'scratch').map((item) => item.destination)
   for (const mount of scratchBelow(ofHost, container, volumes))
     refuse('volume-in-host-folder', pathOf(container, mount))
-  const pinned = container.volumeMounts?.flatMap((mount) => pin?.(mount)?.destination ?? []) ?? []
+  const pins = container.volumeMounts?.flatMap((mount) => pin?.(mount) ?? []) ?? []
+  for (const path of findCovered(pins))
+    refuse('pinned-file-covered', `${container.name}.volumeMounts`, quote(path))
+  const pinned = pins.map(({ destination }) => destination)
   for (const destination of findReplaceable(pinned, ofHost))
     refuse('pinned-in-host-folder', `${container.name}.volumeMounts`, quote(destination))
   return mounts

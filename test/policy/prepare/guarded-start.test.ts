@@ -265,6 +265,28 @@ describe('a pinned mount inside another volume', () => {
   })
 })
 
+describe.each(['hosts', 'hostname', 'resolv.conf'])('a pinned /etc/%s', (path) => {
+  const volumes = [{ name: 'v', configMap: { name: 'site', items: [{ key: 'a', path }] } }]
+  const mounted = (mount: Manifest) =>
+    release(
+      podYaml({ volumes }, [container({ volumeMounts: [{ name: 'v', ...mount }] })]) + OBJECTS,
+    )
+
+  it('is refused in a folder, where the host mounts its own file over it', () => {
+    expect(() => mounted({ mountPath: '/etc' })).toThrow('its own file over')
+  })
+
+  it('counts as the host’s in a folder of hand-written initdata', () => {
+    const text = JSON.stringify(mounted({ mountPath: '/elsewhere' }).initdata.data)
+    const { findings } = analyseFiles(JSON.parse(text.replaceAll('/elsewhere', '/etc')))
+    expect(findings.map(({ code }) => code)).toContain('GUARD_NOT_ENFORCED')
+  })
+
+  it('is accepted as a mount of its own', () => {
+    expect(mounted({ mountPath: `/etc/${path}`, subPath: path }).warnings).toEqual([])
+  })
+})
+
 describe('a pod with several images', () => {
   const app = container({
     env: [TOKEN],
