@@ -67,7 +67,7 @@ export async function readBackups(
     await Promise.all(paths.map((path) => filesAt(path).catch((error) => unreadable(path, error))))
   ).flat()
   // An off-site copy gains a file with every epoch.
-  const files = found.length > MAX_FILES ? newestOfEachKey(found) : found
+  const files = found.length > MAX_FILES ? newestOfEachKey(found, new Set(paths)) : found
   if (files.length > MAX_FILES) throw usage(`--from takes at most ${MAX_FILES} files.`)
   const domains = stores.map(({ domain }) => domain)
   const saved: SavedKey[] = []
@@ -90,10 +90,11 @@ export async function readBackups(
   return { saved, skipped }
 }
 
-function newestOfEachKey(paths: readonly string[]): string[] {
-  const sorted = paths.toSorted()
+/** @param named - Files that are kept whatever their age. */
+function newestOfEachKey(paths: readonly string[], named: ReadonlySet<string>): string[] {
+  const sorted = [...new Set(paths)].sort()
   const series = sorted.map((path) => path.replace(EPOCH_SUFFIX, ''))
-  return sorted.filter((_, i) => series[i] !== series[i + NEWEST_FILES])
+  return sorted.filter((path, i) => named.has(path) || series[i] !== series[i + NEWEST_FILES])
 }
 
 async function filesAt(path: string): Promise<string[]> {

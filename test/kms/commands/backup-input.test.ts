@@ -3,7 +3,7 @@ import { readBackups } from '../../../kms/commands/backup-input.ts'
 
 const folder = vi.hoisted(() => ({ names: [] as string[] }))
 vi.mock('node:fs/promises', () => ({
-  stat: async () => ({ isDirectory: () => true }),
+  stat: async (path: string) => ({ isDirectory: () => path === '.' }),
   readdir: async () => folder.names,
 }))
 // Each file's content is its path.
@@ -15,9 +15,9 @@ const OPERATOR = `0x${'ab'.repeat(20)}` as const
 const series = (domain: string, length: number): string[] =>
   Array.from({ length }, (_, i) => `${OPERATOR}-${domain}-${`${i}`.padStart(10, '0')}-01234567.age`)
 
-function read(names: string[]): ReturnType<typeof readBackups> {
+function read(names: string[], files: string[] = []): ReturnType<typeof readBackups> {
   folder.names = names
-  return readBackups(['.'], { how: 'identities', identities: [] }, OPERATOR, [])
+  return readBackups(['.', ...files], { how: 'identities', identities: [] }, OPERATOR, [])
 }
 
 it('reads the newest backups of each key from a bucket that never expired a file', async () => {
@@ -26,6 +26,11 @@ it('reads the newest backups of each key from a bucket that never expired a file
     saved: [...delegation, ...master.slice(-1_000), 'manual.age'],
     skipped: [expect.stringMatching(/^Skipped the 19001 oldest/)],
   })
+})
+
+it('reads an old backup that is named beside its folder', async () => {
+  const names = series('bbbbbbbb', 20_001)
+  expect((await read(names, names.slice(0, 1))).saved).toEqual([names[0], ...names.slice(-1_000)])
 })
 
 it('reads every file within the limit', async () => {
