@@ -18,10 +18,13 @@ const AZURE_SECONDS_EACH = 6
 const SHELL_PLACEHOLDER = /\$\{([A-Za-z_]\w{0,127})[-:?+}]|^\$([A-Z_][A-Z\d_]*)$/
 
 const PolicyData = z.object({
-  containers: z.array(z.object({ name: z.string(), env: z.array(z.string()) })),
+  containers: z.array(
+    z.object({ name: z.string(), args: z.array(z.string()), env: z.array(z.string()) }),
+  ),
 })
 
 type Data = Initdata['data']
+type Containers = z.infer<typeof PolicyData>['containers']
 type Variable = { container: string; name: string; value: string }
 
 export type SecretUse = {
@@ -34,13 +37,14 @@ export type SecretUse = {
 }
 
 export function checkSecretUse({ data, secrets, methods, imageVariables }: SecretUse): Finding[] {
-  const variables = listVariables(data)
+  const containers = readContainers(data)
+  const variables = listVariables(containers)
   const written = variables.filter(
     ({ name, value }) => !imageVariables.includes(`${name}=${value}`),
   )
   return [
     ...written.flatMap(checkPlaceholder),
-    ...checkEmbedded(written, secrets),
+    ...checkEmbedded(containers, written, secrets),
     ...checkUnused(data, variables, secrets),
     ...(methods.some(isAzure) ? checkUnsealingTime(variables) : []),
   ]
@@ -78,9 +82,12 @@ export function explainUnopened(value: string, folder: string): string {
   return `${folder} has no secret of that name for containers. Run "secrets set ${name}", without --app-only.`
 }
 
-function listVariables(data: Data): Variable[] {
+function readContainers(data: Data): Containers {
   const policy = splitPolicy(data['policy.rego'] ?? '')?.data
-  const { containers } = PolicyData.parse(policy?.ok === true && policy.value)
+  return PolicyData.parse(policy?.ok === true && policy.value).containers
+}
+
+function listVariables(containers: Containers): Variable[] {
   return containers.flatMap(({ name: container, env }) =>
     env.map((entry) => {
       const [name = '', value = ''] = entry.split(/=(.*)/s)
@@ -96,16 +103,30 @@ function checkPlaceholder({ container, name, value }: Variable): Finding[] {
   return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)]
 }
 
-/** Finds `sealed.NAME` inside a longer value, such as `postgres://app:sealed.PASSWORD@db`. */
-function checkEmbedded(variables: readonly Variable[], secrets: StoredSecrets): Finding[] {
+/** Finds `sealed.NAME` in a command or inside a longer value, such as `postgres://app:sealed.PASSWORD@db`. */
+function checkEmbedded(
+  containers: Containers,
+  variables: readonly Variable[],
+  secrets: StoredSecrets,
+): Finding[] {
   const names = [MNEMONIC, ...listStored(secrets).map(({ name }) => name)]
   const placeholders = new Set(names.map((name) => `sealed.${name}`))
-  return variables.flatMap(({ container, name, value }) => {
-    const found = value.match(/\bsealed\.\w+/g)?.find((word) => placeholders.has(word))
-    if (found === undefined || isSealed(value)) return []
-    const message = `${name} holds the public text ${found}, because only a variable’s whole value becomes a secret. Store the whole value as one secret.`
-    return makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)
-  })
+  const check = (path: string, subject: string, text: string, hint: string): Finding[] => {
+    const found = text.match(/\bsealed\.\w+/g)?.find((word) => placeholders.has(word))
+    if (found === undefined) return []
+    const message = `${subject} holds the public text ${found}, because only a variable’s whole value becomes a secret. ${hint}`
+    return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', path, message)]
+  }
+  return [
+    ...variables
+      .filter(({ value }) => !isSealed(value))
+      .flatMap(({ container, name, value }) =>
+        check(`${container}.env.${name}`, name, value, 'Store the whole value as one secret.'),
+      ),
+    ...containers.flatMap(({ name, args }) =>
+      check(`${name}.command`, 'The command', args.join(' '), 'Pass the secret in a variable.'),
+    ),
+  ]
 }
 
 /** With guarded start, any secret may be meant for `getSecret` alone, so an unused one is no warning. */

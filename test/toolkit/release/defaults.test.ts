@@ -137,3 +137,18 @@ test('prepare warns of sealed.NAME inside a longer value, which stays public tex
     ['URL', 'PADDED', 'QUOTED'],
   ])
 })
+
+test('prepare warns of sealed.NAME in a command, which stays public text', async () => {
+  const image = `registry.example.com/app@sha256:${'ab'.repeat(32)}`
+  const project = checkout({
+    'pod.yaml': formatDeployment(image, ['PASSWORD']).replace(
+      /^( +)env:/m,
+      '$1args: [/app, --requirepass, sealed.PASSWORD]\n$&',
+    ),
+    'eigenx.release.toml': '[prepare]\nguarded_start = true\n',
+    'image.json': '{"config":{"Cmd":["/app"]}}',
+  })
+  await project.run('secrets set PASSWORD', '1')
+  const { code, text } = await project.prepare(`--image-config ${image}=image.json`)
+  expect([code, text]).toEqual([0, expect.stringContaining('The command holds the public text')])
+})
