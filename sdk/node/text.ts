@@ -56,7 +56,7 @@ function findDebris(text: string, name: string): [offset: number, cause: string]
 }
 
 /** By the byte order mark, or else by the zero byte of a leading ASCII character (YAML 1.2, 5.2). */
-function detectEncoding([first, second]: Uint8Array): Encoding {
+export function detectEncoding([first, second]: Uint8Array): Encoding {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be'
   return 'utf-8'

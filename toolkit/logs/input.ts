@@ -3,6 +3,7 @@ import { pipeline, Readable } from 'node:stream'
 import { StringDecoder } from 'node:string_decoder'
 import { createGunzip } from 'node:zlib'
 import { LINE_MARKER } from '../../helper/logs/line.ts'
+import { detectEncoding } from '../../sdk/node/text.ts'
 
 /** A longer line of plain text, or of a container's output, is split. */
 export const MAX_LINE_BYTES = 1024 * 1024
@@ -23,12 +24,6 @@ export async function* decodeChunks(input: Chunks): AsyncGenerator<string> {
   for await (const chunk of chunks)
     yield encoding === 'utf-8' ? utf8.write(chunk) : utf16.decode(chunk, { stream: true })
   yield utf8.end() + utf16.decode()
-}
-
-/** By the byte order mark, or by the zero byte of a leading ASCII character. */
-function detectEncoding([first, second]: Uint8Array): string {
-  if (first === 0xff ? second === 0xfe : first !== 0 && second === 0) return 'utf-16le'
-  return (first === 0xfe ? second === 0xff : first === 0 && second !== 0) ? 'utf-16be' : 'utf-8'
 }
 
 /** @returns At least the first two bytes, if there are that many, and all chunks. */
