@@ -20,7 +20,6 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/output.',
     'boot/podvm/azure.',
     'boot/podvm/control.',
-    'boot/podvm/control.',
     'boot/podvm/gcp.',
     'boot/stops.',
     'boot/volume.',

@@ -229,15 +229,15 @@ describe('a container', () => {
 
   it('may start in a directory of its image alone', () => {
     const severities = (cwd: string) => inApp({ cwd }).map((item) => item.split(' ')[0])
-    for (const cwd of ['/srv', '/srv/app', '/running', '/.config/..x'])
+    for (const cwd of ['/srv', '/srv/app', '/running', '/.config/..x', '/srv/', '//srv', '/./srv'])
       expect(severities(cwd), cwd).toEqual(['info'])
     for (const cwd of [
       '',
       'srv',
-      '/srv/',
-      '//srv',
+      '/proc/',
+      '//proc',
       '/srv/..',
-      '/./srv',
+      '/./proc',
       '/proc',
       '/proc/1/root',
       '/sys',

@@ -21,7 +21,16 @@ describe('[prepare]', () => {
   it('has a key for every option that is not about one run', () => {
     const release = new Command()
     addPrepareCommand(release, { io: readerOf({}), exit: () => {} })
-    const ofOneRun = ['config', 'out', 'check', 'json', 'key', 'change_wallet', 'network']
+    const ofOneRun = [
+      'config',
+      'out',
+      'check',
+      'json',
+      'verbose',
+      'key',
+      'change_wallet',
+      'network',
+    ]
     const keys = release.commands[0]?.options.map((option) =>
       option.name().replace(/^no-/, '').replaceAll('-', '_'),
     )
