@@ -47,6 +47,7 @@ export {
   reportDataV1,
   reportDataV2,
 } from './binding/report-data.ts'
+export type { CloudPolicies, CloudRoots } from './cloud-tpm/types.ts'
 // biome-ignore lint/performance/noReExportAll: the deprecated names are listed apart
 export * from './deprecated/verify.ts'
 export type {

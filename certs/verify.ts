@@ -22,6 +22,8 @@ import {
 import { appraiseSnp, DEFAULT_SNP_POLICY, type SnpPolicy } from './amd/policy.ts'
 import { appraiseTcbFloor, type SnpTcbFloor } from './amd/tcb-floor.ts'
 import { verifySnp } from './amd/verify.ts'
+import type { AwsTrustAnchors } from './aws/anchors.ts'
+import type { AwsPolicy } from './aws/policy.ts'
 import { checkAzureReportData } from './azure/binding.ts'
 import { type AzurePolicy, appraiseAzure, DEFAULT_AZURE_POLICY } from './azure/policy.ts'
 import type { AzureClaims, AzureGuest } from './azure/types.ts'
@@ -57,7 +59,9 @@ export type SnpRevocation = {
 export type TdxTrust = { anchors: TdxTrustAnchors; sources: TdxSources }
 
 /** A verifier's trust anchors, CRLs and collateral. */
-export type EvidenceTrust = CloudAnchors & {
+export type EvidenceTrust = Omit<CloudAnchors, 'aws'> & {
+  /** @default the embedded root of AWS */
+  aws?: AwsTrustAnchors | undefined
   anchors: SnpTrustAnchors
   revocation: SnpRevocation
   tdx: TdxTrust
@@ -75,7 +79,9 @@ export function trustVendors(sources: TdxSources = {}): EvidenceTrust {
 type HardwarePolicy = { snp: SnpPolicy; tdx: TdxPolicy }
 
 export type EvidencePolicy = HardwarePolicy &
-  CloudPolicies & {
+  Omit<CloudPolicies, 'aws'> & {
+    /** Listing an image here trusts AWS. */
+    aws?: AwsPolicy
     /**
      * For Azure confidential VMs: the policy for the hardware, and that for the paravisor and vTPM.
      */
@@ -231,7 +237,7 @@ function snpPolicyFor(
 export function bindEvidence(
   claims: Claims | AzureClaims | PodClaims,
   initdata: NamedInitdata,
-  policy: Pick<EvidencePolicy, 'snp' | 'tdx' | 'azure'> & CloudPolicies,
+  policy: Pick<EvidencePolicy, 'snp' | 'tdx' | 'azure' | keyof CloudPolicies>,
   trace: Check[] = [],
 ): BoundInitdata {
   if ('hardware' in claims) return bindAzureInitdata(claims, initdata, policy.azure.vm, trace)

@@ -8,7 +8,6 @@
 
 import { bytesToHex, tryJson, utf8ToBytes } from '../bytes.ts'
 import { readEnvironment } from '../environment.ts'
-import { requestInvalid } from '../errors.ts'
 import { isRsaAlgorithm, type KeyAlgorithm, proofKindOf } from './algorithms.ts'
 import { createContinuityCheck } from './continuity.ts'
 import { parseProblem, unexpected } from './problem.ts'
@@ -264,8 +263,6 @@ function clientOver(send: Send, options: ClientOptions, generation?: number): Cl
     getMnemonicInfo: mnemonic,
     getAddresses: async (request = {}) => parseAddresses(await call('GetAddresses', request)),
     getKey: async (path, request = {}) => {
-      if (typeof request === 'string' && request !== '')
-        throw requestInvalid('options', "getKey takes an object, such as { algorithm: 'ed25519' }")
       const { algorithm = 'secp256k1', scope = 'app' } = request
       const key = parseKey(await call('GetKey', { path, ...request }, limitFor(request)))
       // A wrong key under the right name is worse than none.

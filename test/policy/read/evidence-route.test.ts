@@ -23,5 +23,10 @@ test.each([
 
 test('podVM images, the addition of ours to them and Kata say it in these files', () => {
   const unit = '/etc/systemd/system/api-server-rest.service'
-  expect(REST_SERVER_FILES).toEqual([unit, `${unit}.d/eigenx-helper.conf`, '/proc/cmdline'])
+  expect(REST_SERVER_FILES).toEqual([
+    unit,
+    `${unit}.d/eigenx-helper.conf`,
+    '/run/systemd/system.control/api-server-rest.service.d/eigenx-helper.conf',
+    '/proc/cmdline',
+  ])
 })

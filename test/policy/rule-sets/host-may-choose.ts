@@ -205,7 +205,7 @@ export const HOST_CAN: Readonly<Record<string, readonly Choice[]>> = {
         'Engines set sysctls on the pause container, whose creation the host can make fail. containerd adds these two.',
     },
   ],
-  'write the files of ConfigMap and Secret volumes at any time, and choose their owners and modes':
+  'write the files of unpinned ConfigMap and Secret volumes at any time, and choose their owners and modes':
     [
       {
         of: COPY,

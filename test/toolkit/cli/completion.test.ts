@@ -11,7 +11,7 @@ it.each([
   ['rel', 'release'],
   ['release pre', 'prepare'],
   ['release prepare pod.yaml --allow-i', '--allow-image-swap'],
-  ['sim --tee ', 'snp tdx aws'],
+  ['sim --tee ', 'snp tdx azure azure-tdx aws gcp'],
   ['sim --state . rest', 'restart-pod'],
   ['completion z', 'zsh'],
   // bash then offers files.

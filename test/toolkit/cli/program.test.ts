@@ -54,7 +54,7 @@ test('the help of every command and group names the exit codes, that of a comman
       'helper doctor',
     ]),
   )
-  expect((await helpOf([])).help).toContain('$ eigenx-tee demo')
+  expect((await helpOf([])).help).toContain('$ eigenx-tee sim -- npm start')
   for (const path of all) {
     const { help } = await helpOf(path)
     expect(help).toMatch(new RegExp(`^ {2}\\$ (.*\\| )?eigenx-tee ${path.join(' ')}\\b`, 'm'))
