@@ -18,14 +18,16 @@ export async function openStore(eigenx) {
       secretAccessKey: await eigenx.getSecret('S3_SECRET_ACCESS_KEY'),
     },
   })
+  // Some servers cannot hold both of the objects `a` and `a/b`.
+  const locate = (name) => ({ Bucket, Key: name.replaceAll('/', '_') })
   return {
-    async get(Key) {
+    async get(name) {
       try {
-        return await (await s3.getObject({ Bucket, Key })).Body.transformToString()
+        return await (await s3.getObject(locate(name))).Body.transformToString()
       } catch (error) {
         if (error.name !== 'NoSuchKey') throw error
       }
     },
-    set: (Key, Body) => s3.putObject({ Bucket, Key, Body }),
+    set: (name, Body) => s3.putObject({ ...locate(name), Body }),
   }
 }
