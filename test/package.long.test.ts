@@ -352,7 +352,7 @@ describe('the tutorial', () => {
     async () => {
       const url = /http:\S+#\S+/.exec(simulator()?.output() ?? '')?.[0] ?? ''
       const page = await openPageAt(url)
-      await page.waitFor(/Your pod has its key .* GREETING .* Release 1 /)
+      await page.waitFor(/Your pod has its key .* GREETING_SECRET .* Release 1 /)
       await page.waitFor(/Verification report, as your users see the app/)
       await page.visit(new URL('report', url).href)
       await page.waitFor(/Needs review .* passed History .* Release 1 current/)

@@ -141,9 +141,15 @@ async function play(given: History, accepted: readonly string[] = []) {
     served: served.flatMap(({ index }) => assessed[index] ?? []),
   }
   const live = await visit(facts, pod)
+  const keys = [...served, pod, pending, kept].flatMap((one) => one?.keys[0] ?? [])
+  const holders = [
+    ...past.filter((one) => one.keys.some((key) => keys.includes(key))),
+    ...[...served, pending ?? [], kept ?? []].flat(),
+  ]
   const options = {
     repositories: given.hasRepo ? [REPOSITORY] : [],
-    bundles: bundles.filter((_, at) => releases.some(({ image }) => image === at + 1)),
+    // A bundle that fits no holder's image counts against an image without provenance.
+    bundles: bundles.filter((_, at) => holders.some(({ image }) => image === at + 1)),
     sigstoreRoot: sigstore.root,
     accepted,
     readImageConfig: async () => IMAGE,
@@ -157,11 +163,6 @@ async function play(given: History, accepted: readonly string[] = []) {
   const findings = await evaluateApp(options, setOf(), facts, live)
   const report = conclude({ ...subject, chainId: 1, block: 1, replacedRoots: [], ...findings })
 
-  const keys = [...served, pod, pending, kept].flatMap((one) => one?.keys[0] ?? [])
-  const holders = [
-    ...past.filter((one) => one.keys.some((key) => keys.includes(key))),
-    ...[...served, pending ?? [], kept ?? []].flat(),
-  ]
   const isServed = served.some(({ env }) => JSON.stringify(env) === JSON.stringify(pod.env))
   // Without --repo, the user names no source, and the report shows that of the current release.
   const isNamed = (image: number) =>

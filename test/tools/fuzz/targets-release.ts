@@ -1,5 +1,6 @@
 import { x25519 } from '@noble/curves/ed25519.js'
 import { bech32 } from '@scure/base'
+import { encryptAge, readRecipient } from '../../../helper/logs/age.ts'
 import { parseKeystore } from '../../../kms/custody/keystore.ts'
 import { nameOf, parsePlace } from '../../../kms/releases/store.ts'
 import { toBase64Url, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
@@ -32,7 +33,6 @@ function parseLogExport(text: string): unknown {
   return [...segments.flatMap(parser.write), ...parser.end()]
 }
 const LOG_LINE = 'eigenx-log-v1:AAAA'
-const AGE_FILE = 'age-encryption.org/v1\n-> X25519 *\n*\n--- *\n*'.replaceAll('*', 'B'.repeat(43))
 
 const summary = {
   revision: fingerprint('000000'),
@@ -56,6 +56,7 @@ const signer = {
   recipient: bech32.encodeFromBytes('age', x25519.getPublicKey(secret)),
 }
 const decryptLog = createDecrypter([signer.identity])
+const ageFile = encryptAge(Buffer.from('a log line'), [readRecipient(signer.recipient)])
 const members = [signer.recipient, bech32.encodeFromBytes('age', secret)]
 const root = startTeam(scopeOf(index.target), [signer.recipient], 1)
 const team = changeTeam([root], members, signer, 2)
@@ -121,6 +122,8 @@ export const RELEASE_TARGETS: readonly Target[] = [
     parseLogExport,
   ),
   target('log-csv', `time,message\n1800000000,"${LOG_LINE}"\n`, parseLogExport),
-  target('log-age-file', AGE_FILE, (text) => decryptLog(Buffer.from(text))),
+  target('log-age-file', ageFile.toString('latin1'), (text) =>
+    decryptLog(Buffer.from(text, 'latin1')),
+  ),
   target('keystore', { crypto }, parseKeystore),
 ]
