@@ -3,6 +3,7 @@ import { defaultExclude, defineConfig } from 'vitest/config'
 import { findStandIn } from '../scripts/checkout/stand-ins.ts'
 import { CountReporter } from './kit/count-reporter.ts'
 import { DeadlineReporter } from './kit/deadline-reporter.ts'
+import { SlowestFirst } from './kit/sequencer.ts'
 import { listTestFiles, selectedTiers, tierOf } from './tiers.ts'
 import { twinsInVitest } from './twin/swap.ts'
 
@@ -26,6 +27,7 @@ export default defineConfig({
     expect: { poll: { timeout: 30_000 }, requireAssertions: true },
     // Many tests wait for blocks and processes: on two cores one worker would leave a core idle.
     maxWorkers: Math.max(2, availableParallelism() - 1),
+    sequence: { sequencer: SlowestFirst },
     typecheck: { enabled: false },
     // A worker loads and compiles the modules once for all its files: half of the simulations' time.
     // No module keeps state that a test could feel, and the tests that exchange modules (twins and
