@@ -116,7 +116,7 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
     // A served release must not pass on the review of a later one, which may never run.
     const expected = ahead.includes(release) ? allWallets : wallets
     const overrides = containers
-      .flatMap((one) => [findOverrides(one, input), reviewReplacedWallet(one, expected)])
+      .flatMap((one) => [findOverrides(one, input), reviewReplacedWallet(one, expected, wallets)])
       .filter((review) => review !== undefined)
     const images = reviewUnattested(release, input)
     if (overrides.some(isOpen)) openSettings.add(release)
@@ -137,15 +137,25 @@ const containersOf = ({ workloads }: Assessed): Container[] =>
 const listWalletVariables = ({ guarded }: Container): string[] =>
   (guarded?.lines ?? []).flatMap(([label, name]) => (label === WALLET_IN_VARIABLE ? name : []))
 
-/** @param wallets - The variables in which the reader expects the app's wallet. */
+/**
+ * @param wallets - The variables in which the reader expects the app's wallet.
+ * @param earlier - The variables that had the wallet up to this release. A move away from the wallet
+ *   has another hash than a move to it.
+ */
 function reviewReplacedWallet(
   container: Container,
   wallets: ReadonlySet<string>,
+  earlier: ReadonlySet<string>,
 ): Review | undefined {
   const kept = new Set(listWalletVariables(container))
   const lines = [...container.env.map((one) => parseVariable(one).name), ...container.open_env]
     .filter((name) => wallets.has(name) && !kept.has(name))
-    .map((name): Detail => ['wallet replaced in', `${container.name}: ${name}`])
+    .map(
+      (name): Detail => [
+        earlier.has(name) ? 'wallet replaced in' : 'wallet not yet in',
+        `${container.name}: ${name}`,
+      ],
+    )
   const question =
     'These variables have the app’s wallet elsewhere, but here the owner or the host chooses their values. Is that acceptable?'
   return lines.length === 0 ? undefined : reviewOf(question, lines)

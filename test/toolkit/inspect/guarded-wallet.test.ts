@@ -49,7 +49,7 @@ test('a pending release with the wallet does not hide the owner’s value in the
   const { hashes: accepted } = await inspect([pending])
   expect(await inspect([own], { pending, accepted })).toMatchObject({
     title: 'Needs review',
-    shown: expect.stringContaining('wallet replaced in app: WALLET_SEED'),
+    shown: expect.stringContaining('wallet not yet in app: WALLET_SEED'),
   })
   expect((await inspect([own, pending], { accepted })).title).toBe('Verified')
 })
@@ -69,4 +69,11 @@ test('without --strict, an imported mnemonic is reviewed only in served and pend
     false,
     true,
   ])
+})
+
+test('accepting a move to the wallet does not accept a move back', async () => {
+  const [own, pending] = [PLACES.variable('known words'), PLACES.variable('sealed.MNEMONIC')]
+  const { hashes: accepted } = await inspect([own], { pending })
+  const history = [own, pending, PLACES.variable('other words')]
+  expect((await inspect(history, { accepted })).title).toBe('Needs review')
 })
