@@ -82,12 +82,12 @@ test.each<[string, Files]>([
     'var.mount',
     { [`${UNITS}/var.mount`]: '[Mount]\nWhat=/dev/sdb', ...enable('var.mount', 'local-fs') },
   ],
+  ['var.mount', { [`${UNITS}/var.mount`]: '[Mount]\nWhat=/dev/sdb' }],
   ...['RequiresMountsFor=/tmp /var/lib', 'WantsMountsFor="/var/lib/a"'].map(
     (line): [string, Files] => [
       'var-lib.mount',
       {
         [`${UNITS}/var-lib.mount`]: '[Mount]\nWhat=/dev/sdb\nWhere=/var/lib',
-        [`${UNITS}/mnt.mount`]: '[Mount]\nWhat=/dev/sdc\nWhere=/mnt',
         [`${UNITS}/basic.target`]: `[Unit]\n${line}`,
       },
     ],
@@ -124,7 +124,7 @@ test.each<[string, Files]>([
 ])('the check refuses a later change of %s', async (path, files) => {
   install()
   writeFiles(image, files)
-  expect(await refused()).toEqual([path])
+  expect(await refused()).toEqual(path === 'var.automount' ? [path, 'var.mount'] : [path])
 })
 
 test('the root, bind mounts and file systems in memory may be mounted', async () => {

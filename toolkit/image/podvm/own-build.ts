@@ -5,7 +5,6 @@
  */
 import { basename } from 'node:path'
 import { quote, refusal } from '../../../policy/findings.ts'
-import { isWithin } from '../../../policy/mount-path.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { MAX_CMDLINE_LENGTH } from '../extension/hardening.ts'
 import { AGENT_UNIT, BOOT_TARGET, findAgent, PROVISION_UNIT } from '../layout.ts'
@@ -34,7 +33,7 @@ const LOGIN_UNIT =
   /^(?:sshd?|dropbear|debug-shell|wa(?:linux)?agent|amazon-ssm-agent|google-guest-agent)\./
 /** The types of file system that need no disk. */
 const DISKLESS_TYPE =
-  /^(?:(?:tmp|ram|devtmp|sys|config|debug|trace|security|hugetlb)fs|proc|devpts|mqueue|cgroup2?|bpf|fusectl|binfmt_misc|overlay)$/
+  /^(?:(?:tmp|ram|devtmp|sys|config|debug|trace|security|hugetlb)fs|proc|devpts|mqueue|cgroup2?|bpf|fusectl|binfmt_misc|overlay|nfsd|rpc_pipefs)$/
 /** systemd reaches these targets at every boot. */
 const BOOT_TARGETS = ['default', 'local-fs', 'swap', 'sockets'].map((name) => `${name}.target`)
 const USES_DISK =
@@ -140,17 +139,9 @@ function startedUnits(root: Rootfs): string[] {
     ...(link ? [basename(root.resolve(link))] : []),
   ]
   const started = new Set(targets.flatMap((target) => [...startedBy(root, target, () => true)]))
-  const mounts = effectiveFiles(root, 'systemd/system')
-    .filter(([name]) => name.endsWith('.mount'))
-    .map(([name]) => ({ name, holds: isWithin(readUnit(root, name).values('Mount.Where')) }))
-  // A mount unit needs no enabling if a unit requests a path in it, as basic.target does for /var.
-  for (const unit of started) {
-    const paths = readUnit(root, unit)
-      .dependencies('RequiresMountsFor', 'WantsMountsFor')
-      .map((path) => path.replace(/["']/g, ''))
-    for (const { name, holds } of mounts)
-      if (name !== '-.mount' && paths.some(holds)) started.add(name)
-  }
+  // A mount unit needs no enabling: many settings of other units request a path in it.
+  for (const [name] of effectiveFiles(root, 'systemd/system'))
+    if (name.endsWith('.mount') && name !== '-.mount' && unitUsesDisk(root, name)) started.add(name)
   return [...started].filter(
     (name) => UNIT_TYPES.some((type) => name.endsWith(`.${type}`)) && readUnit(root, name).exists,
   )
