@@ -55,9 +55,14 @@ export const POD_FILES: readonly string[] = [
   '/run/.containerenv',
 ]
 
-/** The pinned files that one of `POD_FILES` would cover. The guard replaces only mounts at a pin's own destination. */
-export function findCovered(pins: readonly PinnedMount[]): string[] {
-  const ofHost = POD_FILES.filter((path) => pins.every(({ destination }) => destination !== path))
+/**
+ * The pinned files that one of `POD_FILES` or of the host's `copied` mounts would cover. The guard
+ * replaces only mounts at a pin's own destination.
+ */
+export function findCovered(pins: readonly PinnedMount[], copied: readonly string[]): string[] {
+  const ofHost = [...POD_FILES, ...copied].filter((path) =>
+    pins.every(({ destination }) => destination !== path),
+  )
   return pins
     .flatMap(({ destination, files }) => files.map(({ path }) => `${destination}/${path}`))
     .filter(isWithin(ofHost))

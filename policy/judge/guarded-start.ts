@@ -79,6 +79,6 @@ function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTab
     entry.variables.every((variable) => variables.has(`${variable.name}=`)) &&
     pinned.every((destination) => copied.has(destination)) &&
     findReplaceable(pinned, [...copied]).length === 0 &&
-    findCovered(entry.mounts).length === 0
+    findCovered(entry.mounts, [...copied]).length === 0
   )
 }

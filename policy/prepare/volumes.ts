@@ -287,11 +287,11 @@ function makeMounts(
   for (const mount of scratchBelow(ofHost, container, volumes))
     refuse('volume-in-host-folder', pathOf(container, mount))
   const pins = container.volumeMounts?.flatMap((mount) => pin?.(mount) ?? []) ?? []
-  for (const path of findCovered(pins))
-    refuse('pinned-file-covered', `${container.name}.volumeMounts`, quote(path))
   const pinned = pins.map(({ destination }) => destination)
   for (const destination of findReplaceable(pinned, ofHost))
     refuse('pinned-in-host-folder', `${container.name}.volumeMounts`, quote(destination))
+  for (const path of findCovered(pins, ofHost))
+    refuse('pinned-file-covered', `${container.name}.volumeMounts`, quote(path))
   return mounts
 }
 

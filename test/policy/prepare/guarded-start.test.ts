@@ -337,3 +337,13 @@ describe('a pod with several images', () => {
     ).toContain('GUARDED_START')
   })
 })
+
+it('refuses a pinned file under the service account’s mount', () => {
+  const items = [{ key: 'a', path: 'serviceaccount/ca.crt' }]
+  const volumes = [{ name: 'v', configMap: { name: 'site', items } }]
+  const volumeMounts = [{ name: 'v', mountPath: '/var/run/secrets/kubernetes.io' }]
+  const yaml = podYaml({ volumes, automountServiceAccountToken: true }, [
+    container({ volumeMounts }),
+  ])
+  expect(() => release(yaml + OBJECTS)).toThrow('its own file over')
+})
