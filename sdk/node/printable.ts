@@ -5,7 +5,10 @@
  * marks that reorder what follows become a visible sign. An emoji keeps its variation selector.
  */
 export function printable(text: string): string {
-  return text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]|\p{DI}(?<!\p{ExtPict}\ufe0f)/gu, '\ufffd')
+  return text.replace(
+    /[\p{Cc}\p{Cf}\u2028\u2029]|\p{DI}(?<!\p{Extended_Pictographic}\ufe0f)/gu,
+    '\ufffd',
+  )
 }
 
 /** As `printable`, for a message of several lines. */

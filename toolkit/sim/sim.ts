@@ -157,8 +157,11 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
       : describeUse(folder, socketPath, page.url)
     // Last, since scripts send commands as soon as they read this.
     for (const line of [...started, ...use]) if (line !== '' || !isBrief) print(line)
-    if (hasCommand) status = await runCommand(command, await environmentOf('', true))
-    else await interruption.happened
+    if (hasCommand) {
+      const commandVariables = await environmentOf('', true)
+      interruption.signal.throwIfAborted()
+      status = await runCommand(command, commandVariables)
+    } else await interruption.happened
     await devnet.save()
   } catch (error) {
     if (!interruption.signal.aborted) throw error
