@@ -86,7 +86,9 @@ export async function changeApp(
     : (command === 'publish' ? publishFolder : rollBack)(text, folder, { ...options, onPlan }))
   const code = report(io, outcome, options)
   if (io.isTerminal && command === 'publish' && outcome.status === 'served')
-    io.err(`Next: kubectl apply -f ${shellWord(join(folder, 'pod.yaml'))}`)
+    io.err(
+      `Next: kubectl apply -f ${shellWord(join(folder, 'pod.yaml'))}    # on the simulator: eigenx-tee sim apply`,
+    )
   return code
 }
 

@@ -85,8 +85,9 @@ export async function followGuardedStart(io: Io, source: PodSource): Promise<Pod
   const needsWallet = source.yaml.match(SEALED)?.includes(`sealed.${MNEMONIC}`)
   if (!source.guardedStart && !needsWallet && !(await hasGuardedStart(io))) return source
   const entries = Object.entries(source.secrets)
-  for (const [name] of entries)
-    if (isMnemonicName(name)) io.err(`Skipped the given ${name}: the pod has its own wallet.`)
+  for (const [name, value] of entries)
+    if (isMnemonicName(name) && value !== '')
+      io.err(`Skipped the given ${name}: the pod has its own wallet.`)
   const secrets = Object.fromEntries(entries.filter(([name]) => !isMnemonicName(name)))
   return { ...source, secrets, guardedStart: true }
 }
