@@ -329,7 +329,10 @@ describe('the tutorial', () => {
     const greetings = [...terminal.output().matchAll(GREETING)]
     expect(greetings.map(([, time]) => time)).toEqual(['morning', 'morning', 'evening'])
     expect(greetings[1]?.[2]).toBe(greetings[2]?.[2])
-    expect(terminal.output()).not.toMatch(/^warn /m)
+    // The page explains this one warning.
+    expect(new Set(terminal.output().match(/(?<=^warn {3})\w+/gm))).toEqual(
+      new Set(['LOG_RECIPIENT']),
+    )
     greeting = greetings[0] ?? []
     visit = `https://localhost:${port}`
   }, 600_000)
