@@ -1,10 +1,14 @@
 /** The setting `epoch.exact_members`, and the differences between two of its values. Pure. @module */
 import { createHash } from 'node:crypto'
 import * as z from 'zod'
+import type { Address } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
 import { MAX_MEMBERS } from '../../sdk/protocol/codec.ts'
-import type { ListedMember, MemberList } from '../epoch/rules/member-list.ts'
 import { address, LIVE } from './fields.ts'
+
+/** In lower case. `signingKey` is the address of an ECDSA key, or the hash of a BN254 key. */
+export type ListedMember = { operator: Address; signingKey: string }
+export type MemberList = readonly ListedMember[]
 
 const signingKey = z
   .string()

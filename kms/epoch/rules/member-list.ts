@@ -8,10 +8,9 @@
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { lowerHex, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Address, OperatorInfo } from '../../../sdk/chain/types.ts'
+import type { ListedMember, MemberList } from '../../config/member-list.ts'
 
-/** In lower case. `signingKey` is a {@link signingKeyId}. */
-export type ListedMember = { operator: Address; signingKey: string }
-export type MemberList = readonly ListedMember[]
+export type { MemberList }
 
 /** How a committee differs from a list. */
 export type ListDifference = {

@@ -128,6 +128,8 @@ test('an agent names its TEE as kbs-types does', () => {
   expect(Object.fromEntries(PLATFORMS_BY_TEE)).toEqual({
     snp: 'snp',
     tdx: 'tdx',
+    'az-snp-vtpm': 'az-snp-vtpm',
+    'az-tdx-vtpm': 'az-tdx-vtpm',
     azsnpvtpm: 'az-snp-vtpm',
     aztdxvtpm: 'az-tdx-vtpm',
   })
