@@ -40,9 +40,12 @@ const RARE_COMMANDS =
 const RARE_OPTIONS =
   /^(aa|cdh|provider|with-helper|image-config|app-controller|own-contracts|require-guard|web3signer.*|.*-roots?|(allow|remove|replace|weaken|change|confirm|no)-.*|trust)$/
 
-/** Applies the groups to the command and to all commands below it. `kms` groups its own. */
+/**
+ * Applies the groups to the command and to all commands below it. `kms` and `delegation` keep the help
+ * that their own images print.
+ */
 export function layOutHelp(command: Command): void {
-  if (command.name() === 'kms') return
+  if (['kms', 'delegation'].includes(command.name())) return
   const hasManyOptions = command.options.length >= MIN_GROUPED_OPTIONS
   groupHelp(command, { ...COMMANDS[command.name()], ...(hasManyOptions && OPTIONS) })
   command.helpOption('-h, --help', 'show the common commands and options (-h), or all (--help)')
