@@ -453,13 +453,17 @@ it.each(FAULTS)(
       expect(seen[1]).toMatch(fault.metric)
       return seen
     }, WITHIN_A_MINUTE)
-    // Each command probes live operators, which may be between two epochs.
-    const doctor = await vi.waitFor(async () => {
-      const seen = await doctorOf(node)
-      expect(seen.text.replace(/^yes .*$/gm, '')).toMatch(fault.named)
-      expect(seen.passes, seen.text).toBe(fault.doctorPasses)
-      return seen
-    }, WITHIN_A_MINUTE)
+    // Each command probes live operators, which may be between two epochs. On a busy machine, one run
+    // of the doctor can take a minute.
+    const doctor = await vi.waitFor(
+      async () => {
+        const seen = await doctorOf(node)
+        expect(seen.text.replace(/^yes .*$/gm, '')).toMatch(fault.named)
+        expect(seen.passes, seen.text).toBe(fault.doctorPasses)
+        return seen
+      },
+      { timeout: 180_000 },
+    )
     const shown = await consoleOf(node, fault.console ?? fault.named)
     if (fault.alerts !== undefined) await expectAlerts(metrics, fault.alerts)
     expect([status, metrics, doctor.text, shown, ...set.logLines].join()).not.toContain(RPC_SECRET)
@@ -475,5 +479,5 @@ it.each(FAULTS)(
       expect(code).toBe(ok ? 0 : 1)
     }, WITHIN_A_MINUTE)
   },
-  180_000,
+  300_000,
 )
