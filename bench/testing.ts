@@ -5,8 +5,8 @@ import { bundleTesting } from '../scripts/bundle.ts'
 import { locateCli } from '../scripts/checkout/programs.ts'
 import { measureUnit, type Row } from './row.ts'
 
-/** `createSimulator()` with four operators and without bundles, measured in the same way. */
-const UNBUNDLED_UNITS = 10_000
+/** `createSimulator()` of 0.4.0, with four operators and without bundles, measured in the same way. */
+const UNBUNDLED_UNITS = 14_500
 const RUNS = 3
 
 const TEST_HELPER = `const helper = await (await import('./test-helper.js')).startTestHelper({})
