@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process'
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { createInterface } from 'node:readline'
 import { configInvalid } from '../../../sdk/errors.ts'
 import { MAX_DISK_BYTES } from './disk.ts'
 
@@ -15,15 +16,25 @@ export async function unpackIfArchive(path: string, target: string): Promise<str
   if (!path.endsWith('.tar.xz')) return path
   writeFileSync(target, '', { flag: 'wx' })
   // tar takes a relative path with a colon for a remote file.
-  const tar = spawn('tar', ['-xJOf', resolve(path)], { stdio: ['ignore', 'pipe', 'ignore'] })
+  const tar = spawn('tar', ['-xvJOf', resolve(path)], { stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = new Promise((done) => tar.on('close', done).on('error', done))
+  // tar joins the contents of all files, and lists their names on standard error, among its warnings.
+  let files = 0
+  createInterface({ input: tar.stderr }).on('line', (line) => {
+    if (!line.endsWith('/') && !line.startsWith('tar: ')) files++
+  })
   let size = 0
   for await (const chunk of tar.stdout) {
     size += chunk.length
     if (size > MAX_DISK_BYTES) throw configInvalid('podvm', `the contents of ${path} exceed 16 GiB`)
     appendFileSync(target, chunk)
   }
-  if ((await ended) === 0) return target
+  if ((await ended) === 0) {
+    if (files === 1) return target
+    throw configInvalid('podvm', `${path} has ${files} files instead of one`, {
+      hint: 'Unpack the archive yourself, and name the file to use.',
+    })
+  }
   throw configInvalid('podvm', `cannot unpack ${path}`, {
     hint: 'Check that the file exists and is complete, and that tar and xz are installed.',
   })
