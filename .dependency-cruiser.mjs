@@ -30,12 +30,18 @@ const KMS = [
 
 const TOOLKIT = [
   ['built', 'io.ts'],
-  ['image', 'logs', 'manager'],
+  ['lock.ts', 'terminal.ts', 'toml-edit.ts'],
+  ['eigenx-toml.ts', 'image', 'logs', 'manager', 'oci'],
+  ['chain'],
+  ['network', 'secrets'],
+  ['assessment'],
   ['release'],
   ['inspect'],
   ['sim'],
   ['cli'],
 ]
+
+const RELEASE = [['folder'], ['plan'], ['publish'], ['prepare'], ['drift']]
 
 const anyOf = (parent, entries) => `^${parent}(${entries.join('|').replaceAll('.', '\\.')})(/|$)`
 
@@ -60,6 +66,7 @@ export default {
     ...downwardOnly('', FOLDERS.slice(0, -1)),
     ...downwardOnly('kms/', KMS),
     ...downwardOnly('toolkit/', TOOLKIT),
+    ...downwardOnly('toolkit/release/', RELEASE),
     {
       name: 'no import circles, not even of types',
       severity: 'error',

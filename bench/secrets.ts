@@ -5,7 +5,7 @@ import { parseEigenxToml } from '../helper/config/eigenx-toml.ts'
 import { obtainAppKey } from '../helper/identity/identity.ts'
 import { createRequestKey } from '../helper/identity/request-key.ts'
 import { createQuorumViewer } from '../helper/quorum/read-chain.ts'
-import { type HttpExchange, requestBytes } from '../sdk/client/node-http.ts'
+import { type HttpExchange, requestBytes } from '../sdk/http/node-http.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import type { Operator } from '../toolkit/sim/operators.ts'
 

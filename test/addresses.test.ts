@@ -23,7 +23,7 @@ const IDENTIFIERS: Readonly<Record<string, RegExp>> = {
   // The layer does no I/O.
   'policy/': /./,
   // Arguments of the pure `proxyFor`.
-  'sdk/client/outgoing-http.test.ts': /^(?:1[01]\.1\.2\.3|\[fd00::1\])$/,
+  'sdk/http/outgoing-http.test.ts': /^(?:1[01]\.1\.2\.3|\[fd00::1\])$/,
 }
 
 test('tests name no URL outside this machine, other than identifiers', () => {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { checkNetwork } from '../kms/network/file.ts'
 import type { Io } from '../toolkit/io.ts'
-import { applySettings } from '../toolkit/release/network/settings.ts'
+import { applySettings } from '../toolkit/network/settings.ts'
 
 const read = (page: string) =>
   readFileSync(new URL(`../docs/how-to/${page}`, import.meta.url), 'utf8')

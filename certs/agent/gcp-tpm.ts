@@ -9,9 +9,9 @@
  */
 import { type KeyObject, verify } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { type HttpExchange, requestBytes } from '../../sdk/client/node-http.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { type HttpExchange, requestBytes } from '../../sdk/http/node-http.ts'
 import type { CloudRoots } from '../cloud-tpm/types.ts'
 import { GCP_ANCHORS, parseGcpRoots } from '../gcp/anchors.ts'
 import { LEAF, parseGcpCertificate, readIssuerUrl } from '../gcp/certificate.ts'

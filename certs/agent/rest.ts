@@ -10,8 +10,8 @@
  */
 
 import { equalBytes, parseUtf8, toBase64Url, tryJson } from '../../sdk/bytes.ts'
-import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import { azureNonce } from '../azure/binding.ts'
 import { type Carrier, carrierOf, TEE_NAMES } from '../platforms.ts'
 import {

@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from 'node:fs'
-import { requestDirect } from '../../sdk/client/node-http.ts'
+import { requestDirect } from '../../sdk/http/node-http.ts'
 import { type CloudTpmPlatform, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { withGcpTpm } from './gcp-tpm.ts'
 import { createNitroTpm, withNitroTpm } from './nitro-tpm.ts'

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { listSecretsOf } from '../../policy/guard-table.ts'
-import { requestDirect } from '../../sdk/client/node-http.ts'
+import { requestDirect } from '../../sdk/http/node-http.ts'
 import type { MarkedContainer, Secrets } from './marked.ts'
 import { SECRETS_ROUTE } from './paths.ts'
 import { Refusal } from './refusal.ts'

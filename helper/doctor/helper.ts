@@ -4,8 +4,8 @@
  */
 import { tryJson } from '../../sdk/bytes.ts'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
-import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import { findSealedVariables } from '../../sdk/client/sealed-variables.ts'
+import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import { type HealthResponse, healthResponse } from '../socket/schemas.ts'
 import type { DoctorFinding } from './finding.ts'
 

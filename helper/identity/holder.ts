@@ -8,8 +8,8 @@
  * @module
  */
 import { equalBytes } from '../../sdk/bytes.ts'
-import { exponentialDelayMs } from '../../sdk/client/backoff.ts'
 import { EigenxError, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
+import { exponentialDelayMs } from '../../sdk/http/backoff.ts'
 import { isTransient } from '../quorum/transient.ts'
 import type { AppIdentity } from './identity.ts'
 import { keepMnemonic } from './mnemonic-secret.ts'

@@ -29,7 +29,6 @@ import {
 import type { Initdata } from '../../policy/types.ts'
 import { toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import { hashEnvironment } from '../../sdk/crypto/environment-claim.ts'
 import { activeGeneration, DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import {
@@ -38,6 +37,7 @@ import {
   isEigenxError,
   type OperatorRefusal,
 } from '../../sdk/errors.ts'
+import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import { encodeSecretsRequest } from '../../sdk/wire/secrets.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'
 import { runQuorumRound } from '../quorum/round.ts'

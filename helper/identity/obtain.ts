@@ -6,8 +6,8 @@
 
 import { createEvidenceSource } from '../../certs/agent/source.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { startMcl } from '../../sdk/crypto/mcl.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import { SESSION_LABEL } from '../../sdk/wire/limits.ts'
 import { parseRsaPublicKeyPem } from '../../sdk/wire/rsa-oaep.ts'
 import type { PodConfig } from '../config/initdata-file.ts'

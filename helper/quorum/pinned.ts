@@ -4,8 +4,8 @@
  * @module
  */
 import { equalBytes } from '../../sdk/bytes.ts'
-import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
+import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { MAX_VIEW_BYTES } from '../../sdk/wire/view.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'

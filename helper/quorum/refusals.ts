@@ -8,8 +8,8 @@
  * @module
  */
 import { parseUtf8, tryJson } from '../../sdk/bytes.ts'
-import type { HttpResponse } from '../../sdk/client/node-http.ts'
 import { isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
+import type { HttpResponse } from '../../sdk/http/node-http.ts'
 
 const MAX_MESSAGE = 300
 

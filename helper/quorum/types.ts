@@ -1,9 +1,9 @@
 /** Types of a quorum round: the view of the operator set, the request and the result. @module */
 import type { Hex } from '../../sdk/bytes.ts'
 import type { Address, BlockRef, OperatorInfo } from '../../sdk/chain/types.ts'
-import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import type { PartialKey } from '../../sdk/crypto/recombine.ts'
 import type { OperatorRefusal } from '../../sdk/errors.ts'
+import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import type { WrappedPartial } from '../../sdk/wire/secrets.ts'
 

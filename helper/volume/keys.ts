@@ -5,10 +5,10 @@
  * @module
  */
 import { bytesToHex } from '../../sdk/bytes.ts'
-import { requestDirect } from '../../sdk/client/node-http.ts'
 import { deriveKey } from '../../sdk/crypto/derive.ts'
 import { DERIVATIONS } from '../../sdk/crypto/labels.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
+import { requestDirect } from '../../sdk/http/node-http.ts'
 import type { VolumeConfig } from '../config/volume.ts'
 import { generationsOf, withGeneration } from '../identity/generations.ts'
 import type { IdentityHolder } from '../identity/holder.ts'

@@ -25,8 +25,8 @@ import {
 } from '../../sdk/chain/provider.ts'
 import { describeRevert } from '../../sdk/chain/revert.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
-import { exponentialDelayMs } from '../../sdk/client/backoff.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { exponentialDelayMs } from '../../sdk/http/backoff.ts'
 import type { Wallet } from './funding.ts'
 import { isDecided, type Responses, requestAll, type WaitRule } from './request-all.ts'
 

@@ -3,9 +3,10 @@
  * Transient failures are retried. Errors never quote the response.
  * @module
  */
-import type { HttpResponse } from '../../sdk/client/node-http.ts'
-import { requestWithRetry } from '../../sdk/client/retry.ts'
+
 import { isEigenxError } from '../../sdk/errors.ts'
+import type { HttpResponse } from '../../sdk/http/node-http.ts'
+import { requestWithRetry } from '../../sdk/http/retry.ts'
 
 export type DownloadOptions = {
   timeoutMs: number

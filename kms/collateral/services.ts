@@ -17,7 +17,7 @@ import {
 import { CRL_LIMIT } from '../../certs/x509/crl.ts'
 import { parsePemChain } from '../../certs/x509/pem.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
-import type { HttpResponse } from '../../sdk/client/node-http.ts'
+import type { HttpResponse } from '../../sdk/http/node-http.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { DownloadError, type DownloadOptions, download } from './download.ts'
 

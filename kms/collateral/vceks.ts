@@ -5,7 +5,7 @@
  */
 import { AMD_ANCHORS, type SnpTrustAnchors } from '../../certs/amd/anchors.ts'
 import { type Vcek, type VcekId, vcekFileName } from '../../certs/amd/vcek.ts'
-import { sleep } from '../../sdk/client/retry.ts'
+import { sleep } from '../../sdk/http/retry.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { LruMap } from '../../sdk/lru.ts'
 import { missingAsNothing } from '../../sdk/node/files.ts'

@@ -1,8 +1,8 @@
 /** What `kms audit` does. Loaded only when it runs. @module */
 import * as z from 'zod'
 import { lowerHex, parseAnyBase64, toBase64, tryJson } from '../../sdk/bytes.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import { canonicalJson } from '../../sdk/json.ts'
 import { print } from '../../sdk/node/terminal.ts'
 import {

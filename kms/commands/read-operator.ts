@@ -1,8 +1,9 @@
 /** A command's GET request to an operator. @module */
-import { DEFAULT_RETRY } from '../../sdk/client/backoff.ts'
-import type { HttpRequest, HttpResponse } from '../../sdk/client/node-http.ts'
-import { requestWithRetry } from '../../sdk/client/retry.ts'
+
 import { EigenxError } from '../../sdk/errors.ts'
+import { DEFAULT_RETRY } from '../../sdk/http/backoff.ts'
+import type { HttpRequest, HttpResponse } from '../../sdk/http/node-http.ts'
+import { requestWithRetry } from '../../sdk/http/retry.ts'
 
 /** A 503 without Retry-After is not load shedding: the operator has no key yet. */
 const isBusy = ({ status, retryAfter }: HttpResponse): boolean =>

@@ -5,7 +5,7 @@
  */
 import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
 import type { Address, OperatorInfo } from '../../sdk/chain/types.ts'
-import { sleep } from '../../sdk/client/retry.ts'
+import { sleep } from '../../sdk/http/retry.ts'
 import { createMembershipPort } from '../chain/epoch-log-port.ts'
 import type { KmsConfig, TenantConfig } from '../config/operator-toml.ts'
 import { domainOf } from '../config/to-policy.ts'

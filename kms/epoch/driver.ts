@@ -19,8 +19,9 @@
  * calls both on timers.
  * @module
  */
-import { exponentialDelayMs } from '../../sdk/client/backoff.ts'
+
 import { isEigenxError } from '../../sdk/errors.ts'
+import { exponentialDelayMs } from '../../sdk/http/backoff.ts'
 import { lastWinner } from '../../sdk/protocol/log.ts'
 import { isOrigin, operatorsByAddress } from '../../sdk/protocol/terms.ts'
 import { asEigenxError } from '../errors.ts'

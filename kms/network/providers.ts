@@ -3,9 +3,9 @@
 import * as z from 'zod'
 import { tryJson } from '../../sdk/bytes.ts'
 import { ACCESS_HINT, type Fault, isAccessFault } from '../../sdk/chain/provider.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { usage } from '../errors.ts'
 

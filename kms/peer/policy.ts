@@ -1,7 +1,7 @@
 /** Reads the attestation policy that another operator publishes. It is unsigned and untrusted. @module */
 import { tryJson } from '../../sdk/bytes.ts'
-import { type HttpExchange, requestBytes } from '../../sdk/client/node-http.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
+import { type HttpExchange, requestBytes } from '../../sdk/http/node-http.ts'
 import { POLICY_PATH, PublishedPolicy } from '../config/published-policy.ts'
 import { createNonce, type Peer } from './probe.ts'
 

@@ -3,7 +3,7 @@
  * transient state. Used by a running operator, `kms doctor` and `network status`.
  * @module
  */
-import { sleep as realSleep } from '../../sdk/client/retry.ts'
+import { sleep as realSleep } from '../../sdk/http/retry.ts'
 import type { CertifiedOutput } from '../../sdk/protocol/types.ts'
 import type { PublishedPolicy } from '../config/published-policy.ts'
 import { withGuests } from '../telemetry/guest-view.ts'

@@ -10,7 +10,7 @@
 import * as z from 'zod'
 import { tryJson } from '../../sdk/bytes.ts'
 import type { Address, OperatorInfo } from '../../sdk/chain/types.ts'
-import { type HttpResponse, requestBytes } from '../../sdk/client/node-http.ts'
+import { type HttpResponse, requestBytes } from '../../sdk/http/node-http.ts'
 import { CHECKPOINT_PATH, MAX_CHECKPOINT_BYTES } from '../../sdk/protocol/checkpoint.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'

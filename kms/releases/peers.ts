@@ -6,8 +6,8 @@
 import * as z from 'zod'
 import { tryJson } from '../../sdk/bytes.ts'
 import { RELEASES_PATH, type ReleaseLocation } from '../../sdk/chain/release-copies.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import type { ReleaseKeeper } from './keeper.ts'
 import { nameOf, PAGE_SIZE, parsePlace } from './store.ts'
 

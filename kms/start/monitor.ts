@@ -4,7 +4,7 @@
  * @module
  */
 import type { OperatorInfo } from '../../sdk/chain/types.ts'
-import { sleep } from '../../sdk/client/retry.ts'
+import { sleep } from '../../sdk/http/retry.ts'
 import { VERSION } from '../../sdk/version.ts'
 import { collateralNeeds } from '../collateral/needs.ts'
 import { whyAllRequestsAreRefused } from '../config/guest-images.ts'

@@ -1,7 +1,7 @@
 /** A reconnecting PostgreSQL session, direct or through a pooler in session mode. @module */
 import pg from 'pg'
-import { trustedContext } from '../../sdk/client/trust.ts'
 import { EigenxError } from '../../sdk/errors.ts'
+import { trustedContext } from '../../sdk/http/trust.ts'
 
 /** A network partition reports no error. */
 export const TIMEOUT_MS = 5_000

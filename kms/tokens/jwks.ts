@@ -12,8 +12,8 @@
  */
 import { MAX_JWKS_BYTES, parseJwks, type TokenKey } from '../../certs/tokens/jwks.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import { readFileBounded } from '../../sdk/node/files.ts'
 
 export type JwksLocation = { url: string } | { file: string }

@@ -3,7 +3,7 @@
  * share one pause.
  * @module
  */
-import { exponentialDelayMs } from '../client/backoff.ts'
+import { exponentialDelayMs } from '../http/backoff.ts'
 
 const FIRST_PAUSE_MS = 250
 const MAX_PAUSE_MS = 4_000

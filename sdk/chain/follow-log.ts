@@ -4,7 +4,7 @@
  * @module
  */
 import { equalBytes } from '../bytes.ts'
-import { requestBytes } from '../client/node-http.ts'
+import { requestBytes } from '../http/node-http.ts'
 import { activeIndex, CHECKPOINT_PATH, MAX_CHECKPOINT_BYTES } from '../protocol/checkpoint.ts'
 import { CHECKPOINT_LAG_SECONDS, collectCheckpoint } from '../protocol/checkpoint-quorum.ts'
 import { epochSetId } from '../protocol/digest.ts'

@@ -6,8 +6,8 @@
  * @module
  */
 import { type Hex, tryJson } from '../bytes.ts'
-import { requestBytes } from '../client/node-http.ts'
 import { isEigenxError } from '../errors.ts'
+import { requestBytes } from '../http/node-http.ts'
 import { createBackoff } from './backoff.ts'
 
 /** HTTP 429, or a JSON-RPC error that says the same. */

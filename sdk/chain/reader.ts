@@ -12,8 +12,8 @@
 
 import { numberToHex } from 'viem'
 import type { Hex } from '../bytes.ts'
-import { CA_PIN_SYNTAX, caPinsOf, hasValidCaPins } from '../client/ca-pins.ts'
 import { configInvalid } from '../errors.ts'
+import { CA_PIN_SYNTAX, caPinsOf, hasValidCaPins } from '../http/ca-pins.ts'
 import { LruMap } from '../lru.ts'
 import { agreeOnHead, collectHeads } from './head-quorum.ts'
 import { createProvider, type Provider, type RequestQueue, type RpcResult } from './provider.ts'

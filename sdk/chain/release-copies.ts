@@ -5,7 +5,7 @@
  */
 import { keccak256, zeroHash } from 'viem'
 import { toHex } from '../bytes.ts'
-import { requestBytes } from '../client/node-http.ts'
+import { requestBytes } from '../http/node-http.ts'
 import { APP_CREATED_TOPIC, APP_UPGRADED_V15_TOPIC } from './abi/app-controller.ts'
 import { APP_REGISTRY_V2_ADDRESS } from './abi/registries.ts'
 import { mayBePruned } from './pruned.ts'

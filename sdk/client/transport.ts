@@ -5,7 +5,8 @@
 import { parseUtf8 } from '../bytes.ts'
 import { readEnvironment } from '../environment.ts'
 import { EigenxError, isEigenxError } from '../errors.ts'
-import { exponentialDelayMs } from './backoff.ts'
+import { exponentialDelayMs } from '../http/backoff.ts'
+import { hasFolder, requestDirect } from '../http/node-http.ts'
 import {
   type Endpoint,
   HELPER_SOCKET,
@@ -14,7 +15,6 @@ import {
   REQUEST_HEADER,
   SIMULATOR_ENDPOINT,
 } from './endpoint.ts'
-import { hasFolder, requestDirect } from './node-http.ts'
 import type { Transport, TransportAnswer, TransportRequest } from './types.ts'
 
 /** A release's environment may be large; keys are not. */

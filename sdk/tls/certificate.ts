@@ -8,7 +8,7 @@ import {
   Certificate,
   id_ce_authorityKeyIdentifier,
 } from '@peculiar/asn1-x509'
-import { trustedContext } from '../client/trust.ts'
+import { trustedContext } from '../http/trust.ts'
 import { secretPem } from '../node/secret-pem.ts'
 
 /** Unix milliseconds. */

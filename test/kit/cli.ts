@@ -3,7 +3,7 @@
 import { collectBounded } from '../../sdk/node/files.ts'
 import { run } from '../../toolkit/cli/program.ts'
 import type { ExitCode, Io } from '../../toolkit/io.ts'
-import { readImage } from '../../toolkit/release/registry/image.ts'
+import { readImage } from '../../toolkit/oci/image.ts'
 
 export type CliResult = {
   code: ExitCode

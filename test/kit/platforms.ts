@@ -1,7 +1,7 @@
 /** Measurements files for the simulated guests of every platform. @module */
 import { mergeTables, type Table } from '../../kms/network/file.ts'
 import { GUEST_LISTS, type PlatformRow } from '../../sdk/wire/platforms.ts'
-import { withEntries } from '../../toolkit/release/network/guests.ts'
+import { withEntries } from '../../toolkit/network/guests.ts'
 import { SIMULATED_ID_KEY } from '../../toolkit/sim/azure.ts'
 import { SIMULATED_IMAGES } from '../../toolkit/sim/vendor.ts'
 

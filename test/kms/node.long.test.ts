@@ -24,7 +24,6 @@ import { followLog } from '../../sdk/chain/follow-log.ts'
 import { readOperatorSet } from '../../sdk/chain/operators.ts'
 import { createChainReader } from '../../sdk/chain/reader.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { POINT_BYTES } from '../../sdk/crypto/delegation.ts'
 import { recombine } from '../../sdk/crypto/recombine.ts'
 import {
@@ -33,6 +32,7 @@ import {
   decryptDelegated,
   encryptForKey,
 } from '../../sdk/delegation.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import { collectCheckpoint } from '../../sdk/protocol/checkpoint-quorum.ts'
 import { parseCertifiedBody } from '../../sdk/protocol/output.ts'
 import type { Output } from '../../sdk/protocol/types.ts'

@@ -19,9 +19,9 @@ import { EigenxError, isEigenxError, refusalAsNothing, unlessRefused } from '../
 import { ADMISSION, DEVNET_ADMISSION, DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import { isEncryptionKeyOf, parseEncryptionKey } from '../../sdk/protocol/terms.ts'
 import type { Domain, Member } from '../../sdk/protocol/types.ts'
+import { type ChainOptions, readChainConfig } from '../chain/app-chain.ts'
 import { type ExitCode, type Io, readTextInput, UsageError } from '../io.ts'
 import { parseTenant } from '../manager/tenant.ts'
-import { type ChainOptions, readChainConfig } from '../release/app-chain.ts'
 
 const OPERATOR_TIMEOUT_MS = 10_000
 

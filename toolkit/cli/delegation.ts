@@ -9,19 +9,19 @@ import { type Hex, toHex } from '../../sdk/bytes.ts'
 import { noxComputeAbi } from '../../sdk/chain/abi/nox-compute.ts'
 import { readTenantSettings } from '../../sdk/chain/nox-compute.ts'
 import { createChainReader } from '../../sdk/chain/reader.ts'
-import { sleep } from '../../sdk/client/retry.ts'
 import { POINT_BYTES } from '../../sdk/crypto/delegation.ts'
 import { refusalAsNothing, unlessRefused } from '../../sdk/errors.ts'
+import { sleep } from '../../sdk/http/retry.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import { parseCertifiedBody } from '../../sdk/protocol/output.ts'
-import { type ExitCode, type Io, UsageError } from '../io.ts'
-import { parseTenant } from '../manager/tenant.ts'
 import {
   type ChainOptions,
   readChainConfig,
   readSender,
   type SignerOptions,
-} from '../release/app-chain.ts'
+} from '../chain/app-chain.ts'
+import { type ExitCode, type Io, UsageError } from '../io.ts'
+import { parseTenant } from '../manager/tenant.ts'
 
 /** The manager's release, the tenant's name, and the RPC providers of its chain. */
 type KeyOptions = ChainOptions & { folder: string; platform: string; rpc: string[] }

@@ -40,7 +40,7 @@ import { FIRMWARE_FILE, isHardenedFirmware } from '../image/firmware/known.ts'
 import { versionIn } from '../image/node-runtime.ts'
 import { MAX_BINARY_BYTES } from '../image/rootfs.ts'
 import type { ExitCode, Io } from '../io.ts'
-import { saveOnlyLayer } from '../release/registry/image.ts'
+import { saveOnlyLayer } from '../oci/image.ts'
 import { readProgram } from './add-helper.ts'
 import { readBytes, readText } from './extension-input.ts'
 import {

@@ -13,7 +13,7 @@ import { explainFailure, explainRefusal, protocolRefusal } from '../../helper/qu
 import type { OperatorEndpoint } from '../../helper/quorum/types.ts'
 import { parseAnyBase64, toHex, tryJson } from '../../sdk/bytes.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import { type AuditRecord, readReceipt } from '../../sdk/node/receipt.ts'
@@ -23,6 +23,12 @@ import { epochSetId } from '../../sdk/protocol/digest.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import { GrantsResponse } from '../../sdk/wire/grants.ts'
 import {
+  type ChainOptions,
+  readChainConfig,
+  readKey,
+  type SignerOptions,
+} from '../chain/app-chain.ts'
+import {
   type ExitCode,
   type Io,
   makeOutputFolder,
@@ -30,12 +36,6 @@ import {
   UsageError,
   writeOutput,
 } from '../io.ts'
-import {
-  type ChainOptions,
-  readChainConfig,
-  readKey,
-  type SignerOptions,
-} from '../release/app-chain.ts'
 import {
   completeSinceOf,
   completeSinceOfSet,

@@ -5,7 +5,7 @@ import { printable } from '../../sdk/node/printable.ts'
 import { type ExitCode, type Io, systemReason, UsageError } from '../io.ts'
 import { decodeChunks } from '../logs/input.ts'
 import { pipeLogs } from '../logs/pipe.ts'
-import { readDeveloperKey, SECRETS_KEY } from '../release/secrets/keys.ts'
+import { readDeveloperKey, SECRETS_KEY } from '../secrets/keys.ts'
 
 export async function decryptLogs(io: Io, file: string, keyPath?: string): Promise<ExitCode> {
   const key = await readDeveloperKey(io, keyPath)

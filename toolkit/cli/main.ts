@@ -31,9 +31,9 @@ const io: Io = {
   writeFile: writePrivateFile,
   rewriteFile,
   makeFolder: async (path) => void (await mkdir(path, { recursive: true })),
-  withLock: async (path, work) => (await import('../release/lock.ts')).withLock(path, work),
+  withLock: async (path, work) => (await import('../lock.ts')).withLock(path, work),
   readImage: async (reference, options) =>
-    (await import('../release/registry/image.ts')).readImage(reference, io.err, options),
+    (await import('../oci/image.ts')).readImage(reference, io.err, options),
   color: process.stdout.isTTY === true && !noColor,
   isTerminal: process.stdout.isTTY === true,
   now: () => new Date(),

@@ -15,24 +15,24 @@ import { isProblem } from '../../kms/telemetry/dependencies.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
+import type { Unsigned } from '../chain/send.ts'
 import { type ExitCode, type Io, UsageError } from '../io.ts'
 import {
   allowOperators,
   type OwnerOptions,
   removeOperators,
   transferRegistry,
-} from '../release/network/administer.ts'
-import { lastingUrls } from '../release/network/bootstrap-urls.ts'
-import { type CreateOptions, createNetwork } from '../release/network/create.ts'
-import { type InitAppOptions, initApp } from '../release/network/init-app.ts'
-import { changeMembers, type MemberChanges } from '../release/network/members.ts'
-import type { NetworkOptions } from '../release/network/open.ts'
-import type { SettingOptions } from '../release/network/settings.ts'
-import { type NetworkStatus, readNetworkStatus } from '../release/network/status.ts'
-import { foundTeam, type Team } from '../release/network/team.ts'
-import { teamUrls } from '../release/network/team-values.ts'
-import { exportNetwork, type Recorded, updateNetwork } from '../release/network/update.ts'
-import type { Unsigned } from '../release/send.ts'
+} from '../network/administer.ts'
+import { lastingUrls } from '../network/bootstrap-urls.ts'
+import { type CreateOptions, createNetwork } from '../network/create.ts'
+import { changeMembers, type MemberChanges } from '../network/members.ts'
+import type { NetworkOptions } from '../network/open.ts'
+import type { SettingOptions } from '../network/settings.ts'
+import { type NetworkStatus, readNetworkStatus } from '../network/status.ts'
+import { foundTeam, type Team } from '../network/team.ts'
+import { teamUrls } from '../network/team-values.ts'
+import { exportNetwork, type Recorded, updateNetwork } from '../network/update.ts'
+import { type InitAppOptions, initApp } from '../release/prepare/init-app.ts'
 
 type Json = { json: boolean }
 

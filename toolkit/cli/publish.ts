@@ -5,35 +5,18 @@ import { appAddress } from '../../sdk/chain/release.ts'
 import type { Address, Release } from '../../sdk/chain/types.ts'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
-import { type ExitCode, type Io, UsageError } from '../io.ts'
 import {
   type ChainOptions,
   readSender,
   type SignerOptions,
   withAppChain,
-} from '../release/app-chain.ts'
-import { namedAppId, nextAppId, parseDraftConfig } from '../release/app-id.ts'
-import { formatAppLabel } from '../release/app-label.ts'
-import { describeProbe, isUnreachable, type ProbeOptions } from '../release/bootstrap-probe.ts'
-import type { Change } from '../release/changes.ts'
-import { formatDuration } from '../release/delay.ts'
-import { type Drift, type DriftOptions, findDrift } from '../release/drift/check.ts'
-import { readEigenxToml } from '../release/folder.ts'
-import { readStatus } from '../release/folder-status.ts'
-import { type LookupOptions, listApps, withRegistry } from '../release/lookup.ts'
-import { readMasterKey } from '../release/master-key.ts'
-import type { CancelChoice } from '../release/ownership.ts'
-import {
-  cancelPending,
-  type Outcome,
-  type PublishOptions,
-  publishFolder,
-  rollBack,
-  type SendOptions,
-  setAppStatus,
-  transferApp,
-} from '../release/publish.ts'
-import { declaredEnv } from '../release/release-info.ts'
+} from '../chain/app-chain.ts'
+import { namedAppId, nextAppId, parseDraftConfig } from '../chain/app-id.ts'
+import { formatAppLabel } from '../chain/app-label.ts'
+import type { Change } from '../chain/changes.ts'
+import { formatDuration } from '../chain/delay.ts'
+import { readMasterKey } from '../chain/master-key.ts'
+import { declaredEnv } from '../chain/release-info.ts'
 import {
   describeTimelock,
   describeTransfer,
@@ -43,8 +26,29 @@ import {
   type ReleaseView,
   readView,
   windowEnd,
-} from '../release/status.ts'
-import { describeFindings } from '../release/terminal.ts'
+} from '../chain/status.ts'
+import { readEigenxToml } from '../eigenx-toml.ts'
+import { type ExitCode, type Io, UsageError } from '../io.ts'
+import { type Drift, type DriftOptions, findDrift } from '../release/drift/check.ts'
+import {
+  describeProbe,
+  isUnreachable,
+  type ProbeOptions,
+} from '../release/publish/bootstrap-probe.ts'
+import { readStatus } from '../release/publish/folder-status.ts'
+import { type LookupOptions, listApps, withRegistry } from '../release/publish/lookup.ts'
+import type { CancelChoice } from '../release/publish/ownership.ts'
+import {
+  cancelPending,
+  type Outcome,
+  type PublishOptions,
+  publishFolder,
+  rollBack,
+  type SendOptions,
+  setAppStatus,
+  transferApp,
+} from '../release/publish/publish.ts'
+import { describeFindings } from '../terminal.ts'
 
 type Json = { json: boolean }
 

@@ -7,9 +7,14 @@ import { shellWord } from '../../sdk/node/shell.ts'
 import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 import { type ExitCode, type Io, readIfThere, readInput, UsageError } from '../io.ts'
-import { DEFAULT_MANIFEST } from '../release/deployment.ts'
-import { diffReleases } from '../release/diff.ts'
-import { GUEST_FILE, MANIFEST, type PrepareOptions, preparePod } from '../release/prepare.ts'
+import { DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
+import { diffReleases } from '../release/prepare/diff.ts'
+import {
+  GUEST_FILE,
+  MANIFEST,
+  type PrepareOptions,
+  preparePod,
+} from '../release/prepare/prepare.ts'
 import { createPaint, describeFindings, needsAttention, type Paint } from './terminal.ts'
 
 const DEFAULT_CONFIG = 'eigenx.toml'

@@ -1,9 +1,9 @@
 /** Input and output of `release rotate`. @module */
 import { printable } from '../../sdk/node/printable.ts'
+import type { ChainOptions } from '../chain/app-chain.ts'
 import { type Io, readTextInput, UsageError } from '../io.ts'
-import type { ChainOptions } from '../release/app-chain.ts'
-import { rotateKey } from '../release/rotate.ts'
-import type { NewWallet, SecretsFiles } from '../release/secrets/edit.ts'
+import { rotateKey } from '../release/prepare/rotate.ts'
+import type { NewWallet, SecretsFiles } from '../secrets/edit.ts'
 
 const WORDS = { field: 'a mnemonic', maxBytes: 4096 }
 

@@ -12,14 +12,15 @@ import {
   rewriteInput,
   UsageError,
 } from '../io.ts'
-import { addVariables, DEFAULT_MANIFEST } from '../release/deployment.ts'
+import { addVariables, DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
+import { hasGuardedStart } from '../release/prepare/settings.ts'
 import {
   mergeSecrets,
   type NewSecret,
   resealSecrets,
   type SecretsFiles,
   setSecrets,
-} from '../release/secrets/edit.ts'
+} from '../secrets/edit.ts'
 import {
   checkName,
   cleanValue,
@@ -27,15 +28,14 @@ import {
   isVariableName,
   MNEMONIC,
   type Provider,
-} from '../release/secrets/entries.ts'
-import { ENV_FILE, parseEnvFile } from '../release/secrets/env-file.ts'
-import { ensureDeveloperKey } from '../release/secrets/keys.ts'
-import { describeConflicts, type ListedSecret, listStored } from '../release/secrets/listing.ts'
-import { explainUnlisted, readSecrets } from '../release/secrets/store.ts'
-import { MAX_SECRETS_BYTES } from '../release/secrets/transaction.ts'
-import { hasGuardedStart } from '../release/settings.ts'
+} from '../secrets/entries.ts'
+import { ENV_FILE, parseEnvFile } from '../secrets/env-file.ts'
+import { ensureDeveloperKey } from '../secrets/keys.ts'
+import { describeConflicts, type ListedSecret, listStored } from '../secrets/listing.ts'
+import { explainUnlisted, readSecrets } from '../secrets/store.ts'
+import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
 
-export { addRecipient, removeRecipient, removeSecret } from '../release/secrets/edit.ts'
+export { addRecipient, removeRecipient, removeSecret } from '../secrets/edit.ts'
 
 const MANIFEST = { field: 'a manifest', maxBytes: 8 * 1024 * 1024 }
 const VALUE = { field: 'a secret', maxBytes: MAX_SECRETS_BYTES }
@@ -158,7 +158,8 @@ async function store(
     throw new UsageError(
       `${empty.join(', ')}: the value is empty; pass --allow-empty if that is intended`,
     )
-  await print(io, await setSecrets(io, options, secrets, { isByName }), options)
+  const isGuarded = await hasGuardedStart(io, options.config)
+  await print(io, await setSecrets(io, options, secrets, { isByName, isGuarded }), options)
 }
 
 async function print(

@@ -5,4 +5,4 @@ export {
   needsAttention,
   type Paint,
   shorten,
-} from '../release/terminal.ts'
+} from '../terminal.ts'

@@ -1,5 +1,5 @@
 /** Finds distrusted roots in an image's CA stores, which the CDH uses for registries. @module */
-import { matcherOf, splitCertificates } from '../../sdk/client/trust.ts'
+import { matcherOf, splitCertificates } from '../../sdk/http/trust.ts'
 import type { Rootfs } from './rootfs.ts'
 
 /** Of Debian, Ubuntu, Alpine, Fedora, Azure Linux and SUSE. */

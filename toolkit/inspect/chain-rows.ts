@@ -1,10 +1,10 @@
 /** The rows that follow from the chain: Operators, Control, Release, History and Pending. Pure. @module */
 
-import { findHolders, keysOf } from '../release/assessment/release.ts'
-import { unknown, type Verdict, worstVerdict } from '../release/assessment/verdict.ts'
-import { formatDuration } from '../release/delay.ts'
-import { refusesUnhardenedBoot } from '../release/pins.ts'
-import { describeTimelock, describeTransfer, formatTime } from '../release/status.ts'
+import { findHolders, keysOf } from '../assessment/release.ts'
+import { unknown, type Verdict, worstVerdict } from '../assessment/verdict.ts'
+import { formatDuration } from '../chain/delay.ts'
+import { refusesUnhardenedBoot } from '../chain/pins.ts'
+import { describeTimelock, describeTransfer, formatTime } from '../chain/status.ts'
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
 import { count, type Detail, type OperatorEntry, type Row, row, rowOf } from './report.ts'
 import { diffReleases } from './timeline.ts'

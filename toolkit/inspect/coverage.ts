@@ -1,8 +1,8 @@
 /** The Source row for every holder of the key, and the reviews that an inspection requires. @module */
 
-import { SOURCE_UNKNOWN } from '../release/assessment/differences.ts'
-import { type ReadImageConfig, readImageConfigs } from '../release/assessment/overrides.ts'
-import { withoutReviews } from '../release/assessment/release.ts'
+import { SOURCE_UNKNOWN } from '../assessment/differences.ts'
+import { type ReadImageConfig, readImageConfigs } from '../assessment/overrides.ts'
+import { withoutReviews } from '../assessment/release.ts'
 import {
   type Detail,
   passed,
@@ -10,7 +10,7 @@ import {
   unknown,
   type Verdict,
   worstVerdict,
-} from '../release/assessment/verdict.ts'
+} from '../assessment/verdict.ts'
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
 import { type ImageSource, type ReviewEntry, type Row, rowOf } from './report.ts'
 import { reviewKnownRisks, reviewStrictly } from './reviews.ts'

@@ -5,8 +5,8 @@
  */
 import { html, raw } from 'hono/html'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
-import { formatTime } from '../release/status.ts'
-import { shorten } from '../release/terminal.ts'
+import { formatTime } from '../chain/status.ts'
+import { shorten } from '../terminal.ts'
 import { STYLE } from './html-style.ts'
 import {
   count,

@@ -2,12 +2,12 @@
 import type { AppHistory } from '../../sdk/chain/app-history.ts'
 import type { Timelock } from '../../sdk/chain/timelock.ts'
 import type { AppStatus } from '../../sdk/chain/types.ts'
-import { type Assessed, findHolders, keysOf } from '../release/assessment/release.ts'
-import { type Verdict, worstVerdict } from '../release/assessment/verdict.ts'
+import { type Assessed, findHolders, keysOf } from '../assessment/release.ts'
+import { type Verdict, worstVerdict } from '../assessment/verdict.ts'
 
-export { type Assessed, assessReleases } from '../release/assessment/release.ts'
-export type { Verdict } from '../release/assessment/verdict.ts'
-export { toWorkload, type Workload } from '../release/assessment/workload.ts'
+export { type Assessed, assessReleases } from '../assessment/release.ts'
+export type { Verdict } from '../assessment/verdict.ts'
+export { toWorkload, type Workload } from '../assessment/workload.ts'
 
 export type AppFacts = {
   owner: string

@@ -1,6 +1,6 @@
 /** The result of an inspection, as `--json` prints it, and its verdict. Pure. @module */
 import { printable } from '../../sdk/node/printable.ts'
-import { SOURCE_UNKNOWN } from '../release/assessment/differences.ts'
+import { SOURCE_UNKNOWN } from '../assessment/differences.ts'
 import {
   type Detail,
   escapeCharacter,
@@ -9,7 +9,7 @@ import {
   type Review,
   type Verdict,
   worstOf,
-} from '../release/assessment/verdict.ts'
+} from '../assessment/verdict.ts'
 
 /** The length limit of a text, except in a review. Nearly all texts quote untrusted input. */
 const MAX_TEXT = 4096

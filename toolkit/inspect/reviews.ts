@@ -1,16 +1,16 @@
 /** The reviews that an inspection requires, by default and with `--strict`. Pure. @module */
 import { createHash } from 'node:crypto'
-import { reviewAccess, reviewOverrides } from '../release/assessment/container.ts'
+import { reviewAccess, reviewOverrides } from '../assessment/container.ts'
 import {
   type AttestedImages,
   compareContainer,
   listDifferences,
   type Section,
-} from '../release/assessment/differences.ts'
-import { WALLET_IN_VARIABLE } from '../release/assessment/guarded.ts'
-import type { Container } from '../release/assessment/policy-data.ts'
-import { parseVariable } from '../release/assessment/variables.ts'
-import { type Detail, type Review, reviewOf, uniqueLines } from '../release/assessment/verdict.ts'
+} from '../assessment/differences.ts'
+import { WALLET_IN_VARIABLE } from '../assessment/guarded.ts'
+import type { Container } from '../assessment/policy-data.ts'
+import { parseVariable } from '../assessment/variables.ts'
+import { type Detail, type Review, reviewOf, uniqueLines } from '../assessment/verdict.ts'
 import type { Assessed } from './releases.ts'
 import type { ReviewEntry } from './report.ts'
 

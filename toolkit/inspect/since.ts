@@ -1,9 +1,9 @@
 /** `--since`: what has changed on chain since an earlier report. Pure. @module */
 import * as z from 'zod'
 import { readJsonDocument } from '../../sdk/node/documents.ts'
+import { formatDuration } from '../chain/delay.ts'
+import { formatTime } from '../chain/status.ts'
 import { UsageError } from '../io.ts'
-import { formatDuration } from '../release/delay.ts'
-import { formatTime } from '../release/status.ts'
 import type { AppState } from './report.ts'
 
 const release = z.object({

@@ -2,12 +2,8 @@
 import * as z from 'zod'
 import { parseImageReference } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
-import { RESERVED_HOST } from '../release/assessment/overrides.ts'
-import {
-  type Attached,
-  createProvenanceReader,
-  SLSA_PROVENANCE,
-} from '../release/registry/referrers.ts'
+import { RESERVED_HOST } from '../assessment/overrides.ts'
+import { type Attached, createProvenanceReader, SLSA_PROVENANCE } from '../oci/referrers.ts'
 import { count, type Detail, type ImageSource, type Row, row } from './report.ts'
 import type { Build, Refusal, VerifyBundle } from './sigstore.ts'
 

@@ -1,7 +1,7 @@
 /** A report for a terminal. Pure. @module */
 import { layoutColumns } from '../../sdk/node/terminal.ts'
-import { formatTime } from '../release/status.ts'
-import type { Paint } from '../release/terminal.ts'
+import { formatTime } from '../chain/status.ts'
+import type { Paint } from '../terminal.ts'
 import {
   type Detail,
   describeRoots,

@@ -5,7 +5,7 @@ import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
 import { whyGuestIsRefused } from '../../kms/telemetry/guest-service.ts'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
 import { PLATFORM_ROWS, type PlatformRow } from '../../sdk/wire/platforms.ts'
-import { pinItems, refusesUnhardenedBoot } from '../release/pins.ts'
+import { pinItems, refusesUnhardenedBoot } from '../chain/pins.ts'
 
 /** Settings that identify a guest's code, beside the registers of its entry. */
 const IDENTIFYING = /^tdx\.rtmr\d$/

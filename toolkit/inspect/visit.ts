@@ -1,9 +1,9 @@
 /** Requests a running app's attestation. The server is not trusted. @module */
 import { randomBytes } from 'node:crypto'
 import { TLSSocket } from 'node:tls'
-import { type HttpRequest, requestBytes } from '../../sdk/client/node-http.ts'
-import { sleep } from '../../sdk/client/retry.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
+import { type HttpRequest, requestBytes } from '../../sdk/http/node-http.ts'
+import { sleep } from '../../sdk/http/retry.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { WELL_KNOWN_PATH } from '../../sdk/well-known.ts'
 import { parseWellKnown, type Visit } from './live-rows.ts'

@@ -10,7 +10,6 @@ import { explainFailure, explainRefusal, protocolRefusal } from '../../helper/qu
 import type { KeyTable, OperatorEndpoint } from '../../helper/quorum/types.ts'
 import { type Hex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import { POINT_BYTES, PROOF_BYTES, verifyDelegated } from '../../sdk/crypto/delegation.ts'
 import {
   type ErrorCode,
@@ -18,6 +17,7 @@ import {
   type OperatorRefusal,
   unlessRefused,
 } from '../../sdk/errors.ts'
+import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import {
   DELEGATE_PATH,
   type DelegateRequest,

@@ -1,7 +1,7 @@
 /** Connects the manager to its pod's helper and the network, and runs it until a signal. @module */
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
-import { requestBytes } from '../../sdk/client/node-http.ts'
 import { createHelperTransport } from '../../sdk/client/transport.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
 import type { Output } from '../../sdk/node/command-line.ts'
 import { UsageError } from '../io.ts'
 import { startManager } from './serve.ts'

@@ -8,8 +8,8 @@ import { explainRefusal } from '../../helper/quorum/refusals.ts'
 import type { OperatorEndpoint } from '../../helper/quorum/types.ts'
 import { parseHex, tryJson } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import type { HttpExchange } from '../../sdk/client/node-http.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import { SESSION_PATH, sessionIdOf } from '../../sdk/wire/delegation.ts'
 
 const SESSION_TIMEOUT_MS = 8_000

@@ -16,10 +16,10 @@ import { bytesToHex, toBase64, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { encryptForApp } from '../../sdk/crypto/ibe.ts'
 import { EigenxError } from '../../sdk/errors.ts'
-import { entryOf } from '../release/secrets/entries.ts'
-import { newVaultKey } from '../release/secrets/keys.ts'
-import { formatMnemonicLine } from '../release/secrets/mnemonic-line.ts'
-import { signReference, verificationEntry } from '../release/secrets/references.ts'
+import { entryOf } from '../secrets/entries.ts'
+import { newVaultKey } from '../secrets/keys.ts'
+import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
+import { signReference, verificationEntry } from '../secrets/references.ts'
 import {
   contracts as compiled,
   createApp,

@@ -9,10 +9,10 @@ import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import { keyQuery } from '../../kms/peer/transport.ts'
 import { type Hex, parseHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
-import { type HttpExchange, requestBytes } from '../../sdk/client/node-http.ts'
 import { createHelperTransport } from '../../sdk/client/transport.ts'
 import { delegate, POINT_BYTES } from '../../sdk/crypto/delegation.ts'
 import { createDelegationKey, decryptDelegated, encryptForKey } from '../../sdk/delegation.ts'
+import { type HttpExchange, requestBytes } from '../../sdk/http/node-http.ts'
 import { parseCertifiedBody } from '../../sdk/protocol/output.ts'
 import {
   DELEGATE_PATH,

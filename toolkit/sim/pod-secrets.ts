@@ -4,7 +4,7 @@ import { requestSecrets } from '../../helper/containers/secrets-client.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
 import { createClient } from '../../sdk/client/client.ts'
 import { UsageError } from '../io.ts'
-import { providerOf, secretNamedBy } from '../release/secrets/references.ts'
+import { providerOf, secretNamedBy } from '../secrets/references.ts'
 import { openSealed } from './cdh.ts'
 import type { Pod } from './machine.ts'
 

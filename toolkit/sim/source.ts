@@ -2,10 +2,14 @@
 import { join, resolve } from 'node:path'
 import { tryJson } from '../../sdk/bytes.ts'
 import { type Io, readIfThere, readTextInput, writeOutput } from '../io.ts'
-import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, formatDeployment } from '../release/deployment.ts'
-import { MANIFEST } from '../release/prepare.ts'
-import { PLACEHOLDER_REGISTRY } from '../release/registry/placeholder.ts'
-import { ENV_FILE, parseEnvFile } from '../release/secrets/env-file.ts'
+import { PLACEHOLDER_REGISTRY } from '../oci/placeholder.ts'
+import {
+  DEFAULT_ENV_FILE,
+  DEFAULT_MANIFEST,
+  formatDeployment,
+} from '../release/prepare/deployment.ts'
+import { MANIFEST } from '../release/prepare/prepare.ts'
+import { ENV_FILE, parseEnvFile } from '../secrets/env-file.ts'
 import { DEMO_POD, DEMO_SECRET } from './app.ts'
 import { checkSource, followGuardedStart, type PodSource } from './pod-release.ts'
 

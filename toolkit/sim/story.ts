@@ -5,7 +5,7 @@
 
 import { layoutColumns } from '../../sdk/node/terminal.ts'
 import type { Io } from '../io.ts'
-import { createPaint, type Paint } from '../release/terminal.ts'
+import { createPaint, type Paint } from '../terminal.ts'
 
 export type Story = {
   paint: Paint

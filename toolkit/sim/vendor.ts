@@ -26,7 +26,7 @@ import {
   type PlatformRow,
   usesCloudTpm,
 } from '../../sdk/wire/platforms.ts'
-import { withEntries } from '../release/network/guests.ts'
+import { withEntries } from '../network/guests.ts'
 import { type Amd, createAmd, SIMULATED_MEASUREMENT, type VcekSource } from './amd.ts'
 import { createNitro, SIMULATED_CSP_ID, SIMULATED_PCR4 } from './aws.ts'
 import { createParavisor, SIMULATED_ID_KEY } from './azure.ts'

@@ -3,7 +3,7 @@ import { createGcpTpm, GCP_VARIABLES, NV_INDEX } from '../../../certs/agent/gcp-
 import { COMMANDS, quotePcrs, readNv } from '../../../certs/agent/tpm-commands.ts'
 import type { Tpm } from '../../../certs/agent/tpm-device.ts'
 import { verifyGcpTpm } from '../../../certs/gcp/verify.ts'
-import type { HttpExchange } from '../../../sdk/client/node-http.ts'
+import type { HttpExchange } from '../../../sdk/http/node-http.ts'
 import {
   createGoogle,
   type Google,

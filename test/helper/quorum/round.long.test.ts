@@ -13,7 +13,6 @@ import type { QuorumRequest } from '../../../helper/quorum/types.ts'
 import type { AuditedDecision } from '../../../kms/audit/audit-log.ts'
 import { bytesToHex, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
-import { type HttpExchange, requestBytes } from '../../../sdk/client/node-http.ts'
 import {
   g1Msm,
   operatorX,
@@ -25,6 +24,7 @@ import {
 import { blsGroup } from '../../../sdk/crypto/group.ts'
 import { sharingOver } from '../../../sdk/crypto/shamir.ts'
 import { isEigenxError, type OperatorRefusal } from '../../../sdk/errors.ts'
+import { type HttpExchange, requestBytes } from '../../../sdk/http/node-http.ts'
 import { marshalGo } from '../../../sdk/wire/go-json.ts'
 import { parseRsaPublicKeyPem, wrapPartial } from '../../../sdk/wire/rsa-oaep.ts'
 import {

@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { listenOnLoopback } from '../../../helper/socket/loopback-port.ts'
-import { requestDirect } from '../../../sdk/client/node-http.ts'
+import { requestDirect } from '../../../sdk/http/node-http.ts'
 import { pretendPeer } from '../../kit/peer-address.ts'
 
 /** @param boundTo - The address that the server is made to report. */

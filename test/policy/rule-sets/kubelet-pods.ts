@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { prepareRelease } from '../../../policy/prepare/prepare.ts'
-import { parseImageConfig } from '../../../toolkit/release/registry/image-config.ts'
+import { parseImageConfig } from '../../../toolkit/oci/image-config.ts'
 import type { Fields } from './agent-requests.ts'
 
 export const read = (path: string) =>

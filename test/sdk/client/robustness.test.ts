@@ -3,8 +3,8 @@ import { fc, test as property } from '@fast-check/vitest'
 import { afterEach, describe, expect, expectTypeOf, test } from 'vitest'
 import { parseUnsealRequest } from '../../../helper/unseal/unseal.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
-import { requestBytes } from '../../../sdk/client/node-http.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
+import { requestBytes } from '../../../sdk/http/node-http.ts'
 import {
   type Client,
   createClient,

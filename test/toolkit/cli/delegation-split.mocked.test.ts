@@ -15,7 +15,7 @@ const everyone = keys.map((key) => lowerHex(privateKeyToAddress(toHex(key))))
 const committee = everyone.slice(0, 4)
 const chain = { registered: everyone, masterPublicKey: new Uint8Array(96) }
 
-vi.mock('../../../toolkit/release/app-chain.ts', () => ({
+vi.mock('../../../toolkit/chain/app-chain.ts', () => ({
   readChainConfig: async () => ({
     chain: { chainId: 1, rpcUrls: ['http://127.0.0.1:1'], quorum: 1 },
     operators: {

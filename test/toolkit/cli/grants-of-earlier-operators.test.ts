@@ -1,6 +1,6 @@
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import * as readChain from '../../../helper/quorum/read-chain.ts'
-import * as appChain from '../../../toolkit/release/app-chain.ts'
+import * as appChain from '../../../toolkit/chain/app-chain.ts'
 import { listen } from '../../helper/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 

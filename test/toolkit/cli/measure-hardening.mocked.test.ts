@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { checkNetwork } from '../../../kms/network/file.ts'
 import { ACPI_PARAMETER, VERITY_OPTIONS } from '../../../toolkit/image/extension/hardening.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { applySettings } from '../../../toolkit/release/network/settings.ts'
+import { applySettings } from '../../../toolkit/network/settings.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { describe, expect, test, vi } from 'vitest'
 import type { Table } from '../../../kms/network/file.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { applySettings } from '../../../toolkit/release/network/settings.ts'
+import { applySettings } from '../../../toolkit/network/settings.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 

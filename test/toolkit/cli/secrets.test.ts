@@ -7,7 +7,7 @@ import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { brokerPort } from '../../../policy/judge/guest-settings.ts'
 import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
-import { SECRETS_KEY } from '../../../toolkit/release/secrets/keys.ts'
+import { SECRETS_KEY } from '../../../toolkit/secrets/keys.ts'
 import { APP_ID, makeCluster, singleOperatorToml } from '../../helper/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 

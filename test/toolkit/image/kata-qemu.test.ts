@@ -13,7 +13,7 @@ import {
   parseKataConfig,
 } from '../../../toolkit/image/extension/kata-config.ts'
 import { findUnknownSettings } from '../../../toolkit/image/extension/kata-settings.ts'
-import { checkGuest } from '../../../toolkit/release/vcpus.ts'
+import { checkGuest } from '../../../toolkit/release/folder/vcpus.ts'
 
 const vector = (name: string): Buffer =>
   readFileSync(new URL(`../../vectors/kata-qemu/${name}`, import.meta.url))

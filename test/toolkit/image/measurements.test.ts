@@ -11,7 +11,7 @@ import {
   readBootSettings,
 } from '../../../toolkit/image/extension/compose-cmdline.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { checkVcpus } from '../../../toolkit/release/vcpus.ts'
+import { checkVcpus } from '../../../toolkit/release/folder/vcpus.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 import { BASE_HASH, COCO, kataRelease, SNP_CONFIG, SNP_CONFIG_PATH } from './extension-kit.ts'

@@ -2,6 +2,7 @@ import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { encodeInitdata, parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
 import { MAX_INITDATA_DECODED } from '../../../policy/types.ts'
+import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import {
   controlRow,
   historyRow,
@@ -10,8 +11,7 @@ import {
   releaseRow,
 } from '../../../toolkit/inspect/chain-rows.ts'
 import { type Assessed, toWorkload } from '../../../toolkit/inspect/releases.ts'
-import { withDisclosure } from '../../../toolkit/release/disclosure.ts'
-import { DISCLOSURE } from '../../../toolkit/release/release-info.ts'
+import { withDisclosure } from '../../../toolkit/release/publish/disclosure.ts'
 import { checkout, podOf } from '../release/kit.ts'
 import { appOf, digestOf, type Env, envOf, initdataOf, says, setOf } from './kit.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { APP_REGISTRY_V1_ADDRESS } from '../../../sdk/chain/abi/registries.ts'
-import { forecastChanges } from '../../../toolkit/release/assessment/forecast.ts'
+import { forecastChanges } from '../../../toolkit/assessment/forecast.ts'
 import { APP } from '../release/kit.ts'
 import { appOf, envOf } from './kit.ts'
 import { IMAGE, workloadOf } from './workloads.ts'

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest'
 import { sourceRow } from '../../../toolkit/inspect/source.ts'
-import { createProvenanceReader } from '../../../toolkit/release/registry/referrers.ts'
+import { createProvenanceReader } from '../../../toolkit/oci/referrers.ts'
 import { listen } from '../../helper/kit.ts'
 import { digestOf, says } from './kit.ts'
 import { BUNDLE_TYPE, startReferrersRegistry } from './sigstore-kit.ts'

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 // The command loads it on demand, which would count against the first test's time.
 import '../../../toolkit/cli/inspect.ts'
+import { reviewOf, toReview } from '../../../toolkit/assessment/verdict.ts'
 import { renderReport } from '../../../toolkit/inspect/html.ts'
 import { type AppState, conclude, type Row, row, rowOf } from '../../../toolkit/inspect/report.ts'
 import { changesSince } from '../../../toolkit/inspect/since.ts'
 import { formatReport } from '../../../toolkit/inspect/text.ts'
-import { reviewOf, toReview } from '../../../toolkit/release/assessment/verdict.ts'
-import { createPaint } from '../../../toolkit/release/terminal.ts'
+import { createPaint } from '../../../toolkit/terminal.ts'
 import { APP_ID, AVS } from '../../helper/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 

@@ -1,17 +1,13 @@
 /** Apps that must not be "Verified", each for one reason. model.long.test.ts combines such reasons. */
 import { describe, expect, test } from 'vitest'
+import { reviewAccess, reviewOverrides } from '../../../toolkit/assessment/container.ts'
+import { findOtherIdentity } from '../../../toolkit/assessment/identity.ts'
+import type { Container } from '../../../toolkit/assessment/policy-data.ts'
+import { isNameOfData, parseVariable, powerOf } from '../../../toolkit/assessment/variables.ts'
+import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import { evaluateApp } from '../../../toolkit/inspect/inspect.ts'
 import type { LiveResult } from '../../../toolkit/inspect/live-rows.ts'
 import { type AppFacts, toWorkload } from '../../../toolkit/inspect/releases.ts'
-import { reviewAccess, reviewOverrides } from '../../../toolkit/release/assessment/container.ts'
-import { findOtherIdentity } from '../../../toolkit/release/assessment/identity.ts'
-import type { Container } from '../../../toolkit/release/assessment/policy-data.ts'
-import {
-  isNameOfData,
-  parseVariable,
-  powerOf,
-} from '../../../toolkit/release/assessment/variables.ts'
-import { DISCLOSURE } from '../../../toolkit/release/release-info.ts'
 import { APP_ID } from '../../helper/kit.ts'
 import { configOf } from '../release/kit.ts'
 import { appOf, digestOf, type Env, envOf, setOf } from './kit.ts'

@@ -1,8 +1,8 @@
 /** Whatever one of four operators responds, every request of a batch gets its secret. */
 import { afterEach, expect, test, vi } from 'vitest'
 import { type Hex, toHex, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
-import type { HttpExchange, HttpResponse } from '../../../sdk/client/node-http.ts'
 import { startSecp256k1 } from '../../../sdk/crypto/secp256k1-mcl.ts'
+import type { HttpExchange, HttpResponse } from '../../../sdk/http/node-http.ts'
 import {
   DELEGATE_PATH,
   DELEGATE_TYPES,

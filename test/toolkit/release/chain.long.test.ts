@@ -10,7 +10,7 @@ import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { type AppReleases, readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { createChainReader } from '../../../sdk/chain/reader.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
-import { teamOf } from '../../../toolkit/release/plan-team.ts'
+import { teamOf } from '../../../toolkit/release/plan/plan-team.ts'
 import {
   type Devnet,
   deployDevnet,

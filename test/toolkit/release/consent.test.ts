@@ -1,14 +1,14 @@
 /** Releases that give the host a new permission, or replace the app's workload. */
 import { describe, expect, it } from 'vitest'
 import type { Release } from '../../../sdk/chain/types.ts'
-import { missingFlags } from '../../../toolkit/release/changes.ts'
-import { readReleaseFolder } from '../../../toolkit/release/folder.ts'
+import { missingFlags } from '../../../toolkit/chain/changes.ts'
+import { RELEASE_INFO } from '../../../toolkit/chain/release-info.ts'
+import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import {
   listHostWarnings,
   planPublication,
   planRollback,
-} from '../../../toolkit/release/plan-app.ts'
-import { RELEASE_INFO } from '../../../toolkit/release/release-info.ts'
+} from '../../../toolkit/release/plan/plan-app.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { claim } from '../../policy/prepare/volume-kit.ts'
 import { checkout, readerOf } from './kit.ts'

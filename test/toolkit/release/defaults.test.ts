@@ -2,11 +2,8 @@
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { parseImageReference } from '../../../policy/image.ts'
-import { addVariables, formatDeployment } from '../../../toolkit/release/deployment.ts'
-import {
-  findPlaceholder,
-  PLACEHOLDER_DIGEST,
-} from '../../../toolkit/release/registry/placeholder.ts'
+import { findPlaceholder, PLACEHOLDER_DIGEST } from '../../../toolkit/oci/placeholder.ts'
+import { addVariables, formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { runCli } from '../../kit/cli.ts'
 import { APP, checkout, configOf, podOf } from './kit.ts'
 

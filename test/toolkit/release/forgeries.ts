@@ -1,17 +1,17 @@
 /** What somebody can put into `secrets.jwe` with their own key and the repository's history. @module */
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption'
 import { compactDecrypt } from 'jose'
-import { formatSecretsFile, parseSecretsFile } from '../../../toolkit/release/secrets/file.ts'
-import { readDeveloperKey } from '../../../toolkit/release/secrets/keys.ts'
-import { resealVault } from '../../../toolkit/release/secrets/merge.ts'
-import { type Signer, signText } from '../../../toolkit/release/secrets/signature.ts'
+import { formatSecretsFile, parseSecretsFile } from '../../../toolkit/secrets/file.ts'
+import { readDeveloperKey } from '../../../toolkit/secrets/keys.ts'
+import { resealVault } from '../../../toolkit/secrets/merge.ts'
+import { type Signer, signText } from '../../../toolkit/secrets/signature.ts'
 import {
   changeTeam,
   digestOf,
   historyOf,
   startTeam,
   type Team,
-} from '../../../toolkit/release/secrets/team.ts'
+} from '../../../toolkit/secrets/team.ts'
 import { type Files, readerOf, WORDS } from './kit.ts'
 import { encodeUnsigned, keyIn, VAULT } from './unsigned.ts'
 

@@ -4,8 +4,8 @@ import { checkNetwork, parseTable } from '../../../kms/network/file.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { operatorsRow } from '../../../toolkit/inspect/chain-rows.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { applySettings, type SettingOptions } from '../../../toolkit/release/network/settings.ts'
-import { assessPinnedGuests } from '../../../toolkit/release/served-guests.ts'
+import { applySettings, type SettingOptions } from '../../../toolkit/network/settings.ts'
+import { assessPinnedGuests } from '../../../toolkit/release/publish/served-guests.ts'
 import { findMismatches } from '../../../toolkit/sim/rehearsal/network.ts'
 import {
   A,

@@ -3,10 +3,7 @@ import { bech32 } from '@scure/base'
 import { identityToRecipient } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
 import { isMnemonic } from '../../../sdk/crypto/mnemonic.ts'
-import {
-  isKnownMnemonic,
-  KNOWN_MNEMONICS,
-} from '../../../toolkit/release/secrets/known-mnemonics.ts'
+import { isKnownMnemonic, KNOWN_MNEMONICS } from '../../../toolkit/secrets/known-mnemonics.ts'
 import { APP, capitals, checkout, configOf, podOf, WORDS } from './kit.ts'
 
 const onMainnet = () => checkout({ 'eigenx.toml': configOf(APP).replace('31337', '1') })

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import { PLATFORMS, type Platform } from '../../../sdk/wire/platforms.ts'
-import { assessPinnedGuests } from '../../../toolkit/release/served-guests.ts'
+import { assessPinnedGuests } from '../../../toolkit/release/publish/served-guests.ts'
 
 type Settings = PublishedPolicy['settings']
 const FLAGS = { enforcesInitdata: true, bindsInitdata: false, hardenedBoot: true }

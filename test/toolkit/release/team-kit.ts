@@ -1,9 +1,9 @@
 /** People with keys, and plans against a chain in memory. @module */
 import { expect } from 'vitest'
 import type { Release } from '../../../sdk/chain/types.ts'
-import { missingFlags } from '../../../toolkit/release/changes.ts'
-import { readReleaseFolder } from '../../../toolkit/release/folder.ts'
-import { planPublication } from '../../../toolkit/release/plan-app.ts'
+import { missingFlags } from '../../../toolkit/chain/changes.ts'
+import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
+import { planPublication } from '../../../toolkit/release/plan/plan-app.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { type Checkout, checkout, committed, type Files, readerOf } from './kit.ts'
 import { VAULT } from './unsigned.ts'

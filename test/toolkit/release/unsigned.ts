@@ -1,15 +1,11 @@
 /** Writes `secrets.jwe` as versions before 0.4.0 did. test/upgrade opens their genuine files. @module */
 import { Encrypter } from 'age-encryption'
 import { CompactEncrypt } from 'jose'
-import { openSigned, parseSecretsFile } from '../../../toolkit/release/secrets/file.ts'
-import {
-  readDeveloperKey,
-  SECRETS_KEY,
-  type VaultKey,
-} from '../../../toolkit/release/secrets/keys.ts'
-import { KNOWN_TEAMS } from '../../../toolkit/release/secrets/known-teams.ts'
-import { verificationKeyOf } from '../../../toolkit/release/secrets/references.ts'
-import type { IndexedVault } from '../../../toolkit/release/secrets/vault.ts'
+import { openSigned, parseSecretsFile } from '../../../toolkit/secrets/file.ts'
+import { readDeveloperKey, SECRETS_KEY, type VaultKey } from '../../../toolkit/secrets/keys.ts'
+import { KNOWN_TEAMS } from '../../../toolkit/secrets/known-teams.ts'
+import { verificationKeyOf } from '../../../toolkit/secrets/references.ts'
+import type { IndexedVault } from '../../../toolkit/secrets/vault.ts'
 import { type Checkout, type Files, readerOf } from './kit.ts'
 
 export const VAULT = 'release/secrets.jwe'

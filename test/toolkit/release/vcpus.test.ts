@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { checkVcpus } from '../../../toolkit/release/vcpus.ts'
+import { checkVcpus } from '../../../toolkit/release/folder/vcpus.ts'
 import { checkout, podOf } from './kit.ts'
 
 const CLASS = 'kata-qemu-snp-runtime-rs'

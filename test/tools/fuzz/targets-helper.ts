@@ -22,7 +22,7 @@ import {
   parseStorageKey,
   parseTlsKey,
 } from '../../../sdk/client/responses.ts'
-import { parseDisclosedFiles } from '../../../toolkit/release/disclosed-files.ts'
+import { parseDisclosedFiles } from '../../../toolkit/chain/disclosed-files.ts'
 import { encodeAzureSnpJson, encodeAzureTdxJson } from '../../kit/azure-evidence.ts'
 import { encodeField, encodeResponse } from '../../kit/ttrpc-agent.ts'
 import { azureSnp, azureTdx, snp, tdx } from './issued.ts'

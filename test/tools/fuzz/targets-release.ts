@@ -4,19 +4,15 @@ import { encryptAge, readRecipient } from '../../../helper/logs/age.ts'
 import { parseKeystore } from '../../../kms/custody/keystore.ts'
 import { nameOf, parsePlace } from '../../../kms/releases/store.ts'
 import { toBase64Url, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { fingerprint, parseReleaseInfo, RELEASE_INFO } from '../../../toolkit/chain/release-info.ts'
 import { createDecrypter } from '../../../toolkit/logs/decrypt.ts'
 import { createEntryParser } from '../../../toolkit/logs/entries.ts'
-import { parseImageConfig } from '../../../toolkit/release/registry/image-config.ts'
-import {
-  fingerprint,
-  parseReleaseInfo,
-  RELEASE_INFO,
-} from '../../../toolkit/release/release-info.ts'
-import { parseEnvFile } from '../../../toolkit/release/secrets/env-file.ts'
-import { parseSecretsFile } from '../../../toolkit/release/secrets/file.ts'
-import { signText } from '../../../toolkit/release/secrets/signature.ts'
-import { changeTeam, scopeOf, startTeam } from '../../../toolkit/release/secrets/team.ts'
-import { parseSettings } from '../../../toolkit/release/settings.ts'
+import { parseImageConfig } from '../../../toolkit/oci/image-config.ts'
+import { parseSettings } from '../../../toolkit/release/prepare/settings.ts'
+import { parseEnvFile } from '../../../toolkit/secrets/env-file.ts'
+import { parseSecretsFile } from '../../../toolkit/secrets/file.ts'
+import { signText } from '../../../toolkit/secrets/signature.ts'
+import { changeTeam, scopeOf, startTeam } from '../../../toolkit/secrets/team.ts'
 import { JSON_TOKENS, json, ofText, type Target, total } from './kit.ts'
 
 const target = (name: string, seed: string | object, parse: (text: string) => unknown): Target => ({

@@ -19,9 +19,9 @@ import { equalBytes, parseAnyBase64, parseHex, tryJson } from '../../../sdk/byte
 import { type OperatorContracts, readOperatorSet } from '../../../sdk/chain/operators.ts'
 import { type ChainReader, createChainReader } from '../../../sdk/chain/reader.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
-import { requestWithRetry } from '../../../sdk/client/retry.ts'
 import { G2_BYTES, thresholdOf } from '../../../sdk/crypto/bls.ts'
 import { EigenxError, isEigenxError, refusalAsNothing } from '../../../sdk/errors.ts'
+import { requestWithRetry } from '../../../sdk/http/retry.ts'
 import type { CLIENT_FLAGS } from './flags.ts'
 
 export type Connection = Given<typeof CLIENT_FLAGS>

@@ -13,8 +13,8 @@ import { asRecord } from '../../../policy/prepare/resources.ts'
 import { isServiceLink } from '../../../policy/prepare/service-links.ts'
 import { isFiles, isInMemory, isScratch, SERVICE_ACCOUNT } from '../../../policy/prepare/volumes.ts'
 import { VOLUME_DEVICE_PATH } from '../../../policy/volume-device.ts'
-import type { Container } from '../assessment/policy-data.ts'
-import { listFields } from './baseline.ts'
+import type { Container } from '../../assessment/policy-data.ts'
+import { listFields } from '../folder/baseline.ts'
 
 /** A field, and a sentence on how the field differs from the release. */
 export type Difference = readonly [path: string, message: string]

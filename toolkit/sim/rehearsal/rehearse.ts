@@ -18,6 +18,7 @@ import { createClient } from '../../../sdk/client/client.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { layoutColumns } from '../../../sdk/node/terminal.ts'
+import { readEigenxToml } from '../../eigenx-toml.ts'
 import {
   type Io,
   makeOutputFolder,
@@ -26,15 +27,14 @@ import {
   UsageError,
   writeOutput,
 } from '../../io.ts'
-import { readEigenxToml } from '../../release/folder.ts'
-import { readNetwork } from '../../release/network/open.ts'
-import { runtimeClassFor } from '../../release/network-pins.ts'
-import { MANIFEST, type PrepareOptions, preparePod } from '../../release/prepare.ts'
-import { resealSecrets } from '../../release/secrets/edit.ts'
-import { readSecrets } from '../../release/secrets/store.ts'
-import { ONLY_WITH_SECURE_BOOT } from '../../release/served-guests.ts'
-import { settingsPath } from '../../release/settings.ts'
-import { createPaint, describeFindings } from '../../release/terminal.ts'
+import { readNetwork } from '../../network/open.ts'
+import { runtimeClassFor } from '../../release/prepare/network-pins.ts'
+import { MANIFEST, type PrepareOptions, preparePod } from '../../release/prepare/prepare.ts'
+import { settingsPath } from '../../release/prepare/settings.ts'
+import { ONLY_WITH_SECURE_BOOT } from '../../release/publish/served-guests.ts'
+import { resealSecrets } from '../../secrets/edit.ts'
+import { readSecrets } from '../../secrets/store.ts'
+import { createPaint, describeFindings } from '../../terminal.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from '../app.ts'
 import { describeFailure } from '../control.ts'
 import { type Devnet, startDevnet } from '../devnet.ts'

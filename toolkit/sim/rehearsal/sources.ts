@@ -9,7 +9,7 @@ import { METHODS } from '../../../certs/platforms.ts'
 import { isTable, parseTable, type Table } from '../../../kms/network/file.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { GUEST_LISTS, rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
-import { isPin, pinItems } from '../../release/pins.ts'
+import { isPin, pinItems } from '../../chain/pins.ts'
 import { rowOfTee, SIMULATED_IMAGES, type SimulatedTee } from '../vendor.ts'
 
 export type Replacement = { name: string; reason: string }

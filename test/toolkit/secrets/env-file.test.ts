@@ -1,0 +1,55 @@
+import dotenv from 'dotenv'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { parseEnvFile } from '../../../toolkit/secrets/env-file.ts'
+
+it.each([
+  ['A=1\n  \nB=2\n  # a note\nC=3\nD= \nE=5\n', { A: '1', B: '2', C: '3', D: '', E: '5' }],
+  ['# ours\r\nexport A = one # first\r\nB="two\r\nlines" # second', { A: 'one', B: 'two\nlines' }],
+  [`A="a\\nb"\nB='a\\nb'\nC=\`it's "x"\`\nD="#"`, { A: 'a\nb', B: 'a\\nb', C: `it's "x"`, D: '#' }],
+  [
+    `A='C:\\data\\'\nB='x'\nconstructor={"a":1}`,
+    { A: 'C:\\data\\', B: 'x', constructor: '{"a":1}' },
+  ],
+])('reads %j', (text, values) => {
+  expect(parseEnvFile(text, '.env')).toEqual(values)
+})
+
+it('reads any mix of valid lines as dotenv reads the whole file', () => {
+  const values = ['', ' ', 'x', 'a b', 'a=b', '"a\nB=1"', "'#'", 'x # y', '"a\\"b"', '"ü" ', "it's"]
+  const assignment = fc
+    .tuple(fc.constantFrom('A', ' B', 'export C', 'D '), fc.constantFrom(...values))
+    .map((parts) => parts.join('='))
+  const lines = fc.array(fc.oneof(assignment, fc.constantFrom('', ' \t', '  # "note')))
+  const property = fc.property(lines, fc.constantFrom('\n', '\r\n'), (all, end) => {
+    expect(parseEnvFile(all.join(end), '.env')).toEqual(dotenv.parse(all.join(end)))
+  })
+  fc.assert(property, { seed: 1, numRuns: 200 })
+})
+
+it.each([
+  'A: one',
+  'A',
+  '=one',
+  '1A=one',
+  'A B=one',
+  'A="one" two',
+  'A="one',
+  "A='it''s'",
+  '__proto__=one',
+  '\0\x1b[2J',
+])('refuses %j by its line, without quoting it', (line) => {
+  expect(() => parseEnvFile(`SECRET="s\ns"\n${line}\nB="b"`, '.env')).toThrow(
+    /^\.env, line 3: (expected NAME=value|the quote is not closed at the end of the value)$/,
+  )
+})
+
+it.each([
+  ['A=pass#word', /starts a comment/],
+  ['A=1\nA=2', /line 2: A overrides/],
+  [`A=\${B}`, /not expanded/],
+])('warns of %j', (text, warning) => {
+  const warnings: string[] = []
+  parseEnvFile(text, '.env', (message) => warnings.push(message))
+  expect(warnings).toEqual([expect.stringMatching(warning)])
+})

@@ -1,0 +1,175 @@
+/**
+ * Every setting of a release that is not its attested images' own. No name exempts a setting. Pure.
+ * @module
+ */
+import { repositoryOf } from '../../policy/image.ts'
+import { resolvePath, resolveSteps } from '../../policy/mount-path.ts'
+import type { ImageConfig } from '../../policy/prepare/container.ts'
+import { ALWAYS_OF_HOST } from '../../policy/prepare/host-scripts.ts'
+import { tryJson } from '../../sdk/bytes.ts'
+import { isPin } from '../chain/pins.ts'
+import { declaredEnv } from '../chain/release-info.ts'
+import {
+  DEFAULT_CAPABILITIES,
+  describeMount,
+  hasOwnCommand,
+  hasOwnDirectory,
+  listAccess,
+  ownVariables,
+  type PodContext,
+  shapeOf,
+  usesBootValue,
+} from './container.ts'
+import type { Container } from './policy-data.ts'
+import { type Assessed, SECRETS_LINE } from './release.ts'
+import { isCommit, parseVariable, type Variable } from './variables.ts'
+import { type Detail, uniqueLines } from './verdict.ts'
+import type { Workload } from './workload.ts'
+
+export const SOURCE_UNKNOWN = 'source unknown; can obtain the app key'
+
+/** An image with verified provenance. `config` is absent if its registry did not return it. */
+export type AttestedImage = { repository: string; commit: string; config: ImageConfig | undefined }
+export type AttestedImages = ReadonlyMap<string, AttestedImage>
+
+/** The settings of one container or, without `container`, of the whole pod. */
+export type Section = { container?: Container; heading: Detail; image: Detail[]; lines: Detail[] }
+
+/** @returns Nothing for one attested image that runs exactly as it was built. */
+export function listDifferences(
+  { release, reviews }: Assessed,
+  { containers, pod, settings }: Workload,
+  images: AttestedImages,
+): Section[] {
+  const values = Object.entries(release ? declaredEnv(release) : {})
+    .filter(([name]) => !isPin(name))
+    .map(([name, value]): Detail => {
+      const shown = name.includes('=') ? JSON.stringify(name) : name
+      const commits = containers.map(({ image }) => images.get(image)?.commit)
+      return commits.some((commit) => isCommit(value, commit))
+        ? ['public value set to the commit', describeCommit(shown, value)]
+        : ['public value', `${shown}=${value}`]
+    })
+  const lines = uniqueLines([
+    ...settings,
+    ...reviews.identity.flatMap((review): Detail[] => [
+      ['wallet', review.question],
+      ...review.lines,
+    ]),
+    ...values.sort(),
+    ...(release?.encryptedEnv ? [SECRETS_LINE] : []),
+  ])
+  const sections = containers.map((one) => compareContainer(one, pod, images.get(one.image)))
+  if (lines.length > 0) sections.push({ heading: ['pod', 'all containers'], image: [], lines })
+  return sections.length === 1 && sections[0]?.lines.length === 0 ? [] : sections
+}
+
+/** Without `attested`, no setting counts as the image's own, and the image's digest is a setting too. */
+export function compareContainer(
+  container: Container,
+  pod: PodContext,
+  attested?: AttestedImage,
+): Section {
+  const { name, stage, image, args, cwd } = container
+  const config = attested?.config
+  const { guarded, ...unguarded } = container
+  const lines: (Detail | false)[] = [
+    !hasOwnCommand(container, config) && ['command', JSON.stringify(args)],
+    !hasOwnDirectory(container, config) && ['directory', normalise(cwd)],
+    ...compareVariables(container, pod, attested).sort(),
+    ...compareMounts(container, config).sort(),
+    ...comparePrivileges(container, config),
+    // The strict review replaces the default one, so it must not show less.
+    ...listAccess(unguarded, pod)
+      .filter(([label]) => label !== 'host sets')
+      .sort(),
+    // Unsorted, so that a file's lines keep their order.
+    ...(guarded?.lines ?? []),
+  ]
+  const origin = attested
+    ? `${repositoryOf(image)} (built from ${attested.repository.toLowerCase()})`
+    : `${image} (${SOURCE_UNKNOWN})`
+  return {
+    container,
+    heading: ['container', stage === 'main' ? name : `${name} (${stage})`],
+    image: [['image', origin]],
+    lines: uniqueLines(lines.filter((line) => line !== false)),
+  }
+}
+
+const normalise = (path: string): string => `/${resolveSteps(path).join('/')}`
+
+/** The value changes with every release, but provenance covers it. */
+const describeCommit = (name: string, value: string): string => `${name} (${value.length} digits)`
+
+function compareVariables(container: Container, pod: PodContext, image?: AttestedImage): Detail[] {
+  const own = ownVariables(image?.config)
+  const variables = container.env.map(parseVariable)
+  const counts = new Map<string, number>()
+  for (const name of [...variables.map((one) => one.name), ...container.open_env])
+    counts.set(name, (counts.get(name) ?? 0) + 1)
+  const isOwn = ({ name, value }: Variable): boolean =>
+    image?.config !== undefined &&
+    own.get(name) === value &&
+    counts.get(name) === 1 &&
+    !usesBootValue(container, value)
+  return [
+    ...variables.flatMap((variable): Detail[] => {
+      const { name, value, isSealed } = variable
+      if (isSealed) return [['sealed', describeSealed(variable)]]
+      if (isOwn(variable)) return []
+      return isCommit(value, image?.commit)
+        ? [['set to the commit', describeCommit(name, value)]]
+        : [['variable', `${name}=${value}`]]
+    }),
+    ...[...own.keys()]
+      .filter((name) => !counts.has(name))
+      .map((name): Detail => ['variable removed', name]),
+    ...container.open_env.map(
+      (name): Detail => ['host sets', `${name} (${shapeOf(container, name, pod) ?? 'any word'})`],
+    ),
+    ...Object.keys(container.boot_values).map((name): Detail => ['host fills in', `$(${name})`]),
+  ]
+}
+
+/** Names the secret too, if the variable has another name. The reference's signature does not count. */
+function describeSealed({ name, value }: Variable): string {
+  const [, placeholder, payload = ''] = value.split('.')
+  const { name: secret = payload === '' ? placeholder : undefined } = Object(
+    tryJson(Buffer.from(payload, 'base64url')),
+  )
+  const isOther = typeof secret === 'string' && secret.split('/').at(-1) !== name
+  return isOther ? `${name} (the secret ${secret})` : name
+}
+
+function compareMounts({ mounts }: Container, image?: ImageConfig): Detail[] {
+  const declared = image?.volumes?.map(resolvePath) ?? []
+  return mounts
+    .filter(({ kind, destination, volume, read_only: isReadOnly }) =>
+      kind === 'image_volume'
+        ? isReadOnly || !declared.includes(resolvePath(destination))
+        : volume !== undefined || !ALWAYS_OF_HOST.includes(destination),
+    )
+    .map((mount) => describeMount({ ...mount, destination: normalise(mount.destination) }))
+}
+
+/** A user that the image gives by name is always listed, because only its layers have the ids. */
+function comparePrivileges(container: Container, image?: ImageConfig): (Detail | false)[] {
+  const { user, capabilities } = container
+  const ids = `${user.uid}:${[...new Set([user.gid, ...user.additional_gids])].join()}`
+  const own = image && (['', '0', 'root'].includes(image.user ?? '') ? '0:0' : image.user)
+  const added = capabilities.filter((name) => !DEFAULT_CAPABILITIES.includes(name))
+  const dropped = DEFAULT_CAPABILITIES.filter((name) => !capabilities.includes(name))
+  const limits = [
+    container.readonly_root && 'read-only root',
+    container.no_new_privileges && 'no new privileges',
+    dropped.length === DEFAULT_CAPABILITIES.length
+      ? 'no default capabilities'
+      : dropped.map((name) => `no ${name}`).join(', '),
+  ].filter(Boolean)
+  return [
+    ids !== own && ['user', ids],
+    ...added.toSorted().map((name): Detail => ['capability', name]),
+    limits.length > 0 && ['restrictions', limits.join(', ')],
+  ]
+}

@@ -1,0 +1,105 @@
+/** The containers of a pod with guarded start, as they run once the guard has changed them. Pure. @module */
+import { isUtf8 } from 'node:buffer'
+import {
+  type GuardedContainer,
+  type GuardTable,
+  type PinnedMount,
+  pathInContainer,
+} from '../../policy/guard-table.ts'
+import type { FileContents } from '../chain/disclosed-files.ts'
+import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
+import type { Container } from './policy-data.ts'
+import type { Detail } from './verdict.ts'
+
+/** Of one pod, which can mount one file many times. Further files count as not disclosed. */
+export const MAX_SHOWN_LINES = 10_000
+const MAX_SHOWN_BYTES = 512 * 1024
+
+export const WALLET_IN_VARIABLE = 'wallet in variable'
+
+/** @returns The file's lines, or `undefined` if the reader does not get to see them. */
+type Show = (sha256: string) => string[] | undefined
+
+/** @param table - Only if the policy enforces it: see `applyGuardedStart`. */
+export function applyGuard(
+  containers: readonly Container[],
+  table: GuardTable | undefined,
+  contents: FileContents,
+): Container[] {
+  const room = { lines: MAX_SHOWN_LINES, bytes: MAX_SHOWN_BYTES }
+  const show: Show = (sha256) => {
+    const bytes = contents.get(sha256)
+    if (bytes === undefined || bytes.length > room.bytes) return undefined
+    room.bytes -= bytes.length
+    const lines = bytes
+      .toString(isUtf8(bytes) ? 'utf8' : 'latin1')
+      .replace(/\n$/, '')
+      .split('\n')
+    room.lines -= lines.length
+    return room.lines < 0 ? undefined : lines
+  }
+  return containers.map((container) => {
+    const entry = table?.get(container.name)
+    return entry === undefined ? container : unmark(container, entry, show)
+  })
+}
+
+function unmark(
+  container: Container,
+  { variables, mounts }: GuardedContainer,
+  show: Show,
+): Container {
+  const secrets = new Map(variables.map(({ name, secret }) => [`${name}=`, secret]))
+  const pinned = new Set(mounts.map(({ destination }) => destination))
+  const described = mounts.map((mount) => describePinned(mount, show))
+  // The owner does not know a derived wallet, but could put it into a variable that the app reveals.
+  const wallets = variables.filter(({ secret }) => isMnemonicName(secret))
+  return {
+    ...container,
+    args: container.args.slice(1),
+    exec: container.exec.map((command) => command.slice(1)),
+    env: container.env.map((one) => (secrets.has(one) ? `${one}sealed.${secrets.get(one)}` : one)),
+    mounts: container.mounts.filter(
+      ({ destination, kind }) => !(pinned.has(destination) && kind.startsWith('file')),
+    ),
+    guarded: {
+      lines: [
+        // Only MNEMONIC is the app's wallet. The guard reads MNEMONIC_1 from the owner's secrets.
+        ...wallets.map(
+          ({ name, secret }): Detail =>
+            secret === MNEMONIC
+              ? [WALLET_IN_VARIABLE, name]
+              : ['sealed', `${name} (the secret ${secret})`],
+        ),
+        ...described.flatMap(({ lines }) => lines),
+      ],
+      hiddenFiles: described.flatMap(({ hiddenFiles }) => hiddenFiles),
+    },
+  }
+}
+
+function describePinned(mount: PinnedMount, show: Show): NonNullable<Container['guarded']> {
+  const lines: Detail[] = [['pinned mount', `${mount.destination} (group ${mount.group})`]]
+  const hiddenFiles: string[] = []
+  for (const file of mount.files) {
+    const path = pathInContainer(mount, file)
+    const mode = `mode ${file.mode.toString(8)}`
+    if ('secret' in file) {
+      hiddenFiles.push(path)
+      lines.push(
+        file.secret === MNEMONIC
+          ? ['wallet in file', `${path} (${mode})`]
+          : ['sealed file', `${path} (${mode}, the secret ${file.secret})`],
+      )
+      continue
+    }
+    const content = show(file.sha256)
+    if (content === undefined) hiddenFiles.push(path)
+    const label = content === undefined ? 'undisclosed file' : 'pinned file'
+    lines.push([label, `${path} (${mode}, SHA-256 ${file.sha256})`])
+    // The path and number keep equal lines apart, since a review lists each line once.
+    for (const [index, line] of (content ?? []).entries())
+      lines.push(['content', `${path}:${index + 1}: ${line}`])
+  }
+  return { lines, hiddenFiles }
+}

@@ -1,0 +1,206 @@
+/**
+ * Assesses one initdata document. It passes only if every part of it is understood, and nothing but
+ * its images and what is shown for review decides what runs. Pure.
+ * @module
+ */
+import { type EigenxConfig, parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { readGuardTable } from '../../policy/guard-table.ts'
+import { listLogRecipients } from '../../policy/judge/container-guard.ts'
+import { analyseFiles } from '../../policy/judge/judge.ts'
+import { splitPolicy } from '../../policy/read/rego.ts'
+import type { Finding, Initdata, PolicyAnalysis } from '../../policy/types.ts'
+import { bytesToHex } from '../../sdk/bytes.ts'
+import { unlessRefused } from '../../sdk/errors.ts'
+import type { FileContents } from '../chain/disclosed-files.ts'
+import {
+  describeContainer,
+  findHiddenCode,
+  listSharedPaths,
+  markFillable,
+  type PodContext,
+  reviewAccess,
+} from './container.ts'
+import { listFileSettings } from './file-settings.ts'
+import { applyGuard } from './guarded.ts'
+import { type Container, MAX_POLICY_DATA, PolicyData } from './policy-data.ts'
+import { parseVariable } from './variables.ts'
+import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
+
+/** An initdata document without its inflated text, of which a long history would hold too much. */
+export type Workload = {
+  sha384: string
+  /** `algorithm:hex`, as an attestation names it. */
+  digest: string
+  images: readonly string[]
+  /** Empty unless the policy is understood. */
+  containers: readonly Container[]
+  pod: PodContext
+  /** The settings of the whole pod that `--strict` puts up for review. */
+  settings: readonly Detail[]
+  config: EigenxConfig | undefined
+  logRecipients: readonly string[]
+  /** Everything that decides what its pods run. */
+  runs: readonly Detail[]
+  warnings: readonly string[]
+  /** Why it cannot pass, whatever the user accepts. */
+  problem: Verdict | undefined
+  reviews: readonly Review[]
+}
+
+/** Our rule sets that the assessment knows, and whether each enforces `env_shapes`. */
+export const RULE_SET_VERSIONS: ReadonlyMap<string, boolean> = new Map([
+  ['2', false],
+  ['3', false],
+  ['4', true],
+  ['5', true],
+])
+/** Operators refuse these findings in unpinned initdata. Here each is assessed by its field. */
+const ASSESSED_BY_FIELD: ReadonlySet<string> = new Set([
+  'BOOT_VALUES',
+  'ENV_OPEN',
+  'EXEC_ALLOWED',
+  'GUEST_SETTING_NOT_PINNED',
+  'HOST_FILE',
+  'HOST_FILES',
+])
+/** Refusals that make a release `failed`. Any other makes it `unknown`. */
+const WAYS_IN: ReadonlySet<string> = new Set([
+  'GUARD_NOT_ENFORCED',
+  'HOST_OPENS_SECRETS',
+  'HOST_POWER',
+  'IMAGE_CONTRADICTS',
+  'IMAGE_NOT_PINNED',
+  'IMAGE_SWAP',
+  'RULES_WITHDRAWN',
+  'SYSCTL',
+  'VOLUME_IN_HOST_FOLDER',
+  'WORKING_DIRECTORY',
+])
+
+/** @param files - The contents of pinned files, as far as they are known. */
+export function toWorkload(
+  { sha384, algorithm, digest, data }: Initdata,
+  files: FileContents = new Map(),
+): Workload {
+  const { analysis, findings } = analyseFiles(data)
+  const policy = readPolicy(data['policy.rego'], analysis)
+  const config = unlessRefused(() => parseStoredEigenxToml(data['eigenx.toml'] ?? ''))
+  const table = findings.some(({ code }) => code === 'GUARDED_START')
+    ? readGuardTable(data)
+    : undefined
+  const containers = applyGuard(markFillable(policy?.containers ?? []), table, files)
+  const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
+  const pod = {
+    enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
+    volumePaths,
+    sharedPaths: listSharedPaths(containers, volumePaths),
+  }
+  const listed = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
+  const open = findings.filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
+  const settings = listGuestSettings(data, findings)
+  const question = 'These files change how the guest pulls images or opens secrets. Is that safe?'
+  return {
+    sha384: bytesToHex(sha384),
+    digest: `${algorithm}:${bytesToHex(digest)}`,
+    images: listed.map(({ image }) => image?.reference ?? 'an image that the policy does not name'),
+    containers,
+    pod,
+    settings: [
+      ...listPolicySettings(analysis, policy),
+      ...listUnguarded(containers, config),
+      ...listFileSettings(data, config),
+    ],
+    config,
+    logRecipients: listLogRecipients(data),
+    runs: [
+      ...(policy
+        ? containers.flatMap((container) => describeContainer(container, pod))
+        : listed.flatMap(({ image, args, env }): Detail[] => [
+            ['image', image?.reference ?? 'not named'],
+            ['command', JSON.stringify(args)],
+            ...env.map((variable): Detail => ['variable', variable]),
+          ])),
+      ...describePolicy(analysis, policy),
+      ...linesOf('eigenx.toml', data),
+      ...settings,
+      ...open.flatMap(({ severity, code, path, message }): Detail[] =>
+        severity === 'refuse' ? [[code, `${path}: ${message}`]] : [],
+      ),
+    ],
+    warnings: [
+      ...open.flatMap(({ severity, code, message }) =>
+        severity === 'warn' ? `${code}: ${message}` : [],
+      ),
+      ...(analysis?.logsReadable ? ['The host can read whatever the app prints.'] : []),
+    ],
+    problem: findProblem(open, analysis, policy && containers, config),
+    reviews: [
+      ...containers.flatMap((container) => reviewAccess(container, pod) ?? []),
+      ...(settings.length > 0 ? [reviewOf(question, settings)] : []),
+    ],
+  }
+}
+
+function readPolicy(rego = '', analysis?: PolicyAnalysis): PolicyData | undefined {
+  const { name, version = '' } = analysis?.rules ?? {}
+  if (name !== 'eigenx-tee' || !RULE_SET_VERSIONS.has(version)) return undefined
+  const data = splitPolicy(rego)?.data
+  const isReadable = data?.ok && JSON.stringify(data.value).length <= MAX_POLICY_DATA
+  return isReadable ? PolicyData.safeParse(data.value).data : undefined
+}
+
+function findProblem(
+  findings: readonly Finding[],
+  analysis: PolicyAnalysis | undefined,
+  containers: readonly Container[] | undefined,
+  config: EigenxConfig | undefined,
+): Verdict | undefined {
+  // Under unknown rules, the findings about the policy's data prove nothing either way.
+  if (analysis?.rules === undefined || findings.some(({ code }) => code === 'RULES_UNREVIEWED'))
+    return unknown('has an agent policy whose rules this version does not know')
+  const refusals = findings.filter(({ severity }) => severity === 'refuse')
+  const way = refusals.find(({ code }) => WAYS_IN.has(code))
+  if (way !== undefined)
+    return failed(`leaves the host a way in: ${way.message.replace(/\.$/, '')}`)
+  const hidden = containers?.map(findHiddenCode).find(Boolean)
+  if (hidden !== undefined) return failed(hidden)
+  if (containers === undefined || refusals.length > 0)
+    return unknown('has a setting that this version cannot assess')
+  return config === undefined ? unknown('has no eigenx.toml that this version can read') : undefined
+}
+
+function describePolicy(analysis?: PolicyAnalysis, policy?: PolicyData): Detail[] {
+  const { rules, rulesSha256 = 'none' } = analysis ?? {}
+  const patterns = policy?.env_patterns.join(', ').replaceAll('_', ' ')
+  return [
+    ['agent policy', rules ? `${rules.name} ${rules.version}` : `unknown (${rulesSha256})`],
+    ...(patterns ? [['host adds variables', patterns] as const] : []),
+    ...listPolicySettings(analysis, policy),
+  ]
+}
+
+function listUnguarded(containers: readonly Container[], config?: EigenxConfig): Detail[] {
+  const hasSealed = containers.some(({ env }) => env.some((item) => parseVariable(item).isSealed))
+  return hasSealed && config?.containerGuard === undefined
+    ? [['container guard', 'not required, so the host may be able to leave variables sealed']]
+    : []
+}
+
+function listPolicySettings(analysis?: PolicyAnalysis, policy?: PolicyData): Detail[] {
+  return [
+    ...Object.entries(policy?.sysctls ?? {})
+      .sort()
+      .map((entry): Detail => ['sysctl', entry.join('=')]),
+    ...(analysis?.logsReadable ? [['logs', 'the host can read them'] as const] : []),
+  ]
+}
+
+/** The whole of `aa.toml` or `cdh.toml`, if it has a setting that only the developer may choose. */
+function listGuestSettings(data: Initdata['data'], findings: readonly Finding[]): Detail[] {
+  const isCustom = findings.some(({ code }) => code === 'GUEST_SETTING_NOT_PINNED')
+  return isCustom ? ['aa.toml', 'cdh.toml'].flatMap((name) => linesOf(name, data)) : []
+}
+
+/** A line that begins with `#` may lie inside a string of several lines, so none is left out. */
+const linesOf = (name: string, data: Initdata['data']): Detail[] =>
+  (data[name] ?? '').split(/\r?\n/).flatMap((line) => (line.trim() === '' ? [] : [[name, line]]))

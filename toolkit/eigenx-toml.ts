@@ -1,0 +1,27 @@
+/** Reads and rewrites an app's eigenx.toml. @module */
+import { parseStoredEigenxToml } from '../helper/config/eigenx-toml.ts'
+import { type Io, readIfThere, readInput, readTextInput, rewriteInput, UsageError } from './io.ts'
+
+const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
+const CARRIAGE_RETURN = 0x0d
+
+/** The text of the pod's eigenx.toml. @throws UsageError */
+export async function readEigenxToml(io: Io, path: string): Promise<string> {
+  const text = await (path === '-' ? readTextInput : readIfThere)(io, path, CONFIG)
+  if (text !== undefined) return text
+  throw new UsageError(`there is no ${path}: docs/reference/eigenx-toml.md has one to fill in`)
+}
+
+/** Keeps the file's line ends. @throws UsageError */
+export async function rewriteEigenxToml(
+  io: Io,
+  path: string,
+  [before, after]: readonly [string, string],
+): Promise<void> {
+  if (before === after) return
+  const hasCrLf = (await readInput(io, path, CONFIG)).includes(CARRIAGE_RETURN)
+  await rewriteInput(io, path, hasCrLf ? after.replaceAll('\n', '\r\n') : after)
+  const { mnemonic } = parseStoredEigenxToml(after)
+  if (mnemonic !== parseStoredEigenxToml(before).mnemonic)
+    io.err(`${path} now has mnemonic = "${mnemonic}". Commit it, and run "release prepare".`)
+}

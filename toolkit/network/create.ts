@@ -1,0 +1,173 @@
+/** `network create`: deploys what the chain lacks, then writes the network file. @module */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { requireDeploymentProxy, requireSupportedChain } from '../../kms/chain/log-contract.ts'
+import { isPending } from '../../kms/chain/steps.ts'
+import { whyAllRequestsAreRefused } from '../../kms/config/guest-images.ts'
+import { majorityOf } from '../../kms/config/operator-toml.ts'
+import { checkNetwork, NETWORK_FILE, type Network, type Table } from '../../kms/network/file.ts'
+import { arePublic, readChainId } from '../../kms/network/providers.ts'
+import {
+  deploymentSteps,
+  isRegistryDeployed,
+  type NetworkContracts,
+  type NetworkParameters,
+  networkContracts,
+} from '../../kms/network/registries.ts'
+import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
+import type { Address } from '../../sdk/chain/types.ts'
+import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { readSender, type SignerOptions } from '../chain/app-chain.ts'
+import { sendSteps, type Unsigned } from '../chain/send.ts'
+import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
+import { formatNetworkFile, formatWithinLimit, parseNetworkFile } from './file-text.ts'
+import { requireRpcUrls, withNetworkChain } from './open.ts'
+import { applySettings, type SettingOptions } from './settings.ts'
+
+/** Each reshare costs a transaction. */
+const RESHARE_SECONDS = 86_400
+/** A load-balanced provider may show a receipt this long before the new state. */
+const CATCH_UP_SECONDS = 12
+
+export type CreateOptions = SignerOptions &
+  SettingOptions & {
+    rpcUrl?: readonly string[]
+    owner?: Address
+    operator?: readonly Address[]
+    name: string
+    out: string
+  }
+
+export async function createNetwork(
+  io: Io,
+  options: CreateOptions,
+): Promise<Unsigned | { status: 'created'; network: Network }> {
+  const { name, out, operator: operators = [] } = options
+  const rpcUrls = requireRpcUrls(options.rpcUrl)
+  const sender = await readSender(options)
+  const founding = { owner: options.owner ?? sender.sender, operators, name }
+  const chainId = await readChainId(rpcUrls)
+  const contracts = await chooseContracts(io, founding, { chainId, rpcUrls })
+  const existing = await readExisting(io, out, chainId, contracts.operators.address)
+  const document = existing?.document ?? describe(chainId, rpcUrls, contracts)
+  const edited = checkNetwork(await applySettings(io, document, options), out)
+  // Before a contract is deployed.
+  formatWithinLimit(edited, out)
+  const network = existing === undefined ? requireHardenedBoot(io, edited, out) : edited
+  return withNetworkChain(network, rpcUrls, async ({ config, reader }) => {
+    await requireFinality(reader)
+    await requireSupportedChain(reader)
+    await requireDeploymentProxy(
+      reader,
+      'Deploy it first: https://github.com/Arachnid/deterministic-deployment-proxy. Nothing was sent.',
+    )
+    const replan = () => deploymentSteps(reader, contracts)
+    const hint = (from: Address): string =>
+      `Check that ${from} has ETH for gas, then run the same command again.`
+    const unsigned = await sendSteps(io, config.chain, sender, {
+      steps: await replan(),
+      replan,
+      hint,
+    })
+    if (unsigned !== undefined) return unsigned
+    for (let seconds = 0; (await replan()).some(isPending); seconds++) {
+      if (seconds === CATCH_UP_SECONDS)
+        throw new EigenxError(
+          'CHAIN_WRITE_FAILED',
+          'the RPC providers do not show the contracts: run the same command again',
+          { what: 'the contracts' },
+        )
+      await sleep(1000)
+    }
+    if (existing === undefined || formatNetworkFile(existing) !== formatNetworkFile(network))
+      await writeOutput(io, out, formatNetworkFile(network))
+    return { status: 'created' as const, network }
+  })
+}
+
+/** Repeating the command that created a network on the first versions must not create another one. */
+async function chooseContracts(
+  io: Io,
+  founding: NetworkParameters,
+  chain: { chainId: number; rpcUrls: readonly string[] },
+): Promise<NetworkContracts> {
+  const first = networkContracts(founding, 1)
+  const reader = createChainReader({ ...chain, quorum: majorityOf(chain.rpcUrls) })
+  const exists = await isRegistryDeployed(reader, first.operators.address).finally(reader.close)
+  if (!exists) return networkContracts(founding)
+  io.err(
+    'note: this network exists already, on version 1 of the contracts. Another --name creates a new one on version 2.',
+  )
+  return first
+}
+
+/** @throws UsageError if the file is another network's */
+async function readExisting(
+  io: Io,
+  path: string,
+  chainId: number,
+  avs: Address,
+): Promise<Network | undefined> {
+  const text = await readIfThere(io, path, NETWORK_FILE)
+  if (text === undefined) return undefined
+  const network = parseNetworkFile(text, path)
+  const { chain, contracts } = network.config
+  if (chain.chainId === chainId && contracts.avs === avs) return network
+  throw new UsageError(
+    `${path} describes another network: the chain, --owner, --operator or --name differs; add operators with "network allow", or choose another --out`,
+  )
+}
+
+function describe(
+  chainId: number,
+  rpcUrls: readonly string[],
+  { log, apps, operators }: NetworkContracts,
+): Table {
+  const avs = operators.address
+  return {
+    network: { version: 1 },
+    chain: { chain_id: chainId, ...(arePublic(rpcUrls) && { rpc_urls: rpcUrls }) },
+    contracts: {
+      allocation_manager: avs,
+      key_registrar: avs,
+      app_controller: apps.address,
+      epoch_log: log.address,
+      avs,
+      operator_set_id: 0,
+    },
+    epoch: { genesis: true, reshare_seconds: RESHARE_SECONDS },
+  }
+}
+
+/**
+ * The default of a new network, unless `--set` decides otherwise or admits stock images, or it would
+ * refuse every guest that the command lists.
+ */
+function requireHardenedBoot(io: Io, network: Network, path: string): Network {
+  const { document, config } = network
+  if (config.attestation.allowSelfAssertedInitdata) return network
+  const attestation = { require_hardened_boot: true, ...document.attestation }
+  const strict = checkNetwork({ ...document, attestation }, path)
+  const servesAny = (one: Network): boolean =>
+    whyAllRequestsAreRefused(one.config, io.now().getTime() / 1000) === undefined
+  if (servesAny(strict) || !servesAny(network)) return strict
+  io.err(
+    'warning: no listed guest has a hardened boot, so this network does not require one. Once one has, run "network update --set attestation.require_hardened_boot=true".',
+  )
+  return network
+}
+
+async function requireFinality(reader: ChainReader): Promise<void> {
+  await reader.latestBlock()
+  await reader.pinnedBlock().catch((cause: unknown) => {
+    if (!isEigenxError(cause, 'CHAIN_UNAVAILABLE')) throw cause
+    throw new EigenxError(
+      cause.code,
+      `The RPC providers have no ${reader.finality} block.`,
+      cause.details,
+      {
+        hint: 'Operators and pods decide at that block. Use providers or a chain that report one. Nothing was sent.',
+        cause,
+      },
+    )
+  })
+}

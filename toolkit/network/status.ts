@@ -1,0 +1,141 @@
+/** `network status`: the failure tolerance of a set, for anybody with its network file. @module */
+import { guestName } from '../../kms/config/guests.ts'
+import { describeDifferences } from '../../kms/config/policy-diff.ts'
+import { hashPolicy, publishPolicy } from '../../kms/config/published-policy.ts'
+import { domainOf } from '../../kms/config/to-policy.ts'
+import { compareWithList } from '../../kms/epoch/rules/member-list.ts'
+import { activeEpochOf, surveyOnce } from '../../kms/peer/survey.ts'
+import { assessMemberList, assessProviders } from '../../kms/telemetry/dependencies.ts'
+import { type Dependency, tenantName } from '../../kms/telemetry/fields.ts'
+import { MASTER_KEY, type SetView } from '../../kms/telemetry/set-view.ts'
+import { bytesToHex, lowerHex, parseHex } from '../../sdk/bytes.ts'
+import { followLog } from '../../sdk/chain/follow-log.ts'
+import { readOperatorSet } from '../../sdk/chain/operators.ts'
+import type { OperatorSet } from '../../sdk/chain/types.ts'
+import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { sleep } from '../../sdk/http/retry.ts'
+import type { Winner } from '../../sdk/protocol/log.ts'
+import type { CertifiedOutput, Domain } from '../../sdk/protocol/types.ts'
+import type { Io } from '../io.ts'
+import { selectGuests } from './guests.ts'
+import { type NetworkChain, type NetworkOptions, readNetwork, withNetworkChain } from './open.ts'
+
+/** Below the threshold no checkpoint is offered, and replaying years of the log takes too long. */
+const LOG_TIMEOUT_MS = 30_000
+const MAX_DIFFERENCES = 16
+
+export type NetworkStatus = SetView & {
+  chainId: number
+  /** The final block at which the operator set was read. */
+  block: number
+  /** Whether every active epoch was verified against the EpochLog. */
+  verified: boolean
+  /** The caller's own RPC providers. */
+  providers: readonly Dependency[]
+  /** How the registry differs from the file's exact member list, if it has one. */
+  memberList?: Dependency | undefined
+  /** By reachable operator, how its policy differs from the file's; `null` if it publishes none. */
+  differences: Readonly<Record<string, readonly string[] | null>>
+  /** The names of the guests that `guest` selects. */
+  selected: readonly string[]
+}
+
+/** @throws EigenxError CHAIN_*, OPERATOR_SET_INVALID; CONTRACT_UNEXPECTED for another key than the pinned one */
+export async function readNetworkStatus(
+  io: Io,
+  options: NetworkOptions & { guest?: readonly string[] },
+): Promise<NetworkStatus> {
+  const network = await readNetwork(io, options.network)
+  const selected: string[] = []
+  for (const wanted of options.guest ?? [])
+    selected.push(...(await selectGuests(io, network.document, '--guest', wanted)).map(guestName))
+  const policy = publishPolicy(network.config)
+  const reference = { policy, hash: hashPolicy(policy), isNetworkFile: true }
+  return withNetworkChain(network, options.rpcUrl, async (chain) => {
+    const { config, reader } = chain
+    const today = await readOperatorSet(reader, config.contracts)
+    const logs = await Promise.all(
+      [undefined, ...config.delegation].map(async (platform) => ({
+        key: platform === undefined ? MASTER_KEY : tenantName(platform),
+        ...(await readActive(chain, domainOf(config, platform), today)),
+      })),
+    )
+    for (const { key, failure } of logs)
+      if (failure !== undefined)
+        io.err(
+          `warning: the EpochLog of key ${key} could not be evaluated (${failure}). Its epoch and threshold are those that most operators report.`,
+        )
+    requirePinnedKey(pinOf(network), logs[0]?.output)
+    const keys = logs.map(({ key, output }) => ({ key, active: output && activeEpochOf(output) }))
+    const { policies, ...set } = await surveyOnce(today.operators, keys, {
+      reference: () => reference,
+    })
+    const differences = set.operators
+      .filter(({ reachable }) => reachable)
+      .map(({ operator }) => {
+        const own = policies.get(operator)
+        return [operator, own ? describeDifferences(policy, own, MAX_DIFFERENCES) : null]
+      })
+    const list = config.epoch.exactMembers
+    const registered = today.operators.map(({ address }) => lowerHex(address))
+    return {
+      ...set,
+      memberList: assessMemberList(list && compareWithList(list, registered, today.operators))[0],
+      differences: Object.fromEntries(differences),
+      selected,
+      chainId: config.chain.chainId,
+      block: Number(today.block.number),
+      verified: logs.every(({ failure }) => failure === undefined),
+      providers: assessProviders(reader.providers?.() ?? [], config.chain.quorum),
+    }
+  })
+}
+
+/** The active epoch of a key, as the EpochLog certifies it. */
+export async function readActive(
+  { network, reader, config }: NetworkChain,
+  domain: Domain,
+  today: OperatorSet,
+): Promise<{ output?: Winner | undefined; failure?: string }> {
+  const done = new AbortController()
+  // With the pin, a checkpoint can be taken although the providers have pruned the DKG's state.
+  const masterPublicKey = domain.delegation ? undefined : parseHex(pinOf(network) ?? '', 96)
+  try {
+    const followed = await Promise.race([
+      followLog({
+        reader,
+        domain,
+        contracts: config.contracts,
+        today,
+        memory: {},
+        masterPublicKey,
+      }),
+      sleep(LOG_TIMEOUT_MS, done.signal),
+    ])
+    if (followed === undefined) return { failure: `it takes over ${LOG_TIMEOUT_MS / 1000} s` }
+    const { log, finalized, latest } = followed
+    const output = log.winners.findLast(
+      ({ output }) => output.vetoBy < finalized.timestamp && output.activateAt <= latest.timestamp,
+    )
+    return { output }
+  } catch (error) {
+    if (!isEigenxError(error)) throw error
+    return { failure: error.shortMessage }
+  } finally {
+    done.abort()
+  }
+}
+
+const pinOf = ({ masterPublicKey, config }: NetworkChain['network']): string | undefined =>
+  masterPublicKey ?? config.epoch.masterPublicKey
+
+function requirePinnedKey(pinned: string | undefined, active: CertifiedOutput | undefined): void {
+  if (pinned === undefined || active === undefined || bytesToHex(active.output.mpk) === pinned)
+    return
+  throw new EigenxError(
+    'CONTRACT_UNEXPECTED',
+    'the EpochLog certifies another master public key than the network file pins',
+    { contract: 'EpochLog', call: 'master public key' },
+    { hint: 'Either the file or your RPC providers are wrong.' },
+  )
+}

@@ -1,0 +1,185 @@
+/**
+ * Pulls from one repository. Sources: OCI distribution specification 1.1, and the token protocol of
+ * the distribution project (`distribution/docs/content/spec/auth/token.md`).
+ * @module
+ */
+import { createHash } from 'node:crypto'
+import { createReadStream } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import * as z from 'zod'
+import type { ImageReference } from '../../policy/image.ts'
+import { tryJson } from '../../sdk/bytes.ts'
+import { configInvalid } from '../../sdk/errors.ts'
+import type { HttpRequest, HttpResponse } from '../../sdk/http/node-http.ts'
+import { requestWithRetry } from '../../sdk/http/retry.ts'
+import { isSecureUrl } from '../../sdk/loopback.ts'
+import { DOCKER_REGISTRY, findAccount, hostOf, TOKEN_USER } from './accounts.ts'
+
+const JSON_LIMITS = { timeoutMs: 10_000, maxBytes: 4 * 1024 ** 2 }
+const LAYER_LIMITS = { timeoutMs: 600_000, maxBytes: 64 * 1024 ** 3 }
+const MAX_REDIRECTS = 10
+const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308]
+const HEADERS = {
+  'user-agent': 'eigenx-tee',
+  accept: [
+    'application/vnd.oci.image.index.v1+json',
+    'application/vnd.docker.distribution.manifest.list.v2+json',
+    'application/vnd.oci.image.manifest.v1+json',
+    'application/vnd.docker.distribution.manifest.v2+json',
+    '*/*',
+  ].join(', '),
+}
+const CAUSES: Readonly<Record<number, string>> = {
+  401: 'the login is missing or wrong',
+  403: 'access is denied, or the login has expired (with ECR after 12 hours)',
+  404: 'it has no such image',
+  429: 'its rate limit is reached',
+}
+const token = z
+  .string()
+  .regex(/^[!-~]*$/)
+  .nullish()
+const Tokens = z.looseObject({ token, access_token: token })
+
+export type Registry = {
+  /** Of the image, for messages. */
+  name: string
+  json(path: string): Promise<{ digest: string; value: unknown }>
+  /** Writes a blob to a file and verifies it. */
+  save(digest: string, file: string): Promise<void>
+  refusal(cause: string): Error
+  hasResponded(): boolean
+}
+
+type Endpoint = Pick<Registry, 'refusal'> & {
+  host: string
+  repository: string
+  peer: string
+  /** Why configured logins could not be used. */
+  loginFaults: Set<string>
+}
+type Transfer = Pick<HttpRequest, 'timeoutMs' | 'maxBytes' | 'consume'>
+
+export function openRegistry({ domain, path }: ImageReference): Registry {
+  const host = hostOf(domain ?? DOCKER_REGISTRY)
+  const repository = host === DOCKER_REGISTRY && !path.includes('/') ? `library/${path}` : path
+  const name = [domain, path].filter(Boolean).join('/')
+  const loginFaults = new Set<string>()
+  const refusal = (cause: string): Error =>
+    configInvalid(name, `cannot read the image ${name} from its registry: ${cause}`, {
+      hint: 'Check the reference and `docker login`, or give the configuration with --image-config.',
+    })
+  const endpoint = { host, repository, refusal, loginFaults, peer: `the registry ${host}` }
+  // As with Docker, a registry on this machine needs no TLS.
+  const scheme = /^(?:localhost|127\.[0-9.]+)(?::|$)/.test(host) ? 'http' : 'https'
+  let authorization: string | undefined
+  let hasResponded = false
+  const get = async (resource: string, transfer: Transfer): Promise<Uint8Array> => {
+    const url = `${scheme}://${host}/v2/${repository}/${resource}`
+    if (!URL.canParse(url)) throw refusal('its address is invalid')
+    let response = await follow(endpoint, new URL(url), authorization, transfer)
+    hasResponded = true
+    // A token can expire between layers. Only a challenge from the registry's origin gets the
+    // login.
+    if (response.status === 401 && response.origin === new URL(url).origin) {
+      authorization = await authorize(
+        endpoint,
+        String(response.headers?.['www-authenticate'] ?? ''),
+      )
+      response = await follow(endpoint, new URL(url), authorization, transfer)
+    }
+    return bodyOf(endpoint, response)
+  }
+  return {
+    name,
+    refusal,
+    hasResponded: () => hasResponded,
+    json: async (resource) => {
+      const bytes = await get(resource, JSON_LIMITS)
+      const digest = `sha256:${createHash('sha256').update(bytes).digest('hex')}`
+      // The digest in a request for referrers names their subject, not the response.
+      if (/^(?!referrers\/).*sha256:/.test(resource) && !resource.endsWith(digest))
+        throw refusal('what it sends has another digest')
+      return { digest, value: tryJson(bytes) }
+    },
+    save: async (digest, file) => {
+      await get(`blobs/${digest}`, { ...LAYER_LIMITS, consume: (body) => writeFile(file, body) })
+      const hash = createHash('sha256')
+      for await (const chunk of createReadStream(file)) hash.update(chunk)
+      if (`sha256:${hash.digest('hex')}` !== digest) throw refusal('a layer has another digest')
+    },
+  }
+}
+
+/** Credentials stay with the first origin: layers are often redirected to presigned storage URLs. */
+async function follow(
+  { peer, refusal }: Endpoint,
+  first: URL,
+  authorization: string | undefined,
+  transfer: Transfer,
+): Promise<HttpResponse & { origin: string }> {
+  let url = first
+  for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
+    const headers = {
+      ...HEADERS,
+      ...(authorization && url.origin === first.origin && { authorization }),
+    }
+    const response = await requestWithRetry({
+      method: 'GET',
+      url: url.href,
+      headers,
+      peer,
+      ...transfer,
+    })
+    const location = response.headers?.location?.toString()
+    if (!REDIRECTS.includes(response.status) || !location)
+      return { ...response, origin: url.origin }
+    const next = URL.canParse(location, url.href) ? new URL(location, url) : undefined
+    if (next === undefined || !/^https?:$/.test(next.protocol))
+      throw refusal('a redirect is invalid')
+    if (!isSecureUrl(next.href)) throw refusal('it redirects to a server without TLS')
+    url = next
+  }
+  throw refusal(`it redirects more than ${MAX_REDIRECTS} times`)
+}
+
+function bodyOf({ refusal, loginFaults }: Endpoint, { status, body }: HttpResponse): Uint8Array {
+  if (status === 200) return body
+  const cause = `${CAUSES[status] ?? 'the request failed'} (HTTP ${status})`
+  throw refusal([cause, ...([401, 403, 404].includes(status) ? loginFaults : [])].join('; '))
+}
+
+/** @param challenge - `Bearer realm="…",service="…",scope="…"`, or `Basic …`. */
+async function authorize(endpoint: Endpoint, challenge: string): Promise<string | undefined> {
+  const account = await findAccount(endpoint, (cause) => endpoint.loginFaults.add(cause))
+  const basic =
+    account && `Basic ${Buffer.from(`${account.user}:${account.secret}`).toString('base64')}`
+  const bearer = /(?:^|,)\s*bearer (.*)/i.exec(challenge)?.[1]
+  if (bearer === undefined) return basic
+  const field = (name: string): string | undefined =>
+    new RegExp(`\\b${name}=(?:"([^"]*)"|([^\\s,]+))`, 'i').exec(bearer)?.slice(1).join('')
+  // The registry names the server that gets the password.
+  const realm = field('realm') ?? ''
+  if (!URL.canParse(realm) || !isSecureUrl(realm))
+    throw endpoint.refusal('it wants the password sent to a server without TLS')
+  const wanted = {
+    service: field('service') ?? '',
+    scope: field('scope') ?? `repository:${endpoint.repository}:pull`,
+  }
+  const url = new URL(realm)
+  for (const [key, value] of Object.entries(wanted)) url.searchParams.set(key, value)
+  const grant = { grant_type: 'refresh_token', client_id: 'eigenx-tee', ...wanted }
+  const response = await (account?.user === TOKEN_USER
+    ? requestWithRetry({
+        ...JSON_LIMITS,
+        method: 'POST',
+        url: realm,
+        peer: endpoint.peer,
+        headers: { ...HEADERS, 'content-type': 'application/x-www-form-urlencoded' },
+        body: String(new URLSearchParams({ ...grant, refresh_token: account.secret })),
+      })
+    : follow(endpoint, url, basic, JSON_LIMITS))
+  const { data } = Tokens.safeParse(tryJson(bodyOf(endpoint, response)))
+  if (data === undefined) throw endpoint.refusal('its token server returned no token')
+  return `Bearer ${data.token || data.access_token || ''}`
+}

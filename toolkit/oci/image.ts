@@ -1,0 +1,130 @@
+/**
+ * What decides how an image runs, read from its registry: its configuration, users and groups.
+ * Source: OCI image specification 1.1.
+ * @module
+ */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import * as z from 'zod'
+import type { ImageReference } from '../../policy/image.ts'
+import type { ImageConfig } from '../../policy/prepare/container.ts'
+import { isEigenxError } from '../../sdk/errors.ts'
+import type { RegistryImage } from '../io.ts'
+import { openRegistry, type Registry } from './client.ts'
+import { openFileSystem } from './file-system.ts'
+import { parseImageConfig } from './image-config.ts'
+import { LayerError, scanLayer } from './layer.ts'
+import { findPlaceholder } from './placeholder.ts'
+
+const descriptor = z.looseObject({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/) })
+const platform = z.looseObject({
+  os: z.string(),
+  architecture: z.string(),
+  variant: z.string().optional(),
+})
+const Index = z.looseObject({
+  manifests: z.array(descriptor.extend({ platform: platform.optional() })),
+})
+const Manifest = z.looseObject({
+  config: descriptor,
+  layers: z.array(descriptor.extend({ mediaType: z.string().optional() })).max(512),
+})
+const RootFs = z.looseObject({ rootfs: z.looseObject({ diff_ids: z.array(z.string()) }) })
+
+/**
+ * Reads layers only for a reference with a digest.
+ * @param warn - Receives the reason why a registry is unreachable.
+ * @returns `undefined` in that case, so that the rest of a manifest can be checked offline.
+ * @throws EigenxError CONFIG_INVALID with what the registry did
+ */
+export async function readImage(
+  reference: ImageReference,
+  warn: (message: string) => void = () => {},
+  { layers } = { layers: true },
+): Promise<RegistryImage | undefined> {
+  const placeholder = findPlaceholder(reference)
+  if (placeholder !== undefined) return placeholder
+  const registry = openRegistry(reference)
+  try {
+    const { digest, value } = await registry.json(
+      `manifests/${reference.digest ?? reference.tag ?? 'latest'}`,
+    )
+    const manifest = Manifest.parse(await chooseManifest(registry, value))
+    const blob = await registry.json(`blobs/${manifest.config.digest}`)
+    const config = parseImageConfig(blob.value, registry.name)
+    if (reference.digest === undefined || !layers) return { digest, config }
+    const { volumes = [] } = config
+    // Volumes that cannot be inspected count as filled: the guest would refuse the host's copies.
+    const files = manifest.layers.some(({ mediaType }) => mediaType?.endsWith('+encrypted'))
+      ? { filledVolumes: volumes, isEncrypted: true }
+      : await readFiles(
+          registry,
+          manifest.layers,
+          volumes,
+          RootFs.safeParse(blob.value).data?.rootfs.diff_ids,
+        )
+    return { digest, config: { ...config, ...files } }
+  } catch (error) {
+    if (error instanceof LayerError) throw registry.refusal(error.message)
+    if (error instanceof z.ZodError) throw registry.refusal('its manifest is malformed')
+    if (!isEigenxError(error, 'AGENT_UNREACHABLE') && !isEigenxError(error, 'TIMEOUT')) throw error
+    if (registry.hasResponded()) throw registry.refusal(error.shortMessage)
+    warn(error.shortMessage)
+    return undefined
+  }
+}
+
+/**
+ * Writes the layer of an image that has exactly one, as an image built FROM scratch does.
+ * @throws EigenxError
+ */
+export async function saveOnlyLayer(reference: ImageReference, file: string): Promise<void> {
+  const registry = openRegistry(reference)
+  const { value } = await registry.json(
+    `manifests/${reference.digest ?? reference.tag ?? 'latest'}`,
+  )
+  const [layer, ...more] =
+    Manifest.safeParse(await chooseManifest(registry, value)).data?.layers ?? []
+  if (layer === undefined || more.length > 0)
+    throw registry.refusal('it does not have exactly one layer; export its files and pass those')
+  await registry.save(layer.digest, file)
+}
+
+async function chooseManifest(registry: Registry, top: unknown): Promise<unknown> {
+  const manifests = Index.safeParse(top).data?.manifests
+  if (manifests === undefined) return top
+  const fitting = manifests.filter(
+    (one) => one.platform?.os === 'linux' && one.platform.architecture === 'amd64',
+  )
+  // Runtimes select the baseline variant, not amd64/v3.
+  const own = fitting.find(({ platform }) => (platform?.variant || 'v1') === 'v1') ?? fitting[0]
+  if (own === undefined) throw registry.refusal('it has no image for linux/amd64')
+  return (await registry.json(`manifests/${own.digest}`)).value
+}
+
+async function readFiles(
+  registry: Registry,
+  layers: readonly { digest: string }[],
+  volumes: readonly string[],
+  diffIds: readonly string[] = [],
+): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes'>> {
+  const folder = await mkdtemp(join(tmpdir(), 'eigenx-layer-'))
+  const file = join(folder, 'layer')
+  let saved = ''
+  const root = openFileSystem(
+    layers.map(({ digest }, index) => async (wanted) => {
+      if (saved !== digest) await registry.save(digest, file)
+      saved = digest
+      return scanLayer(file, wanted, diffIds[index])
+    }),
+  )
+  try {
+    const [passwd, group] = [await root.read('/etc/passwd'), await root.read('/etc/group')]
+    const filledVolumes: string[] = []
+    for (const volume of volumes) if (await root.hasFilesIn(volume)) filledVolumes.push(volume)
+    return { passwd, group, filledVolumes }
+  } finally {
+    await rm(folder, { recursive: true, force: true })
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * Reads the folder that `release prepare` and `secrets` write, and validates it as operators and
+ * pods will: a release whose pods cannot start costs gas and downtime.
+ * @module
+ */
+
+import { dirname, join } from 'node:path'
+import * as z from 'zod'
+import {
+  type EigenxConfig,
+  parseEigenxToml,
+  parseStoredEigenxToml,
+} from '../../../helper/config/eigenx-toml.ts'
+import { MAX_INITDATA_ENCODED, parseInitdata } from '../../../policy/initdata/parse.ts'
+import { brokerPort } from '../../../policy/judge/guest-settings.ts'
+import { judgePolicy } from '../../../policy/judge/judge.ts'
+import { releaseDemand } from '../../../policy/judge/release.ts'
+import { MAX_YAML_CHARACTERS } from '../../../policy/prepare/pod-yaml.ts'
+import type { Initdata } from '../../../policy/types.ts'
+import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import { EMPTY_POLICY } from '../../../sdk/chain/release-event.ts'
+import { readJsonDocument } from '../../../sdk/node/documents.ts'
+import { type AppLabel, parseAppLabel } from '../../chain/app-label.ts'
+import { listPinnedHashes } from '../../chain/disclosed-files.ts'
+import { checkGenerationsPin } from '../../chain/generations.ts'
+import { homeOf } from '../../chain/release-info.ts'
+import { type Io, readIfThere, readInput, UsageError } from '../../io.ts'
+import { checkUsable, hasEntry, opensReference } from '../../secrets/listing.ts'
+import { findReferences } from '../../secrets/references.ts'
+import { readSecrets, type StoredSecrets } from '../../secrets/store.ts'
+import { Baseline } from './baseline.ts'
+import { type HostAccess, listHostAccess } from './host-access.ts'
+import { listPermissions, type Permission } from './host-consent.ts'
+import { imageNameOf } from './plan-workload.ts'
+import { findMissingSecrets } from './secret-use.ts'
+
+const POD_FILE = { field: 'the release’s pod.yaml', maxBytes: 2 * MAX_YAML_CHARACTERS }
+export const RELEASE_FILE = { field: 'a file of the release', maxBytes: MAX_INITDATA_ENCODED }
+
+const ReleaseJson = z.strictObject({
+  imageDigest: z.string(),
+  registry: z.string(),
+  publicEnv: z.record(z.string(), z.string()),
+  /** The names in publicEnv that came from the release settings; others were added by hand. */
+  fromSettings: z.array(z.string()).optional(),
+  /** For an app_id with capitals: SHA-384 of earlier initdata that spelled it the same. */
+  sameAppIdAs: z.array(z.string()).optional(),
+  /** Publishing discloses the initdata. */
+  disclose: z.boolean().optional(),
+  /** The setting `strict` of eigenx.release.toml. */
+  strict: z.boolean().optional(),
+  /** `Kind/name` */
+  workload: z.string().optional(),
+  /** Codes of the host permissions that an option of `release prepare` granted. */
+  allowHost: z.array(z.string()).optional(),
+  baseline: Baseline.optional(),
+})
+export type ReleaseJson = z.infer<typeof ReleaseJson>
+
+/** As commit 6951a60 wrote it. Its containerPolicy repeats what the initdata pin covers. */
+const FirstReleaseJson = ReleaseJson.pick({ imageDigest: true, publicEnv: true })
+  .extend({ containerPolicy: z.strictObject({ args: z.unknown(), env: z.unknown() }) })
+  .transform(
+    ({ imageDigest, publicEnv }): ReleaseJson => ({ imageDigest, registry: '', publicEnv }),
+  )
+
+export type ReleaseFolder = {
+  config: EigenxConfig
+  label: AppLabel
+  /** `homeOf` its parent. */
+  home: string
+  content: ReleaseContent
+  initdata: Initdata
+  secrets: StoredSecrets
+  /** Digests of all containers' images. */
+  images: readonly string[]
+  /** `imageNameOf` each. */
+  imageNames: readonly string[]
+  /** `Kind/name`, unless an earlier version prepared the folder. */
+  workload: string | undefined
+  hostAccess: readonly HostAccess[]
+  permissions: readonly Permission[] | undefined
+  allowHost: readonly string[]
+  strict: boolean
+  /** SHA-384 of every initdata that is known to spell app_id as `config` does. */
+  sameAppIdAs: readonly string[]
+  disclose?: boolean | undefined
+  /** The prepared manifest, if the release pins files. */
+  podYaml?: string | undefined
+}
+
+/** @returns `undefined` if the folder has none. @throws UsageError */
+export async function readReleaseJson(io: Io, folder: string): Promise<ReleaseJson | undefined> {
+  const path = join(folder, 'release.json')
+  const text = await readIfThere(io, path, RELEASE_FILE)
+  if (text === undefined) return undefined
+  const { data = FirstReleaseJson.safeParse(tryJson(text)).data, problem } = readJsonDocument(
+    ReleaseJson,
+    text,
+  )
+  if (data !== undefined) return data
+  throw new UsageError(
+    `${path} is not as it was written: ${problem}; repair it, since it may hold pins`,
+  )
+}
+
+/** For commands that only need to know the app. */
+export async function readFolderConfig(
+  io: Io,
+  folder: string,
+): Promise<Pick<ReleaseFolder, 'config' | 'initdata'>> {
+  const initdata = parseInitdata(await readInput(io, join(folder, 'initdata.toml'), RELEASE_FILE))
+  const toml = initdata.data['eigenx.toml']
+  if (toml === undefined)
+    throw new UsageError(`${folder} has no eigenx.toml: give it to "release prepare" with --config`)
+  return { initdata, config: parseStoredEigenxToml(toml) }
+}
+
+/** @throws UsageError; EigenxError of the files' parsers */
+export async function readReleaseFolder(io: Io, folder: string): Promise<ReleaseFolder> {
+  const { config, initdata } = await readFolderConfig(io, folder)
+  const json = await readReleaseJson(io, folder)
+  if (json === undefined)
+    throw new UsageError(`${folder} has no release.json: run "release prepare"`)
+  const secrets = await readSecrets(io, folder)
+  const { imageDigest, registry, publicEnv, sameAppIdAs = [] } = json
+  const { encryptedEnv } = secrets
+  const content = { imageDigest, registry, publicEnv, encryptedEnv, containerPolicy: EMPTY_POLICY }
+  const demand = releaseDemand({ app: config.appId, ...content })
+  const verdict = judgePolicy({ initdata, demand, allowDigestOnly: false })
+  const { findings, analysis } = verdict
+  const refusal = findings.find(({ severity }) => severity === 'refuse')
+  if (refusal !== undefined) {
+    const cause = (await explainLineEnds(io, folder)) ?? refusal.message
+    throw new UsageError(`${folder}: no pod of it would get a key. ${cause}`)
+  }
+  return {
+    config,
+    label: parseAppLabel(initdata.data['eigenx.toml'] ?? ''),
+    home: homeOf(dirname(folder)),
+    content,
+    initdata,
+    secrets,
+    images: [...new Set(analysis?.containers.flatMap(({ image }) => image?.digest ?? []))],
+    imageNames:
+      analysis?.containers.flatMap(({ image }) => imageNameOf(image?.reference ?? '') ?? []) ?? [],
+    workload: json.workload,
+    hostAccess: listHostAccess(verdict),
+    permissions: listPermissions(initdata),
+    allowHost: json.allowHost ?? [],
+    strict: json.strict === true,
+    sameAppIdAs: [...sameAppIdAs, bytesToHex(initdata.sha384)],
+    disclose: json.disclose,
+    podYaml:
+      listPinnedHashes(initdata.data).length > 0
+        ? await readIfThere(io, join(folder, 'pod.yaml'), POD_FILE)
+        : undefined,
+  }
+}
+
+/** Initdata is hashed byte for byte, and Git on Windows converts line ends at checkout. */
+export async function explainLineEnds(io: Io, folder: string): Promise<string | undefined> {
+  const bytes = await readInput(io, join(folder, 'initdata.toml'), RELEASE_FILE)
+  if (!Buffer.from(bytes).includes('\r\n')) return undefined
+  return 'initdata.toml has CRLF line ends, which change its hash. Add "initdata.toml -text" to .gitattributes, and run "release prepare" again.'
+}
+
+/** Also refuses a folder whose pods would get their key but not their secrets. */
+export async function readPublishableFolder(io: Io, folder: string): Promise<ReleaseFolder> {
+  const release = await readReleaseFolder(io, folder)
+  const { secrets, initdata } = release
+  checkUsable(folder, secrets, parseEigenxToml(initdata.data['eigenx.toml'] ?? ''))
+  checkGenerationsPin(release.config, release.content)
+  const isPublic = (entry: string): boolean => Object.hasOwn(release.content.publicEnv, entry)
+  const lacking = (what: string): Error =>
+    new UsageError(
+      `${folder}: the pod needs ${what}, which its secrets lack; set the secret, or run "release prepare" again`,
+    )
+  for (const { name, isCertain } of findMissingSecrets(initdata.data, secrets))
+    if (isCertain) throw lacking(name)
+  if (brokerPort(initdata.data) === undefined) return release
+  for (const reference of findReferences(initdata.data['policy.rego'] ?? ''))
+    if ((await opensReference(secrets, reference)) === false) throw lacking('a sealed value')
+  const uris = (initdata.data['cdh.toml'] ?? '').matchAll(
+    /(?<=^|\n)[^#\n]*["']kbs:\/\/\/([\w./-]+)["']/g,
+  )
+  for (const [, entry = ''] of uris)
+    if (hasEntry(secrets, entry) === false && !isPublic(entry)) throw lacking(entry)
+  return release
+}

@@ -1,0 +1,204 @@
+/**
+ * Which of the host's new permissions need `--allow-host`. Pure.
+ *
+ * A permission that the manifest asks for needs the flag only with `strict = true`. An option of
+ * `release prepare` that a checkout has lost always needs the flag.
+ *
+ * Logs, log recipients, exec probes and image swaps never do: they exist only through an option of
+ * `release prepare`, which is the consent. Nor does a new volume, whose data no release has protected.
+ * `release prepare` refuses a volume in a host's folder.
+ * @module
+ */
+import * as z from 'zod'
+import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
+import { readGuardTable } from '../../../policy/guard-table.ts'
+import { HELPER_CONTAINER, INITDATA_FOLDER } from '../../../policy/prepare/helper.ts'
+import { STRONG_CAPABILITIES } from '../../../policy/read/eigenx-data.ts'
+import { splitPolicy } from '../../../policy/read/rego.ts'
+import type { Initdata } from '../../../policy/types.ts'
+import { fingerprint, type ReleaseInfo } from '../../chain/release-info.ts'
+import { findReferences } from '../../secrets/references.ts'
+import {
+  codeOf,
+  type HostAccess,
+  idsInAnyContainer,
+  NO_IMAGE_SWAP,
+  UNGUARDED,
+} from './host-access.ts'
+
+/**
+ * One variable, path or capability, of a container or of the pod as a whole. Unlike the id of a `HostAccess`, it does
+ * not change with a finding's wording, the order of containers or the other names of a list.
+ */
+export type Permission = {
+  code: string
+  id: string
+  /** Ids of wider permissions that include it. */
+  includedIn: readonly string[]
+  /** It counts only against a record with this id: a new or renamed container has none. */
+  container?: string
+}
+
+type Candidate = {
+  config: EigenxConfig
+  initdata: Initdata
+  hostAccess: readonly HostAccess[]
+  permissions: readonly Permission[] | undefined
+  /** Codes that an option of `release prepare` has allowed. */
+  allowHost: readonly string[]
+  images: readonly string[]
+  strict: boolean
+}
+
+const Names = z.array(z.string()).default([])
+const PolicyData = z.object({
+  env_patterns: Names,
+  image_swap: z.boolean().optional(),
+  containers: z.array(
+    z.object({
+      name: z.string(),
+      open_env: Names,
+      capabilities: Names,
+      boot_values: z.record(z.string(), z.unknown()).default({}),
+      mounts: z.array(z.object({ destination: z.string(), kind: z.string() })).default([]),
+    }),
+  ),
+})
+
+/** What the manifest grants. `undefined` for a policy with other rules than ours. */
+export function listPermissions(initdata: Initdata): Permission[] | undefined {
+  const policy = readPolicy(initdata)
+  if (policy === undefined) return undefined
+  const ofContainers = policy.containers.flatMap((one) => {
+    const container = idOf('CONTAINER', one.name)
+    return [
+      ...permissionsOf(one, ''),
+      { code: 'CONTAINER', id: container, includedIn: [], container },
+      ...permissionsOf(one, `${one.name} `).map((permission) => ({ ...permission, container })),
+    ]
+  })
+  const links = [idOf('ENV_PATTERN', 'service_links')]
+  const patterns = policy.env_patterns.map((name) =>
+    permissionOf('ENV_PATTERN', name, name === 'kubernetes_links' ? links : []),
+  )
+  return [...new Map([...patterns, ...ofContainers].map((one) => [one.id, one])).values()]
+}
+
+/** @param scope - Precedes each name. */
+function permissionsOf(
+  {
+    name,
+    open_env,
+    boot_values,
+    capabilities,
+    mounts,
+  }: z.infer<typeof PolicyData>['containers'][number],
+  scope: string,
+): Permission[] {
+  const all = (code: string, names: readonly string[]): Permission[] =>
+    names.map((one) => permissionOf(code, scope + one))
+  return [
+    ...all('ENV_OPEN', open_env),
+    ...all('BOOT_VALUES', Object.keys(boot_values)),
+    ...all(
+      'CONTAINER_PRIVILEGED',
+      capabilities.filter((one) => STRONG_CAPABILITIES.includes(one)),
+    ),
+    ...mounts.flatMap(({ kind, destination: path }) => {
+      // `--with-helper` is the consent to the one folder that its sidecar needs.
+      if (name === HELPER_CONTAINER && path === INITDATA_FOLDER) return []
+      const wider = foldersOf(path).map((folder) => idOf('HOST_FILES', scope + folder))
+      // A mount by subPath has either kind, depending on whether the pod has sealed variables.
+      if (kind === 'files')
+        return permissionOf('HOST_FILES', scope + path, [...wider, idOf('HOST_FILE', scope + path)])
+      return kind === 'file' ? permissionOf('HOST_FILE', scope + path, wider) : []
+    }),
+  ]
+}
+
+/**
+ * The codes of the permissions that the candidate's manifest adds.
+ * @param before - The record of the release that the candidate would replace.
+ */
+export function findGrown(before: ReleaseInfo, candidate: Candidate): string[] {
+  const { initdata, permissions = [], hostAccess } = candidate
+  const { host, permissions: held } = before
+  if (host === undefined) return []
+  const accesses = withoutHelper(hostAccess, initdata)
+  const grown =
+    held === undefined
+      ? [...new Set(permissions.map(({ code }) => code))].filter((code) =>
+          hasGrown(code, host, accesses),
+        )
+      : permissions
+          .filter(({ container }) => container === undefined || held.includes(container))
+          .filter(({ id, includedIn }) => ![id, ...includedIn].some((one) => held.includes(one)))
+          .map(({ code }) => code)
+  return [...new Set(grown)]
+}
+
+/** @returns For each code that needs consent, how to avoid that change. */
+export function findUnasked(before: ReleaseInfo, candidate: Candidate): Map<string, string> {
+  const { config, initdata, allowHost, images, strict } = candidate
+  const { host } = before
+  if (host === undefined) return new Map()
+  const grown = strict ? findGrown(before, candidate) : []
+  const unasked = new Map(grown.map((code) => [code, 'undo that change of the manifest']))
+  const keep = (line: string): string => `write ${line} under [prepare] in eigenx.release.toml`
+  const hadSwap = host.some((id) => codeOf(id) === 'IMAGE_SWAP')
+  if (hadSwap && images.length > 1 && readPolicy(initdata)?.image_swap !== true)
+    unasked.set(NO_IMAGE_SWAP, keep('allow_image_swap = true'))
+  const wasClosed =
+    before.volume?.name === config.volume?.name && !host.some((id) => codeOf(id) === 'BLANK_VOLUME')
+  if (wasClosed && config.volume?.create) unasked.set('BLANK_VOLUME', keep('volume_create = false'))
+  const hasSealed = findReferences(initdata.data['policy.rego'] ?? '').length > 0
+  if (before.guard === true && config.containerGuard === undefined && hasSealed)
+    unasked.set(UNGUARDED, keep('guarded_start = true, require_guard = true or logs_to'))
+  for (const code of allowHost) unasked.delete(code)
+  return unasked
+}
+
+function readPolicy({ data }: Initdata): z.infer<typeof PolicyData> | undefined {
+  const read = splitPolicy(data['policy.rego'] ?? '')?.data
+  const policy = PolicyData.safeParse(read?.ok === true && read.value).data
+  const table = readGuardTable(data)
+  // The host cannot change the files of a pinned mount.
+  const containers = (policy?.containers ?? []).map((one) => {
+    const pinned = table?.get(one.name)?.mounts.map(({ destination }) => destination) ?? []
+    return { ...one, mounts: one.mounts.filter(({ destination }) => !pinned.includes(destination)) }
+  })
+  return policy && { ...policy, containers }
+}
+
+function withoutHelper(accesses: readonly HostAccess[], initdata: Initdata): HostAccess[] {
+  const index = readPolicy(initdata)?.containers.findIndex(({ name }) => name === HELPER_CONTAINER)
+  return accesses.filter(
+    ({ text }) =>
+      !(text.startsWith(`Container ${(index ?? -1) + 1}:`) && text.includes(INITDATA_FOLDER)),
+  )
+}
+
+/** Records of 0.3.1 and earlier have only ids of findings, so a changed one may be a narrower one. */
+function hasGrown(code: string, before: readonly string[], after: readonly HostAccess[]): boolean {
+  const count = (kind: string): [added: number, removed: number] => {
+    const spellings = after.filter(({ id }) => codeOf(id) === kind).map(idsInAnyContainer)
+    const added = spellings.filter((ids) => !ids.some((id) => before.includes(id)))
+    const removed = before.filter((id) => codeOf(id) === kind && !spellings.flat().includes(id))
+    return [new Set(added.map(([first]) => first)).size, removed.length]
+  }
+  const [added, removed] = count(code)
+  // With its first sealed variable, a pod gets single files in place of a folder.
+  return added > removed && !(code === 'HOST_FILE' && count('HOST_FILES')[1] > 0)
+}
+
+const idOf = (code: string, name: string): string => fingerprint(`${code} ${name}`).slice(0, 8)
+
+const permissionOf = (code: string, name: string, includedIn: string[] = []): Permission => ({
+  code,
+  id: idOf(code, name),
+  includedIn,
+})
+
+/** The path and its ancestors. */
+const foldersOf = (path: string): string[] =>
+  path.split('/').map((_, end, parts) => parts.slice(0, end + 1).join('/') || '/')

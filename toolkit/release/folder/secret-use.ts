@@ -1,0 +1,167 @@
+/** Compares the secrets that a prepared pod uses with those that its folder has. Pure. @module */
+import * as z from 'zod'
+import { makeFinding } from '../../../policy/findings.ts'
+import { listSecretsOf, readGuardTable } from '../../../policy/guard-table.ts'
+import { PLACEHOLDER } from '../../../policy/prepare/marker.ts'
+import { isSealed } from '../../../policy/prepare/resources.ts'
+import { splitPolicy } from '../../../policy/read/rego.ts'
+import type { Finding, Initdata } from '../../../policy/types.ts'
+import { entryOf, isMnemonicName, MNEMONIC } from '../../secrets/entries.ts'
+import { hasEntry, listStored } from '../../secrets/listing.ts'
+import { secretNamedBy } from '../../secrets/references.ts'
+import type { StoredSecrets } from '../../secrets/store.ts'
+
+export const OPT_IN = 'guarded_start = true under [prepare] in eigenx.release.toml'
+/** Two attestations, and Azure's attester waits three seconds for each report. */
+const AZURE_SECONDS_EACH = 6
+/** Compose's `${NAME}` and `${NAME:-default}` anywhere in a value, or `$NAME` as the whole value. */
+const SHELL_PLACEHOLDER = /\$\{([A-Za-z_]\w{0,127})[-:?+}]|^\$([A-Z_][A-Z\d_]*)$/
+
+const PolicyData = z.object({
+  containers: z.array(
+    z.object({ name: z.string(), args: z.array(z.string()), env: z.array(z.string()) }),
+  ),
+})
+
+type Data = Initdata['data']
+type Containers = z.infer<typeof PolicyData>['containers']
+type Variable = { container: string; name: string; value: string }
+
+export type SecretUse = {
+  data: Data
+  secrets: StoredSecrets
+  /** The attestation methods that the pod may use. */
+  methods: readonly string[]
+  /** `NAME=value` entries of the pod's images, which the developer did not write. */
+  imageVariables: readonly string[]
+}
+
+export function checkSecretUse({ data, secrets, methods, imageVariables }: SecretUse): Finding[] {
+  const containers = readContainers(data)
+  const variables = listVariables(containers)
+  const written = variables.filter(
+    ({ name, value }) => !imageVariables.includes(`${name}=${value}`),
+  )
+  return [
+    ...written.flatMap(checkPlaceholder),
+    ...checkEmbedded(containers, written, secrets),
+    ...checkUnused(data, variables, secrets),
+    ...(methods.some(isAzure) ? checkUnsealingTime(variables) : []),
+  ]
+}
+
+/** The secrets that the guard would not get. `isCertain` is false if the folder cannot be listed. */
+export function findMissingSecrets(
+  data: Data,
+  secrets: StoredSecrets,
+): { container: string; name: string; isCertain: boolean }[] {
+  return [...(readGuardTable(data) ?? [])].flatMap(([container, entry]) =>
+    listSecretsOf(entry).flatMap((name) => {
+      const has = hasEntry(secrets, name) || hasEntry(secrets, entryOf(name, 'kbs'))
+      return name === MNEMONIC || has ? [] : { container, name, isCertain: has === false }
+    }),
+  )
+}
+
+export function checkGuardSecrets(data: Data, secrets: StoredSecrets, folder: string): Finding[] {
+  return findMissingSecrets(data, secrets).map(({ container, name, isCertain }) => {
+    const message = isCertain
+      ? `${folder} has no secret for sealed.${name}. Run "secrets set ${name}".`
+      : `sealed.${name} is not checked: the secrets in ${folder} cannot be listed.`
+    return makeFinding(isCertain ? 'refuse' : 'warn', 'SEALED_VALUE_UNKNOWN', container, message)
+  })
+}
+
+/** Why the CDH cannot open a sealed variable, and what to do. */
+export function explainUnopened(value: string, folder: string): string {
+  const name = PLACEHOLDER.exec(value)?.[1]
+  if (name === undefined)
+    return `No secret in ${folder} opens this value. Set it, and write sealed.NAME or the reference that "secrets list" prints.`
+  if (isMnemonicName(name))
+    return `A container gets the app’s wallet in a variable only with guarded start. Write ${OPT_IN}.`
+  return `${folder} has no secret of that name for containers. Run "secrets set ${name}", without --app-only.`
+}
+
+function readContainers(data: Data): Containers {
+  const policy = splitPolicy(data['policy.rego'] ?? '')?.data
+  return PolicyData.parse(policy?.ok === true && policy.value).containers
+}
+
+function listVariables(containers: Containers): Variable[] {
+  return containers.flatMap(({ name: container, env }) =>
+    env.map((entry) => {
+      const [name = '', value = ''] = entry.split(/=(.*)/s)
+      return { container, name, value }
+    }),
+  )
+}
+
+function checkPlaceholder({ container, name, value }: Variable): Finding[] {
+  const [, braced, wanted = braced] = SHELL_PLACEHOLDER.exec(value) ?? []
+  if (wanted === undefined) return []
+  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. For a secret, write sealed.${wanted} as the whole value.`
+  return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)]
+}
+
+/** Finds `sealed.NAME` in a command or inside a longer value, such as `postgres://app:sealed.PASSWORD@db`. */
+function checkEmbedded(
+  containers: Containers,
+  variables: readonly Variable[],
+  secrets: StoredSecrets,
+): Finding[] {
+  const names = [MNEMONIC, ...listStored(secrets).map(({ name }) => name)]
+  const placeholders = new Set(names.map((name) => `sealed.${name}`))
+  const check = (path: string, subject: string, text: string, hint: string): Finding[] => {
+    const found = text.match(/\bsealed\.\w+/g)?.find((word) => placeholders.has(word))
+    if (found === undefined) return []
+    const message = `${subject} holds the public text ${found}, because only a variable’s whole value becomes a secret. ${hint}`
+    return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', path, message)]
+  }
+  return [
+    ...variables
+      .filter(({ value }) => !isSealed(value))
+      .flatMap(({ container, name, value }) =>
+        check(`${container}.env.${name}`, name, value, 'Store the whole value as one secret.'),
+      ),
+    ...containers.flatMap(({ name, args }) =>
+      check(`${name}.command`, 'The command', args.join(' '), 'Pass the secret in a variable.'),
+    ),
+  ]
+}
+
+/** With guarded start, any secret may be meant for `getSecret` alone, so an unused one is no warning. */
+function checkUnused(
+  data: Data,
+  variables: readonly Variable[],
+  secrets: StoredSecrets,
+): Finding[] {
+  const table = readGuardTable(data)
+  const used = new Set([
+    ...variables.flatMap(({ value }) => (isSealed(value) ? secretNamedBy(value) : [])),
+    ...[...(table?.values() ?? [])].flatMap(listSecretsOf),
+  ])
+  const unused = listStored(secrets)
+    .filter(({ delivery }) => delivery !== 'resource' && (table || delivery !== 'app-only'))
+    .flatMap(({ name }) => (used.has(name) || isMnemonicName(name) ? [] : name))
+  const [first] = unused
+  if (first === undefined) return []
+  const isShadowed = variables.some(({ name }) => unused.includes(name))
+  const otherwise = table
+    ? 'getSecret() needs no entry.'
+    : 'For getSecret() alone, set a secret with --app-only.'
+  const message = `No container gets ${unused.join(', ')}. For a variable, add { name: ${first}, value: sealed.${first} } to a container’s env. ${otherwise}`
+  return [
+    makeFinding(table && !isShadowed ? 'info' : 'warn', 'SECRET_UNUSED', 'secrets.jwe', message),
+  ]
+}
+
+const isAzure = (method: string): boolean => method.startsWith('az-')
+
+function checkUnsealingTime(variables: readonly Variable[]): Finding[] {
+  const sealed = variables.flatMap(({ container, value }) => (isSealed(value) ? container : []))
+  return [...new Set(sealed)].map((container) => {
+    const seconds = AZURE_SECONDS_EACH * sealed.filter((one) => one === container).length
+    const message = `On Azure the CDH needs about ${seconds} seconds to unseal this container’s variables, and Kata’s create_container_timeout allows 60 by default, including the image pull. Write each value as sealed.NAME, and ${OPT_IN}. Or set the secrets with --app-only, and call getSecret().`
+    return makeFinding('warn', 'UNSEALING_SLOW', `${container}.env`, message)
+  })
+}

@@ -1,0 +1,222 @@
+/**
+ * What a release changes in the app's secrets, and whether the user intended it. `secrets set` and
+ * `secrets rm` are consent, unless the chain has a later change of that secret. Pure.
+ * @module
+ */
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import { type Change, differences, stale, walletChange, withoutFlag } from '../../chain/changes.ts'
+import { fingerprint, parseReleaseInfo, type SecretsSummary } from '../../chain/release-info.ts'
+import { isMnemonicName, MNEMONIC, nameOfEntry } from '../../secrets/entries.ts'
+import { earlierVersions, FIRST_VERSION, timeOf, versionsByName } from '../../secrets/lineage.ts'
+import type { StoredSecrets } from '../../secrets/store.ts'
+import { walletChangedAt } from './history.ts'
+import { compareTeams, teamOf, UNSIGNED } from './plan-team.ts'
+
+/** Older than every vault, also than one without an index. */
+const NO_SECRETS: SecretsSummary = { revision: fingerprint(''), updatedAt: -1, entries: {} }
+
+type SecretChange = Change & { name: string }
+
+/** For one secret: how the folder's version relates to the one on chain. */
+type Relation = {
+  /** The folder's version was made from the chain's. */
+  follows: boolean
+  /** It follows, or it was written later. */
+  isIntended: boolean
+}
+
+/** The record of the folder's secrets for the release that replaces `head`. */
+export function summaryToPublish(
+  head: ReleaseContent | undefined,
+  secrets: StoredSecrets,
+): SecretsSummary | undefined {
+  const { listing, index, encryptedEnv } = secrets
+  const known = head && summaryOf(head, index?.base)
+  // A forged index beside the same ciphertext would mislead the next plan.
+  if (head?.encryptedEnv === encryptedEnv)
+    return compareTeams(head, secrets).isVouched ? listing?.summary : (known ?? listing?.summary)
+  // The time stays, so that no older checkout brings removed secrets back.
+  if (head && encryptedEnv === '') return { ...NO_SECRETS, updatedAt: known?.updatedAt ?? 0 }
+  return listing?.summary
+}
+
+export function describeFirstSecrets(content: ReleaseContent, secrets: StoredSecrets): Change[] {
+  const summary = secrets.isUnverified === true ? undefined : summaryOf(content)
+  return [
+    ...(secrets.isUnverified === true ? [UNSIGNED] : []),
+    ...(summary ? compareEntries(NO_SECRETS, summary) : []),
+    { subject: 'wallet', action: 'add', detail: summary ? walletOf(summary) : 'unknown source' },
+  ]
+}
+
+/** A rollback is consent to the earlier release's secrets, but not to another wallet. */
+export function compareRestoredSecrets(
+  before: ReleaseContent,
+  after: ReleaseContent,
+  base?: SecretsSummary,
+): Change[] {
+  if (before.encryptedEnv === after.encryptedEnv) return []
+  const [old, next] = [summaryOf(before, base), summaryOf(after, base)]
+  const restored = 'restores the value of the earlier release'
+  if (old === undefined || next === undefined)
+    return [
+      { ...incomparable(false), detail: `${restored} for all secrets, including any ${MNEMONIC}` },
+    ]
+  const changes = compareEntries(old, next).map((change) => {
+    if (change.action !== 'remove') return { ...change, detail: restored }
+    return isMnemonicName(change.name) ? needsRemoval(change) : change
+  })
+  return [...changes, ...describeUnversioned(old, next), ...compareWallets(old, next)]
+}
+
+export function compareFolderSecrets(
+  head: ReleaseContent,
+  content: ReleaseContent,
+  secrets: StoredSecrets,
+): Change[] {
+  if (head.encryptedEnv === content.encryptedEnv) return []
+  const isSigned = teamOf(head) !== undefined
+  // After a signed file, even a genuine unsigned one is a step back.
+  const isDowngrade = isSigned && secrets.jwe !== undefined && secrets.team === undefined
+  const changes = compareClaims(head, content, secrets, isSigned)
+  if (secrets.isUnverified === true || isDowngrade)
+    return [UNSIGNED, ...changes.filter(({ requires }) => requires !== undefined)]
+  if (changes.length > 0) return changes
+  if (secrets.team === undefined || compareTeams(head, secrets).isVouched)
+    return [{ subject: 'secret', action: 'change', detail: 'the same values, encrypted again' }]
+  const detail = 'encrypted again; only secrets.jwe itself says that the values are the same'
+  return [{ subject: 'secret', action: 'unknown', detail }]
+}
+
+/** The changes according to the folder's index. @param isSigned - The chain records a team. */
+function compareClaims(
+  head: ReleaseContent,
+  content: ReleaseContent,
+  secrets: StoredSecrets,
+  isSigned: boolean,
+): Change[] {
+  const { index, jwe } = secrets
+  const [old, next] = [summaryOf(head, index?.base), summaryOf(content)]
+  // Vaults without an index record no history, so between two of them only the user knows the order.
+  const predatesIndex = jwe !== undefined && (index === undefined || index.base !== undefined)
+  const isUnordered = predatesIndex && (old?.updatedAt ?? 0) <= 0
+  if (old === undefined || next === undefined) {
+    // A ciphertext from `encrypt` is always a whole environment, and never has a listing.
+    const isExternal = jwe === undefined && next === undefined
+    const isUnlisted = Object.keys(old?.entries ?? {}).length === 0
+    const losesNothing = isExternal && isUnlisted && !isSigned
+    return [incomparable(!isUnordered && !losesNothing)]
+  }
+  const isDescendant = index?.history.includes(old.revision) === true
+  const relate = (name: string): Relation =>
+    isDescendant ? { follows: true, isIntended: true } : relateByVersion(name, old, next, secrets)
+  const remaining = new Set(Object.keys(next.entries).map(nameOfEntry))
+  const entries = compareEntries(old, next).map((change) => {
+    const { name, action } = change
+    if (action !== 'remove') return change
+    const { follows, isIntended } = relate(name)
+    // `secrets rm` has always left the reference behind.
+    const wasRemoved =
+      isIntended || (isUnordered && Object.hasOwn(secrets.listing?.references ?? {}, name))
+    return (remaining.has(name) ? follows : wasRemoved) ? change : needsRemoval(change)
+  })
+  const unversioned = isDescendant ? [] : describeUnversioned(old, next)
+  const reverted = [
+    ...entries.filter(({ action, name }) => action !== 'remove' && !relate(name).isIntended),
+    ...unversioned,
+  ].map(({ name }) => name)
+  const isNewWalletIntended =
+    (old.mnemonic === undefined ? relate(MNEMONIC).isIntended : relate(MNEMONIC).follows) &&
+    isUnpublishedChoice(head, next, secrets)
+  const isFirstImport = isUnordered && index === undefined && old.mnemonic === undefined
+  const changes = [
+    ...entries,
+    ...unversioned,
+    ...compareWallets(old, next).map((change) =>
+      isNewWalletIntended || isFirstImport ? withoutFlag(change) : change,
+    ),
+  ]
+  if (reverted.length > 0 && !isUnordered)
+    changes.push(stale(`the chain has later changes of ${[...new Set(reverted)].join(', ')}`))
+  return changes
+}
+
+export const incomparable = (needsFlag: boolean): Change => ({
+  subject: 'secret',
+  action: 'unknown',
+  detail: `all secrets, including any ${MNEMONIC}, are replaced and cannot be compared`,
+  ...(needsFlag && { requires: '--replace-secrets' }),
+})
+
+function relateByVersion(
+  name: string,
+  old: SecretsSummary,
+  next: SecretsSummary,
+  { index }: StoredSecrets,
+): Relation {
+  const [theirs, own] = [old, next].map((summary) => versionsByName(summary).get(name))
+  if (index === undefined || own === undefined) return { follows: false, isIntended: false }
+  const isComparable = theirs !== FIRST_VERSION || haveSameBase(old, next)
+  const follows = isComparable && earlierVersions(index.lineage, name).includes(theirs ?? '')
+  // Without a record, the chain's vault may have dropped the secret at any time before `since`.
+  const theirTime = (theirs === undefined ? old.since : timeOf(theirs)) ?? old.updatedAt
+  return { follows, isIntended: follows || (timeOf(own) ?? index.createdAt) > theirTime }
+}
+
+/**
+ * Whether `secrets set` or `secrets rm` named the mnemonic after the last one was published. A line
+ * in an imported file is no such choice, and a rollback takes one back.
+ */
+function isUnpublishedChoice(
+  head: ReleaseContent,
+  next: SecretsSummary,
+  { index }: StoredSecrets,
+): boolean {
+  const version = versionsByName(next).get(MNEMONIC) ?? ''
+  return version === index?.lineage.wallet && (timeOf(version) ?? 0) > walletChangedAt(head)
+}
+
+function compareEntries(old: SecretsSummary, next: SecretsSummary): SecretChange[] {
+  return differences(old.entries, next.entries)
+    .filter(({ name }) => name !== MNEMONIC)
+    .map(({ name: entry, action }) => ({
+      subject: 'secret',
+      action,
+      name: nameOfEntry(entry),
+      ...(!entry.includes('/') && { detail: 'app-only' }),
+    }))
+}
+
+/** All values of a vault without an index have one version, which says nothing about another vault. */
+function describeUnversioned(old: SecretsSummary, next: SecretsSummary): SecretChange[] {
+  if (haveSameBase(old, next)) return []
+  return Object.entries(old.entries)
+    .filter(([entry, version]) => entry !== MNEMONIC && version === FIRST_VERSION)
+    .filter(([entry]) => next.entries[entry] === FIRST_VERSION)
+    .map(([entry]) => ({
+      subject: 'secret',
+      action: 'unknown',
+      name: nameOfEntry(entry),
+      detail: 'its value may differ',
+    }))
+}
+
+const haveSameBase = (a: SecretsSummary, b: SecretsSummary): boolean =>
+  (a.base ?? a.revision) === (b.base ?? b.revision)
+
+const compareWallets = (old: SecretsSummary, next: SecretsSummary): Change[] =>
+  old.mnemonic === next.mnemonic ? [] : [walletChange(`${walletOf(old)} -> ${walletOf(next)}`)]
+
+const needsRemoval = (change: SecretChange): SecretChange => ({
+  ...change,
+  requires: `--remove-secret ${change.name}`,
+})
+
+function summaryOf(release: ReleaseContent, local?: SecretsSummary): SecretsSummary | undefined {
+  const revision = fingerprint(release.encryptedEnv)
+  const candidates = [parseReleaseInfo(release)?.secrets, NO_SECRETS, local]
+  return candidates.find((summary) => summary?.revision === revision)
+}
+
+const walletOf = ({ mnemonic }: SecretsSummary): string =>
+  mnemonic === undefined ? 'derived mnemonic' : `imported mnemonic ${mnemonic}`

@@ -1,0 +1,207 @@
+/**
+ * Compares two releases: what changes, and which changes need a flag because they can
+ * unintentionally lose an app, a wallet, a secret, a volume, a pin or a limit on the host. Pure.
+ * @module
+ */
+import { isDeepStrictEqual } from 'node:util'
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import {
+  allowHostFlag,
+  type Change,
+  differences,
+  otherApp,
+  stale,
+  walletChange,
+  withoutFlag,
+} from '../../chain/changes.ts'
+import { describeGenerationChanges } from '../../chain/generations.ts'
+import { isPin, isWeaker, pinItems } from '../../chain/pins.ts'
+import {
+  declaredEnv,
+  describeKeyChange,
+  isSame,
+  keySourceOf,
+  parseReleaseInfo,
+  RELEASE_INFO,
+  type ReleaseInfo,
+  type SecretsSummary,
+  workloadId,
+} from '../../chain/release-info.ts'
+import type { ReleaseFolder } from '../folder/folder.ts'
+import { type Consents, compareHostAccess } from '../folder/host-access.ts'
+import { findUnasked } from '../folder/host-consent.ts'
+import { compareWorkload, recordWorkload } from '../folder/plan-workload.ts'
+import {
+  compareFolderSecrets,
+  compareRestoredSecrets,
+  describeFirstSecrets,
+  summaryToPublish,
+} from './plan-secrets.ts'
+import { compareTeams, findUnrecordedRemovals, withTeam } from './plan-team.ts'
+import { compareVolumes, recordVolume } from './plan-volume.ts'
+
+const MAX_SUPERSEDED = 32
+
+export type Plan = { content: ReleaseContent; changes: readonly Change[] }
+
+/** @param head - The release on chain that the folder's would replace, if there is one. */
+export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFolder): Plan {
+  const recorded = withRecord(head, folder)
+  const hasRemoval = findUnrecordedRemovals(head, folder.secrets.team).length > 0
+  // Without a plan, nobody approves a change of the team.
+  if (isSame(head, recorded) && !hasRemoval)
+    return { content: withTeam(recorded, head), changes: [] }
+  const content = withTeam(recorded, head, folder.secrets)
+  const { changes: team } = compareTeams(head, folder.secrets)
+  if (head === undefined) return { content, changes: [...describeFirst(content, folder), ...team] }
+  const before = parseReleaseInfo(head)
+  const isStale = before?.superseded.includes(workloadId(content)) === true
+  // The app has had such a release, so one flag returns to it, as a rollback does.
+  const flagFor = (flag: string): string => (isStale ? '--allow-stale' : flag)
+  const consents = new Map(
+    [...(before ? findUnasked(before, folder) : [])].map(([code, remedy]) => [
+      code,
+      { remedy, requires: flagFor(allowHostFlag(code)) },
+    ]),
+  )
+  const changes = [
+    ...checkOrigin(head, folder),
+    ...compareWorkload(head, folder, flagFor('--replace-app')),
+    ...compareContents(head, content, folder, consents),
+    ...compareKeys(head, content),
+    ...checkSpelling(head, folder),
+    ...compareFolderSecrets(head, content, folder.secrets),
+    ...team,
+    ...compareVolumes(head, content),
+  ]
+  if (isStale)
+    changes.push(
+      stale(
+        'a later release has replaced this manifest and these pins; pull, and run "release prepare"',
+      ),
+    )
+  return { content, changes }
+}
+
+/**
+ * The return to an earlier release of the chain.
+ * @param base - May describe the secrets of one that has no record.
+ */
+export function compareReleases(
+  before: ReleaseContent,
+  after: ReleaseContent,
+  base?: SecretsSummary,
+): Change[] {
+  return [
+    ...compareContents(before, after),
+    ...compareKeys(before, after),
+    ...compareRestoredSecrets(before, after, base),
+    ...compareVolumes(before, after),
+  ]
+}
+
+function withRecord(head: ReleaseContent | undefined, folder: ReleaseFolder): ReleaseContent {
+  const { content: prepared } = folder
+  const recorded = head && parseReleaseInfo(head)
+  const superseded = head ? [...(recorded?.superseded ?? []), workloadId(head)] : []
+  const info: ReleaseInfo = {
+    key: keySourceOf(folder.config),
+    origin: folder.label.origin ?? recorded?.origin,
+    home: folder.home,
+    images: [...folder.images],
+    host: folder.hostAccess.map(({ id }) => id),
+    permissions: folder.permissions?.map(({ id }) => id),
+    guard: folder.config.containerGuard && true,
+    workload: folder.workload === undefined ? recorded?.workload : recordWorkload(folder.workload),
+    secrets: summaryToPublish(head, folder.secrets),
+    volume: folder.config.volume && recordVolume(folder.config.volume, prepared, head),
+    superseded: superseded.filter((id) => id !== workloadId(prepared)).slice(-MAX_SUPERSEDED),
+  }
+  const publicEnv = { ...declaredEnv(prepared), [RELEASE_INFO]: JSON.stringify(info) }
+  return { ...prepared, publicEnv }
+}
+
+function describeFirst(content: ReleaseContent, { hostAccess, secrets }: ReleaseFolder): Change[] {
+  return [
+    ...imagesOf(content).map((name): Change => ({ subject: 'image', action: 'add', name })),
+    ...compareEnv({}, declaredEnv(content)),
+    ...compareHostAccess([], parseReleaseInfo(content)?.host, hostAccess),
+    ...describeFirstSecrets(content, secrets),
+    ...compareVolumes(undefined, content),
+  ].map(withoutFlag)
+}
+
+/** `init` may give the same free id to two folders. The first to publish owns the app. */
+function checkOrigin(head: ReleaseContent, folder: ReleaseFolder): Change[] {
+  const { origin } = folder.label
+  const isOwn = origin === undefined || origin === parseReleaseInfo(head)?.origin
+  if (isOwn || pinsInitdataOf(head, folder)) return []
+  return [otherApp('this eigenx.toml was written for a new app, but another one has taken its id')]
+}
+
+function compareContents(
+  before: ReleaseContent,
+  after: ReleaseContent,
+  folder?: ReleaseFolder,
+  consents?: Consents,
+): Change[] {
+  const [old = {}, next = {}] = [before, after].map((release) =>
+    Object.fromEntries(imagesOf(release).map((image) => [image, ''])),
+  )
+  const changes = differences(old, next).map(
+    ({ name, action }): Change => ({ subject: 'image', action, name }),
+  )
+  if (before.registry !== after.registry)
+    changes.push({
+      subject: 'image',
+      action: 'change',
+      detail: `${before.registry} -> ${after.registry}`,
+    })
+  if (!isDeepStrictEqual(before.containerPolicy, after.containerPolicy))
+    changes.push({ subject: 'pin', action: 'change', name: 'container policy' })
+  changes.push(...compareEnv(declaredEnv(before), declaredEnv(after)))
+  if (before.publicEnv[PIN_KEYS.initdata] === after.publicEnv[PIN_KEYS.initdata]) return changes
+  const [had, has] = [before, after].map((release) => parseReleaseInfo(release)?.host)
+  return [...changes, ...compareHostAccess(had, has, folder?.hostAccess, consents)]
+}
+
+function compareEnv(
+  before: Readonly<Record<string, string>>,
+  after: Readonly<Record<string, string>>,
+): Change[] {
+  return differences(before, after).map(({ name, action, old, next }) => ({
+    subject: isPin(name) ? 'pin' : 'variable',
+    action,
+    name,
+    detail: [old, next].filter((value) => value !== undefined).join(' -> '),
+    ...(isPin(name) && isWeaker(name, old, next) && { requires: `--weaken-pin ${name}` }),
+  }))
+}
+
+function compareKeys(before: ReleaseContent, after: ReleaseContent): Change[] {
+  const [old, next] = [parseReleaseInfo(before), parseReleaseInfo(after)]
+  const cause = old && next && describeKeyChange(old.key, next.key)
+  const causes = [
+    ...(cause === undefined ? [] : [cause]),
+    ...describeGenerationChanges(before, after),
+  ]
+  return causes.map(walletChange)
+}
+
+/** A release without a record shows its spelling of app_id only through its initdata hash. */
+function checkSpelling(head: ReleaseContent, folder: ReleaseFolder): Change[] {
+  if (parseReleaseInfo(head) || pinsInitdataOf(head, folder)) return []
+  const { appId } = folder.config
+  const detail = `the release on chain does not record its app_id: the keys stay the same if it was spelled ${appId}`
+  // Lower case is what `release app-id` prints.
+  const flag = appId !== appId.toLowerCase() && { requires: `--confirm-app-id ${appId}` }
+  return [{ subject: 'wallet', action: 'unknown', detail, ...flag }]
+}
+
+const pinsInitdataOf = ({ publicEnv }: ReleaseContent, { sameAppIdAs }: ReleaseFolder): boolean =>
+  pinItems(publicEnv[PIN_KEYS.initdata]).some((hash) => sameAppIdAs.includes(hash))
+
+const imagesOf = (release: ReleaseContent): string[] => [
+  ...new Set([release.imageDigest, ...(parseReleaseInfo(release)?.images ?? [])]),
+]

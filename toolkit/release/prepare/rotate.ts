@@ -1,0 +1,105 @@
+/**
+ * `release rotate`: makes a new key generation the active one in eigenx.toml, and seals the secrets
+ * to it. The secrets are written first, so repeating an interrupted command completes it.
+ * @module
+ */
+
+import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { setKeyGenerations } from '../../../helper/config/set-generations.ts'
+import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
+import {
+  activeGeneration,
+  DEFAULT_GENERATIONS,
+  MAX_GENERATION,
+  MAX_GENERATIONS,
+} from '../../../sdk/crypto/generation.ts'
+import { isEigenxError } from '../../../sdk/errors.ts'
+import { type ChainOptions, withAppChain } from '../../chain/app-chain.ts'
+import { readEigenxToml, rewriteEigenxToml } from '../../eigenx-toml.ts'
+import { type Io, UsageError } from '../../io.ts'
+import { type NewWallet, rotateSecrets, type SecretsFiles } from '../../secrets/edit.ts'
+import { isMnemonicName } from '../../secrets/entries.ts'
+import { listStored } from '../../secrets/listing.ts'
+import { readSecrets } from '../../secrets/store.ts'
+import { exposedGenerations } from '../plan/history.ts'
+import { readPredecessors } from '../publish/predecessors.ts'
+import { readEarlierInitdata } from './output.ts'
+
+export type RotateOptions = SecretsFiles &
+  ChainOptions & {
+    /** Default: one above all that eigenx.toml or a release has listed. */
+    to?: number | undefined
+    /** Required if the app has an imported mnemonic. */
+    wallet?: NewWallet | undefined
+  }
+
+export type Rotation = {
+  generations: readonly number[]
+  /** Secrets that the previous generation's key opens, in ciphertexts that stay on chain. */
+  exposed: readonly string[]
+  /** The persistent volume of the prepared release, whose disks keep their key generation. */
+  volume?: string | undefined
+}
+
+/** @throws UsageError; EigenxError CONFIG_INVALID */
+export async function rotateKey(io: Io, options: RotateOptions): Promise<Rotation> {
+  if (options.config === '-')
+    throw new UsageError('--config: rotation edits this file, so name one')
+  const text = await readEigenxToml(io, options.config)
+  const before = parseEigenxToml(text)
+  const generations = nextGenerations(before, await readPublished(io, before, options), options.to)
+  const toml = setKeyGenerations(text, generations)
+  const stored = await readSecrets(io, options.release, options.key)
+  const volume = (await readEarlierInitdata(io, options.release)).config?.volume?.name
+  const { wallet } = options
+  const hasSecrets = stored.jwe !== undefined || stored.encryptedEnv !== '' || wallet !== undefined
+  const edited = hasSecrets ? await rotateSecrets(io, options, { before, toml, wallet }) : toml
+  await rewriteEigenxToml(io, options.config, [text, edited])
+  const names = listStored(stored).map(({ name }) => name)
+  return { generations, exposed: names.filter((name) => !isMnemonicName(name)), volume }
+}
+
+/** Without the chain the rotation goes on, and `release upgrade` refuses a dropped generation. */
+async function readPublished(
+  io: Io,
+  config: EigenxConfig,
+  options: ChainOptions,
+): Promise<number[]> {
+  try {
+    return await withAppChain(config, options, async (chain) => {
+      const { current, pending } = await readAppReleases(chain.reader, chain, chain.app)
+      const earlier = await readPredecessors(chain, current)
+      return exposedGenerations([pending ?? [], current ?? [], earlier].flat())
+    })
+  } catch (error) {
+    if (!isEigenxError(error) && !(error instanceof UsageError)) throw error
+    const cause = isEigenxError(error) ? error.shortMessage : error.message
+    io.err(
+      `warning: the app's releases could not be read (${cause}). Check that none has listed the new generation.`,
+    )
+    return []
+  }
+}
+
+function nextGenerations(
+  { keyGenerations }: EigenxConfig,
+  published: readonly number[],
+  to: number | undefined,
+): number[] {
+  const listed = keyGenerations ?? DEFAULT_GENERATIONS
+  const highest = Math.max(...listed)
+  const next = to ?? Math.max(highest, ...published) + 1
+  if (next > highest && published.includes(next))
+    throw new UsageError(
+      `--to: a release has listed key generation ${next}, so its key may have leaked`,
+    )
+  if (next <= highest || next > MAX_GENERATION)
+    throw new UsageError(
+      `the new key generation must be above ${highest} and at most ${MAX_GENERATION}`,
+    )
+  if (listed.length === MAX_GENERATIONS)
+    throw new UsageError(
+      `key_generations already lists ${MAX_GENERATIONS} generations: remove one that holds no more data or funds (not the active one, ${activeGeneration(listed)}), and rotate again`,
+    )
+  return [next, ...listed]
+}

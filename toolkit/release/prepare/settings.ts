@@ -1,0 +1,90 @@
+/**
+ * `eigenx.release.toml`: the pins, public variables and `prepare` options of a release. They are not
+ * in eigenx.toml, because that goes into the initdata, where helpers refuse unknown keys.
+ * @module
+ */
+import { parse as parseToml, TomlError } from 'smol-toml'
+import * as z from 'zod'
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { configInvalid } from '../../../sdk/errors.ts'
+import { isPin, pinName } from '../../chain/pins.ts'
+import { DISCLOSED_FILES, DISCLOSURE, RELEASE_INFO } from '../../chain/release-info.ts'
+import { type Io, readIfThere } from '../../io.ts'
+import { PrepareTable } from './prepare-options.ts'
+
+const FILE = { field: 'release settings', maxBytes: 64 * 1024 }
+const PINS: readonly string[] = Object.values(PIN_KEYS).filter(
+  (pin) => pin !== PIN_KEYS.previous && pin !== PIN_KEYS.keyGenerations,
+)
+
+const Settings = z.strictObject({
+  disclose: z.boolean().default(false),
+  strict: z.boolean().default(false),
+  pins: z.record(z.string(), z.union([z.string(), z.boolean(), z.array(z.string())])).default({}),
+  public_env: z.record(z.string().min(1).max(512), z.string()).default({}),
+  prepare: PrepareTable.default({}),
+})
+
+/** Beside the configuration: `staging.toml` has `staging.release.toml`. */
+export const settingsPath = (config = '-'): string =>
+  `${config === '-' ? 'eigenx' : config.replace(/\.toml$/, '')}.release.toml`
+
+export type ReleaseSettings = {
+  env: Record<string, string>
+  disclose: boolean
+  /** A new host permission in the manifest needs `--allow-host`. Otherwise it gets a warning. */
+  strict: boolean
+  prepare: PrepareTable
+}
+
+/** @returns `undefined` if there is no such file. */
+export const readSettingsText = (io: Io, path: string): Promise<string | undefined> =>
+  readIfThere(io, path, FILE)
+
+/**
+ * Whether the app has `guarded_start = true`. A malformed file counts only if it names the setting.
+ * @param config - The path of the app's eigenx.toml.
+ */
+export async function hasGuardedStart(io: Io, config?: string): Promise<boolean> {
+  const path = settingsPath(config)
+  const text = (await readSettingsText(io, path)) ?? ''
+  return (
+    text.includes('guarded_start') &&
+    parseReleaseSettings(text, path).prepare.guarded_start === true
+  )
+}
+
+/** @returns Entries of publicEnv. @throws EigenxError CONFIG_INVALID */
+export function parseSettings(text: string, path: string): Record<string, string> {
+  return parseReleaseSettings(text, path).env
+}
+
+/** @throws EigenxError CONFIG_INVALID */
+export function parseReleaseSettings(text: string, path: string): ReleaseSettings {
+  const refusal = (cause: string): Error => configInvalid(path, `${path}: ${cause}`)
+  let document: unknown
+  try {
+    document = parseToml(text)
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw refusal('invalid TOML')
+    const cause = error.message.includes('already defined')
+      ? ': this table or key is defined twice; merge it into the first'
+      : ''
+    throw refusal(`invalid TOML on line ${error.line}${cause}`)
+  }
+  const { data, error } = Settings.safeParse(document)
+  if (data === undefined)
+    throw refusal(`${error.issues[0]?.path.join('.')} ${error.issues[0]?.message}`.trim())
+  const env = { ...data.public_env }
+  const reserved = Object.keys(env).find(
+    (name) => isPin(name) || [RELEASE_INFO, DISCLOSURE, DISCLOSED_FILES].includes(name),
+  )
+  if (reserved !== undefined) throw refusal(`public_env.${reserved} is reserved; pins go in [pins]`)
+  for (const [name, value] of Object.entries(data.pins)) {
+    const pin = pinName(name)
+    if (!PINS.includes(pin)) throw refusal(`pins.${name} is not a pin`)
+    if (pin in env) throw refusal(`pins.${name} is set twice`)
+    env[pin] = [value].flat().join(',')
+  }
+  return { env, disclose: data.disclose, strict: data.strict, prepare: data.prepare }
+}

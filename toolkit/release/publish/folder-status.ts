@@ -1,0 +1,102 @@
+/** `release status`: which release a folder is, and whether its pods can start. @module */
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import type { Address } from '../../../sdk/chain/types.ts'
+import { type AppChain, type ChainOptions, withAppChain } from '../../chain/app-chain.ts'
+import { isSame, parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
+import {
+  describeWait,
+  formatTime,
+  nameOf,
+  type ReleaseView,
+  readView,
+  windowEnd,
+} from '../../chain/status.ts'
+import type { Io } from '../../io.ts'
+import { readReleaseFolder } from '../folder/folder.ts'
+import { type ProbedUrl, type ProbeOptions, probeBootstrapUrls } from './bootstrap-probe.ts'
+import { readPredecessors } from './predecessors.ts'
+import { type GuestService, readGuestService, readReleasedPod } from './served-guests.ts'
+
+/** Each costs several RPC calls, and older ones are recognised by the current release's record. */
+const MAX_SEARCHED = 8
+
+type Place = {
+  place: 'current' | 'pending' | 'previous' | 'older' | 'not on chain'
+  /** Completes "The release in FOLDER is". */
+  description: string
+  /** Pods of a previous release may still start. */
+  isInWindow?: boolean
+}
+
+type FolderStatus = Place & {
+  app: Address
+  name: string | undefined
+  view: ReleaseView
+  /** Whether it is the newest release that operators serve. */
+  isServed: boolean
+  bootstrap: readonly ProbedUrl[]
+  guests: GuestService
+  waitsFor: string
+}
+
+export async function readStatus(
+  io: Io,
+  folder: string,
+  options: ChainOptions & ProbeOptions,
+): Promise<FolderStatus> {
+  const { config, content, label } = await readReleaseFolder(io, folder)
+  const pod = await readReleasedPod(io, folder, config)
+  return withAppChain<FolderStatus>(config, options, async (chain) => {
+    const [view, bootstrap, guests] = await Promise.all([
+      readView(chain),
+      probeBootstrapUrls(config, options),
+      readGuestService(config, content.publicEnv, options, io.now().getTime() / 1000, pod),
+    ])
+    const { releases, served } = view
+    return {
+      ...(await findPlace(chain, view, content)),
+      app: chain.app,
+      name: label.name,
+      view,
+      isServed: 'release' in served && isSame(served.release, content),
+      bootstrap,
+      guests,
+      waitsFor: await describeWait(chain, releases),
+    }
+  })
+}
+
+async function findPlace(
+  chain: AppChain,
+  { releases, served }: ReleaseView,
+  content: ReleaseContent,
+): Promise<Place> {
+  const { current } = releases
+  const place = (['current', 'pending'] as const).find((one) => isSame(releases[one], content))
+  if (place !== undefined) return { place, description: place }
+  const earlier = await readPredecessors(chain, current, MAX_SEARCHED)
+  const found = earlier.find((one) => isSame(one, content))
+  if (found !== undefined && found === earlier[0]) {
+    const until = 'release' in served ? windowEnd(releases) : undefined
+    const service =
+      until === undefined ? 'is no longer served' : `is served until ${formatTime(until)}`
+    const description = `the previous one, ${nameOf(found)}, and ${service}`
+    return { place: 'previous', description, isInWindow: until !== undefined }
+  }
+  if (found !== undefined)
+    return {
+      place: 'older',
+      description: `an older one, ${nameOf(found)}, and is no longer served`,
+    }
+  if (current && workloadId(current) === workloadId(content)) {
+    const description =
+      'not on chain: it has the manifest and pins of the current one, but other secrets'
+    return { place: 'not on chain', description }
+  }
+  return current && parseReleaseInfo(current)?.superseded.includes(workloadId(content))
+    ? {
+        place: 'older',
+        description: 'outdated: a later release has replaced its manifest and pins',
+      }
+    : { place: 'not on chain', description: 'not on chain' }
+}

@@ -1,0 +1,101 @@
+/** Whether any host can satisfy both a release's pins and a threshold of operators. Pure. @module */
+import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
+import { CLOUD_NUMBER, PIN_KEYS } from '../../../policy/judge/release.ts'
+import { PLATFORM_ROWS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
+import { pinItems } from '../../chain/pins.ts'
+
+type PublicEnv = Readonly<Record<string, string>>
+/** `undefined` stands for any value. */
+type Values = readonly string[] | undefined
+
+/** A property of a host, with the values that the platform and the release leave. */
+type Property = {
+  name: string
+  values: Values
+  /** The operators' allowlist, below `[attestation]`. */
+  setting?: string
+  pin?: string
+}
+
+type Hosts = { products?: Values; productSetting?: string; signers?: Values }
+
+/** What is known of each cloud's SEV-SNP hosts. A cloud can add hosts, so a conflict only warns. */
+const CLOUD_HOSTS: Readonly<Record<NonNullable<PlatformRow['cloud']>, Hosts>> = {
+  AWS: { products: ['Milan'] },
+  Azure: { signers: ['VCEK'] },
+  GCP: { products: ['Milan'], productSetting: 'gcp_vtpm.products', signers: ['VCEK'] },
+}
+const CHIP_ID = /^[0-9a-f]{128}$/
+const PPID = /^[0-9a-f]{32}$/
+const HEX = /^[0-9a-f]*$/
+
+/**
+ * @param policies - Of the operators that serve the guest.
+ * @returns A warning that names the first property without a value that suits everybody.
+ */
+export function findHostConflict(
+  policies: readonly PublishedPolicy[],
+  needed: number,
+  method: string,
+  publicEnv: PublicEnv,
+): string | undefined {
+  const conflict = PLATFORM_ROWS.filter((row) => row.method === method)
+    .flatMap((row) => listProperties(row, publicEnv))
+    .find((property) => !isSatisfiable(property, policies, needed))
+  if (conflict === undefined) return undefined
+  const { name, setting, pin } = conflict
+  const places = [setting && `attestation.${setting}`, pin && pin in publicEnv && pin]
+  return `With ${method}, no ${name} is known to suit both the release and ${needed} operators. Check ${places.filter(Boolean).join(' and ')}.`
+}
+
+function isSatisfiable(
+  { values, setting }: Property,
+  policies: readonly PublishedPolicy[],
+  needed: number,
+): boolean {
+  const lists = policies.flatMap(({ settings }) => {
+    const list = setting && settings[setting]
+    return Array.isArray(list) && list.length > 0 ? [new Set(list)] : []
+  })
+  const missing = needed - (policies.length - lists.length)
+  if (values === undefined && missing <= 0) return true
+  return (values ?? lists.flatMap((list) => [...list])).some(
+    (value) => lists.filter((list) => list.has(value)).length >= missing,
+  )
+}
+
+function listProperties(row: PlatformRow, env: PublicEnv): Property[] {
+  const itemsOf = (pin: string): Values => env[pin]?.split(',').map((item) => item.trim())
+  const common: Property[] = []
+  if (row.paravisors)
+    common.push({ name: 'paravisor', values: undefined, setting: `azure.${row.paravisors}` })
+  const machines = pinItems(env[PIN_KEYS.machines])
+  if (machines.length > 0)
+    common.push({ name: 'machine', pin: PIN_KEYS.machines, ...machinesOf(row, machines) })
+  if (row.processor === 'tdx') {
+    const pin = PIN_KEYS.tdxStatuses
+    return [...common, { name: 'TCB status', values: itemsOf(pin), setting: 'tdx.statuses', pin }]
+  }
+  const hosts: Hosts = row.cloud ? CLOUD_HOSTS[row.cloud] : {}
+  const pin = PIN_KEYS.minimumSnpTcb
+  const pinned = itemsOf(pin)?.map((floor) => floor.replace(/=.*/, ''))
+  const processor = {
+    name: hosts.products
+      ? `processor (${row.cloud} has ${hosts.products.join(', ')})`
+      : 'processor',
+    values: hosts.products?.filter((product) => pinned?.includes(product) ?? true) ?? pinned,
+    setting: hosts.productSetting ?? 'products',
+    pin,
+  }
+  return [...common, processor, { name: 'signing key', values: hosts.signers, setting: 'signers' }]
+}
+
+/** The pinned machines that the platform's evidence can name. */
+function machinesOf(row: PlatformRow, pinned: readonly string[]): Omit<Property, 'name'> {
+  const matching = (form: RegExp): string[] => pinned.filter((machine) => form.test(machine))
+  if (row.processor === 'tdx') return { values: matching(PPID), setting: 'tdx.ppids' }
+  if (row.cloudTpm?.namesProject) return { values: matching(CLOUD_NUMBER) }
+  // CSP_IDs and EC2 instances, which Azure's evidence never names.
+  const names = row.paravisors ? [] : pinned.filter((machine) => !HEX.test(machine))
+  return names.length > 0 ? { values: names } : { values: matching(CHIP_ID), setting: 'chip_ids' }
+}

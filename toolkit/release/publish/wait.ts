@@ -1,0 +1,103 @@
+/** Waits until operators serve a release. @module */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import { isEigenxError } from '../../../sdk/errors.ts'
+import { exponentialDelayMs } from '../../../sdk/http/backoff.ts'
+import type { AppChain } from '../../chain/app-chain.ts'
+import { isSame } from '../../chain/release-info.ts'
+import {
+  AWAITS_FINALITY,
+  describeWait,
+  publishable,
+  type ReleaseView,
+  readView,
+} from '../../chain/status.ts'
+import { type Io, UsageError } from '../../io.ts'
+
+const FIRST_PAUSE_MS = 250
+const LONGEST_PAUSE_MS = 12_000
+/** For this long, some nodes of a provider may lack the block with the transaction. */
+const CATCH_UP_MS = 12_000
+
+export type WaitResult = {
+  status: 'served' | 'not-served' | 'stopped' | 'timelocked' | 'timeout' | 'interrupted'
+  view?: ReleaseView
+}
+
+/** Returns the result, or a sentence on what is still awaited. */
+type Check = (view: ReleaseView, isEarly: boolean) => Promise<WaitResult | string>
+
+/** Polls the chain, and reports each awaited condition once. */
+export async function waitFor(
+  io: Io,
+  chain: AppChain,
+  check: Check,
+  timeoutSeconds = Number.POSITIVE_INFINITY,
+): Promise<WaitResult> {
+  const interruption = new AbortController()
+  const { signal } = interruption
+  void io.interrupted().then(() => interruption.abort())
+  const startedAt = performance.now()
+  let reported = ''
+  for (let poll = 1; ; poll++) {
+    const isEarly = performance.now() - startedAt < CATCH_UP_MS
+    const seen = await readView(chain)
+      .then((view) => check(view, isEarly))
+      .catch((error: unknown) => {
+        // During the wait, providers may fail or be at different heights.
+        if (isEigenxError(error, 'CHAIN_UNAVAILABLE')) return error.shortMessage
+        if (isEigenxError(error, 'CHAIN_DISAGREES')) return error.shortMessage
+        throw error
+      })
+    if (typeof seen !== 'string') return seen
+    if (seen !== reported) io.err(`${seen} Ctrl-C only stops waiting.`)
+    reported = seen
+    const leftMs = startedAt + 1000 * timeoutSeconds - performance.now()
+    if (leftMs <= 0) return { status: 'timeout' }
+    const pauseMs = exponentialDelayMs(poll, FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
+    await sleep(Math.min(pauseMs, leftMs), undefined, { signal }).catch(() => undefined)
+    if (signal.aborted) return { status: 'interrupted' }
+  }
+}
+
+/** @param patienceSeconds - If given, returns at the end of a timelock, or at once if it has longer to run. */
+export function releaseServed(
+  chain: AppChain,
+  release: ReleaseContent,
+  patienceSeconds?: number,
+): Check {
+  return async (view, isEarly) => {
+    const { pending, current, status, abi, timelock, latest } = view.releases
+    const content = publishable(release, abi)
+    if (!isSame(pending ?? current, content)) {
+      if (isEarly) return 'Not all RPC providers have the release yet.'
+      if (view.releases.unavailable) return `${view.releases.unavailable.shortMessage}.`
+      throw new UsageError('another release has been published meanwhile')
+    }
+    const isServed = 'release' in view.served && isSame(view.served.release, content)
+    const lock = timelock?.pending
+    // A copy of the current release has done its work once it is pending: it withdraws or closes.
+    const isSettled = pending === undefined || (lock !== undefined && isSame(current, content))
+    if (isSettled && (isServed || status !== 'STARTED'))
+      return { status: isServed ? 'served' : 'not-served', view }
+    if (isSettled) return AWAITS_FINALITY
+    if (lock !== undefined && patienceSeconds !== undefined) {
+      const isNear = lock.state === 'waiting' && lock.readyAt - latest.timestamp <= patienceSeconds
+      const isLagging = lock.state === 'expired' && isEarly
+      if (!isNear && !isLagging) return { status: 'timelocked', view }
+    }
+    return describeWait(chain, view.releases)
+  }
+}
+
+/** Operators refuse a stopped app at once, and serve a started one from finality on. */
+export function statusReached(chain: AppChain, wanted: 'STARTED' | 'STOPPED'): Check {
+  return async (view) => {
+    const { status, current, pending } = view.releases
+    if (status !== wanted) return `The app is still ${status}.`
+    if (wanted === 'STOPPED') return { status: 'stopped', view }
+    if ('release' in view.served) return { status: 'served', view }
+    if (current !== undefined) return AWAITS_FINALITY
+    return pending ? describeWait(chain, view.releases) : { status: 'not-served', view }
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * `.env` files. dotenv decides every value, but skips what it does not understand. So the file is
+ * cut into statements, and dotenv must read each as exactly one assignment.
+ * @module
+ */
+import dotenv from 'dotenv'
+import { configInvalid } from '../../sdk/errors.ts'
+import { isVariableName } from './entries.ts'
+import { findEncryption } from './review.ts'
+
+export const ENV_FILE = { field: 'a .env file', maxBytes: 1024 * 1024 }
+
+const ASSIGNMENT = /^(?:export[ \t]+)?([\w.-]+)[ \t]*=[ \t]*/
+const BLANK_OR_COMMENT = /^\s*(?:#|$)/
+
+/**
+ * @param warn - Called where dotenv may parse a line differently than intended. Never gets a value.
+ * @throws EigenxError CONFIG_INVALID with the file, the line and the cause, never the content
+ */
+export function parseEnvFile(
+  text: string,
+  path: string,
+  warn: (message: string) => void = () => {},
+): Record<string, string> {
+  const tool = findEncryption(text)
+  if (tool !== undefined)
+    throw configInvalid(path, `${path} is still encrypted with ${tool}: decrypt it first`)
+  const lines = text.split(/\r\n?|\n/)
+  const values = new Map<string, string>()
+  for (let index = 0; index < lines.length; index++) {
+    const line = (lines[index] ?? '').trimStart()
+    if (BLANK_OR_COMMENT.test(line)) continue
+    const place = `${path}, line ${index + 1}`
+    const refusal = (cause: string): Error => configInvalid(path, `${place}: ${cause}`)
+    const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
+    if (!isVariableName(name)) throw refusal('expected NAME=value')
+    const start = line.slice(head.length).trimStart()
+    const isQuoted = /^["'`]/.test(start)
+    const parts = isQuoted ? quotedLines(start, lines, index) : [start]
+    if (parts === undefined) throw refusal('the quote is not closed at the end of the value')
+    index += parts.length - 1
+    const written = parts.join('\n')
+    if (/[\u2028\u2029]/.test(written)) throw refusal('a Unicode line separator in the value')
+    const { value, ...others } = dotenv.parse(`value=${written}`)
+    if (value === undefined || Object.keys(others).length > 0) throw refusal('expected NAME=value')
+    if (!isQuoted && /^(?:[^#]*[^\s#])?#/.test(line.slice(line.indexOf('=') + 1)))
+      warn(`${place}: # starts a comment; quote the value of ${name} if it contains #`)
+    if (!start.startsWith("'") && /\$\{\w+\}/.test(value))
+      warn(`${place}: variables in the value of ${name} are not expanded`)
+    if ((values.get(name) ?? value) !== value) warn(`${place}: ${name} overrides an earlier line`)
+    values.set(name, value)
+  }
+  return Object.fromEntries(values)
+}
+
+/** The lines of a quoted value; `undefined` if it never ends, or text follows the closing quote. */
+function quotedLines(start: string, lines: readonly string[], first: number): string[] | undefined {
+  const closing = new RegExp(`(?<!\\\\)${start[0]}`)
+  for (let last = first; last < lines.length; last++) {
+    const line = last === first ? start.slice(1) : (lines[last] ?? '')
+    const end = line.search(closing)
+    if (end < 0) continue
+    if (BLANK_OR_COMMENT.test(line.slice(end + 1)))
+      return [start, ...lines.slice(first + 1, last + 1)]
+    if (last === first) return undefined
+    break
+  }
+  // As in 'C:\data\': without another closing quote, dotenv takes the backslash literally.
+  return start.trimEnd().endsWith(`\\${start[0]}`) ? [start] : undefined
+}

@@ -1,0 +1,236 @@
+/**
+ * Merges the vaults of two branches, secret by secret. Every checkout gets the same ciphertext from
+ * the same vaults, so a job that does not commit the result publishes the same release each time.
+ * @module
+ */
+import { hkdfSync } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { sha256 } from '@noble/hashes/sha2.js'
+import { KEY_RESOURCE } from '../../helper/broker/resources.ts'
+import { bytesToHex, toBase64 } from '../../sdk/bytes.ts'
+import type { Rng } from '../../sdk/crypto/scalars.ts'
+import type { SecretsSummary } from '../chain/release-info.ts'
+import { UsageError } from '../io.ts'
+import { entryOf, isMnemonicName, MNEMONIC, nameOfEntry, referenceKey } from './entries.ts'
+import {
+  byTime,
+  earlierVersions,
+  FIRST_VERSION,
+  type Lineage,
+  latestVersions,
+  limitRemovals,
+  TARGET,
+  versionsByName,
+} from './lineage.ts'
+import {
+  environmentOf,
+  type IndexedVault,
+  MAX_HISTORY,
+  sealTo,
+  summariseUnindexed,
+  type VaultContent,
+  type VaultIndex,
+} from './vault.ts'
+
+type Pair = readonly [IndexedVault, IndexedVault]
+
+/** @throws UsageError if they are not versions of one vault, or were sealed to different keys */
+export function mergeVaults(first: IndexedVault, second: IndexedVault): IndexedVault {
+  const pair = [first, second] as const
+  if (!isDeepStrictEqual(first.content.keys[KEY_RESOURCE], second.content.keys[KEY_RESOURCE]))
+    throw cannotMerge('were created with different keys')
+  const { target } = chooseTarget(pair).index
+  const { content, versions, removed, lineage } = mergeSecrets(pair, target)
+  const indexes = pair.map(({ index }) => index)
+  const summaries = indexes.map(({ summary }) => summary)
+  const revisions = summaries.map(({ revision }) => revision)
+  const seed = bytesToHex(sha256(Buffer.from(JSON.stringify([first.seed, second.seed, revisions]))))
+  const unchanged = pair.find((side) =>
+    isDeepStrictEqual(
+      [side.index.target, side.content.values, side.content.keys],
+      [target, content.values, content.keys],
+    ),
+  )
+  const ciphertext = unchanged?.index.ciphertext ?? sealWith(seed, target, content)
+  const summary = {
+    ...summarise(content, ciphertext),
+    updatedAt: Math.max(...summaries.map(({ updatedAt }) => updatedAt)),
+    entries: versions,
+    ...limitRemovals(removed, Math.max(...summaries.map((one) => one.since ?? one.updatedAt))),
+    ...(first.index.base && { base: first.index.base.revision }),
+  }
+  const earlier = indexes.flatMap(({ history }) => history.slice(-MAX_HISTORY / 2))
+  const index: VaultIndex = {
+    ...first.index,
+    target,
+    ciphertext,
+    summary,
+    references: content.references,
+    keys: content.keys,
+    createdAt: Math.min(first.index.createdAt, second.index.createdAt),
+    history: [...new Set([...earlier, ...revisions])].slice(-MAX_HISTORY),
+    lineage,
+    unsigned: [...new Set(indexes.flatMap(({ unsigned }) => unsigned))].sort(),
+  }
+  return { content, seed, index }
+}
+
+/** Replaces the ciphertext, and what the summary says about it, by what the values give. */
+export function resealVault({ content, seed, index }: IndexedVault): IndexedVault {
+  const ciphertext = sealWith(seed, index.target, content)
+  const { mnemonic: _, ...claimed } = index.summary
+  const versions = versionsByName(claimed)
+  const entries = Object.keys(content.values).map((entry) => [
+    entry,
+    versions.get(nameOfEntry(entry)) ?? FIRST_VERSION,
+  ])
+  const summary = {
+    ...claimed,
+    ...summarise(content, ciphertext),
+    updatedAt: claimed.updatedAt,
+    entries: Object.fromEntries(entries),
+    ...(index.base && { base: index.base.revision }),
+  }
+  const history = [...index.history, claimed.revision].slice(-MAX_HISTORY)
+  return { content, seed, index: { ...index, ciphertext, summary, history } }
+}
+
+const summarise = (content: VaultContent, ciphertext: string): SecretsSummary =>
+  summariseUnindexed(content, Buffer.from(ciphertext, 'base64').toString('hex'))
+
+function chooseTarget(pair: Pair): IndexedVault {
+  const [first, second] = pair
+  const isSame = isDeepStrictEqual(first.index.target, second.index.target)
+  const side = isSame ? first : findNewer(pair, TARGET)
+  if (side !== undefined) return side
+  throw cannotMerge('are sealed to different apps or key generations')
+}
+
+function mergeSecrets(
+  pair: Pair,
+  target: VaultIndex['target'],
+): {
+  content: VaultContent
+  versions: Record<string, string>
+  removed: Map<string, string>
+  lineage: Lineage
+} {
+  const [first, second] = pair
+  const references = new Map(pair.flatMap(({ content }) => Object.entries(content.references)))
+  const [values, versions, removed] = [
+    new Map<string, string>(),
+    new Map<string, string>(),
+    new Map<string, string>(),
+  ]
+  const conflicts: string[] = []
+  const earlier = new Map<string, string[]>()
+  const names = new Set(pair.flatMap(({ index }) => [...versionsByName(index.summary).keys()]))
+  for (const name of [...names].sort()) {
+    const isSame = isDeepStrictEqual(stateOf(first, name), stateOf(second, name))
+    const newer = findNewer(pair, name)
+    const side = newer ?? latestOf(pair, name)
+    // A mnemonic belongs to the key generation under which it was set.
+    const isMisplaced = isMnemonicName(name) && !isDeepStrictEqual(side.index.target, target)
+    const wasConflict = side.index.lineage.conflicts.includes(name)
+    if (wasConflict || (!isSame && (newer === undefined || isMisplaced))) conflicts.push(name)
+    const [state, version] = [stateOf(side, name), versionOf(side, name)]
+    if (state !== undefined) {
+      values.set(state.entry, state.value)
+      versions.set(state.entry, version ?? FIRST_VERSION)
+    } else if (version !== undefined) removed.set(name, version)
+    // Its absence makes a secret app-only.
+    const plugin = referenceKey(name, 'eigenx')
+    if (newer && !Object.hasOwn(newer.content.references, plugin)) references.delete(plugin)
+    earlier.set(name, replacedVersions(pair, name, version))
+  }
+  const settings = [TARGET].map((name) => {
+    const version = versionOf(findNewer(pair, name) ?? latestOf(pair, name), name) ?? FIRST_VERSION
+    earlier.set(name, replacedVersions(pair, name, version))
+    return [name, version]
+  })
+  const wallet = (findNewer(pair, MNEMONIC) ?? latestOf(pair, MNEMONIC)).index.lineage.wallet
+  return {
+    content: {
+      values: Object.fromEntries(values),
+      references: Object.fromEntries(references),
+      keys: { ...first.content.keys, ...second.content.keys },
+    },
+    versions: Object.fromEntries(versions),
+    removed,
+    lineage: {
+      earlier: Object.fromEntries([...earlier].filter(([, list]) => list.length > 0)),
+      settings: Object.fromEntries(settings),
+      ...(wallet !== undefined && { wallet }),
+      conflicts,
+    },
+  }
+}
+
+/** The side whose version of `name` replaced the other's. */
+function findNewer([first, second]: Pair, name: string): IndexedVault | undefined {
+  const tests = [
+    (own: IndexedVault, other: IndexedVault): boolean =>
+      earlierVersions(own.index.lineage, name).includes(versionOf(other, name) ?? ''),
+    // Earlier releases of this tool record only the history of the whole vault.
+    (own: IndexedVault, other: IndexedVault): boolean =>
+      own.index.history.includes(other.index.summary.revision),
+    (own: IndexedVault, other: IndexedVault): boolean =>
+      versionOf(own, name) !== undefined && versionOf(other, name) === undefined,
+  ]
+  for (const follows of tests) {
+    if (follows(first, second)) return first
+    if (follows(second, first)) return second
+  }
+  return undefined
+}
+
+/** Between independent changes: a value before a removal, then the later one. */
+function latestOf([first, second]: Pair, name: string): IndexedVault {
+  const [a, b] = [stateOf(first, name), stateOf(second, name)]
+  if ((a === undefined) !== (b === undefined)) return a ? first : second
+  return byTime(versionOf(first, name) ?? '', versionOf(second, name) ?? '') < 0 ? second : first
+}
+
+const replacedVersions = (pair: Pair, name: string, current: string | undefined): string[] =>
+  latestVersions(
+    pair
+      .flatMap((side) => [
+        ...earlierVersions(side.index.lineage, name),
+        versionOf(side, name) ?? [],
+      ])
+      .flat()
+      .filter((version) => version !== current),
+  )
+
+function versionOf({ index }: IndexedVault, name: string): string | undefined {
+  const { lineage, summary } = index
+  if (name === TARGET) return lineage.settings[name] ?? FIRST_VERSION
+  const read = (versions: Record<string, string> = {}, key = name): string | undefined =>
+    Object.hasOwn(versions, key) ? versions[key] : undefined
+  return (
+    read(summary.entries) ?? read(summary.entries, entryOf(name, 'kbs')) ?? read(summary.removed)
+  )
+}
+
+function stateOf(
+  { content: { values } }: IndexedVault,
+  name: string,
+): { entry: string; value: string } | undefined {
+  const entry = [name, entryOf(name, 'kbs')].find((one) => Object.hasOwn(values, one))
+  return entry === undefined ? undefined : { entry, value: values[entry] ?? '' }
+}
+
+/** With synthetic randomness: secret because of the seed, and different for every message. */
+function sealWith(seed: string, target: VaultIndex['target'], content: VaultContent): string {
+  const plaintext = environmentOf(content)
+  const salt = sha256(Buffer.concat([Buffer.from(JSON.stringify(target)), plaintext]))
+  let calls = 0
+  const rng: Rng = (length) =>
+    new Uint8Array(hkdfSync('sha256', seed, salt, `eigenx-tee/merge/v2 ${calls++}`, length))
+  return toBase64(sealTo(target, plaintext, rng))
+}
+
+export const cannotMerge = (cause: string): Error =>
+  new UsageError(
+    `the two versions of secrets.jwe ${cause}, and cannot be merged: restore it and encryptedEnv.hex from one branch, and repeat the "secrets" commands of the other`,
+  )

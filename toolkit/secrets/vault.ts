@@ -1,0 +1,190 @@
+/**
+ * A vault is one version of an app's secrets: the values, and a public index. The index includes the
+ * environment as sealed to the app, so `prepare` and `publish` need no key.
+ * @module
+ */
+import { randomBytes } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import * as z from 'zod'
+import { toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
+import { encryptForApp } from '../../sdk/crypto/ibe.ts'
+import type { Rng } from '../../sdk/crypto/scalars.ts'
+import { differences } from '../chain/changes.ts'
+import { fingerprint, SecretsSummary } from '../chain/release-info.ts'
+import { MNEMONIC, nameOfEntry, normaliseMnemonic } from './entries.ts'
+import {
+  changeSecrets,
+  changeSetting,
+  FIRST_VERSION,
+  Lineage,
+  NO_LINEAGE,
+  TARGET,
+  versionsByName,
+} from './lineage.ts'
+import { VerificationKey, verificationEntries } from './references.ts'
+
+export const MAX_HISTORY = 1024
+
+export const Texts = z.record(z.string(), z.string())
+
+export const VaultIndex = z.strictObject({
+  /** Whose key opens the sealed environment. Generation 0 is left out. */
+  target: z.object({
+    appId: z.string(),
+    masterPublicKey: z.string(),
+    generation: z.int().optional(),
+  }),
+  /** The release's encryptedEnv, base64. */
+  ciphertext: z.string(),
+  summary: SecretsSummary,
+  /** Keyed by NAME for the provider kbs, and by `eigenx:NAME` for eigenx. */
+  references: Texts,
+  keys: z.record(z.string(), VerificationKey),
+  /** Unix milliseconds; 0 if the vault predates its index. */
+  createdAt: z.number(),
+  /** Fingerprints of earlier ciphertexts, oldest first. */
+  history: z.array(z.string()),
+  /** What the vault held before it had an index, which the chain does not record. */
+  base: SecretsSummary.optional(),
+  lineage: Lineage,
+  /** Digests of the keys of the unsigned files from which it took values. */
+  unsigned: z.array(z.string()),
+})
+export type VaultIndex = z.infer<typeof VaultIndex>
+export type SealTarget = VaultIndex['target']
+export type VaultContent = Pick<VaultIndex, 'references' | 'keys'> & {
+  values: Record<string, string>
+}
+
+export type OpenVault = {
+  content: VaultContent
+  /** Known only to those who can read this version. A merge derives its randomness from it. */
+  seed: string
+  index: VaultIndex | undefined
+}
+export type IndexedVault = OpenVault & { index: VaultIndex }
+
+export const newSeed = (): string => randomBytes(32).toString('base64url')
+
+export const isIntact = (index: VaultIndex): boolean =>
+  fingerprint(encryptedEnvOf(index)) === index.summary.revision
+
+/** The plaintext of the sealed environment. */
+export const environmentOf = ({ values, keys }: VaultContent): Uint8Array =>
+  utf8ToBytes(JSON.stringify({ ...values, ...verificationEntries(keys) }))
+
+export function sealTo(target: SealTarget, plaintext: Uint8Array, rng?: Rng): Uint8Array {
+  const { appId, generation } = target
+  const masterPublicKey = Buffer.from(target.masterPublicKey, 'hex')
+  return encryptForApp({ appId, generation, masterPublicKey, plaintext }, rng)
+}
+
+export const mnemonicOf = ({ values }: Pick<VaultContent, 'values'>): string | undefined =>
+  values[MNEMONIC]?.trim().split(/\s+/).join(' ')
+
+/** Of a vault without an index. @param encryptedEnv - Hex. */
+export function summariseUnindexed(
+  { values }: Pick<VaultContent, 'values'>,
+  encryptedEnv: string,
+): SecretsSummary {
+  const words = mnemonicOf({ values })
+  return {
+    revision: fingerprint(encryptedEnv),
+    updatedAt: 0,
+    entries: Object.fromEntries(Object.keys(values).map((entry) => [entry, FIRST_VERSION])),
+    ...(words !== undefined && { mnemonic: fingerprint(`eigenx-tee/mnemonic/v1 ${words}`) }),
+  }
+}
+
+/**
+ * An index for a vault that has none. It has no ciphertext yet.
+ * @param facts.copies - The ciphertexts beside it, in hex: one for each merged branch.
+ */
+export function indexUnindexed(
+  content: VaultContent,
+  facts: {
+    target: SealTarget
+    copies: readonly string[]
+    isMerge: boolean
+    keyDigest: string
+    jwe: string
+  },
+): VaultIndex {
+  const { target, copies, isMerge, keyDigest, jwe } = facts
+  const base = summariseUnindexed(content, isMerge ? jwe : (copies[0] ?? ''))
+  // Nothing orders the values of two such branches, so they must not share a version.
+  const unordered = Object.keys(base.entries).map((entry) => [entry, fingerprint(jwe)])
+  return {
+    target,
+    ciphertext: '',
+    summary: isMerge ? { ...base, entries: Object.fromEntries(unordered) } : base,
+    references: content.references,
+    keys: content.keys,
+    createdAt: 0,
+    history: [],
+    base,
+    lineage: NO_LINEAGE,
+    unsigned: [keyDigest],
+  }
+}
+
+/**
+ * The index after a change. Seals again only if it has to: a new ciphertext is a new release.
+ * @param change.named - Secrets that the command set or removed, also to no effect.
+ * @param change.needsRelease - The chain must learn of this change, although the values may stay.
+ * @throws UsageError for an invalid mnemonic
+ */
+export function nextIndex(
+  before: OpenVault,
+  change: {
+    content: VaultContent
+    target: SealTarget
+    now: number
+    named: ReadonlySet<string>
+    choosesWallet: boolean
+    needsRelease: boolean
+  },
+): VaultIndex {
+  const { index } = before
+  const { content, target, now } = change
+  const { values, references, keys } = content
+  const lineage = index?.lineage ?? NO_LINEAGE
+  const entries = Object.keys(values)
+  const changed = new Set([
+    ...differences(before.content.values, values).map(({ name }) => nameOfEntry(name)),
+    ...lineage.conflicts.filter((name) => change.named.has(name)),
+  ])
+  const isRetargeted = index !== undefined && !isDeepStrictEqual(index.target, target)
+  const isSame = changed.size === 0 && !isRetargeted && isDeepStrictEqual(index?.keys, keys)
+  if (index && isSame && !change.needsRelease) return { ...index, references }
+  if (values[MNEMONIC] !== undefined) normaliseMnemonic(values[MNEMONIC])
+  const sealed = sealTo(target, environmentOf(content))
+  const earlier = index?.summary
+  const next = changeSecrets(
+    { summary: earlier, lineage: isRetargeted ? changeSetting(lineage, TARGET, now) : lineage },
+    { entries, changed, now },
+  )
+  const origin = index?.base
+  const summary = {
+    ...summariseUnindexed(content, Buffer.from(sealed).toString('hex')),
+    updatedAt: Math.max(now, earlier?.updatedAt ?? 0),
+    ...next.versions,
+    ...(origin && { base: origin.revision }),
+  }
+  const wallet = change.choosesWallet ? versionsByName(summary).get(MNEMONIC) : undefined
+  return {
+    createdAt: now,
+    unsigned: [],
+    ...index,
+    target,
+    ciphertext: toBase64(sealed),
+    summary,
+    references,
+    keys,
+    history: earlier ? [...(index?.history ?? []), earlier.revision].slice(-MAX_HISTORY) : [],
+    lineage: { ...next.lineage, ...(wallet !== undefined && { wallet }) },
+  }
+}
+
+export const encryptedEnvOf = ({ ciphertext }: VaultIndex): string =>
+  Buffer.from(ciphertext, 'base64').toString('hex')

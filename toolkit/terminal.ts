@@ -1,0 +1,41 @@
+/**
+ * Colours and layout for terminal output. With colours off, the text is the same.
+ * @module
+ */
+import type { Finding } from '../policy/types.ts'
+import { printable } from '../sdk/node/printable.ts'
+
+/** Begins the forecast of a release that no review can make "Verified". */
+export const WILL_FAIL = '"inspect" will fail this release'
+
+const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const
+
+export type Style = keyof typeof CODES
+
+export type Paint = (style: Style, text: string) => string
+
+/** ANSI SGR sequences (ECMA-48), or none. */
+export function createPaint(color: boolean): Paint {
+  return (style, text) => (color ? `\u001b[${CODES[style]}m${text}\u001b[0m` : text)
+}
+
+/** Whether brief output shows the finding: a refusal, a warning, or a note that asks for an action. */
+export function needsAttention({ severity, code, message }: Finding): boolean {
+  if (severity !== 'info') return true
+  if (code === 'INSPECT') return message.includes(WILL_FAIL)
+  return code === 'SECRET_UNUSED' || code === 'OPTIONS_NOT_SAVED'
+}
+
+/** Two lines for each. */
+export function describeFindings(findings: readonly Finding[], paint: Paint): string[] {
+  return findings.flatMap(({ severity, code, path, message }) => {
+    const style = severity === 'refuse' ? 'red' : severity === 'warn' ? 'yellow' : 'dim'
+    const what = `${paint(style, severity.padEnd(6))} ${code}  ${printable(path)}`
+    return [what, `       ${printable(message)}`]
+  })
+}
+
+/** Keeps both ends of a long hex string, which is what people compare. */
+export function shorten(text: string, keep = 10): string {
+  return text.length <= 2 * keep + 1 ? text : `${text.slice(0, keep)}…${text.slice(-keep)}`
+}
