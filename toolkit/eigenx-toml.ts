@@ -1,6 +1,9 @@
 /** Reads and rewrites an app's eigenx.toml. @module */
+
 import { parseStoredEigenxToml } from '../helper/config/eigenx-toml.ts'
+import { configInvalid } from '../sdk/errors.ts'
 import { type Io, readIfThere, readInput, readTextInput, rewriteInput, UsageError } from './io.ts'
+import { setTomlValue } from './toml-edit.ts'
 
 const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
 const CARRIAGE_RETURN = 0x0d
@@ -24,4 +27,13 @@ export async function rewriteEigenxToml(
   const { mnemonic } = parseStoredEigenxToml(after)
   if (mnemonic !== parseStoredEigenxToml(before).mnemonic)
     io.err(`${path} now has mnemonic = "${mnemonic}". Commit it, and run "release prepare".`)
+}
+
+/** @throws EigenxError CONFIG_INVALID if the edit would change anything else */
+export function setKeyGenerations(text: string, generations: readonly number[]): string {
+  const edited = setTomlValue(text, ['key_generations'], generations)
+  if (edited !== undefined) return edited
+  throw configInvalid('key_generations', 'eigenx.toml: key_generations cannot be edited in place', {
+    hint: `Write key_generations = [${generations.join(', ')}] yourself, then run "secrets reseal".`,
+  })
 }

@@ -3,9 +3,11 @@
  * real implementation.
  * @module
  */
+
 import { getSystemErrorMap } from 'node:util'
 import type { ImageReference } from '../policy/image.ts'
 import type { ImageConfig } from '../policy/prepare/container.ts'
+import { errorCode } from '../sdk/error-code.ts'
 import { isEigenxError } from '../sdk/errors.ts'
 import type { ReadLimit } from '../sdk/node/files.ts'
 import { decodeText } from '../sdk/node/text.ts'
@@ -107,7 +109,7 @@ export async function readIfThere(
   try {
     bytes = await io.readFile(path, limit)
   } catch (cause) {
-    if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
+    if (errorCode(cause) === 'ENOENT') return undefined
     // Other errors are reported like those of any input file.
     bytes = await readInput(io, path, limit)
   }
@@ -144,7 +146,7 @@ export async function makeOutputFolder(io: Io, path: string): Promise<void> {
 
 /** The operating system's description of the error. */
 export function systemReason(cause: unknown): string {
-  const code = cause instanceof Error && 'code' in cause ? cause.code : undefined
+  const code = errorCode(cause)
   const known = [...getSystemErrorMap().values()].find(([name]) => name === code)
   return known?.[1] ?? 'unknown reason'
 }

@@ -5,33 +5,43 @@ import { parse as parseToml, TomlError } from 'smol-toml'
 /** No string may contain `#`, here or in the value that is replaced. */
 export type TomlValue = string | readonly string[] | readonly number[]
 
+type Table = Record<string, unknown>
 type Statement = { lines: string[]; header: string }
 
 const COMMENT = /#.*/
 const STRING = /["']([^"']+)["']/
 
 /**
+ * @param path - `[table, key]`, or `[key]` for a key above the first table.
  * @param value - `undefined` removes the key.
  * @returns `undefined` if the edit would change anything else, as in an inline table.
  */
 export function setTomlValue(
   text: string,
-  [table, key]: readonly [string, string],
+  path: readonly [string] | readonly [string, string],
   value: TomlValue | undefined,
 ): string | undefined {
-  const before = read(text) ?? {}
-  const { [key]: old, ...others } = Object(before[table])
+  const [table, key] = path.length === 1 ? [undefined, path[0]] : path
+  const tableOf = (document: Table): Table => (table ? Object(document[table]) : document)
+  const before = read(text)
+  if (before === undefined) return undefined
+  const { [key]: old, ...others } = tableOf(before)
   if (isDeepStrictEqual(old, value)) return text
   const statements = splitStatements(text.trimEnd().split(/\r?\n/))
-  const inTable = statements.filter((one) => table in contentOf(one) && !isBlank(one))
-  const existing = inTable.find((one) => key in Object(contentOf(one)[table]))
+  const inTable = statements.filter(
+    (one) => !isBlank(one) && (table ? table in contentOf(one) : isAboveTables(one)),
+  )
+  const existing = inTable.find((one) => key in tableOf(contentOf(one)))
+  const added = format([`${key} =`], value)
   if (existing !== undefined) existing.lines = format(existing.lines, value)
-  else if (inTable.length > 0) inTable.at(-1)?.lines.push(...format([`${key} =`], value))
-  else statements.push({ header: '', lines: ['', `[${table}]`, ...format([`${key} =`], value)] })
+  else if (inTable.length > 0) inTable.at(-1)?.lines.push(...added)
+  else if (table) statements.push({ header: '', lines: ['', `[${table}]`, ...added] })
+  else statements.unshift({ header: '', lines: added })
   const end = text.includes('\r\n') ? '\r\n' : '\n'
   const lines = statements.flatMap((one) => one.lines)
-  const edited = lines.join(end).trimStart() + end
-  const expected = { ...before, [table]: { ...others, ...(value && { [key]: value }) } }
+  const edited = lines.join(end).trim() + end
+  const entries = { ...others, ...(value && { [key]: value }) }
+  const expected = table ? { ...before, [table]: entries } : entries
   return isDeepStrictEqual(read(edited), expected) ? edited : undefined
 }
 
@@ -42,9 +52,8 @@ function splitStatements(lines: readonly string[]): Statement[] {
   for (const line of lines) {
     open.push(line)
     if (read(open.join('\n')) === undefined) continue
-    const isHeader = open[0]?.trimStart().startsWith('[') === true
-    statements.push({ lines: open, header: isHeader ? '' : header })
-    if (isHeader) header = line
+    statements.push({ lines: open, header: isHeader(open) ? '' : header })
+    if (isHeader(open)) header = line
     open = []
   }
   return statements
@@ -74,12 +83,15 @@ function format(old: readonly string[], value: TomlValue | undefined): string[] 
   return [...above, `${start}[`, ...items, withComment(']', last)]
 }
 
+const isHeader = ([first = '']: readonly string[]): boolean => first.trimStart().startsWith('[')
+
+const isAboveTables = ({ header, lines }: Statement): boolean => header === '' && !isHeader(lines)
+
 const isBlank = ({ lines }: Statement): boolean => /^\s*(?:#|$)/.test(lines[0] ?? '')
 
-const contentOf = ({ header, lines }: Statement): Record<string, unknown> =>
-  read([header, ...lines].join('\n')) ?? {}
+const contentOf = ({ header, lines }: Statement): Table => read([header, ...lines].join('\n')) ?? {}
 
-function read(text: string): Record<string, unknown> | undefined {
+function read(text: string): Table | undefined {
   try {
     // The copy has plain prototypes.
     return structuredClone(parseToml(text))

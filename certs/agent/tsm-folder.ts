@@ -7,10 +7,12 @@
  * Documentation/ABI/testing/configfs-tsm-report.
  * @module
  */
+
 import { randomUUID } from 'node:crypto'
 import { constants } from 'node:fs'
 import { mkdir, open, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { errorCode } from '../../sdk/error-code.ts'
 import { readFileBounded } from '../../sdk/node/files.ts'
 
 export const TSM_FOLDER = '/sys/kernel/config/tsm/report'
@@ -41,8 +43,7 @@ export function createTsmFolder(base = TSM_FOLDER, disk = { mkdir, rmdir }): Tsm
           try {
             return await readFileBounded(join(folder, field), { field, maxBytes })
           } catch (error) {
-            if (error instanceof Error && 'code' in error && error.code === 'ENOENT')
-              return undefined
+            if (errorCode(error) === 'ENOENT') return undefined
             throw error
           }
         },

@@ -11,6 +11,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { equalBytes, parseUtf8, utf8ToBytes } from '../../sdk/bytes.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { within } from '../../sdk/within.ts'
 import { parseSnpCertTable } from '../amd/cert-table.ts'
@@ -213,7 +214,7 @@ function explain(error: unknown): unknown {
 }
 
 function codeOf(error: unknown): string | undefined {
-  const code = error instanceof Error && 'code' in error ? error.code : undefined
+  const code = errorCode(error)
   return typeof code === 'string' && /^E[A-Z0-9]+$/.test(code) ? code : undefined
 }
 

@@ -6,14 +6,15 @@
  * are cumulative: a newer one does not relax an older one.
  * @module
  */
+
 import * as z from 'zod'
 import { EigenxError } from '../../sdk/errors.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import { count, date, listOf } from '../evidence/appraisal.ts'
 import { type CheckLog, createCheckLog } from '../evidence/checks.ts'
 import type { Check, SnpProduct, SnpTcb } from '../evidence/types.ts'
 import { describeTime } from '../x509/certificate.ts'
 
-const DAY_SECONDS = 86_400
 const RULE = 'snp.policy.tcb-floor'
 
 export const PRODUCTS = ['Milan', 'Genoa', 'Turin'] as const satisfies readonly SnpProduct[]

@@ -8,8 +8,10 @@
  * statuses.
  * @module
  */
+
 import * as z from 'zod'
 import { equalBytes } from '../../sdk/bytes.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import {
   appraise,
   count,
@@ -37,7 +39,6 @@ const STATUSES = [
 ] as const satisfies readonly TdxTcbStatus[]
 type AllowedStatuses = readonly (typeof STATUSES)[number][]
 
-const DAY_SECONDS = 24 * 3600
 export const fmspcText = z.string().regex(/^[0-9a-f]{12}$/, 'expected 12 lower-case hex digits')
 const REGISTERS = ['rtmr0', 'rtmr1', 'rtmr2', 'rtmr3'] as const
 

@@ -5,10 +5,12 @@
  * Kata writes the decoded document into the folder /run/confidential-containers/initdata.
  * @module
  */
+
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INITDATA_DECODED } from '../../policy/types.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { configInvalid, type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { readFileBounded } from '../../sdk/node/files.ts'
 
@@ -67,7 +69,7 @@ async function readIfThere(place: string): Promise<FoundInitdata | undefined> {
       return { path, bytes: await readFileBounded(path, limit) }
     } catch (cause) {
       if (isEigenxError(cause)) throw cause
-      const code = cause instanceof Error && 'code' in cause ? cause.code : undefined
+      const code = errorCode(cause)
       if (code === 'ENOENT') return undefined
       if (code !== 'EISDIR' || path !== place)
         throw initdataUnusable(`${path} cannot be read`, cause)

@@ -15,6 +15,7 @@ import { link, lstat, mkdir, open, readFile, statfs, unlink, writeFile } from 'n
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isRecord, tryJson } from '../../sdk/bytes.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { configInvalid, EigenxError } from '../../sdk/errors.ts'
 import { replacePrivateFile } from '../../sdk/node/files.ts'
 
@@ -142,7 +143,7 @@ async function linkNew(from: string, to: string): Promise<boolean> {
     await link(from, to)
     return true
   } catch (error) {
-    if (codeOf(error) === 'EEXIST') return false
+    if (errorCode(error) === 'EEXIST') return false
     throw error
   }
 }
@@ -152,7 +153,7 @@ async function isAbandoned(lock: string): Promise<boolean> {
   try {
     text = await readFile(lock, 'utf8')
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') return false
+    if (errorCode(error) === 'ENOENT') return false
     throw error
   }
   const pid = /^([1-9]\d{0,9}) \d+$/.exec(text)?.[1]
@@ -169,10 +170,6 @@ async function identify(pid: number): Promise<string | undefined> {
   const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ')
   const [state, start] = [fields?.[0], fields?.[19]]
   return start === undefined || state === 'Z' || state === 'X' ? undefined : `${pid} ${start}`
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined
 }
 
 function unusable(problem: string, cause?: unknown): EigenxError<'CONFIG_INVALID'> {

@@ -1,6 +1,8 @@
 /** Reads the guest's disks and mounts. Kata has no udev, so this polls sysfs. @module */
+
 import { constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
+import { errorCode } from '../../sdk/error-code.ts'
 import { CDI_FILE, MOUNT_POINT } from './cdi.ts'
 import type { Disk } from './choose.ts'
 import { HEAD_BYTES, SECTOR_BYTES } from './label.ts'
@@ -63,7 +65,7 @@ export async function openUnused(name: string): Promise<FileHandle | undefined> 
   try {
     return await open(`/dev/${name}`, constants.O_RDONLY | constants.O_EXCL)
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'EBUSY') return undefined
+    if (errorCode(error) === 'EBUSY') return undefined
     throw error
   }
 }

@@ -3,6 +3,7 @@
  * changes no file.
  * @module
  */
+
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openSnpCrl } from '../../certs/amd/crl.ts'
@@ -13,7 +14,8 @@ import {
   verifyCollateralSignatures,
 } from '../../certs/intel/collateral-verify.ts'
 import { CRL_LIMIT, parseCrl } from '../../certs/x509/crl.ts'
-import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
+import { errorCode } from '../../sdk/error-code.ts'
+import { configInvalid } from '../../sdk/errors.ts'
 import { readFileBounded } from '../../sdk/node/files.ts'
 import { tdxBundleFile, type UpdateInput, wantedCrls } from './update.ts'
 
@@ -126,7 +128,7 @@ async function examine(
     verify(isExpired ? facts.expiresAt : nowSeconds)
     return { ...entry, state: isExpired ? 'expired' : 'good' }
   } catch (thrown) {
-    return { ...entry, state: 'bad', code: codeOf(thrown) }
+    return { ...entry, state: 'bad', code: errorCode(thrown) ?? 'UNREADABLE' }
   }
 }
 
@@ -145,12 +147,7 @@ async function namesIn(folder: string): Promise<readonly string[]> {
   try {
     return await readdir(folder)
   } catch (thrown) {
-    if (codeOf(thrown) === 'ENOENT') return []
+    if (errorCode(thrown) ?? 'UNREADABLE' === 'ENOENT') return []
     throw configInvalid(folder, `The folder ${folder} cannot be read.`, { cause: thrown })
   }
-}
-
-function codeOf(thrown: unknown): string {
-  if (isEigenxError(thrown)) return thrown.code
-  return thrown instanceof Error && 'code' in thrown ? String(thrown.code) : 'UNREADABLE'
 }

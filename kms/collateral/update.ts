@@ -5,6 +5,7 @@
  * than the file changes nothing.
  * @module
  */
+
 import { mkdir, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openSnpCrl } from '../../certs/amd/crl.ts'
@@ -13,6 +14,7 @@ import { COLLATERAL_LIMIT, encodeTdxCollateral } from '../../certs/intel/collate
 import { newestFirst, openCollateral } from '../../certs/intel/collateral-choice.ts'
 import { CRL_LIMIT, parseCrl } from '../../certs/x509/crl.ts'
 import { equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { readFileBounded, replaceFile } from '../../sdk/node/files.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
@@ -140,7 +142,7 @@ async function replace(
 function reasonOf(thrown: unknown): string {
   if (thrown instanceof DownloadError) return thrown.message
   if (isEigenxError(thrown)) return `${thrown.code}: ${thrown.shortMessage}`
-  const code = thrown instanceof Error && 'code' in thrown ? String(thrown.code) : 'unknown'
+  const code = errorCode(thrown) ?? 'unknown'
   return `it cannot be written: ${code}`
 }
 

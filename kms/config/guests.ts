@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import * as z from 'zod'
 import { type Days, hasHardenedBoot, type ImageGuarantees } from '../../certs/evidence/images.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import {
   byCloudTpm,
   GUEST_LISTS,
@@ -11,8 +12,6 @@ import {
   PLATFORM_ROWS,
 } from '../../sdk/wire/platforms.ts'
 import type { attestationSection } from './attestation.ts'
-
-export const DAY_SECONDS = 86_400
 
 export { GUEST_LISTS, type GuestPlatform }
 export const GUEST_PLATFORMS = Object.keys(GUEST_LISTS) as GuestPlatform[]

@@ -3,9 +3,9 @@
  * known to be narrower. Either policy may come from another operator. Pure.
  * @module
  */
-import { isDeepStrictEqual } from 'node:util'
+
 import { printable } from '../../sdk/node/printable.ts'
-import { ruleOf } from './effects.ts'
+import { admitsNoMore } from './compare-setting.ts'
 import {
   describePeriod,
   endOf,
@@ -123,50 +123,5 @@ const describe = (value: Value): string => JSON.stringify(value) ?? 'not set'
 
 /** Whether `next` is known to admit nothing that `old` refuses. */
 export function isNoWider(name: string, old: Value, next: Value): boolean {
-  if (isDeepStrictEqual(old, next)) return true
-  switch (ruleOf(`attestation.${name}`)) {
-    case 'on-is-more':
-      return next === false
-    case 'on-is-less':
-      return next === true
-    case 'floor':
-      return numberOf(next) >= numberOf(old)
-    case 'ceiling':
-      return next !== undefined && numberOf(next) <= numberOf(old)
-    case 'floors':
-      return listOf(old).every((floor, index) => numberOf(listOf(next)[index]) >= numberOf(floor))
-    case 'choices':
-      return isSubset(next, old)
-    case 'any-when-empty':
-      return listOf(old).length === 0 || (listOf(next).length > 0 && isSubset(next, old))
-    case 'any-when-absent':
-      return old === undefined || (next !== undefined && isSubset(next, old))
-    case 'restrictions':
-      return isSubset(old, next)
-    case 'bits':
-      return (bitsOf(old) & ~bitsOf(next)) === 0n
-    case 'allowed-bits':
-      return next !== undefined && (bitsOf(next) & ~bitsOf(old)) === 0n
-    case 'version':
-      return versionOf(next) >= versionOf(old)
-    default:
-      return false
-  }
-}
-
-const numberOf = (value: unknown): number => (typeof value === 'number' ? value : 0)
-const listOf = (value: Value): readonly unknown[] => (Array.isArray(value) ? value : [])
-const bitsOf = (value: Value): bigint =>
-  typeof value === 'string' && /^0x[0-9a-f]{1,16}$/.test(value) ? BigInt(value) : 0n
-
-function versionOf(value: Value): number {
-  const [major = 0, minor = 0, build = 0] = typeof value === 'string' ? value.split('.') : []
-  return 1e6 * Number(major) + 1e3 * Number(minor) + Number(build)
-}
-
-function isSubset(part: Value, whole: Value): boolean {
-  const textOf = (item: unknown): string =>
-    JSON.stringify(typeof item === 'object' ? Object.entries(item ?? {}).sort() : item)
-  const known = new Set(listOf(whole).map(textOf))
-  return listOf(part).every((item) => known.has(textOf(item)))
+  return admitsNoMore(`attestation.${name}`, old, next)
 }

@@ -1,13 +1,6 @@
 /** The coming dates from which the attestation policy refuses pods that it serves now. Pure. @module */
-import {
-  DAY_SECONDS,
-  endOf,
-  formatDay,
-  guestName,
-  isEnabled,
-  listGuests,
-  startOf,
-} from './guests.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
+import { endOf, formatDay, guestName, isEnabled, listGuests, startOf } from './guests.ts'
 import type { KmsConfig } from './operator-toml.ts'
 
 const MAX_DATES = 32

@@ -3,9 +3,8 @@
 import { DEFAULT_SNP_POLICY } from '../../certs/amd/policy.ts'
 import { DEFAULT_TDX_POLICY } from '../../certs/intel/policy.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import type { KmsConfig, TenantConfig } from './operator-toml.ts'
-
-const DAY_SECONDS = 86_400
 
 /** The domain of the apps' key, or of a tenant's key. */
 export function domainOf(

@@ -3,10 +3,12 @@
  * Files are encrypted to age recipients, so the operator cannot read them back.
  * @module
  */
+
 import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Logger } from 'pino'
 import { lowerHex, utf8ToBytes } from '../../sdk/bytes.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { replacePrivateFile, syncFolder } from '../../sdk/node/files.ts'
 import { blobHash } from '../../sdk/protocol/dealing.ts'
 import type { Store } from '../store/store.ts'
@@ -68,7 +70,7 @@ export async function startBackups({
       facts.error = undefined
     } catch (error) {
       if (settings === undefined) return
-      const code = error instanceof Error && 'code' in error ? String(error.code) : 'INTERNAL'
+      const code = errorCode(error) ?? 'INTERNAL'
       if (code !== facts.error) log.error({ event: 'backup', code }, 'backup failed')
       facts.error = code
     }

@@ -9,12 +9,14 @@
  * or signs other data is detected.
  * @module
  */
+
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { hexToBytes, type LocalAccount, serializeTransaction } from 'viem'
 import { publicKeyToAddress } from 'viem/accounts'
 import { concatBytes, parseHex, toHex } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import type { RetryPolicy } from '../../sdk/http/backoff.ts'
 import { requestWithRetry } from '../../sdk/http/retry.ts'
@@ -111,7 +113,7 @@ function describeFailure(error: unknown, url: string): string {
   if (isEigenxError(error, 'TIMEOUT')) return 'it did not respond in time'
   if (!isEigenxError(error)) return 'it cannot be reached'
   // A TLS server that does not know the client sends an alert, or just closes the connection.
-  const code = error.cause instanceof Error && 'code' in error.cause ? String(error.cause.code) : ''
+  const code = errorCode(error.cause) ?? ''
   return url.startsWith('https:') && /ALERT|ECONNRESET|EPIPE|EPROTO/.test(code)
     ? 'it closed the TLS connection; check the client certificate against its --tls-known-clients-file'
     : error.shortMessage

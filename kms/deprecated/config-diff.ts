@@ -1,4 +1,5 @@
 /** Classifies the changes between two operator.toml files: accepts more, less, or neither. @module */
+import { admitsNoMore, listOf, numberOf } from '../config/compare-setting.ts'
 import { ruleOf } from '../config/effects.ts'
 
 export type ConfigChange = {
@@ -54,17 +55,16 @@ function compare(path: string, old: Value, next: Value): ConfigChange[] {
     text,
   })
   const values = `${describe(old)} -> ${describe(next)}`
-  const towards = (more: boolean) => [change(more ? 'more' : 'less', values)]
   switch (ruleOf(path)) {
     case 'on-is-more':
-      return towards(next === true)
     case 'on-is-less':
-      return towards(next !== true)
+      return [change(admitsNoMore(path, old, next === true) ? 'less' : 'more', values)]
     case 'floor':
-      // A floor of zero and none are the same.
-      return numberOf(old) === numberOf(next) ? [] : towards(numberOf(next) < numberOf(old))
     case 'ceiling':
-      return towards(numberOf(next) > numberOf(old))
+    case 'version':
+      if (!admitsNoMore(path, old, next)) return [change('more', values)]
+      // A floor of zero and no floor are the same.
+      return admitsNoMore(path, next, old) ? [] : [change('less', values)]
     case 'floors':
       return compareFloors(listOf(old), listOf(next), change)
     case 'choices':
@@ -79,10 +79,6 @@ function compare(path: string, old: Value, next: Value): ConfigChange[] {
       return compareBits([bitsOf(old), bitsOf(next)], 'demands', change)
     case 'allowed-bits':
       return compareBits([bitsOf(old), bitsOf(next)], 'allows', change)
-    case 'version': {
-      const order = compareVersions(old, next)
-      return order === 0 ? [] : towards(order > 0)
-    }
     case 'source':
       if (old === undefined) return [change('less', values)]
       return [change(next === undefined ? 'more' : 'other', values)]
@@ -168,20 +164,6 @@ function compareBits(
   ]
 }
 
-/** An absent version is the lowest. Negative if `a` is older. */
-function compareVersions(a: Value, b: Value): number {
-  const [left, right] = [a, b].map((value) =>
-    typeof value === 'string' ? value.split('.').map(Number) : [],
-  )
-  return (
-    Array.from({ length: 3 }, (_, at) => (left?.[at] ?? 0) - (right?.[at] ?? 0)).find(
-      (difference) => difference !== 0,
-    ) ?? 0
-  )
-}
-
-const numberOf = (value: Value): number => (typeof value === 'number' ? value : 0)
-const listOf = (value: Value): readonly Value[] => (Array.isArray(value) ? value : [])
 const bitsOf = (value: Value): bigint => (typeof value === 'string' ? BigInt(value) : 0n)
 const emptyIsAny = (value: Value): Value => (listOf(value).length === 0 ? undefined : value)
 

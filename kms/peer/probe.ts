@@ -6,9 +6,11 @@
  * ignore the query and send the full report, of which the same fields are read.
  * @module
  */
+
 import { randomBytes } from 'node:crypto'
 import * as z from 'zod'
 import { tryJson } from '../../sdk/bytes.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { type HttpExchange, type HttpResponse, requestBytes } from '../../sdk/http/node-http.ts'
 import { DELEGATE_PATH } from '../../sdk/wire/delegation.ts'
@@ -160,7 +162,7 @@ function describeFailure(error: unknown): string {
   const { code, cause, shortMessage } = error
   if (code === 'TIMEOUT') return `no response within ${TIMEOUT_MS / 1000} s`
   const text = shortMessage.replace(/^it /, '')
-  const systemCode = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
+  const systemCode = errorCode(cause) ?? ''
   return text.includes(systemCode) ? text : `${text} (${systemCode})`
 }
 

@@ -3,8 +3,10 @@
  * read-only volume would otherwise first show at a reshare, where it ends the process.
  * @module
  */
+
 import { access, constants, rm, statfs, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { errorCode } from '../../sdk/error-code.ts'
 
 /** One SQLite page. */
 const PAGE = new Uint8Array(4096)
@@ -19,7 +21,7 @@ export async function probeStoreFile(
     await access(path, constants.W_OK)
     await writeFile(probe, PAGE, { mode: 0o600 }).finally(() => rm(probe, { force: true }))
   } catch (error) {
-    return { error: error instanceof Error && 'code' in error ? String(error.code) : 'INTERNAL' }
+    return { error: errorCode(error) ?? 'INTERNAL' }
   }
   const volume = await statfs(dirname(path)).catch(() => undefined)
   // Some network file systems report no size.

@@ -9,8 +9,10 @@
  *   opening, before any record is read or written.
  * @module
  */
+
 import { equalBytes, parseHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Hash32 } from '../../sdk/chain/types.ts'
+import { errorCode } from '../../sdk/error-code.ts'
 import { EigenxError, isEigenxError, storeCorrupt } from '../../sdk/errors.ts'
 import { blobHash } from '../../sdk/protocol/dealing.ts'
 import { domainSeparator } from '../../sdk/protocol/digest.ts'
@@ -220,7 +222,7 @@ export async function guard<T>(work: () => T | Promise<T>): Promise<T> {
   } catch (cause) {
     if (isEigenxError(cause)) throw cause
     if (cause instanceof RangeError || cause instanceof TypeError) throw cause
-    const reason = cause instanceof Error && 'code' in cause ? String(cause.code) : 'unknown'
+    const reason = errorCode(cause) ?? 'unknown'
     // Codes of SQLite, and class XX of PostgreSQL.
     if (/CORRUPT|NOTADB|^XX00[12]$/.test(reason)) throw corrupt('database', undefined, cause)
     throw new EigenxError(

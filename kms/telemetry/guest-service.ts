@@ -4,9 +4,9 @@ import { SNP_TCB_COMPONENTS } from '../../certs/amd/tcb-floor.ts'
 import { verifierOf } from '../../certs/cloud-tpm/verifiers.ts'
 import { strongest } from '../../certs/evidence/images.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import { byCloudTpm, GUEST_LISTS, PLATFORM_ROWS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import {
-  DAY_SECONDS,
   describePeriod,
   type Guest,
   type GuestIdentity,

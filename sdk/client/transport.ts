@@ -2,8 +2,10 @@
  * The default transport: HTTP over the helper's Unix socket or loopback port.
  * @module
  */
+
 import { parseUtf8 } from '../bytes.ts'
 import { readEnvironment } from '../environment.ts'
+import { errorCode } from '../error-code.ts'
 import { EigenxError, isEigenxError } from '../errors.ts'
 import { exponentialDelayMs } from '../http/backoff.ts'
 import { hasFolder, requestDirect } from '../http/node-http.ts'
@@ -56,14 +58,10 @@ export function createHelperTransport(endpoint: string | undefined): Transport {
  * there from the start, and a guest with a helper opens the port before its containers.
  */
 function mayStillStart(target: Endpoint, cause: unknown): boolean {
-  const code = codeOf(cause)
+  const code = errorCode(cause)
   if (code === 'EACCES' || code === 'EPERM') return false
   if (code === 'ECONNREFUSED' && target.url === HELPER_URL) return false
   return code !== 'ENOENT' || hasFolder(target.socketPath ?? '/')
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : undefined
 }
 
 function findEndpoint(option: string | undefined): Endpoint {
@@ -101,7 +99,7 @@ async function send(target: Endpoint, request: TransportRequest): Promise<Transp
 }
 
 function helperUnreachable({ name }: Endpoint, cause: unknown): EigenxError<'AGENT_UNREACHABLE'> {
-  const isClosed = codeOf(cause) === 'EACCES'
+  const isClosed = errorCode(cause) === 'EACCES'
   return new EigenxError(
     'AGENT_UNREACHABLE',
     isClosed ? `this user may not open ${name}` : `no helper answers at ${name}`,

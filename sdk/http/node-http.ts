@@ -6,8 +6,10 @@
  * bundle of the SDK contains no Node built-in. Outside Node they refuse with a clear error.
  * @module
  */
+
 import { concatBytes } from '../bytes.ts'
 import { findProcess } from '../environment.ts'
+import { errorCode } from '../error-code.ts'
 import { EigenxError, inputTooLarge, isEigenxError } from '../errors.ts'
 import { TICKET_HEADER } from '../wire/limits.ts'
 import { isRetryableStatus, parseRetryAfter } from './backoff.ts'
@@ -235,8 +237,7 @@ function explain(cause: unknown, proxy: URL | undefined): string {
   return proxy === undefined ? '' : ` through the proxy (${code})`
 }
 
-const codeOf = (cause: unknown): string =>
-  cause instanceof Error && 'code' in cause ? String(cause.code) : 'unknown'
+const codeOf = (cause: unknown): string => errorCode(cause) ?? 'unknown'
 
 /** @param cause - If there is one, a retry may help. */
 function unreachable({ peer }: HttpRequest, message: string, cause?: unknown): EigenxError {

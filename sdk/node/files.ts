@@ -1,9 +1,11 @@
 /** File I/O with size limits, private modes and atomic replacement. @module */
+
 import { randomUUID } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
 import { type FileHandle, open, realpath, rename, stat, unlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { concatBytes } from '../bytes.ts'
+import { errorCode } from '../error-code.ts'
 import { inputTooLarge } from '../errors.ts'
 import { decodeText } from './text.ts'
 
@@ -134,5 +136,5 @@ export async function writePrivateFile(path: string, content: string | Uint8Arra
 
 /** For `catch`: there is no such file. */
 export function missingAsNothing(error: unknown): undefined {
-  if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error
+  if (errorCode(error) !== 'ENOENT') throw error
 }

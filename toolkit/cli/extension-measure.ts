@@ -1,5 +1,5 @@
 /** `image extension --kata-version`: the guest's SEV-SNP measurements, and a chart that confirms them. @module */
-import { createHash } from 'node:crypto'
+
 import * as fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { stringify as stringifyToml } from 'smol-toml'
@@ -8,6 +8,7 @@ import { parseImageReference } from '../../policy/image.ts'
 import type { Finding } from '../../policy/types.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { printable } from '../../sdk/node/printable.ts'
+import { sha256 } from '../../sdk/node/sha256.ts'
 import { checkCmdline } from '../image/extension/cmdline.ts'
 import {
   compareKata,
@@ -214,5 +215,3 @@ export async function readPreflightImage(
   const image = reference.digest === undefined ? `${name}@${digest}` : name
   return { image, imageConfig: found.config }
 }
-
-const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest()

@@ -1,9 +1,11 @@
 /** `image firmware`. @module */
-import { createHash } from 'node:crypto'
+
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { bytesToHex } from '@noble/hashes/utils.js'
 import { printable } from '../../sdk/node/printable.ts'
+import { sha256 } from '../../sdk/node/sha256.ts'
 import {
   compile,
   inspectToolchain,
@@ -26,8 +28,6 @@ const GUIDE = 'docs/how-to/build-the-firmware.md'
 const SHOWN_LINES = 20
 
 type Options = { out: string; source?: string }
-
-const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 export async function buildFirmware(io: Io, options: Options): Promise<ExitCode> {
   const stop = new AbortController()
@@ -68,7 +68,7 @@ export async function buildFirmware(io: Io, options: Options): Promise<ExitCode>
 
 async function readSource(io: Io, path: string): Promise<Uint8Array> {
   const bytes = await readInput(io, path, { field: 'the source of edk2', maxBytes: SOURCE.bytes })
-  if (sha256(bytes) !== SOURCE.sha256)
+  if (bytesToHex(sha256(bytes)) !== SOURCE.sha256)
     throw new UsageError(`${path} is not ${SOURCE.url}, whose SHA-256 is ${SOURCE.sha256}`)
   return bytes
 }
@@ -95,7 +95,7 @@ export function saveFirmware(
   out: string,
   expected = FIRMWARE_BUILDS.at(-1),
 ): ExitCode {
-  const hash = sha256(firmware)
+  const hash = bytesToHex(sha256(firmware))
   const file = join(out, hash === expected ? FIRMWARE_FILE : 'not-reproduced.fd')
   try {
     // Renames, because a guest may be starting from the old file.

@@ -3,7 +3,6 @@
  * @module
  */
 
-import { createHash } from 'node:crypto'
 import { FIRMWARE_LIMIT } from '../../certs/launch/firmware.ts'
 import {
   CPU_SIGNATURES,
@@ -14,6 +13,7 @@ import {
 import { tdxBootRegisters, tdxMrTd } from '../../certs/launch/tdx.ts'
 import { bytesToHex, parseHex } from '../../sdk/bytes.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
+import { sha256 } from '../../sdk/node/sha256.ts'
 import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
 import type { References } from './extension.ts'
 import { reviewCmdline } from './measure-cmdline.ts'
@@ -172,5 +172,3 @@ async function readBoot(io: Io, { kernel, initrd, cmdline }: BootFiles) {
     commandLine: cmdline ?? '',
   }
 }
-
-const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest()

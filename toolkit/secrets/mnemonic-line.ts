@@ -3,11 +3,13 @@
  * can replace the wallet. Importing one changes the line, where a reviewer sees it.
  * @module
  */
+
 import { parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { UsageError } from '../io.ts'
+import { setTomlValue } from '../toml-edit.ts'
 
 const NOTE = '# "eigenx-tee secrets" keeps this line up to date.'
-const LINE = /^([ \t]*(["']?)mnemonic\2[ \t]*=[ \t]*)(["'])(?:derived|imported)\3(.*)$/m
+const LINE = /^[ \t]*(["']?)mnemonic\1[ \t]*=[ \t]*(["'])(?:derived|imported)\2(.*)$/m
 
 const sourceOf = (isImported: boolean): string => (isImported ? 'imported' : 'derived')
 
@@ -16,14 +18,14 @@ export const formatMnemonicLine = (isImported: boolean): string =>
   `mnemonic = "${sourceOf(isImported)}" ${NOTE}`
 
 /** Whether `init` wrote the line. One that the user wrote changes only if they name MNEMONIC. */
-export const followsSecrets = (toml: string): boolean => LINE.exec(toml)?.[4]?.trim() === NOTE
+export const followsSecrets = (toml: string): boolean => LINE.exec(toml)?.[3]?.trim() === NOTE
 
 /** Leaves a text without the line as it is. @throws UsageError */
 export function setMnemonicLine(toml: string, isImported: boolean): string {
   const source = sourceOf(isImported)
   if ((parseStoredEigenxToml(toml).mnemonic ?? source) === source) return toml
-  const edited = toml.replace(LINE, `$1"${source}"$4`)
-  if (parseStoredEigenxToml(edited).mnemonic === source) return edited
+  const edited = setTomlValue(toml, ['mnemonic'], source)
+  if (edited !== undefined) return edited
   throw new UsageError(
     `eigenx.toml cannot be edited in place: write mnemonic = "${source}" yourself`,
   )

@@ -8,6 +8,7 @@
 
 import { p384 } from '@noble/curves/nist.js'
 import { fitDigest } from '../../certs/binding/anchor.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import 'reflect-metadata'
 import { KeyObject } from 'node:crypto'
 import {
@@ -23,13 +24,7 @@ import type { SnpTrustAnchors } from '../../certs/amd/anchors.ts'
 import { SIGNATURE_HALF, SIGNED_SIZE } from '../../certs/amd/report.ts'
 import { bytesToHex, toBase64Url } from '../../sdk/bytes.ts'
 import authorityKey from './amd-authority.json' with { type: 'json' }
-import {
-  DAY_SECONDS,
-  makeCertificate,
-  type Processor,
-  signRaw,
-  YEAR_SECONDS,
-} from './certificates.ts'
+import { makeCertificate, type Processor, signRaw, YEAR_SECONDS } from './certificates.ts'
 // A healthy guest on a patched host, with the members of the `sev` crate in their order.
 import healthy from './snp-report.json' with { type: 'json' }
 

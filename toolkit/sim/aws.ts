@@ -3,6 +3,7 @@
  * extensions and CBOR layout of AWS's documents.
  * @module
  */
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import { launchPcrs, simulatedPcr } from './pcrs.ts'
 import 'reflect-metadata'
 import { KeyObject } from 'node:crypto'
@@ -16,7 +17,7 @@ import { encode } from 'cborg'
 import type { AwsTrustAnchors } from '../../certs/aws/anchors.ts'
 import { PROTECTED_HEADER, signedBytes } from '../../certs/aws/document.ts'
 import { concatBytes } from '../../sdk/bytes.ts'
-import { DAY_SECONDS, makeCertificate, makeKeys, signRaw, YEAR_SECONDS } from './certificates.ts'
+import { makeCertificate, makeKeys, signRaw, YEAR_SECONDS } from './certificates.ts'
 
 export const SIMULATED_INSTANCE = 'i-0123456789abcdef0'
 const REGION = 'us-east-2'

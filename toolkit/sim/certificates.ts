@@ -3,11 +3,11 @@
  * signatures.
  * @module
  */
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import 'reflect-metadata'
 import { type KeyObject, sign } from 'node:crypto'
 import { type X509CertificateCreateWithKeyParams, X509CertificateGenerator } from '@peculiar/x509'
 
-export const DAY_SECONDS = 24 * 3600
 export const YEAR_SECONDS = 365 * DAY_SECONDS
 
 /** The launch parameters that differ between two pods on one machine. */

@@ -1,4 +1,5 @@
 /** A simulated Google PKI with one vTPM, whose quotes verify only under its own root. @module */
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import 'reflect-metadata'
 import { KeyObject } from 'node:crypto'
 import {
@@ -25,7 +26,6 @@ import { asAuthority } from './aws.ts'
 import { encodeQuote } from './azure-vm.ts'
 import {
   type CertificateFields,
-  DAY_SECONDS,
   type Launch,
   makeCertificate,
   makeKeys,

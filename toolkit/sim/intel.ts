@@ -6,7 +6,9 @@
  * verifier accepts its output.
  * @module
  */
+
 import { fitDigest } from '../../certs/binding/anchor.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import 'reflect-metadata'
 import { createHash, KeyObject } from 'node:crypto'
 import { hexToBytes } from '@noble/hashes/utils.js'
@@ -32,7 +34,6 @@ import { encodeCertificatePem } from '../../certs/x509/pem.ts'
 import { concatBytes, toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
 import { SIM_BOOT_LOG, SIM_BOOT_RTMRS, uintLE } from './boot-log.ts'
 import {
-  DAY_SECONDS,
   type Launch,
   makeCertificate,
   makeKeys,

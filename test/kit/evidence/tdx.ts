@@ -3,6 +3,7 @@
  * counterpart, `toolkit/sim/intel.ts`, issues only valid ones.
  * @module
  */
+
 import { createHash, KeyObject } from 'node:crypto'
 import type { Extension } from '@peculiar/x509'
 import type { TdReport } from '../../../certs/evidence/types.ts'
@@ -12,7 +13,8 @@ import type { PckExtension } from '../../../certs/intel/pck.ts'
 import { encodeWireTdxEvidence } from '../../../certs/intel/wire.ts'
 import { encodeCertificatePem } from '../../../certs/x509/pem.ts'
 import { concatBytes, toBase64, utf8ToBytes } from '../../../sdk/bytes.ts'
-import { DAY_SECONDS, makeKeys, signRaw, YEAR_SECONDS } from '../../../toolkit/sim/certificates.ts'
+import { DAY_SECONDS } from '../../../sdk/time.ts'
+import { makeKeys, signRaw, YEAR_SECONDS } from '../../../toolkit/sim/certificates.ts'
 import { isoDate, pckExtension, pointOf, SIM_PCK } from '../../../toolkit/sim/intel.ts'
 import documents from '../../../toolkit/sim/tdx-collateral.json' with { type: 'json' }
 import {

@@ -3,6 +3,7 @@
  * that they merge, and a CI job commits nothing. An outsider and a removed member commit forgeries.
  * The model knows which step asked for what.
  */
+
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,10 +11,10 @@ import { dirname, join, relative } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
-import { setKeyGenerations } from '../../../helper/config/set-generations.ts'
 import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { createChainReader } from '../../../sdk/chain/reader.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
+import { setKeyGenerations } from '../../../toolkit/eigenx-toml.ts'
 import * as operatorFeatures from '../../../toolkit/release/publish/operator-features.ts'
 import { type Devnet, deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { deployOwnContracts } from '../../../toolkit/sim/contracts/own.ts'

@@ -1,12 +1,13 @@
 /** Plans of real release folders against a chain in memory. */
+
 import { describe, expect, it } from 'vitest'
-import { setKeyGenerations } from '../../../helper/config/set-generations.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { formatPreviousPin } from '../../../sdk/chain/previous-release.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { type Change, missingFlags } from '../../../toolkit/chain/changes.ts'
 import { pendingWindow } from '../../../toolkit/chain/delay.ts'
 import { declaredEnv } from '../../../toolkit/chain/release-info.ts'
+import { setKeyGenerations } from '../../../toolkit/eigenx-toml.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { checkNeighbours, findNeighbours } from '../../../toolkit/release/folder/neighbours.ts'
 import { exposedGenerations } from '../../../toolkit/release/plan/history.ts'

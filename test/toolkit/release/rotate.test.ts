@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { setKeyGenerations } from '../../../helper/config/set-generations.ts'
 import { openEnvironment } from '../../../helper/identity/environment.ts'
 import { partialSign } from '../../../sdk/crypto/bls.ts'
 import { windowAfterRotation } from '../../../toolkit/chain/generations.ts'
+import { setKeyGenerations } from '../../../toolkit/eigenx-toml.ts'
 import { compareReleases } from '../../../toolkit/release/plan/plan.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { APP, type Checkout, checkout, configOf, WORDS } from './kit.ts'
@@ -145,7 +145,12 @@ it('a rotation leaves the previous release no window, also if it replaces a pend
 
 it('a list over several lines is replaced, and a lookalike in a string is left alone', () => {
   expect(setKeyGenerations('"key_generations" = [\n 1, # [new]\n 0,\n] # why\n', [2, 1])).toBe(
-    '"key_generations" = [2, 1] # why\n',
+    '# [new]\n"key_generations" = [2, 1] # why\n',
   )
-  expect(() => setKeyGenerations('a = """\nkey_generations = [0]\n"""\n', [1])).toThrow('in place')
+  const inString = 'a = """\nkey_generations = [0]\n"""\n'
+  expect(setKeyGenerations(inString, [1])).toBe(`${inString}key_generations = [1]\n`)
+  const inTable = '[a]\nkey_generations = [0]\n'
+  expect(setKeyGenerations(inTable, [1])).toBe(`key_generations = [1]\n${inTable}`)
+  for (const text of ['[key_generations]\n', 'a = [\n'])
+    expect(() => setKeyGenerations(text, [1])).toThrow('in place')
 })

@@ -5,7 +5,6 @@
  */
 
 import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
-import { setKeyGenerations } from '../../../helper/config/set-generations.ts'
 import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import {
   activeGeneration,
@@ -15,7 +14,7 @@ import {
 } from '../../../sdk/crypto/generation.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 import { type ChainOptions, withAppChain } from '../../chain/app-chain.ts'
-import { readEigenxToml, rewriteEigenxToml } from '../../eigenx-toml.ts'
+import { readEigenxToml, rewriteEigenxToml, setKeyGenerations } from '../../eigenx-toml.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { type NewWallet, rotateSecrets, type SecretsFiles } from '../../secrets/edit.ts'
 import { isMnemonicName } from '../../secrets/entries.ts'
