@@ -147,7 +147,7 @@ async function namesIn(folder: string): Promise<readonly string[]> {
   try {
     return await readdir(folder)
   } catch (thrown) {
-    if (errorCode(thrown) ?? 'UNREADABLE' === 'ENOENT') return []
+    if (errorCode(thrown) === 'ENOENT') return []
     throw configInvalid(folder, `The folder ${folder} cannot be read.`, { cause: thrown })
   }
 }
