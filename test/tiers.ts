@@ -23,6 +23,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/podvm/gcp.',
     'boot/stops.',
     'boot/volume.',
+    'helper/containers/restarts.',
     'tools/evidence/every-byte.',
   ],
   // Programs that `.ci/install-*` installs.

@@ -17,14 +17,18 @@ type Edits = {
 
 const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`
 
+export function readEdits(cdiText: string, device: string): Edits {
+  const cdi: { kind: string; devices: { name: string; containerEdits: Edits }[] } =
+    JSON.parse(cdiText)
+  const edits = cdi.devices.find(({ name }) => `${cdi.kind}=${name}` === device)?.containerEdits
+  if (edits === undefined) throw new Error(`the CDI file has no device ${device}`)
+  return edits
+}
+
 /** @param device - The value of the container's VISIBLE_CDI_DEVICES. */
 export async function createContainer(guest: LiveGuest, device: string, user = '0:0') {
   await guest.until(`[ -f ${CDI_FILE} ]`)
-  const cdi: { kind: string; devices: { name: string; containerEdits: Edits }[] } = JSON.parse(
-    await guest.sh(`cat ${CDI_FILE}`),
-  )
-  const edits = cdi.devices.find(({ name }) => `${cdi.kind}=${name}` === device)?.containerEdits
-  if (edits === undefined) throw new Error(`the CDI file has no device ${device}`)
+  const edits = readEdits(await guest.sh(`cat ${CDI_FILE}`), device)
   const mounts = [
     `mount --rbind /dev ${IMAGE}/dev`,
     `mount -t tmpfs tmpfs ${IMAGE}/tmp`,

@@ -4,13 +4,16 @@
  * @module
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { CDH_SOCKET, GUARD_FOLDER } from '../../helper/containers/paths.ts'
 import { HOST_FILES } from '../../helper/containers/sealed.ts'
+import { CDI_FILE, DATA_FOLDER } from '../../helper/volume/cdi.ts'
+import { readEdits } from './container.ts'
 import { describeSpec, quote, startProcess } from './container-agent.ts'
-import { type Process, READY, type Spec, startMarkedProcess } from './marked-agent.ts'
+import { type Mount, type Process, READY, type Spec, startMarkedProcess } from './marked-agent.ts'
 
 type Released = Required<Process> & {
   name: string
@@ -53,6 +56,20 @@ exec env -i ${env.map(quote).join(' ')} /usr/sbin/chroot --userspec=${user?.uid}
   return `(exec 3>&- 4>&- 5>&-; exec unshare --mount --pid --fork sh -ec ${quote(inside)}) | { read -r _; ${READY}; cat; } &`
 }
 
+/** kata-agent waits for the container's CDI device, and adds the device's mounts to the spec. */
+async function deviceMounts({ env }: Released): Promise<Mount[]> {
+  const device = /^VISIBLE_CDI_DEVICES=(.+)$/m.exec(env.join('\n'))?.[1]
+  if (device === undefined) return []
+  while (!existsSync(CDI_FILE)) await sleep(200)
+  return readEdits(readFileSync(CDI_FILE, 'utf8'), device).mounts.map(
+    ({ containerPath, hostPath, options }) => ({
+      destination: containerPath,
+      source: hostPath,
+      options,
+    }),
+  )
+}
+
 let count = 0
 /** @param options.root - The image that the agent finds under the container's id. */
 async function run(
@@ -69,7 +86,7 @@ async function run(
   }))
   const spec = {
     process: { args, env, user },
-    mounts,
+    mounts: [...mounts, ...(await deviceMounts(container))],
     annotations: { 'io.kubernetes.cri.image-name': image },
   }
   return await startMarkedProcess({ agent, bundle, spec, enter }).then(
@@ -93,6 +110,9 @@ let printed = await run(wallet, { root: proxy.image })
 for (let retry = 0; retry < 5 && printed.includes('the helper'); retry++)
   printed = await run(wallet, { root: proxy.image })
 report('wallet', printed)
+const state = `${DATA_FOLDER}/state`
+report('volume', existsSync(state) && `${readFileSync(state)}, uid ${statSync(state).uid}`)
+execFileSync('sync')
 report('proxy', await run(proxy))
 report('unguarded', await run(wallet, { agent: `${GUARD_FOLDER}/kata-agent` }))
 writeFileSync(`${VOLUME}/site.conf`, pod.files['site.conf']?.replace('3000', '3001') ?? '')

@@ -1,4 +1,4 @@
-/** A pod with guarded start for the boot test: two images without a shell, and their release. @module */
+/** A pod with guarded start for the boot test: two images without a shell, a persistent volume, and their release. @module */
 import { execFileSync } from 'node:child_process'
 import { cpSync, linkSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,6 +10,8 @@ import { ROOT } from '../kit/child.ts'
 import type { Files } from '../toolkit/image/kit.ts'
 
 export const SITE = 'upstream 127.0.0.1:3000'
+/** What the wallet writes to its volume. */
+export const STATE = 'written by the wallet'
 const FILES = { 'site.conf': `${SITE}\n`, password: 'sealed.DB_PASSWORD' }
 const imageOf = (name: string, byte: string): string =>
   `registry.example.com/${name}@sha256:${byte.repeat(32)}`
@@ -20,10 +22,23 @@ const POD = {
   automountServiceAccountToken: false,
   securityContext: { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 },
   containers: [
-    { name: 'wallet', image: WALLET, env: [{ name: 'MNEMONIC', value: 'sealed.MNEMONIC' }] },
+    {
+      name: 'wallet',
+      image: WALLET,
+      env: [{ name: 'MNEMONIC', value: 'sealed.MNEMONIC' }],
+      volumeMounts: [{ name: 'data', mountPath: '/data' }],
+    },
     { name: 'proxy', image: PROXY, volumeMounts: [{ name: 'site', mountPath: '/etc/proxy' }] },
   ],
-  volumes: [{ name: 'site', configMap: { name: 'site', defaultMode: 0o400 } }],
+  volumes: [
+    { name: 'site', configMap: { name: 'site', defaultMode: 0o400 } },
+    { name: 'data', persistentVolumeClaim: { claimName: 'data' } },
+  ],
+}
+const CLAIM = {
+  accessModes: ['ReadWriteOncePod'],
+  volumeMode: 'Block',
+  resources: { requests: { storage: '256Mi' } },
 }
 const imageConfig = (...args: string[]): string =>
   JSON.stringify({ config: { Entrypoint: ['/program', ...args] } })
@@ -33,6 +48,12 @@ export const MARKED_SOURCES = {
   'pod.yaml': [
     stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'wallet' }, spec: POD }),
     stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'site' }, data: FILES }),
+    stringify({
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: { name: 'data' },
+      spec: CLAIM,
+    }),
   ].join('---\n'),
   'image.json': imageConfig('/app.mjs'),
   'proxy.json': imageConfig('/etc/proxy/site.conf', '/etc/proxy/password'),
@@ -49,7 +70,9 @@ image_config = "${PROXY}=proxy.json"
 
 /** It knows nothing of the helper. */
 const APP = `
+import { writeFileSync } from 'node:fs'
 import { mnemonicToAccount } from 'viem/accounts'
+writeFileSync('/data/state', '${STATE}')
 console.log(mnemonicToAccount(process.env.MNEMONIC).address, 'uid', process.getuid(), 'pid', process.pid)`
 
 async function bundle(input: Pick<BuildOptions, 'entryPoints' | 'stdin'>): Promise<string> {
@@ -79,6 +102,7 @@ export async function writeImages(rootfs: string): Promise<void> {
     at('wallet', 'app.mjs'),
     await bundle({ stdin: { contents: APP, resolveDir: ROOT } }),
   )
+  mkdirSync(at('wallet', 'data'))
   cpSync('/bin/cat', at('proxy', 'program'))
   mkdirSync(at('proxy', 'etc/proxy'), { recursive: true })
 }

@@ -3,7 +3,7 @@
  * `.ci/install-qemu`.
  */
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -28,7 +28,7 @@ import { copyBaseWithPackages } from './base.ts'
 import { INIT_COMMAND } from './container-agent.ts'
 import { agent, buildExtensionGuest, INITDATA } from './extension.ts'
 import { startFirmware } from './firmware.ts'
-import { MARKED_SOURCES, markedPodFiles, SITE, writeImages } from './marked-release.ts'
+import { MARKED_SOURCES, markedPodFiles, SITE, STATE, writeImages } from './marked-release.ts'
 import { BASE, BOOT_MS, bootForResults, GATEWAY, type Machine } from './qemu.ts'
 import { eigenxTee, PASSWORD, releasePod } from './release.ts'
 import { FIRMWARE_PORT, script, standIns } from './stand-ins.ts'
@@ -133,14 +133,21 @@ cp /launch/initdata.toml ${INITDATA}`
       })
       await eigenxTee(project, 'image', 'add-helper', rootfs, '--node', process.execPath)
       await writeImages(rootfs)
+      const claim = join(folder, 'claim')
+      await writeFile(claim, Buffer.alloc(16 * 1024 * 1024))
       const { log, results } = await boot({
         rootfs,
         folder: join(folder, 'kata'),
         forwards,
+        options: [
+          ...['-drive', `file=${claim},format=raw,if=none,id=claim`],
+          ...['-device', 'virtio-scsi-pci', '-device', 'scsi-hd,drive=claim'],
+        ],
       })
       expect(results, log).toEqual({
         // The agent had the proxy's image under the wallet's container id.
         wallet: `${address} uid 1000 pid 1`,
+        volume: `${STATE}, uid 1000`,
         proxy: `${SITE} | ${PASSWORD}`,
         unguarded: 'the file /proc/eigenx-guard/2/wallet was not found',
         changed: expect.stringMatching(/does not start.* released file "\/etc\/proxy\/site.conf"$/),
@@ -151,6 +158,8 @@ cp /launch/initdata.toml ${INITDATA}`
         status: '0',
       })
       for (const secret of [PASSWORD, mnemonic]) expect(log).not.toContain(secret)
+      const disk = await readFile(claim)
+      expect([disk.includes('integrt'), disk.includes(STATE)]).toEqual([true, false])
     })
 
     const boot = (machine: Omit<Machine, 'signal' | 'target'>) =>
