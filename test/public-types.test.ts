@@ -1,13 +1,15 @@
 /** What an entry's functions take and return has a name that the same entry exports. */
+
 import { fileURLToPath } from 'node:url'
 import {
   isFunctionDeclaration,
   isTypeAliasDeclaration,
   isTypeReferenceNode,
   type Node,
-} from 'typescript/unstable/ast'
-import { API, type Symbol as Name, type Project, SymbolFlags } from 'typescript/unstable/sync'
+} from 'typescript/ast'
+import { type Symbol as Name, type Project, SymbolFlags } from 'typescript/sync'
 import { afterAll, expect, test } from 'vitest'
+import { startCompiler } from './kit/compiler.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const ENTRIES = [
@@ -28,14 +30,7 @@ const config = {
   files: ENTRIES,
 }
 const isLibrary = (path: string) => path.includes('/node_modules')
-const compiler = new API({
-  cwd: ROOT,
-  fs: {
-    readFile: (path) => (path === CONFIG ? JSON.stringify(config) : undefined),
-    fileExists: (path) => (path === CONFIG ? true : isLibrary(path) ? false : undefined),
-    directoryExists: (path) => (isLibrary(path) ? false : undefined),
-  },
-})
+const compiler = startCompiler(ROOT, { path: CONFIG, text: JSON.stringify(config) }, isLibrary)
 afterAll(() => compiler.close())
 
 function typesMissing({ program, checker }: Project, entry: string): string[] {
@@ -63,7 +58,7 @@ function typesMissing({ program, checker }: Project, entry: string): string[] {
 }
 
 test('every type of a public signature is exported beside it', () => {
-  const [project] = compiler.updateSnapshot({ openProjects: [CONFIG] }).getProjects()
+  const [project] = compiler.createSnapshot({ openProjects: [CONFIG] }).getProjects()
   if (project === undefined) throw new Error('no project')
   expect(ENTRIES.flatMap((entry) => typesMissing(project, `${ROOT}${entry}`))).toEqual([])
 })

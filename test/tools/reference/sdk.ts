@@ -1,4 +1,5 @@
 /** The SDK reference: the exports of every entry point, with their declarations and doc comments. @module */
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import {
@@ -6,8 +7,9 @@ import {
   isFunctionDeclaration,
   isVariableDeclaration,
   type Node,
-} from 'typescript/unstable/ast'
-import { API, type Symbol as Name, SymbolFlags } from 'typescript/unstable/sync'
+} from 'typescript/ast'
+import { type Symbol as Name, SymbolFlags } from 'typescript/sync'
+import { startCompiler } from '../../kit/compiler.ts'
 
 type Entry = { name: string; file: string }
 type Export = {
@@ -80,16 +82,9 @@ function readExports(root: string, entries: readonly Entry[]): Export[][] {
     files: entries.map(({ file }) => file),
   })
   const isLibrary = (file: string): boolean => file.includes('/node_modules')
-  const compiler = new API({
-    cwd: root,
-    fs: {
-      readFile: (file) => (file === path ? config : undefined),
-      fileExists: (file) => (file === path ? true : isLibrary(file) ? false : undefined),
-      directoryExists: (file) => (isLibrary(file) ? false : undefined),
-    },
-  })
+  const compiler = startCompiler(root, { path, text: config }, isLibrary)
   try {
-    const [project] = compiler.updateSnapshot({ openProjects: [path] }).getProjects()
+    const [project] = compiler.createSnapshot({ openProjects: [path] }).getProjects()
     if (project === undefined) throw new Error('no project')
     const { program, checker } = project
     const resolve = (name: Name): Name =>

@@ -3,18 +3,19 @@
  * union member has a line of its own. An addition adds lines; a removal or a narrowing removes one.
  * @module
  */
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isParameterDeclaration } from 'typescript/unstable/ast'
+import { isParameterDeclaration } from 'typescript/ast'
 import {
-  API,
   type Checker,
   type Symbol as Name,
   type Signature,
   SignatureKind,
   SymbolFlags,
   type Type,
-} from 'typescript/unstable/sync'
+} from 'typescript/sync'
+import { startCompiler } from '../../kit/compiler.ts'
 
 type Export = { label: string; symbol: Name }
 type Walk = {
@@ -40,15 +41,9 @@ export function exportLines(root: string, isKnown: (line: string) => boolean): s
   )
   const path = join(root, 'tsconfig.surface.json')
   const config = { extends: './tsconfig.json', include: [], files: entries.map(({ file }) => file) }
-  const compiler = new API({
-    cwd: root,
-    fs: {
-      readFile: (file) => (file === path ? JSON.stringify(config) : undefined),
-      fileExists: (file) => file === path || undefined,
-    },
-  })
+  const compiler = startCompiler(root, { path, text: JSON.stringify(config) })
   try {
-    const [project] = compiler.updateSnapshot({ openProjects: [path] }).getProjects()
+    const [project] = compiler.createSnapshot({ openProjects: [path] }).getProjects()
     if (project === undefined) throw new Error('no project')
     const { program, checker } = project
     const exports = entries.flatMap(({ entry, file }): Export[] => {
