@@ -77,7 +77,7 @@ it('a provider’s status is named if it gives no chain id', async () => {
   })
 })
 
-it('a file with a master public key makes no founder', async () => {
+it('a network file with a master public key disables genesis', async () => {
   const pinned = NETWORK.replace('version = 1', `$&\nmaster_public_key = "${'ab'.repeat(96)}"`)
   expect((await init(pinned)).epoch.genesis).toBe(false)
 })

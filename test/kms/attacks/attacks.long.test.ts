@@ -67,19 +67,19 @@ const GRANTS_NOTHING_PLAIN: readonly OperatorName[] = [
 const besideOf = (at: OperatorName): OperatorName =>
   GRANTS_NOTHING_PLAIN.includes(at) ? 'strict' : at
 
-describe('what is granted', () => {
-  it('an anchored pod of the release, with nothing to mark', async () => {
+describe('granted requests', () => {
+  it('grants a pod whose initdata is bound in HOST_DATA, without marks', async () => {
     const grant = await expectGrant('strict', await world.body())
     expect(grant).toMatchObject({ binding: 'host_data' })
     expect(grant).not.toHaveProperty('marks')
   })
 
-  it('a pod that speaks the older report data, marked', async () => {
+  it('grants a pod that uses report data version 1, with a mark', async () => {
     const grant = await expectGrant('strict', await world.body({ reportDataVersion: 1 }))
     expect(grant.marks).toEqual(['report-data-v1'])
   })
 
-  it('self-asserted initdata where operator and release both say so, marked', async () => {
+  it('grants self-asserted initdata, with marks, if operator and release both allow it', async () => {
     const body = await world.body({ appId: world.apps.optIn, anchored: false })
     const grant = await expectGrant('lenient', body)
     expect(grant).toMatchObject({
@@ -88,29 +88,29 @@ describe('what is granted', () => {
     })
   })
 
-  it('unanchored initdata of an image that is known to guard what it names', async () => {
+  it('grants unanchored initdata without marks if the listed image binds its initdata', async () => {
     const grant = await expectGrant('guarded', await world.body({ anchored: false }))
     expect(grant).toMatchObject({ binding: 'report_data' })
     expect(grant).not.toHaveProperty('marks')
   })
 
-  it('the confirmed image of an app with a pending or a same-block release', async () => {
+  it('grants the confirmed image of an app with a pending or a same-block release', async () => {
     await expectGrant('strict', await world.body({ appId: world.apps.pending }))
     await expectGrant('strict', await world.body({ appId: world.apps.sameBlock }))
   })
 
-  it('an app id in capitals when the pod was told so: another identity of the same app', async () => {
+  it('grants a pod that is configured with an upper-case app id', async () => {
     const appId = `0x${world.apps.running.slice(2).toUpperCase()}`
     await expectGrant('strict', await world.body({ appId }))
   })
 
-  it('a pod in an Azure VM of a known paravisor and image', async () => {
+  it('grants a pod in an Azure VM with a listed paravisor and image', async () => {
     const grant = await expectGrant('azure', await azurePod(world))
     expect(grant).toMatchObject({ binding: 'pcr8' })
     expect(grant).not.toHaveProperty('marks')
   })
 
-  it('the owner of an app, marked, with or without a release', async () => {
+  it('grants an app’s owner, with a mark, whether or not the app has a release', async () => {
     for (const app of ['running', 'created', 'startedEmpty'] as const) {
       const grant = await expectGrant('owner', ownerBody(world, { app }))
       expect(grant).toMatchObject({
@@ -121,14 +121,14 @@ describe('what is granted', () => {
     }
   })
 
-  it('the owner by the older message, where the operator takes it', async () => {
+  it('grants an owner who signs the legacy message, if the operator allows it', async () => {
     const grant = await expectGrant('ownerLegacy', ownerBody(world, { version: 'legacy' }))
     expect(grant.marks).toEqual(['ecdsa-legacy', 'owner-not-attested'])
   })
 })
 
 for (const [title, attacks] of Object.entries(TABLE))
-  describe(`what is refused: ${title}`, () => {
+  describe(`refused requests: ${title}`, () => {
     it.each(attacks.map((attack) => [attack.name, attack] as const))(
       '%s',
       async (_name, attack) => {
@@ -150,14 +150,14 @@ for (const [title, attacks] of Object.entries(TABLE))
     )
   })
 
-describe('the table', () => {
-  it('has one name per attack', () => {
+describe('the attack table', () => {
+  it('every attack has a unique name', () => {
     const names = Object.values(TABLE).flatMap((attacks) => attacks.map((attack) => attack.name))
     expect(new Set(names).size).toBe(names.length)
     expect(names.length).toBeGreaterThan(200)
   })
 
-  it('left every decision in the audit log, and no secret', () => {
+  it('the logs hold audit records of the attacks, but no key share or RSA key', () => {
     for (const operator of Object.values(world.operators)) {
       const log = operator.log()
       for (const share of operator.sharing.shares.values()) {

@@ -74,14 +74,14 @@ const refusals = (code: string) => ({
   details: { refusals: expect.arrayContaining([expect.objectContaining({ code })]) },
 })
 
-describe('operators', () => {
+describe('delegated decryption', () => {
   test.each([
     ['wrong share', 1],
     ['old answer', 1],
     ['garbage', 1],
     ['down', 0],
     ['silent', 0],
-  ] as const)('one that is %s keeps nobody from the secret', async (behaviour, named) => {
+  ] as const)('one faulty operator (%s) does not prevent decryption', async (behaviour, named) => {
     // Another secret, which somebody may say again.
     await ask(await signed({ ephemeralPubKey: toHex(world.publicKey) }))
     world.state.behaviours[1] = behaviour
@@ -89,14 +89,14 @@ describe('operators', () => {
     expect(world.liars.map(({ operator }) => operator)).toEqual(world.operators.slice(1, 1 + named))
   })
 
-  test('that believe an invented gateway are too few to open anything for it', async () => {
+  test('one operator that trusts a forged gateway is not enough to decrypt for it', async () => {
     const [fooled = CONTRACT] = world.operators
     world.state.told.set(fooled, { ...world.platform, gateway: lowerHex(thief.address) })
     await expect(ask(await signed({}, thief))).rejects.toMatchObject({ details: { got: 1 } })
     expect(await ask()).toBe(nox.sharedSecretX)
   })
 
-  test('that were all started anew get the evidence again, and nobody notices', async () => {
+  test('decryption still succeeds after all operators have restarted', async () => {
     await ask()
     world.state.behaviours.fill('started anew')
     expect(await ask()).toBe(nox.sharedSecretX)
@@ -105,22 +105,28 @@ describe('operators', () => {
   test.each([
     [1, 503],
     [2, 401],
-  ])('%i that say a gateway is none: its answer is %i', async (count, status) => {
-    world.state.behaviours.fill('down').fill('refusing', 0, count)
-    const { authorization, ...keys } = await signed()
-    const url = `/v0/delegate?chain_id=${nox.chainId}&salt=${nox.salt}`
-    const headers = { 'content-type': 'application/json', authorization: `Bearer ${authorization}` }
-    const body = JSON.stringify(keys)
-    expect((await world.app.request(url, { method: 'POST', headers, body })).status).toBe(status)
-  })
+  ])(
+    'if %i operators reject the gateway and the rest are down, the manager responds with %i',
+    async (count, status) => {
+      world.state.behaviours.fill('down').fill('refusing', 0, count)
+      const { authorization, ...keys } = await signed()
+      const url = `/v0/delegate?chain_id=${nox.chainId}&salt=${nox.salt}`
+      const headers = {
+        'content-type': 'application/json',
+        authorization: `Bearer ${authorization}`,
+      }
+      const body = JSON.stringify(keys)
+      expect((await world.app.request(url, { method: 'POST', headers, body })).status).toBe(status)
+    },
+  )
 
-  test('more than n - t liars are all named, and no secret comes out', async () => {
+  test('more than n - t Byzantine operators make decryption fail, and are reported', async () => {
     world.state.behaviours = ['wrong share', 'honest', 'honest', 'wrong share']
     await expect(ask()).rejects.toMatchObject(refusals('OPERATOR_PROTOCOL'))
     expect(world.liars).toHaveLength(2)
   })
 
-  test('get requests of the same moment in one piece, each with its own fate', async () => {
+  test('concurrent requests share one call per operator, and an invalid one fails alone', async () => {
     await ask()
     const before = world.state.calls
     const good = Array.from({ length: 15 }, () => signed())
@@ -133,7 +139,7 @@ describe('operators', () => {
   })
 })
 
-describe('nothing comes after 15 seconds for', () => {
+describe('expiry of authorization', () => {
   test.each<[string, (state: NoxWorld['state']) => void, string]>([
     [
       'a gateway that was replaced',
@@ -172,7 +178,7 @@ describe('nothing comes after 15 seconds for', () => {
       },
       'PEER_UNAUTHENTICATED',
     ],
-  ])('%s', async (_, change, code) => {
+  ])('requests are refused after 15 seconds for %s', async (_, change, code) => {
     expect(await ask()).toBe(nox.sharedSecretX)
     change(world.state)
     expect(await ask()).toBe(nox.sharedSecretX)
@@ -180,7 +186,7 @@ describe('nothing comes after 15 seconds for', () => {
     await expect(ask()).rejects.toMatchObject(refusals(code))
   })
 
-  test('and a session ends after ten minutes, when the manager shows its evidence again', async () => {
+  test('a manager’s session expires after ten minutes', async () => {
     const askOne = await askAsManager()
     const request = await signed()
     expect((await askOne(request))?.isGranted).toBe(true)
@@ -189,8 +195,8 @@ describe('nothing comes after 15 seconds for', () => {
   })
 })
 
-describe('operators refuse', () => {
-  test('a tenant whose gateway also signs for another tenant of its chain', async () => {
+describe('an operator’s checks of delegation requests', () => {
+  test('refuses a tenant whose gateway also signs for another tenant of its chain', async () => {
     const other = { ...world.tenants[0], contract: `0x${'a0'.repeat(20)}` } as DelegationTenant
     const { respond } = createDelegations({
       operator: world.operators[0] ?? CONTRACT,
@@ -220,11 +226,11 @@ describe('operators refuse', () => {
       () => signed({ targetPubKey: toHex(withExponentOne()) }),
       'RSA_KEY_INVALID',
     ],
-  ])('%s', async (_, request, code) => {
+  ])('refuses %s', async (_, request, code) => {
     await expect(ask(await request())).rejects.toMatchObject(refusals(code))
   })
 
-  test('a platform that is not theirs, and evidence that was made for an app’s key', async () => {
+  test('refuses an unknown tenant, and evidence that was made for an app key request', async () => {
     const [node] = world.nodes
     const request = { chainId: 1, contract: CONTRACT, requests: [await signed()] }
     await expect(node?.respond(request, new Uint8Array())).rejects.toMatchObject({
@@ -243,13 +249,13 @@ describe('operators refuse', () => {
       { sealed: expect.stringMatching(/^0x/) },
     ],
     ['what the gateway did not sign', () => signed({}, thief), { error: 'DELEGATION_REFUSED' }],
-  ])('to show a manager %s', async (_, request, answer) => {
+  ])('does not reveal to a manager %s', async (_, request, answer) => {
     const answered = await (await askAsManager())(await request())
     expect(answered?.response.answers).toEqual([answer])
     expect(answered?.response.batch).toBeUndefined()
   })
 
-  test('nobody a repetition, which the audit log marks', async () => {
+  test('serves a repeated request, and flags it for the audit log', async () => {
     const [node] = world.nodes
     const request = { chainId: nox.chainId, contract: CONTRACT, requests: [await signed()] }
     const first = await node?.respond(request, new Uint8Array())
@@ -262,7 +268,7 @@ test.each([
   ['lies, and learns which', 'wrong share', 4, 0],
   ['spoils the row of answers, which its manager notices', 'a byte more', 3, 1],
 ] as const)(
-  'a reader opens sealed answers, although an operator %s',
+  'a reader decrypts sealed responses although an operator %s',
   async (_, lie, blocks, named) => {
     world.state.behaviours[2] = lie
     const key = await createDelegationKey({ sealed: true })
@@ -288,7 +294,7 @@ test.each([
   },
 )
 
-test('who may store a point of his choice and read it has the secret of another: nobody here can see it', async () => {
+test('known limit: a user who may decrypt a chosen point can derive another user’s shared secret', async () => {
   const { Point } = secp256k1
   const moved = Point.fromHex(nox.ephemeralPubKey.slice(2)).add(Point.BASE.multiply(5n))
   const x = await ask(await signed({ ephemeralPubKey: toHex(moved.toBytes()) }))

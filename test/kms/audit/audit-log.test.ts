@@ -112,7 +112,7 @@ describe('the audit log', () => {
     expect(await book.grantsOf(APP)).toHaveLength(2)
   })
 
-  it('serves the newest and the older heads of a peer apart', async () => {
+  it('serves a peer’s newest and older audit heads as separate lists', async () => {
     const store = openMemoryStore(createMemoryMedium())
     await store.commit([
       { type: 'append', list: auditHeadsList(OPERATOR), bytes: Uint8Array.of(1) },

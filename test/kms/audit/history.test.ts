@@ -16,8 +16,8 @@ const REFUSAL: AuditedDecision = { ...GRANT, verdict: 'refused', code: 'EVIDENCE
 const appAt = (i: number) => `0x${i.toString(16).padStart(40, '0')}`
 const iso = (ms: number) => new Date(ms).toISOString()
 
-describe('the record of grants is complete', () => {
-  it('since the store was new, across restarts', async () => {
+describe('completeness of the grant history', () => {
+  it('the history is complete since the store was created, across restarts', async () => {
     const medium = createMemoryMedium()
     await (await openBook({ medium, clock: () => 1000 })).close()
     const [kept, restored] = await Promise.all([
@@ -28,7 +28,7 @@ describe('the record of grants is complete', () => {
     expect((await restored.historyOf(APP)).completeSince).toBe(iso(9000))
   })
 
-  it('only after a grant that got no receipt, also after a restart', async () => {
+  it('a grant without a receipt resets completeSince, which survives a restart', async () => {
     const medium = createMemoryMedium()
     let now = 1000
     const signer = { operator: OPERATOR, sign: () => Promise.reject(new Error('down')) }
@@ -42,7 +42,7 @@ describe('the record of grants is complete', () => {
   })
 
   it.each(['crashed', 'stopped during an outage'])(
-    'only since the restart if it %s',
+    'the history is complete only since the restart if the operator %s',
     async (end) => {
       const medium = createMemoryMedium()
       let isDown = false
@@ -83,12 +83,12 @@ describe('the record of grants is complete', () => {
       return { world, a, b, run }
     }
 
-    it('only since one that never returns was given up', async () => {
+    it('completeSince stops advancing once a silent replica is presumed dead', async () => {
       const { a, b, run } = await startReplicas()
       expect([await run(10, a, b), await run(4, a), await run(10, a)]).toEqual([0, 14, 14])
     })
 
-    it('not while one is silent, but again once all are back from an outage or have stopped', async () => {
+    it('the history is incomplete while a replica is silent, but not once it returns or stops cleanly', async () => {
       const { world, a, b, run } = await startReplicas()
       world.isDown = true
       await run(10, a, b)
@@ -99,7 +99,7 @@ describe('the record of grants is complete', () => {
     })
   })
 
-  it('since the oldest receipt if older ones were dropped, or if it predates an upgrade', () => {
+  it('the history starts at the oldest receipt if older ones were dropped, or if it predates an upgrade', () => {
     const started = (at: number) => [
       (coverageMark('start', at) as Write & { bytes: Uint8Array }).bytes,
     ]
@@ -110,7 +110,7 @@ describe('the record of grants is complete', () => {
     expect(recordedSince(started(8000), receipts(1), 9000)).toBe(5000)
   })
 
-  it('only since the operator holds a share, however old its store is', async () => {
+  it('the history is complete only since the operator has held a share, however old its store is', async () => {
     const winner = winnerOf(1)
     const { activateAt, configBlock } = winner.output
     const output = { ...winner.output, configBlock: { ...configBlock, timestamp: activateAt - 30 } }

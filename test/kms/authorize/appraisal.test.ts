@@ -140,11 +140,11 @@ describe('a release narrows what its operators allow', () => {
       '403 EVIDENCE_NOT_ALLOWED release.minimum-snp-tcb',
     ],
     ['by a mark that the grant lacks', { EIGENX_TEE_REFUSE_MARKS: 'tcb-grace' }, 'granted'],
-  ])('%s', async (_name, publicEnv, expected) => {
+  ])('a release restricts its pods %s', async (_name, publicEnv, expected) => {
     expect(await askSnp(publicEnv)).toBe(expected)
   })
 
-  it('by a mark that the grant would carry', async () => {
+  it('a release can refuse a grant that would carry a given mark', async () => {
     const refused = '403 EVIDENCE_NOT_ALLOWED release.refused-marks'
     const publicEnv = {
       EIGENX_TEE_MIN_BINDING: 'report_data',
@@ -156,7 +156,7 @@ describe('a release narrows what its operators allow', () => {
     expect(await askSnp(rest, loose)).toBe('granted')
   })
 
-  it('by MRTD and TCB status of TDX', async () => {
+  it('a release can restrict TDX pods by MRTD, TCB status and machine', async () => {
     const tdx = `${COVERING}\nstatuses = ["UpToDate", "OutOfDate"]`
     const components = SIM_PCK.components.map((svn, index) => (index === 0 ? svn - 1 : svn))
     const old = { sgx: { pceSvn: 11, components } }
@@ -178,7 +178,7 @@ describe('a release narrows what its operators allow', () => {
     expect(await askTdx({ release: foreign })).toBe('403 EVIDENCE_NOT_ALLOWED release.measurements')
   })
 
-  it('and a malformed requirement refuses every pod', async () => {
+  it('a malformed release requirement is refused with RELEASE_INVALID', async () => {
     expect(await askSnp({ EIGENX_TEE_REFUSE_MARKS: 'tcb-graze' })).toContain('RELEASE_INVALID')
   })
 })
@@ -217,7 +217,7 @@ describe('an image with a validity period', () => {
     )
   })
 
-  it('does not leave the list empty when it expires, which would admit any image', async () => {
+  it('an expired image is refused while another image is listed', async () => {
     const both = `${KNOWN_IMAGE}\nuntil = "${day(-1)}"\n[[attestation.measurements]]\nvalue = "${OTHER}"`
     expect(await askSnp({}, both)).toBe('401 EVIDENCE_NOT_ALLOWED snp.policy.measurement')
   })

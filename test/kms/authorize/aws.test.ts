@@ -131,7 +131,7 @@ it('a listed image gets its key without marks, and its machine is the EC2 instan
 })
 
 // Threat model: P16
-it('AWS gets any key by signing boot measurements, of releases that opt in', async () => {
+it('evidence signed by AWS gets a key only if the release opts in', async () => {
   expect(await decide()).toMatchObject({ verdict: 'granted' })
   expect(await decide({ publicEnv: {} })).toMatchObject({
     verdict: 'refused',

@@ -312,7 +312,7 @@ const ATTACKS: readonly Attack[] = [
 
 describe.each(['snp', 'tdx'] as const)('a grant on evidence of an Azure VM, %s', (platform) => {
   it.each([0, 1, 2] as const)(
-    'goes to a known image that anchored the document, version %i of its agent',
+    'grants a listed image that measured the initdata into PCR 8 (agent version %i)',
     async (version) => {
       const world = await azureWorld()
       const answer = await ask(world, await azureBody(platform, { vm: { version } }))
@@ -336,7 +336,7 @@ describe.each(['snp', 'tdx'] as const)('a grant on evidence of an Azure VM, %s',
     expect(answer.marks).toEqual(['self-asserted-initdata', 'unvouched-image', 'unhardened-boot'])
   })
 
-  it('goes to an image that binds its initdata', async () => {
+  it('grants unanchored initdata if the image has binds_initdata', async () => {
     const azure = COVERING.replace('enforces_initdata', 'binds_initdata = true, enforces_initdata')
     const world = await azureWorld({ azure })
     const answer = await ask(world, await azureBody(platform, { anchored: false }))

@@ -17,7 +17,7 @@ it.each<[string, Setup, Pod, string]>([
     'REPORT_DATA_MISMATCH',
   ],
   ['bound to another key', {}, { bind: { rsaSpkiDer: new Uint8Array(8) } }, 'REPORT_DATA_MISMATCH'],
-])('a VM %s', async (_name, setup, pod, expected) => {
+])('evaluates an Azure VM %s', async (_name, setup, pod, expected) => {
   for (const platform of ['snp', 'tdx'] as const) {
     const { code } = await ask(await azureWorld(setup), await azureBody(platform, pod))
     expect(code ?? 'granted').toBe(expected)

@@ -144,7 +144,7 @@ describe('one of two providers is stuck at an old block', () => {
   const decide = async (tampers: readonly Tamper[], maxLagSeconds: number): Promise<AppDecision> =>
     (await ask(tampers, { maxLagSeconds, now: () => now })).decideApp(app)
 
-  it('the app is stopped at the newest block', async () => {
+  it('control: with two current providers, a stopped app is refused', async () => {
     await expect(decide([honest, honest], MAX_LAG_SECONDS)).rejects.toMatchObject({
       code: 'APP_NOT_RUNNING',
       details: { status: 'STOPPED' },

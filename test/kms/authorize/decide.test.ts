@@ -25,16 +25,19 @@ it.each<[string, Record<string, string>, Partial<PodOptions>, object, unknown]>(
   ['a block that may be old', {}, {}, { requireFresh: stale }, 'METHOD_NOT_READY'],
   ['no block', {}, { reportDataVersion: 1 }, { requireFresh: stale }, ''],
   ['initdata that only the pod vouches for', {}, { anchored: false }, {}, 'BINDING_TOO_WEAK'],
-])('a pod with %s', async (_name, publicEnv, pod, chain, expected) => {
-  const world = await makeWorld({
-    toml: `${WIDE_LIMITS}\n[attestation]\nallow_self_asserted_initdata = true\n${KNOWN_IMAGE}`,
-    chain: { ...honestChain(makeRelease({ publicEnv })), ...chain },
-  })
-  const body = await makeBody(await authorityOf(), { rsa, ...pod })
-  const answer = await post(world, '/secrets', body, PROBLEM)
-  const { code, public_env }: Record<string, unknown> = await answer.json()
-  expect(code ?? public_env).toBe(expected)
-})
+])(
+  'returns the expected public environment or error for %s',
+  async (_name, publicEnv, pod, chain, expected) => {
+    const world = await makeWorld({
+      toml: `${WIDE_LIMITS}\n[attestation]\nallow_self_asserted_initdata = true\n${KNOWN_IMAGE}`,
+      chain: { ...honestChain(makeRelease({ publicEnv })), ...chain },
+    })
+    const body = await makeBody(await authorityOf(), { rsa, ...pod })
+    const answer = await post(world, '/secrets', body, PROBLEM)
+    const { code, public_env }: Record<string, unknown> = await answer.json()
+    expect(code ?? public_env).toBe(expected)
+  },
+)
 
 it('a pod of the previous release gets that release’s environment, and a mark', async () => {
   const other = makeRelease({ imageDigest: `sha256:${'22'.repeat(32)}`, publicEnv: { A: 'new' } })

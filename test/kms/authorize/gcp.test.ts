@@ -100,7 +100,7 @@ function decide(given: Case) {
 }
 
 // Threat model: P17
-it('Google gets any key by signing boot measurements, of releases that opt in', async () => {
+it('evidence signed by Google gets a key only if the release opts in', async () => {
   expect(await decide({})).toMatchObject({ verdict: 'granted' })
   expect(
     await decide({ deps: { chain: honestChain(makeRelease({ publicEnv: {} })) } }),

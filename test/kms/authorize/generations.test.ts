@@ -83,7 +83,7 @@ async function ask(world: World, initdata: Uint8Array, pod: Partial<PodOptions> 
 }
 
 it.each([[[1, 0]], [[0, 1]], [[7]], [[0]], [[7, 2, 0, 1]]])(
-  'a pod gets %j in order',
+  'a pod gets the key generations %j in order',
   async (list) => {
     const pod = podListing(JSON.stringify(list))
     expect(await ask(await worldOf(releaseOf(list.join(), [pod])), pod)).toEqual([

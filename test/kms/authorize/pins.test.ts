@@ -33,14 +33,14 @@ describe('a guest launched before a firmware update', () => {
     ['minimum_tcb.Milan.snp = 2', tooOld],
     ['tcb_floors = [{ product = "Milan", snp = 2, since = "2020-01-01", reason = "x" }]', tooOld],
     ['minimum_tcb.Milan.snp = 2\nminimum_launch_tcb.Milan.snp = 1', 'accepted'],
-  ])('under %s', (toml, expected) => {
+  ])('evaluates an outdated launch TCB under %s', (toml, expected) => {
     const settings = decisionSettings(
       parseKmsConfig(operatorToml(undefined, `[attestation]\n${toml}`)),
     )
     expect(refusalOf(() => appraiseEvidence(guest, settings, NOW))).toEqual(expected)
   })
 
-  it('misses the floor of a release', () => {
+  it('a launch TCB below the release’s floor is refused', () => {
     expect(byRelease(guest, { EIGENX_TEE_MINIMUM_SNP_TCB: 'Milan=snp2' })).toEqual(tooOld)
   })
 })

@@ -58,7 +58,7 @@ describe('a verdict about the policy', () => {
     return { refusal, marks: trail.marks }
   }
 
-  it('marks what only the digest pins', () => {
+  it('a release that is pinned only by its image digest gets the digest-only mark', () => {
     const pinned = (pinnedBy: ReleaseVerdict['pinnedBy']) =>
       judge({ allowed: true, pinnedBy, findings: [finding('NOTED', 'warn')] })
     expect(pinned('digest-only')).toEqual({ refusal: 'accepted', marks: ['digest-only'] })

@@ -274,7 +274,7 @@ const ATTACKS: readonly Attack[] = [
 ]
 
 describe('a grant on TDX evidence', () => {
-  it('goes to a known image that was launched with the initdata', async () => {
+  it('grants a listed image that was launched with the initdata', async () => {
     const world = await tdxWorld()
     const answer = await ask(world, await tdxBody())
     expectGrant(world, answer)
@@ -284,12 +284,12 @@ describe('a grant on TDX evidence', () => {
     for (const name of passed) expect(world.log()).toContain(`{"name":"${name}"`)
   })
 
-  it('goes to a quote of version 5 with a TD of version 1.5', async () => {
+  it('grants a quote of version 5 with a TD of version 1.5', async () => {
     const world = await tdxWorld()
     expectGrant(world, await ask(world, await tdxBody({ issue: { version: 5, tdVersion: '1.5' } })))
   })
 
-  it('is marked if the initdata is self-asserted and both operator and release allow that', async () => {
+  it('grants self-asserted initdata, with marks, if operator and release both allow it', async () => {
     const world = await tdxWorld({ tdx: '', attestation: SELF_ASSERTED, release: OPT_IN })
     const answer = await ask(world, await tdxBody({ anchored: false }))
     expectGrant(world, answer)
@@ -297,7 +297,7 @@ describe('a grant on TDX evidence', () => {
     expect(answer.marks).toEqual(['self-asserted-initdata', 'unvouched-image', 'unhardened-boot'])
   })
 
-  it('goes to an image that binds its initdata', async () => {
+  it('grants unanchored initdata if the image has binds_initdata', async () => {
     const tdx = COVERING.replace('enforces_initdata', 'binds_initdata = true, enforces_initdata')
     const world = await tdxWorld({ tdx })
     const answer = await ask(world, await tdxBody({ anchored: false }))
@@ -317,7 +317,7 @@ describe('a grant on TDX evidence', () => {
     expect(asked).toEqual([{ fmspc: '51806f000000', pceId: '0000' }])
   })
 
-  it('is marked if an out-of-date platform is within its grace period', async () => {
+  it('grants an out-of-date platform within its grace period, with a mark', async () => {
     const world = await tdxWorld({ tdx: `${COVERING}\ngrace_days = 30` })
     const recently: TdxIssueOptions['tcbInfo'] = (honest) =>
       JSON.parse(JSON.stringify(honest).replaceAll('2025-05-14', '2026-05-14'))
@@ -328,7 +328,7 @@ describe('a grant on TDX evidence', () => {
     expect(answer.marks).toEqual(['tcb-grace'])
   })
 
-  it('goes to a TD that matches every allowlist of the operator', async () => {
+  it('grants a TD that matches every allowlist of the operator', async () => {
     const tdx = [
       COVERING,
       `rtmr1 = ["${hex('a1')}"]`,
@@ -345,15 +345,15 @@ describe('a grant on TDX evidence', () => {
     expectGrant(world, await ask(world, await tdxBody()))
   })
 
-  it('goes to a platform that is out of date where the operator allows it', async () => {
+  it('grants an out-of-date platform if the operator allows that status', async () => {
     const world = await tdxWorld({ tdx: `${COVERING}\nstatuses = ["UpToDate", "OutOfDate"]` })
     const pod = { issue: { sgx: { pceSvn: 11, components: OLD_COMPONENTS } } }
     expectGrant(world, await ask(world, await tdxBody(pod)))
   })
 })
 
-describe('a pod with TDX evidence is refused for', () => {
-  it.each(ATTACKS)('$name', async (attack) => {
+describe('refusal of TDX evidence', () => {
+  it.each(ATTACKS)('refuses $name', async (attack) => {
     const world = await tdxWorld(attack.setup)
     const lookAlike = await tdxAuthority('look-alike')
     const pod = typeof attack.pod === 'function' ? attack.pod(lookAlike) : attack.pod
@@ -365,7 +365,7 @@ describe('a pod with TDX evidence is refused for', () => {
     expect(failed.map(({ name }) => name)).toEqual(check === undefined ? [] : [check])
   })
 
-  it('a revoked platform, even with an older CRL that does not list it', async () => {
+  it('refuses a revoked platform, even with an older CRL that does not list it', async () => {
     const world = await tdxWorld()
     const revoked = { pckCrl: () => ({ number: 2, revoked: ['55'] }) }
     const refused = await ask(world, await tdxBody({ issue: revoked }))
@@ -377,7 +377,7 @@ describe('a pod with TDX evidence is refused for', () => {
     })
   })
 
-  it('missing trust anchors, with METHOD_NOT_READY', async () => {
+  it('responds with METHOD_NOT_READY without trust anchors', async () => {
     const world = await makeWorld({
       toml: `${WIDE_LIMITS}\n[attestation]\nmethods = ["eigenx-tdx"]`,
       anchors: new Map(),

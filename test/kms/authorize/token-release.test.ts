@@ -86,7 +86,7 @@ it.each<[string, Partial<ReleaseDemand>, string | undefined]>([
   ['layers of its image', { layerRoots: { [IMAGE]: ['ab'] } }, 'layer roots'],
   ['an anchor at launch', { minBinding: 'launch' }, 'launch'],
 ])(
-  'a token meets no release that demands more than a token shows: %s',
+  'a token is refused only if it cannot prove what the release requires: %s',
   (_name, change, required) => {
     const trail = startTrail()
     const details = { binding: 'confidential-space', required }
@@ -97,6 +97,6 @@ it.each<[string, Partial<ReleaseDemand>, string | undefined]>([
   },
 )
 
-it('tokens come from two issuers', () => {
+it('gcp and intel are token methods, and eigenx-snp is not', () => {
   expect(['gcp', 'intel', 'eigenx-snp', ''].map(isTokenMethod)).toEqual([true, true, false, false])
 })

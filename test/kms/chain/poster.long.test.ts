@@ -118,14 +118,14 @@ describe('a post', () => {
     expect(await epochsOf(port)).toEqual([1, 1])
   })
 
-  it('and a concurrent one are both mined', async () => {
+  it('concurrent posts are all mined', async () => {
     const { port } = openPort()
     await Promise.all([port.post(entryOf(1)), port.post(entryOf(2)), port.post(entryOf(3))])
     expect((await epochsOf(port)).sort()).toEqual([1, 2, 3])
   })
 })
 
-describe('scenario 37: a transaction that is not mined', () => {
+describe('a transaction that is not mined', () => {
   it('is replaced under its nonce with a higher fee, and counts once', async () => {
     await callNode(anvil.url, 'evm_setAutomine', [false])
     const { port } = openPort()
@@ -208,7 +208,7 @@ describe('scenario 37: a transaction that is not mined', () => {
     expect(await epochsOf(port)).toEqual([1])
   })
 
-  it('before the deadline fails with an error that names the write', async () => {
+  it('a transaction that misses its deadline fails with an error that names the write', async () => {
     const { port } = await openStalled(2)
     await expect(port.post(entryOf(4))).rejects.toMatchObject({
       code: 'CHAIN_WRITE_FAILED',
@@ -228,7 +228,7 @@ describe('scenario 37: a transaction that is not mined', () => {
     }
   })
 
-  it('at the fee ceiling is rebroadcast and polled under the same hash', async () => {
+  it('a transaction at the fee ceiling keeps its hash, and each hash is polled once per round', async () => {
     const { port, proxy } = await openStalled(12, { maxFeePerGas: 5n * GWEI })
     await expect(port.post(entryOf(1))).rejects.toMatchObject({ code: 'CHAIN_WRITE_FAILED' })
     const asked = proxy.calls
@@ -282,8 +282,8 @@ it('the poster retries when a lagging node has not seen the previous transaction
   expect([asked, await epochsOf(port)]).toEqual([3, [1, 2]])
 })
 
-describe('scenario 37: a transaction is not sent', () => {
-  it('when the contract reverts', async () => {
+describe('a transaction that cannot succeed', () => {
+  it('no transaction is sent if the contract reverts', async () => {
     const { port } = openPort()
     const nonce = await nonceOf(7)
     await expect(port.post(entryOf(1, 65_537))).rejects.toMatchObject({
@@ -293,7 +293,7 @@ describe('scenario 37: a transaction is not sent', () => {
     expect(await nonceOf(7)).toBe(nonce)
   })
 
-  it('when the account cannot pay', async () => {
+  it('a post fails if the account cannot pay', async () => {
     const { port } = openPort({}, `0x${'42'.repeat(32)}`)
     await expect(port.post(entryOf(1))).rejects.toMatchObject({
       code: 'CHAIN_WRITE_FAILED',
@@ -350,21 +350,24 @@ describe('with 2 of 3 providers', () => {
     ],
     ['nothing at all', () => ({ raw: '' })],
   ]
-  it.each(lies)('one that responds with %s does no harm', async (_name, tamper) => {
-    const proxies = []
-    for (const next of [tamper, () => undefined, () => undefined] as Tamper[])
-      proxies.push(await startRpcProxy(anvil.url, next, SECRET))
-    opened.push(...proxies)
-    const { port } = openPort({ rpcUrls: proxies.map(({ url }) => url), quorum: 2 })
-    await port.post(entryOf(1))
-    const { entries } = await port.read(0n)
-    expect(entries).toHaveLength(1)
-    const block = await callNode(anvil.url, 'eth_getBlockByNumber', ['latest', true])
-    const [transaction] = (block as { transactions: PoolTransaction[] }).transactions
-    expect(BigInt(transaction?.maxFeePerGas ?? 0)).toBeLessThan(100n * GWEI)
-  })
+  it.each(lies)(
+    'a post succeeds at a normal fee although one provider responds with %s',
+    async (_name, tamper) => {
+      const proxies = []
+      for (const next of [tamper, () => undefined, () => undefined] as Tamper[])
+        proxies.push(await startRpcProxy(anvil.url, next, SECRET))
+      opened.push(...proxies)
+      const { port } = openPort({ rpcUrls: proxies.map(({ url }) => url), quorum: 2 })
+      await port.post(entryOf(1))
+      const { entries } = await port.read(0n)
+      expect(entries).toHaveLength(1)
+      const block = await callNode(anvil.url, 'eth_getBlockByNumber', ['latest', true])
+      const [transaction] = (block as { transactions: PoolTransaction[] }).transactions
+      expect(BigInt(transaction?.maxFeePerGas ?? 0)).toBeLessThan(100n * GWEI)
+    },
+  )
 
-  it.each([0, 2])('provider %i that hangs does not block the poster', async (place) => {
+  it.each([0, 2])('a post succeeds although provider %i hangs', async (place) => {
     const proxies = []
     for (let i = 0; i < 3; i++)
       proxies.push(await startRpcProxy(anvil.url, () => (i === place ? 'hang' : undefined), SECRET))
@@ -383,7 +386,7 @@ describe('with 2 of 3 providers', () => {
     ['nonce', 'eth_getTransactionCount', '0x0'],
     ['gas', 'eth_estimateGas', '0x1'],
   ])(
-    'one that returns a false %s does no harm while an honest one is slow',
+    'a post succeeds although one provider returns a false %s and another is slow',
     async (_name, method, result) => {
       // So that the account's nonce is above the one that is lied.
       await openPort().port.post(entryOf(9))
@@ -420,7 +423,7 @@ describe('with 2 of 3 providers', () => {
   })
 
   it.each(['0x0', `0x${'f'.repeat(30)}`, 'plenty', null])(
-    'one that reports %s as the account’s balance is outvoted',
+    'a provider that reports %s as the account’s balance is outvoted',
     async (result) => {
       const liar: Tamper = ({ method }) => (method === 'eth_getBalance' ? { result } : undefined)
       const proxy = await startRpcProxy(anvil.url, liar, SECRET)

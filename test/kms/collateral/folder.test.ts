@@ -181,7 +181,7 @@ describe('the collateral folder', () => {
       },
     ],
   ])(
-    'believes no older recovery event of a platform once its own collateral %s',
+    'rejects an older TCB evaluation number even when the folder’s collateral %s',
     async (_, lose) => {
       await put('a.json', await bundle())
       const { find, leastEvaluationNumber } = await lose()

@@ -299,7 +299,7 @@ describe('a CRL that comes with the evidence', () => {
     expect(await ask({ revocation })).toEqual(shown)
   })
 
-  it('that revokes nothing of this chain changes nothing', async () => {
+  it('a CRL that revokes nothing in the certificate chain does not prevent a grant', async () => {
     const body = await carrying(
       toBase64(await makeList()),
       toBase64(await makeList({ revoked: [ASVK] })),
@@ -351,7 +351,7 @@ describe('a TCB floor with a date', () => {
     )
   })
 
-  it('without grace refuses at once; a platform that reaches it is not marked', async () => {
+  it('a TCB floor without grace refuses a platform below it, and does not mark one that meets it', async () => {
     expect(await ask({ attestation: floor(above) })).toEqual(
       refused('TCB_TOO_OLD', 'snp.policy.tcb-floor'),
     )

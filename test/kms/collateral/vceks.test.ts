@@ -79,7 +79,7 @@ describe('a report without a VCEK', () => {
     expect(await verify()).toBe('snp')
   })
 
-  it('that is forged for a real chip stores nothing and does not block that chip', async () => {
+  it('a forged report for a real chip stores no VCEK, and does not block that chip', async () => {
     const { verify, kds, folder } = await setUp()
     await expect(verify(flipBit(report, REPORT_DATA_BIT))).rejects.toMatchObject({
       details: { check: 'snp.report-signature' },
@@ -138,7 +138,7 @@ describe('a report without a VCEK', () => {
     expect(kds.requests).toEqual([])
   })
 
-  it('of Turin is looked up by 8 bytes of its chip ID and its FMC level', async () => {
+  it('a Turin VCEK is looked up by 8 bytes of the chip ID and the FMC level', async () => {
     const turin = await authorityOf('Turin')
     const issued = await turin.issue()
     const ids = missingVceks({ ...issued, certificates: [] }, turin.anchors)

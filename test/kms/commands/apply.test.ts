@@ -79,7 +79,7 @@ describe('kms apply', () => {
     })
   })
 
-  it('needs no consent to narrow, and names a change that needs a restart', async () => {
+  it('applies a stricter policy without confirmation, and names a change that needs a restart', async () => {
     const own = `${BASE}[attestation]\nmethods = ["eigenx-snp", "eigenx-tdx"]\n${A}${B}`
     const { said, text } = await apply(own, NETWORK + B + floor('2027-01-01'))
     expect(said).toMatch(/attestation.methods needs a restart/)
@@ -249,7 +249,7 @@ describe('a running operator', () => {
     expect(await settle()).toEqual([{ kind: 'failed', field: '' }])
   })
 
-  it('takes neither a new inode nor an unchanged policy for a sign that the file is complete', async () => {
+  it('does not treat a new inode or an unchanged policy as proof that the file is complete', async () => {
     await replace(`${BASE}${A}until = "2020-01-01"\n[attestation]\nfetch_vceks = false`)
     const { settle } = await watch()
     await rename(config, `${config}.old`)

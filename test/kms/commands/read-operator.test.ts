@@ -35,7 +35,7 @@ it.each([undefined, 'soon', '-5', '9'.repeat(400)])(
 it.each<[string, Answer[]]>([
   ['longer than its timeout', [[429, '3600']]],
   ['that outlasts four attempts', Array(4).fill([429, '0'])],
-])('names a rate limit %s', async (_, answers) => {
+])('fails with a rate-limit error for a limit %s', async (_, answers) => {
   await expect(read(...answers)).rejects.toThrow(/rate limiting or overloaded \(status 429\)/)
 })
 

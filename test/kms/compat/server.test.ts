@@ -166,11 +166,14 @@ describe('a command line of eigenx-kms-go', () => {
     [`${USUAL} --enable-gcp-attestation`, /needs --gcp-project-id/],
     [`${USUAL} --enable-tpm-attestation`, /tpm is refused/],
     [`${USUAL} --attestation-debug-mode`, /is refused/],
-  ])('is refused without a trace or a quoted key: %#', async (line, reason) => {
-    const { code, said, folder } = await writeConfig(line)
-    expect([code, said, await readdir(folder)]).toEqual([1, expect.stringMatching(reason), []])
-    expect(said).not.toContain(KEY.slice(2, 12))
-  })
+  ])(
+    'an invalid command line is refused without writing a file or printing the key: %#',
+    async (line, reason) => {
+      const { code, said, folder } = await writeConfig(line)
+      expect([code, said, await readdir(folder)]).toEqual([1, expect.stringMatching(reason), []])
+      expect(said).not.toContain(KEY.slice(2, 12))
+    },
+  )
 
   it.each([
     ['', /kms import/],

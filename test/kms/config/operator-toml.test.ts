@@ -252,12 +252,12 @@ describe('operator.toml', () => {
     expect(printed).not.toMatch(/api-key-123|pass|token/)
   })
 
-  describe('has a section for each delegation tenant', () => {
+  describe('delegation tenant sections', () => {
     const platform = (text = '') =>
       `[[delegation]]\nchain_id = 5\ncontract = "${ADDRESS}"\nrpc_urls = ["http://a"]\n${text}\n`
     const read = (text: string) => parseKmsConfig(toml() + text)
 
-    it('that runs no DKG and trusts no manager by default', () => {
+    it('a tenant runs no DKG and trusts no manager by default', () => {
       expect(read('').delegation).toEqual([])
       expect(read(platform()).delegation).toEqual([
         {
@@ -284,7 +284,7 @@ describe('operator.toml', () => {
         `${platform()}[development]\nsnp_roots_file = "roots.json"`,
         'development.snp_roots_file',
       ],
-    ])('and refuses %s', (_name, text, path) => {
+    ])('refuses %s', (_name, text, path) => {
       expect(refusal(toml() + text).path).toBe(path)
     })
   })
@@ -411,7 +411,7 @@ intel = { project_id = "pods" }`,
     expect(parseKmsConfig(toml({ chain })).epoch.reshareSeconds).toBe(seconds)
   })
 
-  it("judges Azure's paravisors by none of the rules for other launches", () => {
+  it('launch rules for other guests do not apply to Azure paravisors', () => {
     const digests = ['id_key_digests', 'author_key_digests'].map(
       (name) => `${name} = ["${'1d'.repeat(48)}"]`,
     )

@@ -34,7 +34,7 @@ it.each([
   ['a method', A, set('methods = ["eigenx-snp", "eigenx-tdx"]')],
   ['a TDX status', A, set('tdx.statuses = ["UpToDate", "OutOfDate"]')],
   ['self-asserted initdata', A, set('allow_self_asserted_initdata = true')],
-])('%s admits more, and its reversal does not', (_, narrow, wide) => {
+])('%s counts as widening the policy, and the reverse change does not', (_, narrow, wide) => {
   expect([admitsMore(narrow, wide), admitsMore(wide, narrow)]).toEqual([true, false])
   expect(hashPolicy(policyOf(narrow))).not.toBe(hashPolicy(policyOf(wide)))
 })
@@ -42,7 +42,7 @@ it.each([
 it.each([
   ['an emptied list', A, ''],
   ['a setting without a known order', set('gcp.project_id = "a"'), set('gcp.project_id = "b"')],
-])('%s admits more in both directions', (_, one, other) => {
+])('%s counts as widening the policy, and so does the reverse change', (_, one, other) => {
   expect([admitsMore(one, other), admitsMore(other, one)]).toEqual([true, true])
 })
 
@@ -66,7 +66,7 @@ it('bounds and escapes what another operator publishes', () => {
 describe('expiry dates', () => {
   const assess = (text: string) => assessGuestDates(policyExpiries(configOf(text), NOW), 7, NOW)
 
-  it.each(PLATFORMS)('the end of a guest on %s is announced until it has passed', (name) => {
+  it.each(PLATFORMS)('warns shortly before a guest on %s expires, but not afterwards', (name) => {
     const until = (day: string) => `${METHODS[name]}${ENTRIES[name]('a')}until = "${day}"\n`
     expect(assess(until('2027-01-02'))).toMatchObject({
       state: 'warning',
@@ -80,7 +80,7 @@ describe('expiry dates', () => {
     expect(quiet.map((text) => assess(text).state)).toEqual(['ok', 'ok', 'ok'])
   })
 
-  it('so is the end of a grace period', () => {
+  it('warns shortly before a grace period ends, but not afterwards', () => {
     expect(assess(A + floor('2026-12-30', 5)).summary).toMatch(/^tcb-floor .*Genoa.* in 3 days/)
     expect(assess(A + floor('2026-12-01', 5)).state).toBe('ok')
   })

@@ -11,6 +11,6 @@ it('the committed artifacts are what the committed sources compile to, without a
   expect(JSON.parse(compileContracts())).toEqual(JSON.parse(readFileSync(ARTIFACTS, 'utf8')))
 })
 
-it('and so are those of the registries', () => {
+it('the committed registry artifacts match their compiled sources', () => {
   expect(compileContracts(REGISTRY_SOURCES)).toBe(readFileSync(REGISTRIES, 'utf8'))
 })

@@ -76,7 +76,7 @@ test.each([
   [1, 1, 0, false],
   [1, 1, 2, false],
 ])(
-  'the key of generation %i signs as %i, and %i is expected: %s',
+  'a proof by the key of generation %i that claims %i verifies for generation %i: %s',
   async (held, claimed, generation, expected) => {
     const appKey = partialSign(SECRET, appId, held)
     // The sender's own claim of a generation must not count.
@@ -91,13 +91,13 @@ test.each([
   },
 )
 
-test('the arguments of isKeyOf cannot be made for a later generation', () => {
+test('toKeyProofArgs throws for a later key generation', () => {
   expect(() => toKeyProofArgs({ ...good, generation: 1, proof: good })).toThrow(
     'toGenerationProofArgs',
   )
 })
 
-test('the point at infinity is no master public key and no signature', async () => {
+test('isKeyOf rejects the point at infinity as master public key or signature', async () => {
   const zeros = toHex(new Uint8Array(256))
   const [key, , kind, address, points] = toKeyProofArgs({ ...good, proof: good })
   for (const [masterKey, proof] of [
@@ -110,7 +110,7 @@ test('the point at infinity is no master public key and no signature', async () 
     )
 })
 
-test('a signature that is no two points is none', () => {
+test('verifyKeyProof rejects a signature with a wrong length or a flipped bit', () => {
   for (const length of [0, 1, 48, 95, 97, 256])
     expect(verifyKeyProof({ ...good, signature: new Uint8Array(length).fill(0x80) })).toBe(false)
   for (let bit = 0; bit < 96 * 8; bit += 61) {

@@ -172,7 +172,7 @@ describe('the interface', () => {
     ).toHaveLength(5)
   })
 
-  it('of each second version has the functions and events of the first', () => {
+  it('each version 2 contract has the functions and events of version 1', () => {
     const { EpochLog, EpochLogV2 } = contracts
     for (const [first, second] of [
       [compiled.TimelockAppRegistry.abi, APPS],
@@ -189,7 +189,7 @@ describe('the interface', () => {
 
   // Keys depend on the log's address, app ids on the app registry's, and a repeated `network create`
   // on the operator registry's.
-  it('stays at its addresses, whatever compiles it', () => {
+  it('the contracts keep their recorded deployment addresses', () => {
     const addresses = (version: 1 | 2) =>
       Object.values(
         networkContracts({ owner: REGISTRAR, operators: [], name: 'default' }, version),
@@ -242,7 +242,7 @@ describe.each([1, 2] as const)('an app of version %i', (version) => {
     expect(await served(app)).toBe(1)
   })
 
-  it('whose owner’s key is lost stays as it is: nobody else has a say', async () => {
+  it('neither the registrar nor an unrelated account can change an app', async () => {
     const app = await createApp(HOUR)
     await act(OWNER, 'upgradeApp', app, release(1))
     clock += HOUR
@@ -268,15 +268,18 @@ describe.each([1, 2] as const)('an app of version %i', (version) => {
     [HOUR, 'ok'],
     [HOUR + 14 * DAY, 'ok'],
     [HOUR + 14 * DAY + 1, 'UpgradeExpired'],
-  ])('confirmed %i s after publication, with a delay of an hour: %s', async (after, outcome) => {
-    const app = await createApp(HOUR)
-    const publishedAt = clock
-    await act(OWNER, 'upgradeApp', app, release(1))
-    clock = publishedAt + after
-    expect(await act(OWNER, 'confirmUpgrade', app)).toBe(outcome)
-  })
+  ])(
+    'confirming an upgrade %i s after publication, with a delay of an hour, yields %s',
+    async (after, outcome) => {
+      const app = await createApp(HOUR)
+      const publishedAt = clock
+      await act(OWNER, 'upgradeApp', app, release(1))
+      clock = publishedAt + after
+      expect(await act(OWNER, 'confirmUpgrade', app)).toBe(outcome)
+    },
+  )
 
-  it('waits anew when the pending release is swapped shortly before its time', async () => {
+  it('replacing the pending release restarts the delay', async () => {
     const app = await createApp(HOUR)
     await act(OWNER, 'upgradeApp', app, release(1))
     clock += HOUR - 10
@@ -299,7 +302,7 @@ describe.each([1, 2] as const)('an app of version %i', (version) => {
     expect(await act(OWNER, 'confirmUpgrade', app)).toBe('ok')
   })
 
-  it('has a delay of 30 days at most, and takes the acceptAdmin of earlier tools', async () => {
+  it('limits the delay to 30 days, and supports the acceptAdmin call of earlier tools', async () => {
     const app = await createApp(30 * DAY)
     expect(await act(OWNER, 'raiseDelay', app, 30 * DAY + 1)).toBe('InvalidDelay')
     expect(await act(OWNER, 'acceptAdmin', app)).toBe('ok')
@@ -375,7 +378,7 @@ describe('an app of version 2', () => {
   useVersion(2)
   const height = async () => Number((await reader.latestBlock()).number)
 
-  it('whose owner’s key was copied gives the thief neither a release nor the app', async () => {
+  it('the owner can cancel an upgrade and a transfer that were started with a stolen key', async () => {
     const app = await createApp(DAY)
     await act(OWNER, 'upgradeApp', app, release(1))
     await act(OWNER, 'transferApp', app, STRANGER)
@@ -397,15 +400,18 @@ describe('an app of version 2', () => {
     [HOUR, 'ok'],
     [HOUR + 14 * DAY, 'ok'],
     [HOUR + 14 * DAY + 1, 'TransferExpired'],
-  ])('accepted %i s after the offer, with a delay of an hour: %s', async (after, outcome) => {
-    for (const name of ['acceptApp', 'acceptAdmin']) {
-      const app = await createApp(HOUR)
-      const offeredAt = clock
-      await act(OWNER, 'transferApp', app, STRANGER)
-      clock = offeredAt + after
-      expect(await act(STRANGER, name, app)).toBe(outcome)
-    }
-  })
+  ])(
+    'accepting a transfer %i s after the offer, with a delay of an hour, yields %s',
+    async (after, outcome) => {
+      for (const name of ['acceptApp', 'acceptAdmin']) {
+        const app = await createApp(HOUR)
+        const offeredAt = clock
+        await act(OWNER, 'transferApp', app, STRANGER)
+        clock = offeredAt + after
+        expect(await act(STRANGER, name, app)).toBe(outcome)
+      }
+    },
+  )
 
   it('restarts the wait of a transfer for a raised delay and for another recipient', async () => {
     const app = await createApp(0)
@@ -455,7 +461,7 @@ describe('an app of version 2', () => {
     expect(await read('getAppReleaseAt', app, 0)).toMatchObject({ publishedBlock: 0 })
   })
 
-  it('keeps valid only a release that became current in the named block, until the next is published', async () => {
+  it('a previous release is valid only if it became current in the pinned block, and until the next is published', async () => {
     const app = await createApp(HOUR)
     const naming = (id: number, block: number) => {
       const pin = formatPreviousPin({ block: BigInt(block), until: clock + DAY })

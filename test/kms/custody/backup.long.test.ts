@@ -59,7 +59,7 @@ describe('a rehearsed restore', () => {
     kill(sim)
   })
 
-  it('of an old backup serves no inactive version, and derives the newer share with its encryption keys', async () => {
+  it('an operator restored from an old backup serves no inactive version, and derives the newer share', async () => {
     await boot(world, sim)
     const old = await createBackup(storeOf(sim), ownerOf(sim), key)
     world.options = { ...world.options, reshareSeconds: 2, graceSeconds: 2 }

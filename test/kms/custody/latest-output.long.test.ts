@@ -49,7 +49,7 @@ it('finds the latest output of five years without an archive node, past junk', a
   expect(await latestWith({ junk })).toBe(hash)
 })
 
-it('leaves two certified outputs of one epoch to a replay', async () => {
+it('returns no output if two certified outputs share the latest epoch', async () => {
   const rival = log.winner(LAST, { activateAt: activateAt + 1 })
   expect(await latestWith({ junk: [postOf(rival)] })).toBeUndefined()
 })

@@ -87,7 +87,7 @@ describe('an operator whose key is in a Web3Signer', () => {
   })
 })
 
-describe('a Web3Signer that', () => {
+describe('a faulty Web3Signer', () => {
   const order = secp256k1.Point.CURVE().n
   const answering = (text: string) => (response: { end(text: string): void }) => response.end(text)
   const highS = (data: Uint8Array) => {
@@ -113,7 +113,7 @@ describe('a Web3Signer that', () => {
     ['is called under another host name', (r) => r.writeHead(403).end(), /http-host-allowlist/],
     ['redirects', (r) => r.writeHead(302, { location: 'http://x.invalid' }).end(), /302/],
     ['hangs', () => undefined, /in time/],
-  ])('%s yields no signature', async (_name, misbehaviour, reason) => {
+  ])('signing fails if the Web3Signer %s', async (_name, misbehaviour, reason) => {
     const publicKey = secp256k1.getPublicKey(key, false).subarray(1)
     const signer = createWeb3Signer({ url: service.url, publicKey, timeoutMs: 1000 })
     service.misbehave(misbehaviour)
@@ -127,7 +127,7 @@ describe('a Web3Signer that', () => {
     }
   })
 
-  it('fails once signs at the second attempt', async () => {
+  it('signing is retried after one failure', async () => {
     const publicKey = secp256k1.getPublicKey(key, false).subarray(1)
     service.misbehave((response) => {
       service.misbehave(undefined)
@@ -139,7 +139,7 @@ describe('a Web3Signer that', () => {
     expect(toHex(signature)).toBe(signAsWeb3Signer(key, statement))
   })
 
-  it('is down yields no signature, and is sent only EIP-712 statements', async () => {
+  it('signing fails if the Web3Signer is down, and only EIP-712 statements are sent', async () => {
     const publicKey = secp256k1.getPublicKey(key, false).subarray(1)
     const down = createWeb3Signer({ url: 'http://127.0.0.1:1', publicKey })
     await expect(down.signStatement(statement)).rejects.toMatchObject({ code: 'SIGNER_FAILED' })

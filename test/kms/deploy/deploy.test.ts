@@ -61,7 +61,7 @@ test('the pod of the chart fits the configuration that it runs with', () => {
   expect(spec.terminationGracePeriodSeconds * 1000).toBeGreaterThan(config.limits.shutdownMs + 5000)
 })
 
-test('the unit reloads the file as it is now, and gives running requests their time', () => {
+test('the systemd unit reloads the current configuration, and its stop timeout lets requests finish', () => {
   const unit = read('kms/deploy/eigenx-tee-kms.service')
   expect(unit).toMatch(/^ExecReload=kill -HUP \$MAINPID$/m)
   const [, folder] = /^BindReadOnlyPaths=-\/etc\/eigenx-tee\/config:(\S+)$/m.exec(unit) ?? []

@@ -41,7 +41,7 @@ async function mostKept(
 describe('a member that floods its peers', () => {
   const calmly = mostKept(undefined)
   it.each<AttackName>(['floods with candidates', 'deals wrong shares to itself without end'])(
-    '%s: the peers retain a bounded amount',
+    'peers store a bounded amount of data when a member %s',
     async (lie) => {
       const calm = await calmly
       const most = await mostKept(lie)
@@ -67,7 +67,7 @@ describe('a colluding dealer and recipient', () => {
       messageKind(message) === 'dealing' ? tamper(message, receiver) : undefined
   }
 
-  it('that send each member another complaint: rejections forward it, and the epoch completes without both', async () => {
+  it('epochs exclude both colluders’ dealings when they send different complaints to different members', async () => {
     const { world, sealed } = await establish({ seed: 1302, n: 7 })
     const liars = [nodeAt(world, 2), nodeAt(world, 5)] as const
     const honest = world.nodes.filter((sim) => !liars.some((liar) => liar === sim))

@@ -32,15 +32,15 @@ const dealersOf = (world: World): readonly Address[] =>
     .at(0)
     .output.dealings.map(({ dealer }) => dealer)
 
-describe('three honest members of four complete a DKG despite a member', () => {
-  it('that deals an invalid share: the recipient complains and the dealing is excluded', async () => {
+describe('a DKG with one Byzantine member of four', () => {
+  it('the DKG excludes a dealing with an invalid share', async () => {
     const world = await runWith(31, (_world, liar) => {
       liar.tamper = forDealings(liar, ({ shares }) => ({ shares: spoilShare(shares, 3) }))
     })
     expect(dealersOf(world)).not.toContain(nodeAt(world, 1).identity.info.address)
   })
 
-  it('that sends every member a different dealing', async () => {
+  it('the DKG completes although a dealer sends every member a different dealing', async () => {
     await runWith(32, (world, liar) => {
       liar.tamper = forDealings(liar, ({ shares }, receiver) => ({
         shares: spoilShare(
@@ -51,7 +51,7 @@ describe('three honest members of four complete a DKG despite a member', () => {
     })
   })
 
-  it('that withholds its dealing from one member and serves no blobs', async () => {
+  it('the DKG completes although a dealer withholds its dealing from one member and serves no blobs', async () => {
     await runWith(33, (world, liar) => {
       liar.withholds = true
       liar.tamper = (message, receiver) =>
@@ -61,7 +61,7 @@ describe('three honest members of four complete a DKG despite a member', () => {
     })
   })
 
-  it('that complains falsely: nobody is convicted', async () => {
+  it('a false complaint excludes no dealer from the DKG', async () => {
     const world = await runWith(34, (_world, liar) => {
       const rng = seededRng(34, 'lies')
       let victim: Uint8Array | undefined
@@ -84,7 +84,7 @@ describe('three honest members of four complete a DKG despite a member', () => {
     expect(dealersOf(world)).toHaveLength(4)
   })
 
-  it('that sends garbage of every kind', async () => {
+  it('the DKG completes although a member sends random, truncated and corrupted messages', async () => {
     await runWith(35, (_world, liar) => {
       const rng = seededRng(35, 'garbage')
       liar.tamper = (message) => {
@@ -96,7 +96,7 @@ describe('three honest members of four complete a DKG despite a member', () => {
     })
   })
 
-  it('that is silent from the start', async () => {
+  it('the DKG completes although a member is silent from the start', async () => {
     await runWith(36, (_world, liar) => {
       liar.tamper = () => undefined
     })

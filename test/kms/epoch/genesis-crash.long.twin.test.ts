@@ -25,7 +25,7 @@ async function survives(world: World): Promise<void> {
 
 describe('a crash', () => {
   it.each([3, 15, 27, 39])(
-    'of the proposer at point %i does not stop a DKG of three',
+    'a DKG of three survives a crash of the proposer at point %i',
     async (fuse) => {
       const world = createWorld({ seed: 200 + fuse, n: 3 })
       nodeAt(world, 0).fuse = fuse
@@ -33,13 +33,13 @@ describe('a crash', () => {
     },
   )
 
-  it.each([6, 30])('of all members at point %i does not stop a DKG of three', async (fuse) => {
+  it.each([6, 30])('a DKG of three survives a crash of all members at point %i', async (fuse) => {
     const world = createWorld({ seed: 300 + fuse, n: 3 })
     for (const sim of world.nodes) sim.fuse = fuse
     await survives(world)
   })
 
-  it('that repeats over a lossy network does not stop a DKG of four', async () => {
+  it('a DKG of four survives repeated crashes on a lossy network', async () => {
     const world = createWorld({ seed: 400, n: 4, loss: 0.15 })
     for (const sim of world.nodes) sim.fuse = 5 + world.dice.below(30)
     const revive = reviver(world)

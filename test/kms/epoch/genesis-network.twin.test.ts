@@ -17,7 +17,7 @@ describe('genesis over a bad network or chain', () => {
     assertOneKey(world)
   })
 
-  it('scenario 11: gives a share to an operator that exchanges no messages, from the log and the blobs', async () => {
+  it('an operator that exchanges no messages derives its share from the log and the blobs', async () => {
     const world = createWorld({ seed: 22, n: 4 })
     const deaf = nodeAt(world, 3)
     for (const sim of world.nodes)

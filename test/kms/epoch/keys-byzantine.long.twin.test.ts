@@ -184,7 +184,7 @@ describe('a key that was replaced long ago, and that its operator has erased', (
 })
 
 describe('an operator that registered another signing key', () => {
-  it('and is offline gets no share: no proposal uses the record that the old key signed', async () => {
+  it('an offline operator gets no share for a key record that its old signing key signed', async () => {
     const { world, sealed } = await establish({ seed: 2003, n: 4 })
     const sim = nodeAt(world, 2)
     const { signingKey } = nodeAt(createWorld({ seed: 2003, n: 5 }), 4).identity.info
@@ -205,7 +205,7 @@ describe('a member that forces epochs', () => {
     return newest(world).output.epoch - before
   }
 
-  it('with new encryption keys gets one an hour', async () => {
+  it('a member that keeps announcing new encryption keys forces only one epoch an hour', async () => {
     const { world } = await establish({ seed: 2007, n: 4, options: OFTEN })
     const liar = nodeAt(world, 3)
     liar.tamper = () => undefined
@@ -221,7 +221,7 @@ describe('a member that forces epochs', () => {
     expect(newest(world).output.epoch).toBeGreaterThan(1)
   })
 
-  it('with leaves that expire at once is excluded, and readmitted after an hour', async () => {
+  it('a member whose leaves expire at once is excluded, and later readmitted', async () => {
     const { world } = await establish({ seed: 2008, n: 4, options: OFTEN })
     const liar = nodeAt(world, 3)
     const { act } = leavesAndReturns({ world, sim: liar, rng: seededRng(1, 'leaves') })

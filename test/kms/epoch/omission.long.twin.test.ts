@@ -39,25 +39,31 @@ describe('a member that proposes terms without another member’s key, and then 
     expect(refusals(world)).toContain('omitted-key')
   }
 
-  it.each([4, 7])('takes no share from one of %i that has just rotated its key', async (n) => {
-    const world = await establishMainnet(n)
-    // The rotation falls between an entry and its finality.
-    await skip(world, world.chain.first.timestamp + DAY - 300 - world.clock / 1000)
-    await runFor(world, 600)
-    omit(world, nodeAt(world, 0), nodeAt(world, 3))
-    await expectService(world, n - 1)
-  })
+  it.each([4, 7])(
+    'a proposer cannot deny a share to one of %i members that has just rotated its key',
+    async (n) => {
+      const world = await establishMainnet(n)
+      // The rotation falls between an entry and its finality.
+      await skip(world, world.chain.first.timestamp + DAY - 300 - world.clock / 1000)
+      await runFor(world, 600)
+      omit(world, nodeAt(world, 0), nodeAt(world, 3))
+      await expectService(world, n - 1)
+    },
+  )
 
-  it.each([4, 6])('takes no share from an operator that joins %i members', async (n) => {
-    const world = await establishMainnet(n + 1, n)
-    await runFor(world, 300)
-    setRegistry(world, world.nodes)
-    await runFor(world, 600)
-    omit(world, nodeAt(world, 0), nodeAt(world, n))
-    await expectService(world, n)
-  })
+  it.each([4, 6])(
+    'a proposer cannot deny a share to an operator that joins %i members',
+    async (n) => {
+      const world = await establishMainnet(n + 1, n)
+      await runFor(world, 300)
+      setRegistry(world, world.nodes)
+      await runFor(world, 600)
+      omit(world, nodeAt(world, 0), nodeAt(world, n))
+      await expectService(world, n)
+    },
+  )
 
-  it('takes no share from a member that is unreachable after the others have restarted', async () => {
+  it('a proposer cannot deny a share to a member that is unreachable after the others have restarted', async () => {
     const world = await establishMainnet(4)
     world.nodes.forEach(kill)
     for (const sim of world.nodes.slice(0, 3)) await boot(world, sim)
@@ -68,10 +74,10 @@ describe('a member that proposes terms without another member’s key, and then 
   })
 })
 
-describe('refreshes continue', () => {
+describe('liveness of refreshes', () => {
   const options = { admission: ADMISSION, reshareSeconds: 0 }
 
-  it('with the last output’s key of a member that died after a failed attempt with its new key', async () => {
+  it('refreshes use a member’s previous key if it died after a failed attempt with its new key', async () => {
     const { world, sealed } = await establish({ seed: 1, n: 4, options })
     const [dead, others] = [nodeAt(world, 3), world.nodes.slice(0, 3)]
     const { members } = newest(world).output
@@ -94,7 +100,7 @@ describe('refreshes continue', () => {
     expect(newest(world).output.members).toEqual(members)
   })
 
-  it('after a sixth operator has announced a key and died', async () => {
+  it('refreshes continue after a sixth operator has announced a key and died', async () => {
     const world = await establishMainnet(6, 5)
     await runFor(world, 300)
     setRegistry(world, world.nodes)
@@ -107,7 +113,7 @@ describe('refreshes continue', () => {
     expect(omitted(world)).toMatchObject([{ address: addressOf(joiner) }])
   })
 
-  it('while an eighth operator reaches only four of seven members', async () => {
+  it('refreshes continue while an eighth operator reaches only four of seven members', async () => {
     const { world, sealed } = await establish({ seed: 1, n: 8, members: 7, options })
     const [joiner, cut] = [addressOf(nodeAt(world, 7)), world.nodes.slice(0, 3).map(addressOf)]
     world.partition = (...ends) => ends.includes(joiner) && ends.some((end) => cut.includes(end))
@@ -117,7 +123,7 @@ describe('refreshes continue', () => {
     await goOn(world, sealed, { epochs: 2, who: world.nodes.slice(0, 7), turns: 1_200 })
   })
 
-  it('while a member withholds its dealing from another, and does not acknowledge the other’s', async () => {
+  it('refreshes continue while a member withholds its dealing and acknowledgement from another', async () => {
     const { world, sealed } = await establish({ seed: 1, n: 4 })
     const [faulty, victim] = [nodeAt(world, 0), addressOf(nodeAt(world, 3))]
     faulty.tamper = async (message, receiver) => {
@@ -132,7 +138,7 @@ describe('refreshes continue', () => {
     await goOn(world, sealed, { epochs: 3, who: world.nodes.slice(1) })
   })
 
-  it('and replace two lost disks, one after the other, while one of seven members is dead', async () => {
+  it('two members recover from successive disk losses while one of seven is dead', async () => {
     const { world, sealed } = await establish({ seed: 1, n: 7, options })
     kill(nodeAt(world, 0))
     for (const sim of world.nodes.slice(1, 3)) {

@@ -28,7 +28,7 @@ const copyOf = (medium: MemoryMedium): MemoryMedium => ({
 
 describe('a node that comes back', () => {
   it.each([1, 5, 60])(
-    'scenario 12: after %i epochs derives the active share in one step, with no dealer alive and one peer holding the blobs',
+    'a node that missed %i epochs derives the active share in one step, from the blobs of one peer',
     async (missed) => {
       const options = { reshareSeconds: 2, vetoSeconds: 2 }
       const world = createWorld({ seed: 70 + missed, n: 3, options })
@@ -65,7 +65,7 @@ describe('a node that comes back', () => {
     180_000,
   )
 
-  it('scenario 13: with only its encryption keys derives its share from the log', async () => {
+  it('a node that has only its encryption keys derives its share from the log', async () => {
     const world = createWorld({ seed: 80, n: 3 })
     await bootAll(world)
     await runUntil(world, allActive(world), 120)
@@ -85,7 +85,7 @@ describe('a node that comes back', () => {
     expect(world.chain.entries()).toHaveLength(1)
   })
 
-  it('with an old copy of its disk never serves the old share as a newer version', async () => {
+  it('a node with an old copy of its disk never serves the old share as a newer version', async () => {
     const world = createWorld({ seed: 81, n: 1, options: { reshareSeconds: 2, graceSeconds: 4 } })
     await bootAll(world)
     await runUntil(world, allActive(world), 60)

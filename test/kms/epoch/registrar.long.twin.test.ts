@@ -386,7 +386,7 @@ describe('the registrar and fewer than a third of the members', () => {
   it.each([
     ['fail with members that kept their disks', false],
     ['lower n, and so get the key, if members lost the cancellation', true],
-  ])('that replay a cancelled leave %s', async (_, isRestored) => {
+  ])('attackers that replay a cancelled leave %s', async (_, isRestored) => {
     const { world, colluding, honest, added } = await setOf(7, 2, 2)
     const remaining = honest.slice(0, 3)
     const stayer = nodeAt(world, 2)

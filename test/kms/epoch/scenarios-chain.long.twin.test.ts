@@ -67,7 +67,7 @@ async function secondEntry(world: World): Promise<Hash32> {
 
 describe('two certified outputs of one epoch', () => {
   it.each([false, true])(
-    'scenario 34: the first in the chain wins, also when a reorganisation (%s) changes which that is',
+    'the first certified output in the chain wins (order reversed by a reorganisation: %s)',
     async (reorganise) => {
       const { world, sealed } = await establish({
         seed: 1034,
@@ -86,25 +86,28 @@ describe('two certified outputs of one epoch', () => {
   )
 })
 
-describe('scenario 35: a reorganisation', () => {
-  it.each([1, 5])('of depth %i removes the entry, which is posted again', async (depth) => {
-    const { world, sealed } = await establish({
-      seed: 1035,
-      n: 3,
-      depth: 6,
-      options: { postSeconds: 30, finalitySeconds: 14 },
-    })
-    const { epoch } = newest(world).output
-    for (let times = 0; times < 2; times++) {
-      const posted = () => world.chain.entries().some((entry) => entry.epoch > epoch + times)
-      expect(await runUntil(world, posted, 200)).toBe(true)
-      world.chain.reorg(depth)
-      expect(posted()).toBe(false)
-      await goOn(world, sealed)
-    }
-  })
+describe('a reorganisation', () => {
+  it.each([1, 5])(
+    'an entry that a reorganisation of depth %i removes is posted again',
+    async (depth) => {
+      const { world, sealed } = await establish({
+        seed: 1035,
+        n: 3,
+        depth: 6,
+        options: { postSeconds: 30, finalitySeconds: 14 },
+      })
+      const { epoch } = newest(world).output
+      for (let times = 0; times < 2; times++) {
+        const posted = () => world.chain.entries().some((entry) => entry.epoch > epoch + times)
+        expect(await runUntil(world, posted, 200)).toBe(true)
+        world.chain.reorg(depth)
+        expect(posted()).toBe(false)
+        await goOn(world, sealed)
+      }
+    },
+  )
 
-  it('past the activation time finds no operator that has activated, because nothing is final yet', async () => {
+  it('no operator activates an entry that is not final, so a late reorganisation is harmless', async () => {
     const { world, sealed } = await establish({
       seed: 1036,
       n: 3,
@@ -124,7 +127,7 @@ describe('scenario 35: a reorganisation', () => {
 })
 
 describe('the operator set of a block that a reorganisation removed', () => {
-  it('is valid on no node, even one that read it before', async () => {
+  it('every node refuses a proposal that names an orphaned block, even one that it read before', async () => {
     const { world, sealed } = await establish({
       seed: 1044,
       n: 3,
@@ -162,8 +165,8 @@ describe('the operator set of a block that a reorganisation removed', () => {
   })
 })
 
-describe('scenario 36: a provider', () => {
-  it('that falls behind rolls nothing back, and erased shares stay erased', async () => {
+describe('a faulty RPC provider', () => {
+  it('a lagging provider breaks no invariant, and epochs continue', async () => {
     const { world, sealed } = await establish({ seed: 1037, n: 4, options: { graceSeconds: 6 } })
     const sim = nodeAt(world, 1)
     await goOn(world, sealed, { epochs: 2 })
@@ -174,7 +177,7 @@ describe('scenario 36: a provider', () => {
     await goOn(world, sealed)
   })
 
-  it('that is down for two epochs: its member erases nothing by the local clock, and catches up afterwards', async () => {
+  it('a member keeps its old share while its provider is down for two epochs, and then catches up', async () => {
     const { world, sealed } = await establish({ seed: 1038, n: 4, options: { graceSeconds: 12 } })
     const sim = nodeAt(world, 2)
     // Final, and not active yet: from here on this member has its clock alone, which might be
@@ -204,7 +207,7 @@ const candidatesOf = (sim: SimNode): string[] => {
   return attempts.flatMap(({ candidates }) => candidates.map(({ status }) => status))
 }
 
-it('scenario 36: a provider that is down while its member starts gets no candidate rejected', async () => {
+it('a member that starts while its provider is down verifies a candidate later instead of rejecting it', async () => {
   const { world, sealed } = await establish({
     seed: 1041,
     n: 4,
@@ -237,8 +240,8 @@ it('scenario 36: a provider that is down while its member starts gets no candida
   await goOn(world, sealed)
 })
 
-describe('scenario 37: a transaction', () => {
-  it('that is stuck for a minute is either in time, or the epoch is retried', async () => {
+describe('a transaction', () => {
+  it('epochs resume after transactions were stuck for a minute', async () => {
     const { world, sealed } = await establish({ seed: 1040, n: 3 })
     world.chain.stuck = true
     await pass(world, 60)
@@ -247,7 +250,7 @@ describe('scenario 37: a transaction', () => {
     await goOn(world, sealed, { turns: 400 })
   })
 
-  it('that the chain refuses from one member is sent by another', async () => {
+  it('another member posts the entry if the chain refuses one member’s transactions', async () => {
     const { world, sealed } = await establish({ seed: 1041, n: 3 })
     for (const sim of world.nodes) {
       sim.rpc = { ...HEALTHY_RPC, refuses: true }
@@ -256,7 +259,7 @@ describe('scenario 37: a transaction', () => {
     }
   })
 
-  it('whose sender crashes instead of sending is sent by another', async () => {
+  it('the epoch completes although a member crashes just before it posts', async () => {
     const { world, sealed } = await establish({ seed: 1042, n: 3 })
     for (const sim of world.nodes) sim.crashAt = (moment) => moment.at === 'post'
     const first = () => world.nodes.some(({ node }) => node === undefined)

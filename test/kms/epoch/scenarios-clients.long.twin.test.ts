@@ -22,9 +22,9 @@ function answersAt(world: World, time: number): ReadonlyMap<number, number> {
   return counts
 }
 
-describe('scenario 39: requests in every tenth of a second around activations', () => {
+describe('requests every 100 ms around activations', () => {
   it.each([false, true])(
-    'are served by a threshold with one version, also while members restart (%s)',
+    'a threshold of members always serves the same key version (with restarts: %s)',
     async (restart) => {
       const { world, sealed } = await establish({ seed: 1039, n: 4 })
       const versions = new Set<number>()
@@ -48,8 +48,8 @@ describe('scenario 39: requests in every tenth of a second around activations', 
   )
 })
 
-describe('scenario 40: a client whose clock', () => {
-  it('is ahead gets the active version; one that is behind gets that of its time or the oldest retained, from all operators', async () => {
+describe('client clock skew', () => {
+  it('a future time gets the active version, and a past time gets its own or the oldest retained one', async () => {
     const { world, sealed } = await establish({ seed: 1040, n: 3, options: { graceSeconds: 30 } })
     await goOn(world, sealed, { epochs: 5 })
     const now = Math.floor(world.clock / 1000)

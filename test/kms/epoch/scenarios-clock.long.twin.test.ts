@@ -8,9 +8,9 @@ import { epochOf, establish, goOn, newest, pass } from './scenario-kit.ts'
 
 const HOUR = 3_600_000
 
-describe('scenario 38: a clock', () => {
+describe('operator clock skew', () => {
   it.each([-HOUR, -60_000, -1_000, 1_000, 60_000, HOUR])(
-    'off by %i ms at one member: the others continue, and it rejoins once its clock is corrected',
+    'epochs continue while a member’s clock is off by %i ms, and it rejoins once corrected',
     async (skewMs) => {
       const { world, sealed } = await establish({ seed: 1038, n: 4 })
       const sim = nodeAt(world, 1)
@@ -24,7 +24,7 @@ describe('scenario 38: a clock', () => {
     },
   )
 
-  it('ahead by far more than activation and grace period: the active share stays, and serves the true time', async () => {
+  it('a member whose clock is an hour ahead serves the right key version for the true time', async () => {
     const { world, sealed } = await establish({
       seed: 1044,
       n: 4,
@@ -48,7 +48,7 @@ describe('scenario 38: a clock', () => {
   })
 
   it.each([1, 3])(
-    'an hour ahead at all %i members and then corrected: the next epoch does not wait an hour',
+    'epochs resume promptly after the clocks of all %i members were an hour ahead',
     async (n) => {
       const { world, sealed } = await establish({ seed: 1039, n })
       for (const sim of world.nodes) sim.skewMs = HOUR
@@ -58,26 +58,29 @@ describe('scenario 38: a clock', () => {
     },
   )
 
-  it.each([0, 1, 2, 3])('an hour ahead at member %i triggers no early epoch', async (place) => {
-    const { world, sealed } = await establish({
-      seed: 1043,
-      n: 4,
-      options: { reshareSeconds: 100 },
-    })
-    const sim = nodeAt(world, place)
-    const { epoch, activateAt } = newest(world).output
-    sim.skewMs = HOUR
-    const entries = world.chain.entries().length
-    const posted = () => world.chain.entries().length > entries
-    expect(await runUntil(world, posted, 400)).toBe(true)
-    // As long before as members give each other for a post.
-    expect(world.chain.now()).toBeGreaterThanOrEqual(activateAt + 100 - world.options.postSeconds)
-    expect(newest(world).output.epoch).toBe(epoch)
-    sim.skewMs = 0
-    await goOn(world, sealed, { turns: 600 })
-  })
+  it.each([0, 1, 2, 3])(
+    'a clock that is an hour ahead at member %i triggers no early epoch',
+    async (place) => {
+      const { world, sealed } = await establish({
+        seed: 1043,
+        n: 4,
+        options: { reshareSeconds: 100 },
+      })
+      const sim = nodeAt(world, place)
+      const { epoch, activateAt } = newest(world).output
+      sim.skewMs = HOUR
+      const entries = world.chain.entries().length
+      const posted = () => world.chain.entries().length > entries
+      expect(await runUntil(world, posted, 400)).toBe(true)
+      // As long before as members give each other for a post.
+      expect(world.chain.now()).toBeGreaterThanOrEqual(activateAt + 100 - world.options.postSeconds)
+      expect(newest(world).output.epoch).toBe(epoch)
+      sim.skewMs = 0
+      await goOn(world, sealed, { turns: 600 })
+    },
+  )
 
-  it('set back an hour during an epoch: the proposer does not repeat itself forever', async () => {
+  it('epochs resume after a member’s clock was set back an hour during an epoch', async () => {
     const { world, sealed } = await establish({ seed: 1040, n: 3 })
     for (const sim of world.nodes) {
       const open = () => (sim.node?.status().attempts.length ?? 0) > 0
@@ -89,7 +92,7 @@ describe('scenario 38: a clock', () => {
     }
   })
 
-  it('that jumps while a member restarts with an empty disk: its new key still counts as newer', async () => {
+  it('a member that restarts with an empty disk and a clock an hour behind gets a share again', async () => {
     const { world, sealed } = await establish({ seed: 1041, n: 4 })
     const sim = nodeAt(world, 2)
     kill(sim)
@@ -103,7 +106,7 @@ describe('scenario 38: a clock', () => {
     await goOn(world, sealed, { epochs: 2, turns: 600 })
   })
 
-  it('frozen at one member: the others continue', async () => {
+  it('epochs continue while one member’s clock is frozen', async () => {
     const { world, sealed } = await establish({ seed: 1042, n: 4 })
     const sim = nodeAt(world, 3)
     sim.frozenAt = world.clock

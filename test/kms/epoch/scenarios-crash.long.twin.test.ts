@@ -34,8 +34,8 @@ async function everyMemberCrashes(
   }
 }
 
-describe('a member crashes and comes back', () => {
-  it('scenario 1: before it deals', async () => {
+describe('crash recovery of a member', () => {
+  it('a member recovers from a crash before it deals', async () => {
     await everyMemberCrashes(
       1001,
       (sim) => (moment) =>
@@ -46,7 +46,7 @@ describe('a member crashes and comes back', () => {
     )
   })
 
-  it('scenario 2: with its seed stored and nothing sent', async () => {
+  it('a member recovers from a crash between storing its seed and sending its dealing', async () => {
     await everyMemberCrashes(
       1002,
       (sim) => (moment) =>
@@ -54,11 +54,11 @@ describe('a member crashes and comes back', () => {
     )
   })
 
-  it('scenario 3: after half of its dealings were sent', async () => {
+  it('a member recovers from a crash after half of its dealings were sent', async () => {
     await everyMemberCrashes(1003, () => atPush('dealing', 2) ?? (() => false))
   })
 
-  it('scenario 4: after its acknowledgements, before it signs', async () => {
+  it('a member recovers from a crash between acknowledging and signing', async () => {
     await everyMemberCrashes(1004, () => {
       const acknowledged = atPush('acks', 3)
       let seen = false
@@ -69,7 +69,7 @@ describe('a member crashes and comes back', () => {
     })
   })
 
-  it('scenario 5: after it signed, and until the entry is in the log', async () => {
+  it('a member that crashes after signing recovers once the entry is in the log', async () => {
     const { world, sealed } = await establish({ seed: 1005, n: 3 })
     for (const sim of world.nodes) {
       const entries = world.chain.entries().length
@@ -81,7 +81,7 @@ describe('a member crashes and comes back', () => {
     }
   })
 
-  it('scenario 6: between the final entry and its activation', async () => {
+  it('a member recovers from a crash between the entry’s finality and its activation', async () => {
     const { world, sealed } = await establish({ seed: 1006, n: 3 })
     for (const sim of world.nodes) {
       const open = sim.node?.status().nextEpoch ?? 0
@@ -100,7 +100,7 @@ describe('a member crashes and comes back', () => {
     }
   })
 
-  it('scenario 7: between activation and erasure, which it completes at the next start', async () => {
+  it('a member that crashes between activation and erasure erases the old share after its restart', async () => {
     const { world, sealed } = await establish({ seed: 1007, n: 3, options: { graceSeconds: 15 } })
     const sim = nodeAt(world, 1)
     await goOn(world, sealed)
@@ -119,8 +119,8 @@ describe('a member crashes and comes back', () => {
   })
 })
 
-describe('scenario 8: a full disk', () => {
-  it('at any commit of an epoch stops the member with an error; with space it resumes', async () => {
+describe('a full disk', () => {
+  it('a full disk at any commit of an epoch stops the member, which resumes once there is space', async () => {
     const { world, sealed } = await establish({ seed: 1008, n: 3 })
     const sim = nodeAt(world, 0)
     const stops = () => world.reports.filter(({ event }) => event.startsWith('stopped')).length
@@ -144,14 +144,17 @@ describe('scenario 8: a full disk', () => {
 })
 
 describe('all members', () => {
-  it.each([5, 17, 29])('scenario 9: crash at the same point %i and restart', async (fuse) => {
-    const { world, sealed } = await establish({ seed: 1009 + fuse, n: 4 })
-    for (const sim of world.nodes) sim.fuse = fuse
-    await goOn(world, sealed, { turns: 400, between: reviver(world) })
-    for (const sim of world.nodes) expect(sim.restarts).toBeGreaterThan(1)
-  })
+  it.each([5, 17, 29])(
+    'the epoch completes after all members crash at point %i and restart',
+    async (fuse) => {
+      const { world, sealed } = await establish({ seed: 1009 + fuse, n: 4 })
+      for (const sim of world.nodes) sim.fuse = fuse
+      await goOn(world, sealed, { turns: 400, between: reviver(world) })
+      for (const sim of world.nodes) expect(sim.restarts).toBeGreaterThan(1)
+    },
+  )
 
-  it('scenario 10: restart one after the other in each of a hundred epochs', async () => {
+  it('a hundred epochs complete during continuous rolling restarts', async () => {
     const { world, sealed } = await establish({ seed: 1010, n: 3, options: { vetoSeconds: 2 } })
     const start = newest(world).output.epoch
     let turns = 0

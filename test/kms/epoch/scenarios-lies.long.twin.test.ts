@@ -47,32 +47,32 @@ const isLeftOut = (world: World, liar: SimNode): void =>
   expect(dealersOf(world)).not.toContain(addressOf(liar))
 
 describe('a dealing', () => {
-  it('scenario 25: in two versions, each sent to half of the members', async () => {
+  it('epochs complete although a dealer equivocates', async () => {
     await withLiar(1025, 'equivocates')
   })
 
-  it('scenario 27: of a higher or a lower degree is excluded by all members', async () => {
+  it('a dealing of too high or too low a degree is excluded', async () => {
     await withLiar(1027, 'deals too high a degree', isLeftOut)
     await withLiar(1028, 'deals too low a degree', isLeftOut)
   })
 
-  it('scenario 28: of a stale share is excluded by all members', async () => {
+  it('a dealing of a stale share is excluded', async () => {
     await withLiar(1029, 'deals a stale share', isLeftOut)
   })
 
-  it('scenario 29: of a random constant is excluded by all members', async () => {
+  it('a dealing with a random constant term is excluded', async () => {
     await withLiar(1030, 'deals a random constant', isLeftOut)
   })
 })
 
-describe('scenario 26: an invalid share', () => {
-  it('for an online member: the dealing is excluded, without a complaint on chain', async () => {
+describe('an invalid share', () => {
+  it('an online member detects an invalid share, and needs no complaint on chain', async () => {
     const world = await withLiar(1126, 'deals wrong shares')
     expect(told(world, 'a dealing has no valid share')).toBeGreaterThan(0)
     expect(world.chain.complaints()).toHaveLength(0)
   })
 
-  it('for a member that cannot reach its peers: it complains on chain in time, and the dealer is barred', async () => {
+  it('a member that cannot reach its peers complains on chain, and the dealer is barred', async () => {
     const { world, sealed } = await establish({ seed: 1127, n: 4, options: { vetoSeconds: 20 } })
     const liar = nodeAt(world, 1)
     const reform = corrupt(world, liar, 'deals wrong shares to the silenced')
@@ -84,7 +84,7 @@ describe('scenario 26: an invalid share', () => {
     expect([...world.witness.convicted.keys()]).toEqual([addressOf(liar)])
   })
 
-  it('for an offline member that returns within the veto window: likewise', async () => {
+  it('a member that returns within the veto window complains on chain, and the dealer is excluded', async () => {
     const { world, sealed } = await establish({ seed: 1128, n: 7, options: { vetoSeconds: 30 } })
     const [liar, away] = [nodeAt(world, 3), nodeAt(world, 4)]
     const reform = corrupt(world, liar, 'deals wrong shares to the absent')
@@ -119,18 +119,18 @@ describe('a convicted dealer', () => {
   })
 })
 
-describe('scenario 31: a withheld dealing', () => {
-  it('whose hash was acknowledged is fetched from the members that have it', async () => {
+describe('a withheld dealing', () => {
+  it('epochs complete although a dealer withholds its blobs', async () => {
     await withLiar(1031, 'withholds bodies')
   })
 
-  it('that never existed: the candidate that names it blocks nobody', async () => {
+  it('a candidate that names a nonexistent dealing blocks no epoch', async () => {
     await withLiar(1131, 'proposes what nobody can check')
   })
 })
 
-describe('scenario 32: a complaint', () => {
-  it('that is false convicts nobody, whether sent to peers or posted on chain', async () => {
+describe('a complaint', () => {
+  it('a false complaint convicts no dealer and voids no output', async () => {
     const { world, sealed } = await establish({ seed: 1032, n: 4 })
     const liar = nodeAt(world, 1)
     const reform = corrupt(world, liar, 'complains falsely')
@@ -142,67 +142,70 @@ describe('scenario 32: a complaint', () => {
     await goOn(world, sealed)
   })
 
-  it.each(['the last', 'the first after the last'])('in %s block of the window', async (which) => {
-    const { world, sealed } = await establish({ seed: 1132, n: 4, options: { vetoSeconds: 20 } })
-    const liar = nodeAt(world, 1)
-    const reform = corrupt(world, liar, 'deals wrong shares to the silenced')
-    const victim = world.nodes.find(({ muted }) => muted) as SimNode
-    victim.rpc = { ...HEALTHY_RPC, refuses: true }
-    const { epoch } = newest(world).output
-    const settling = () => victim.node?.status().phase === 'settling'
-    expect(await runUntil(world, settling, 200)).toBe(true)
-    const entry = world.chain.entries().at(-1)
-    const proof = [...victim.medium.blobs.values()].find(
-      (body) => messageKind(body) === 'complaint',
-    )
-    if (entry === undefined || proof === undefined) throw new Error('no entry or no complaint')
-    reform()
-    victim.muted = true
-    const { vetoBy } = parseCertifiedBody(entry.body).output
-    const inTime = which === 'the last'
-    // The next block is two seconds later.
-    const isNow = () => world.chain.now() + 2 > vetoBy - 2 + (inTime ? 0 : 2)
-    expect(await runUntil(world, isNow, 200)).toBe(true)
-    await world.chain.log.complain({ epoch: entry.epoch, body: proof })
-    await pass(world, 12)
-    const complaint = world.chain.complaints().at(-1)
-    expect((complaint?.block.timestamp ?? 0) <= vetoBy).toBe(inTime)
-    expect(told(world, 'output voided') > 0).toBe(inTime)
-    victim.muted = false
-    victim.rpc = HEALTHY_RPC
-    await goOn(world, sealed)
-    const numbers = world.witness.history.map((winner) => winner.output.epoch)
-    expect(numbers.includes(epoch + 1)).toBe(!inTime)
-    // Said again it moves nothing: the dealer is barred already, or the epoch is over.
-    const voided = told(world, 'output voided')
-    const { hash, output } = newest(world)
-    await world.chain.log.complain({ epoch: output.epoch, body: proof })
-    await world.chain.log.complain({ epoch: entry.epoch, body: proof })
-    await goOn(world, sealed)
-    expect(told(world, 'output voided')).toBe(voided)
-    expect(newest(world).output.prev).toBe(hash)
-    expect(dealersOf(world).includes(addressOf(liar))).toBe(!inTime)
-  })
+  it.each(['the last', 'the first after the last'])(
+    'a complaint voids the output only within the veto window (block: %s)',
+    async (which) => {
+      const { world, sealed } = await establish({ seed: 1132, n: 4, options: { vetoSeconds: 20 } })
+      const liar = nodeAt(world, 1)
+      const reform = corrupt(world, liar, 'deals wrong shares to the silenced')
+      const victim = world.nodes.find(({ muted }) => muted) as SimNode
+      victim.rpc = { ...HEALTHY_RPC, refuses: true }
+      const { epoch } = newest(world).output
+      const settling = () => victim.node?.status().phase === 'settling'
+      expect(await runUntil(world, settling, 200)).toBe(true)
+      const entry = world.chain.entries().at(-1)
+      const proof = [...victim.medium.blobs.values()].find(
+        (body) => messageKind(body) === 'complaint',
+      )
+      if (entry === undefined || proof === undefined) throw new Error('no entry or no complaint')
+      reform()
+      victim.muted = true
+      const { vetoBy } = parseCertifiedBody(entry.body).output
+      const inTime = which === 'the last'
+      // The next block is two seconds later.
+      const isNow = () => world.chain.now() + 2 > vetoBy - 2 + (inTime ? 0 : 2)
+      expect(await runUntil(world, isNow, 200)).toBe(true)
+      await world.chain.log.complain({ epoch: entry.epoch, body: proof })
+      await pass(world, 12)
+      const complaint = world.chain.complaints().at(-1)
+      expect((complaint?.block.timestamp ?? 0) <= vetoBy).toBe(inTime)
+      expect(told(world, 'output voided') > 0).toBe(inTime)
+      victim.muted = false
+      victim.rpc = HEALTHY_RPC
+      await goOn(world, sealed)
+      const numbers = world.witness.history.map((winner) => winner.output.epoch)
+      expect(numbers.includes(epoch + 1)).toBe(!inTime)
+      // Said again it moves nothing: the dealer is barred already, or the epoch is over.
+      const voided = told(world, 'output voided')
+      const { hash, output } = newest(world)
+      await world.chain.log.complain({ epoch: output.epoch, body: proof })
+      await world.chain.log.complain({ epoch: entry.epoch, body: proof })
+      await goOn(world, sealed)
+      expect(told(world, 'output voided')).toBe(voided)
+      expect(newest(world).output.prev).toBe(hash)
+      expect(dealersOf(world).includes(addressOf(liar))).toBe(!inTime)
+    },
+  )
 })
 
-describe('scenario 33: a Byzantine proposer', () => {
+describe('a Byzantine proposer', () => {
   it.each<AttackName>([
     'proposes differently to everyone',
     'proposes nonsense',
     'floods with attempts',
     'spams the log',
-  ])('%s: the others reach an output without delay', async (lie) => {
+  ])('epochs complete although a proposer %s', async (lie) => {
     await withLiar(1033, lie)
   })
 
-  it('sends nothing in its turn, or garbage', async () => {
+  it('epochs complete although a proposer is silent or sends garbage', async () => {
     await withLiar(1133, 'says nothing')
     await withLiar(1134, 'sends garbage')
   })
 })
 
 describe('messages of a finished epoch', () => {
-  it('scenario 42: change nothing when they are replayed to any node', async () => {
+  it('replayed messages of a finished epoch change no node’s state', async () => {
     const { world, sealed } = await establish({ seed: 1042, n: 3 })
     const heard: Uint8Array[] = []
     for (const sim of world.nodes)

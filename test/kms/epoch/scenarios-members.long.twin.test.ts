@@ -29,14 +29,14 @@ async function announceLeave(world: World, sim: SimNode): Promise<void> {
 const inDealing = (world: World) => () =>
   world.nodes.some(({ node }) => (node?.status().attempts.length ?? 0) > 0)
 
-describe('scenario 14: an operator that lost its disk and its keys', () => {
+describe('an operator that lost its disk and its keys', () => {
   const lose = async (world: World, sim: SimNode, medium = createMemoryMedium()) => {
     kill(sim)
     sim.medium = medium
     await boot(world, sim)
   }
 
-  it('refuses requests, announces a new key and gets a share in the next epoch', async () => {
+  it('an operator that lost its disk refuses requests, and gets a share in the next epoch', async () => {
     const { world, sealed } = await establish({ seed: 1014, n: 3, options: { reshareSeconds: 0 } })
     const sim = nodeAt(world, 1)
     await lose(world, sim)
@@ -45,7 +45,7 @@ describe('scenario 14: an operator that lost its disk and its keys', () => {
     await goOn(world, sealed, { between: serviceWatch(world) })
   })
 
-  it('and finds an old copy of them: it creates a key that is newer than the one its peers know', async () => {
+  it('an operator that restores outdated encryption keys after a disk loss gets a share again', async () => {
     const { world, sealed } = await establish({ seed: 1114, n: 4 })
     const sim = nodeAt(world, 1)
     const copy = structuredClone(sim.medium)
@@ -58,12 +58,12 @@ describe('scenario 14: an operator that lost its disk and its keys', () => {
   })
 })
 
-describe('scenario 15: operators join', () => {
+describe('operators join', () => {
   it.each([
     ['one', 3, 4],
     ['so many that the new threshold is above the old number', 2, 5],
     ['two of three', 3, 5],
-  ])('%s, from %i to %i members, in one epoch', async (_name, from, to) => {
+  ])('joining operators (%s) grow the set from %i to %i members', async (_name, from, to) => {
     const { world, sealed } = await establish({ seed: 1015 + to, n: to, members: from })
     world.chain.members = infos(to)
     const before = newest(world).output.epoch
@@ -75,7 +75,7 @@ describe('scenario 15: operators join', () => {
 })
 
 describe('an operator set', () => {
-  it.each([2, 3, 4])('scenario 17: of %i replaces one by another in one epoch', async (n) => {
+  it.each([2, 3, 4])('a set of %i replaces one member with another in one epoch', async (n) => {
     const { world, sealed } = await establish({ seed: 1017 + n, n: n + 1, members: n })
     const others = world.nodes.slice(1)
     world.chain.members = infos(n + 1).slice(1)
@@ -89,8 +89,8 @@ describe('an operator set', () => {
   })
 })
 
-describe('scenario 16: operators leave', () => {
-  it('until exactly the old threshold remains', async () => {
+describe('operators leave', () => {
+  it('the key is reshared when exactly the old threshold of members remains', async () => {
     const { world, sealed } = await establish({ seed: 1016, n: 4 })
     world.chain.members = infos(4).slice(0, 3)
     kill(nodeAt(world, 3))
@@ -100,7 +100,7 @@ describe('scenario 16: operators leave', () => {
     expect(membersOf(world)).toEqual(three.map(addressOf))
   })
 
-  it('below the threshold: there is no new output and the old shares stay, until the others return', async () => {
+  it('reshares stall below the threshold, and the old shares stay active until a member returns', async () => {
     const { world, sealed } = await establish({ seed: 1116, n: 4 })
     const { epoch } = newest(world).output
     world.chain.members = infos(4).slice(0, 2)
@@ -120,19 +120,22 @@ describe('scenario 16: operators leave', () => {
   })
 })
 
-describe('scenario 18: an operator', () => {
-  it.each([2, 4])('of %i moves to another address in the middle of an epoch', async (n) => {
-    const { world, sealed } = await establish({ seed: 1018 + n, n })
-    expect(await runUntil(world, inDealing(world), 200)).toBe(true)
-    const sim = nodeAt(world, 1)
-    const info = { ...sim.identity.info, socket: 'http://moved' }
-    sim.identity = { ...sim.identity, info }
-    world.chain.members = infos(n).map((known) => (known.address === info.address ? info : known))
-    await goOn(world, sealed, { turns: 120 })
-    await goOn(world, sealed)
-  })
+describe('an operator that changes during an epoch', () => {
+  it.each([2, 4])(
+    'epochs continue when one of %i operators changes its URL during an epoch',
+    async (n) => {
+      const { world, sealed } = await establish({ seed: 1018 + n, n })
+      expect(await runUntil(world, inDealing(world), 200)).toBe(true)
+      const sim = nodeAt(world, 1)
+      const info = { ...sim.identity.info, socket: 'http://moved' }
+      sim.identity = { ...sim.identity, info }
+      world.chain.members = infos(n).map((known) => (known.address === info.address ? info : known))
+      await goOn(world, sealed, { turns: 120 })
+      await goOn(world, sealed)
+    },
+  )
 
-  it('comes back under another signing key in the middle of an epoch, with the store that it had', async () => {
+  it('an operator that restarts with another signing key during an epoch deals again later', async () => {
     const { world, sealed } = await establish({ seed: 1218, n: 4 })
     expect(await runUntil(world, inDealing(world), 200)).toBe(true)
     const sim = nodeAt(world, 2)
@@ -157,7 +160,7 @@ describe('scenario 18: an operator', () => {
     await goOn(world, sealed)
   })
 
-  it('starts with new keys in the middle of an epoch, and gets a share in the next', async () => {
+  it('an operator that restarts with an empty store during an epoch gets a share again', async () => {
     const { world, sealed } = await establish({ seed: 1118, n: 4 })
     expect(await runUntil(world, inDealing(world), 200)).toBe(true)
     const sim = nodeAt(world, 2)
@@ -169,7 +172,7 @@ describe('scenario 18: an operator', () => {
 })
 
 describe('an operator', () => {
-  it('scenario 19: joins, leaves in the next epoch and is back in a later one', async () => {
+  it('an operator joins, leaves, and rejoins once its leave has expired', async () => {
     const { world, sealed } = await establish({ seed: 1019, n: 4, members: 3 })
     const guest = nodeAt(world, 3)
     const hosts = world.nodes.slice(0, 3)
@@ -189,7 +192,7 @@ describe('an operator', () => {
     expect(isOut()).toBe(false)
   })
 
-  it('scenario 41: deregisters during an epoch, which ends with its original members; the next excludes it', async () => {
+  it('an operator that deregisters during an epoch is a member of it, but not of the next', async () => {
     const { world, sealed } = await establish({ seed: 1041, n: 4 })
     expect(await runUntil(world, inDealing(world), 200)).toBe(true)
     const { configBlock } = world.overheard.proposal?.terms ?? { configBlock: undefined }
@@ -203,14 +206,14 @@ describe('an operator', () => {
   })
 })
 
-describe('scenario 43: sets', () => {
-  it.each([1, 2, 3, 4, 7, 10, 15])('of %i generate a key and reshare it', async (n) => {
+describe('operator set sizes', () => {
+  it.each([1, 2, 3, 4, 7, 10, 15])('a set of %i generates a key and reshares it', async (n) => {
     const { world, sealed } = await establish({ seed: 1043 + n, n })
     await goOn(world, sealed)
     expect(world.chain.entries()).toHaveLength(2)
   })
 
-  it('of 30 generate a key and reshare it', async () => {
+  it('a set of 30 generates a key and reshares it', async () => {
     const { world, sealed } = await establish({ seed: 1073, n: 30 })
     await goOn(world, sealed)
     expect(world.chain.entries()).toHaveLength(2)

@@ -20,7 +20,7 @@ function heal(world: World): void {
 }
 
 describe('a network partition', () => {
-  it('scenario 20: into t and n - t members continues on the larger side, and with all when it heals', async () => {
+  it('epochs continue on the side of a partition with t members, and with all once it heals', async () => {
     const { world, sealed } = await establish({ seed: 1020, n: 4 })
     cut(world, (place) => (place === 2 ? 1 : 0))
     const larger = world.nodes.filter((_, i) => i !== 2)
@@ -32,7 +32,7 @@ describe('a network partition', () => {
     await goOn(world, sealed)
   })
 
-  it('scenario 21: with no side of t members yields no output, keeps serving, and continues when it heals', async () => {
+  it('a partition with no side of t members keeps the old output active until it heals', async () => {
     const { world, sealed } = await establish({ seed: 1021, n: 4 })
     const { epoch } = newest(world).output
     cut(world, (place) => place % 2)
@@ -43,7 +43,7 @@ describe('a network partition', () => {
     await goOn(world, sealed)
   })
 
-  it('scenario 22: in one direction, between any two members, only causes delay', async () => {
+  it('epochs complete despite a one-way link failure between any two members', async () => {
     const { world, sealed } = await establish({ seed: 1022, n: 3 })
     for (const from of [0, 1, 2])
       for (const to of [0, 1, 2].filter((place) => place !== from)) {
@@ -53,9 +53,9 @@ describe('a network partition', () => {
   })
 })
 
-describe('scenario 23: a slow peer', () => {
+describe('a slow peer', () => {
   it.each([0, 3])(
-    'that accepts connections and never responds does not block the others (member %i)',
+    'a peer that accepts connections and never responds does not block the others (member %i)',
     async (place) => {
       const { world, sealed } = await establish({ seed: 1023 + place, n: 4 })
       nodeAt(world, place).hangs = true
@@ -69,7 +69,7 @@ describe('scenario 23: a slow peer', () => {
     },
   )
 
-  it('whose delays reorder messages does not block the others', async () => {
+  it('epochs complete although messages are delayed and duplicated', async () => {
     const { world, sealed } = await establish({ seed: 1029, n: 3 })
     world.delayMs = 3_000
     world.repeats = 0.3

@@ -213,7 +213,7 @@ describe('/v2', () => {
   })
 
   it.each(['by this process', 'by the one that leads'])(
-    'gives an address a tenth of the time for messages that are not taken, judged %s',
+    'rate limits an address by the time spent on its refused messages, verified %s',
     async (by) => {
       let now = TEST_TIME * 1000
       let result: PushResult = 'refused'
@@ -361,18 +361,21 @@ describe('an app’s grants', () => {
   it.each([
     [8, 200],
     [9, 403],
-  ])('are requested by a contract that is admin number %i: %i', async (count, status) => {
-    const admins = Array.from({ length: count }, (_, at): Address => `0x${`${at}`.repeat(40)}`)
-    const world = await makeWorld({
-      anchors: new Map(),
-      chain: {
-        adminsOf: async () => admins,
-        isSignedByContract: async (contract) => contract === admins.at(-1),
-      },
-    })
-    const question = { app: APP, askedAt: TEST_TIME, signature: '0x01' }
-    expect((await post(world, '/v2/grants', question)).status).toBe(status)
-  })
+  ])(
+    'a grants request signed by the contract that is admin number %i gets status %i',
+    async (count, status) => {
+      const admins = Array.from({ length: count }, (_, at): Address => `0x${`${at}`.repeat(40)}`)
+      const world = await makeWorld({
+        anchors: new Map(),
+        chain: {
+          adminsOf: async () => admins,
+          isSignedByContract: async (contract) => contract === admins.at(-1),
+        },
+      })
+      const question = { app: APP, askedAt: TEST_TIME, signature: '0x01' }
+      expect((await post(world, '/v2/grants', question)).status).toBe(status)
+    },
+  )
 
   it('are shown to nobody else', async () => {
     const world = await makeGranting()

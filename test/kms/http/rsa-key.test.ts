@@ -57,15 +57,18 @@ const METHODS: Readonly<Record<string, (world: World, pem: Uint8Array) => Promis
 }
 
 describe.each(Object.entries(METHODS))('%s', (_method, bodyOf) => {
-  it.each(Object.entries(KEYS))('a key %s: 500 as in Go', async (_name, text) => {
-    const world = await ownerWorld()
-    const body = await bodyOf(world, utf8ToBytes(text.toString()))
-    const answer = await post(world, '/secrets', body)
-    expect([answer.status, await answer.text()]).toEqual([500, 'Encryption failed\n'])
-    const problem = await (await post(world, '/secrets', body, PROBLEM)).json()
-    expect(problem).toMatchObject({ status: 500, code: 'RSA_KEY_INVALID' })
-    expect(world.log()).not.toContain('a decision failed')
-  })
+  it.each(Object.entries(KEYS))(
+    'responds with 500, as Go does, to a key %s',
+    async (_name, text) => {
+      const world = await ownerWorld()
+      const body = await bodyOf(world, utf8ToBytes(text.toString()))
+      const answer = await post(world, '/secrets', body)
+      expect([answer.status, await answer.text()]).toEqual([500, 'Encryption failed\n'])
+      const problem = await (await post(world, '/secrets', body, PROBLEM)).json()
+      expect(problem).toMatchObject({ status: 500, code: 'RSA_KEY_INVALID' })
+      expect(world.log()).not.toContain('a decision failed')
+    },
+  )
 
   it('bad evidence is refused as such, whatever the key', async () => {
     const world = await ownerWorld()

@@ -218,7 +218,7 @@ describe('the socket of an operator', () => {
     expect(await healthy(listener)).toBe(200)
   })
 
-  it('scenario 24: serves others while slow senders hold their connections', async () => {
+  it('serves others while slow senders hold their connections', async () => {
     const { world, listener, port } = await serve({
       toml: `${PATIENT}secrets = { concurrent = 2 }\n`,
     })

@@ -89,7 +89,7 @@ describe('with a replacement that is down', () => {
   })
 })
 
-describe('of six members', () => {
+describe('a set of six members', () => {
   let world: World
 
   beforeAll(async () => {
@@ -101,7 +101,7 @@ describe('of six members', () => {
     await expect(remove(world, [0, 1, 2])).rejects.toThrow('3 operators would remain')
   })
 
-  it('those that do not respond hold no share, and can be removed themselves', async () => {
+  it('unreachable members do not count as share holders, and can be removed', async () => {
     await whileDown(world.nodes.slice(4, 6), async () => {
       await expect(remove(world, 0)).rejects.toThrow('3 of them report a share')
       await expect(leave(world, 0)).rejects.toThrow('3 would hold one')
@@ -120,7 +120,7 @@ describe('of six members', () => {
     )
   })
 
-  describe('four of which follow a delegation key that the command’s configuration lacks', () => {
+  describe('with a delegation key that four members hold and the command’s configuration lacks', () => {
     const delegation = { chainId: 1, contract: `0x${'c0'.repeat(20)}` } as const
     function withKey(followers: readonly number[]): MembershipDeps {
       const deps = commandDeps(world)
@@ -141,7 +141,7 @@ describe('of six members', () => {
       }
     }
 
-    it('its holders can neither be removed nor leave, and the others can', async () => {
+    it('the delegation key’s holders can neither be removed nor leave, but other members can', async () => {
       const deps = withKey([0, 1, 2, 3])
       await expect(remove(world, 0, deps)).rejects.toThrow(`delegation key ${delegation.contract}`)
       await expect(leave(world, 0, deps)).rejects.toThrow(`delegation key ${delegation.contract}`)

@@ -208,13 +208,13 @@ it('registers an operator whose key, for signing and for paying, is in a Web3Sig
   await service.close()
 })
 
-describe('registration refuses', () => {
+describe('registration checks', () => {
   let devnet: Devnet
   beforeAll(async () => {
     devnet = await deployDevnet({ rpcUrl: anvil.url })
   })
 
-  it('a set of another curve, and a set that does not exist', async () => {
+  it('refuses a set of another curve, and a set that does not exist', async () => {
     const setup = await prepare(devnet, devKey(6), 'bn254')
     const run = (config: string) => register({ ...OPTIONS, config }, setup.print)
     await expect(run(setup.config)).rejects.toThrow(/on the curve ecdsa/)
@@ -226,7 +226,7 @@ describe('registration refuses', () => {
     await expect(run(setup.config)).rejects.toThrow(/no key curve/)
   })
 
-  it('an operator whose URL reaches no process, or another operator’s', async () => {
+  it('refuses a URL that is unreachable or belongs to another operator', async () => {
     const setup = await prepare(devnet, devKey(7))
     const other = await prepare(devnet, devKey(8))
     const run = async (url: string, force: boolean) => {
@@ -244,7 +244,7 @@ describe('registration refuses', () => {
     )
   })
 
-  it('another key than the one that is registered, and an account that is not the operator', async () => {
+  it('refuses a key other than the registered one, and an account that is not the operator’s', async () => {
     const setup = await prepare(devnet, devKey(2))
     await writeFile(join(setup.config, '../foreign.key'), devKey(9).slice(2), { mode: 0o600 })
     const keyFile = join(setup.config, '../foreign.key')
@@ -262,7 +262,7 @@ describe('registration refuses', () => {
     )
   })
 
-  it('an operator that is not on its AVS’s allowlist, until it is added', async () => {
+  it('refuses an operator until it is on its AVS’s allowlist', async () => {
     const restricted = await deployDevnet({ rpcUrl: anvil.url })
     const setup = await prepare(restricted, devKey(5))
     const set = { avs: restricted.avs, id: restricted.operatorSetId }
@@ -286,7 +286,7 @@ describe('registration refuses', () => {
     expect(await membersOf(restricted)).toMatchObject([{ address: setup.address }])
   })
 
-  it('an account without ETH, and names it', async () => {
+  it('registration fails until the account has ETH', async () => {
     const poor: Hex = `0x${'3c'.repeat(32)}`
     const setup = await prepare(devnet, poor)
     await expect(register({ ...OPTIONS, config: setup.config }, setup.print)).rejects.toMatchObject(

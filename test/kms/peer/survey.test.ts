@@ -85,7 +85,7 @@ function setUp(n = 4, threshold = 3) {
   return { world, peers, keyAt, reportOf, round, tell, once, deps, keys }
 }
 
-describe('a member does not count when it', () => {
+describe('members that do not count as serving', () => {
   const { reportOf } = setUp()
   const waiting = { status: 'waiting', reasons: ['the chain cannot be read'] }
   it.each<[string, Reply, string, RegExp]>([
@@ -111,7 +111,7 @@ describe('a member does not count when it', () => {
       'not-ready',
       /^refuses every pod: \ufffd.{0,150}$/,
     ],
-  ])('%s', async (_, reply, state, problem) => {
+  ])('a member does not count when it %s', async (_, reply, state, problem) => {
     const { world, round } = setUp()
     expect(await round()).toMatchObject({ state: 'ok', tolerance: 1 })
     world.replies.set(1, () => reply)
@@ -129,20 +129,23 @@ describe('a member does not count when it', () => {
     ['master', '/secrets', 'hang', /no response/],
     ['master', '/secrets', refusal(`operator ${address(2)}`), /leads to operator/],
     [DELEGATION, '/v2/delegate', { status: 404 }, /status 404/],
-  ])('gets no request for key %s at %s, but %j', async (key, path, reply, problem) => {
-    const { world, round } = setUp()
-    world.routes.set(`http://1${path}`, reply)
-    expect((await round()).operators[1]).toMatchObject({
-      shares: { master: 'serving', [DELEGATION]: 'serving', [key]: 'not-ready' },
-      problem: expect.stringMatching(problem),
-    })
-  })
+  ])(
+    'a member is not ready for key %s if a probe of %s yields %j',
+    async (key, path, reply, problem) => {
+      const { world, round } = setUp()
+      world.routes.set(`http://1${path}`, reply)
+      expect((await round()).operators[1]).toMatchObject({
+        shares: { master: 'serving', [DELEGATION]: 'serving', [key]: 'not-ready' },
+        problem: expect.stringMatching(problem),
+      })
+    },
+  )
 
   it.each([
     [null, null],
     [3, '0x3'],
   ])(
-    'has an empty store at epoch %s, right after the observer’s start',
+    'a member with an empty store at epoch %s does not count, even right after the observer starts',
     async (epoch, outputHash) => {
       const { world, round, tell } = setUp()
       for (const index of [1, 2, 3]) tell(index, { epoch, outputHash, shareHeld: false })
@@ -153,7 +156,7 @@ describe('a member does not count when it', () => {
     },
   )
 
-  it('is deregistered, while a registered outsider claims a share', async () => {
+  it('neither a deregistered member nor a non-member that claims a share counts', async () => {
     const { world, round } = setUp()
     world.members = [...world.members.slice(1), address(50)]
     const view = await round()
@@ -164,7 +167,7 @@ describe('a member does not count when it', () => {
   })
 })
 
-it('makes the key with the lowest tolerance the headline', async () => {
+it('the summary reports the key with the lowest tolerance', async () => {
   const { round, tell } = setUp()
   for (const index of [1, 2]) tell(index, { platforms: [] })
   const view = await round()
@@ -298,7 +301,7 @@ describe('the tolerance of a guest', () => {
     ['a new floor at its first operator', raised(9), [A, A, A, raised(9)], [1, 4]],
     ['a dated floor at two', A, [A, A, dated, dated], [-1, 2]],
     ['the same in its grace period', A, [A, A, inGrace, inGrace], [1, 4]],
-  ])('with %s', async (_, file, texts, expected) => {
+  ])('computes the tolerance for %s', async (_, file, texts, expected) => {
     expect(await survey(file, texts)).toEqual(expected)
   })
 
@@ -309,14 +312,14 @@ describe('the tolerance of a guest', () => {
     expect(await survey(usual, [usual, usual, strict, strict])).toEqual([1, 4, 2])
   })
 
-  it('is the same for every operator, whatever its own floor, and a split is only a warning there', async () => {
+  it('the tolerance does not depend on the observer’s own TCB floor', async () => {
     for (const own of [A, raised(9)]) {
       expect(await survey(own, [A, A, raised(9), raised(9)], false)).toEqual([0, 3])
       expect(await survey(own, [A, raised(9), raised(9), raised(9)], false)).toEqual([1, 4])
     }
   })
 
-  it('does not presume that an operator serves whose other policy cannot be read', async () => {
+  it('an operator with a different, unreadable policy is not assumed to serve the guest', async () => {
     expect(await survey(A, [A, A, B, B], true, false)).toEqual([-1, 2])
     expect(await survey(A, [A, A, B, B], false, false)).toEqual([0, 3])
   })

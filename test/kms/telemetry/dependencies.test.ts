@@ -30,7 +30,7 @@ it.each([
   [1801, 6, 'warning'],
   [1100, 121, 'critical'],
 ])(
-  'calls a chain with a final block %i s old, read %i s ago, %s',
+  'assesses a chain whose final block is %i s old, read %i s ago, as %s',
   (lagSeconds, seenSecondsAgo, state) => {
     expect(assessChain({ block: 1, lagSeconds, seenSecondsAgo }, undefined, 6000).state).toBe(state)
   },

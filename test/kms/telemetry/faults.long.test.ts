@@ -362,7 +362,7 @@ const FAULTS: Fault[] = [
   },
 ]
 
-it('a healthy set raises nothing anywhere', async () => {
+it('a healthy set raises no warning in status, doctor, console or alerts', async () => {
   const status = await statusOf(own)
   expect(status).toMatch(/^tolerance 1 more share holder may fail \(4 of 4 serve the master key/)
   expect(status).toMatch(
@@ -441,7 +441,7 @@ it('an operator with an unregistered signing key fails status, doctor and restor
 }, 180_000)
 
 it.each(FAULTS)(
-  'status, doctor, console and metrics name it when $name',
+  'status, doctor, console and metrics report the fault when $name',
   async (fault) => {
     await becomeHealthy()
     const node = fault.observer?.() ?? own

@@ -182,7 +182,7 @@ describe('calls to other operators', () => {
     ])
   })
 
-  it('beyond the maximum set size share one label', async () => {
+  it('calls to operators beyond the maximum set size share one label', async () => {
     const { metrics } = makeMetrics()
     for (let i = 0; i < 400; i++)
       metrics.peerCalled(`0x${i.toString(16).padStart(40, '0')}`, 'push', 'accepted')

@@ -171,9 +171,9 @@ afterAll(async () => {
   await server.stop()
 })
 
-describe('what is granted', () => {
+describe('granted token requests', () => {
   it.each(['gcp', 'intel'] as const)(
-    'a %s token of the release’s image, marked',
+    'grants a %s token of the release’s image, with a mark',
     async (provider) => {
       const answer = await expectGrant(await operator(), await makeTokenBody({ provider }))
       expect(answer.marks).toEqual(['confidential-space'])
@@ -198,14 +198,14 @@ describe('what is granted', () => {
       },
       [['submods.container.env_override', { MODE: 'a=b' }]],
     ],
-  ] as const)('a release with %s', async (_name, policy, claims) => {
+  ] as const)('grants a token for a release with %s', async (_name, policy, claims) => {
     const release = {
       containerPolicy: { cmdOverride: [], env: {}, envOverride: {}, restartPolicy: '', ...policy },
     }
     await expectGrant(await operator({ release }), await makeTokenBody({ claims }))
   })
 
-  it('unpinned arguments under allow_digest_only, with a mark', async () => {
+  it('grants unpinned arguments under allow_digest_only, with a mark', async () => {
     const release = {
       containerPolicy: { args: [], cmdOverride: [], env: {}, envOverride: {}, restartPolicy: '' },
     }
@@ -218,7 +218,7 @@ describe('what is granted', () => {
     expect(answer.marks?.toSorted()).toEqual(['confidential-space', 'digest-only'])
   })
 
-  it('an Intel token with the TCB status that the release requires', async () => {
+  it('grants an Intel token with the TCB status that the release requires', async () => {
     const publicEnv = {
       EIGENX_TEE_TDX_STATUSES: 'UpToDate',
       EIGENX_TEE_MINIMUM_SNP_TCB: 'Milan=snp255',
@@ -227,14 +227,14 @@ describe('what is granted', () => {
     await expectGrant(world, await makeTokenBody({ provider: 'intel' }))
   })
 
-  it('the sealed environment of the release, and none where a stack id is given', async () => {
+  it('returns the release’s sealed environment, unless a stack id is given', async () => {
     const world = await operator({ release: { encryptedEnv: 'abcd' } })
     expect(await expectGrant(world, await makeTokenBody())).toMatchObject({ encrypted_env: 'abcd' })
     const stack = await makeTokenBody({ body: { stack_id: APP } })
     expect(await expectGrant(world, stack)).toMatchObject({ encrypted_env: '' })
   })
 
-  it('a token signed after a key rotation, once the JWKS was polled', async () => {
+  it('grants a token signed after a key rotation, once the JWKS was polled', async () => {
     const fresh = makeIssuerKey('next')
     server.respondWith(serveText(makeJwks(issuer, intel, fresh)))
     const world = await operator()
@@ -425,8 +425,8 @@ const REFUSED: readonly Row[] = [
   ['a debug image', claim('dbgstat', 'enabled'), 401, 'EVIDENCE_NOT_ALLOWED'],
 ]
 
-describe('what is refused', () => {
-  it.each(REFUSED)('%s', async (_name, changes, status, code) => {
+describe('refused token requests', () => {
+  it.each(REFUSED)('refuses %s', async (_name, changes, status, code) => {
     const world = await operator(changes)
     const answer = await ask(world, await makeTokenBody(changes))
     const expected = PLAIN_STATUS[code] ?? status
@@ -438,14 +438,14 @@ describe('what is refused', () => {
     await expectGrant(await operator(), await makeTokenBody())
   })
 
-  it('a thief’s RSA key under a stolen token', async () => {
+  it('refuses a stolen token with another RSA key', async () => {
     const thief = makeRsa()
     const body = { ...(await makeTokenBody()), rsa_pubkey_tmp: toBase64(thief.pem) }
     const world = await operator()
     expect(await ask(world, body)).toMatchObject({ status: 401, code: 'REPORT_DATA_MISMATCH' })
   })
 
-  it('an unusable RSA key, after the token is verified and without spending it', async () => {
+  it('refuses an unusable RSA key after verifying the token, and does not spend the token', async () => {
     const pem = utf8ToBytes('no key')
     const claims = makeClaims({
       provider: 'gcp',
@@ -466,7 +466,7 @@ describe('what is refused', () => {
     expect(forged).toMatchObject({ status: 401, code: 'EVIDENCE_INVALID' })
   })
 
-  it('the method tpm, with a hint at the token methods', async () => {
+  it('refuses the method tpm, with a hint at the token methods', async () => {
     const world = await operator()
     const body = { ...(await makeTokenBody()), attestation_method: 'tpm' }
     const answer = await ask(world, body)
@@ -475,7 +475,7 @@ describe('what is refused', () => {
     expect(answer.text).toContain('sends a token of Google (gcp)')
   })
 
-  it('both methods where they are not enabled', async () => {
+  it('refuses both token methods unless they are enabled', async () => {
     const world = await makeWorld({ anchors: new Map() })
     for (const provider of ['gcp', 'intel'] as const) {
       const answer = await ask(world, await makeTokenBody({ provider }))
@@ -483,7 +483,7 @@ describe('what is refused', () => {
     }
   })
 
-  it('every token until the issuer’s keys are loaded, as not ready', async () => {
+  it('responds with METHOD_NOT_READY until the issuer’s keys are loaded', async () => {
     const world = await operator({
       service: {
         ...service,
@@ -558,13 +558,17 @@ describe('a single-use token', () => {
     ['the release is not there yet', down('RELEASE_NOT_FOUND')],
     ['a bug', down('INTERNAL')],
     ['there is no key yet', { keyless: true }],
-  ] satisfies [string, WorldChanges][])('and is not spent when %s', async (_name, changes) => {
-    const body = await makeTokenBody()
-    const broken = await operator(changes)
-    for (let i = 0; i < 3; i++) expect((await ask(broken, body)).status).toBeGreaterThanOrEqual(404)
-    await expectGrant(await operator(), body)
-    expect(await ask(await operator(), body)).toMatchObject({ code: 'EVIDENCE_REPLAYED' })
-  })
+  ] satisfies [string, WorldChanges][])(
+    'a token is not spent by a failure on the operator’s side: %s',
+    async (_name, changes) => {
+      const body = await makeTokenBody()
+      const broken = await operator(changes)
+      for (let i = 0; i < 3; i++)
+        expect((await ask(broken, body)).status).toBeGreaterThanOrEqual(404)
+      await expectGrant(await operator(), body)
+      expect(await ask(await operator(), body)).toMatchObject({ code: 'EVIDENCE_REPLAYED' })
+    },
+  )
 
   it('is not spent by a decision that times out', async () => {
     const body = await makeTokenBody()

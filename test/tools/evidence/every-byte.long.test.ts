@@ -18,14 +18,14 @@ const timeout = 300_000
 const STRIDE = 61
 
 it.each([...GENUINE_SECTIONS, ...MADE_SECTIONS])(
-  '$name: every part counts',
+  '$name: verification gives the expected verdicts, also for sampled bit flips',
   { timeout },
   async ({ run }) => {
     expect(await run(STRIDE)).toMatchObject({ wrong: 0 })
   },
 )
 
-it('a sealed envelope: every byte counts', { timeout }, () => {
+it('a sealed envelope fails to decrypt with a bit flipped in any byte', { timeout }, () => {
   const [appId, secret] = ['0x144c00000000000000000000000000000000099c', 424242n]
   const masterPublicKey = publicShareOf(secret)
   const appKey = partialSign(secret, appId)
@@ -34,7 +34,9 @@ it('a sealed envelope: every byte counts', { timeout }, () => {
   expect(survivingFlips(envelope, open, 7)).toEqual([])
 })
 
-it('an SGX extension: what is still read means exactly the flipped bytes', { timeout }, () => {
+it('an SGX extension with a flipped bit is refused, or re-encodes to the same bytes', {
+  timeout,
+}, () => {
   const der = encodePckExtension(SIM_PCK)
   for (let bit = 0; bit < 8 * der.length; bit += 7) {
     const flipped = flipBit(der, bit)

@@ -6,6 +6,9 @@ import { MADE_SECTIONS } from './made-sections.ts'
 /** Prime, so that neighbouring samples flip other bits of their bytes. */
 const STRIDE = 199
 
-it.each([...GENUINE_SECTIONS, ...MADE_SECTIONS])('$name: each bit counts', async ({ run }) => {
-  expect(await run(STRIDE)).toMatchObject({ wrong: 0 })
-})
+it.each([...GENUINE_SECTIONS, ...MADE_SECTIONS])(
+  '$name: sampled bit flips yield no wrong verdict',
+  async ({ run }) => {
+    expect(await run(STRIDE)).toMatchObject({ wrong: 0 })
+  },
+)

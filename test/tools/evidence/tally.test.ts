@@ -6,7 +6,7 @@ const refuse = () => {
   throw malformed('field', 'text')
 }
 
-describe('an answer', () => {
+describe('the tally of verdicts', () => {
   it.each([
     ['accepted as it should be', () => 1, undefined, { accepted: 1, wrong: 0 }],
     ['accepted where a refusal was due', () => 1, {}, { accepted: 1, wrong: 1 }],
@@ -21,13 +21,13 @@ describe('an answer', () => {
       {},
       { refused: 1, wrong: 1 },
     ],
-  ])('%s', (_name, verify, expected, counted) => {
+  ])('counts an input that is %s', (_name, verify, expected, counted) => {
     const row = createRow('one')
     count(row, verify, expected)
     expect(row).toMatchObject(counted)
   })
 
-  it('of a flip is wrong for each survivor', () => {
+  it('counts each accepted bit flip as a wrong verdict', () => {
     const row = createRow('flips')
     const firstByte = ([first = 0]: Uint8Array) => {
       if (first !== 0) refuse()

@@ -13,13 +13,13 @@ function take(count: number, seed: number, operators = 4): Fault[] {
   return Array.from({ length: count }, () => plan.next().value)
 }
 
-describe('the order of faults', () => {
-  it('is a function of the seed', () => {
+describe('the fault schedule', () => {
+  it('the seed determines the fault schedule', () => {
     expect(take(60, 7)).toEqual(take(60, 7))
     expect(take(60, 7)).not.toEqual(take(60, 8))
   })
 
-  it('has every kind in every round, and hits every operator', () => {
+  it('every round has every kind of fault, and every operator is targeted', () => {
     const faults = take(50 * KINDS.length, 7)
     for (let round = 0; round < 50; round++) {
       const kinds = faults.slice(KINDS.length * round, KINDS.length * (round + 1))
@@ -30,7 +30,7 @@ describe('the order of faults', () => {
     expect(new Set(faults.map(({ kind }) => kind).slice(0, 60)).size).toBe(KINDS.length)
   })
 
-  it('never reaches the final blocks, and rests and lasts about a period at most', () => {
+  it('reorganisation depths, fault durations and pauses are bounded', () => {
     for (const fault of take(600, 9)) {
       expect(fault.restMs).toBeLessThan(15_000)
       expect(fault.lastsMs).toBeLessThanOrEqual(16_000)
@@ -51,8 +51,8 @@ const sighting = (fields: Partial<Sighting>): Sighting => ({
   ...fields,
 })
 
-describe('what operators may not contradict', () => {
-  it('is nothing while they tell the same outputs, one after the other', () => {
+describe('the consistency ledger', () => {
+  it('reports no conflict when operators activate the same outputs at different times', () => {
     const ledger = createLedger('aa')
     const next = { epoch: 2, version: 1020, outputHash: hash('2') }
     const seen = [{}, { operator: 1 }, next, { operator: 1 }, { ...next, operator: 1 }]
@@ -68,7 +68,7 @@ describe('what operators may not contradict', () => {
     ['two epochs with one version', { epoch: 2, version: 1000 }, /epoch 1 has 1000/],
     ['an epoch that was before', { epoch: 0, version: 900 }, /went back from epoch 1 to 0/],
     ['a version before its time', { epoch: 2, version: 2001 }, /before its time/],
-  ])('is broken by %s', (_, fields, what) => {
+  ])('reports a conflict for %s', (_, fields, what) => {
     const ledger = createLedger('aa')
     expect(ledger.note(sighting({}))).toEqual([])
     expect(ledger.note(sighting(fields)).join()).toMatch(what)
@@ -96,7 +96,7 @@ const good: RunRecord = {
 }
 
 describe('the verdict', () => {
-  it('is good when every promise was kept', () => {
+  it('a run without failures is reported as PASSED', () => {
     expect(findFailures(good)).toEqual([])
     expect(longestGap(good)).toBe(40)
     expect(formatReport(good)).toMatch(/epochs +0 to 2, 3 seen(.|\n)*\nPASSED$/)
@@ -114,19 +114,19 @@ describe('the verdict', () => {
     ['nobody was heard', { sightings: 0 }, /no operator was heard/],
     ['epochs stopped', { endedMs: 1_131_000 }, /no new epoch for 61 s/],
     ['no epoch came at all', { activations: [] }, /no new epoch for 100 s/],
-  ])('is bad when %s', (_, change, reason) => {
+  ])('a run is reported as FAILED when %s', (_, change, reason) => {
     const record = { ...good, ...change }
     expect(findFailures(record).join('\n')).toMatch(reason)
     expect(formatReport(record)).toMatch(/\nFAILED\n- /)
   })
 
-  it('shows what the operators said when something failed', () => {
+  it('a failure report includes the operators’ last log lines', () => {
     const text = formatReport({ ...good, failures: [failure] })
     expect(text).toContain('FAILURE at 1970-01-01T00:17:30.000Z: operator 2 ended by itself')
     expect(text).toMatch(/operator 1 said last:\n {4}bye\n {2}operator 2 said last:\n {4}why/)
   })
 
-  it('says which kinds this machine cannot do, and does not ask for them', () => {
+  it('the report names the fault kinds that this machine cannot inject, and passes without them', () => {
     const faults = { ...good.faults, store: 0 }
     const record = { ...good, faults, storesNoticed: 0, impossible: ['store'] as const }
     expect(findFailures(record)).toEqual([])

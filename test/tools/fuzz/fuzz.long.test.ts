@@ -11,15 +11,18 @@ import { TARGETS } from './targets.ts'
 const EXECUTIONS = 300
 const SEED = 1
 
-describe('mutated inputs, and those that found something once', () => {
-  it.each(TARGETS)('$name refuses in its own words, or reads faithfully', async (target) => {
-    const report = await runTarget(target, { executions: EXECUTIONS, seed: SEED })
-    expect(report.failures).toEqual([])
-    expect(report.accepted).toBeGreaterThan(0)
-    expect(report.refused + report.accepted).toBe(report.executions)
-  })
+describe('fuzz targets on mutated inputs and the regression corpus', () => {
+  it.each(TARGETS)(
+    '$name rejects each input with a typed error, or handles it correctly',
+    async (target) => {
+      const report = await runTarget(target, { executions: EXECUTIONS, seed: SEED })
+      expect(report.failures).toEqual([])
+      expect(report.accepted).toBeGreaterThan(0)
+      expect(report.refused + report.accepted).toBe(report.executions)
+    },
+  )
 
-  it('are for targets of one name each, and no folder of the corpus is forgotten', () => {
+  it('target names are unique, and every corpus folder has a target', () => {
     const names = TARGETS.map(({ name }) => name)
     expect(new Set(names).size).toBe(names.length)
     expect(names).toEqual(expect.arrayContaining(corpusNames()))
@@ -41,7 +44,7 @@ const found = async (run: Run) =>
 const copy = (bytes: Uint8Array) => Uint8Array.from(bytes)
 
 describe('the runner', () => {
-  it('finds a crash behind one byte', async () => {
+  it('finds a crash that depends on one byte', async () => {
     const reasons = await found((bytes) => {
       if (bytes.length > 4) throw refusal
       if (bytes[2] === 0) throw new TypeError('planted')
@@ -50,7 +53,7 @@ describe('the runner', () => {
     expect(reasons).toContain('TypeError: planted')
   })
 
-  it('takes a typed refusal for one', async () => {
+  it('does not report a typed error as a failure', async () => {
     expect(
       await found((bytes) => {
         if (bytes[3] !== 4) throw refusal
@@ -59,7 +62,7 @@ describe('the runner', () => {
     ).toEqual([])
   })
 
-  it('finds a reader that ignores a byte, and one that changes its input', async () => {
+  it('finds a parser that ignores a byte, and one that modifies its input', async () => {
     const ignoring = canonical(
       (bytes) => (bytes.length === 4 ? bytes.subarray(0, 3) : undefined),
       (value) => Uint8Array.of(...value, 4),
@@ -69,12 +72,12 @@ describe('the runner', () => {
     expect(await found(writing)).toContainEqual(expect.stringContaining('changed its input'))
   })
 
-  it('finds a writer that loses something', async () => {
+  it('finds an encoder that loses data', async () => {
     const losing = stable(copy, (value) => value.subarray(0, 4))
     expect(await found(losing)).toContainEqual(expect.stringContaining('another one'))
   })
 
-  it('finds a verifier that looks at the first bytes only', async () => {
+  it('finds a verifier that checks only the first byte', async () => {
     const sloppy = await verifier([Uint8Array.of(1, 2, 3, 4)], (bytes) => {
       if (bytes[0] !== 1) throw refusal
       return [...bytes]
@@ -82,11 +85,11 @@ describe('the runner', () => {
     expect(await found(sloppy)).toContainEqual(expect.stringContaining('nobody signed'))
   })
 
-  it('does not take a target whose seeds are refused', async () => {
+  it('reports a target that rejects its own seed input', async () => {
     expect(await found(() => 'refused')).toContain('seed 0 is refused')
   })
 
-  it('finds what never ends soon', async () => {
+  it('reports a slow execution as a hang', async () => {
     const slow: Run = () => {
       // Work, not waiting: the processor's time is what counts.
       const start = process.cpuUsage()
@@ -139,7 +142,7 @@ describe('coverage', () => {
     }
   })
 
-  it('is of the scripts that are asked for', async () => {
+  it('coverage ignores scripts outside its filter', async () => {
     const coverage = await startCoverage(/^file:\/\/\/planted\/sdk\//)
     try {
       await coverage.grew()
@@ -150,7 +153,7 @@ describe('coverage', () => {
     }
   })
 
-  it('leads to a crash behind four bytes, which chance alone does not find', async () => {
+  it('coverage guidance finds a four-byte crash that random mutation misses', async () => {
     const coverage = await startCoverage(/^file:\/\/\/planted\/sdk\//)
     try {
       const options = { executions: 100_000, seed: SEED }
@@ -178,12 +181,12 @@ describe('mutations', () => {
     return Array.from({ length: 500 }, next)
   }
 
-  it('are the same again for the same seed, and others for another', () => {
+  it('the seed determines the mutations', () => {
     expect(draw(7)).toEqual(draw(7))
     expect(draw(7)).not.toEqual(draw(8))
   })
 
-  it('are many, bounded, and leave the seeds alone', () => {
+  it('mutations are varied and bounded in size, and do not modify the seed inputs', () => {
     const before = seeds.map(copy)
     const drawn = draw(7)
     expect(new Set(drawn.map(String)).size).toBeGreaterThan(450)
@@ -191,13 +194,13 @@ describe('mutations', () => {
     expect(seeds).toEqual(before)
   })
 
-  it('of nothing are something', () => {
+  it('mutating an empty input yields non-empty inputs', () => {
     const next = createMutator([new Uint8Array()], [], createRandom(1))
     const lengths = Array.from({ length: 20 }, () => next().length)
     expect(Math.max(...lengths)).toBeGreaterThan(0)
   })
 
-  it('of the corpus are read from its files', () => {
+  it('the corpus of an unknown target is empty', () => {
     expect(readCorpus('no such target')).toEqual([])
   })
 })

@@ -24,7 +24,7 @@ test.each([
   expect(changesIn(text)).toEqual(changes)
 })
 
-test('every change can be chosen when the text runs, and none is there unless it is', () => {
+test('each mutant can be activated at run time, and the code behaves as before if none is', () => {
   const changes: string[] = []
   const text = instrument(
     'const f = (a, b) => a > 1 && (b + 1).toString() !== "2"\nf',
@@ -42,14 +42,14 @@ test('every change can be chosen when the text runs, and none is there unless it
   expect(changes.map((_, id) => answers(id))).not.toContainEqual(answers(-1))
 })
 
-test('a changed call is no argument of the line above it', () => {
+test('an instrumented call is not parsed as a continuation of the previous line', () => {
   const text = instrument('let a = String\nlist.push(a)\nif (list) list.push(a)', () => 1)
   const list: unknown[] = []
   new Function('MUTANT', 'list', text)(() => false, list)
   expect(list).toEqual([String, String])
 })
 
-test('a list of exports stays as it is', () => {
+test('an export list is not instrumented', () => {
   const text = "export { type A, b, c as d } from './other.ts'"
   expect(instrument(text, () => 1)).toBe(text)
 })

@@ -31,7 +31,7 @@ describe('a soak', () => {
     for (const [seed, slots] of SEEDS) reports.push(await live(planOf(seed, slots)))
   }, 300_000)
 
-  it('scenario 46: holds every invariant under random faults, and what was sealed to the first output opens to the end', () => {
+  it('every invariant holds under random faults, and ciphertexts of the first epoch still decrypt', () => {
     for (const report of reports) {
       expect(report.failure === undefined ? '' : describeFailure(report)).toBe('')
       expect(report.epochs).toBeGreaterThanOrEqual(report.plan.slots)
@@ -48,7 +48,7 @@ describe('a soak', () => {
     expect(reports.some(({ events }) => events.has('checkpoint adopted'))).toBe(true)
   })
 
-  it('scenario 47: keeps disks and memories as small at the end as after a few epochs', () => {
+  it('disk and memory use stay bounded over a soak run', () => {
     // Between epochs every slot of a life holds them to what is named and needed; while one is made
     // they may hold more.
     for (const { most, plan } of reports) {
@@ -63,7 +63,7 @@ describe('a soak', () => {
     }
   })
 
-  it('notices what piles up, of any kind', async () => {
+  it('detects excess blobs, operator sets, secrets, head bytes and in-memory entries', async () => {
     const world = createWorld({ seed: 19, n: 2 })
     await bootAll(world)
     expect(await runUntil(world, allActive(world), 200)).toBe(true)
@@ -109,7 +109,7 @@ describe('the ledger of a soak', () => {
     return { world, ledger, first, second, third }
   }
 
-  it('lets as many fail as the sets in force and to come can bear', async () => {
+  it('allows only as many faults as the active and the next committee tolerate', async () => {
     const { ledger, first, second } = await createSet(3)
     expect(ledger.mayFail(first)).toBe(true)
     ledger.troubled.add(second)
@@ -119,7 +119,7 @@ describe('the ledger of a soak', () => {
     expect(ledger.mayFail(first)).toBe(false)
   })
 
-  it('counts on nobody that announced its leave, nor on one that comes and goes', async () => {
+  it('does not count on an operator that is leaving, or that repeatedly leaves and rejoins', async () => {
     const { world, ledger, first, second } = await createSet(3)
     ledger.leaves.set(second, world.chain.now() + 600)
     expect(ledger.mayFail(first)).toBe(false)
@@ -133,7 +133,7 @@ describe('the ledger of a soak', () => {
     expect(ledger.mayFail(first)).toBe(false)
   })
 
-  it('knows that somebody sound may go and one that fails may stay', async () => {
+  it('assumes that an honest operator may leave while a Byzantine one stays', async () => {
     const { ledger, world, first, second, third } = await createSet(6)
     ledger.byzantine.add(first)
     ledger.wandering.set(first, { until: world.chain.now() + 600, outputs: 0 })
@@ -169,7 +169,7 @@ describe('a failure', () => {
     }
   }
 
-  it('is made small: the faults that it takes, in as few slots', async () => {
+  it('shrinks a failing plan to the necessary faults and the fewest slots', async () => {
     const fault = planOf(1, 40).faults[0]
     if (fault === undefined) throw new Error('a plan without faults')
     const others = planOf(2, 40).faults.filter(
@@ -194,7 +194,7 @@ describe('a failure', () => {
     expect(text).toContain('what happened')
   })
 
-  it('is counted, and ends the soak', async () => {
+  it('the summary reports a broken invariant once a run has failed', async () => {
     const summary = createSummary()
     const plan = planOf(3, 5)
     summary.add(await run({ ...plan, faults: [] }))
@@ -218,7 +218,7 @@ describe('npm run soak', () => {
       encoding: 'utf8',
     })
 
-  it('tells seeds, faults and counts, over twins or over the curves', () => {
+  it('prints the seeds and counts of a run on twins, and uses the real curves with --real', () => {
     const twins = soak(
       '--epochs',
       '4',

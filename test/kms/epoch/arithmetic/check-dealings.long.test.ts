@@ -310,20 +310,17 @@ describe('checkDealings', () => {
       }),
     ],
     ['another attempt', 'another attempt', () => ({ attemptId: `0x${'11'.repeat(32)}` })],
-  ])(
-    'scenario 30: identifies a dealing with %s among valid ones',
-    async (_name, reason, change) => {
-      const base = genesisDealings[0]
-      if (base === undefined) throw new Error('no dealing')
-      const bad = await signed(0, { ...base, ...change(base) })
-      const verdicts = await checkDealings(work, contextFor(genesisTerms, 2), [
-        ...genesisDealings.slice(1),
-        bad,
-      ])
-      expect(verdicts.slice(0, 3).every(({ verdict }) => verdict === 'good')).toBe(true)
-      expect(verdicts[3]).toEqual({ verdict: 'bad', reason })
-    },
-  )
+  ])('identifies a dealing with %s among valid ones', async (_name, reason, change) => {
+    const base = genesisDealings[0]
+    if (base === undefined) throw new Error('no dealing')
+    const bad = await signed(0, { ...base, ...change(base) })
+    const verdicts = await checkDealings(work, contextFor(genesisTerms, 2), [
+      ...genesisDealings.slice(1),
+      bad,
+    ])
+    expect(verdicts.slice(0, 3).every(({ verdict }) => verdict === 'good')).toBe(true)
+    expect(verdicts[3]).toEqual({ verdict: 'bad', reason })
+  })
 
   it('identifies two dealers whose errors cancel', async () => {
     const wrongBy = async (dealer: number, error: bigint): Promise<Dealing> => {

@@ -130,7 +130,7 @@ describe('a false complaint', () => {
     expect(work.pauses).toBe(pauses)
   })
 
-  it('differs from a valid one as in the log’s rules: a share that decrypts but fails verification convicts', async () => {
+  it('a complaint is valid if the share decrypts but fails verification, and false if it verifies', async () => {
     const { verifier } = openCourt()
     const commitment = [...good.commitment.slice(0, -1), good.commitment[0] ?? new Uint8Array(96)]
     const unfit = { ...good, commitment }

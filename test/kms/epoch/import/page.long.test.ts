@@ -37,7 +37,7 @@ async function type(command: RegExp): Promise<string> {
   return stdout + stderr
 }
 
-it('the page’s commands lead from a Go node’s share to an operator that holds it', async () => {
+it('the documented migration commands import a Go node’s share', async () => {
   expect(await type(/^policy explain/)).toMatch(/^initdata: SHA-384 [0-9a-f]{96}$/m)
   await type(/^kms init/)
   const config = join(folder, 'operator/operator.toml')

@@ -34,19 +34,22 @@ describe('dealings of imported shares', () => {
     [15, 10, [0, 7, 14]],
     [30, 20, []],
     [30, 20, [3, 4, 20]],
-  ])('of %i, with %i required, are used without the wrong ones at %j', async (n, needed, wrong) => {
-    const { opened, root, rng } = dealingsOf(n, needed, wrong)
-    let pauses = 0
-    const pause = async () => {
-      pauses++
-    }
-    const found = await consistentDealings({ domain: DOMAIN, rng, pause }, opened, needed, root)
-    expect(found).toEqual(opened.filter((_, i) => !wrong.includes(i)))
-    // Others are served between any two tries, and within one of more than ten.
-    const first = Math.ceil(n / 10) - 1
-    if (wrong.length === 0) expect(pauses).toBe(first)
-    else expect(pauses).toBeGreaterThan(first)
-  })
+  ])(
+    'selects the consistent dealings among %i, with %i required and wrong ones at %j',
+    async (n, needed, wrong) => {
+      const { opened, root, rng } = dealingsOf(n, needed, wrong)
+      let pauses = 0
+      const pause = async () => {
+        pauses++
+      }
+      const found = await consistentDealings({ domain: DOMAIN, rng, pause }, opened, needed, root)
+      expect(found).toEqual(opened.filter((_, i) => !wrong.includes(i)))
+      // Others are served between any two tries, and within one of more than ten.
+      const first = Math.ceil(n / 10) - 1
+      if (wrong.length === 0) expect(pauses).toBe(first)
+      else expect(pauses).toBeGreaterThan(first)
+    },
+  )
 
   it.each([
     ['all selections', 4, 3, 4],

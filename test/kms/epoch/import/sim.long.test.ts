@@ -54,7 +54,7 @@ const importsLeft = (world: World) =>
     [...medium.secrets.values()].some(({ name }) => name.kind === 'imported-share'),
   ).length
 
-describe('scenario 45: an imported key', () => {
+describe('an imported key', () => {
   it('is reshared in one epoch, also to a new operator, and still decrypts earlier ciphertexts', async () => {
     const world = createWorld({ seed: 91, n: 4, options: { genesis: false } })
     const mpk = await importInto(world, undefined, world.nodes.slice(0, 3))
@@ -69,7 +69,7 @@ describe('scenario 45: an imported key', () => {
     expect(importsLeft(world)).toBe(0)
   })
 
-  it('from Go’s export files matches the known answers: the new shares decrypt what Go encrypted', async () => {
+  it('a key imported from Go’s export files matches the test vectors, and decrypts Go’s ciphertext', async () => {
     const go = readVectors<Record<string, string>>('protocol/vectors_ibe.json')
     const { mpk = '', appID: appId = '', ciphertext = '', appPrivateKey, plaintext = '' } = go
     const world = createWorld({ seed: 90, n: 4, options: { genesis: false } })
@@ -135,7 +135,7 @@ describe('scenario 45: an imported key', () => {
   })
 })
 
-describe('scenario 45: a member with software of another version', () => {
+describe('a member with software of another version', () => {
   it('has its messages refused and blocks nobody; after its upgrade it takes part', async () => {
     const world = createWorld({ seed: 94, n: 3, options: { reshareSeconds: 2 } })
     const other = nodeAt(world, 2)

@@ -53,7 +53,7 @@ test('a split key keeps its public key, and any three shares decrypt its ciphert
   }
 })
 
-describe('a share is refused', () => {
+describe('invalid shares of a split key', () => {
   const [first, second] = operators
   if (first === undefined || second === undefined) throw new Error('too few operators')
   const other = split.commitment.toReversed()
@@ -69,7 +69,7 @@ describe('a share is refused', () => {
     ['that does not fit', { commitment: [split.commitment[0], ...other.slice(0, 2)] }, first],
     ['beside what is no point', { commitment: [new Uint8Array(96)] }, first],
     ['beside no ephemeral key', { ephemeral: new Uint8Array(32) }, first],
-  ])('%s', async (_, change, { address, store }) => {
+  ])('refuses a share %s', async (_, change, { address, store }) => {
     await expect(openSplitKey(store, address, { ...split, ...change })).rejects.toMatchObject({
       code: 'REQUEST_INVALID',
     })
@@ -81,7 +81,7 @@ describe('a share is refused', () => {
     'null',
     text.slice(0, -2),
     text.replace('"commitment":["0x', '"commitment":["0x0'),
-  ])('in a malformed file', (file) => {
+  ])('refuses a malformed split-key file', (file) => {
     expect(parseSplitKey(file)).toBeUndefined()
   })
 })

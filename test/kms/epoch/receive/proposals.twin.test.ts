@@ -167,7 +167,7 @@ describe('a proposal for the first epoch', () => {
     expect(await d.hear(await propose(set, b))).toBe('later')
   })
 
-  it('that was evicted is accepted again only if there is room', async () => {
+  it('an evicted proposal gets "later" while the list of attempts is full', async () => {
     const set = await begin()
     const [a, b, c, d] = set.members
     const messages: Uint8Array[] = []
@@ -185,7 +185,7 @@ describe('a proposal for the first epoch', () => {
   })
 })
 
-describe('the operator set that a proposal names is read', () => {
+describe('reading the operator set that a proposal names', () => {
   const unknown = (set: Members, from: Member, place: number) =>
     proposalNow(set).then(({ terms: { configBlock } }) =>
       propose(set, from, {
@@ -193,7 +193,7 @@ describe('the operator set that a proposal names is read', () => {
       }),
     )
 
-  it('only if an operator signed the proposal', async () => {
+  it('the operator set is not read for a proposal with an invalid signature', async () => {
     const set = await begin()
     const [a, b, , d] = set.members
     const count = countQuestions(d)
@@ -205,7 +205,7 @@ describe('the operator set that a proposal names is read', () => {
     expect(count.asked).toBe(0)
   })
 
-  it('once for an unknown block, and for at most eight blocks per attempt timeout', async () => {
+  it('the operator set is read once per unknown block, for at most eight blocks per proposer and timeout', async () => {
     const set = await begin()
     const [a, b, , d] = set.members
     await d.cache.operatorsAt((await proposalNow(set)).terms.configBlock)
@@ -226,7 +226,7 @@ describe('the operator set that a proposal names is read', () => {
     expect(await d.hear(await unknown(set, a, 9))).toBe('refused')
   })
 
-  it('again after a failed read, and never twice concurrently', async () => {
+  it('the operator set is read again after a failure, and never twice concurrently', async () => {
     const set = await begin()
     const [a, , , d] = set.members
     const count = countQuestions(d)

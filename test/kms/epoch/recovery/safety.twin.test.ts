@@ -92,7 +92,7 @@ async function offerOf(
   return { ...offer, signature: await sim.identity.signer.sign(offerStatement(domain, offer)) }
 }
 
-describe('consent cannot be forged or replayed: an offer', () => {
+describe('recovery offers', () => {
   const send = (to: Member, offer: RecoveryOffer) => receiveOffer(to.cache, encodeOffer(offer))
 
   it.each<[string, () => Promise<RecoveryOffer>]>([
@@ -118,21 +118,21 @@ describe('consent cannot be forged or replayed: an offer', () => {
         tables: [{ ...tableRefOf(latest.output), hash: hashOf('forged') }],
       }),
     ],
-  ])('%s is refused', async (_, make) => {
+  ])('an offer %s is refused', async (_, make) => {
     const member = await copy()
     expect(send(member, await make())).toBe('refused')
     expect(member.cache.recovery.offers.size).toBe(0)
     expect(send(member, await offerOf(1))).toBe('accepted')
   })
 
-  it('of a non-member is refused, and one that arrives before the first poll must be repeated', async () => {
+  it('a non-member’s offer is refused, and an offer before the first poll gets "later"', async () => {
     expect(send(await copy(), await offerOf(1, { operator: DOMAIN.avs }))).toBe('refused')
     const starting = await copyOf(set, set.members[0])
     expect(send(starting, await offerOf(1))).toBe('later')
     expect(await negotiate(starting.cache)).toBe(false)
   })
 
-  it('makes an operator without a request of its own negotiate, and shows in its status', async () => {
+  it('an offer appears in the status of an operator that requested no recovery', async () => {
     const member = await copy()
     expect(recoveryStatus(member.cache)).toBeUndefined()
     const tables = [4, 2].map((epoch) => ({ ...tableRefOf(latest.output), epoch }))
@@ -145,14 +145,14 @@ describe('consent cannot be forged or replayed: an offer', () => {
     })
   })
 
-  it('does not replace a newer one', async () => {
+  it('an older offer does not replace a newer one', async () => {
     const member = await copy()
     const newer = await offerOf(1, { expiresAt: set.world.chain.now() + 60 })
     for (const offer of [await offerOf(1), newer, await offerOf(1)]) send(member, offer)
     expect([...member.cache.recovery.offers.values()]).toEqual([newer])
   })
 
-  it('of a registered operator that is no member of the latest output is refused', async () => {
+  it('an offer is refused from a registered operator that is not a member of the latest output', async () => {
     const member = await copy()
     const { runtime } = member.cache
     const state = runtime.state()
@@ -161,7 +161,7 @@ describe('consent cannot be forged or replayed: an offer', () => {
     expect(send(member, await offerOf(3))).toBe('refused')
   })
 
-  describe('an operator selects a recovery plan', () => {
+  describe('selection of a recovery plan', () => {
     async function withOffers(from: number[], mpk?: Uint8Array): Promise<Member> {
       const member = await copy()
       const { ref } = withBackup(member, [1n, 2n, 3n], mpk)
@@ -170,13 +170,13 @@ describe('consent cannot be forged or replayed: an offer', () => {
       return member
     }
 
-    it('with a threshold of others, and never for another master key', async () => {
+    it('a plan requires a threshold of offers for this master key', async () => {
       expect((await withOffers([1])).cache.recovery.plan).toBeUndefined()
       expect((await withOffers([1, 2])).cache.recovery.plan?.after).toBe(latest.hash)
       expect((await withOffers([1, 2, 3], publicShareOf(1n))).cache.recovery.plan).toBeUndefined()
     })
 
-    it('that lasts until the clock is set back, and whose table peers can fetch', async () => {
+    it('a plan is reused until the clock is set back, and peers can fetch its share table', async () => {
       const { cache } = await withOffers([1, 2])
       const plan = cache.recovery.plan ?? expect.fail()
       await negotiate(cache)
@@ -188,21 +188,26 @@ describe('consent cannot be forged or replayed: an offer', () => {
       expect(offeredTable(cache.recovery, hashOf('other'))).toBeUndefined()
     })
 
-    it.each(['expires', 'loses its registration'])('only until one %s', async (what) => {
-      const { cache } = await withOffers([1, 2])
-      const view = cache.runtime.view()
-      const operators = view.operators && {
-        ...view.operators,
-        operators: view.operators.operators.filter(
-          ({ address }) => address !== set.members[1].address,
-        ),
-      }
-      cache.runtime.setView(
-        what === 'expires' ? { ...view, latestTime: view.latestTime + 1 } : { ...view, operators },
-      )
-      await negotiate(cache)
-      expect(cache.recovery.plan).toBeUndefined()
-    })
+    it.each(['expires', 'loses its registration'])(
+      'a plan is dropped when an offer or its sender %s',
+      async (what) => {
+        const { cache } = await withOffers([1, 2])
+        const view = cache.runtime.view()
+        const operators = view.operators && {
+          ...view.operators,
+          operators: view.operators.operators.filter(
+            ({ address }) => address !== set.members[1].address,
+          ),
+        }
+        cache.runtime.setView(
+          what === 'expires'
+            ? { ...view, latestTime: view.latestTime + 1 }
+            : { ...view, operators },
+        )
+        await negotiate(cache)
+        expect(cache.recovery.plan).toBeUndefined()
+      },
+    )
   })
 })
 

@@ -180,7 +180,7 @@ describe('an event', () => {
     expect(told(event)).toEqual({ verdict: 'fault', by, reason: expect.stringContaining(reason) })
   })
 
-  it('of a candidate counts only its proposer’s candidates against the quota, until they expire', () => {
+  it('another proposer’s candidates do not count against the quota, and an expired candidate is skipped', () => {
     const candidates = ['1', '2', '3'].map((name) => candidateOf(name, { proposer: B }))
     const take = (finalTime: number) =>
       told(

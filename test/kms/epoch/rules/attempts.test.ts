@@ -144,7 +144,7 @@ describe('a candidate that this node signed in an evicted attempt', () => {
     expect(after.shares).toHaveLength(1)
   })
 
-  it('retains them until the final log shows that it lost', () => {
+  it('a signed candidate’s blobs and share are deleted once the final log shows that it lost', () => {
     const { state, hashes, writes } = deleted(abandoned(), final(1_001))
     expect(hashes.sort()).toEqual([hashOf('signed body'), hashOf('dealing of signed')].sort())
     expect(writes).toContainEqual({
@@ -154,7 +154,7 @@ describe('a candidate that this node signed in an evicted attempt', () => {
     expect([state.abandoned, state.shares]).toEqual([[], []])
   })
 
-  it('or until the epoch is decided otherwise', () => {
+  it('a signed candidate is dropped once another output decides the epoch', () => {
     const { state, hashes } = deleted(abandoned(), final(900, 1))
     expect(hashes).toContain(hashOf('signed body'))
     expect(state.abandoned).toEqual([])

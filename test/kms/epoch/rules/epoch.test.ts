@@ -96,7 +96,7 @@ describe('an epoch opens', () => {
     expect(given()).toBe(expected)
   })
 
-  it('once, when it is due, and again after another output', () => {
+  it('a due epoch opens once, and reopens if its number or predecessor changes', () => {
     const tick = (state: NodeState, now: number) =>
       stepped(state, { type: 'tick', view: viewOf(state) }, now)
     const opened = { epoch: 0, prev: NO_OUTPUT, at: 5 }
@@ -205,13 +205,13 @@ describe('an event', () => {
     expect(stepped(STATE, event)).toEqual(state)
   })
 
-  it('of the log stores the blobs of new winners only', () => {
+  it('a log event stores the blobs of new winners only', () => {
     const { log } = stateOf([winnerOf(0), winnerOf(1)])
     const moved = step(selfOf(), FOLLOWED, { type: 'log', log, through: 1n, finalTime: 21 }, 0)
     expect(moved).toMatchObject({ writes: [{ type: 'putBlob', bytes: winnerOf(1).body }] })
   })
 
-  it('of a proposal opens an attempt at the next epoch, one per proposer at a time', () => {
+  it('a proposal opens an attempt at the next epoch, one per proposer at a time', () => {
     const next = { ...TERMS, epoch: 1, prev: winnerOf(0).hash, members: TERMS.members.slice(1) }
     const propose = (terms = next, state = FOLLOWED, name = 'x', now = 5) => {
       const proposal = hashOf(`${name} proposal`)
@@ -231,16 +231,16 @@ describe('an event', () => {
   })
 })
 
-describe('due', () => {
+describe('due effects', () => {
   /** Without what is always due. */
   const does = (state: NodeState, change: Partial<View> = {}, now = 0, self = selfOf()) =>
     due(self, state, viewOf(state, change), now).filter(({ type }) => type !== 'learnKeys')
 
-  it('always includes fetching the peers’ encryption keys', () => {
+  it('fetching the peers’ encryption keys is due on a fresh node', () => {
     expect(due(selfOf(), FRESH, viewOf(FRESH), 0)).toEqual([{ type: 'learnKeys' }])
   })
 
-  it('includes sending this operator’s own leave', () => {
+  it('an operator sends only its own leave', () => {
     const state = { ...FRESH, leaves: [leaveOf(B), leaveOf(A)] }
     expect(does(state)).toEqual([{ type: 'sendLeave', leave: leaveOf(A) }])
   })
@@ -301,7 +301,7 @@ describe('due', () => {
     })
   })
 
-  it('includes dealing, unless this dealer was convicted', () => {
+  it('dealing is due unless this dealer was convicted', () => {
     const state = { ...FRESH, attempts: [attemptOf('x')] }
     const convictions = new Map([[A, { epoch: 0, at: 0 }]])
     const types = (given: NodeState) => does(given).map(({ type }) => type)

@@ -62,7 +62,7 @@ describe('a replaced share', () => {
     expect(served.map(({ output }) => output.epoch)).toEqual([2])
   })
 
-  it('is one of eight at most', () => {
+  it('at most eight replaced shares are retained', () => {
     expect(retained(genuine(9), 9_000)).toEqual(upTo(9).slice(1))
   })
 
@@ -91,7 +91,7 @@ describe('a replaced share', () => {
     expect(retained(winners, 9 * DAY, {}, { shares: healed })).toEqual([20])
   })
 
-  it('makes that output due, once', () => {
+  it('a replaced share is overdue from the end of its retention period until a new output activates', () => {
     const isOverdue = (winners: readonly Winner[], seconds: number, shares = sharesOf(winners)) =>
       hasOverdueShare(OPTIONS, stateOf(winners, { shares }), seconds * 1000)
     expect([end - 1, end].map((at) => isOverdue(genuine(1), at))).toEqual([false, true])
@@ -110,7 +110,7 @@ describe('a doubtful output', () => {
     expect([-1, 1, 2].map(after)).toEqual([[1, 2, ...KEPT], [1, 2, ...KEPT], KEPT])
   })
 
-  it('and its successors neither evict nor expire older shares that await a confirmation', () => {
+  it('a doubtful output and its successors neither evict nor expire shares that await a confirmation', () => {
     expect(retained(forgedAt(2, 20), 9_000)).toContain(0)
     expect(retained(forgedAt(2, 20), 9 * DAY)).toEqual([0, 1, 2, ...KEPT])
     const late = {

@@ -106,14 +106,14 @@ describe('shares', () => {
   const take = (epoch: number) =>
     step(self(), SETTLED, { type: 'share', share: { ...share, epoch } }, 0)
 
-  it('of an output that has lost are not stored', () => {
+  it('a share of an output that lost is not stored', () => {
     expect(take(0)).toEqual({ verdict: 'skip', reason: 'share of an output that lost' })
     expect(take(1).verdict).toBe('valid')
     const own = { ...share, output: winner.hash, epoch: 0 }
     expect(step(self(), SETTLED, { type: 'share', share: own }, 0).verdict).toBe('valid')
   })
 
-  it('of an output that only an older view shows are not fetched again', () => {
+  it('a share is not fetched again for an output that only a stale view shows', () => {
     const wants = (state: NodeState) =>
       due(self(), state, view(), 0).some(({ type }) => type === 'adopt')
     expect(wants(SETTLED)).toBe(true)

@@ -88,12 +88,15 @@ describe('the status', () => {
       { pending },
       { ...IDLE, phase: 'settling', openedAt: 40_000, nextActivation: 130 },
     ],
-  ])('while %s', (phase, state, view, expected) => {
-    const late = phase === 'dealing' ? [C, D] : phase === 'certifying' ? [C, D] : []
-    const signed = phase === 'certifying' ? [A, B] : phase === 'posting' ? [A, B, C] : []
-    expect(statusOf(state, view)).toEqual({ ...expected, late, signed })
-    expect(PHASES).toContain(phase)
-  })
+  ])(
+    'reports the phase %s, with the signers and the late members',
+    (phase, state, view, expected) => {
+      const late = phase === 'dealing' ? [C, D] : phase === 'certifying' ? [C, D] : []
+      const signed = phase === 'certifying' ? [A, B] : phase === 'posting' ? [A, B, C] : []
+      expect(statusOf(state, view)).toEqual({ ...expected, late, signed })
+      expect(PHASES).toContain(phase)
+    },
+  )
 
   it('between epochs names the eligible dealers that did not deal the newest output', () => {
     const missed = (change: Parameters<typeof winnerOf>[1], before = {}) => {

@@ -115,9 +115,12 @@ describe('the windows of a candidate', () => {
     [-9_000, 0],
     [9_000, 4],
     [9_000_000, 120],
-  ])('after an epoch was open for %i ms are extended by %i seconds', (spentMs, more) => {
-    expect(windowsAt(OPTIONS, NOW * 1000, spentMs).postBy).toBe(own.postBy + more)
-  })
+  ])(
+    'an epoch that was open for %i ms extends the posting window by %i seconds',
+    (spentMs, more) => {
+      expect(windowsAt(OPTIONS, NOW * 1000, spentMs).postBy).toBe(own.postBy + more)
+    },
+  )
 
   it('are checked against chain time if the local clock is far ahead', () => {
     const ahead = windowsAt(OPTIONS, 10_000_000, 0)
@@ -125,23 +128,23 @@ describe('the windows of a candidate', () => {
   })
 })
 
-describe('turns from that time', () => {
+describe('turns to propose and post', () => {
   const proposes = (i: number, usableAt: number, now: number) =>
     does('proposeCandidate', memberAt(i), attempt(memberAt(i), members.length, { usableAt }), now)
 
-  it('last one slot each on a fast machine', () => {
+  it('a turn lasts one slot on a fast machine', () => {
     expect(proposes(0, 600, 600)).toBe(true)
     expect(proposes(1, 600, 600 + SLOT - 1)).toBe(false)
     expect(proposes(1, 600, 600 + SLOT)).toBe(true)
   })
 
-  it('last half the time that the dealings took on a slow machine', () => {
+  it('a turn lasts half the time that the dealings took on a slow machine', () => {
     expect(proposes(0, 40_000, 40_000)).toBe(true)
     expect(proposes(1, 40_000, 59_999)).toBe(false)
     expect(proposes(1, 40_000, 60_000)).toBe(true)
   })
 
-  it('are skipped while another member’s candidate is live', () => {
+  it('a member skips its turn while another member’s candidate is live', () => {
     const candidate: CandidateRecord = {
       hash: hashOf('c'),
       blob: hashOf('b'),
@@ -168,7 +171,7 @@ describe('turns from that time', () => {
     expect(proposes({ proposer: memberAt(1) }, secondTurn)).toBe(false)
   })
 
-  it('for a new attempt wait for a verified candidate, unless one has expired before', () => {
+  it('a verified candidate defers a new attempt, unless one has expired before', () => {
     const later = (candidates: CandidateRecord[], failed = false) => {
       const state = {
         ...EMPTY_STATE,
@@ -223,7 +226,7 @@ describe('turns from that time', () => {
       effect.type === 'post' ? candidates.findIndex(({ hash }) => hash === effect.hash) : [],
     )
 
-  it('also order the posting of a certificate: its proposer at once, the others in turn', () => {
+  it('the proposer posts a certificate at once, and the other members in turn', () => {
     const posts = (i: number, now: number) =>
       postsOf(i, now, [certified(1, { certifiedAt: 50_000 })], 40_000).length === 1
     expect(posts(1, 50_000)).toBe(true)
@@ -231,7 +234,7 @@ describe('turns from that time', () => {
     expect(posts(2, 90_000)).toBe(true)
   })
 
-  it('for posting start after a quarter of the posting window, so that an epoch needs one transaction', () => {
+  it('members other than the proposer wait a quarter of the posting window before they post', () => {
     const posts = (i: number, now: number) => postsOf(i, now, [certified(1)]).length === 1
     expect(posts(1, 2_000)).toBe(true)
     expect(posts(2, 17_999)).toBe(false)
@@ -255,7 +258,7 @@ describe('turns from that time', () => {
     ['one that is false is not', [certified(0, { status: 'bad' }), certified(1)], [1], [1]],
     ['nor one that has expired', [certified(0, { postBy: 1 }), certified(1)], [1], [1]],
     ['nor one that comes later in turn', [certified(2), certified(1)], [1], [1]],
-  ])('of two candidates %s', (_name, candidates, atOnce, later) => {
+  ])('posting order of two candidates: %s', (_name, candidates, atOnce, later) => {
     expect(postsOf(1, 2_000, candidates)).toEqual(atOnce)
     // Time enough for a member that stands in for the first one.
     expect(postsOf(1, 18_000, candidates)).toEqual(later)

@@ -36,14 +36,14 @@ describe('an output that three of four members signed', () => {
     ['a proof with another share', proofOf(D, next, shareOf(C))],
     ['the proof of another member', proofOf(C, next)],
     ['a proof of its old share', proofOf(D, ORIGIN)],
-  ])('costs no old share if the fourth sends %s', async (_, proof) => {
+  ])('an output stays unconfirmed if the fourth member sends %s', async (_, proof) => {
     const { cache, proofs } = nodeWith([ORIGIN, next])
     if (proof) proofs.set(D, proof)
     await confirm(cache)
     expect([cache.confirmations, unconfirmedMembers(cache)]).toEqual([NOTHING, [D]])
   })
 
-  it('costs no old share while this node lacks its new one', async () => {
+  it('an output stays unconfirmed while this node lacks its new share', async () => {
     const winners = [ORIGIN, successor([B, C, D])]
     const { cache } = nodeWith(winners, [ORIGIN])
     await confirm(cache)
@@ -97,7 +97,7 @@ describe('an output that one old member signed', () => {
     ['this node, signed by its author', false, [dealingOf(A, { signer: D }), own]],
     ['no old member', false, [dealingOf(NON_MEMBER, { signer: D }), own]],
     ['garbage', false, [{ ...dealingOf(C), bytes: Uint8Array.of(1) }, own]],
-  ])('with dealings of %s is genuine: %s', async (_, isGenuine, dealings) => {
+  ])('with dealings of %s, hasHonestDealer returns %s', async (_, isGenuine, dealings) => {
     const link = { previous: ORIGIN, successor: successor([D], { dealings }) }
     const { cache, blobs } = nodeWith([ORIGIN, link.successor])
     for (const { hash, bytes } of dealings) blobs.set(hash, bytes)

@@ -51,8 +51,8 @@ async function round(node: Node, latestTime = NOW): Promise<Vote[]> {
   return node.pushed.splice(0).flatMap(({ bytes }) => parseRepudiation(bytes).votes)
 }
 
-describe('a node’s own vote', () => {
-  it('goes to the old members at their old and new URLs, even if they were removed, and is reported once', async () => {
+describe('a node’s vote to repudiate', () => {
+  it('a vote goes to the old members, even removed ones, at their old and new URLs, and is logged once', async () => {
     const node = nodeWith(WINNERS, [ORIGIN])
     const set = Object(node.view.operators)
     const sybil = { ...set.operators[0], address: `0x${'ee'.repeat(20)}` }
@@ -67,7 +67,7 @@ describe('a node’s own vote', () => {
     expect(node.reports).toMatchObject([{ level: 'error' }])
   })
 
-  it('waits for the veto window', async () => {
+  it('a node votes only after the veto window', async () => {
     const node = nodeWith(WINNERS, [ORIGIN])
     expect(await round(node, 2_000 + OPTIONS.vetoSeconds)).toEqual([])
     expect(await round(node, 2_001 + OPTIONS.vetoSeconds)).toHaveLength(3)
@@ -77,11 +77,14 @@ describe('a node’s own vote', () => {
     ['an earlier output within the removal limit', WINNERS, 1, 0],
     ['a later output', WINNERS, 0, 3],
     ['an earlier output over the removal limit', [exhausted(ORIGIN), withoutC(FORGED)], 1, 3],
-  ])('after kms recover, on %s', async (_, winners, latestEpoch, votes) => {
-    const node = nodeWith(winners, [ORIGIN])
-    node.cache.recovery.request = { latestEpoch, shares: [] }
-    expect(await round(node)).toHaveLength(votes)
-  })
+  ])(
+    'after kms recover, a node votes only against later or over-limit outputs: %s',
+    async (_, winners, latestEpoch, votes) => {
+      const node = nodeWith(winners, [ORIGIN])
+      node.cache.recovery.request = { latestEpoch, shares: [] }
+      expect(await round(node)).toHaveLength(votes)
+    },
+  )
 
   describe('with two unverified outputs', () => {
     const second = (change: Partial<Output> = {}): Winner => ({
@@ -94,13 +97,13 @@ describe('a node’s own vote', () => {
       return [...node.cache.ballots.keys()]
     }
 
-    it('is against each whose predecessor it has a share of', async () => {
+    it('a node votes against each output for whose predecessor it holds a share', async () => {
       const winners = [ORIGIN, FORGED, second()]
       expect(await contested(nodeWith(winners))).toEqual([FORGED.hash, hashOf('second')])
       expect(await contested(nodeWith(winners, [FORGED]))).toEqual([hashOf('second')])
     })
 
-    it('is not against a second that it dealt, which does not prove the first', async () => {
+    it('a node that dealt the second output does not vote against it, or treat the first as verified', async () => {
       const dealing = dealingOf(A, { of: second().output })
       const node = nodeWith([ORIGIN, FORGED, second({ dealings: [dealing] })], [FORGED])
       node.blobs.set(dealing.hash, dealing.bytes)
@@ -108,7 +111,7 @@ describe('a node’s own vote', () => {
     })
   })
 
-  it('is never against an output that turns out genuine, nor without an old share', async () => {
+  it('a node does not vote against a genuine output, or without an old share', async () => {
     const proved = nodeWith(WINNERS)
     for (const one of [B, C]) proved.proofs.set(one, proofOf(one, FORGED))
     const dealing = dealingOf(A)
