@@ -41,7 +41,7 @@ describe.each(ENTRIES)('$name', ({ path, gzipBytes }) => {
   })
 })
 
-test('an entry that imports a Node built-in would be noticed', async () => {
+test('control: bundling fails for an entry that imports a Node built-in', async () => {
   await expect(bundle('certs/index.ts')).rejects.toThrow(/node:/)
 })
 

@@ -85,7 +85,7 @@ function namesInSource(): string[] {
   })
 }
 
-it('every check is in docs/reference/checks.md, and every name there is one of a check', async () => {
+it('docs/reference/checks.md lists every check, and no unknown one', async () => {
   const names = new Set([...(await namesInTraces()), ...namesInSource(), ...RULES])
   expect(names.size).toBeGreaterThan(100)
   expect([...names].filter((name) => !isDocumented(name))).toEqual([])

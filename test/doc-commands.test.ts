@@ -8,7 +8,7 @@ const ROOT = new URL('../', import.meta.url).pathname
 const documents = DOCUMENTS.filter((name) => name === 'README.md' || name.startsWith('docs/'))
 
 describe('commands in the documents', () => {
-  it('would be found if they were wrong', () => {
+  it('control: an unknown command or option is detected', () => {
     expect(commandsIn('```sh\nx | eigenx-tee kms leave --hour 3 # x\n```\n`kms fly`')).toEqual([
       'kms leave --hour 3 ',
       'kms fly',
@@ -18,7 +18,7 @@ describe('commands in the documents', () => {
     expect(fault('kms import export.json --config operator.toml')).toBeUndefined()
   })
 
-  it('are there, with their options', () => {
+  it('every documented command and option exists', () => {
     const commands = documents.flatMap((name) => commandsIn(readFileSync(ROOT + name, 'utf8')))
     expect(commands.length).toBeGreaterThan(25)
     expect(commands.flatMap((text) => fault(text) ?? [])).toEqual([])

@@ -38,7 +38,7 @@ function wrongReferences(text: string): string[] {
 }
 
 describe('references to documents', () => {
-  it('finds a document and a section that are not there', () => {
+  it('detects a reference to a missing page or section', () => {
     expect(wrongReferences("source: 'docs/absent.md, Keys'")).toEqual(['docs/absent.md, Keys'])
     expect(wrongReferences('(docs/explanation/protocol.md, Absent)')).toEqual([
       'docs/explanation/protocol.md, Absent',
@@ -48,7 +48,7 @@ describe('references to documents', () => {
     )
   })
 
-  it('names only documents and sections that are there, in every source', () => {
+  it('every page and section that a source file cites exists', () => {
     const wrong = sources.flatMap((name) =>
       wrongReferences(read(name)).map((reference) => `${name}: ${reference}`),
     )
@@ -62,7 +62,7 @@ describe('references to documents', () => {
     ).toEqual(['docs/tutorial.md: docs/reference/absent.md'])
   })
 
-  it('links only to files that are there, in every document', () => {
+  it('no page links to a missing file', () => {
     expect(DOCUMENTS.length).toBeGreaterThan(50)
     expect(DOCUMENTS.flatMap((name) => deadLinks(name, read(name)))).toEqual([])
   })

@@ -156,11 +156,11 @@ putImport('sdk/wire/d.ts', './c.ts', "import type { C } from './c.ts'")
 const violations = findViolations()
 const isRefused = (places: string[]) => places.some((place) => violations.has(place))
 
-test.each(forbidden)('$layer: refused', ({ places }) => {
+test.each(forbidden)('$layer: the import is refused', ({ places }) => {
   expect(isRefused(places)).toBe(true)
 })
 
-test.each(allowed)('$layer: allowed', ({ places }) => {
+test.each(allowed)('$layer: the import is allowed', ({ places }) => {
   expect(isRefused(places)).toBe(false)
 })
 
@@ -169,7 +169,7 @@ test('in kms every import upward or sideways is refused, and no other', () => {
   expect(wrong.map(({ name }) => name)).toEqual([])
 })
 
-test('a circle inside one layer is refused, even if it has only types', () => {
+test('an import cycle inside one layer is refused, even if it is type-only', () => {
   expect([...violations].filter((one) => one.startsWith('circle: sdk/wire/'))).not.toEqual([])
 })
 

@@ -176,7 +176,7 @@ test('the guest bundle has neither TLS nor PKCS#7 of node-forge, and is ASCII', 
   expect(guest.match(/TLS_RSA_WITH_AES|createEnvelopedData|[^\0-\x7f]/g)).toBeNull()
 })
 
-test('an app that asks its helper installs one package of less than 2 MB', async () => {
+test('the SDK installs as one package of less than 2 MB', async () => {
   const modules = join(project, 'node_modules')
   const installed = await readdir(modules, { recursive: true, withFileTypes: true })
   const files = installed.filter((entry) => entry.isFile() && !entry.name.startsWith('.package'))
@@ -188,7 +188,7 @@ test('an app that asks its helper installs one package of less than 2 MB', async
   expect(files.filter(({ name }) => name.endsWith('.node'))).toEqual([])
 })
 
-test('the client loads with import and with require, and nothing beside it', async () => {
+test('the client loads with import and with require', async () => {
   const use = 'console.log(typeof createClient().getMnemonic)'
   const imported = `import { createClient } from 'eigenx-tee-sdk'; ${use}`
   const required = `const { createClient } = require('eigenx-tee-sdk'); ${use}`
@@ -222,7 +222,7 @@ test('without acme-client, ordering a certificate names the package', async () =
   await expect(ended).rejects.toThrow('needs the package acme-client')
 })
 
-test('an error that nobody catches is printed with its hint, and without pages of code', async () => {
+test('an uncaught error is printed with its hint, and without pages of code', async () => {
   const use =
     "import('eigenx-tee-sdk').then((sdk) => sdk.createClient({ endpoint: '/no/one' }).info())"
   const { stderr } = await run(process.execPath, ['-e', use], { cwd: project }).catch((end) => end)
@@ -309,7 +309,7 @@ describe('the tutorial', () => {
     await rm(home, { recursive: true, force: true })
   })
 
-  test('does what it says, block by block', async () => {
+  test('each block of the tutorial runs and prints the documented output', async () => {
     const [port = 0] = await findFreePorts(1)
     const page = await readFile(join(ROOT, 'docs/tutorial.md'), 'utf8')
     const steps = readSteps(page.replaceAll('8443', String(port)))
@@ -337,7 +337,7 @@ describe('the tutorial', () => {
     visit = `https://localhost:${port}`
   }, 600_000)
 
-  test('has commands for what else can happen, which say what came of them', async () => {
+  test('sim commands kill and start operators, fund an account and read data, and report the result', async () => {
     const terminal = open()
     const sim = `cd ${app}; npx eigenx-tee sim`
     await open().run(sim, READY)
@@ -351,7 +351,7 @@ describe('the tutorial', () => {
   }, 240_000)
 
   test.skipIf(chromium === undefined)(
-    'has a page whose buttons do the same, and which says why a pod has no key',
+    'the simulator’s page restarts the pod, funds it, kills operators, and says why a pod has no key',
     async () => {
       const url = /http:\S+#\S+/.exec(simulator()?.output() ?? '')?.[0] ?? ''
       const page = await openPageAt(url)
@@ -376,7 +376,7 @@ describe('the tutorial', () => {
     120_000,
   )
 
-  test('ends with Ctrl-C, and goes on where it was with the next start', async () => {
+  test('the simulator stops on Ctrl-C, and resumes its state at the next start', async () => {
     const before = simulator()
     const chain = /chain +(\S+),/.exec(before?.output() ?? '')?.[1] ?? ''
     const balance = '0x22b1c8c1227a00000'

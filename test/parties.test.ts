@@ -21,7 +21,7 @@ const scenarios = readdirSync(import.meta.dirname, { recursive: true, encoding: 
     ),
   )
 
-it('every party has its own id and a scenario, and every scenario a party', () => {
+it('every party of the threat model has a unique id and a test, and tests cite only known ids', () => {
   const testedIds = new Set(scenarios.flatMap(({ ids }) => ids))
   expect(rowIds).toContain('P1')
   expect([...testedIds].toSorted()).toEqual(rowIds.toSorted())

@@ -19,7 +19,7 @@ describe.each(TRUSTED_PROGRAMS.filter((one) => one !== 'kms/epoch'))('%s/main.ts
     contents = await measureContents(program)
   })
 
-  test('contains what its list says (npm run contents)', () => {
+  test('the program’s contents match its committed list (npm run contents)', () => {
     expect(read(listPath(program))).toBe(formatList(program, contents))
     const totals = `\`${listPath(program)}\` . ${contents.files.length} . \\S+ . ${contents.packages.length} `
     expect(read('docs/reference/trusted-programs.md')).toMatch(new RegExp(totals))
@@ -74,16 +74,16 @@ describe('licence notices', () => {
     ['mcl-wasm', /MITSUNARI Shigeo.+Redistributions in binary form/s],
     ['@bufbuild/protobuf', /Buf Technologies.+Google Inc.+END OF TERMS AND CONDITIONS/s],
     ['pg-types', /Brian M. Carlson.+Permission is hereby granted/s],
-  ])('have the copyright and the terms of %s', (name, text) => {
+  ])('licence notices have the copyright and the terms of %s', (name, text) => {
     expect(noticesFor(name)).toMatch(text)
   })
 
-  test('are refused for a package without a licence text', () => {
+  test('a package without a licence text is refused', () => {
     const unknown = { ...readPackage('node_modules/@sigstore/verify'), name: 'unknown' }
     expect(() => noticesOf([unknown])).toThrow('has no licence text')
   })
 
-  test('stay inside their comment, in ASCII', () => {
+  test('licence notices stay inside their comment, in ASCII', () => {
     expect(asComment('© Hörl */ code\n')).toBe('/*!\n(c) H\\u00f6rl * / code\n*/\n')
   })
 })

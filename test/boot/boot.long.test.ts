@@ -65,7 +65,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
   afterAll(() => cleanup.run())
 
   test.skipIf(!hasFirmware() && !readEnvironment('CI'))(
-    'of Kata with our firmware, the extension disk and 768 MiB gets its secrets through a proxy, runs no marker, and stops at a block changed later',
+    'a Kata guest with our firmware, the extension disk and 768 MiB gets its secrets through a proxy, runs no host-supplied code, and panics on a modified block',
     {
       timeout: 2 * BOOT_MS,
     },
@@ -118,14 +118,14 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     },
   )
 
-  test('of Kata gets its mnemonic and its sealed variable', { timeout: 2 * BOOT_MS }, async () => {
+  test('a Kata guest gets its mnemonic and sealed variable', { timeout: 2 * BOOT_MS }, async () => {
     const rootfs = await buildRootfs('kata')
     await eigenxTee(launch.project, 'image', 'add-helper', rootfs, '--node', process.execPath)
     await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', 'host_data')
     await expectBoot('kata', rootfs, expected)
   })
 
-  test('of a podVM gets both, and anchors its initdata', { timeout: 2 * BOOT_MS }, async () => {
+  test('a podVM gets its secrets and extends PCR 8', { timeout: 2 * BOOT_MS }, async () => {
     const rootfs = await buildRootfs('podvm')
     const nitro = join(folder, 'nitro-tpm-attest')
     await writeFile(nitro, NITRO_TPM_ATTEST)

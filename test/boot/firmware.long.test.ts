@@ -83,7 +83,7 @@ describe.skipIf(!hasFirmware() && !readEnvironment('CI'))('firmware', { timeout:
   /** The marker returns, unlike Linux. Nothing else starts after it. */
   const started = { ...refused('the kernel returned'), markers: '[kernel]' }
 
-  test('the build is the released one, and the tools know no other', () => {
+  test('only the released firmware build is recognized as hardened', () => {
     const firmware = readFileSync(FIRMWARE)
     expect(isHardenedFirmware(firmware)).toBe(true)
     firmware.writeUInt8(firmware.readUInt8(0) ^ 1, 0)
@@ -91,7 +91,7 @@ describe.skipIf(!hasFirmware() && !readEnvironment('CI'))('firmware', { timeout:
     expect(isHardenedFirmware(readFileSync(GENERAL_FIRMWARE))).toBe(false)
   })
 
-  test('measure snp reads it, and warns only of another firmware', async () => {
+  test('measure snp measures our firmware, and warns only of a modified one', async () => {
     const measure = (firmware: Buffer) =>
       runCli('measure snp --firmware fd --kernel kernel --cmdline quiet --vcpus 1'.split(' '), {
         fd: firmware,
@@ -109,7 +109,7 @@ describe.skipIf(!hasFirmware() && !readEnvironment('CI'))('firmware', { timeout:
     expect(await boot(measuredBootArguments(folder, measured))).toMatchObject(started)
   })
 
-  test('compares a kernel that arrives as setup and body', async () => {
+  test('verifies the hash of a kernel that QEMU splits into setup and body', async () => {
     const table = hashArguments(folder, { kernel: measured.kernel, cmdline: '' })
     const give = (kernel: string) => boot([...firmwareArguments(), ...table, '-kernel', kernel])
     expect(await give(measured.kernel)).toMatchObject(started)
@@ -165,7 +165,7 @@ describe.skipIf(!hasFirmware() && !readEnvironment('CI'))('firmware', { timeout:
     expect(control.markers).toContain(`[${name}]`)
   })
 
-  test('ignores the markers under other settings of the host', async () => {
+  test('runs no host-supplied code under other QEMU settings', async () => {
     const settings = [
       ...['-fw_cfg', 'name=opt/ovmf/X-PciMmio64Mb,string=0'],
       ...['-boot', 'menu=on,strict=on', '-smp', '2', '-m', '5G'],

@@ -61,7 +61,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
     }, BOOT_MS)
     afterAll(() => cleanup.run())
 
-    test('starts a pod only with its variable opened, and its team reads the last line of a crash', async () => {
+    test('a pod starts only once its variable is unsealed, and its team can decrypt a crash log', async () => {
       const [recipient = ''] =
         /age1\w+/.exec(await eigenxTee(project, 'secrets', 'public-key', ...KEY)) ?? []
       const { launch, forwards, mnemonic } = await release(project, ['--logs-to', recipient])
@@ -91,7 +91,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
         expect(log + JSON.stringify(results)).not.toContain(secret)
     })
 
-    test('of "image add-helper" runs unmodified images with guarded start, and guards a pod that does not ask for it', async () => {
+    test('a guest built with "image add-helper" runs unmodified images with guarded start, and also guards a pod without it', async () => {
       const sources = join(folder, 'marked')
       await mkdir(sources)
       await symlink(join(project, 'node_modules'), join(sources, 'node_modules'))

@@ -95,7 +95,7 @@ sleep 0.1`),
         })
       }
 
-      test('control: without the drop-in, it runs the table and survives both faults', async () => {
+      test('control: without the drop-in, the guest runs the host’s ACPI table and survives both disk faults', async () => {
         const file = await failRead(await changeByte(root.file, 'changed text'), 'failed text')
         const rootfs = { ...root, file, tableEnd: root.verity.salt }
         const { log, results } = await boot({ rootfs, options: acpi.options })
@@ -107,7 +107,7 @@ sleep 0.1`),
         ['changed', CHANGED, () => changeByte(root.file, 'changed text')],
         ['failed', FAILED, () => failRead(root.file, 'failed text')],
       ])(
-        'has both vCPUs, does not run the table, and stops at a %s read',
+        'the guest has both vCPUs, does not run the host’s ACPI table, and panics on a %s read',
         async (_, panic, damage) => {
           const { log, results } = await bootWithDropIn(await damage())
           expect(results, log).toEqual({ vcpus: '2' })

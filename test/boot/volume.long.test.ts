@@ -69,7 +69,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
     describe('in the first release', () => {
       beforeAll(async () => bootWith(await app.publish()), STEP_MS)
 
-      test('is not touched before the helper has its key', async () => {
+      test('the disk is not touched before the helper has its key', async () => {
         await guest.until(`[ -e ${STATUS} ]`)
         await expectRefusal('no-key', Buffer.alloc(16 * MIB))
         await connectOperators()
@@ -239,7 +239,7 @@ insert into t select generate_series(1, 100)`)
       test('refuses a blank disk with create = false', () =>
         expectRefusal('create-disabled', Buffer.alloc(16 * MIB)))
 
-      test('tells the doctor of a refusal', async () => {
+      test('the doctor reports a refused disk', async () => {
         disk = await guest.plug(await saveDisk(sample), { readOnly: true })
         await guest.until(`grep -qs '"read-only"' ${STATUS}`)
         expect(await guest.sh(request('POST', '/Doctor'))).toMatch(
@@ -251,7 +251,7 @@ insert into t select generate_series(1, 100)`)
       test.each([
         ['its first label damaged', () => flip(sample, 30)],
         ['a larger size', () => Buffer.concat([sample], 32 * MIB)],
-      ])('opens twice a disk with %s', async (_, make) => {
+      ])('opens and reopens a disk with %s', async (_, make) => {
         const path = await saveDisk(make())
         for (let round = 0; round < 2; round++) expect(await readFrom(path, 'file')).toBe(MARKER)
       })

@@ -151,7 +151,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     await expect(follow('guest/preflight')).rejects.toThrow(/FAIL {2}the helper runs/)
   })
 
-  test('the preflight passes only beside a helper whose evidence has the computed values', async () => {
+  test('the preflight passes only if the helper’s evidence has the computed values', async () => {
     const pod = parseAllDocuments(read('guest/preflight/templates/pods.yaml'))[0]?.toJSON()
     const annotation = pod.metadata.annotations[INITDATA_ANNOTATION]
     writeFileSync(join(cluster.folder, 'initdata'), annotation)
@@ -304,7 +304,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     expect(await pods()).toBe(before)
   })
 
-  test('hands a seat to an independent operator, with the same key', async () => {
+  test('replaces a founding operator with an independent one, and keeps the key', async () => {
     const key = await servedKey(1)
     await serveTls(cluster, portOf(5), () => cluster.network.connect('127.0.0.1', 8000))
     const onPage = (text: string, fill?: (commands: string) => string) =>

@@ -219,7 +219,7 @@ describe.runIf(runsCluster).concurrent('in a cluster', { timeout: TIMEOUT_MS }, 
   }, TIMEOUT_MS)
   beforeEach(({ onTestFailed }) => onTestFailed(cluster.report))
 
-  test('PostgreSQL of a chart keeps its rows on a claim when its pod is replaced', async ({
+  test('a PostgreSQL chart keeps its rows on a PVC when its pod is replaced', async ({
     expect,
   }) => {
     const { folder, released, kubectl, apply, nextPod } = await releaseDatabase('pg', 'postgres')
@@ -234,9 +234,7 @@ describe.runIf(runsCluster).concurrent('in a cluster', { timeout: TIMEOUT_MS }, 
     expect(rows).toEqual([{ word: 'row' }])
   })
 
-  test('Redis of a chart keeps its keys, and a second pod waits for the claim', async ({
-    expect,
-  }) => {
+  test('a Redis chart keeps its keys, and a second pod waits for the PVC', async ({ expect }) => {
     const { folder, released, kubectl, apply, nextPod } = await releaseDatabase('redis', 'redis')
     await addDisk(cluster, { namespace: 'redis', name: 'redis' }, folder)
     await apply(released)
@@ -255,7 +253,7 @@ describe.runIf(runsCluster).concurrent('in a cluster', { timeout: TIMEOUT_MS }, 
     ['postgres', /StatefulSet .*Forbidden/s],
     ['redis', /PersistentVolumeClaim .*immutable/s],
   ] as const)(
-    'Kubernetes refuses to convert the existing claim of %s',
+    'Kubernetes refuses to convert the existing PVC of %s',
     async ([name, reason], { expect }) => {
       const { yaml, released, apply } = await releaseDatabase(`existing-${name}`, name)
       await apply(yaml)

@@ -47,7 +47,7 @@ async function verify(lines: readonly string[]): Promise<string> {
   return verifyLog([file], join(devnet.operators[0]?.folder ?? '', 'operator.toml'))
 }
 
-test('an operator’s log goes on after a restart, and the others vouch for what was before', async () => {
+test('the audit log verifies across a restart, and the other operators expose a truncation', async () => {
   const all = [...log, ...(devnet.operators[0]?.program().lines() ?? [])]
   expect(await verify(all)).toMatch(
     /^Records 1 to [23] are intact, and signed up to 2; 3 of 3 other operators responded\.$/,
@@ -56,7 +56,7 @@ test('an operator’s log goes on after a restart, and the others vouch for what
   await expect(verify(log.slice(0, last))).rejects.toMatchObject({ code: 'AUDIT_LOG_BROKEN' })
 })
 
-test('the owners of a contract sign files with any wallet, and see the same', async () => {
+test('release grants accepts request files signed by an external wallet', async () => {
   const ask = (files = {}) =>
     runCli(['release', 'grants', folder, '--questions', 'q', '--json'], files, { now: new Date() })
   const asked = await ask()
@@ -71,7 +71,7 @@ test('the owners of a contract sign files with any wallet, and see the same', as
   expect(JSON.parse(out.join('\n'))).toHaveLength(3)
 })
 
-test('the app’s owner sees each start of a pod, and nobody else does', async () => {
+test('release grants lists each pod start for the app’s owner, and refuses another account', async () => {
   const ask = async (account: number) => {
     const keyFile = join(folder, `${account}.key`)
     await writeFile(keyFile, devKey(account), { mode: 0o600 })

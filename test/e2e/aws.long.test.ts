@@ -36,7 +36,7 @@ async function inPod<T>(
   return use(createClient({ endpoint: pod.socketPath, retry: false })).finally(pod.stop)
 }
 
-it('gets its key without marks, and attests with both pieces of evidence', async () => {
+it('an AWS pod gets its key without marks, and attests with both pieces of evidence', async () => {
   const [info, attestation] = await inPod(
     async (client) => [await client.info(), await client.attest('nonce')] as const,
   )
@@ -57,13 +57,13 @@ it('gets its key without marks, and attests with both pieces of evidence', async
   expect(claims).toMatchObject({ nitroTpm: { instanceId: SIMULATED_INSTANCE } })
 }, 120_000)
 
-it('gets none from an image that leaves PCR 8 zero', async () => {
+it('an AWS pod gets no key if its image leaves PCR 8 zero', async () => {
   await expect(inPod((client) => client.getMnemonic(), false)).rejects.toMatchObject({
     code: 'INITDATA_MISMATCH',
   })
 }, 120_000)
 
-it('gets its key from a worker thread, too', async () => {
+it('an operator’s worker thread also serves an AWS key request', async () => {
   const [operator] = devnet.operators
   if (operator === undefined) throw new Error('no operator')
   const hasThread = () =>

@@ -32,7 +32,7 @@ async function crashDuringGenesis(operators: readonly Operator[]): Promise<void>
   await Promise.all([crash(1, 200, 800), crash(2, 900, 500)])
 }
 
-test('genesis ends although two operators were killed while it ran', async () => {
+test('the DKG completes although two operators were killed during it', async () => {
   expect(devnet.genesis.threshold).toBe(3)
   expect(devnet.genesis.dealers.length).toBeGreaterThanOrEqual(3)
   const again = await waitForGenesis(devnet.operators, 60_000)

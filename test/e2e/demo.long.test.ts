@@ -10,17 +10,17 @@ beforeAll(async () => {
 }, 300_000)
 afterAll(() => child.remove())
 
-test('it ends with exit code 0, and no claim failed', () => {
+test('the demo exits with 0 and reports no failure', () => {
   expect(child.output()).not.toContain('FAILED')
   expect({ code, output: code === 0 ? '' : child.output() }).toEqual({ code: 0, output: '' })
 })
 
-test('it shows one EVM and one Solana address', () => {
+test('the demo prints an EVM and a Solana address', () => {
   expect(child.output()).toMatch(/EVM address +0x[0-9a-fA-F]{40}\n/)
   expect(child.output()).toMatch(/Solana address +[1-9A-HJ-NP-Za-km-z]{32,44}\n/)
 })
 
-test('it tells who dealt, what was attested, and what each operator decided', () => {
+test('the demo prints the dealers, the attestation checks and each operator’s decision', () => {
   const output = child.output()
   expect(output).toMatch(/dealers +\d of 4/)
   expect(output).toContain('HOST_DATA')
@@ -40,12 +40,12 @@ test('a user verifies the running app', () => {
     expect(child.output()).toMatch(new RegExp(`✓\\S* ${name}: `))
 })
 
-test('it shows no secret: neither the words nor the sealed value', () => {
+test('the demo prints neither the mnemonic nor the sealed value', () => {
   expect(child.output()).not.toContain('correct horse')
   expect(child.output()).not.toMatch(/([a-z]{3,8} ){11}[a-z]{3,8}$/m)
 })
 
-test('nothing is left: no process, no file', () => {
+test('the demo leaves no process or file behind', () => {
   const pids = namedProcesses(child.output())
   expect(pids.length).toBeGreaterThanOrEqual(5)
   expect(pids.filter(isRunning)).toEqual([])

@@ -221,63 +221,69 @@ test.each([
   ['version 2', 'passed'],
   ['version 1', 'passed'],
   ['EigenCompute', 'unknown'],
-])('the history in the registry of %s', async (kind, best) => {
-  const direct = { ...devnet.contracts, rpcUrl: devnet.chain.url }
-  const contracts =
-    kind === 'version 2'
-      ? direct
-      : await (kind === 'version 1' ? deployOwnContracts(direct, [], 1) : deployDevnet(direct))
-  const own = {
-    'network.toml': files['network.toml']?.replace(direct.appController, contracts.appController),
-  }
-  const initdata = initdataOf(1)
-  const releaseOf = (changes = {}) => ({
-    imageDigest: digestOf(1),
-    publicEnv: envOf(initdata, changes),
-  })
-  const id = await createApp(contracts, { release: releaseOf() })
-  const upgrade = async (changes = {}) => {
-    await upgradeApp(contracts, id, releaseOf(changes))
-    if (kind === 'EigenCompute') await coordinateApp(contracts, id, 'confirmUpgrade')
-  }
-  await upgrade({ EIGENX_TEE_METHODS: 'ecdsa' })
-  await upgrade()
-  await waitForFinality(direct.rpcUrl)
-  const exposed = await inspect(`${id} --rpc-url ${direct.rpcUrl}`, own)
-  expect(exposed).toMatchObject({
-    code: 1,
-    rows: { History: says('failed', /Release 1 .* ecdsa/) },
-  })
-  if (kind === 'version 2')
-    pages.failing = (await inspect(`${url} --app ${id} --rpc-url ${direct.rpcUrl}`)).html
-  if (kind === 'version 1') {
-    const omitting = await startRpcProxy(direct.rpcUrl, ({ method }, logs) =>
-      method === 'eth_getLogs' && Array.isArray(logs)
-        ? {
-            result: logs.filter(
-              ({ data }) => !data.includes(Buffer.from('"ecdsa"').toString('hex')),
-            ),
-          }
-        : undefined,
+])(
+  'History fails after a release that exposed the key, in the registry of %s',
+  async (kind, best) => {
+    const direct = { ...devnet.contracts, rpcUrl: devnet.chain.url }
+    const contracts =
+      kind === 'version 2'
+        ? direct
+        : await (kind === 'version 1' ? deployOwnContracts(direct, [], 1) : deployDevnet(direct))
+    const own = {
+      'network.toml': files['network.toml']?.replace(direct.appController, contracts.appController),
+    }
+    const initdata = initdataOf(1)
+    const releaseOf = (changes = {}) => ({
+      imageDigest: digestOf(1),
+      publicEnv: envOf(initdata, changes),
+    })
+    const id = await createApp(contracts, { release: releaseOf() })
+    const upgrade = async (changes = {}) => {
+      await upgradeApp(contracts, id, releaseOf(changes))
+      if (kind === 'EigenCompute') await coordinateApp(contracts, id, 'confirmUpgrade')
+    }
+    await upgrade({ EIGENX_TEE_METHODS: 'ecdsa' })
+    await upgrade()
+    await waitForFinality(direct.rpcUrl)
+    const exposed = await inspect(`${id} --rpc-url ${direct.rpcUrl}`, own)
+    expect(exposed).toMatchObject({
+      code: 1,
+      rows: { History: says('failed', /Release 1 .* ecdsa/) },
+    })
+    if (kind === 'version 2')
+      pages.failing = (await inspect(`${url} --app ${id} --rpc-url ${direct.rpcUrl}`)).html
+    if (kind === 'version 1') {
+      const omitting = await startRpcProxy(direct.rpcUrl, ({ method }, logs) =>
+        method === 'eth_getLogs' && Array.isArray(logs)
+          ? {
+              result: logs.filter(
+                ({ data }) => !data.includes(Buffer.from('"ecdsa"').toString('hex')),
+              ),
+            }
+          : undefined,
+      )
+      onTestFinished(omitting.stop)
+      const omitted = await inspect(`${id} --rpc-url ${omitting.url}`, own)
+      expect(omitted).toMatchObject({
+        code: 1,
+        rows: { History: says('unknown', 'every release') },
+      })
+    }
+    await upgrade({ EIGENX_TEE_KEY_GENERATIONS: '1,0' })
+    const rotated = await inspect(`${id} --rpc-url ${direct.rpcUrl}`, own)
+    // Its eigenx.toml is that of another app, which cannot have exposed this one's key.
+    expect(rotated.rows).toMatchObject({
+      History: { result: best },
+      Release: says('failed', 'another app'),
+    })
+    expect(rotated.report.state?.admins).toEqual(
+      kind === 'EigenCompute' ? [devAddress(1)] : undefined,
     )
-    onTestFinished(omitting.stop)
-    const omitted = await inspect(`${id} --rpc-url ${omitting.url}`, own)
-    expect(omitted).toMatchObject({ code: 1, rows: { History: says('unknown', 'every release') } })
-  }
-  await upgrade({ EIGENX_TEE_KEY_GENERATIONS: '1,0' })
-  const rotated = await inspect(`${id} --rpc-url ${direct.rpcUrl}`, own)
-  // Its eigenx.toml is that of another app, which cannot have exposed this one's key.
-  expect(rotated.rows).toMatchObject({
-    History: { result: best },
-    Release: says('failed', 'another app'),
-  })
-  expect(rotated.report.state?.admins).toEqual(
-    kind === 'EigenCompute' ? [devAddress(1)] : undefined,
-  )
-  expect(rotated.rows.Control?.warnings.join().includes('upgradeable')).toBe(
-    kind === 'EigenCompute',
-  )
-})
+    expect(rotated.rows.Control?.warnings.join().includes('upgradeable')).toBe(
+      kind === 'EigenCompute',
+    )
+  },
+)
 
 test.skipIf(chromium === undefined)(
   'the HTML report shows the verdict, and markup as text',

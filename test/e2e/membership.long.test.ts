@@ -74,7 +74,7 @@ async function bootPod(): Promise<Seen> {
   return { mnemonic, secret, operators, threshold }
 }
 
-test('an operator comes from nothing to its share by what kms doctor says', async () => {
+test('a new operator gets its key share by following kms doctor', async () => {
   const folder = join(devnet.folder, 'newcomer')
   const config = join(folder, 'operator.toml')
   const fellow = join(devnet.operators[0]?.folder ?? '', 'operator.toml')
@@ -115,7 +115,7 @@ test('an operator comes from nothing to its share by what kms doctor says', asyn
   expect(await bootPod()).toEqual({ ...before, operators: 4, threshold: 3 })
 }, 180_000)
 
-test('an operator leaves: it is dealt out, then deregisters, and is not missed', async () => {
+test('an operator leaves by a reshare and deregisters, and pods keep their mnemonic', async () => {
   const [leaver] = devnet.operators
   if (leaver === undefined) throw new Error('a devnet has operators')
   const early = await kms('deregister', leaver.folder)

@@ -32,7 +32,7 @@ async function boot(files: Files): Promise<Pod> {
   return await devnet.machine.boot({ initdata })
 }
 
-test('an app is published and upgraded, and its pods keep their key or lose it as they were told', async () => {
+test('an app is published and upgraded, and its pods keep or lose key access as the upgrade specifies', async () => {
   const toml = devnet.app.initdata.data['eigenx.toml'] ?? ''
   const withoutApp = toml.replace(/^app_id = .*\n/m, '')
   const controller = ['--app-controller', devnet.contracts.appController]

@@ -28,7 +28,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-test('the socket answers what the printed curl line sends', async () => {
+test('the socket serves the request of the printed curl command', async () => {
   expect(child.output()).toContain(
     `curl --unix-socket ${socketPath} -H 'eigenx-request: true' -d '' http://pod/GetAddresses`,
   )
@@ -55,7 +55,7 @@ test('the socket answers what the printed curl line sends', async () => {
   expect(child.output()).toContain(`${account.address} has 100 ether.`)
 })
 
-test('the SDK finds it by its endpoint: the mnemonic stays, and secrets for the app open', async () => {
+test('the SDK gets a stable mnemonic and the app’s secret from the simulator', async () => {
   const client = createClient({ endpoint: socketPath })
   const mnemonic = await client.getMnemonic()
   expect(mnemonic.split(' ')).toHaveLength(24)
@@ -107,7 +107,7 @@ exec $nobody "$@"
   },
 )
 
-test('Ctrl-C stops everything: no process is left, and only the folder that was named', async () => {
+test('Ctrl-C stops every process, and leaves only the state folder', async () => {
   const pids = namedProcesses(child.output())
   child.interrupt()
   await child.ended

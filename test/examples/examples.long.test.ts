@@ -175,7 +175,7 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
     expect(await verifyMessage({ address: record.address, message: 'hello', signature })).toBe(true)
   })
 
-  test.runIf(hasS3)('a stranger verifies the wallet service’s URL and wallet', async () => {
+  test.runIf(hasS3)('inspect verifies the wallet service’s URL and wallet', async () => {
     const command = 'exec eigenx-tee sim run --container wallet -- node wallet/server.mjs'
     const child = start(command, { DOMAIN: 'localhost' })
     const [, port] = await child.waitFor(/Listening on port (\d+)\n/, PATIENCE_MS)
@@ -211,7 +211,7 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
   })
 
   // It replaces the simulator's pod, so tests of the other examples come before it.
-  test('PostgreSQL’s data folder survives a restart and a rename, and is said to be plain', async () => {
+  test('PostgreSQL’s data folder survives a restart and a rename, and is reported as unencrypted', async () => {
     const notice = succeeds(/The volume data is the folder .*it is not encrypted/)
     const upgrade = 'cp postgres/postgres.yaml pod.yaml; eigenx-tee sim upgrade'
     expect(await run(upgrade)).toEqual(notice)

@@ -36,7 +36,7 @@ describe.runIf(existsSync(GENERATORS) || readEnvironment('CI'))('a generated cli
   })
 
   test.each(Object.entries(SCRIPTS))(
-    'in %s calls every route on the port',
+    'a generated %s client calls every route on the port',
     { timeout: 600_000 },
     async (_language, script) => {
       const requests: Record<Endpoint, object> = {

@@ -58,7 +58,7 @@ function queueFile() {
   return { reporter, module, catchError }
 }
 
-test('a slow file goes on for as long as its tests end', () => {
+test('each finished test resets the deadline of its file', () => {
   const { reporter, module, catchError } = queueFile()
   for (const fullName of ['first', 'second', 'third']) {
     vi.advanceTimersByTime(999)

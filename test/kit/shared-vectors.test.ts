@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { describeMissingVectors, sharedVectors } from './shared-vectors.ts'
 
-test('a named folder of vectors must be there, with the part that is asked for', async () => {
+test('EIGENX_TEE_VECTORS must name an existing folder with the requested subfolder', async () => {
   const root = await mkdtemp(join(tmpdir(), 'eigenx-vectors-'))
   try {
     expect(() => sharedVectors('evidence', join(root, 'typo'))).toThrow(/EIGENX_TEE_VECTORS/)

@@ -32,7 +32,7 @@ const APP = '0x00000000000000000000000000000000000000aa'
 const flip = (bytes: Uint8Array, at: number) => bytes.map((byte, i) => (i === at ? byte ^ 1 : byte))
 
 describe('the twins', () => {
-  it('are what the imports of a twin test lead to', () => {
+  it('a twin test’s imports resolve to the twins', () => {
     expect(publicShareOf(7n).at(-1)).toBe(7)
     expect(toHex(ristrettoPublicKey(7n)).slice(0, 6)).toBe('0x0700')
     expect(secp256k1.getPublicKey(new Uint8Array(32).fill(7), false).subarray(1, 33)).toEqual(
@@ -40,7 +40,7 @@ describe('the twins', () => {
     )
   })
 
-  it('pair: an envelope opens with the app key alone', () => {
+  it('the twin pairing is bilinear, and only the app key decrypts an envelope', () => {
     const secret = 123_456_789n
     const plaintext = utf8ToBytes('text')
     const masterPublicKey = publicShareOf(secret)
@@ -54,7 +54,7 @@ describe('the twins', () => {
     expect(serializeGt(both)).toEqual(serializeGt(once))
   })
 
-  it('read what they wrote, and nothing else', () => {
+  it('twin points round-trip, and invalid encodings are refused', () => {
     const point = hashToG1(APP)
     expect(serializeG1(parseG1(serializeG1(point)))).toEqual(serializeG1(point))
     const good = publicShareOf(CURVE_ORDER - 1n)
@@ -67,7 +67,7 @@ describe('the twins', () => {
   it.each([
     ['the pairing groups', {}],
     ['secp256k1', { delegation: true }],
-  ])('of %s tell a wrong share and a wrong degree', (_, domain) => {
+  ])('the twin of %s detects a wrong share and a wrong degree', (_, domain) => {
     const group = groupOf(domain)
     const { evaluatePolynomial, passesDegreeTest, shareMatchesCommitment } = sharingOver(group)
     const { parsePoint, publicShareOf } = group
@@ -83,7 +83,7 @@ describe('the twins', () => {
     expect(passesDegreeTest(xs, points, 2)).toBe(false)
   })
 
-  it('prove, and do not prove what is not so', () => {
+  it('twin proofs verify for true statements, and fail for false ones', () => {
     const context = utf8ToBytes('context')
     const proof = proveKnowledge(11n, context, 13n)
     const key = ristrettoPublicKey(11n)
@@ -98,7 +98,7 @@ describe('the twins', () => {
     expect(verifySameSecret({ ...statement, shared: ristrettoPublicKey(5n) }, same)).toBe(false)
   })
 
-  it('sign: a signature recovers to its key, a changed one or another digest to none of ours', () => {
+  it('a twin signature recovers its signer, unless the signature or the digest is changed', () => {
     const key = keccak_256(utf8ToBytes('key'))
     const statement = concatBytes(Uint8Array.of(0x19, 0x01), new Uint8Array(64).fill(3))
     const digest = statementDigest(statement)

@@ -39,7 +39,7 @@ async function filesBehind(entryPoints: string[]): Promise<string[]> {
 }
 
 describe('the package', () => {
-  it('reaches no file of the tests from any of its entries', async () => {
+  it('no entry of the package imports a test file', async () => {
     const entries = entriesOfPackage()
     expect(entries.length).toBeGreaterThan(8)
     const files = await filesBehind(entries)
@@ -48,13 +48,13 @@ describe('the package', () => {
     expect(files.filter((file) => file.startsWith('test/'))).toEqual([])
   })
 
-  it('would be caught reaching one', async () => {
+  it('control: the import scan lists a test file', async () => {
     expect(await filesBehind(['test/twin/bls.ts'])).toContain('test/twin/bls.ts')
   })
 })
 
 describe('the twin of the pairing groups', () => {
-  it('has the interface of the original, and is not loaded where nobody asks for it', () => {
+  it('the BLS twin has the original’s exports, and does not replace it in ordinary tests', () => {
     const same: typeof original = twin
     expect(Object.keys(same).sort()).toEqual(Object.keys(original).sort())
     expect(toHex(original.publicShareOf(1n)).slice(0, 10)).toBe('0x93e02b60')

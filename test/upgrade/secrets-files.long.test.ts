@@ -31,7 +31,7 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
   }
 
   if (release === '6951a60') {
-    test('are a ciphertext alone, which no command overwrites', async () => {
+    test('secrets upgrade does not overwrite a ciphertext that has no secrets.jwe', async () => {
       const own = folder('release')
       const sealed = `${fixture.read('ciphertext')}`
       own.files['release/encryptedEnv.hex'] = sealed
@@ -43,7 +43,7 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
 
   const values = { 'eigenx/env/TOKEN': ENCODED, APP_ONLY: VALUE, 'default/file/one': ENCODED }
 
-  test('upgrade with one command, and keep their values and references', async () => {
+  test('old secrets upgrade with one command, and keep their values and references', async () => {
     const old = folder('release')
     const { text } = await old.run('secrets list')
     const upgraded = await afterSecrets(old, 'upgrade')
@@ -53,7 +53,7 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
     expect(textOf(await afterSecrets(upgraded, 'upgrade'))).toBe(textOf(upgraded))
   })
 
-  test('merge with a branch that upgraded them, and two such branches merge', async () => {
+  test('old secrets merge with a branch that upgraded them, and two such branches merge', async () => {
     const old = folder('release')
     const [ours, theirs] = [await afterSecrets(old, 'OURS=1'), await afterSecrets(old, 'THEIRS=2')]
     expect(await valuesOf(await afterSecrets(pull(ours, ours, old), 'merge'))).toEqual({
@@ -67,7 +67,7 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
   if (release === '30861f9') return
   const identity = `${fixture.read('identity.txt')}`.trim()
 
-  test('of a team are upgraded by a second recipient, and keep both', async () => {
+  test('a second recipient upgrades a team’s old secrets, and both recipients remain', async () => {
     const old = folder('rotated/release', 'rotated/eigenx.toml')
     const { out } = await old.run('secrets recipients')
     const upgraded = await afterSecrets(
@@ -88,13 +88,16 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
     ['merged', 'upgrade', true],
     ['unmerged', 'merge', isSigned],
     ['unmerged', 'merge --trust RECIPIENT', true],
-  ])('in the folder %s give both branches’ changes with "%s"', async (name, command, isKept) => {
-    const recipient = await identityToRecipient(identity)
-    const own = folder(`branches/${name}`)
-    const { code, said } = await own.run(`secrets ${command.replace('RECIPIENT', recipient)}`)
-    expect(code, said).toBe(0)
-    if (!isSigned) expect(said).toContain(recipient)
-    expect(await valuesOf(own)).toEqual({ KEPT: VALUE, OURS: VALUE, THEIRS: VALUE })
-    expect((await own.run('secrets recipients')).out.includes(recipient)).toBe(isKept)
-  })
+  ])(
+    'the folder %s has both branches’ changes after "secrets %s"',
+    async (name, command, isKept) => {
+      const recipient = await identityToRecipient(identity)
+      const own = folder(`branches/${name}`)
+      const { code, said } = await own.run(`secrets ${command.replace('RECIPIENT', recipient)}`)
+      expect(code, said).toBe(0)
+      if (!isSigned) expect(said).toContain(recipient)
+      expect(await valuesOf(own)).toEqual({ KEPT: VALUE, OURS: VALUE, THEIRS: VALUE })
+      expect((await own.run('secrets recipients')).out.includes(recipient)).toBe(isKept)
+    },
+  )
 })

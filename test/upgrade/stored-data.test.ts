@@ -168,7 +168,7 @@ describe.each(RELEASES)('data of %s', (release) => {
       expect(tryJson(written)).toEqual(tryJson((await store.head()) ?? ''))
     }))
 
-  test('the log entries give the same winners', () =>
+  test('replaying the EpochLog entries gives the stored state', () =>
     fixture.withStore(1, async (store) => {
       const stored = [...(await loadOperatorSets(store))]
       const sets = new Map(stored.map(([hash, set]) => [hash, { ...set, ...set.block }]))

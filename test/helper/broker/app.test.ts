@@ -172,13 +172,13 @@ describe('a refusal is deferred to the resource request, in the format that the 
     expect(refused).toHaveLength(1)
   })
 
-  it('an RSA key', async () => {
+  it('an RSA TEE key gets 403', async () => {
     const answer = await ask(start().app, 'eigenx/DB_PASSWORD', recorded(/attest/, /^rsa/))
     expect(answer.status).toBe(403)
     expect(await answer.text()).toMatch(/tee_key_algorithm/)
   })
 
-  it('an unsupported protocol version', async () => {
+  it('an unsupported protocol version gets 403', async () => {
     const { app } = start()
     const headers = { cookie: 'kbs-session-id=0.1.1', host: 'localhost:1' }
     const post = { method: 'POST', body: '{"tee-pubkey":{}}', headers }
@@ -191,7 +191,7 @@ describe('a refusal is deferred to the resource request, in the format that the 
     expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('0.1.1')])
   })
 
-  it('operators that refuse, with their reason', async () => {
+  it('a failed quorum gets 500 with the reason', async () => {
     const reason = new EigenxError('QUORUM_NOT_REACHED', '1 of 3 partial keys', {
       needed: 3,
       got: 1,
@@ -201,7 +201,7 @@ describe('a refusal is deferred to the resource request, in the format that the 
     expect([answer.status, await answer.text()]).toEqual([500, expect.stringContaining('1 of 3')])
   })
 
-  it('slow operators, well before the CDH times out', async () => {
+  it('slow operators cause a 500 with TIMEOUT', async () => {
     const { app } = start({ identity: () => new Promise(() => {}), timeoutMs: 1 })
     const answer = await ask(app, 'eigenx/A')
     expect([answer.status, await answer.text()]).toEqual([500, expect.stringContaining('TIMEOUT')])
@@ -226,7 +226,7 @@ describe('the broker refuses what no unmodified client sends', () => {
     expect(answer.status).toBe(status)
   })
 
-  it('a host name that merely resolves to loopback', async () => {
+  it('a foreign Host header gets 403', async () => {
     const headers = { host: 'attacker.example:8006' }
     const answer = await start().app.request('/kbs/v0/auth', {
       method: 'POST',
@@ -236,7 +236,7 @@ describe('the broker refuses what no unmodified client sends', () => {
     expect(answer.status).toBe(403)
   })
 
-  it('a key that is not on its curve', async () => {
+  it('a key that is not on its curve gets 401', async () => {
     const coordinate = 'A'.repeat(43)
     const key = { kty: 'EC', crv: 'P-256', x: coordinate, y: coordinate }
     const token = `e30.${Buffer.from(JSON.stringify({ key })).toString('base64url')}.e30`

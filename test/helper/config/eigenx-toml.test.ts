@@ -63,7 +63,7 @@ function pathOfRefusal(text: string): string {
 }
 
 describe('eigenx.toml with tables', () => {
-  test('is parsed completely', () => {
+  test('every field of eigenx.toml is parsed', () => {
     expect(parseEigenxToml(toml(fullDocument()))).toEqual({
       appId: APP,
       isStack: false,
@@ -156,7 +156,7 @@ describe('the flat form of the Go helper', () => {
     master_public_key: MPK,
   }
 
-  test('is read with its aliases, on Ethereum mainnet and with report data v1', () => {
+  test('the flat form is parsed with its aliases, and defaults to mainnet and report data v1', () => {
     const config = parseEigenxToml(lines(flat))
     expect(config.appId).toBe(APP)
     expect(config.isStack).toBe(true)
@@ -265,29 +265,32 @@ describe('a configuration that would let a third party choose the key is refused
     expect(pathOfRefusal(changed(change))).toBe(path)
   })
 
-  test.each([undefined, MPK])('a single or a plain http provider elsewhere (pin %s)', (pin) => {
-    const answer = (rpcUrls: readonly string[], test: boolean) =>
-      pathOfRefusal(
-        changed((d) => {
-          Object.assign(d.chain, { rpc_urls: rpcUrls, quorum: rpcUrls.length })
-          if (pin !== undefined) d.operators.master_public_key = pin
-          if (test) d.top.test = true
-        }),
-      )
-    for (const [urls, read] of [
-      [['https://a.example'], 'chain.rpc_urls'],
-      [['http://a.example'], 'chain.rpc_urls'],
-      [['http://a.example', 'https://b.example'], 'chain.rpc_urls'],
-      [['http://127.0.0.1.evil.example', 'https://b.example'], 'chain.rpc_urls'],
-      [['https://a.example', 'https://b.example'], 'accepted'],
-      [['http://127.0.0.1:8545'], 'accepted'],
-    ] as const) {
-      expect(answer(urls, false)).toBe(read)
-      expect(answer(urls, true)).toBe('accepted')
-    }
-  })
+  test.each([undefined, MPK])(
+    'a single or plain http remote provider is refused outside tests (pin %s)',
+    (pin) => {
+      const answer = (rpcUrls: readonly string[], test: boolean) =>
+        pathOfRefusal(
+          changed((d) => {
+            Object.assign(d.chain, { rpc_urls: rpcUrls, quorum: rpcUrls.length })
+            if (pin !== undefined) d.operators.master_public_key = pin
+            if (test) d.top.test = true
+          }),
+        )
+      for (const [urls, read] of [
+        [['https://a.example'], 'chain.rpc_urls'],
+        [['http://a.example'], 'chain.rpc_urls'],
+        [['http://a.example', 'https://b.example'], 'chain.rpc_urls'],
+        [['http://127.0.0.1.evil.example', 'https://b.example'], 'chain.rpc_urls'],
+        [['https://a.example', 'https://b.example'], 'accepted'],
+        [['http://127.0.0.1:8545'], 'accepted'],
+      ] as const) {
+        expect(answer(urls, false)).toBe(read)
+        expect(answer(urls, true)).toBe('accepted')
+      }
+    },
+  )
 
-  test('a kms_url with plain http', () => {
+  test('a remote kms_url with plain http is refused outside tests', () => {
     const document = { app_id: APP, avs_address: APP, master_public_key: MPK }
     const at = (kms_url: string, more = {}) =>
       pathOfRefusal(lines({ ...document, kms_url, ...more }))
@@ -297,7 +300,7 @@ describe('a configuration that would let a third party choose the key is refused
     expect(at('http://127.0.0.1:8000', { app_controller: APP })).toBe('operators.app_controller')
   })
 
-  test('duplicate keys in a table, and oversized files', () => {
+  test('duplicate keys and oversized files are refused', () => {
     expect(pathOfRefusal(`app_id = "${APP}"\napp_id = "${APP}"`)).toBe('eigenx.toml')
     expect(pathOfRefusal(`# ${'x'.repeat(70_000)}`)).toBe('eigenx.toml')
   })
@@ -321,7 +324,7 @@ describe('bootstrap_urls', () => {
       change(d)
     })
 
-  test('replace RPC providers and contract addresses', () => {
+  test('bootstrap_urls replace RPC providers and contract addresses', () => {
     expect(parseEigenxToml(bootstrapped())).toMatchObject({
       chain: { chainId: 1, rpcUrls: [] },
       operators: { bootstrapUrls: ['https://a.example'] },
@@ -337,7 +340,7 @@ describe('bootstrap_urls', () => {
     ['with credentials', (d) => (d.operators.bootstrap_urls = ['https://u:p@a.example'])],
     ['when empty', (d) => (d.operators.bootstrap_urls = [])],
     ['beyond 16', (d) => (d.operators.bootstrap_urls = Array(17).fill('https://a.example'))],
-  ])('are refused %s', (_, change) => {
+  ])('bootstrap_urls are refused %s', (_, change) => {
     expect(pathOfRefusal(bootstrapped(change))).toMatch(/^operators\.bootstrap_urls/)
   })
 })
@@ -368,7 +371,7 @@ test('URLs of one host are refused where that provider would choose the key or t
 })
 
 describe('deprecated spellings', () => {
-  test('give the same configuration, with warnings', () => {
+  test('deprecated spellings give the same configuration, with warnings', () => {
     const text = changed((d) => {
       d.chain = { chain_id: 31337, rpc_url: 'http://127.0.0.1:8545' }
       d.top.epoch_log = d.operators.epoch_log

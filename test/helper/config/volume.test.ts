@@ -15,7 +15,7 @@ const parse = (changes: object) =>
   parseEigenxToml(BASE + stringify({ volume: { name: 'data', mounts: [mount], ...changes } }))
 
 describe('the [volume] table', () => {
-  it('is optional', () => {
+  it('the [volume] table is optional', () => {
     expect(parseEigenxToml(BASE).volume).toBeUndefined()
   })
 

@@ -168,12 +168,12 @@ describe('the output of containers', () => {
     ['an edited default allows it', 'plain', policy(GENPOLICY.replace('false', 'true'), false)],
     ['a further rule may allow it', 'plain', policy(`${GENPOLICY}\nReadStreamRequest if x`, false)],
     ['a policy without data denies it', 'discard', DEFAULT],
-  ])('where %s is %s', (_, kind, rego) => {
+  ])('where %s, the output mode is %s', (_, kind, rego) => {
     expect(readOutputMode({ 'policy.rego': rego })).toEqual({ kind, isRequired: false })
   })
 
   it.each(['logs_to = ["age1"]', 'logs_to = "age1"', 'log_to = []'])(
-    'is never plain after %s',
+    'the invalid setting %s throws instead of allowing plain output',
     (line) => {
       expect(() => readOutputMode({ 'eigenx.toml': `[container_guard]\n${line}` })).toThrow()
     },

@@ -43,12 +43,12 @@ const sealed = (value: string): EnvironmentValue => ({ value, sealed: true })
 const open = (value: string): EnvironmentValue => ({ value, sealed: false })
 
 describe('the agent’s messages', () => {
-  it('keep 64-bit numbers, digits in text and unknown fields', () => {
+  it('re-encoding a message preserves 64-bit numbers, digits in text and unknown fields', () => {
     const text = String.raw`{"args":["\\","\"18446744073709551615"],"env":["A=é"],"rlimits":[18446744073709551615,-9223372036854775807,1.5]}`
     expect(encodeMessage(parseBody(OciProcess, Buffer.from(text)))).toEqual(encode(text))
   })
 
-  it('are refused if oversized or malformed, without a quote', () => {
+  it('an oversized or malformed message is refused without quoting it', () => {
     const header = encode('a'.repeat(MAX_MESSAGE_BYTES + 1)).subarray(0, 8)
     expect(() => parseHeader(header)).toThrow(/does not know$/)
     for (const text of ['{"env":"A=a secret"}', '{"env":["A=a secret', '{"env":["\xff"]}'])
@@ -72,7 +72,7 @@ describe('a process', () => {
     [[markerOf('app')], ['A='], 'lacks the marker'],
     [args, [], 'no empty variable'],
     [args, ['A=', 'A=chosen'], 'no empty variable'],
-  ])('%j with %j is refused', (args, env, message) => {
+  ])('a process with args %j and env %j is refused', (args, env, message) => {
     expect(() => unmarkProcess({ args, env }, app, secrets)).toThrow(message)
   })
 })
@@ -119,7 +119,7 @@ describe('a pinned mount', () => {
     expect(statSync(join(copy, 'a')).mode & 0o7777).toBe(0o440)
   })
 
-  it('is one file with a subPath', () => {
+  it('a pinned mount with a subPath is a copy of one file', () => {
     const { file, pin } = volume()
     const copy = pin([{ ...FILE, path: '' }], { source: file })
     writeFileSync(file, 'changed')
@@ -141,14 +141,14 @@ describe('a pinned mount', () => {
     ['a folder', mkdirSync],
     ['a FIFO', (path) => execFileSync('mkfifo', [path])],
     ['a link to a device', (path) => symlinkSync('/dev/zero', path)],
-  ])('is refused with %s', (_, replace) => {
+  ])('a pinned mount is refused with %s', (_, replace) => {
     const { file, pin } = volume()
     rmSync(file)
     replace(file)
     expect(() => pin()).toThrow('did not supply the released file "/conf/a"')
   })
 
-  it('is refused with an oversized file', () => {
+  it('a pinned mount is refused with an oversized file', () => {
     const { file, pin } = volume()
     const bytes = Buffer.alloc(MAX_PINNED_FILE_BYTES + 1)
     writeFileSync(file, bytes)
@@ -156,7 +156,7 @@ describe('a pinned mount', () => {
   })
 
   it.each([{ destination: '/other' }, { options: ['rw'] }, { source: folder }])(
-    'is refused with another mount, case %#',
+    'a pinned mount with another destination, mode or source is refused, case %#',
     (changes) => {
       expect(() => volume().pin([FILE], changes)).toThrow('no read-only volume')
     },

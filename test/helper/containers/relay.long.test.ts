@@ -30,7 +30,7 @@ async function guestFor(release: Partial<PrepareInput> = { allowLogs: true }) {
 }
 
 describe('a marked container', () => {
-  it('and its probe get the secret, which reaches no other container and no file', async () => {
+  it('a marked container and its probe get the secret, which reaches no other container and no file', async () => {
     const guest = await guestFor()
     const app = await guest.start(ENV)
     expect(await app.output).toBe(FILLED)
@@ -77,7 +77,7 @@ describe('a marked container', () => {
     expect(await guest.run(ENV, { exec: ENV.process })).toBe('')
   })
 
-  it('of a pod with one image and no secret needs neither the CDH nor the key', async () => {
+  it('a pod with one image and no secret starts without the CDH or the key', async () => {
     const guest = await guestFor({ podYaml: podYaml() })
     guest.state.beforeKey = () => Promise.reject(new Error('no key'))
     expect(await guest.run()).toBe('')
@@ -86,7 +86,7 @@ describe('a marked container', () => {
 })
 
 describe('nothing starts', () => {
-  it('with an unknown message, an unknown marker, or a value that the CDH left sealed', async () => {
+  it('no container starts with an unknown message, an unknown marker, or a value that the CDH left sealed', async () => {
     const guest = await guestFor()
     const withProcess = (changes: object) => ({ ...ENV, process: { ...ENV.process, ...changes } })
     await expect(guest.run(ENV, { encodeSpec: (json) => encode(json, 4) })).rejects.toThrow(
@@ -98,7 +98,7 @@ describe('nothing starts', () => {
     await expect(guest.run(withProcess({ env }))).rejects.toThrow('did not unseal "OTHER"')
   })
 
-  it('without the key, until the operators return', async () => {
+  it('a container does not start until the helper has the key', async () => {
     const guest = await guestFor()
     guest.state.beforeKey = () => Promise.reject(new EigenxError('KEY_NOT_READY', 'no quorum', {}))
     await expect(guest.run()).rejects.toThrow('the helper reports KEY_NOT_READY: no quorum')
@@ -106,7 +106,7 @@ describe('nothing starts', () => {
     expect(await guest.run()).toBe(FILLED)
   })
 
-  it('with a NUL byte in a secret, and the host learns only the variable’s name', async () => {
+  it('a NUL byte in a secret prevents the start, and the host learns only the variable’s name', async () => {
     const guest = await guestFor()
     guest.state.environment.set('TOKEN', { value: `${TOKEN}\0`, sealed: true })
     await expect(guest.run()).rejects.toMatchObject({
@@ -117,7 +117,7 @@ describe('nothing starts', () => {
   })
 
   it.each(['a timeout', 'the relay’s death'])(
-    'after %s, and a retry works and cleans up',
+    'the container does not start after %s, and a retry works and cleans up',
     async (cause) => {
       const guest = await guestFor()
       const onSpawn: MarkedRequest['onSpawn'] = (pid, abandon) => {
@@ -136,7 +136,7 @@ describe('nothing starts', () => {
     },
   )
 
-  it('if the agent’s child ends early, and the agent does not wait', async () => {
+  it('the start fails without hanging if the agent’s child exits early', async () => {
     const guest = await guestFor()
     writeFileSync(guest.path('genuine'), '#!/bin/sh\nexit 1\n')
     await expect(guest.run()).rejects.toThrow('eigenx-tee: ')

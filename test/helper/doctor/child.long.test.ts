@@ -20,7 +20,7 @@ const tomlFor = (aaUrl: string) =>
   initdataToml(singleOperatorToml({ kmsUrl: 'http://127.0.0.1:1', aaUrl, cluster }))
 const initdata = parseInitdata(utf8ToBytes(tomlFor('http://127.0.0.1:1')))
 
-test('the guest’s one file verifies evidence, and refuses that of another vendor', async () => {
+test('the doctor in the guest bundle refuses evidence from an untrusted vendor', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-doctor-'))
   onTestFinished(() => rm(folder, { recursive: true }))
   const authority = await authorityOf()

@@ -349,7 +349,7 @@ describe('helper doctor', () => {
     expect(of(findings, 'vtpm')[0]?.hint).toContain('require_secure_boot = false')
   })
 
-  test('a bug is not a finding', async () => {
+  test('an unexpected error is thrown, not reported as a finding', async () => {
     await expect(examine({ view: () => Promise.reject(new RangeError('a bug')) })).rejects.toThrow(
       'a bug',
     )

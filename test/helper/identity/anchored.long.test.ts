@@ -65,7 +65,7 @@ async function bootWith(tee: Tee, anchorOf: (digest: Uint8Array) => Uint8Array) 
   return { client: createClient({ endpoint: helper.socketPath }), asked: operator.requests }
 }
 
-describe.each<Tee>(['snp', 'tdx'])('on %s, a document that names the operators', (tee) => {
+describe.each<Tee>(['snp', 'tdx'])('on %s, initdata that names the operators', (tee) => {
   const size = SIZES[tee]
 
   test('initdata is accepted if it matches the launch anchor', async () => {

@@ -125,14 +125,14 @@ describe.each(['snp', 'tdx'] as const)('an attestation on %s', (tee) => {
     ],
     ['no key of operators', (a) => a, { masterPublicKey: '00' }, 'REQUEST_INVALID'],
     ['another vendor', (a) => a, { trust: undefined }, 'EVIDENCE_INVALID'],
-  ])('of %s is refused', (_, change, expected, code) => {
+  ])('an invalid attestation is refused: %s', (_, change, expected, code) => {
     const honest = said[tee]
     if (honest === undefined) throw new Error('nothing said')
     expect(() => read(change(honest), expected)).toThrow(expect.objectContaining({ code }))
   })
 })
 
-test('of a pod that only claims the app’s id is refused', async () => {
+test('an attestation made with another app key is refused', async () => {
   const impostor = { ...identity, appKey: makeCluster(1).appKey }
   const claimed = await createAttester(pod, sources.snp)(impostor, data)
   expect(() => read(claimed)).toThrow(expect.objectContaining({ code: 'APP_ID_MISMATCH' }))

@@ -112,7 +112,7 @@ describe('an app after a rotation', () => {
     await from.getStorageKey('a'),
   ]
 
-  it('has other keys, and the earlier ones through generation(0)', async () => {
+  it('a rotated app has new keys, and gets the earlier ones through generation(0)', async () => {
     const [old, active] = [await keysOf(before), await keysOf(client)]
     for (const [index, key] of active.entries()) expect(key).not.toEqual(old[index])
     expect(await keysOf(client.generation(0))).toEqual(old)

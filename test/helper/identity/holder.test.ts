@@ -57,16 +57,19 @@ describe('a request before the helper has the key', () => {
   test.each([
     [5000, 5000, 5000],
     [600_000, 55_000, 58_000],
-  ])('with a limit of %i ms gets the last error after %i to %i ms', async (waitMs, least, most) => {
-    const failed = vi.fn()
-    createIdentityHolder({ obtain: () => Promise.reject(outage) })
-      .get(waitMs)
-      .catch(failed)
-    await vi.advanceTimersByTimeAsync(least - 1)
-    expect(failed).not.toHaveBeenCalled()
-    await vi.advanceTimersByTimeAsync(most - least + 1)
-    expect(failed).toHaveBeenCalledWith(outage)
-  })
+  ])(
+    'a request with a limit of %i ms gets the last error after %i to %i ms',
+    async (waitMs, least, most) => {
+      const failed = vi.fn()
+      createIdentityHolder({ obtain: () => Promise.reject(outage) })
+        .get(waitMs)
+        .catch(failed)
+      await vi.advanceTimersByTimeAsync(least - 1)
+      expect(failed).not.toHaveBeenCalled()
+      await vi.advanceTimersByTimeAsync(most - least + 1)
+      expect(failed).toHaveBeenCalledWith(outage)
+    },
+  )
 
   test('gets a permanent refusal at once', async () => {
     const refusal = refusedWith('TIMEOUT', 'RELEASE_MISMATCH', 'RELEASE_MISMATCH')
@@ -81,7 +84,7 @@ describe.each<[string, Record<string, string>, Record<string, string>]>([
   ['replaces', { MNEMONIC: WORDS }, { MNEMONIC: OTHER_WORDS }],
   ['removes', { MNEMONIC: WORDS }, {}],
 ])('a release that %s MNEMONIC', (_, before, after) => {
-  test('changes the other secrets of a running pod, and not its wallet', async () => {
+  test('a refresh updates a running pod’s secrets, but not its mnemonic', async () => {
     let secrets = before
     const client = clientFor(
       createIdentityHolder({ obtain: async () => identityWith(secrets), freshMs: 0 }),
@@ -92,7 +95,7 @@ describe.each<[string, Record<string, string>, Record<string, string>]>([
     expect([await client.getMnemonic(), await client.getSecret('DB')]).toEqual([mnemonic, 'new'])
   })
 
-  test('does not reach a running app through a restart of its helper', async () => {
+  test('a running client detects that its helper restarted with another mnemonic', async () => {
     const holder = createIdentityHolder({ obtain: async () => identityWith(before) })
     const client = clientFor(holder)
     await client.getMnemonic()

@@ -79,14 +79,17 @@ describe('a key proof', () => {
     ["m/44'/60'/0'/0/3", 'solana'],
     ["m/44'/60'/0'/0/12345678", 'evm'],
     ['queue', 'evm'],
-  ] as const)('is not made for %s as an address of %s', async (path, algorithm) => {
-    const refusal = ring.proof({ path, algorithm, scope: 'app' })
-    await expect(refusal).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
-  })
+  ] as const)(
+    'a key proof is refused for the path %s with the algorithm %s',
+    async (path, algorithm) => {
+      const refusal = ring.proof({ path, algorithm, scope: 'app' })
+      await expect(refusal).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
+    },
+  )
 })
 
 describe('the mnemonic', () => {
-  test('is derived from the app key, with 24 words unless 12 are requested', () => {
+  test('the mnemonic is derived from the app key, with 24 words unless 12 are requested', () => {
     const ring = ringOf(identity())
     expect(ring.mnemonic({ scope: 'app' })).toMatchObject({
       mnemonic: deriveMnemonic(cluster.appKey, { words: 24 }),
@@ -98,7 +101,7 @@ describe('the mnemonic', () => {
     )
   })
 
-  test('that the release imports as a sealed secret takes precedence, also for wallets', () => {
+  test('a mnemonic imported as a sealed secret takes precedence, also for wallets', () => {
     const ring = ringOf(identity(sealed(` ${IMPORTED.replaceAll(' ', '  ')}\n`)))
     expect(ring.mnemonic({ scope: 'app' })).toMatchObject({
       mnemonic: IMPORTED,
@@ -109,19 +112,19 @@ describe('the mnemonic', () => {
     expect(ring.storageKey({}).key).toBe(bytesToHex(storageKey(IMPORTED)))
   })
 
-  test('that is imported is not served in another length', () => {
+  test('an imported mnemonic is not served with another word count', () => {
     const ring = ringOf(identity(sealed(IMPORTED)))
     expect(refusalOf(() => ring.mnemonic({ scope: 'app', words: 24 }))).toMatchObject({
       code: 'REQUEST_INVALID',
     })
   })
 
-  test('in the public environment is no secret and is not used', () => {
+  test('a mnemonic in the public environment is ignored', () => {
     const open: ReleaseEnvironment = new Map([['MNEMONIC', { value: IMPORTED, sealed: false }]])
     expect(ringOf(identity(open)).mnemonic({ scope: 'app' }).source).toBe('derived')
   })
 
-  test('that is invalid is refused instead of being replaced by another one', () => {
+  test('an invalid imported mnemonic is refused, with no fallback to a derived one', () => {
     const broken = IMPORTED.replace('about', 'abandon')
     const ring = ringOf(identity(sealed(broken)))
     const refusal = refusalOf(() => ring.mnemonic({ scope: 'app' }))
@@ -130,7 +133,7 @@ describe('the mnemonic', () => {
     expect(refusalOf(() => ring.addresses({ count: 1, start: 0 }))).toEqual(refusal)
   })
 
-  test('of a scope is always derived for that scope, even if the app imports one', () => {
+  test('a scoped mnemonic is derived even if the app imports one', () => {
     const ring = ringOf(identity(sealed(IMPORTED)))
     const other = ring.mnemonic({ scope: 'instance:a' })
     expect(other.source).toBe('derived')
@@ -141,7 +144,7 @@ describe('the mnemonic', () => {
 describe('keys', () => {
   const ring = ringOf(identity())
 
-  test('differ by algorithm, path and scope, and are deterministic', async () => {
+  test('keys differ by algorithm, path and scope, and are deterministic', async () => {
     const asked = [
       ring.key({ algorithm: 'secp256k1', path: 'a', scope: 'app' }),
       ring.key({ algorithm: 'p256', path: 'a', scope: 'app' }),
@@ -157,7 +160,7 @@ describe('keys', () => {
     expect(again.privateKey).toBe(all[4])
   })
 
-  test('for TLS are PEM that Node reads, one for each domain and version', () => {
+  test('TLS keys are P-256 in PEM, and differ by version', () => {
     const first = ring.tlsKey({ kind: 'tls', domain: 'a.example', version: 0 })
     const second = ring.tlsKey({ kind: 'tls', domain: 'a.example', version: 1 })
     expect(first.privateKey).not.toBe(second.privateKey)
@@ -169,7 +172,7 @@ describe('keys', () => {
     )
   })
 
-  test('for TLS need a domain, for ACME they take none', () => {
+  test('a TLS key requires a domain, and an ACME account key refuses one', () => {
     expect(refusalOf(() => ring.tlsKey({ kind: 'tls', version: 0 }))).toMatchObject({
       details: { path: 'domain' },
     })
@@ -178,7 +181,7 @@ describe('keys', () => {
     ).toMatchObject({ details: { path: 'domain' } })
   })
 
-  test('for storage follow the published labels', () => {
+  test('storage keys are derived with the published labels', () => {
     expect(ring.storageKey({ name: 'db' }).key).toBe(
       bytesToHex(
         deriveKey(
@@ -190,7 +193,7 @@ describe('keys', () => {
     )
   })
 
-  test('and all other responses match the schemas of openapi.json', async () => {
+  test('keyring responses match the schemas of openapi.json', async () => {
     const fits = (schema: { parse(value: unknown): unknown }, value: unknown) =>
       expect(schema.parse(value)).toEqual(value)
     fits(responseSchemas.GetMnemonic, ring.mnemonic({ scope: 'app' }))
@@ -230,7 +233,7 @@ describe('the environment of the release', () => {
     })
   })
 
-  test('may be empty in either part', () => {
+  test('the public and the sealed environment may be empty', () => {
     expect(open('', '').size).toBe(0)
     expect(open(seal({}), ' ').size).toBe(0)
   })
@@ -258,11 +261,11 @@ describe('the environment of the release', () => {
       () => open('', `{"A":"${'x'.repeat(1_100_000)}"}`),
       'RELEASE_INVALID',
     ],
-  ])('with %s is refused', (_, action, code) => {
+  ])('an environment with %s is refused', (_, action, code) => {
     expect(refusalOf(action)).toMatchObject({ code })
   })
 
-  test('never appears in a refusal', () => {
+  test('an error does not quote the sealed environment', () => {
     expect(JSON.stringify(refusalOf(() => open(seal('hunter2'), '')))).not.toContain('hunter2')
   })
 })

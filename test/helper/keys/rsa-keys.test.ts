@@ -42,7 +42,7 @@ function withResolvers<T>() {
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
 describe('RSA keys', () => {
-  test('are generated with bounded concurrency and a bounded queue', async () => {
+  test('RSA keys are generated with bounded concurrency and a bounded queue', async () => {
     const { started, search } = fakeSearches()
     const rsa = createRsaKeys({ width: 2, search })
     const first = Array.from({ length: 18 }, (_, i) => rsa.make({ seed: seedOf(i), bits: 2048 }))
@@ -71,7 +71,7 @@ describe('RSA keys', () => {
     expect(await late).toEqual(pairOf(99))
   })
 
-  test('are cached, and generated once for concurrent requests; a failure is not cached', async () => {
+  test('RSA keys are cached, and generated once for concurrent requests; a failure is not cached', async () => {
     const { started, search } = fakeSearches()
     const rsa = createRsaKeys({ width: 2, search })
     const both = [1, 2].map(() => rsa.make({ seed: seedOf(7), bits: 3072 }))
@@ -93,7 +93,7 @@ describe('RSA keys', () => {
     expect(await again).toEqual(pairOf(8))
   })
 
-  test('end with the helper: generation stops, queued requests fail, keys are overwritten', async () => {
+  test('shutdown stops RSA key generation, fails queued requests and wipes the keys', async () => {
     const { started, search } = fakeSearches()
     const rsa = createRsaKeys({ width: 1, search })
     const done = rsa.make({ seed: seedOf(1), bits: 2048 })
@@ -117,7 +117,7 @@ describe('RSA keys', () => {
   })
 })
 
-describe('the real search', () => {
+describe('real RSA key generation', () => {
   type RsaCase = { appKey: string; scope: string; bits: 2048 | 3072 | 4096; path: string }
   const [known] = readCases<RsaCase & { expect: { modulus: string } }>('derivation/rsa.json')
 

@@ -45,7 +45,7 @@ it.each([
   ['upper case', texts[0]?.toUpperCase() ?? ''],
   ['a short key', bech32.encodeFromBytes('age', new Uint8Array(31).fill(9))],
   ['a point of low order', bech32.encodeFromBytes('age', new Uint8Array(32))],
-])('%s is no recipient', (_, text) => expect(isRecipient(text)).toBe(false))
+])('%s is not a valid age recipient', (_, text) => expect(isRecipient(text)).toBe(false))
 
 it('the longest line is one that containerd does not split', () => {
   const piece = { stream: 'f'.repeat(16), offset: 1e14, bytes: Buffer.alloc(MAX_PIECE_BYTES) }
@@ -53,7 +53,7 @@ it('the longest line is one that containerd does not split', () => {
   expect(encryptLine(piece, most).length).toBeLessThan(16 * 1024)
 })
 
-it('a backlog ends a piece with a line, and holds back no output that has none', () => {
+it('a backlog splits output at a line end, and does not hold back an unterminated line', () => {
   const backlog = createBacklog(40)
   backlog.push(Buffer.from('a\nb'))
   expect([0, 1].map(() => String(backlog.take().bytes))).toEqual(['a\n', 'b'])

@@ -194,7 +194,7 @@ function look(options: Look = {}) {
 }
 
 describe('the view of the operators', () => {
-  test('comes from the certified log: key, shares, version, addresses', async () => {
+  test('the master public key, version and threshold come from the certified EpochLog', async () => {
     const members = operators.slice(0, 3)
     await register(members)
     const { output, cluster } = await post({ members })
@@ -210,7 +210,7 @@ describe('the view of the operators', () => {
     expect(view.freshness?.hash).toMatch(/^0x[0-9a-f]{64}$/)
   })
 
-  test('agrees with the pin, or is refused', async () => {
+  test('a master public key that differs from the pin is refused', async () => {
     const members = operators.slice(0, 3)
     await register(members)
     const { cluster } = await post({ members })
@@ -267,7 +267,7 @@ describe('the view of the operators', () => {
     expect(view.tables[0]?.publicShares.size).toBe(3)
   })
 
-  test('does not exist before the first output is active', async () => {
+  test('fails with KEY_NOT_READY until the first DKG output is active', async () => {
     const members = operators.slice(0, 3)
     await register(members)
     await finalise(anvil.url)
@@ -286,7 +286,7 @@ describe('later attempts of one process', () => {
       .map(({ params }) => /"fromBlock":"(0x[0-9a-f]+)"/.exec(JSON.stringify(params))?.[1])
       .map((hex) => BigInt(hex ?? -1))
 
-  test('resume from the last finalized block, and reach the same view as a first attempt', async () => {
+  test('later attempts resume from the last finalized block, and reach the same view as a first attempt', async () => {
     const members = operators.slice(0, 3)
     await register(members)
     const memory: LogMemory = {}
@@ -313,7 +313,7 @@ describe('later attempts of one process', () => {
     }
   })
 
-  test('start over if the cached block is no longer on the chain', async () => {
+  test('later attempts start over if the cached block is no longer on the chain', async () => {
     const members = operators.slice(0, 3)
     await register(members)
     const { output } = await post({ members })
@@ -344,7 +344,7 @@ describe('junk in the EpochLog changes nothing', () => {
     expect((await look()).attestationTime).toBe(output.activateAt)
   })
 
-  test('the right block with a wrong time', async () => {
+  test('an output whose config block has a wrong timestamp is ignored', async () => {
     const members = operators.slice(0, 3)
     await register(members)
     const configBlock = await headBlock()
@@ -492,7 +492,7 @@ describe('a party without a key share cannot choose the key of new pods', () => 
     await passTime()
   }
 
-  test('by registering operators later', async () => {
+  test('operators that register later cannot replace the master key', async () => {
     await register(operators)
     const genuine = await post({ members: operators })
     await passTime()
@@ -512,7 +512,7 @@ describe('a party without a key share cannot choose the key of new pods', () => 
       expect(bytesToHex(view.masterPublicKey)).toBe(pin)
   })
 
-  test('with stolen signing keys, once the set has changed', async () => {
+  test('stolen signing keys cannot replace the master key once the set has changed', async () => {
     await register(operators.slice(0, 3))
     const first = await post({ members: operators.slice(0, 3) })
     await passTime()
@@ -525,7 +525,7 @@ describe('a party without a key share cannot choose the key of new pods', () => 
     expect(key).toBe(bytesToHex(first.cluster.masterPublicKey))
   })
 
-  test('by posting a first output early and registering afterwards', async () => {
+  test('a DKG output posted before one of its members registered is ignored', async () => {
     const [late, ...early] = operators as [Operator, ...Operator[]]
     await register(early)
     await postOrigin(operators, operators)

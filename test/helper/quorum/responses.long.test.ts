@@ -83,7 +83,7 @@ test.each([
   240_000,
 )
 
-test('nor does an authenticated response with any receipt', async () => {
+test('no malformed receipt in an authenticated response fails a round', async () => {
   for (const { name, body } of hostileVariants({ recipient, place: 1 })) {
     const receipt = { record: Buffer.from(body).toString(), proof: new Uint8Array(96) }
     await expectKey(name, { status: 200, body: grantOf(faulty, { receipt }) })
@@ -93,7 +93,7 @@ test('nor does an authenticated response with any receipt', async () => {
 test.each([
   ['with', [table]],
   ['without', []],
-])('nor does any partial key, %s public shares', async (_, tables) => {
+])('no invalid partial key fails a round, %s public shares', async (_, tables) => {
   const other = partialSign(cluster.shareOf(cluster.addresses[1] ?? faulty), APP_ID)
   const firstBytes = [0x00, 0x40, 0x80, 0xa0, 0xc0, 0xe0, 0xff]
   const points = firstBytes.map((first) => Uint8Array.of(first, ...new Uint8Array(47)))

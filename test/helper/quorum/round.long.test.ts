@@ -189,7 +189,7 @@ describe('a mark of one operator', () => {
     return (await runQuorumRound(deps, { ...requestOf(cluster), operators })).marks
   }
 
-  test('is outvoted by t operators that grant without it', async () => {
+  test('one operator’s mark is outvoted by t operators that grant without it', async () => {
     expect(await marksWith(honest(cluster, 3))).toEqual([])
   })
 
@@ -198,7 +198,7 @@ describe('a mark of one operator', () => {
     ['has another release', () => honest(cluster, 3, { publicEnv: '{"B":"2"}' })],
     ['has an invalid partial key', () => honest(makeCluster(4), 3)],
     ['refuses', () => (_, response) => void response.writeHead(403).end()],
-  ])('stays if the last operator %s', async (_, last) => {
+  ])('one operator’s mark stays if the last operator %s', async (_, last) => {
     expect(await marksWith(last())).toEqual(['invented'])
   })
 })
@@ -541,7 +541,7 @@ describe('Byzantine operators are reported and do not stop the round', () => {
 })
 
 describe('the release environment in responses', () => {
-  test('is accepted when t operators return the same one', async () => {
+  test('the environment is accepted when t operators return the same one', async () => {
     const cluster = makeCluster(4)
     const env = { encryptedEnv: 'aa', publicEnv: '{"A":"1"}' }
     const handlers = [0, 1, 2, 3].map((i) =>
@@ -552,7 +552,7 @@ describe('the release environment in responses', () => {
     expect(answer.used).not.toContain(addressOf(cluster, 0))
   })
 
-  test('is refused when valid partial keys come with different environments', async () => {
+  test('the environment is refused when valid partial keys come with different environments', async () => {
     const cluster = makeCluster(4)
     const handlers = [0, 1, 2, 3].map((i) =>
       honest(cluster, i, { publicEnv: i < 2 ? '{"A":"1"}' : '{"A":"2"}' }),
@@ -560,7 +560,7 @@ describe('the release environment in responses', () => {
     await expect(ask(cluster, { handlers })).rejects.toMatchObject({ code: 'OPERATORS_DISAGREE' })
   })
 
-  test('is not accepted from operators that do not authenticate it', async () => {
+  test('the environment is not accepted from operators that do not authenticate it', async () => {
     const cluster = makeCluster(3)
     const handlers = [0, 1, 2].map((i) => honest(cluster, i, GO))
     const refusals = await refusalsOf(ask(cluster, { handlers, tables: [] }))
@@ -569,7 +569,7 @@ describe('the release environment in responses', () => {
     )
   })
 
-  test('is taken from the chain if operators do not authenticate it, and their marks are ignored', async () => {
+  test('the environment is taken from the chain if operators do not authenticate it, and their marks are ignored', async () => {
     const cluster = makeCluster(3)
     const lies = { encryptedEnv: 'aa', publicEnv: '{"A":"1"}', marks: ['report-data-v1'] }
     const handlers = [0, 1, 2].map((i) => honest(cluster, i, { ...GO, ...(i < 2 ? lies : {}) }))
@@ -586,7 +586,7 @@ describe('an attacker who rewrites all responses of a Go operator set', () => {
     ['a key version', { version: 7 }],
     ['a binding', { binding: 'host_data' }],
     ['marks', { marks: ['his'] }],
-  ])('changes nothing with %s', async (_, changes) => {
+  ])('tampering with %s changes neither the key nor the environment', async (_, changes) => {
     const cluster = makeCluster(3)
     const answer = await askGoSet(cluster, (honest) => ({ ...honest, ...changes }))
     expect(bytesToHex(answer.appKey)).toBe(bytesToHex(cluster.appKey))
@@ -596,7 +596,7 @@ describe('an attacker who rewrites all responses of a Go operator set', () => {
   test.each<[string, () => Partial<SecretsResponse>, string]>([
     ['partial keys', () => ({ encryptedPartialSig: strange() }), 'KEY_MISMATCH'],
     ['the operator', () => ({ operator: `0x${'0f'.repeat(20)}` }), 'QUORUM_NOT_REACHED'],
-  ])('gets nothing for other %s', async (_, changes, code) => {
+  ])('tampering with %s fails the round', async (_, changes, code) => {
     const asking = askGoSet(makeCluster(3), (honest) => ({ ...honest, ...changes() }))
     await expect(asking).rejects.toMatchObject({ code })
   })
@@ -697,7 +697,7 @@ describe('every refusal is recorded and explained', () => {
     if (message !== undefined) expect(refusals[0]?.message).toBe(message)
   })
 
-  test('an address where nobody listens', async () => {
+  test('a closed port is reported as OPERATOR_UNREACHABLE, without its address', async () => {
     const cluster = makeCluster(3)
     const placeholder = createServer()
     const port = await new Promise<number>((resolve) => {

@@ -306,7 +306,7 @@ describe('a pod that matches its release', () => {
 
 describe('a pod that differs from its release is refused by every operator, with the reason', () => {
   test.each(['snp', 'tdx', 'az-snp-vtpm', 'az-tdx-vtpm'] as const)(
-    'other initdata than the machine was launched with (%s)',
+    'initdata that differs from the launch anchor is refused (%s)',
     async (tee) => {
       const launchedWith = new Uint8Array(32).fill(7)
       const codes = await refusalCodes({ tee, launchedWith })
@@ -314,14 +314,14 @@ describe('a pod that differs from its release is refused by every operator, with
     },
   )
 
-  test('another image than the release', async () => {
+  test('an image that differs from the release is refused', async () => {
     const release = makeRelease({ imageDigest: `sha256:${'22'.repeat(32)}` })
     const codes = new Set(await refusalCodes({ release }))
     expect([...codes]).toHaveLength(1)
     expect(['RELEASE_MISMATCH', 'POLICY_TOO_PERMISSIVE']).toContain([...codes][0])
   })
 
-  test('no policy at all', async () => {
+  test('a pod without an agent policy is refused', async () => {
     expect(new Set(await refusalCodes({ policy: '' }))).toEqual(new Set(['POLICY_TOO_PERMISSIVE']))
   })
 })
@@ -371,11 +371,11 @@ describe('a man in the middle who knows all public data', () => {
     ['the whole answer', { answer: forged }],
     ['the question to one without environment', { ask: () => ({ stack_id: APP }) }],
     ['the question to one for another app', { ask: () => ({ app_id: `0x${'0f'.repeat(20)}` }) }],
-  ])('gets nothing for changing %s', async (_, between) => {
+  ])('a man in the middle who changes %s fails the round', async (_, between) => {
     await expect(obtain({ release, between })).rejects.toMatchObject({ code: 'QUORUM_NOT_REACHED' })
   })
 
-  test('has no effect by changing fields that are not read', async () => {
+  test('tampering with unused response fields has no effect', async () => {
     const between = { answer: () => ({ extra_data: 'aaaa', more: 1 }) }
     const { environment } = await obtain({ release, between })
     expect([...environment].map(([name, { value }]) => [name, value])).toEqual([

@@ -38,7 +38,7 @@ async function refusal(
 }
 
 describe('requests', () => {
-  test('without a body use the defaults', async () => {
+  test('requests without a body use the defaults', async () => {
     const { app } = makeApp()
     const response = await app.request('/GetMnemonic', post())
     expect(response.headers.get('cache-control')).toBe('no-store')
@@ -47,7 +47,7 @@ describe('requests', () => {
   })
 
   test.each(['socket', 'loopback'] as const)(
-    'from an SSRF bug get no key from the %s (the socket with allow_socket_get = false)',
+    'SSRF requests get no key from the %s (the socket with allow_socket_get = false)',
     async (carrier) => {
       const { app } = makeApp({ carrier, allowSocketGet: carrier !== 'socket' })
       const headers = { host: 'localhost' }
@@ -64,7 +64,7 @@ describe('requests', () => {
     },
   )
 
-  test('in the deprecated forms get the same response on the socket', async () => {
+  test('requests in the deprecated forms get the same response on the socket', async () => {
     const { app } = makeApp()
     const expected = await (await app.request('/GetAddresses', post('{"count":2}'))).json()
     expect(await (await app.request('/GetAddresses?count=2')).json()).toEqual(expected)
@@ -78,7 +78,7 @@ describe('requests', () => {
     expect((await app.request('/Attest?data=00')).status).toBe(405)
   })
 
-  test('to every endpoint get a response that matches its schema', async () => {
+  test('requests to every endpoint get a response that matches its schema', async () => {
     const { app } = makeApp()
     const paths = {
       GetMnemonic: {},
@@ -102,7 +102,7 @@ describe('requests', () => {
     }
   })
 
-  test('for an RSA key get DER, or OVERLOADED when the queue is full', async () => {
+  test('requests for an RSA key get DER, or OVERLOADED when the queue is full', async () => {
     const seeds: Uint8Array[] = []
     const made = makeApp({
       rsa: {
@@ -153,7 +153,7 @@ describe('requests', () => {
     ['a domain with a slash', '/GetTlsKey', '{"domain":"a/b"}', 400, 'domain'],
     ['a domain of dots', '/GetTlsKey', '{"domain":".."}', 400, 'domain'],
     ['a field where none fits', '/Info', '{"a":1}', 400, ''],
-  ])('with %s are refused, naming the field', async (_, path, body, status, field) => {
+  ])('requests with %s are refused, naming the field', async (_, path, body, status, field) => {
     const { app } = makeApp()
     expect(await refusal(await app.request(path, post(body)))).toEqual({
       status,
@@ -162,7 +162,7 @@ describe('requests', () => {
     })
   })
 
-  test('that are too large, unknown or of another method are refused', async () => {
+  test('an oversized body, an unknown route and a wrong HTTP method are refused', async () => {
     const { app } = makeApp()
     const large = await app.request('/GetKey', post(JSON.stringify({ path: 'x'.repeat(20_000) })))
     expect(await refusal(large)).toMatchObject({ status: 413, code: 'INPUT_TOO_LARGE' })
@@ -176,7 +176,7 @@ describe('requests', () => {
     })
   })
 
-  test('for a prototype name find nothing', async () => {
+  test('a prototype property as a secret name or route gets 404', async () => {
     const { app } = makeApp()
     expect(
       await refusal(await app.request('/GetSecret', post('{"name":"__proto__"}'))),
@@ -189,7 +189,7 @@ describe('requests', () => {
 })
 
 describe('web pages', () => {
-  test('cannot reach the loopback port through DNS rebinding', async () => {
+  test('web pages cannot reach the loopback port through DNS rebinding', async () => {
     const { app } = makeApp({ carrier: 'loopback' })
     const ask = (host: string) => app.request('/GetMnemonic', post('', { host }))
     for (const host of ['127.0.0.1:8007', 'localhost', '[::1]:8007'])
@@ -198,7 +198,7 @@ describe('web pages', () => {
       expect(await refusal(await ask(host))).toMatchObject({ status: 403 })
   })
 
-  test('fail the CORS preflight for the request header', async () => {
+  test('web pages fail the CORS preflight for the request header', async () => {
     const { app } = makeApp({ carrier: 'loopback' })
     const headers = { host: 'localhost', origin: 'http://evil.example' }
     const preflight = await app.request('/GetMnemonic', { method: 'OPTIONS', headers })
@@ -206,7 +206,7 @@ describe('web pages', () => {
     expect([...preflight.headers.keys()].filter((name) => name.includes('allow-'))).toEqual([])
   })
 
-  test('cannot reach the Unix socket, so it accepts any host name', async () => {
+  test('the Unix socket accepts any host name, because web pages cannot reach it', async () => {
     const { app } = makeApp()
     expect((await app.request('/Version', post('', { host: 'eigenx' }))).status).toBe(200)
   })
@@ -219,7 +219,7 @@ describe('refusals', () => {
     refusals: [{ operator: '0x1', code: 'RELEASE_MISMATCH', message: 'm' }],
   })
 
-  test('of the operators reach the app with every reason', async () => {
+  test('the operators’ refusals reach the app with every reason', async () => {
     const { app } = makeApp({
       identity: {
         get: () => Promise.reject(quorum),
@@ -239,26 +239,23 @@ describe('refusals', () => {
   test.each([
     ['CONTRACT_UNEXPECTED', { contract: 'AllocationManager', call: 'getMembers' }],
     ['OPERATOR_SET_INVALID', { reason: 'empty' }],
-  ] as const)(
-    'because of %s are attributed to the chain, not the helper',
-    async (code, details) => {
-      const reason = new EigenxError(code, 'm', details)
-      const { app } = makeApp({
-        identity: {
-          get: () => Promise.reject(reason),
-          refresh: () => Promise.reject(reason),
-          state: () => ({ status: 'retrying', attempts: 1, code, message: 'm' }),
-          stop: () => {},
-        },
-      })
-      expect(await refusal(await app.request('/GetMnemonic', post()))).toMatchObject({
-        status: 502,
-        code,
-      })
-    },
-  )
+  ] as const)('the chain error %s gets status 502', async (code, details) => {
+    const reason = new EigenxError(code, 'm', details)
+    const { app } = makeApp({
+      identity: {
+        get: () => Promise.reject(reason),
+        refresh: () => Promise.reject(reason),
+        state: () => ({ status: 'retrying', attempts: 1, code, message: 'm' }),
+        stop: () => {},
+      },
+    })
+    expect(await refusal(await app.request('/GetMnemonic', post()))).toMatchObject({
+      status: 502,
+      code,
+    })
+  })
 
-  test('caused by a bug reveal no details', async () => {
+  test('an internal error reveals no details in the response or the log', async () => {
     const { app, logged } = makeApp({
       identity: {
         get: () => Promise.reject(new Error(SECRET)),
@@ -272,7 +269,7 @@ describe('refusals', () => {
     expect(text + logged.join()).not.toContain(SECRET)
   })
 
-  test('and responses are logged without their content', async () => {
+  test('a refusal is logged by its code, without request or response content', async () => {
     const { app, logged } = makeApp()
     await app.request('/GetSecret', post('{"name":"DB"}'))
     await app.request('/GetSecret', post(`{"name":"${SECRET}"}`))
@@ -341,7 +338,7 @@ test('openapi.json names every endpoint', async () => {
 })
 
 describe('the identity', () => {
-  test('is obtained once for all waiting requests', async () => {
+  test('the identity is obtained once for all waiting requests', async () => {
     let attempts = 0
     const holder = createIdentityHolder({
       obtain: async () => {
@@ -356,7 +353,7 @@ describe('the identity', () => {
     expect(a.appKey.every((byte) => byte === 0)).toBe(true)
   })
 
-  test('is retried with backoff, and the last error is reported meanwhile', async () => {
+  test('obtaining the identity is retried with backoff, and the last error is reported meanwhile', async () => {
     const states: HolderState[] = []
     let attempts = 0
     const holder = createIdentityHolder({
@@ -375,7 +372,7 @@ describe('the identity', () => {
     holder.stop()
   })
 
-  test('can be refreshed: new values, the same key, and one round for concurrent calls', async () => {
+  test('a refresh updates the environment, keeps the key, and merges concurrent calls', async () => {
     const found = [makeIdentity()]
     let attempts = 0
     const holder = createIdentityHolder({
@@ -397,7 +394,7 @@ describe('the identity', () => {
     expect(first.appKey.every((byte) => byte === 0)).toBe(true)
   })
 
-  test('stays as it is when a refresh is refused, or comes too soon', async () => {
+  test('the identity is unchanged if a refresh is refused or comes too soon', async () => {
     const answers = [async () => makeIdentity(), () => Promise.reject(new Error('refused'))]
     const obtain = () => answers.shift()?.() ?? Promise.reject(new Error('asked too often'))
     const holder = createIdentityHolder({ obtain, freshMs: 0 })
@@ -412,7 +409,7 @@ describe('the identity', () => {
     patient.stop()
   })
 
-  test('that arrives after shutdown is wiped', async () => {
+  test('an identity that arrives after shutdown is wiped', async () => {
     const identity = makeIdentity()
     let deliver: (identity: AppIdentity) => void = () => {}
     const holder = createIdentityHolder({

@@ -259,7 +259,7 @@ describe('a running helper', () => {
 })
 
 describe('the socket path', () => {
-  test('left by a crash is taken over', async () => {
+  test('a stale socket left by a crash is replaced', async () => {
     const first = await serve({})
     const path = first.socketPath
     // A socket file without anybody behind it, as after SIGKILL.
@@ -274,7 +274,7 @@ describe('the socket path', () => {
     expect(await createClient({ endpoint: second.socketPath }).isReachable()).toBe(true)
   })
 
-  test('is refused if it is in use, not a socket, in a world-writable folder or too long', async () => {
+  test('a socket path is refused if it is in use, not a socket, in a world-writable folder or too long', async () => {
     const helper = await serve({})
     const file = join(folder, 'file')
     await writeFile(file, 'x')
@@ -306,7 +306,7 @@ describe('the configuration', () => {
     ['has a broken eigenx.toml', initdataToml('app_id = 1\n'), 'CONFIG_INVALID'],
     ['is too large', 'x'.repeat(8 * 1024 * 1024 + 1), 'INPUT_TOO_LARGE'],
     ['is binary', new Uint8Array(1000), 'INITDATA_INVALID'],
-  ])('that %s stops the start', async (what, content, code) => {
+  ])('the helper does not start if its initdata file %s', async (what, content, code) => {
     const initdata = join(folder, 'initdata')
     if (what !== 'is missing') await writeFile(initdata, content)
     await expect(serve({ initdata })).rejects.toMatchObject({ code })

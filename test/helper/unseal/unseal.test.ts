@@ -49,7 +49,7 @@ describe('the request on stdin', () => {
     ['a key that is a number', utf8ToBytes('{"key":1}'), 'REQUEST_INVALID'],
     ['an endless key', utf8ToBytes(`{"key":"${'x'.repeat(600)}"}`), 'REQUEST_INVALID'],
     ['too much', new Uint8Array(70_000), 'INPUT_TOO_LARGE'],
-  ])('with %s is refused', (_, bytes, code) => {
+  ])('an unseal request with %s is refused', (_, bytes, code) => {
     expect(refusalOf(() => parseUnsealRequest(bytes))).toMatchObject({ code })
   })
 })
@@ -156,12 +156,12 @@ describe('the cache', () => {
     ['without values', textOf(undefined)],
     ['with values that are not texts', textOf([['A', 1]])],
     ['with a value that has no name', textOf([['A']])],
-  ])('that is %s is a cache miss', async (_, text) => {
+  ])('an invalid cache file (%s) is a cache miss', async (_, text) => {
     await writeFile(file(), text, { mode: 0o600 })
     expect(await (await open()).read()).toBeUndefined()
   })
 
-  test('that others can read, or that is a symlink, is ignored', async () => {
+  test('a cache file that others can read, or that is a symlink, is ignored', async () => {
     const text = textOf([['A', '1']])
     await writeFile(file(), text, { mode: 0o644 })
     expect(await (await open()).read()).toBeUndefined()
@@ -181,14 +181,14 @@ describe('the cache', () => {
     return done
   }
 
-  test('is not locked for ever by a process that died, even before it wrote its id', async () => {
+  test('the cache lock of a dead process is broken, even if it holds no PID', async () => {
     const dead = spawn(process.execPath, ['-e', ''])
     await new Promise((resolve) => dead.once('exit', resolve))
     expect(await taken(`${dead.pid} 1`)).toBe('done')
     expect(await taken('')).toBe('done')
   })
 
-  test('is not locked by a new process that reuses the id of a dead one', async () => {
+  test('a stale cache lock is broken although its PID was reused', async () => {
     expect(await taken(`${process.pid} 1`)).toBe('done')
   })
 
@@ -208,7 +208,7 @@ describe('the cache', () => {
     expect(await readdir(folder)).toEqual([])
   })
 
-  test('in a folder that others may write to is refused', async () => {
+  test('a world-writable cache folder is refused', async () => {
     const { chmod } = await import('node:fs/promises')
     await chmod(folder, 0o777)
     await expect(open()).rejects.toMatchObject({ code: 'CONFIG_INVALID' })

@@ -207,7 +207,7 @@ it('closing stops new containers first, and removes no device that one still use
 })
 
 describe('the guest’s disks', () => {
-  it('offer nothing for formatting that is in use, empty or no whole disk', async () => {
+  it('the disk scan skips busy disks, zero-size disks and partitions', async () => {
     boot()
     plug('vda', {}, { error: 'EBUSY' })
     plug('vdb', { size: '0' })
@@ -224,13 +224,16 @@ describe('the guest’s disks', () => {
   it.each([
     [{ error: 'EIO' }, 'EIO'],
     [{ isShort: true }, 'read only'],
-  ])('never hide a volume, or show it as blank, after %j', async (claim, message) => {
-    boot({}, claim)
-    plug('sdb')
-    await expect(readUnusedDisks()).rejects.toThrow(message)
-  })
+  ])(
+    'the disk scan fails on %j instead of skipping the disk or reporting it blank',
+    async (claim, message) => {
+      boot({}, claim)
+      plug('sdb')
+      await expect(readUnusedDisks()).rejects.toThrow(message)
+    },
+  )
 
-  it('show when the disk below the volume is gone, or was plugged in again', () => {
+  it('detects that the volume’s disk was detached or plugged in again', () => {
     boot()
     plug('sdb')
     const before = observe()

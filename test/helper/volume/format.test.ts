@@ -58,7 +58,7 @@ describe('the committed disk of format 1', () => {
     expect(image.subarray(MIB / 2, MIB / 2 + 124)).toEqual(image.subarray(0, 124))
   })
 
-  it('is mapped by fixed tables', () => {
+  it('the dm-integrity and dm-crypt tables are stable', () => {
     expect(integrityTable('/dev/sda', 800)).toBe(
       '0 800 integrity /dev/sda 2048 48 J 2 block_size:4096 fix_padding\n',
     )

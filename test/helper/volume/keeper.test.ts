@@ -89,7 +89,7 @@ describe('helper volume', () => {
     expect(pod.reports).toEqual([{ state: 'waiting' }, { state: 'open' }])
   })
 
-  it('does not take Kata’s initdata disk for a claim', async () => {
+  it('does not mistake Kata’s initdata disk for a PVC', async () => {
     const pod = setUp()
     pod.plug(Buffer.concat([Buffer.from('initdata'), blank]))
     expect(await pod.run()).toEqual({ state: 'waiting' })

@@ -39,7 +39,7 @@ describe('the volume’s socket', () => {
     expect(existsSync(await start(TABLE, false))).toBe(false)
   })
 
-  it('is for root alone', async () => {
+  it('the volume’s socket has mode 0600', async () => {
     expect(statSync(await start(TABLE, true)).mode & 0o777).toBe(0o600)
   })
 
@@ -106,7 +106,7 @@ describe('the app’s API', () => {
     }
   })
 
-  it('shows a refusal on /health, and the doctor takes it for a fault', async () => {
+  it('/health shows a refused volume, and the doctor reports it as a fault', async () => {
     const volume = { state: 'refused', code: 'not-blank', message: 'why', hint: 'remedy' } as const
     const { app } = makeHelper(identityOf({ ...cluster, appKey }), { volumeStatus: () => volume })
     const health = healthResponse.parse(await (await app.request('/health')).json())

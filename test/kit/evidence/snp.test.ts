@@ -6,7 +6,7 @@ import { refusalOf } from '../errors.ts'
 import { authorityOf, NOW } from '../snp-authority.ts'
 
 describe('a simulated authority', () => {
-  it('is trusted by its own anchors and never by AMD’s', async () => {
+  it('simulated evidence verifies under its own anchors, and not under AMD’s', async () => {
     const authority = await authorityOf('Genoa', 'VLEK')
     const evidence = await authority.issue({ vmpl: 1 })
     expect(verifySnp(evidence, authority.anchors, NOW).claims.vmpl).toBe(1)
@@ -16,7 +16,7 @@ describe('a simulated authority', () => {
     })
   })
 
-  it('of another key set has the same names and other keys', async () => {
+  it('simulated roots of two key sets have the same subject and different keys', async () => {
     const one = (await authorityOf('Milan', 'VCEK', 'default')).certificates.ark
     const other = (await authorityOf('Milan', 'VCEK', 'look-alike')).certificates.ark
     const [a, b] = [new X509Certificate(one), new X509Certificate(other)]

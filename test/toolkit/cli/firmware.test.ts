@@ -61,7 +61,7 @@ describe('image firmware', () => {
     })
   })
 
-  it('stops if the source lacks the place of an edit', () => {
+  it('fails if the text to patch is missing from the source', () => {
     expect(() => changeSource(() => '')).toThrow('0 times')
   })
 })

@@ -60,7 +60,7 @@ describe('a command line', () => {
   })
 })
 
-describe('a set of Go operators, of which the first lies', async () => {
+describe('a set of Go operators, of which the first is Byzantine', async () => {
   await startMcl()
   const polynomial = [11n, 22n, 33n]
   const addresses = ['1', '2', '3', '4'].map((digit): Address => `0x${digit.repeat(40)}`)
@@ -103,14 +103,19 @@ describe('a set of Go operators, of which the first lies', async () => {
   }
   const request = { appId: 'my-app', threshold: 0, adminKey: undefined }
 
-  it.each([undefined, ADMIN])('gives the app key on either route: %#', async (adminKey) => {
-    expect(await requestAppKey(view, { ...request, adminKey })).toEqual(partialSign(11n, 'my-app'))
-  })
+  it.each([undefined, ADMIN])(
+    'recovers the app key with and without an admin key: %#',
+    async (adminKey) => {
+      expect(await requestAppKey(view, { ...request, adminKey })).toEqual(
+        partialSign(11n, 'my-app'),
+      )
+    },
+  )
 
   it.each([
     [2, 'KEY_MISMATCH'],
     [5, 'CONFIG_INVALID'],
-  ])('gives no wrong key with --threshold %i', async (threshold, code) => {
+  ])('fails instead of returning a wrong key with --threshold %i', async (threshold, code) => {
     await expect(requestAppKey(view, { ...request, threshold })).rejects.toMatchObject({ code })
   })
 })

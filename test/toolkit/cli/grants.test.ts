@@ -30,14 +30,14 @@ const rowsOf = (...grants: (typeof grant)[]) =>
     [machine, caller, ...marks, ...operators, ...news].join(' '),
   )
 
-test('operators that tell the same of a start stand in one row', () => {
+test('matching grants from several operators are merged into one row', () => {
   const other = { ...grant, operator: 'b', time: '2026-01-02T00:00:01Z' }
   expect(rowsOf(other, grant)).toEqual([
     'mine 10.0.0.1 unvouched-image a b new machine new release',
   ])
 })
 
-test('an operator that helped a thief cannot hide what the others tell', () => {
+test('a Byzantine operator’s record cannot hide a grant that another operator reports', () => {
   const first = { ...grant, time: '2026-01-01T00:00:00Z', recipient: '0x00' }
   const theft = { ...grant, machine: 'another', caller: '192.0.2.1' }
   const lie = { ...grant, operator: 'liar', time: '2026-01-01T23:59:59Z' }
@@ -55,7 +55,7 @@ test('the list is complete from the time when enough operators have a complete r
   expect(completeSinceOfSet(restored.slice(0, 1), 2)).toBeUndefined()
 })
 
-test('an operator of an earlier release vouches only from its oldest grant on', () => {
+test('the record of an operator of an earlier release is complete only since its oldest grant', () => {
   const [empty, used] = [[], [grant]].map((grants) => ({ operator: 'old', grants }))
   expect(
     completeSinceOfSet(
@@ -69,7 +69,7 @@ test('an operator of an earlier release vouches only from its oldest grant on', 
   ])
 })
 
-test('a stranger’s refusal does not hide a pod’s, and cannot write to the terminal', () => {
+test('an unauthenticated client’s refusal does not hide a pod’s, and prints no control characters', () => {
   const pods = {
     time: day(1),
     code: 'X',

@@ -94,13 +94,16 @@ describe('--cmdline', () => {
     expect([result.code, warningsOf(result).join()]).toEqual([0, expect.stringContaining(cause)])
   })
 
-  test.each(['tdx', 'snp --vcpus 1'])('of measure %s refuses the name of a file', async (tee) => {
-    expect(await measure(tee, 'line')).toMatchObject({
-      code: 2,
-      out: [],
-      err: [expect.stringContaining('"$(cat line)"')],
-    })
-  })
+  test.each(['tdx', 'snp --vcpus 1'])(
+    'measure %s refuses a file name as --cmdline',
+    async (tee) => {
+      expect(await measure(tee, 'line')).toMatchObject({
+        code: 2,
+        out: [],
+        err: [expect.stringContaining('"$(cat line)"')],
+      })
+    },
+  )
 })
 
 test('says that firmware alone admits any disk', async () => {

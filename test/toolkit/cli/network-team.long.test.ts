@@ -72,15 +72,18 @@ it('names the file of the keys before it prints a batch that funds them', async 
 it.each([
   ['backup', `--backup-to ${await identityToRecipient(await generateIdentity())}`],
   ['attestation', '--set attestation.minimum_tcb.Genoa={snp=30,microcode=91}'],
-])('a repetition does not drop new settings of [%s]', async (section, flags) => {
-  const { code, said } = await checkout(founded.files).run(`network create ${TEAM} ${flags}`)
-  expect([code, said]).toEqual([2, expect.stringContaining(`other settings in [${section}]`)])
-  const { 'team/operator.toml': before, ...others } = founded.files
-  const project = checkout(others)
-  expect((await project.run(`network create ${TEAM} ${flags}`)).code).toBe(0)
-  expect(project.files['team/operator.toml']).not.toBe(before)
-  expect(operatorsOf(project)).toEqual(operatorsOf(founded))
-})
+])(
+  'repeating network create does not silently drop new settings of [%s]',
+  async (section, flags) => {
+    const { code, said } = await checkout(founded.files).run(`network create ${TEAM} ${flags}`)
+    expect([code, said]).toEqual([2, expect.stringContaining(`other settings in [${section}]`)])
+    const { 'team/operator.toml': before, ...others } = founded.files
+    const project = checkout(others)
+    expect((await project.run(`network create ${TEAM} ${flags}`)).code).toBe(0)
+    expect(project.files['team/operator.toml']).not.toBe(before)
+    expect(operatorsOf(project)).toEqual(operatorsOf(founded))
+  },
+)
 
 const listIn = ({ files }: Checkout, name: string) =>
   [...String(files[name]).matchAll(/^operator = "(\w+)"\nsigning_key = "\1"$/gm)].map(

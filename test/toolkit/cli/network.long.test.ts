@@ -142,7 +142,7 @@ describe('network create', () => {
 })
 
 describe('the owner of a network', () => {
-  it('allows and funds once, and removes nobody whom a reshare needs', async () => {
+  it('network allow is idempotent, and network remove needs --force if too few operators remain', async () => {
     const project = checkout()
     const accounts = [2, 3, 4, 5, 6]
     await project.run(
@@ -167,7 +167,7 @@ describe('the owner of a network', () => {
     )
   })
 
-  it('is told that there is no key yet, and can list guest images meanwhile', async () => {
+  it('before the DKG, commands report KEY_NOT_READY, but guest images can be listed', async () => {
     const value = 'ab'.repeat(48)
     const project = checkout({
       'guest.txt': `\uFEFF[[attestation.measurements]]\r\nvalue = "${value}"\r\nEIGENX_TEE_MEASUREMENTS=${value}\r\n`,
@@ -230,7 +230,7 @@ describe('the owner of a network', () => {
     }
   })
 
-  it('can be a Safe, from the creation on, and hands over in two steps', async () => {
+  it('a Safe can create and own a network, and transfer it in two steps', async () => {
     const safe = await deploySafe(anvil.url, 7)
     const project = checkout()
     for (const command of [
@@ -276,7 +276,7 @@ it('kms doctor fails an operator that is not allowed, or that would refuse every
   expect(await doctor()).toMatch(/no +the app registry/)
 })
 
-it('kms doctor names what the first versions lack, and a finalized block without state', async () => {
+it('kms doctor reports the limits of version 1 contracts, and a finalized block without state', async () => {
   const provider = await startPruningProvider(anvil.url)
   onTestFinished(provider.stop)
   await deployOwnContracts(standIns, [], 1)
@@ -339,7 +339,7 @@ describe.each([1, 2] as const)('an app with a delay in version %i of the registr
     )
   }
 
-  it('of 48 hours is confirmed by the same command, and old pods restart for 24 hours more', async () => {
+  it('an upgrade with a 48-hour timelock is confirmed by the same command, and the old release is served for 24 hours more', async () => {
     const project = await newProject()
     expect((await run(project, 'release publish --delay 48h')).code).toBe(0)
     await prepare(project, 1)
@@ -367,19 +367,22 @@ describe.each([1, 2] as const)('an app with a delay in version %i of the registr
     expect(await served(project)).toEqual([1])
   })
 
-  it.runIf(version === 2)('is waited for within --timeout, and a rollback waits too', async () => {
-    const project = await newProject()
-    await run(project, 'release publish --delay 2s')
-    await prepare(project, 1)
-    expect((await run(project, 'release upgrade --timeout 60')).code).toBe(0)
-    expect((await run(project, 'release upgrade --delay 1h')).code).toBe(0)
-    expect((await run(project, 'release rollback --timeout 60')).code).toBe(1)
-    await pass(HOUR)
-    expect((await run(project, 'release rollback')).code).toBe(0)
-    expect(await served(project)).toEqual([0, 1])
-  })
+  it.runIf(version === 2)(
+    'an upgrade waits out a short timelock, and a rollback is timelocked too',
+    async () => {
+      const project = await newProject()
+      await run(project, 'release publish --delay 2s')
+      await prepare(project, 1)
+      expect((await run(project, 'release upgrade --timeout 60')).code).toBe(0)
+      expect((await run(project, 'release upgrade --delay 1h')).code).toBe(0)
+      expect((await run(project, 'release rollback --timeout 60')).code).toBe(1)
+      await pass(HOUR)
+      expect((await run(project, 'release rollback')).code).toBe(0)
+      expect(await served(project)).toEqual([0, 1])
+    },
+  )
 
-  it('withdraws an upgrade and stops at once, and publishes an expired release again', async () => {
+  it('an expired upgrade is published again, and withdrawal, stop and start need no delay', async () => {
     const project = await newProject()
     await run(project, 'release publish --delay 1h')
     await prepare(project, 1)
@@ -400,23 +403,26 @@ describe.each([1, 2] as const)('an app with a delay in version %i of the registr
     ['a rotation, after a raised delay', ['release rotate'], '', '--delay 2h', [1]],
     ['--keep-previous 0, after it expired', [], '--keep-previous 0', '', [1]],
     ['a rotation with a window', ['release rotate'], '--keep-previous 5', '--delay 2h', [1, 0]],
-  ])('keeps the window of %s', async (_, commands, first, second, expected) => {
-    const project = await newProject()
-    await run(project, 'release publish --delay 1h')
-    for (const command of commands) await project.run(command)
-    await prepare(project, 1)
-    // No operator runs here to announce key generations.
-    const features = vi.spyOn(operatorFeatures, 'checkGenerationsServed').mockResolvedValue()
-    onTestFinished(() => features.mockRestore())
-    await run(project, `release upgrade --change-wallet ${first}`)
-    if (second === '') await pass(15 * 24 * HOUR)
-    expect((await run(project, `release upgrade ${second}`)).text).toMatch(/^sent/)
-    await pass(2 * HOUR)
-    expect((await run(project, 'release upgrade')).code).toBe(0)
-    expect(await served(project)).toEqual(expected)
-    await pass(5.1 * HOUR)
-    expect(await served(project)).toEqual([1])
-  })
+  ])(
+    'republishing keeps the previous release’s window: %s',
+    async (_, commands, first, second, expected) => {
+      const project = await newProject()
+      await run(project, 'release publish --delay 1h')
+      for (const command of commands) await project.run(command)
+      await prepare(project, 1)
+      // No operator runs here to announce key generations.
+      const features = vi.spyOn(operatorFeatures, 'checkGenerationsServed').mockResolvedValue()
+      onTestFinished(() => features.mockRestore())
+      await run(project, `release upgrade --change-wallet ${first}`)
+      if (second === '') await pass(15 * 24 * HOUR)
+      expect((await run(project, `release upgrade ${second}`)).text).toMatch(/^sent/)
+      await pass(2 * HOUR)
+      expect((await run(project, 'release upgrade')).code).toBe(0)
+      expect(await served(project)).toEqual(expected)
+      await pass(5.1 * HOUR)
+      expect(await served(project)).toEqual([1])
+    },
+  )
 
   it.runIf(version === 2)(
     'publishes no key generation that operators do not announce',
@@ -432,7 +438,7 @@ describe.each([1, 2] as const)('an app with a delay in version %i of the registr
     },
   )
 
-  it.runIf(version === 2)('takes no release that bypasses it, and no lower delay', async () => {
+  it.runIf(version === 2)('refuses pins that bypass the timelock, and a lower delay', async () => {
     const project = await newProject()
     for (const pins of [
       '',
@@ -506,7 +512,7 @@ describe.each([1, 2] as const)('an app with a delay in version %i of the registr
     expect((await run(project, 'release cancel')).text).toMatch(/^done .*\ndone .*$/)
   })
 
-  it('can belong to a Safe, which hands it over in two steps', async () => {
+  it('a Safe can own a timelocked app, and transfer it in two steps', async () => {
     const safe = await deploySafe(anvil.url, 7)
     const project = await newProject(`--from ${safe.address}`)
     const bySafe = async (command: string): Promise<void> =>

@@ -42,7 +42,7 @@ beforeAll(async () => {
   written = Object.fromEntries([...prepared.files].map(([path, text]) => [path, String(text)]))
 })
 
-test('release prepare writes the document, the policy, the pod and the pins', () => {
+test('release prepare writes the initdata, the policy, the pod and the pins', () => {
   expect(prepared.code).toBe(0)
   expect(Object.keys(written).sort()).toEqual([
     'release/initdata.toml',
@@ -62,7 +62,7 @@ test('release prepare writes the document, the policy, the pod and the pins', ()
 const annotation = () =>
   /cc_init_data: (\S+)/.exec(written['release/pod.yaml'] ?? '')?.[1] ?? 'no annotation'
 
-test('what it writes is acceptable, as policy, as document and as annotation', async () => {
+test('policy explain accepts the prepared policy, initdata and annotation', async () => {
   const all = { ...written, 'release/annotation': annotation() }
   for (const name of ['policy.rego', 'initdata.toml', 'annotation']) {
     const { code, out } = await runCli(['policy', 'explain', `release/${name}`], all)
@@ -70,13 +70,13 @@ test('what it writes is acceptable, as policy, as document and as annotation', a
   }
 })
 
-test('a document that no pin can help is told so', async () => {
+test('initdata with a forbidden file is reported as refused, pinned or not', async () => {
   const f = `${written['release/initdata.toml']}\n"apf.json" = "{}"\n`
   const { out } = await runCli(['policy', 'explain', 'f'], { f })
   expect(out.at(-1)).toBe('REFUSED for keys, pinned or not')
 })
 
-test('a finished document is described: its pin equals the one that was prepared', async () => {
+test('release prepare computes the same pin from existing initdata', async () => {
   const release: unknown = JSON.parse(written['release/release.json'] ?? '')
   const { code, out } = await runCli(['release', 'prepare', 'a', '--json'], { a: annotation() })
   expect(code).toBe(0)
@@ -84,7 +84,7 @@ test('a finished document is described: its pin equals the one that was prepared
   expect(release).toMatchObject({ publicEnv })
 })
 
-test('a manifest is told from a document, however it is written', async () => {
+test('release prepare distinguishes a manifest from initdata, however it is formatted', async () => {
   const json = JSON.stringify(parseYaml(files['pod.yaml']))
   const argv = ['release', 'prepare', 'p', '--config', 'eigenx.toml']
   expect(await runCli(argv, { ...files, p: json })).toMatchObject({ code: 0 })
@@ -100,7 +100,7 @@ test('a manifest is told from a document, however it is written', async () => {
     expect(await runCli(['release', 'prepare', 'p'], { p })).toMatchObject({ code: 1 })
 })
 
-test('an image without a digest is refused, with the way out', async () => {
+test('an image without a digest is refused, with a hint', async () => {
   const { code, err } = await runCli(['release', 'prepare', 'p'], { p: pod('wallet:latest') })
   expect(code).toBe(2)
   expect(err.join('\n')).toContain('sha256')
@@ -115,7 +115,7 @@ test('an eigenx.toml that pods would refuse is refused, and a missing one explai
   expect([missing.code, missing.err[0]]).toEqual([2, expect.stringContaining('fill in')])
 })
 
-test('operators that read no pin are pointed out', async () => {
+test('release prepare reports PIN_NOT_READ for operators without an EpochLog', async () => {
   const argv = ['release', 'prepare', 'pod.yaml', '--config', 'eigenx.toml', '--json']
   const codes = async (toml: string) => {
     const { out } = await runCli(argv, { ...files, 'eigenx.toml': toml })
@@ -127,13 +127,13 @@ test('operators that read no pin are pointed out', async () => {
   expect(await codes(eigenxToml.replace(/epoch_log.*/, key))).toContain('PIN_NOT_READ')
 })
 
-test('a helper without a digest is refused by its own option, not by a line of the pod', async () => {
+test('the error for a helper image without a digest names --with-helper', async () => {
   const argv = ['release', 'prepare', 'pod.yaml', '--with-helper', 'eigenx-helper:latest']
   const { code, err } = await runCli([...argv, '--config', 'eigenx.toml'], files)
   expect([code, err[0]]).toEqual([2, expect.stringMatching(/^--with-helper: .*sha256/)])
 })
 
-test('a pod whose image nobody tells anything about is refused, with the way out', async () => {
+test('a pod whose image configuration is unavailable is refused, with a hint at --image-config', async () => {
   const argv = ['release', 'prepare', 'pod.yaml', '--config', 'eigenx.toml']
   const { code, out, err } = await runCli(argv, files, { noRegistry: true })
   expect([code, out]).toEqual([1, []])
@@ -152,7 +152,7 @@ test('the configuration of an image fills in what the pod does not say', async (
   expect(String(made.get('release/policy.rego'))).toMatch(/"args": ?\[\s*"\/entry",\s*"run"\s*\]/)
 })
 
-test('a policy that allows everything is refused with exit 1, also in a document', async () => {
+test('a policy that allows everything is refused with exit 1, also in initdata', async () => {
   const rego = 'package agent_policy\ndefault ExecProcessRequest := true\n'
   const document = `version = "0.1.0"\nalgorithm = "sha384"\n[data]\n"policy.rego" = '''\n${rego}'''\n`
   for (const text of [rego, document]) {
@@ -162,7 +162,7 @@ test('a policy that allows everything is refused with exit 1, also in a document
   }
 })
 
-test('a document without a policy is refused: the agent then allows everything', async () => {
+test('initdata without a policy is refused: the agent then allows everything', async () => {
   const document = 'version = "0.1.0"\nalgorithm = "sha384"\n[data]\n"aa.toml" = ""\n'
   expect((await runCli(['release', 'prepare', 'f'], { f: document })).code).toBe(1)
   const { code, out } = await runCli(['policy', 'explain', 'f', '--json'], { f: document })
@@ -173,7 +173,7 @@ test('a document without a policy is refused: the agent then allows everything',
   ])
 })
 
-test('a document that no guest reads gets no pin', async () => {
+test('initdata of an unsupported version is refused', async () => {
   const document =
     'version = "9.9.9"\nalgorithm = "sha256"\n[data]\n"policy.rego" = "package agent_policy"\n'
   const { code, err } = await runCli(['release', 'prepare', 'f'], { f: document })
@@ -185,7 +185,7 @@ test.each([
   ['nothing', ''],
   ['garbage', '\u0000\u0001'],
   ['a bomb of brackets', '['.repeat(100_000)],
-])('%s instead of a document is refused, not a crash', async (_, text) => {
+])('%s instead of initdata is refused without a crash', async (_, text) => {
   const { code, err } = await runCli(['policy', 'explain', 'f'], { f: text })
   expect(code).toBe(1)
   expect(err[0]).toMatch(/^INITDATA_INVALID: /)
@@ -199,7 +199,7 @@ describe('release diff', () => {
   const diff = async (...changes: [string, string][]) =>
     await runCli(['release', 'diff', 'a', 'b'], { a: document([]), b: document(changes) })
 
-  test('names what changed by its place, the old before the new', async () => {
+  test('release diff prints the path of each change, with the old value before the new', async () => {
     const { code, out } = await diff(
       ['--serve', '--debug'],
       ['CAP_KILL', 'CAP_SYS_ADMIN'],
@@ -218,7 +218,7 @@ describe('release diff', () => {
     ])
   })
 
-  test('says that nothing changed, and shows other rules', async () => {
+  test('release diff reports equal initdata, and a changed rule set', async () => {
     expect((await diff()).out).toEqual(['Both let the pod do the same.'])
     const { out } = await diff(['default ', 'default  '])
     expect(out.map((line) => line.replace(/ \(.*/, ''))).toEqual([
@@ -227,7 +227,7 @@ describe('release diff', () => {
     ])
   })
 
-  test('refuses what is no document', async () => {
+  test('release diff refuses a file that is not initdata', async () => {
     const { code, err } = await runCli(['release', 'diff', 'a', 'a'], { a: 'apiVersion: v1' })
     expect([code, err[0]]).toEqual([1, expect.stringMatching(/^INITDATA_INVALID/)])
   })

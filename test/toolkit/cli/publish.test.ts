@@ -100,7 +100,7 @@ async function served(appLine: string) {
 }
 
 describe('a release', () => {
-  it('is published, upgraded, rolled back, and each command can be run again', async () => {
+  it('a release is published, upgraded and rolled back, and each command can be repeated', async () => {
     const app = await newApp()
     const [a, b] = [await prepare('a', app), await prepare('b', app)]
     const first = await run(['release', 'publish'], a)
@@ -147,7 +147,7 @@ describe('a release', () => {
     expect((await run(['release', 'upgrade', '--keep-previous', '0'], a)).out[0]).toMatch(/^done/)
   })
 
-  it('is printed for another wallet, not sent, and waited for once that wallet has sent it', async () => {
+  it('publish --from prints the transaction without sending it, and detects when it was sent', async () => {
     const app = await newApp()
     const files = await prepare('a', app)
     const argv = ['release', 'publish', '--from', devAddress(1)]
@@ -222,7 +222,7 @@ describe('refused before anything is sent:', () => {
     expect(after).toBe(before)
   })
 
-  it('no key', async () => {
+  it('publish without a valid signing key is a usage error', async () => {
     vi.stubEnv('ECLOUD_PRIVATE_KEY', '0x12')
     const { code, err } = await run(['release', 'publish'], await prepare('a', stranger))
     expect([code, err.join()]).toEqual([2, expect.stringContaining('name the account')])

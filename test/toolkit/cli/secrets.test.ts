@@ -46,7 +46,7 @@ test('the master public key of the configuration is the one of these tests', () 
   expect(config).toContain(bytesToHex(publicShareOf(secret)))
 })
 
-test('a secret is sealed to the app, and its line stays when the value changes', async () => {
+test('a secret is sealed to the app, and its reference stays when the value changes', async () => {
   const { run, environment, files } = workplace()
   const first = await run(['set', 'DB_PASSWORD'], 'old password\n')
   expect([first.code, first.said]).toEqual([0, expect.stringContaining('made home/key.json')])
@@ -58,7 +58,7 @@ test('a secret is sealed to the app, and its line stays when the value changes',
   expect(JSON.stringify(written)).not.toMatch(/password|b2xkIHBh|bmV3IHBh/)
 })
 
-test('the key in the release verifies the line, as the hub does', async () => {
+test('the key in the release verifies a sealed reference, as the CDH does', async () => {
   const { run, environment } = workplace()
   const { text } = await run(['set', 'TOKEN'], 'x')
   const [, header = '', payload = '', signature = ''] =
@@ -77,7 +77,7 @@ test('the key in the release verifies the line, as the hub does', async () => {
   })
 })
 
-test('a file is served under its own address, byte for byte', async () => {
+test('a file is served under its KBS resource URI, byte for byte', async () => {
   const { run, environment } = workplace()
   const { text } = await run(['set', 'default/credential/registry'], '{"auths":{}}\n')
   expect(text).toBe('# kbs:///default/credential/registry')
@@ -94,7 +94,7 @@ test('a removed secret is gone, and the others stay', async () => {
   expect((await run(['rm', 'A'])).said).toContain('no secret A')
 })
 
-test('a secret for the app alone is out of reach of the hub, also where it was not before', async () => {
+test('--app-only hides a secret from the CDH, even one that was served before', async () => {
   const { run, environment } = workplace()
   await run(['set', 'TOKEN'], 'x')
   expect((await run(['set', 'TOKEN', '--app-only'], 'x')).text).toMatch(/^# TOKEN.*getSecret/)
@@ -102,7 +102,7 @@ test('a secret for the app alone is out of reach of the hub, also where it was n
   expect(() => served(environment(), 'TOKEN')).toThrow(/no secret/)
 })
 
-test('an imported mnemonic has no line: no container gets it from the hub', async () => {
+test('an imported mnemonic has no sealed reference, and is not served to the CDH', async () => {
   const { run, environment } = workplace()
   const words = `${'test '.repeat(11)}junk`
   expect((await run(['set', 'MNEMONIC'], words)).text).toMatch(/^# MNEMONIC/)
@@ -138,7 +138,7 @@ describe('release prepare with a sealed variable', () => {
     return { run, files, prepare }
   }
 
-  it('sends the guest’s hub and agent to the helper, where the value opens', async () => {
+  it('points the guest’s CDH and Attestation Agent at the helper', async () => {
     const { prepare } = await withLine()
     const { code, files } = await prepare()
     expect(code).toBe(0)
@@ -154,7 +154,7 @@ describe('release prepare with a sealed variable', () => {
     expect([code, out.join()]).toEqual([1, expect.stringContaining('app.env.DB_PASSWORD')])
   })
 
-  it('leaves a value to the key broker that the developer names', async () => {
+  it('does not report an unknown sealed value if --cdh names another KBS', async () => {
     const { run, files, prepare } = await withLine()
     await run(['rm', 'DB_PASSWORD'])
     files['own.toml'] = '[kbc]\nname = "cc_kbc"\nurl = "https://kbs.example.com"\n'
@@ -184,7 +184,7 @@ describe('refused with one line', () => {
     expect(said).toMatch(reason)
   })
 
-  it('secrets of another developer', async () => {
+  it('secrets cannot be set or removed without a key that decrypts them', async () => {
     const { run, files } = workplace()
     await run(['set', 'A'], '1')
     delete files['home/key.json']

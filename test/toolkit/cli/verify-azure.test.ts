@@ -53,7 +53,7 @@ const rootsOf = (name: string) =>
 const reportData = ['--report-data', bytesToHex(REPORT_DATA)]
 
 describe.each(['snp-0.json', 'snp-2.json', 'tdx-0.json', 'tdx-2.json'])('%s', (name) => {
-  it('is accepted with the document in register 8 and the demanded report data', async () => {
+  it('evidence is accepted with the initdata in PCR 8 and the required report data', async () => {
     const { code, json } = await verify(name, 'document', ...rootsOf(name), ...reportData)
     expect(json.refusal).toBeUndefined()
     expect(code).toBe(0)
@@ -69,7 +69,7 @@ describe.each(['snp-0.json', 'snp-2.json', 'tdx-0.json', 'tdx-2.json'])('%s', (n
       expect(names).toContain(wanted)
   })
 
-  it('is refused with another document or report data, or under the vendor’s roots', async () => {
+  it('evidence is refused with other initdata or report data, or under the vendor’s roots', async () => {
     const wrong = ['--report-data', '00'.repeat(64)]
     expect((await verify(name, 'other', ...rootsOf(name))).json.refusal?.code).toBe(
       'INITDATA_MISMATCH',
@@ -82,19 +82,19 @@ describe.each(['snp-0.json', 'snp-2.json', 'tdx-0.json', 'tdx-2.json'])('%s', (n
 })
 
 describe('an Azure VM', () => {
-  it('without a document in register 8 names none', async () => {
+  it('initdata is refused if PCR 8 does not anchor it', async () => {
     const { code, json } = await verify('plain.json', 'document', ...rootsOf('snp'))
     expect(code).toBe(1)
     expect(json.refusal).toMatchObject({ code: 'INITDATA_MISMATCH' })
   })
 
-  it('without Secure Boot is genuine, and gets an advisory', async () => {
+  it('an Azure VM without Secure Boot is accepted with an advisory', async () => {
     const { json } = await verify('unsafe.json', ...rootsOf('snp'))
     expect(json.accepted).toBe(true)
     expect(json.evidence?.advisories.at(-1)).toMatchObject({ id: 'no-secure-boot' })
   })
 
-  it('is shown to people with its registers and what lies below', async () => {
+  it('the text output shows the Secure Boot state and the hardware product', async () => {
     const argv = ['verify', 'snp-2.json', ...rootsOf('snp')]
     const { out } = await runCli(argv, files, { now })
     expect(out.join('\n')).toMatch(/secure boot +true/)

@@ -85,7 +85,7 @@ const SAME = {
 }
 
 describe('verify --config', () => {
-  it('judges evidence of every method in every form, as the operator would', async () => {
+  it('verifies evidence of every method in every form, as the operator would', async () => {
     const tables = '[attestation.tdx]\ncollateral_dir = "collateral"'
     const file = await config('open.toml', `${METHODS}\n${OPEN}`, tables)
     expect(await verdicts(file)).toEqual({
@@ -118,7 +118,7 @@ describe('verify --config', () => {
     })
   })
 
-  it('judges a request up to the chain: what binds its initdata, and its marks', async () => {
+  it('verifies a key request offline, and reports its initdata binding and marks', async () => {
     const file = await config('known.toml', '', KNOWN_IMAGE)
     const request = (await judge(file)).find((verdict) => verdict.file === 'request.json')
     expect(request).toMatchObject({
@@ -130,7 +130,7 @@ describe('verify --config', () => {
     expect(request?.checks.at(-1)?.name).toBe('initdata.image-binds-initdata')
   })
 
-  it('judges as of the given time', async () => {
+  it('--at verifies as of the given time', async () => {
     const file = await config('time.toml', `${METHODS}\n${OPEN}`)
     expect(await verdicts(file, '--at', '2026-08-01')).toMatchObject({
       'tdx-wire.json': 'refused EVIDENCE_INVALID tdx.tcb-info.validity',
@@ -150,7 +150,7 @@ describe('verify --config', () => {
     expect((await verify(file, 'request.json', 'owner.json')).code).toBe(0)
   })
 
-  it('does not go with files that are neither, nor with other sources than the operator’s', async () => {
+  it('an unrecognized file, a missing configuration or a conflicting option is a usage error', async () => {
     const file = await config('usage.toml', '')
     kept['notes.txt'] = 'notes'
     expect((await verify(file, 'notes.txt')).code).toBe(2)

@@ -120,7 +120,7 @@ describe('a NitroTPM document', () => {
     },
   )
 
-  it('alone says what it does not show, and whose root it has', async () => {
+  it('a NitroTPM document without a report gets an advisory, and a non-AWS root is flagged', async () => {
     expect(await verify(`document initdata ${AWS}`)).toMatchObject({
       code: 0,
       trust: expect.stringMatching(/^NOT AWS/),
@@ -138,7 +138,7 @@ describe('a NitroTPM document', () => {
     `report ${AWS}`,
     'document document',
     'aws.pem',
-  ])('is a usage error in: %s', async (line) => {
+  ])('verify %s is a usage error', async (line) => {
     expect(await verify(line)).toMatchObject({ code: 2 })
   })
 })

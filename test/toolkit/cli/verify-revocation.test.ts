@@ -53,7 +53,7 @@ async function verify(...argv: string[]) {
   return { code, refusal: refusal?.code, failed, checks }
 }
 
-test('without a list, the verdict says that none was looked at', async () => {
+test('without a CRL, the revocation check is reported as not applicable', async () => {
   const { code, checks } = await verify('plain.json')
   expect(code).toBe(0)
   const present = checks?.find(({ name }) => name === 'snp.crl.present')
@@ -119,7 +119,7 @@ test.each([
   expect(await verify(...argv)).toMatchObject({ code: 2 })
 })
 
-test('lists count for the processor under an Azure VM too', async () => {
+test('CRLs also apply to the SEV-SNP report of an Azure VM', async () => {
   files['azure.json'] = encodeAzureSnpJson(await (await snpVm()).issue())
   expect(await verify('azure.json', '--crl', 'good')).toMatchObject({ code: 0 })
   expect(await verify('azure.json', '--crl', 'bad')).toMatchObject({

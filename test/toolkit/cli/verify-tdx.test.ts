@@ -84,7 +84,7 @@ test('evidence in each of its forms is accepted under its roots, every check lis
   }
 })
 
-test('a log that is given beside the quote leads to its registers', async () => {
+test('--event-log is replayed against the quote’s four RTMRs', async () => {
   const argv = ['quote.bin', '--event-log', 'ccel.bin', ...folder, ...devnet]
   const { code, json } = await verify(...argv)
   expect([code, json.refusal]).toEqual([0, undefined])
@@ -92,7 +92,7 @@ test('a log that is given beside the quote leads to its registers', async () => 
   expect(replay.filter(({ result }) => result === 'passed')).toHaveLength(4)
 })
 
-test('what is printed names the processor, the collateral, and loudly the roots', async () => {
+test('the text output shows FMSPC, TCB status and collateral expiry, and warns of non-Intel roots', async () => {
   const { out, err } = await runCli(['verify', 'agent.json', ...devnet, ...folder], files, { now })
   expect(out[0]).toBe('!! NOT INTEL: checked against roots from a file on the command line.')
   const text = out.join('\n')
@@ -152,12 +152,12 @@ test.each<[string, string[], string, string | undefined]>([
   expect(json.checks.at(-1)).toMatchObject({ name: check, result: 'failed' })
 })
 
-test.each(['garbage.log', 'cut.log'])('a log that is none (%s) is refused as such', async (log) => {
+test.each(['garbage.log', 'cut.log'])('a malformed event log (%s) is refused', async (log) => {
   const { code, json } = await verify('quote.bin', '--event-log', log, ...folder, ...devnet)
   expect([code, json.accepted, json.refusal?.code]).toEqual([1, false, 'EVIDENCE_MALFORMED'])
 })
 
-test('the document that the launch or the guest names is accepted, and which of them is told', async () => {
+test('initdata bound by MRCONFIGID or report data is accepted, and the binding is reported', async () => {
   const anchored = await verify('initdata.toml', 'wire.json', ...devnet)
   expect([anchored.code, anchored.json.binding]).toEqual([0, 'mr_config_id'])
   const self = await verify('self.json', 'initdata.toml', ...devnet)

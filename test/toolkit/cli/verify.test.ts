@@ -73,7 +73,7 @@ test('without --snp-roots only AMD is trusted', async () => {
   })
 })
 
-test('with --snp-roots the answer says loudly that it is not AMD', async () => {
+test('with --snp-roots the output warns that the roots are not AMD’s', async () => {
   const { json } = await verify('evidence.json', ...devnet)
   expect(json.trust).toMatch(/^NOT AMD/)
   const text = await runCli(['verify', 'evidence.json', ...devnet], files, { now })
@@ -81,7 +81,7 @@ test('with --snp-roots the answer says loudly that it is not AMD', async () => {
   expect(text.out.at(-1)).toBe('ACCEPTED')
 })
 
-test('evidence and the document it was launched with are accepted, in either order', async () => {
+test('evidence and its launch initdata are accepted in either argument order', async () => {
   for (const argv of [
     ['evidence.json', 'initdata.toml'],
     ['initdata.toml', 'evidence.json'],
@@ -91,19 +91,16 @@ test('evidence and the document it was launched with are accepted, in either ord
   }
 })
 
-test('a document that the guest names in REPORT_DATA is accepted, and the weaker binding is told', async () => {
+test('initdata bound only by REPORT_DATA is accepted, and the weaker binding is reported', async () => {
   const { code, json } = await verify('self.json', 'initdata.toml', ...devnet)
   expect([code, json.binding]).toEqual([0, 'report_data'])
 })
 
-test.each([['evidence.json'], ['self.json']])(
-  '%s with another document is refused',
-  async (file) => {
-    const { code, json } = await verify(file, 'other.toml', ...devnet)
-    expect([code, json.refusal?.code]).toEqual([1, 'INITDATA_MISMATCH'])
-    expect(json.checks.at(-1)?.result).toBe('failed')
-  },
-)
+test.each([['evidence.json'], ['self.json']])('%s with other initdata is refused', async (file) => {
+  const { code, json } = await verify(file, 'other.toml', ...devnet)
+  expect([code, json.refusal?.code]).toEqual([1, 'INITDATA_MISMATCH'])
+  expect(json.checks.at(-1)?.result).toBe('failed')
+})
 
 test('a debug guest is refused, and the check that failed is the last one listed', async () => {
   const { code, json } = await verify('debug.json', ...devnet)
@@ -132,7 +129,7 @@ test('a report of another privilege level needs --vmpl', async () => {
   expect((await verify('vmpl1.json', '--vmpl', '1', ...devnet)).code).toBe(0)
 })
 
-test('--report-data demands its 64 bytes', async () => {
+test('--report-data refuses evidence with other report data', async () => {
   const right = bytesToHex(concatBytes(new Uint8Array(32).fill(7), initdata.sha384.subarray(0, 32)))
   const wrong = right.replace('0707', '0708')
   expect((await verify('evidence.json', '--report-data', right, ...devnet)).code).toBe(0)
@@ -140,7 +137,7 @@ test('--report-data demands its 64 bytes', async () => {
   expect([code, json.refusal?.code]).toEqual([1, 'REPORT_DATA_MISMATCH'])
 })
 
-test('--at moves the clock: before the certificates began, nothing is valid', async () => {
+test('evidence is refused if --at precedes the validity of its certificates', async () => {
   const { code, json } = await verify('evidence.json', '--at', '2020-01-01', ...devnet)
   expect([code, json.refusal?.code, json.at]).toEqual([
     1,
@@ -149,7 +146,7 @@ test('--at moves the clock: before the certificates began, nothing is valid', as
   ])
 })
 
-test('a document alone is checked for what its policy admits', async () => {
+test('initdata without evidence is checked for a permissive policy', async () => {
   expect((await verify('initdata.toml')).code).toBe(0)
   files['open.toml'] = stringifyInitdata({
     algorithm: 'sha384',

@@ -40,6 +40,9 @@ test.each([
   ['lists that add up', 'initcall-blacklist=erst_init initcall_blacklist="acpi_init"', false, true],
   ['a NUL', `quiet\0 ${BOTH}`, false, false],
   ['an end that the kernel cuts off', `${'x'.repeat(2040)} ${BOTH}`, false, false],
-])('a command line with %s', (_, line, stopsOnFailedRead, blocksAcpiBytecode) => {
-  expect(reviewCmdlineHardening(line)).toEqual({ stopsOnFailedRead, blocksAcpiBytecode })
-})
+])(
+  'detects the hardening of a kernel command line with %s',
+  (_, line, stopsOnFailedRead, blocksAcpiBytecode) => {
+    expect(reviewCmdlineHardening(line)).toEqual({ stopsOnFailedRead, blocksAcpiBytecode })
+  },
+)

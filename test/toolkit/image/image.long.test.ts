@@ -86,13 +86,13 @@ describe('support for volumes', () => {
       { [`${UNITS}/kata-containers.target.wants/eigenx-volume.path`]: undefined },
       [expect.stringMatching(/does not start/)],
     ],
-  ])('is reported, and never disqualifies a Kata image (%#)', (files, problems) => {
+  ])('volume support is reported, and never disqualifies a Kata image (%#)', (files, problems) => {
     install({ ...STOCK_KATA, ...PROGRAMS })
     expect(check(files)).toMatchObject({ codes: [], problems: [] })
     expect(checkRootfs(root).volumeProblems).toEqual(problems)
   })
 
-  test('is absent from a podVM', () => {
+  test('a podVM has no volume support', () => {
     const { report } = install({ ...STOCK_PODVM, ...PROGRAMS })
     expect(report?.volumeProblems).toEqual(['peer pods cannot have one'])
     expect(root.has(`${UNITS}/eigenx-volume.service`)).toBe(false)
@@ -194,7 +194,7 @@ describe('NitroTPM', () => {
   const pcrUnit = (text: string): Files => dropIn('eigenx-pcr8', text)
   const helperUnit = (line: string): Files => dropIn('eigenx-helper', `[Service]\n${line}`)
 
-  test('is enforced after add-helper, and kept by a run without the option', () => {
+  test('the NitroTPM anchor is enforced after add-helper, and kept by a run without the option', () => {
     const { warnings } = install(STOCK_PODVM, { nitroTpmAttest, anchor: 'none' })
     expect(warnings.join()).toMatch(/tpm2_pcrextend.*tpm2_pcrread/)
     expect(check()).toMatchObject({ codes: [], enforced: ['nitro_tpm'], problems: [] })
@@ -204,7 +204,7 @@ describe('NitroTPM', () => {
     expect(snapshot()).toEqual(first)
   })
 
-  test('the program alone does not enforce it', () => {
+  test('nitro-tpm-attest alone does not enforce the NitroTPM anchor', () => {
     install({ ...STOCK_PODVM, [`${BIN}/nitro-tpm-attest`]: nitroTpmAttest })
     expect(checkRootfs(root, 'nitro_tpm', undefined, CMDLINE).findings).toMatchObject([
       { code: NO_ANCHOR },
@@ -322,7 +322,7 @@ describe('check', () => {
     expect(check(files).problems).toHaveLength(1)
   })
 
-  test('judges guest components on an extension disk by its manifest', async () => {
+  test('checks guest components on an extension disk by its manifest', async () => {
     install({ ...STOCK_KATA, [`${BIN}/attestation-agent`]: undefined })
     const extension = join(folder, 'extension')
     const lines = [

@@ -59,7 +59,7 @@ describe('a base image is refused', () => {
     [/not for x86-64/, () => flipped(BASE, BASE.indexOf('PE\0\0d') + 4)],
     [/self-contained qcow2/, () => flipped(makeQcow2(), 15)],
     [/qcow2 file is compressed/, () => flipped(makeQcow2(), 1032, 0x40)],
-  ])('with %s', (message, base) => {
+  ])('an invalid base image is refused with %s', (message, base) => {
     expect(() => build(base())).toThrow(message)
   })
 
@@ -75,7 +75,7 @@ describe('a base image is refused', () => {
     [/exactly one roothash/, { '.cmdline': 'quiet' }],
     [/exactly one roothash/, withParameters(`roothash=${'0'.repeat(64)}`)],
     [/does not name its partitions/, { '.cmdline': `roothash=${'0'.repeat(64)}` }],
-  ])('with %s', (message, sections) => {
+  ])('a base image with invalid UKI sections is refused with %s', (message, sections) => {
     expect(() => build(baseWith(sections))).toThrow(message)
   })
 })

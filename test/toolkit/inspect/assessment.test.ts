@@ -20,7 +20,7 @@ const withFiles = ({ data }: Initdata, files: Record<string, string>) =>
     Buffer.from(stringifyInitdata({ algorithm: 'sha384', data: { ...data, ...files } })),
   )
 
-test.each(Object.entries(FEATURES))('a pod with %s', (_, feature) => {
+test.each(Object.entries(FEATURES))('assesses a pod with %s', (_, feature) => {
   const { problem, reviews, containers } = toWorkload(workloadOf(feature))
   const overrides = containers.flatMap((container) => reviewOverrides(container, IMAGE) ?? [])
   const shown = JSON.stringify([...reviews, ...overrides].map(({ lines }) => lines))
@@ -37,7 +37,7 @@ test('the pod of the examples needs no review, if each image has its containerâ€
 })
 
 describe('every field is assessed', () => {
-  test('of the policyâ€™s data, of eigenx.toml, and every rule set of ours', () => {
+  test('the assessment covers every key of the policy data and eigenx.toml, and all our rule sets', () => {
     expect(Object.keys(PolicyData.shape).sort()).toEqual(KEYS.eigenx.toSorted())
     expect(Object.keys(Container.shape).sort()).toEqual(KEYS.eigenxContainer.toSorted())
     const ours = KNOWN_RULE_SETS.filter(({ shape, withdrawn }) => shape === 'eigenx' && !withdrawn)
@@ -130,7 +130,7 @@ describe('every field is assessed', () => {
     expect(JSON.stringify([problem, reviews, overrides])).toContain(shown)
   })
 
-  test('any other value is shown, or keeps the release from passing', () => {
+  test('a changed policy value is shown, or keeps the release from passing', () => {
     const change = (part: unknown) => {
       if (typeof part === 'string') return `${part}x`
       if (typeof part === 'number') return part + 1
@@ -203,7 +203,7 @@ describe('eigenx.toml', () => {
     ['another operator set', `${own}operator_set_id = 1\n`, 'failed', 'operators'],
     ['an imported mnemonic', `mnemonic = "imported"\n${own}`, 'unknown', 'needs a review'],
     ['no master key', unpinned, 'unknown', 'needs a review'],
-  ])('that names %s', (_, toml, result, reason) => {
+  ])('assesses an eigenx.toml that names %s', (_, toml, result, reason) => {
     const env = envOf(withFiles(initdataOf(1), { 'eigenx.toml': toml }))
     const row = releaseRow(appOf([env], { trust }))
     expect(row).toMatchObject(says(result, reason))

@@ -119,7 +119,7 @@ test('a pending release shows its changes, and fails if it opens a way to the ke
   ])
 })
 
-test('a pending release names the release that it makes valid again, and is judged with it', () => {
+test('a pending release names the release that it makes valid again, and fails if that one fails', () => {
   const exposed = envOf(first, { EIGENX_TEE_METHODS: 'ecdsa' })
   const app = appOf([exposed, clean], { pending: clean })
   const keeping = (release: Assessed | undefined) =>

@@ -247,7 +247,7 @@ test('a missing VCEK is fetched, else Live is unknown', async () => {
   expect((await resultsOf(changes))[0]).toBe('passed')
 })
 
-test('a required CRL is asked for, and without it Live is unknown', async () => {
+test('a required CRL is requested, and without it Live is unknown', async () => {
   const verify = verifierOf({ require_crl: true, crl_dir: 'crl' })
   expect((await resultsOf({ verify }))[0]).toBe('unknown')
   expect(vendors.requests).toContain('/vcek/v1/Milan/crl')
@@ -267,7 +267,7 @@ test.each<[string, RequestListener, string]>([
   ['over 2 MiB', (_, out) => out.end(Buffer.alloc(2 * 1024 * 1024 + 1)), 'more than'],
   ['garbage', (_, out) => out.end('{"version":1}'), 'unknown format'],
   ['a body that never ends', (_, out) => out.write('{'), 'did not answer'],
-])('%s is no usable response', async (name, handler, reason) => {
+])('reports an unusable response from the app: %s', async (name, handler, reason) => {
   const server = createServer(foreignTls, (request, response) => {
     expect(request.url).not.toBe('/next')
     handler(request, response)
@@ -307,7 +307,7 @@ describe('the handler', () => {
     expect(proveKey).toHaveBeenCalledTimes(3)
   })
 
-  test('tells a stranger nothing about a failure', async () => {
+  test('the handler reveals no details of a failure to the client', async () => {
     const response = await wellKnown({
       ...client,
       attest: () => Promise.reject(new Error('secret')),

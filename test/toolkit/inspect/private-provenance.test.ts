@@ -9,7 +9,7 @@ const [publicBundle, privateBundle] = [
   await closed.attest(digestOf(1)),
 ]
 
-test('every root counts, and one without logs needs only a timestamp', () => {
+test('a bundle verifies under any listed trust root, and a root without logs needs only a timestamp', () => {
   for (const roots of [
     [open.root, closed.root],
     [closed.root, open.root],

@@ -24,7 +24,7 @@ function read(manifests: unknown[], api: number | string = 404) {
 }
 
 test.each([EMPTY, undefined, null, ''])(
-  'the manifest decides about an index entry of the type %j',
+  'a referrer with the artifactType %j is classified by its manifest',
   async (artifactType) => {
     const annotations = { 'dev.sigstore.bundle.predicateType': 'https://spdx.dev/Document' }
     const entries = [

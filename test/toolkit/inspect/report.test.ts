@@ -24,7 +24,7 @@ test.each([
   ['unknown', true, null, 1],
   ['failed', false, null, 1],
 ] as const)(
-  'a row that is %s (required: %s, changes: %s)',
+  'the verdict and exit code follow a row that is %s (required: %s, changes: %s)',
   (result, required, changes, exitCode) => {
     const rows = [row('Control', 'passed', ''), row('Source', result, '', { required })]
     const report = reportOf(rows, changes && [...changes])
@@ -33,7 +33,7 @@ test.each([
   },
 )
 
-test('foreign text stays text in every output', () => {
+test('untrusted text is escaped in JSON, terminal and HTML output', () => {
   const text = '\u001b[2J\n\u009b\u202e"><script>'
   const report = reportOf(
     [row('Release', 'failed', text, { warnings: [text], details: [[text, text]] })],
@@ -45,7 +45,7 @@ test('foreign text stays text in every output', () => {
   expect(renderReport(report)).toContain('&quot;&gt;&lt;script&gt;')
 })
 
-test('a review tells a character from the text of its escape', () => {
+test('a review distinguishes a control character from its literal escape sequence', () => {
   const values = ['\n', '\\n', '\\u{a}', '\\\n']
   const review = reviewOf(
     'Is it safe?',

@@ -212,7 +212,7 @@ describe('under --strict, a mutant changes the verdict or the review’s hash', 
   const pathsOf = (reasons: Record<string, string[]>): string[] =>
     Object.values(reasons).flat().sort()
 
-  test('of the manifest', async () => {
+  test('a mutation of the manifest is detected, except in the listed fields', async () => {
     const mutants = mutate(pod, Object({ shape: { spec: podSpec } }), '')
     expect(await listUnnoticed(base, mutants, (one) => releaseOfPod(one))).toEqual(
       pathsOf({
@@ -229,7 +229,7 @@ describe('under --strict, a mutant changes the verdict or the review’s hash', 
     expect(shown).toContain('PORT=82')
   })
 
-  test('of eigenx.toml', async () => {
+  test('a mutation of eigenx.toml is detected, except in the listed keys', async () => {
     const config = { ...parse(CONFIG), attestation: {} }
     const release = (one: unknown): Env =>
       releaseOfPod(pod, { files: { 'eigenx.toml': stringify(one) } })
@@ -251,7 +251,7 @@ describe('under --strict, a mutant changes the verdict or the review’s hash', 
     )
   })
 
-  test('of the pins and public values', async () => {
+  test('a mutation of a pin or public value is detected, except in the listed pins', async () => {
     const added: Record<keyof typeof PIN_KEYS, string> = {
       initdata: `${base[PIN_KEYS.initdata]},${'a'.repeat(96)}`,
       images: digestOf(9),

@@ -112,7 +112,7 @@ describe('the rows that do not pass (! if that sets the exit code)', () => {
     expect((await judge(...args)).open).toBe(open)
   })
 
-  test('a review is settled by its own hash alone', async () => {
+  test('a review is accepted only by its own hash', async () => {
     const facts = factsOf([COMMAND, COMMAND])
     const { open, reviews } = await judge(facts, { accepted: ['0'.repeat(64)] })
     expect([open, reviews]).toMatchObject([
@@ -135,7 +135,7 @@ describe('a container', () => {
   })
   const pod = { enforcesShapes: true, volumePaths: [] }
 
-  test('that differs from a reviewed one in what it runs needs a new review', () => {
+  test('a change of image, arguments, working directory or exec commands changes the review hash', () => {
     const exec = [['/probe']]
     const changes = [
       {},
@@ -157,13 +157,13 @@ describe('a container', () => {
     '/usr/local',
     '/opt/site-packages',
     '/plugins',
-  ])('with a persistent volume at %s could load what an earlier release wrote', (path) => {
+  ])('a persistent volume at %s is flagged as a volume over code', (path) => {
     const container = plain({ env: ['NODE_PATH=/other:/plugins/a', 'HOME=/data'] })
     const review = reviewAccess(container, { ...pod, volumePaths: [path, '/data'] })
     expect(review?.lines.slice(3)).toEqual([['volume over code', path]])
   })
 
-  test('needs a review if the host fills in a part of the image’s own settings', () => {
+  test('a container needs a review if the host fills in a part of the image’s own settings', () => {
     const boot_values = { X: 'label' }
     const env = IMAGE.env.map((one) => one.replace('--no-warnings', '$(X)'))
     const args = ['node', '$(X)']
@@ -171,13 +171,13 @@ describe('a container', () => {
     expect(reviewOverrides(plain({ boot_values, args }), { ...IMAGE, cmd: args })).toBeDefined()
   })
 
-  test('needs a review for a variable whose shape its rule set does not enforce', () => {
+  test('a container needs a review for a variable whose shape its rule set does not enforce', () => {
     const container = plain({ open_env: ['POD_NAME'], env_shapes: { POD_NAME: 'label' } })
     expect(reviewAccess(container, pod)).toBeUndefined()
     expect(reviewAccess(container, { ...pod, enforcesShapes: false })).toBeDefined()
   })
 
-  test('fails with the operators of another AVS, or as a stack', () => {
+  test('the identity check fails for another AVS, and for a stack id', () => {
     const own = config ?? expect.unreachable()
     const { avs = '', operatorSetId = 0, masterPublicKey } = own.operators
     const expected = { app: APP_ID, chainId: 31337, avs, operatorSetId, masterPublicKey }

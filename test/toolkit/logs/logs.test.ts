@@ -84,7 +84,7 @@ describe('logs', () => {
     })
   })
 
-  it('takes a forged line without a position for a damaged one', async () => {
+  it('a forged log line without a position fails and is not printed', async () => {
     const file = encryptAge(Buffer.from('no position\n'), [readRecipient(recipient)])
     expect(await read(`eigenx-log-v1:${file.toString('base64')}`)).toMatchObject({
       code: 1,
@@ -92,7 +92,7 @@ describe('logs', () => {
     })
   })
 
-  it('fails for logs that are not encrypted, but not for none', async () => {
+  it('exits with 1 for unencrypted logs, and with 0 for empty input', async () => {
     expect([(await read('plain\n')).code, (await read('')).code]).toEqual([1, 0])
   })
 })

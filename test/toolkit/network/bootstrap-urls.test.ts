@@ -18,7 +18,7 @@ it('a file without operator_urls loses no URL', () => {
   })
 })
 
-it('a lasting name outlives the operator that registered it, and is never crowded out', () => {
+it('a lasting bootstrap URL outlives the operator that registered it, and is never evicted', () => {
   const thirty = Array.from({ length: 30 }, (_, index) => String(index))
   let network = addLastingUrls({ network: {} }, ['29'])
   network = replaceOperatorUrls({ network }, thirty)

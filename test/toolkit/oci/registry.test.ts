@@ -107,7 +107,7 @@ function image(layers: readonly { digest: string; mediaType?: string }[]): strin
 }
 
 describe('an image in a registry', () => {
-  it('tells its settings, and its files as the topmost layer has them', async () => {
+  it('reads an image’s configuration, and each file from the topmost layer that has it', async () => {
     const digest = image([
       layer({ 'etc/passwd': 'old', 'etc/group': 'root:x:0:', 'seed/a': '1' }),
       layer({ 'etc/passwd': 'app:x:7:9::/:' }),
@@ -128,7 +128,7 @@ describe('an image in a registry', () => {
     })
   })
 
-  it('tells nothing of its files where its layers are encrypted', async () => {
+  it('reads no files from encrypted layers', async () => {
     scope = 'pull'
     const noise = { digest: keep(Buffer.alloc(2048, 0xa5)) }
     const mediaType = 'application/vnd.oci.image.layer.v1.tar+gzip+encrypted'
@@ -142,13 +142,13 @@ describe('an image in a registry', () => {
     await expect(readImage(unreadable)).rejects.toThrow('not a tar archive')
   })
 
-  it('tells the digest that a tag stands for, without its layers', async () => {
+  it('resolves a tag to its digest without the layers', async () => {
     const digest = image([{ digest: `sha256:${'ab'.repeat(32)}` }])
     blobs.set('v1', blobs.get(digest) ?? Buffer.from(''))
     expect(await readImage({ domain, path: 'acme/app', tag: 'v1' })).toMatchObject({ digest })
   })
 
-  it('is refused where it has another digest, is malformed, or is not there', async () => {
+  it('refuses an image that has another digest, is malformed or is missing', async () => {
     const forged = `sha256:${'cd'.repeat(32)}`
     blobs.set(forged, Buffer.from('{}'))
     const missing = `sha256:${'ef'.repeat(32)}`
@@ -160,7 +160,7 @@ describe('an image in a registry', () => {
       await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toThrow(reason)
   })
 
-  it('does not get the password sent to where others can read it', async () => {
+  it('refuses a token realm without TLS, and a response without a token', async () => {
     const [digest, honest] = [image([]), realm]
     for (realm of ['http://tokens.example/', 'ftp://127.0.0.1/', 'nowhere', ''])
       await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toThrow('without TLS')
@@ -169,14 +169,14 @@ describe('an image in a registry', () => {
     realm = honest
   })
 
-  it('is refused where its description has no end', async () => {
+  it('refuses a manifest above 4 MiB', async () => {
     const digest = keep(Buffer.alloc(4 * 1024 * 1024 + 1, 0x20))
     await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toMatchObject({
       code: 'INPUT_TOO_LARGE',
     })
   })
 
-  it('names a missing login, and is unknown where nobody listens', async () => {
+  it('reports HTTP 401 without a login, and returns nothing for an unreachable registry', async () => {
     const digest = image([])
     vi.stubEnv('DOCKER_CONFIG', join(folder, 'none'))
     await expect(readImage({ domain, path: 'acme/app', digest })).rejects.toThrow('HTTP 401')
@@ -234,7 +234,7 @@ it('retries a truncated layer and a 429, and names a rate limit that lasts', asy
   await expect(passwdOf(own)).rejects.toThrow('HTTP 429')
 })
 
-it('answers a Basic challenge, and keeps the login from the storage that it is redirected to', async () => {
+it('responds to a Basic challenge, and does not forward the login on a redirect', async () => {
   const logins = new Set<unknown>()
   const storage = createServer(({ url = '', headers }, response) => {
     logins.add(headers.authorization)
@@ -305,14 +305,14 @@ describe('the login', () => {
     vi.stubEnv('DOCKER_CONFIG', folder)
   })
 
-  it('comes from a credential helper, which is asked for the host', async () => {
+  it('the login comes from a credential helper, which is queried for the host', async () => {
     configure(
       `read -r host; [ "$1 $host" = "get ${domain}" ] && echo '{"Username":"me","Secret":"s3:cret"}'`,
     )
     expect(await read()).toBeDefined()
   })
 
-  it('comes from DOCKER_AUTH_CONFIG or from the file of Podman', async () => {
+  it('the login comes from DOCKER_AUTH_CONFIG or from the file of Podman', async () => {
     const path = join(configure(undefined, ''), 'auth.json')
     vi.stubEnv('DOCKER_AUTH_CONFIG', auths())
     expect(await read()).toBeDefined()
@@ -328,12 +328,12 @@ describe('the login', () => {
     [`echo '{"Username":"","Secret":""}'`, undefined, 'has no login'],
     ['echo s3:cret; exit 3', undefined, /401\); "docker-credential-ecr-login get" failed$/],
     [undefined, '{"auths":', 'config.json is not the JSON'],
-  ])('is missing for a reason that the refusal names (%#)', async (script, config, cause) => {
+  ])('the error says why the login is missing (%#)', async (script, config, cause) => {
     configure(script, config)
     await expect(read()).rejects.toThrow(cause)
   })
 
-  it('answers a Bearer challenge that follows another, without quotes', async () => {
+  it('responds to an unquoted Bearer challenge that follows a Basic one', async () => {
     intercept = ({ headers }, response) =>
       headers.authorization === undefined &&
       response
@@ -344,7 +344,7 @@ describe('the login', () => {
     expect(await read()).toBeDefined()
   })
 
-  it('is not sent where the target of a redirect asks for it', async () => {
+  it('the login is not sent in response to a challenge from a redirect target', async () => {
     const storage = createServer((_, response) =>
       response.writeHead(401, { 'www-authenticate': `Bearer realm="${realm}"` }).end(),
     ).listen(0, '127.0.0.1')
@@ -364,7 +364,7 @@ describe('the login', () => {
 describe('an image configuration', () => {
   const config = { Entrypoint: ['/entry'] }
   it.each([[{ config }], [config], [{ Config: config }], [[{ Id: 'x', Config: config }]]])(
-    'is read from %j',
+    'an image configuration is read from %j',
     (json) => {
       expect(parseImageConfig(json, 'file').entrypoint).toEqual(['/entry'])
     },
@@ -375,7 +375,7 @@ describe('an image configuration', () => {
     [{ config: { digest: 'sha256:0' }, layers: [] }, 'not the JSON'],
     [{ config, architecture: 'arm64' }, 'linux/arm64'],
     [{ Config: config, Os: 'windows' }, 'windows/amd64'],
-  ])('is not read from %j', (json, cause) => {
+  ])('%j is refused as an image configuration', (json, cause) => {
     expect(() => parseImageConfig(json, 'file')).toThrow(cause)
   })
 })

@@ -110,26 +110,32 @@ describe('a new permission for the host', () => {
     ['container-privileged', capable('SYS_ADMIN')],
     ['blank-volume', VOLUME, CLOSED],
     ['sealed-unguarded', SEALED, GUARDED],
-  ])('needs --allow-host %s, but not in a rollback', async (name, after, before) => {
-    const current = await releaseOf(before)
-    const { flags, changes, release } = await plan(after, current)
-    expect(flags).toEqual([`--allow-host ${name}`])
-    expect(changes.find(({ requires }) => requires)?.detail).toContain('To withhold it')
-    expect(missingFlags(changes, { allowHost: [name] })).toEqual([])
-    expect(missingFlags(changes, { allowHost: ['other'] })).toEqual(flags)
-    expect(
-      missingFlags(planRollback({ current, pending: undefined }, release).changes, {}),
-    ).toEqual([])
-  })
+  ])(
+    'a new host permission needs --allow-host %s, but not in a rollback',
+    async (name, after, before) => {
+      const current = await releaseOf(before)
+      const { flags, changes, release } = await plan(after, current)
+      expect(flags).toEqual([`--allow-host ${name}`])
+      expect(changes.find(({ requires }) => requires)?.detail).toContain('To withhold it')
+      expect(missingFlags(changes, { allowHost: [name] })).toEqual([])
+      expect(missingFlags(changes, { allowHost: ['other'] })).toEqual(flags)
+      expect(
+        missingFlags(planRollback({ current, pending: undefined }, release).changes, {}),
+      ).toEqual([])
+    },
+  )
 
   it.each<[string, Sources, Sources]>([
     ['env-open', open('A', 'B'), open('A')],
     ['env-open', open('A'.repeat(130), 'B'), open('A'.repeat(130))],
     ['host-files', mounts(config('/etc')), mounts(config('/etc/app'))],
-  ])('also needs --allow-host %s if it is wider than before', async (name, wide, narrow) => {
-    expect((await plan(wide, await releaseOf(narrow))).flags).toEqual([`--allow-host ${name}`])
-    expect((await plan(narrow, await releaseOf(wide))).flags).toEqual([])
-  })
+  ])(
+    'a widened host permission needs --allow-host %s, and a narrowed one does not',
+    async (name, wide, narrow) => {
+      expect((await plan(wide, await releaseOf(narrow))).flags).toEqual([`--allow-host ${name}`])
+      expect((await plan(narrow, await releaseOf(wide))).flags).toEqual([])
+    },
+  )
 
   it.each<[string, Sources, Sources?]>([
     ['--allow-logs', { flags: '--allow-logs' }],
@@ -184,7 +190,7 @@ describe('a new permission for the host', () => {
       expect((await plan(sources, current)).flags).toEqual([])
   })
 
-  it('is not hidden by the name of the helper’s sidecar, or by what another container has', async () => {
+  it('a new host permission is detected in a container named like the helper, or if another container has it', async () => {
     const pod = (main: object, other: object) => ({
       app: mounts(config('/srv')).app,
       spec: { containers: [container(main), container({ name: 'other', ...other })] },
@@ -200,7 +206,7 @@ describe('a new permission for the host', () => {
     expect((await plan(pod({}, { ...served, name: 'renamed' }), before)).flags).toEqual([])
   })
 
-  it('is also found against the record of an earlier version', async () => {
+  it('a new host permission is detected against the record of an earlier version', async () => {
     const { flags } = await plan(mounts(config('/etc/app')), older(plain))
     expect(flags).toEqual(['--allow-host host-files'])
     expect((await plan(VOLUME, older(await releaseOf(CLOSED)))).flags).toEqual([
@@ -208,7 +214,7 @@ describe('a new permission for the host', () => {
     ])
   })
 
-  it('is approved once for a pending release, and by --allow-stale for a return', async () => {
+  it('a pending host permission needs no second approval, and a restored one needs --allow-stale', async () => {
     const first = await releaseOf(VOLUME)
     const closed = (await plan(CLOSED, first)).release
     const { flags, changes } = await plan(VOLUME, closed)
@@ -224,14 +230,14 @@ describe('another workload', () => {
   const image = (name: string, version = 2) => ({ app: { image: `${name}@${digest(version)}` } })
   const POSTGRES = { name: 'db', ...image('docker.io/library/postgres') }
 
-  it('needs --replace-app, but not in a rollback', async () => {
+  it('another workload needs --replace-app, but not in a rollback', async () => {
     const { flags, release } = await plan(POSTGRES, plain)
     expect(flags).toEqual(['--replace-app'])
     const { changes } = planRollback({ current: release, pending: undefined }, plain)
     expect(missingFlags(changes, {})).toEqual([])
   })
 
-  it('is not hidden by a sidecar that both have', async () => {
+  it('another workload needs --replace-app even if both have the same sidecar', async () => {
     const withProxy = (app = {}) => ({ spec: { containers: [container(app), SIDECAR] } })
     const { flags } = await plan(
       { name: 'db', ...withProxy(POSTGRES.app) },

@@ -153,7 +153,7 @@ describe('the verifier', () => {
     ])
   })
 
-  it('of a deployment finds a ConfigMap that differs from the release', async () => {
+  it('the drift check finds a ConfigMap that differs from the release', async () => {
     const { files, prepare } = appWith(withFile('released text'))
     await prepare()
     const drift = async () => (await findDrift(readerOf(files), 'release', {})).findings

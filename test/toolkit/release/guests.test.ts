@@ -84,7 +84,7 @@ describe('a release that pins guests', () => {
     ['lists it without enforces_initdata', B.replace('true', 'false')],
     ['lists it without hardened_boot', B],
     ['enables no method that the release allows', METHODS.aws + ENTRIES.aws('b')],
-  ])('is refused if one operator too many %s', (reason, other) => {
+  ])('a pinned guest is refused if one operator too many %s', (reason, other) => {
     const env = { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' }
     expect(assess([HARDENED, HARDENED, HARDENED, other], env)).toEqual({
       warnings: [],
@@ -98,7 +98,7 @@ describe('a release that pins guests', () => {
   it.each([
     ['eigenx-tdx', 'd', METHODS.tdx + ENTRIES.tdx('b')],
     ['aws-snp-nitrotpm', 'b', METHODS.aws + ENTRIES.aws('b')],
-  ])('is checked for %s', (method, digit, text) => {
+  ])('pinned guests are checked against the operators’ policies for %s', (method, digit, text) => {
     const env = { EIGENX_TEE_METHODS: method, EIGENX_TEE_MEASUREMENTS: digit.repeat(96) }
     expect(assess([text, text, text], env).refusal).toBeUndefined()
     expect(assess([text, text, text + ENDED], env).refusal).toBeDefined()
@@ -113,7 +113,7 @@ describe('a release that pins guests', () => {
       { EIGENX_TEE_MEASUREMENTS: `${'a'.repeat(96)},${'b'.repeat(96)}` },
       /1 of 4 .* aaaa/,
     ],
-  ])('is only warned of %s', (_, texts, env, warning) => {
+  ])('a release that pins guests gets only a warning for %s', (_, texts, env, warning) => {
     expect(assess(texts, env)).toEqual({
       warnings: [expect.stringMatching(warning)],
       isConfirmed: texts.every(Boolean) || undefined,

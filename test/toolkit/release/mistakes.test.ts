@@ -9,7 +9,7 @@ import { APP, capitals, checkout, configOf, podOf, WORDS } from './kit.ts'
 const onMainnet = () => checkout({ 'eigenx.toml': configOf(APP).replace('31337', '1') })
 
 describe('a publicly known mnemonic', () => {
-  it('is any of a list of valid ones, and not a random one', () => {
+  it('the publicly known mnemonics are valid and recognized, and a random one is not flagged', () => {
     expect(
       KNOWN_MNEMONICS.filter((words) => !isMnemonic(words) || !isKnownMnemonic(words)),
     ).toEqual([])
@@ -20,7 +20,7 @@ describe('a publicly known mnemonic', () => {
   })
 
   it.each(['MNEMONIC', 'SEED_PHRASE'])(
-    'is not imported as %s, except on a devnet',
+    'a publicly known mnemonic is not imported as %s, except on a devnet',
     async (name) => {
       const file = `PORT=80\n${name}="${WORDS[0]}"\n`
       const [real, local] = [onMainnet(), checkout()]
@@ -33,7 +33,7 @@ describe('a publicly known mnemonic', () => {
     },
   )
 
-  it('can be set by name, and then every release warns of it', async () => {
+  it('secrets set accepts a publicly known mnemonic with a warning, and prepare warns too', async () => {
     const app = onMainnet()
     expect((await app.run('secrets set MNEMONIC', WORDS[1])).said).toContain('publicly known')
     expect(app.secrets().MNEMONIC).toBe(WORDS[1])
@@ -82,7 +82,7 @@ describe('age keys', () => {
   const identity = (byte: number) =>
     bech32.encodeFromBytes('AGE-SECRET-KEY-', new Uint8Array(32).fill(byte)).toUpperCase()
 
-  it('are all tried, and one that is no recipient does not become one', async () => {
+  it('every age identity in a key file is tried, and an unused one is not added as a recipient', async () => {
     const app = checkout({ keys: `# old\r\n${identity(1)}\r\n\r\n${identity(2)}\r\n` })
     const [old, used] = await Promise.all([1, 2].map(identity).map(identityToRecipient))
     await app.run('secrets set A --app-only', 'a')
@@ -96,13 +96,16 @@ describe('age keys', () => {
     [identity(1), 'a private key'],
     ['ssh-ed25519', 'an SSH key'],
     ['age1yubikey1qqqq', 'an age plugin'],
-  ])('that are no recipient are named, and not quoted (%#)', async (given, named) => {
-    const { code, said } = await checkout().run(`secrets add-recipient ${given}`)
-    expect([code, said.includes(named), said.includes(given)]).toEqual([2, true, false])
-  })
+  ])(
+    'add-recipient names the type of an unsupported key without quoting it (%#)',
+    async (given, named) => {
+      const { code, said } = await checkout().run(`secrets add-recipient ${given}`)
+      expect([code, said.includes(named), said.includes(given)]).toEqual([2, true, false])
+    },
+  )
 })
 
-it('a pod that differs only in blank lines is told of Helm 4', async () => {
+it('--check mentions Helm 4 if a pod differs only in blank lines', async () => {
   const pod = (value: string) => podOf(0, `{ name: A, value: ${JSON.stringify(value)} }`)
   const app = checkout({ 'pod.yaml': pod('a\n  b'), blank: pod('a\n\n  b'), other: pod('a\n  c') })
   await app.prepare()

@@ -58,7 +58,7 @@ it('a new volume needs no flag, and the plan says what the host may now do', asy
   expect((await plan({})).volume).toEqual(['add data'])
 })
 
-it('--volume-create=false takes the blank disk from the host, and omitting it shows', async () => {
+it('the plan shows that --volume-create=false revokes the host’s blank-disk permission, and omitting it grants it', async () => {
   const closed = await plan({ options: '--volume-create=false' }, first)
   expect([closed.volume, closed.host]).toEqual([[], [expect.stringMatching(/^remove .*empty vol/)]])
   expect((await plan({}, closed.release)).host).toEqual([
@@ -87,7 +87,7 @@ it('a volume that is only pending is guarded too', async () => {
 it.each<[string, string, RegExp]>([
   ['mount path', podWith('data', '/srv'), /mount paths change/],
   ['owner', podWith('data', '/data', '  securityContext: { fsGroup: 7 }\n'), /0:0 -> 0:7/],
-])('another %s loses nothing, and is shown', async (_, yaml, line) => {
+])('a volume’s changed %s is shown and needs no flag', async (_, yaml, line) => {
   const { volume, flags } = await plan({ yaml }, first)
   expect([volume, flags()]).toEqual([[expect.stringMatching(line)], []])
 })

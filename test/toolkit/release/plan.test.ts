@@ -118,7 +118,7 @@ it('a manifest stays stale after several later releases, and the plan shows both
 })
 
 describe('secrets', () => {
-  it('of a release that cannot be read are replaced only with a flag', async () => {
+  it('the secrets of an unreadable release are replaced only with --replace-secrets', async () => {
     const folder = await readReleaseFolder(readerOf(base.files), 'release')
     const app = { status: 'STARTED', current: undefined, pending: undefined } as const
     expect(show(planPublication(app, folder))).toMatchObject({
@@ -127,7 +127,7 @@ describe('secrets', () => {
     })
   })
 
-  it('of containers go without a flag after "secrets rm" of 30861f9, unless the chain is newer', async () => {
+  it('a container secret removed by "secrets rm" of 30861f9 needs no flag, unless the chain is newer', async () => {
     const variable = await edit(undefined, 'set V')
     const [old, removed] = [await edit(variable), await edit(variable, 'rm V')]
     for (const one of [old, removed]) await dropIndex(one)
@@ -142,7 +142,7 @@ describe('secrets', () => {
       expect((await plan(await edit(old, command), head)).flags).toEqual([])
   })
 
-  it('need no flag for what "secrets set" and "secrets rm" asked for', async () => {
+  it('changes made by "secrets set" and "secrets rm" need no flag', async () => {
     expect(await plan(changedA, first)).toMatchObject({ flags: [], text: '~ secret A app-only' })
     expect(await plan(removedA, first)).toMatchObject({ flags: [], text: '- secret A app-only' })
     expect(await plan(base, first)).toMatchObject({ flags: [], text: '' })
@@ -151,7 +151,7 @@ describe('secrets', () => {
     )
   })
 
-  it('are not reverted, restored or dropped by a checkout that lacks a later change', async () => {
+  it('secrets are not reverted, restored or dropped by a checkout that lacks a later change', async () => {
     const other = await edit(base, 'B=2')
     expect(await plan(other, second)).toMatchObject({
       flags: ['--allow-stale'],
@@ -168,7 +168,7 @@ describe('secrets', () => {
     ])
   })
 
-  it('can be set or removed again and again by a job that commits nothing', async () => {
+  it('a job that commits nothing can set or remove secrets repeatedly without a flag', async () => {
     expect((await plan(await edit(base, 'A=3'), second)).flags).toEqual([])
     expect((await plan(await edit(base, 'rm A'), second)).flags).toEqual([])
     expect(await plan(await edit(base, 'rm A'), withoutA)).toMatchObject({
@@ -182,7 +182,7 @@ describe('secrets', () => {
     )
   })
 
-  it('of an unrelated vault need a flag for each one that goes or changes its delivery', async () => {
+  it('an unrelated vault needs a flag for each secret that it drops or delivers differently', async () => {
     expect((await plan(await edit(undefined, 'A=2', 'B=2'), first)).flags).toEqual([])
     expect((await plan(await edit(undefined, 'set A'), first)).flags).toEqual([
       '--remove-secret A',
@@ -194,13 +194,13 @@ describe('secrets', () => {
     expect(flags).toEqual(['--allow-stale'])
   })
 
-  it('stay removed after a release without any', async () => {
+  it('secrets stay removed after a release without any', async () => {
     const emptied = await plan(empty, second)
     expect(emptied.flags).toEqual(['--remove-secret A', '--remove-secret B'])
     expect((await plan(base, emptied.release)).flags).toEqual(['--allow-stale'])
   })
 
-  it('return to older values in a rollback, which the plan says', () => {
+  it('the plan of a rollback says that it restores older secret values', () => {
     expect(rollBack(second, first)).toMatchObject({
       flags: [],
       text: '~ secret A restores the value of the earlier release',
@@ -213,7 +213,7 @@ describe('secrets', () => {
     expect(rollBack(withoutRecord(first), withoutRecord(first)).text).toBe('')
   })
 
-  it('in the format of 30861f9 replace those of their time without a flag, with or without the key', async () => {
+  it('secrets in the format of 30861f9 replace equally old ones without a flag, with or without the key', async () => {
     const [old, changed, removed] = [await edit(base), await edit(changedA), await edit(removedA)]
     for (const one of [old, changed, removed]) await dropIndex(one)
     const keyless = checkout(committed(changed))
@@ -233,7 +233,7 @@ describe('secrets', () => {
       expect((await plan(folder, unrecorded)).flags).toEqual(['--replace-secrets'])
   })
 
-  it('from "encrypt" need a flag only where listed ones would go', async () => {
+  it('a ciphertext from "encrypt" needs a flag only if it replaces recorded secrets', async () => {
     const external = checkout({ ...empty.files, 'release/encryptedEnv.hex': 'aabb' })
     expect((await plan(external, withoutRecord(first))).flags).toEqual([])
     expect((await plan(external, first)).flags).toEqual(['--replace-secrets'])
@@ -244,7 +244,7 @@ describe('the wallet', async () => {
   const imported = await edit(base, `MNEMONIC=${WORDS[0]}`)
   const withWords = await publish(imported, first)
 
-  it('changes without a flag after "secrets set MNEMONIC" or "secrets rm MNEMONIC"', async () => {
+  it('the wallet changes without a flag after "secrets set MNEMONIC" or "secrets rm MNEMONIC"', async () => {
     expect(await plan(imported, first)).toMatchObject({
       flags: [],
       text: expect.stringMatching(/^~ wallet derived mnemonic -> imported/),
@@ -252,7 +252,7 @@ describe('the wallet', async () => {
     expect((await plan(await edit(imported, 'rm MNEMONIC'), withWords)).flags).toEqual([])
   })
 
-  it('needs --change-wallet if no command named it, or the folder never had the one on chain', async () => {
+  it('a wallet change needs --change-wallet if no command named MNEMONIC, or the folder never had the published one', async () => {
     const fromFile = await edit(base)
     await fromFile.run('secrets import -', `MNEMONIC=${WORDS[0]}`)
     expect((await plan(fromFile, first)).flags).toEqual(['--change-wallet'])
@@ -260,7 +260,7 @@ describe('the wallet', async () => {
       expect((await plan(folder, withWords)).flags).toEqual(['--change-wallet'])
   })
 
-  it('needs it for a rollback, and again for the next upgrade from the same sources', async () => {
+  it('a rollback to another wallet needs --change-wallet, and so does the next upgrade', async () => {
     const { flags, release } = rollBack(withWords, first)
     expect(flags).toEqual(['--change-wallet'])
     expect((await plan(imported, release)).flags).toEqual(['--change-wallet'])
@@ -268,7 +268,7 @@ describe('the wallet', async () => {
     expect(rollBack(another, first).flags).toEqual(['--remove-secret MNEMONIC_1'])
   })
 
-  it('depends on the spelling of app_id', async () => {
+  it('the wallet depends on the spelling of app_id', async () => {
     const spelled = checkout({ 'eigenx.toml': configOf(capitals(APP)) })
     await spelled.prepare()
     const head = await publish(empty)
@@ -290,7 +290,7 @@ describe('the host’s access', async () => {
       .map((kind, at) => `      ${kind}Probe: { exec: { command: [${names[at]}] } }\n`)
       .join('')
 
-  it('is listed when it grows or shrinks, and needs no flag', async () => {
+  it('the plan lists granted and revoked host access to logs, and needs no flag', async () => {
     const logs = await plan(await prepare(0, '', '--allow-logs'), plain)
     expect(logs).toMatchObject({
       flags: [],
@@ -324,7 +324,7 @@ describe('the host’s access', async () => {
 })
 
 describe('a pending release', () => {
-  it('is named when it is confirmed, with all that it changes and no second approval', async () => {
+  it('confirming a pending release shows its changes, and needs no second approval', async () => {
     const pending = await publish(empty, first)
     expect(await plan(empty, first, pending)).toMatchObject({
       flags: [],
@@ -334,7 +334,7 @@ describe('a pending release', () => {
     expect((await plan(base, first, first)).text).toBe('')
   })
 
-  it('is named when it is replaced, and the plan shows the change from the current one', async () => {
+  it('a pending release is named when it is replaced, and the plan shows the change from the current one', async () => {
     expect(await plan(await edit(changedA, 'B=2'), first, second)).toMatchObject({
       flags: [],
       text: expect.stringMatching(/^- release .*\n~ secret A.*\n~ secret B[^\n]*$/),
@@ -350,7 +350,7 @@ describe('a pending release', () => {
     })
   })
 
-  it('approves its losses only if this tool published it', async () => {
+  it('secret removals in a pending release count as approved only if this tool published it', async () => {
     const [pending, next] = [await publish(empty, first), await prepare(1)]
     expect((await plan(next, first, pending)).flags).toEqual([])
     expect((await plan(next, first, withoutRecord(pending))).flags).toEqual([
@@ -359,7 +359,7 @@ describe('a pending release', () => {
     ])
   })
 
-  it('hands its window to a copy, and its lack of one to any replacement', () => {
+  it('a copy of a pending release inherits its window, and any replacement inherits a zero window', () => {
     const at = second.block.timestamp
     const windowOf = (until: number, pending: Release, content: Release) => {
       const publicEnv = {
@@ -389,7 +389,7 @@ describe('a key generation', async () => {
   const back = rollBack(exposed, start).release
   const rotated = await listing([1, 0], 2)
 
-  it('that was dropped is not activated again, also when old releases cannot be read', async () => {
+  it('reactivating a dropped key generation needs --weaken-pin, also if old releases are unreadable', async () => {
     const later = await publish(await prepare(3), back)
     for (const current of [
       back,
@@ -405,12 +405,12 @@ describe('a key generation', async () => {
     expect((await plan(await listing([2, 0], 2), back)).flags).toEqual(['--change-wallet'])
   })
 
-  it('is found in the earlier releases if an older tool rolled back', async () => {
+  it('an exposed key generation is found in the earlier releases if an older tool rolled back', async () => {
     expect((await plan(rotated, start, undefined, [exposed])).flags).toContain(WEAKEN)
     expect((await plan(rotated, start)).text).not.toContain('have held')
   })
 
-  it('is activated by a planned change, or by undoing a rollback', async () => {
+  it('activating a key generation as planned, or by undoing a rollback, needs only --change-wallet', async () => {
     const planned = await plan(rotated, exposed)
     expect(rollBack(planned.release, start).flags).toEqual(['--change-wallet', WEAKEN])
     expect(planned).toMatchObject({
@@ -429,7 +429,7 @@ describe('another app with the same id', async () => {
   const production = await made('aa', 1)
   const head = await publish(production)
 
-  it('replaces this one only with --replace-app', async () => {
+  it('another app with the same id replaces this one only with --replace-app', async () => {
     const staging = await made('bb', 2)
     for (const current of [head, withoutRecord(head)])
       expect((await plan(staging, current)).flags).toEqual(['--replace-app'])
@@ -441,7 +441,7 @@ describe('another app with the same id', async () => {
     expect((await plan(sameWorkload, withoutRecord(head))).flags).toEqual([])
   })
 
-  it('is noticed beside this one, also without an origin', async () => {
+  it('an app with the same id in a sibling folder is detected, also without an origin', async () => {
     const within = (folder: string, { files }: Checkout) =>
       Object.fromEntries(Object.entries(files).map(([path, text]) => [`${folder}/${path}`, text]))
     const files = {

@@ -192,7 +192,7 @@ ${contracts.map((name) => `${name} = "${APP}"`).join('\n')}
     expect([code > 0, written.size, said]).toEqual([true, 0, expect.stringContaining(cause)])
   })
 
-  it('in a rehearsal judges the pins and the class of the file, and changes neither', async () => {
+  it('a rehearsal checks the pins and the RuntimeClass against the network file, and writes nothing', async () => {
     const app = appOf({
       [SETTINGS]: `[pins]\nmeasurements = "${D}"\n[prepare]\nruntime_class = "kata"`,
     })

@@ -107,7 +107,7 @@ it('secrets of another generation are refused until resealed, and each generatio
   expect(opened(app, 0)).toEqual({ MNEMONIC: WORDS[0], MNEMONIC_1: WORDS[1] })
 })
 
-it('the pin goes when the list goes', async () => {
+it('removing key_generations removes its pin', async () => {
   const app = await appWith({}, 'key_generations = [0]\n')
   await app.prepare()
   expect(pinOf(app)).toBe('0')

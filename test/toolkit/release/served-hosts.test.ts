@@ -54,6 +54,9 @@ test.each<[Platform, Settings[], object]>([
     { ...floor('Milan'), ...statuses('UpToDate') },
   ],
   [AZURE, [paravisors('a', 'b'), paravisors('b')], {}],
-])('%s is confirmed if one kind of host suits everybody', (platform, operators, env) => {
-  expect(assess(platform, operators, env).isConfirmed).toBe(true)
-})
+])(
+  '%s is confirmed if one kind of host satisfies the pins and every operator',
+  (platform, operators, env) => {
+    expect(assess(platform, operators, env).isConfirmed).toBe(true)
+  },
+)

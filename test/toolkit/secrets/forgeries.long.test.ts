@@ -50,18 +50,18 @@ for (const [who, attacker] of Object.entries({
       expect((await victim.run('secrets recipients')).out.sort()).toEqual(team)
     }
 
-    it('changes and learns nothing on a machine that knows the team', async () => {
+    it('the forgery is refused or harmless on a machine that knows the team', async () => {
       const victim = withText(current, text)
       const isHarmless = name === 'the version from before the removal, appended'
       expect(await set(victim)).toBe(isHarmless)
       if (isHarmless) await expectUnharmed(victim)
     })
 
-    it('is not published by a job without a key', async () => {
+    it('the forgery is not published by a job without a key', async () => {
       expect(await isPublished(keyless(withText(current, text)))).toBe(false)
     })
 
-    it('fools a new machine only by replacing team lines, and is then not published', async () => {
+    it('the forgery fools a new machine only by replacing team lines, and is then not published', async () => {
       const victim = withText(pull(mate, current), text)
       if (!(await set(victim))) return
       if (name.endsWith('appended')) return expectUnharmed(victim)
@@ -103,7 +103,7 @@ describe('a mutator', async () => {
     }
   }
 
-  it('changes no field of the index unnoticed', () => {
+  it('a mutation of any field of the index is refused', () => {
     const [json = ''] = /\{.*\}/.exec(text) ?? []
     const all = [...mutants(JSON.parse(json))]
     expect([refuses(text), all.length > 60]).toEqual([false, true])
@@ -111,7 +111,7 @@ describe('a mutator', async () => {
       expect(refuses(text.replace(json, JSON.stringify(mutant))), path).toBe(true)
   })
 
-  it('changes or drops no word or line unnoticed', () => {
+  it('a changed or dropped word or line of the secrets file is refused', () => {
     const start = text.indexOf('\n')
     for (const { 0: word, index } of text.slice(start).matchAll(/[^\s=]+|^.+/gm)) {
       const [before, rest] = [text.slice(0, start + index), text.slice(start + index + word.length)]
@@ -122,7 +122,7 @@ describe('a mutator', async () => {
       expect(refuses(text.replace(line, '')), line.slice(0, 40)).toBe(true)
   })
 
-  it('changes no field of an unsigned header so that a job publishes other secrets', async () => {
+  it('no mutation of an unsigned header makes a job publish other secrets', async () => {
     const old = checkout(rich.files)
     await makeUnsigned(old, { recipients: team, storage: '11'.repeat(32) })
     const [encoded = '', ...rest] = textOf(old).split('.')

@@ -76,11 +76,11 @@ describe('a team line', () => {
       'malformed',
     ],
     ['lists 65 recipients', `team ${TIME}${crowd.join('')} app=${scope}`, 'at most 64'],
-  ])('adds no outsider if it %s', (_, line, cause) => {
+  ])('a team line is refused if it %s', (_, line, cause) => {
     expect(parseTeamLine(line, known)).toEqual(expect.stringContaining(cause))
   })
 
-  it('is later than its parents, so that a slow clock cannot hide a removal', () => {
+  it('a team line is dated after its parents, so that a slow clock cannot hide a removal', () => {
     expect(changeTeam([root, invitation], [OWNER], owner, 0).time).toBe(31)
   })
 })
@@ -110,11 +110,11 @@ describe('a version', async () => {
     ['has another ciphertext than its summary', resigned(ciphertext, 'AAAA'), 'damaged'],
     ['shows reviewers another secret', text.replace('secret A', 'secret B'), 'no version has'],
     ['hides a secret from reviewers', text.replace(/^secret A.*/m, ''), 'is not listed'],
-  ])('is refused if it %s', (_, changed, cause) => {
+  ])('a version is refused if it %s', (_, changed, cause) => {
     expect(() => parseSecretsFile(changed, 'file')).toThrow(cause)
   })
 
-  it('opens only for its team, and not after somebody else has signed its ciphertext', async () => {
+  it('a version decrypts only for its team, and not under another author', async () => {
     const [own] = parseSecretsFile(text, 'file').signed
     const open = (change: object, { identity } = owner) =>
       openSigned({ ...Object(own), ...change }, {
@@ -146,13 +146,13 @@ describe('a machine that knows the team', () => {
     expect(findUntrusted(learnTeam(removal, [], again), addedAt(21))).toEqual([MATE])
   })
 
-  it('takes a new file without a member for its removal', () => {
+  it('a new file that omits a member counts as that member’s removal', () => {
     const fresh = learnTeam(restart([OWNER], 40), [], before)
     expect(findUntrusted(fresh, root)).toEqual([MATE])
     expect(fresh).toMatchObject({ former: { [digestOf(MATE)]: 40 }, unsigned: [] })
   })
 
-  it('takes an unsigned file only with all of its keys, no other, and its first members', () => {
+  it('an unsigned file is recognized only with exactly its known keys and original members', () => {
     const keys = [['a', 'b'], ['a'], ['a', 'b', 'c']]
     expect(keys.map((one) => knowsUnsigned(after, root, one))).toEqual([true, false, false])
     expect(knowsUnsigned(after, restart([OWNER], 10), ['a', 'b'])).toBe(false)

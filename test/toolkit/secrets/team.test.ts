@@ -52,7 +52,7 @@ it('the file shows a reviewer its team and which secrets changed', () => {
 })
 
 describe('an outsider', () => {
-  it('appends a version, and no key ever encrypts to it', async () => {
+  it('a version appended by an outsider is refused', async () => {
     const recipients = [owner.key, mate.key]
     const unsigned = await encodeUnsigned(forged, keyIn(other.files), { recipients })
     const fresh = pull(mate, pair)
@@ -60,7 +60,7 @@ describe('an outsider', () => {
     expect(await refusal(withText(fresh, textOf(pair) + replaced))).toContain(`by ${other.key}`)
   })
 
-  it('edits the sealed environment, and nothing is prepared', async () => {
+  it('prepare refuses a sealed environment that an outsider edited', async () => {
     const { ciphertext, summary } = (await vaultIn(pair.files)).index
     const text = textOf(pair)
       .replace(ciphertext, forged.index.ciphertext)
@@ -71,7 +71,7 @@ describe('an outsider', () => {
     })
   })
 
-  it('replaces the root, and is refused by a machine or a chain that knows the team', async () => {
+  it('a team root replaced by an outsider is refused if the machine or the chain knows the team', async () => {
     const victim = withText(pair, replaced)
     expect(await refusal(victim)).toContain(`${other.key} was added by nobody you trust`)
     expect((await victim.prepare()).code).toBe(2)
@@ -83,14 +83,14 @@ describe('an outsider', () => {
     await afterSecrets(victim, `merge --trust \t${other.key}`, 'B=1')
   })
 
-  it('is named on a new machine, and in the plan while the chain records no team', async () => {
+  it('a new machine warns on first use, and the plan names an outsider if the chain records no team', async () => {
     const victim = withText(pull(mate, pair), replaced)
     expect((await victim.run('secrets merge')).said).toMatch(`not used these secrets before`)
     const { lines } = await plan(keyless(victim))
     expect(lines).toContainEqual(expect.stringContaining(`add recipient ${other.key}`))
   })
 
-  it('needs consent to become the first team of an app that has a release', async () => {
+  it('an outsider needs --trust to become the first team of an app that has a release', async () => {
     const empty = checkout({})
     await empty.prepare()
     const { release } = await plan(empty)
@@ -99,7 +99,7 @@ describe('an outsider', () => {
     expect((await plan(pair, release)).flags).toEqual([])
   })
 
-  it('does not get in through a file that must be resealed', async () => {
+  it('resealing a file that an outsider planted needs --trust', async () => {
     const elsewhere = checkout({ ...other.files, 'eigenx.toml': configOf(`0x${'cd'.repeat(20)}`) })
     const planted = await afterSecrets(elsewhere, `add-recipient ${owner.key}`)
     expect(await refusal(withText(pair, textOf(planted)), 'reseal')).toContain('reseal --trust')
@@ -109,7 +109,7 @@ describe('an outsider', () => {
 describe('a removed recipient', async () => {
   const fork = await afterSecrets(pull(leaver, three), 'B=forged')
 
-  it('cannot read later values, and its version is merged only with consent', async () => {
+  it('a removed recipient cannot read later values, and its version is merged only with consent', async () => {
     const merged = pull(mate, removed, fork)
     expect(await refusal(merged, 'merge')).toContain(`has a version by ${leaver.key}`)
     const taken = await afterSecrets(merged, `merge --trust ${leaver.key}`)
@@ -118,7 +118,7 @@ describe('a removed recipient', async () => {
     expect(await valuesOpenedBy(leaver.files, textOf(taken))).toEqual({})
   })
 
-  it('does not come back with an old file, also after a visit to an older branch', async () => {
+  it('a removed recipient does not come back with an old file, also after a visit to an older branch', async () => {
     const visited = await afterSecrets(pull(removed, pair), 'C=1')
     for (const old of [three, fork]) {
       expect(await refusal(pull(visited, old))).toContain(`${leaver.key} was removed`)
@@ -126,13 +126,13 @@ describe('a removed recipient', async () => {
     }
   })
 
-  it('stays removed on chain through a rollback, and through a release without secrets', async () => {
+  it('a removed recipient stays removed on chain through a rollback, and through a release without secrets', async () => {
     const back = planRollback({ current: second, pending: undefined }, first).content
     for (const head of [makeRelease(back), (await plan(other, second)).release])
       expect((await plan(keyless(fork), head)).flags).toContain(`--trust ${leaver.key}`)
   })
 
-  it('is recorded by the next release, even if no value changes', async () => {
+  it('a recipient’s removal is recorded by the next release, even if no value changes', async () => {
     const { lines } = await plan(await afterSecrets(three, `remove-recipient ${leaver.key}`), first)
     expect(lines).toEqual([
       'change secret the same values, encrypted again',
@@ -141,7 +141,7 @@ describe('a removed recipient', async () => {
     expect(removal).toEqual(['change secret A app-only', `remove recipient ${leaver.key}`])
   })
 
-  it('is recorded once after a merge that keeps the published ciphertext', async () => {
+  it('a recipient’s removal is recorded once after a merge that keeps the published ciphertext', async () => {
     const main = await afterSecrets(pull(mate, three), 'B=1')
     const { release: published } = await plan(main, first)
     const branch = await afterSecrets(three, `remove-recipient ${leaver.key}`)
@@ -152,7 +152,7 @@ describe('a removed recipient', async () => {
     expect((await plan(merged, release)).lines).toEqual([])
   })
 
-  it('is no pretext for an outsider to record a team beside the published ciphertext', async () => {
+  it('an outsider’s team needs --trust even if it keeps the published ciphertext', async () => {
     const signer = await signerOf(other.files)
     const team = changeTeam([strangersRoot], [owner.key, other.key], signer, 1)
     const text = await formatSecretsFile(await vaultIn(removed.files), team, signer)
@@ -161,7 +161,7 @@ describe('a removed recipient', async () => {
       expect(flags).toEqual([`--trust ${other.key}`])
   })
 
-  it('can be added again by a member', async () => {
+  it('a removed recipient can be added again by a member', async () => {
     const again = await afterSecrets(pull(mate, removed), `add-recipient ${leaver.key}`, 'B=1')
     await afterSecrets(pull(removed, again), 'C=1')
     expect((await plan(keyless(again), second)).flags).toEqual([])
@@ -223,7 +223,7 @@ describe('a file whose readable lines git has mixed', () => {
     expect(await refusal(fresh, 'merge')).toContain(`has a version by ${leaver.key}`)
   })
 
-  it('gets no root from inside a version', async () => {
+  it('a missing team root is not taken from inside a version', async () => {
     const planted = { ...strangersRoot, author: other.key }
     const text = await formatSecretsFile(forged, planted, await signerOf(other.files))
     expect(await refusal(without(withText(mate, text), 'app='), 'merge')).toContain('is missing')
@@ -245,7 +245,7 @@ it('a checkout without the file of a known app warns of a second team, which can
 describe('honest changes', async () => {
   const added = await afterSecrets(pull(mate, pair), `add-recipient ${other.key}`)
 
-  it('name a new recipient once, and need no flag', async () => {
+  it('a recipient added by a member is announced once, and needs no flag', async () => {
     const own = pull(pair, await afterSecrets(pull(other, added), 'B=1'))
     expect((await own.run('secrets merge')).said).toContain(`${other.key}, added by ${mate.key}`)
     expect((await own.run('secrets merge')).said).not.toContain(other.key)
@@ -255,18 +255,18 @@ describe('honest changes', async () => {
     })
   })
 
-  it('of the team on two branches merge in one step', async () => {
+  it('team changes on two branches merge in one step', async () => {
     const merged = await afterSecrets(pull(removed, removed, added), 'merge')
     expect(await recipientsOf(merged)).toEqual([owner.key, mate.key, other.key].sort())
     expect((await plan(keyless(merged), second)).flags).toEqual([])
     await afterSecrets(pull(added, merged), 'B=1')
   })
 
-  it('of a job that makes a new key and file in every run need no flag', async () => {
+  it('a job that makes a new key and file in every run needs no flag', async () => {
     expect((await plan(await afterSecrets(other, 'A=2'), second)).flags).toEqual([])
   })
 
-  it('sign references with the author’s key, which the file does not hold', async () => {
+  it('references are signed with the author’s key, which the file does not hold', async () => {
     const both = await afterSecrets(pull(mate, await afterSecrets(pair, 'set V')), 'set W')
     const held = JSON.stringify(await vaultIn(both.files)) + textOf(both)
     for (const { signing, storage } of [keyIn(owner.files), keyIn(mate.files)])
@@ -275,7 +275,7 @@ describe('honest changes', async () => {
     expect((await keyless(both).prepare()).code).toBe(0)
   })
 
-  it('stop at a damaged record of the team', async () => {
+  it('a damaged local record of the team is an error', async () => {
     const own = checkout(pair.files)
     for (const path of Object.keys(own.files))
       if (path.startsWith(KNOWN_TEAMS)) own.files[path] = '{'
@@ -294,7 +294,7 @@ describe('an unsigned file', async () => {
   const { release: onChain } = await plan(old)
   const upgraded = await afterSecrets(old, 'C=3')
 
-  it('is published without a flag only if nothing changed, or a personal key verifies it', async () => {
+  it('an unsigned file is published without a flag only if nothing changed, or a personal key verifies it', async () => {
     expect((await plan(keyless(old), onChain)).lines).toEqual([])
     const own = await afterSecrets(owner, 'A=2')
     await makeUnsigned(own)
@@ -307,7 +307,7 @@ describe('an unsigned file', async () => {
     expect((await plan(old)).lines).toContain('add wallet unknown source')
   })
 
-  it('is upgraded to the values that it holds, whatever its header has sealed', async () => {
+  it('an unsigned file is upgraded to the values that it holds, whatever its header has sealed', async () => {
     const { content } = await vaultIn(three.files)
     const text = await encodeUnsigned({ ...forged, content }, keyIn(other.files), { recipients })
     const signed = await afterSecrets(withText(old, text), 'upgrade')
@@ -316,7 +316,7 @@ describe('an unsigned file', async () => {
     expect(lines[0]).toContain('only secrets.jwe itself says')
   })
 
-  it('merges with its upgrade, and two upgrades of it merge', async () => {
+  it('an unsigned file merges with its upgrade, and two upgrades of it merge', async () => {
     for (const branch of [oldBranch, await afterSecrets(pull(mate, oldBranch), 'upgrade')]) {
       const merged = await afterSecrets(pull(upgraded, upgraded, branch), 'merge')
       expect(merged.secrets()).toEqual({ A: '1', B: '2', C: '3' })
@@ -324,7 +324,7 @@ describe('an unsigned file', async () => {
     }
   })
 
-  it('needs consent if its key is unknown, or a removed recipient has it', async () => {
+  it('an unsigned file needs consent if its key is unknown, or a removed recipient has it', async () => {
     const without = await afterSecrets(upgraded, `remove-recipient ${leaver.key}`)
     const hidden = await unsigned(await afterSecrets(three, 'B=2'), '11', [owner.key, mate.key])
     for (const [signed, branch] of [
@@ -348,7 +348,7 @@ describe('an unsigned file', async () => {
     expect(await valuesOpenedBy(leaver.files, textOf(merged))).toEqual({})
   })
 
-  it('is not merged with a line whose author knows only the public signing key', async () => {
+  it('an unsigned file is not merged with a line whose author knows only the public signing key', async () => {
     const { signing, storage } = keyIn(other.files)
     const key = { storage, signing: { ...keyIn(owner.files).signing, d: signing.d } }
     const line = await encodeUnsigned(forged, key, { recipients })
@@ -367,7 +367,7 @@ describe('the line "mnemonic" of eigenx.toml', () => {
   const appWith = (line: string) => checkout({ 'eigenx.toml': `${line}\r\n${configOf(APP)}` })
   const lineOf = ({ files }: Checkout) => String(files['eigenx.toml']).split('\r\n')[0]
 
-  it('follows the wallet if "init" wrote it', async () => {
+  it('a mnemonic setting that "init" wrote follows the wallet’s source', async () => {
     const app = appWith(formatMnemonicLine(false))
     const { said } = await app.run('secrets import -', `MNEMONIC=${WORDS[0]}`)
     expect([lineOf(app), said]).toEqual([
@@ -379,7 +379,7 @@ describe('the line "mnemonic" of eigenx.toml', () => {
     expect(app.files['eigenx.toml']).toContain('key_generations = [1, 0]')
   })
 
-  it('otherwise changes only when the user names MNEMONIC', async () => {
+  it('a mnemonic setting that the user wrote changes only when a command names MNEMONIC', async () => {
     const app = appWith("mnemonic = 'derived' # ours")
     await app.run('secrets import -', `MNEMONIC=${WORDS[0]}`)
     expect((await app.prepare()).said).toContain('has a secret MNEMONIC')

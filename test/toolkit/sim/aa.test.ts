@@ -45,10 +45,10 @@ test.each([
   ['an attester that fails', '/aa/evidence?runtime_data=_w&encoding=base64', 500],
   ['a token', '/aa/token?token_type=kbs', 404],
   ['a resource', '/cdh/resource/default/key/1', 404],
-])('%s is answered as the real agent does', async (_, path, status) => {
+])('%s gets the same status as from the real agent', async (_, path, status) => {
   expect((await ask(path)).status).toBe(status)
 })
 
-test('a POST is answered with 405', async () => {
+test('a POST gets 405', async () => {
   expect((await ask('/aa/evidence?runtime_data=AA', { method: 'POST' })).status).toBe(405)
 })

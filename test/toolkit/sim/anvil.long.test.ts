@@ -27,7 +27,7 @@ describe('a node', () => {
     await anvil.stop()
   })
 
-  it('calls what lies two blocks behind the newest final', async () => {
+  it('the finalized block is two blocks behind the latest', async () => {
     const anvil = await startAnvil()
     await mineBlocks(anvil.url, 5)
     const block = await callNode(anvil.url, 'eth_getBlockByNumber', ['finalized', false])
@@ -98,7 +98,7 @@ describe('a node beside a browser', () => {
     await anvil.stop()
   })
 
-  it('behind the gate serves programs, local pages and extensions, and no website', async () => {
+  it('a gated node serves programs, local pages and extensions, and refuses websites', async () => {
     const { url, stop } = await startAnvil({ gated: true })
     expect(await callNode(url, 'eth_chainId')).toBe('0x7a69')
     for (const origin of ['http://localhost:5173', 'chrome-extension://abc']) {
@@ -122,7 +122,7 @@ describe('a node that cannot start', () => {
     expect(failure.hint).toMatch(/@foundry-rs\/anvil-/)
   })
 
-  it('tells what a failing binary printed', async () => {
+  it('reports a binary that exits at once', async () => {
     await expect(startAnvil({ binary: process.execPath })).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
       message: expect.stringMatching(/ended at once/),

@@ -30,13 +30,13 @@ function ask(path: string, headers: Record<string, string> = {}, method = 'POST'
   })
 }
 
-it('shows what there is and does what its buttons say', async () => {
+it('the control server serves the view and runs commands', async () => {
   expect(await ask('/view', {}, 'GET')).toEqual([200, '{"secrets":["TOKEN"]}'])
   expect(await ask('/restart-pod')).toEqual([200, 'restarted 2'])
   expect(await ask('/kill-operator')).toEqual([400, 'no such operator'])
 })
 
-it('says why it has nothing to show', async () => {
+it('a failing view gets 500 with the reason', async () => {
   view.mockRejectedValueOnce(new Error('the chain is gone'))
   expect(await ask('/view', {}, 'GET')).toEqual([500, 'the chain is gone'])
 })
@@ -47,13 +47,16 @@ it.each([
   ['a sandboxed frame', { origin: 'null' }, 403],
   ['somebody without the token', { authorization: '' }, 401],
   ['somebody with a token of his own', { authorization: `Bearer ${'A'.repeat(32)}` }, 401],
-])('does nothing for %s', async (_, headers, status) => {
+])('the control server refuses %s', async (_, headers, status) => {
   restart.mockClear()
   expect((await ask('/restart-pod', headers))[0]).toBe(status)
   expect((await ask('/view', headers, 'GET'))[0]).toBe(status)
   expect(restart).not.toHaveBeenCalled()
 })
 
-it.each(['/constructor', '/__proto__', '/toString'])('has no command %s', async (path) => {
-  expect(await ask(path)).toEqual([404, 'the simulator has no such command'])
-})
+it.each(['/constructor', '/__proto__', '/toString'])(
+  'the unknown command %s gets 404',
+  async (path) => {
+    expect(await ask(path)).toEqual([404, 'the simulator has no such command'])
+  },
+)

@@ -25,7 +25,7 @@ test('a test helper serves the given secrets and an imported wallet on its port'
   await expect(client.getSecret('OTHER')).rejects.toMatchObject({ code: 'SECRET_NOT_FOUND' })
 })
 
-test('a test helper cannot attest, and says that it is no pod', async () => {
+test('a test helper cannot attest, and reports the test-helper mark', async () => {
   const { client } = await start()
   await expect(client.attest('data')).rejects.toMatchObject({ code: 'NOT_IN_TEE' })
   expect(await client.info()).toMatchObject({ marks: ['test-helper'], origin: { operators: 0 } })

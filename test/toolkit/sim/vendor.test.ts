@@ -17,8 +17,8 @@ import { refusalOf } from '../../kit/errors.ts'
 const NOW = 1_780_272_000
 const reportData = new Uint8Array(64).fill(1)
 
-describe('a simulated processor convinces whoever has its roots, and nobody else', () => {
-  it('of AMD', async () => {
+describe('a simulated CPU vendor', () => {
+  it('simulated SEV-SNP evidence verifies under its own roots, and not under AMD’s', async () => {
     const amd = await createAmd(NOW)
     const hostData = new Uint8Array(32).fill(2)
     const launch = { digest: hostData, debug: false }
@@ -30,7 +30,7 @@ describe('a simulated processor convinces whoever has its roots, and nobody else
     })
   })
 
-  it('of Intel', async () => {
+  it('simulated TDX evidence verifies under its own roots, and not under Intel’s', async () => {
     const intel = await createIntel(NOW)
     const mrConfigId = new Uint8Array(48).fill(2)
     const answer = intel.attest({ digest: mrConfigId, debug: false }, reportData)
