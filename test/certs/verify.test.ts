@@ -70,7 +70,7 @@ function first(tee: Kind): Evidence {
 const KINDS: readonly Kind[] = ['snp', 'tdx', 'az-snp-vtpm', 'az-tdx-vtpm']
 
 describe.each(KINDS)('evidence of the kind %s', (tee) => {
-  it('is recognised in every form, and says the same in each', () => {
+  it('every encoding of the evidence yields the same claims', () => {
     const claims = forms[tee].map((kept) => {
       expect(kept.tee).toBe(tee)
       return verifyEvidence(kept.parse(), trust, DEFAULTS, NOW)
@@ -78,7 +78,7 @@ describe.each(KINDS)('evidence of the kind %s', (tee) => {
     for (const other of claims) expect(other).toEqual(claims[0])
   })
 
-  it('passes the defaults, and names its initdata and no other', () => {
+  it('evidence passes the default policy, and binds only its own initdata', () => {
     const claims = verifyEvidence(first(tee), trust, DEFAULTS, NOW)
     expect(claims.tee).toBe(tee)
     appraiseEvidence(claims, DEFAULTS, NOW, [], () => {
@@ -95,7 +95,7 @@ describe.each(KINDS)('evidence of the kind %s', (tee) => {
     })
   })
 
-  it('is judged in the pod by the same rules, as far as they need nothing else', () => {
+  it('verifyInPod accepts evidence only under trusted roots, and its claims pass the default policy', () => {
     const anchors = { snp: trust.anchors, tdx: trust.tdx.anchors }
     const claims = verifyInPod(first(tee), anchors, NOW)
     const trace: Check[] = []
@@ -109,13 +109,13 @@ describe.each(KINDS)('evidence of the kind %s', (tee) => {
   })
 })
 
-describe.each(['snp', 'az-snp-vtpm'] as const)('the authority of a chip, %s', (tee) => {
+describe.each(['snp', 'az-snp-vtpm'] as const)('revocation of a chip’s issuing CA, %s', (tee) => {
   const carrying = async (revoked: string[]): Promise<Evidence> => {
     const evidence = first('snp')
     return { ...evidence, crls: [await makeList({ revoked })] } as Evidence
   }
 
-  it('has to be on no list that any evidence ever brought', async () => {
+  it('a revocation carried by earlier evidence applies to later evidence', async () => {
     const memory = createSnpRevocationMemory()
     const remembering = { ...trust, revocation: { lists: () => [], memory } }
     const refused = invalid('snp.crl.seen-before')
@@ -124,7 +124,7 @@ describe.each(['snp', 'az-snp-vtpm'] as const)('the authority of a chip, %s', (t
     expect(refusalOf(() => verifyEvidence(first(tee), remembering, DEFAULTS, NOW))).toEqual(refused)
   })
 
-  it('needs a list of the verifier’s own where the policy demands one', async () => {
+  it('a CRL in the evidence does not satisfy a policy that requires one', async () => {
     const strict = { ...DEFAULTS, crl: { required: true, graceSeconds: 0 } }
     const refused = notAllowed('snp.crl.present')
     expect(refusalOf(() => verifyEvidence(first(tee), trust, strict, NOW))).toEqual(refused)
@@ -133,30 +133,33 @@ describe.each(['snp', 'az-snp-vtpm'] as const)('the authority of a chip, %s', (t
   })
 })
 
-describe('days of grace are told', () => {
+describe('grace periods', () => {
   const graced = (claims: ReturnType<typeof verifyEvidence>, policy: typeof DEFAULTS) => {
     let told = 0
     appraiseEvidence(claims, policy, NOW, [], () => void told++)
     return told
   }
 
-  it.each(['snp', 'az-snp-vtpm'] as const)('of a floor, %s', (tee) => {
-    const claims = verifyEvidence(first(tee), trust, DEFAULTS, NOW)
-    const floor = {
-      product: 'Milan',
-      bootloader: 0,
-      tee: 0,
-      snp: 99,
-      microcode: 0,
-      since: NOW - DAY,
-      reason: 'test',
-    } as const
-    const under = (graceDays: number) => ({ ...DEFAULTS, tcbFloors: [{ ...floor, graceDays }] })
-    expect(graced(claims, under(2))).toBe(1)
-    expect(refusalOf(() => graced(claims, under(1)))).toMatchObject({ code: 'TCB_TOO_OLD' })
-  })
+  it.each(['snp', 'az-snp-vtpm'] as const)(
+    'reports the grace period of a TCB floor for %s',
+    (tee) => {
+      const claims = verifyEvidence(first(tee), trust, DEFAULTS, NOW)
+      const floor = {
+        product: 'Milan',
+        bootloader: 0,
+        tee: 0,
+        snp: 99,
+        microcode: 0,
+        since: NOW - DAY,
+        reason: 'test',
+      } as const
+      const under = (graceDays: number) => ({ ...DEFAULTS, tcbFloors: [{ ...floor, graceDays }] })
+      expect(graced(claims, under(2))).toBe(1)
+      expect(refusalOf(() => graced(claims, under(1)))).toMatchObject({ code: 'TCB_TOO_OLD' })
+    },
+  )
 
-  it('of a status', async () => {
+  it('reports the grace period of an OutOfDate status, unless the policy allows that status', async () => {
     const { authority } = await tdxVm()
     const components = SIM_PCK.components.map((svn, index) => (index === 0 ? svn - 1 : svn))
     const old = await authority.issue({ sgx: { pceSvn: 11, components } })

@@ -116,7 +116,7 @@ describe.runIf(found !== undefined)('published policies', () => {
     expect(analyse('ms-kata-pod-one-container').logsReadable).toBe(false)
   })
 
-  it('are refused although their layers are well written, since no rules of theirs hold them fast', () => {
+  it('refuses a policy with valid layer roots whose rules do not enforce them', () => {
     const analysis = analyse('ms-2025-12-deployment-busybox')
     expect(analysis.containers.map(({ layerRoots }) => layerRoots.length)).toEqual([2, 2])
     const refused = analysis.findings.filter(({ severity }) => severity === 'refuse')
@@ -153,7 +153,7 @@ describe.runIf(found !== undefined)('published agent requests', () => {
     cases.parse(JSON.parse(readText('agent-requests', 'guest-pull-storage.testcases.json')))
   const CONTAINER_ID = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855'
 
-  it('with a guest pull and an encrypted disk get the answers of their authors from our rules', async () => {
+  it('our rules give the published verdicts for requests with a guest pull and an encrypted disk', async () => {
     const decide = await loadRules()
     const digest = 'sha256:3d380ca8864549e74af4b29c10f9cb0956236dfb01c40ca076fb6c37253234db'
     const data = {

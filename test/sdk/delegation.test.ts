@@ -70,8 +70,8 @@ const text = ({ data }: { data: Uint8Array }) => new TextDecoder().decode(data)
 const { privateKey } = reader
 const stored = encryptForKey({ publicKey: key, data: 'amount: 42' })
 
-describe('a reader opens data', () => {
-  test('although an operator lies, and learns which', async () => {
+describe('decryptDelegated', () => {
+  test('decrypts despite a Byzantine operator and identifies it, given the certified output', async () => {
     const other = bytes(encryptForKey({ publicKey: key, data: 'x' }).ephemeralPubKey)
     for (const lie of [{ share: 5n }, { ephemeral: other }]) {
       const input = { ...stored, privateKey, encryptedSharedSecret: sealedBy(stored, { 1: lie }) }
@@ -82,7 +82,7 @@ describe('a reader opens data', () => {
     }
   })
 
-  test('although an operator answers twice, or in the name of another', async () => {
+  test('decrypts despite a duplicate partial, or one forged in another operator’s name', async () => {
     const honest = sealedBy(stored)
     const twice: Hex = `${honest}${honest.slice(-2 * RSA_BYTES)}`
     const [operator = '0x'] = operators
@@ -98,7 +98,7 @@ describe('a reader opens data', () => {
     }
   })
 
-  test('with a secret that a manager has put together', async () => {
+  test('decrypts with a secret that a manager has combined', async () => {
     const opened = await decryptDelegated({
       ...stored,
       privateKey,
@@ -107,14 +107,14 @@ describe('a reader opens data', () => {
     expect(text(opened)).toBe('amount: 42')
   })
 
-  test('with the answers of the operators themselves', async () => {
+  test('decrypts with the operators’ sealed partials', async () => {
     const encryptedSharedSecret = sealedBy(stored)
     const opened = await decryptDelegated({ ...stored, privateKey, encryptedSharedSecret })
     expect(text(opened)).toBe('amount: 42')
     expect(opened.liars).toEqual([])
   })
 
-  test('not with the secret of other data, nor with another private key', async () => {
+  test('refuses the secret of another ciphertext, and a wrong private key', async () => {
     const other = encryptForKey({ publicKey: key, data: 'another' })
     const another = await createDelegationKey({ sealed: true })
     expect(another.encryptionPubKey.startsWith(`${SEALED_PREFIX}0x3082`)).toBe(true)
@@ -130,7 +130,7 @@ describe('a reader opens data', () => {
     ['no hex', { iv: '0xzz' as Hex }],
     ['an answer of odd length', { encryptedSharedSecret: '0x1234' as Hex }],
     ['no answer', { encryptedSharedSecret: '0x' as Hex }],
-  ])('and is told of %s', async (_, change) => {
+  ])('input with %s gives REQUEST_INVALID', async (_, change) => {
     const input = { ...stored, privateKey, encryptedSharedSecret: combined(stored), ...change }
     await expect(decryptDelegated(input)).rejects.toMatchObject({ code: 'REQUEST_INVALID' })
   })
@@ -153,7 +153,7 @@ test('a stream of any size comes back whole, and a cut-off one ends in an error'
   await expect(read(file.slice(0, -70_000))).rejects.toThrow()
 })
 
-test('keys that are none are refused', () => {
+test('encryptForKey refuses malformed public keys', () => {
   for (const [publicKey, code] of [
     ['0x', 'POINT_INVALID'],
     [`0x05${'11'.repeat(32)}`, 'POINT_INVALID'],

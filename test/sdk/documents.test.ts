@@ -45,7 +45,7 @@ describe('a refused document', () => {
     expect(read).toThrow(cause)
   })
 
-  it('that is a keystore has its faulty member named', () => {
+  it('names the invalid field of a keystore', () => {
     expect(describeKeystoreProblem('{"Crypto": {"kdf": "argon2"}}')).toContain('Crypto.kdf')
   })
 })
@@ -75,7 +75,7 @@ describe('an age recipient', () => {
     [`"${a}"`, 'quotation marks'],
     ['keys/alice.txt', 'file name'],
     ['{"storage":"00"}', 'must not be shared'],
-  ])('that is %j is named as such', (text, found) => {
+  ])('explains what is wrong with the age recipient %j', (text, found) => {
     expect(describeWrongRecipient(text)).toContain(found)
   })
 })

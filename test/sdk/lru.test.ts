@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { LruMap } from '../../sdk/lru.ts'
 
-it('forgets what was unused the longest', () => {
+it('evicts the least recently used entry', () => {
   const map = new LruMap<string, number>(3)
   map.set('a', 1).set('b', 2).set('c', 3)
   expect(map.get('a')).toBe(1)

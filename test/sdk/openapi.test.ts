@@ -73,6 +73,6 @@ test.each<[Response, unknown]>([
   [new Response('text'), expect.stringContaining('text/plain not described')],
   [Response.json({}), expect.stringContaining('expected array')],
   [Response.json({ tags: [{ name: 'a', age: 1 }] }), expect.stringContaining('.tags.0.age not')],
-])('a response is held against its route: %#', async (response, misfit) => {
+])('validates a response against its route: %#', async (response, misfit) => {
   expect(await findMisfit(api, 'GET', '/pets/7?full=true', response)).toEqual(misfit)
 })

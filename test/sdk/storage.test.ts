@@ -28,7 +28,7 @@ describe('a file', () => {
   const read = async (name: string, data: Uint8Array) =>
     await buffer(storage.decrypt(name, Readable.from([data])))
 
-  test('comes back whole, whatever its parts were', async () => {
+  test('a file round-trips regardless of chunk boundaries', async () => {
     const pieces = async function* () {
       for (let at = 0; at < 1000; at += 50) yield (await sealed).subarray(at, at + 50)
       yield (await sealed).subarray(1000)
@@ -54,7 +54,7 @@ describe('a file', () => {
       'an unknown version',
       (file) => Buffer.from(file.toString('latin1').replace(' 1\n', ' 9\n'), 'latin1'),
     ],
-  ])('that has become %s is refused', async (_, change) => {
+  ])('refuses a ciphertext that has become %s', async (_, change) => {
     await expect(read('a', change(await sealed))).rejects.toMatchObject(invalid)
   })
 
@@ -70,7 +70,7 @@ describe('a file', () => {
     }
   })
 
-  test('with a header that never ends does not fill the memory', async () => {
+  test('refuses an endless header after a bounded read', async () => {
     let parts = 0
     const endless = async function* () {
       yield Buffer.from('age-encryption.org/v1\n-> ')
@@ -82,7 +82,7 @@ describe('a file', () => {
     expect(parts).toBeLessThan(12)
   })
 
-  test('of any size needs the memory of some parts', async () => {
+  test('streams a 3 MB file with less than 1 MB buffered', async () => {
     let [written, most] = [0, 0]
     const source = async function* () {
       for (; written < 3_000_000; written += part.length) yield part
@@ -96,7 +96,7 @@ describe('a file', () => {
     expect(most).toBeLessThan(1_000_000)
   })
 
-  test('whose source fails ends in that error, not in one about its content', async () => {
+  test('decryption propagates the error of a failing source', async () => {
     const lost = new Error('connection lost')
     const source = async function* () {
       yield (await sealed).subarray(0, 1000)
@@ -119,14 +119,14 @@ describe('a folder', () => {
     expect(await files.get('../x')).toBeUndefined()
   })
 
-  test('is made by the first value', async () => {
+  test('the first write creates the folder', async () => {
     const files = storage.folder(join(folder, 'new/one'))
     expect(await files.names()).toEqual([])
     await files.set('a', 'b')
     expect(await files.names()).toEqual(['a'])
   })
 
-  test('has the old value until the new one is complete, and no rest of a failed one', async () => {
+  test('a failed write keeps the old value and leaves no temporary file', async () => {
     const files = storage.folder(folder)
     await files.set('kept', 'old')
     const before = await readdir(folder)
@@ -165,7 +165,7 @@ describe('a folder', () => {
 })
 
 describe('a map', () => {
-  test('keeps texts, of which the host sees neither name nor content', async () => {
+  test('a map stores text without exposing names or values to the host', async () => {
     const kept = new Map<string, string>()
     const map = storage.map(kept)
     // Both are long enough that random ciphertext does not contain them by chance.
@@ -180,7 +180,7 @@ describe('a map', () => {
     expect(kept.size).toBe(0)
   })
 
-  test('refuses what the host puts there', async () => {
+  test('a map refuses values that the host swapped or altered', async () => {
     const kept = new Map<string, string>()
     const map = storage.map(kept)
     await map.set('balance', '1')
@@ -194,7 +194,7 @@ describe('a map', () => {
   })
 })
 
-test('what has no name of its own gets no key', async () => {
+test('openStorage refuses a string as options, and sqliteKey a missing name', async () => {
   const refusal = { code: 'REQUEST_INVALID' }
   await expect(openStorage(client, 'reports' as never)).rejects.toMatchObject(refusal)
   await expect(sqliteKey(client, undefined as never)).rejects.toMatchObject(refusal)

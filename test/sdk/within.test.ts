@@ -4,7 +4,7 @@ import { within } from '../../sdk/within.ts'
 const patience = (afterMs: number) =>
   ({ afterMs, what: 'the answer', message: 'no answer yet', stage: 'request' }) as const
 
-it('answers late work with TIMEOUT and swallows its end', async () => {
+it('rejects slow work with TIMEOUT, and ignores its later rejection', async () => {
   const work = new Promise((_, reject) => {
     setTimeout(() => reject(new Error('late')), 30)
   })

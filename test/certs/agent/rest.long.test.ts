@@ -49,7 +49,7 @@ const answering =
   }
 
 describe('an agent that gives no evidence', () => {
-  test('is told apart by what it was built for and what the kernel has', () => {
+  test('distinguishes an agent built without the attester from a machine without a TEE', () => {
     for (const [driver, name] of [
       ['/sys/devices/platform/sev-guest', 'AMD SEV-SNP'],
       ['/sys/class/misc/tdx_guest', 'Intel TDX'],
@@ -61,7 +61,7 @@ describe('an agent that gives no evidence', () => {
     expect(explainSample(() => false)).toMatchObject({ code: 'NOT_IN_TEE' })
   })
 
-  test('points to its log where it fails or hangs', async () => {
+  test('the hint points to the agent’s log when the agent fails or hangs', async () => {
     const { url } = await server(answering(500, ''))
     const hint = expect.stringContaining('log of the Attestation Agent')
     await expect(collect(url)).rejects.toMatchObject({ code: 'AGENT_PROTOCOL', hint })
@@ -81,7 +81,7 @@ describe('the agent of a current image', () => {
     }
   })
 
-  test('is asked in URL-safe base64 without padding for raw bytes, and plainly for text', async () => {
+  test('sends raw report data as unpadded base64url, and text unencoded', async () => {
     const urls: string[] = []
     const { url } = await server((request, response) => {
       urls.push(request.url ?? '')
@@ -97,7 +97,7 @@ describe('the agent of a current image', () => {
 })
 
 describe('the agent of an old image', () => {
-  test('is found out by what it attests: the base64 text itself', async () => {
+  test('an old agent that attests the base64 text itself gives VERSION_UNSUPPORTED', async () => {
     const { url } = await server((request, response) => {
       const text = new URL(request.url ?? '', 'http://x').searchParams.get('runtime_data') ?? ''
       response.end(evidenceJson(utf8ToBytes(text).slice(0, 64)))
@@ -105,7 +105,7 @@ describe('the agent of an old image', () => {
     await expect(collect(url)).rejects.toMatchObject({ code: 'VERSION_UNSUPPORTED' })
   })
 
-  test('still attests text', async () => {
+  test('an old agent still attests report data that is text', async () => {
     const { url } = await agent(false)
     expect(readSignedFields(await collect(url, HEX_TEXT)).reportData).toEqual(HEX_TEXT)
   })
@@ -119,12 +119,12 @@ test.each<[string, number, string, string | undefined]>([
   ['answers with a list', 200, '["tee"]', undefined],
   ['answers with null', 200, 'null', undefined],
   ['has the longest name', 200, `{"tee":"${'x'.repeat(32)}"}`, 'x'.repeat(32)],
-])('an agent that %s says what the machine is, or nothing', async (_, status, body, name) => {
+])('teeName returns the TEE or undefined for an agent that %s', async (_, status, body, name) => {
   const { url } = await server(answering(status, body))
   expect(await createAaClient({ exchange: requestBytes }, { url }).teeName()).toBe(name)
 })
 
-test('an agent names its TEE as kbs-types does', () => {
+test('maps the TEE names of kbs-types to platforms', () => {
   expect(Object.fromEntries(PLATFORMS_BY_TEE)).toEqual({
     snp: 'snp',
     tdx: 'tdx',
@@ -141,7 +141,7 @@ test.each<[string, string, string | readonly string[]]>([
   ['without a name', '{"additional_tees":[""]}', 'AGENT_PROTOCOL'],
   ['whose name is a number', '{"additional_tees":[7]}', 'AGENT_PROTOCOL'],
   ['in more than 16 KiB', ' '.repeat(16 * 1024 + 1), 'INPUT_TOO_LARGE'],
-])('an agent may tell of devices %s', async (_, body, expected) => {
+])('listDevices validates a response with devices %s', async (_, body, expected) => {
   const { url } = await server(answering(200, body))
   const devices = createAaClient({ exchange: requestBytes }, { url }).listDevices?.(RAW)
   if (typeof expected === 'string') await expect(devices).rejects.toMatchObject({ code: expected })
@@ -174,7 +174,7 @@ describe('the agent of a TD', () => {
     expect(readSignedFields(await collect(url)).reportData).toEqual(RAW)
   })
 
-  test('has no event log passed on: operators need none', async () => {
+  test('collects the quote from an agent that also sends an event log', async () => {
     const { url } = await tdx({ eventLog: SIM_BOOT_LOG })
     const { quote } = parseWireTdxEvidence(encodeEvidence(await collect(url)))
     expect(parseTdxQuote(quote).report.reportData).toEqual(RAW)
@@ -229,7 +229,7 @@ describe('the agent of an Azure confidential VM', () => {
   ])
 
   test.each(forms)(
-    'has the nonce in its quote and its answer passed on: %s',
+    'binds the nonce in the vTPM quote, and forwards the response unchanged: %s',
     async (form, make) => {
       for (const knowsEncoding of [true, false]) {
         let answer = ''
@@ -261,7 +261,7 @@ describe('the agent of an Azure confidential VM', () => {
     await expect(source.collect(RAW, 'vtpm')).rejects.toMatchObject({ code: 'AGENT_PROTOCOL' })
   })
 
-  test('is not believed where a report was asked for', async () => {
+  test('refuses vTPM evidence when a report was requested', async () => {
     const json = await snp({ version: 1 })(RAW)
     const { url } = await server(answering(200, json))
     await expect(collect(url, RAW)).rejects.toMatchObject({
@@ -313,7 +313,7 @@ describe('anything else is refused', () => {
   })
 
   test.each([403, 404])(
-    'a guest that makes no evidence for containers says what to set: %s',
+    'the hint names the setting that enables the attestation API after status %s',
     async (status) => {
       const { url } = await server(answering(status, 'URL NOT FOUND'))
       await expect(collect(url)).rejects.toMatchObject({
@@ -322,14 +322,14 @@ describe('anything else is refused', () => {
     },
   )
 
-  test('nobody there', async () => {
+  test('a closed port gives AGENT_UNREACHABLE', async () => {
     const { url, stop } = await server(() => {})
     await stop()
     running.length = 0
     await expect(collect(url)).rejects.toMatchObject({ code: 'AGENT_UNREACHABLE' })
   })
 
-  test('report data of another length is a mistake of the caller', async () => {
+  test('report data of the wrong length throws a RangeError', async () => {
     await expect(collect('http://127.0.0.1:1', new Uint8Array(63))).rejects.toThrow(RangeError)
   })
 })

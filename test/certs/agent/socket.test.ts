@@ -57,7 +57,7 @@ const source = (socketPath: string, timeoutMs = 30_000) =>
   createTtrpcSource({ socketPath, timeoutMs })
 
 describe('the agent at its socket', () => {
-  test('attests raw bytes on each processor, and is asked as its contract says', async () => {
+  test('attests raw bytes on SNP and TDX with one GetEvidence request', async () => {
     for (const make of [
       evidenceJson,
       async (reportData: Uint8Array) => (await issueTdx({ report: { reportData } })).aaJson(),
@@ -85,7 +85,7 @@ describe('the agent at its socket', () => {
     expect(tee).toBe('az-snp-vtpm')
   })
 
-  test('is found where the configuration names it, or where it lies', async () => {
+  test('uses the configured source, else the default socket, else the REST API', async () => {
     const { socketPath } = await agent(giving(evidenceJson))
     const named = { source: 'agent', aaUrl: `unix://${socketPath}` } as const
     expect((await createEvidenceSource(named).collect(RAW)).tee).toBe('snp')
@@ -106,11 +106,11 @@ describe('the agent at its socket', () => {
     ['unix:///a b', false],
     [`unix:///${'a'.repeat(106)}`, true],
     [`unix:///${'a'.repeat(107)}`, false],
-  ])('may be at %s: %s', (url, expected) => {
+  ])('isAgentUrl(%s) is %s', (url, expected) => {
     expect(isAgentUrl(url)).toBe(expected)
   })
 
-  test('may answer byte by byte, and say more than is asked', async () => {
+  test('reads a fragmented response with unknown fields and trailing bytes', async () => {
     const { socketPath } = await agent(async ({ payload }, socket) => {
       const unknown = encodeField(Uint8Array.of(1, 2, 3), 9)
       const evidence = concatBytes(
@@ -128,7 +128,7 @@ describe('the agent at its socket', () => {
     expect(readSignedFields(evidence).reportData).toEqual(RAW)
   })
 
-  test('tells its TEE, and the devices that it has evidence of besides', async () => {
+  test('reads the agent’s TEE type and additional devices', async () => {
     const { socketPath, requests } = await agent(({ method }, socket) => {
       const answer = method === 'GetTeeType' ? 'snp' : '{"nvidia":{"device_evidence_list":[]}}'
       socket.write(encodeFrame(encodeResponse(encodeField(utf8ToBytes(answer)))))
@@ -141,7 +141,7 @@ describe('the agent at its socket', () => {
     ])
   })
 
-  test('may have no devices, or be too old to know the question', async () => {
+  test('listDevices is empty without devices, and fails with a hint on an old agent', async () => {
     const { socketPath } = await agent((_, socket) =>
       socket.write(encodeFrame(encodeResponse(new Uint8Array()))),
     )
@@ -155,21 +155,27 @@ describe('the agent at its socket', () => {
     })
   })
 
-  test.each(['[]', 'null', '7', '{', '{"a b":{}}'])('has no devices called %s', async (devices) => {
-    const { socketPath } = await agent(giving(() => devices))
-    await expect(source(socketPath).listDevices?.(RAW)).rejects.toMatchObject({
-      code: 'AGENT_PROTOCOL',
-    })
-  })
+  test.each(['[]', 'null', '7', '{', '{"a b":{}}'])(
+    'refuses the malformed device list %s',
+    async (devices) => {
+      const { socketPath } = await agent(giving(() => devices))
+      await expect(source(socketPath).listDevices?.(RAW)).rejects.toMatchObject({
+        code: 'AGENT_PROTOCOL',
+      })
+    },
+  )
 
-  test.each(['SNP\u001b[2J', '', 'x'.repeat(33)])('has no TEE called %j', async (tee) => {
-    const { socketPath } = await agent((_, socket) =>
-      socket.write(encodeFrame(encodeResponse(encodeField(utf8ToBytes(tee))))),
-    )
-    await expect(source(socketPath).teeName()).rejects.toMatchObject({
-      code: 'AGENT_PROTOCOL',
-    })
-  })
+  test.each(['SNP\u001b[2J', '', 'x'.repeat(33)])(
+    'refuses the malformed TEE name %j',
+    async (tee) => {
+      const { socketPath } = await agent((_, socket) =>
+        socket.write(encodeFrame(encodeResponse(encodeField(utf8ToBytes(tee))))),
+      )
+      await expect(source(socketPath).teeName()).rejects.toMatchObject({
+        code: 'AGENT_PROTOCOL',
+      })
+    },
+  )
 })
 
 describe('anything else is refused', () => {
@@ -254,7 +260,7 @@ describe('anything else is refused', () => {
     })
   })
 
-  test('what the agent says in words is not passed on', async () => {
+  test('an error names the status but omits the agent’s message', async () => {
     const { socketPath } = await agent((_, socket) =>
       socket.write(encodeFrame(encodeResponse(new Uint8Array(), 13, 'a secret of the guest'))),
     )
@@ -265,7 +271,7 @@ describe('anything else is refused', () => {
     expect(JSON.stringify(error)).not.toContain('secret')
   })
 
-  test('nobody at the socket', async () => {
+  test('a socket without a listener gives AGENT_UNREACHABLE', async () => {
     const { socketPath, stop } = await agent(() => {})
     await stop()
     running.length = 0
@@ -274,12 +280,12 @@ describe('anything else is refused', () => {
     })
   })
 
-  test('report data of another length is a mistake of the caller', async () => {
+  test('report data of the wrong length throws a RangeError', async () => {
     await expect(source('/nowhere').collect(RAW.subarray(1))).rejects.toThrow(RangeError)
   })
 })
 
-test('the messages are those of the protocol, byte by byte', () => {
+test('ttrpc messages match their known protobuf bytes', () => {
   // By hand: tag = field << 3 | wire type; 5 ms are 5,000,000 ns = 0xc0 0x96 0xb1 0x02 as a varint.
   const request = encodeTtrpcRequest({
     service: 'a.B',

@@ -109,7 +109,7 @@ const tdx = async (reportData: Uint8Array): Promise<Fields> => ({
 const collect = (kernel: Kernel) =>
   createTsmSource(kernelOf(kernel).reports, { pauseMs: 0 }).collect(RAW)
 
-describe('the source', () => {
+describe('the configfs-tsm evidence source', () => {
   test('gives verifiable evidence of SEV-SNP with the leaf from the host, under VCEK and VLEK', async () => {
     for (const [authority, guid] of [
       [amd, VCEK],
@@ -124,7 +124,7 @@ describe('the source', () => {
     }
   })
 
-  test('gives the quote of TDX, which has no table', async () => {
+  test('collects a TDX quote with the requested report data', async () => {
     const evidence = await collect({ answer: tdx })
     expect(evidence.tee).toBe('tdx')
     expect(readSignedFields(evidence).reportData).toEqual(RAW)
@@ -133,14 +133,17 @@ describe('the source', () => {
   test.each([
     ['sev_guest', 'snp'],
     ['tdx_guest', 'tdx'],
-  ])('has the provider %s say what the machine is, without a report', async (provider, name) => {
-    const answer = async () => ({ provider: utf8ToBytes(`${provider}\n`) })
-    const kernel = kernelOf({ answer, fail: { on: 'outblob', code: 'EIO' } })
-    expect(await createTsmSource(kernel.reports).teeName()).toBe(name)
-    expect(kernel.left()).toBe(0)
-  })
+  ])(
+    'derives the TEE name from the provider %s without reading a report',
+    async (provider, name) => {
+      const answer = async () => ({ provider: utf8ToBytes(`${provider}\n`) })
+      const kernel = kernelOf({ answer, fail: { on: 'outblob', code: 'EIO' } })
+      expect(await createTsmSource(kernel.reports).teeName()).toBe(name)
+      expect(kernel.left()).toBe(0)
+    },
+  )
 
-  test('asks for the lowest level that a guest below a monitor may speak for', async () => {
+  test('requests the report at the kernel’s privilege level floor', async () => {
     const levels: number[] = []
     const answer = (inblob: Uint8Array, level: number) => {
       levels.push(level)
@@ -151,7 +154,7 @@ describe('the source', () => {
     expect(new Set(levels)).toEqual(new Set([2, 0]))
   })
 
-  test('asks anew where somebody else writes to its request, or keeps it busy', async () => {
+  test('retries after a concurrent write, EBUSY, EAGAIN or EINTR', async () => {
     for (const kernel of [
       kernelOf({ answer: milan, intrusions: 2 }),
       kernelOf({ answer: milan, fail: { on: 'outblob', code: 'EBUSY', times: 2 } }),
@@ -193,7 +196,7 @@ describe('the source', () => {
     })
   })
 
-  test('has one request with the kernel at a time, however many wait', async () => {
+  test('sends one request to the kernel at a time', async () => {
     const kernel = kernelOf({ answer: () => new Promise(() => {}) })
     const source = createTsmSource(kernel.reports, { timeoutMs: 20 })
     await Promise.allSettled([source.collect(RAW), source.collect(RAW), source.collect(RAW)])
@@ -271,25 +274,25 @@ describe('the source', () => {
     expect(readSignedFields(evidence).reportData).toEqual(RAW)
   })
 
-  test('says why it cannot tell what the machine is', async () => {
+  test('teeName reports ENXIO as NOT_IN_TEE', async () => {
     const { reports } = kernelOf({ answer: milan, fail: { on: 'create', code: 'ENXIO' } })
     await expect(createTsmSource(reports).teeName()).rejects.toMatchObject({ code: 'NOT_IN_TEE' })
   })
 
-  test('does not wait for ever', async () => {
+  test('times out if the kernel does not respond', async () => {
     const { reports } = kernelOf({ answer: () => new Promise(() => {}) })
     const source = createTsmSource(reports, { timeoutMs: 30 })
     await expect(source.collect(RAW)).rejects.toMatchObject({ code: 'TIMEOUT' })
   })
 
-  test('has no vTPM, and takes 64 bytes', async () => {
+  test('refuses vTPM requests, and report data shorter than 64 bytes', async () => {
     const source = createTsmSource(kernelOf({ answer: milan }).reports)
     await expect(source.collect(RAW, 'vtpm')).rejects.toMatchObject({ code: 'AGENT_PROTOCOL' })
     await expect(source.collect(RAW.subarray(1))).rejects.toThrow(RangeError)
   })
 })
 
-describe('the folder', () => {
+describe('the configfs-tsm folder', () => {
   const folders: string[] = []
   afterEach(async () => {
     await Promise.all(folders.splice(0).map((path) => rm(path, { recursive: true, force: true })))
@@ -326,7 +329,7 @@ describe('the folder', () => {
     expect(await readdir(base)).toEqual([])
   })
 
-  test('never makes a field, and reads one that is not there as none', async () => {
+  test('never creates an attribute, and reads a missing one as undefined', async () => {
     const { base, reports } = await folderWith({})
     const entry = await reports.create()
     await expect(entry.write('inblob', RAW)).rejects.toMatchObject({ code: 'ENOENT' })
@@ -335,7 +338,7 @@ describe('the folder', () => {
     expect(await readdir(join(base, name))).toEqual([])
   })
 
-  test('reads no more than fits', async () => {
+  test('refuses an outblob above the size limit', async () => {
     const { reports } = await folderWith({ outblob: new Uint8Array(65) })
     const entry = await reports.create()
     await expect(entry.read('outblob', 64)).rejects.toMatchObject({ code: 'INPUT_TOO_LARGE' })
@@ -354,7 +357,7 @@ describe('the folder', () => {
     }
   })
 
-  test('that is not there, or is a file, is no source', async () => {
+  test('a missing folder, or a file in its place, gives AGENT_UNREACHABLE', async () => {
     const { base } = await folderWith({})
     await writeFile(join(base, 'file'), '')
     for (const path of [join(base, 'absent'), join(base, 'file')])

@@ -33,7 +33,7 @@ const text = (shape: AaShape = 'sev-6.3', product: SnpProduct = 'Milan') =>
 
 describe("the agent's JSON", () => {
   it.each(combinations)(
-    '$shape of $product, version $version, becomes the same bytes',
+    'a report round-trips through $shape JSON for $product, version $version',
     (wanted) => {
       const { product, shape, version } = wanted
       // Every field other than zero, so that none can be lost.
@@ -57,25 +57,28 @@ describe("the agent's JSON", () => {
     },
   )
 
-  it('of the old form has a name for every byte', () => {
+  it('the sev-1 JSON format preserves every byte of a report', () => {
     const bytes = Uint8Array.from({ length: 1184 }, (_, at) => (at % 255) + 1)
     expect(parseAaSnpEvidence(encodeAaJsonAs('sev-1', bytes)).report).toEqual(bytes)
   })
 
-  it.each(products)('of %s verifies after the way through either form', async (product) => {
-    const authority = await authorityOf(product)
-    const issued = await authority.issue({ version: 5 })
-    for (const shape of ['sev-1', 'sev-6.3'] as const) {
-      const json = encodeAaJsonAs(shape, issued.report, [
-        { type: 'VCEK', data: issued.certificates[0] ?? new Uint8Array() },
-      ])
-      expect(verifySnp(parseAaSnpEvidence(json), authority.anchors, NOW).claims.product).toBe(
-        product,
-      )
-    }
-  })
+  it.each(products)(
+    'a %s report still verifies after a round trip through either JSON format',
+    async (product) => {
+      const authority = await authorityOf(product)
+      const issued = await authority.issue({ version: 5 })
+      for (const shape of ['sev-1', 'sev-6.3'] as const) {
+        const json = encodeAaJsonAs(shape, issued.report, [
+          { type: 'VCEK', data: issued.certificates[0] ?? new Uint8Array() },
+        ])
+        expect(verifySnp(parseAaSnpEvidence(json), authority.anchors, NOW).claims.product).toBe(
+          product,
+        )
+      }
+    },
+  )
 
-  it.each(products)('of %s is what the simulated agent answers', (product) => {
+  it.each(products)('the simulated agent encodes a %s report as sev-6.3 JSON', (product) => {
     const answer: unknown = JSON.parse(encodeAaJson(report(product), null))
     expect(answer).toEqual(JSON.parse(text('sev-6.3', product)))
   })
@@ -256,7 +259,7 @@ const cases: { name: string; text: string; field: string }[] = [
 ]
 
 describe("the agent's JSON is refused", () => {
-  it.each(cases)('with $name', ({ text: changed, field }) => {
+  it.each(cases)('refuses agent JSON with $name', ({ text: changed, field }) => {
     expect(changed).not.toBe(text())
     expect(refusalOf(() => parseAaSnpEvidence(changed))).toEqual({
       code: 'EVIDENCE_MALFORMED',
@@ -291,7 +294,7 @@ describe("the agent's JSON is refused", () => {
     })
   })
 
-  it('where quotes and backslashes alternate', () => {
+  it('refuses an unterminated string of 100,000 escaped quotes', () => {
     expect(refusalOf(() => parseAaSnpEvidence(`{"a":"${'\\"'.repeat(100_000)}`))).toMatchObject({
       code: 'EVIDENCE_MALFORMED',
     })
@@ -327,7 +330,7 @@ const reportFields = fc.record({
 })
 
 test.prop([fc.constantFrom(...combinations), reportFields])(
-  'a report of random fields becomes the same bytes',
+  'a report with random fields round-trips through the agent’s JSON',
   ({ product, shape, version }, fields) => {
     const bytes = report(product, { ...fields, version })
     const parsed = parseAaSnpEvidence(encodeAaJsonAs(shape, bytes)).report
@@ -343,7 +346,7 @@ test.prop([fc.oneof(fc.string(), fc.json())])('garbage gets a typed refusal', (g
 })
 
 test.prop([fc.nat(), fc.nat(255)])(
-  'a damaged text gets a typed refusal or other bytes',
+  'JSON with one changed character parses or gives EVIDENCE_MALFORMED',
   (at, code) => {
     const honest = text()
     const position = at % honest.length

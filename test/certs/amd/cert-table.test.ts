@@ -8,7 +8,7 @@ const der = (fill: number, length = 40) => new Uint8Array(length).fill(fill)
 const read = (...entries: CertTableEntry[]) => parseSnpCertTable(encodeCertTable(entries))
 
 describe('the certificate table of a host', () => {
-  test('gives the leaves and leaves out authorities and what the host adds', () => {
+  test('returns the VCEK and VLEK, and skips CA certificates and unknown entries', () => {
     const entries: CertTableEntry[] = [
       { guid: ARK, data: der(1) },
       { guid: VLEK, data: der(2) },
@@ -19,19 +19,19 @@ describe('the certificate table of a host', () => {
     expect(read({ guid: ARK, data: new Uint8Array() })).toEqual({})
   })
 
-  test('is empty where there is nothing, and in a zeroed page', () => {
+  test('empty input and a zeroed page parse as an empty table', () => {
     expect(parseSnpCertTable(new Uint8Array())).toEqual({})
     expect(parseSnpCertTable(new Uint8Array(4096))).toEqual({})
   })
 
-  test('has up to 32 entries and certificates of 4 KiB', () => {
+  test('accepts a table with 32 entries and a certificate of 4 KiB', () => {
     const authorities = Array.from({ length: 31 }, () => ({ guid: ARK, data: der(1) }))
     expect(read(...authorities, { guid: VCEK, data: der(2, 4096) })).toEqual({
       vcek: der(2, 4096),
     })
   })
 
-  test('has GUIDs in the order of their text', () => {
+  test('reads the bytes of a GUID in the order of its text form', () => {
     // As AMD's tool for hosts writes VCEK: 63da758d-e664-4564-adc5-f4b93be8accd.
     const bytes = hexToBytes(`63da758de6644564adc5f4b93be8accd3000000001000000${'00'.repeat(24)}aa`)
     expect(parseSnpCertTable(bytes)).toEqual({ vcek: Uint8Array.of(0xaa) })

@@ -55,7 +55,7 @@ describe('a trust anchor', () => {
       },
       config,
     ],
-  ])('is %s', async (_, role, edit, expected, signer = 'ark') => {
+  ])('validates a trust anchor that is %s', async (_, role, edit, expected, signer = 'ark') => {
     const leaf = await leafOf(0xc1)
     const { certificates, keys } = await authorityOf()
     const changed = rewrite(certificates[role], edit, keys[signer].privateKey)
@@ -63,7 +63,7 @@ describe('a trust anchor', () => {
     expect(refusalOf(() => findLeaf(leaf, anchors)?.verify())).toEqual(expected)
   })
 
-  it('that names the leaf as its own has to have the name of its product', async () => {
+  it('refuses an ASK named for another product, even if it is the leaf’s issuer', async () => {
     const { evidence } = await issue({}, { leaf: { issuer: 'SEV-Rome' } })
     const { certificates, keys } = await authorityOf()
     const rename: Edit = ({ tbsCertificate: t }) => named(t.subject, 'SEV-Rome')
@@ -73,8 +73,8 @@ describe('a trust anchor', () => {
   })
 })
 
-describe('the list of verified certificates', () => {
-  it('remembers a certificate only after its signature was verified', async () => {
+describe('the cache of verified certificates', () => {
+  it('caches a certificate only after its signature was verified', async () => {
     const leaf = await leafOf(0xc1)
     const { anchors } = await authorityOf()
     const fresh: SnpTrustAnchors = new Map(anchors)
@@ -85,7 +85,7 @@ describe('the list of verified certificates', () => {
     expect(findLeaf(leaf, fresh)?.verify()).toBe(verified)
   })
 
-  it('does not remember a certificate that AMD did not sign', async () => {
+  it('does not cache a certificate that AMD did not sign', async () => {
     const leaf = await leafOf(0xc1)
     const forged = flipBit(leaf, leaf.length * 8 - 1)
     const { anchors } = await authorityOf()
@@ -95,7 +95,7 @@ describe('the list of verified certificates', () => {
     expect(findLeaf(forged, anchors)?.verify()).toBeUndefined()
   })
 
-  it('is of one set of anchors', async () => {
+  it('each set of trust anchors has its own cache', async () => {
     const leaf = await leafOf(0xc1)
     const { anchors } = await authorityOf()
     const [one, two]: SnpTrustAnchors[] = [new Map(anchors), new Map(anchors)]

@@ -64,8 +64,8 @@ const wrong: [string, Partial<ListFields>, string][] = [
   ['of tomorrow', { thisUpdate: NOW + DAY }, 'snp.crl.issued'],
 ]
 
-describe('loading a list of AMD', () => {
-  it('takes one that the root of the product line signed', async () => {
+describe('loading an AMD CRL', () => {
+  it('accepts a CRL signed by the root of its product line', async () => {
     const { crl, product, kind } = await open()
     expect({ product, kind, number: crl.number }).toEqual({
       product: 'Milan',
@@ -74,7 +74,7 @@ describe('loading a list of AMD', () => {
     })
   })
 
-  it('takes one of this second, signed by either of two roots of one name', async () => {
+  it('accepts a CRL issued this second by either of two roots with the same name', async () => {
     const next = await authorityOf('Milan', 'VCEK', 'look-alike')
     const { certificates } = await authorityOf()
     const both: SnpTrustAnchors = new Map([['Milan', [certificates, next.certificates]]])
@@ -85,17 +85,17 @@ describe('loading a list of AMD', () => {
     }
   })
 
-  it.each(wrong)('refuses one %s', async (_, changes, check) => {
+  it.each(wrong)('refuses a CRL %s', async (_, changes, check) => {
     expect(await refusal(() => open(changes))).toEqual(invalid(check))
   })
 
-  it('refuses one of a product line that is not trusted', async () => {
+  it('refuses a CRL of an untrusted product line', async () => {
     const der = await makeList()
     const load = () => openSnpCrl({ product: 'Milan', kind: 'VCEK', der }, new Map(), FRESH, NOW)
     expect(refusalOf(load)).toEqual(invalid('snp.crl.issuer'))
   })
 
-  it('refuses a number below the highest one seen, of the same series alone', async () => {
+  it('refuses a CRL number below the highest seen in the same series', async () => {
     const numbers = withCrlNumber(FRESH, await open({ number: 9 }))
     expect(FRESH.size).toBe(0)
     expect(await refusal(() => open({ number: 8 }, 'VCEK', numbers))).toEqual(
@@ -114,8 +114,8 @@ it('AMD publishes two lists of each product line', () => {
   )
 })
 
-describe('a chain under a list', () => {
-  it('passes when neither of its serials is named', async () => {
+describe('the revocation check of a chain', () => {
+  it('accepts a chain whose serials are not on the CRL', async () => {
     const lists = [await open({ revoked: ['010002'] })]
     expect(results(checkSnpRevocation(chain, lists, STRICT, NOW))).toEqual({
       'snp.crl.seen-before': 'not-applicable',
@@ -126,7 +126,7 @@ describe('a chain under a list', () => {
     })
   })
 
-  it('is judged by what there is where the policy asks for no list', async () => {
+  it('tolerates a missing or expired CRL if the policy requires none', async () => {
     const check = (lists: readonly SnpCrl[], now = NOW) => {
       const all = results(checkSnpRevocation(chain, lists, LAX, now))
       return [all['snp.crl.present'], all['snp.crl.current']]
@@ -137,7 +137,7 @@ describe('a chain under a list', () => {
     expect(check([list], NOW + 11)).toEqual(['passed', 'not-applicable'])
   })
 
-  it('is refused when its intermediate or its leaf is named', async () => {
+  it('refuses a chain whose intermediate or leaf is revoked', async () => {
     const lists = [await open({ revoked: ['010001', '77'] })]
     const check = (changes: Partial<SnpChain>) =>
       refusalOf(() => checkSnpRevocation({ ...chain, ...changes }, lists, STRICT, NOW))
@@ -146,7 +146,7 @@ describe('a chain under a list', () => {
     expect(check({ intermediateSerial: '05', leafSerial: '77' })).toEqual(invalid('snp.crl.leaf'))
   })
 
-  it('is not judged by the list of the other kind or product', async () => {
+  it('ignores the CRL of another key kind or product', async () => {
     const lists = [await open({ revoked: ['010001'] }, 'VLEK')]
     const check = (changes: Partial<SnpChain>, required: boolean) =>
       refusalOf(() =>
@@ -158,7 +158,7 @@ describe('a chain under a list', () => {
     expect(check({ kind: 'VLEK', product: 'Genoa' }, false)).toBe('accepted')
   })
 
-  it('is judged by the newest list of its series', async () => {
+  it('uses the newest CRL of a series', async () => {
     const older = await open({ number: 3, revoked: [] })
     const newer = await open({ number: 4, revoked: ['010001'] })
     for (const lists of [
@@ -170,7 +170,7 @@ describe('a chain under a list', () => {
       )
   })
 
-  it('is refused after the list ran out, as the policy says', async () => {
+  it('refuses a chain once a required CRL has expired and its grace period is over', async () => {
     const list = await open({ nextUpdate: NOW + 10 })
     const check = (at: number, policy = STRICT) =>
       refusalOf(() => checkSnpRevocation(chain, [list], policy, at))
@@ -183,7 +183,7 @@ describe('a chain under a list', () => {
     expect(check(NOW + 71, { required: false, graceSeconds: 0 })).toBe('accepted')
   })
 
-  it('stays revoked by a list that ran out', async () => {
+  it('a revocation still applies after its CRL has expired', async () => {
     const list = await open({ nextUpdate: NOW + 10, revoked: ['010001'] })
     const lax = { required: false, graceSeconds: 0 }
     expect(refusalOf(() => checkSnpRevocation(chain, [list], lax, NOW + DAY))).toEqual(
@@ -191,7 +191,7 @@ describe('a chain under a list', () => {
     )
   })
 
-  it('is recorded even when it is refused', async () => {
+  it('records a failed CRL check in the trace', async () => {
     const trace: Check[] = []
     refusalOf(() => checkSnpRevocation(chain, [], STRICT, NOW, trace))
     expect(trace.at(-1)).toMatchObject({ name: 'snp.crl.present', result: 'failed' })
@@ -202,21 +202,24 @@ describe('the serials of a chain', () => {
   it.each([
     ['VCEK', '010001'],
     ['VLEK', '010101'],
-  ] as const)('are those of the %s and of who signed it', async (kind, intermediateSerial) => {
-    const authority = await authorityOf('Milan', kind)
-    const { evidence } = await issue({}, {}, authority)
-    const { claims } = verifySnp(evidence, authority.anchors, NOW)
-    expect(snpChainOf(claims)).toEqual({
-      product: 'Milan',
-      kind,
-      intermediateSerial,
-      leafSerial: '01',
-    })
-  })
+  ] as const)(
+    'snpChainOf returns the serials of the %s and its issuer',
+    async (kind, intermediateSerial) => {
+      const authority = await authorityOf('Milan', kind)
+      const { evidence } = await issue({}, {}, authority)
+      const { claims } = verifySnp(evidence, authority.anchors, NOW)
+      expect(snpChainOf(claims)).toEqual({
+        product: 'Milan',
+        kind,
+        intermediateSerial,
+        leafSerial: '01',
+      })
+    },
+  )
 })
 
-describe('what lists have shown', () => {
-  it('is revoked for good, whichever list it was in', async () => {
+describe('cached revocations', () => {
+  it('a revocation persists even if a later CRL omits it', async () => {
     const memory = createSnpRevocationMemory()
     const check = (changes: Partial<SnpChain> = {}) =>
       refusalOf(() => checkSnpRevocation({ ...chain, ...changes }, [], LAX, NOW, [], memory))
@@ -232,7 +235,7 @@ describe('what lists have shown', () => {
     expect(check({ product: 'Genoa' })).toBe('accepted')
   })
 
-  it('of 4096 authorities is remembered', async () => {
+  it('caches at most 4096 revoked serials', async () => {
     const memory = createSnpRevocationMemory()
     const { crl } = await open()
     const revoked = new Map(Array.from({ length: 4097 }, (_, serial) => [String(serial), NOW]))
@@ -240,7 +243,7 @@ describe('what lists have shown', () => {
     expect(memory.revoked('Milan').size).toBe(4096)
   })
 
-  it.each(wrong)('is not learnt from a list %s', async (_, changes, check) => {
+  it.each(wrong)('refuses, when the evidence carries it, a CRL %s', async (_, changes, check) => {
     const der = await makeList(changes)
     const anchors = await anchorsOf()
     expect(refusalOf(() => openCarriedSnpCrl({ product: 'Milan', der }, anchors, NOW))).toEqual(
@@ -249,7 +252,7 @@ describe('what lists have shown', () => {
   })
 })
 
-describe.skipIf(genuineFolder === undefined)('genuine lists of August 2026', () => {
+describe.skipIf(genuineFolder === undefined)('genuine CRLs of August 2026', () => {
   const at = Date.UTC(2026, 7, 20) / 1000
   const load = (product: SnpProduct, kind: SnpCrlKind, name: string): SnpCrl => {
     const file = join(genuineFolder ?? '', 'snp', 'crl', `kds_${name}.crl.der`)
@@ -263,7 +266,7 @@ describe.skipIf(genuineFolder === undefined)('genuine lists of August 2026', () 
     load('Milan', 'VLEK', 'vlek_milan_20260622'),
   ]
 
-  it('let every genuine chain pass, the VLEK ones with an old list by policy only', () => {
+  it('accepts every genuine chain; VLEK chains need a grace period for their expired CRL', () => {
     const loaded = lists()
     for (const { evidence, now } of readVerifying()) {
       const { claims } = verifySnp(evidence, AMD_ANCHORS, now)
@@ -276,7 +279,7 @@ describe.skipIf(genuineFolder === undefined)('genuine lists of August 2026', () 
     }
   })
 
-  it("name Genoa's first ASK", () => {
+  it('Genoa’s first ASK is revoked', () => {
     const revoked: SnpChain = {
       product: 'Genoa',
       kind: 'VCEK',

@@ -21,7 +21,7 @@ describe('a version of firmware', () => {
       expect(read(text), text).toBeUndefined()
   })
 
-  it('is older by its first part that differs', () => {
+  it('firmware versions are ordered by major, minor and build', () => {
     const version = ([major, minor, build]: readonly [
       number,
       number,

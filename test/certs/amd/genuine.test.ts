@@ -20,7 +20,7 @@ const firstOf = (file: string) => {
 }
 
 describe.skipIf(genuineFolder === undefined)('genuine reports', () => {
-  it('are there', () => {
+  it('the fixtures hold at least 17 genuine reports', () => {
     expect(readGenuine().length).toBeGreaterThanOrEqual(17)
   })
 
@@ -104,7 +104,7 @@ describe.skipIf(genuineFolder === undefined)('genuine reports', () => {
     },
   )
 
-  it('of another VMPL without a certificate still parse', () => {
+  it('parses a VMPL 2 report that has no certificate', () => {
     const { evidence } = firstOf('reports/v2-vmpl2-cocos-nocert.bin')
     expect(parseSnpReport(evidence.report)).toMatchObject({ version: 2, vmpl: 2 })
   })
@@ -120,7 +120,7 @@ describe.skipIf(genuineFolder === undefined)("genuine evidence in the agent's JS
     ['derived-sev63-v3-milan-vlek-aws.json', 'v3-milan-vlek-aws-trustee.bin', 1_740_000_000],
     ['derived-sev63-v5-genoa-vcek-gcp.json', 'v5-genoa-vcek-gcp-oak.bin', now],
     ['derived-sev63-v5-turin-vcek-azure.json', 'v5-turin-vcek-azure-msft.bin', now],
-  ] as const)('%s becomes the signed bytes again', (name, report, at) => {
+  ] as const)('rebuilds the signed report from %s', (name, report, at) => {
     const evidence = parseAaSnpEvidence(read(name))
     expect(refusalOf(() => verifySnp(evidence, AMD_ANCHORS, at))).toBe('accepted')
     if (report !== undefined)
@@ -129,7 +129,7 @@ describe.skipIf(genuineFolder === undefined)("genuine evidence in the agent's JS
       )
   })
 
-  it('without a certificate chain becomes a report that needs one', () => {
+  it('evidence without a chain verifies only once its certificate is added', () => {
     const evidence = parseAaSnpEvidence(read('derived-sev63-v3-milan-vcek-dstack-nochain.json'))
     const certificates = [readCertificate('v3-milan-vcek-dstack.der')]
     expect(refusalOf(() => verifySnp(evidence, AMD_ANCHORS, now))).toMatchObject({
@@ -140,7 +140,7 @@ describe.skipIf(genuineFolder === undefined)("genuine evidence in the agent's JS
     )
   })
 
-  it('in a form of another project is refused', () => {
+  it('refuses the JSON format of another project', () => {
     const parse = () => parseAaSnpEvidence(read('cdai-own-format-v5-genoa.json'))
     expect(refusalOf(parse)).toMatchObject({ code: 'EVIDENCE_MALFORMED' })
   })

@@ -330,7 +330,7 @@ describe('the platform policy', () => {
     ])
   })
 
-  it('is strict by default where that shuts out no healthy guest', () => {
+  it('the default SNP policy has the expected values', () => {
     expect(DEFAULT_SNP_POLICY).toEqual({
       products: ['Milan', 'Genoa', 'Turin'],
       minimumReportVersion: 3,
@@ -372,7 +372,7 @@ describe('the platform policy', () => {
       [{ minimumTcb: { Turin: { fmc: 1 } } }],
       [{ minimumTcb: { Rome: {} } }, { minimumTcb: { Milan: { snp: 256 } } }],
     ],
-  ])('can be written about %s within bounds', (_, good, bad) => {
+  ])('the policy schema validates %s', (_, good, bad) => {
     const schema = z.strictObject(snpOptions)
     for (const policy of good) expect(schema.safeParse(policy).success).toBe(true)
     for (const policy of bad) expect(schema.safeParse(policy).success).toBe(false)
@@ -386,7 +386,7 @@ describe('advisories', () => {
     return verifySnp(evidence, authority.anchors, NOW).claims.advisories.map(({ id }) => id)
   }
 
-  it('name what no check of a report can undo', async () => {
+  it('lists the advisories that no report check can rule out', async () => {
     for (const version of [3, 5] as const)
       expect(await idsOf('Genoa', { version })).toEqual([
         ...['CVE-2024-56161', 'CVE-2025-0033', 'CVE-2025-29943', 'CVE-2025-54510'],
@@ -410,7 +410,7 @@ describe('advisories', () => {
     expect(await idsOf('Genoa', {})).not.toContain('CVE-2023-20592')
   })
 
-  it('name aliased memory unless the report says that it was looked for', async () => {
+  it('lists memory aliasing if the report shows no completed alias check', async () => {
     expect(await idsOf('Genoa', { platformInfo: 0x05n })).toContain('CVE-2024-21944')
     expect(await idsOf('Genoa', { version: 2 })).toContain('CVE-2024-21944')
   })

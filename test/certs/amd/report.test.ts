@@ -116,7 +116,7 @@ describe('the report parser', () => {
       })
   })
 
-  it('knows who signed', () => {
+  it('decodes every value of the signing key field', () => {
     const keys = Array.from({ length: 8 }, (_, signingKey) => {
       const bytes = encodeReport({ ...healthyReport('Milan', 'VCEK'), signingKey }, 'Milan')
       return parseSnpReport(bytes).signingKey
@@ -142,7 +142,7 @@ describe('the TCB', () => {
     ['Milan', [2, 3, 4, 5]],
     ['Genoa', [2, 3, 4, 5]],
     ['Turin', [4, 5, 6]],
-  ] as const)('of %s has reserved bytes', (product, reserved) => {
+  ] as const)('refuses a %s TCB with a non-zero reserved byte', (product, reserved) => {
     for (const at of [0, 1, 2, 3, 4, 5, 6, 7]) {
       const packed = new Uint8Array(8)
       packed[at] = 1

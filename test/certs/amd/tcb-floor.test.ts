@@ -28,7 +28,7 @@ describe('a TCB floor', () => {
     expect(judge(tcb(1), SINCE - 1)).toEqual({ status: 'ok' })
   })
 
-  it('is a mark during its days of grace and a refusal after them', () => {
+  it('a TCB below the floor is flagged during the grace period, and too old after it', () => {
     const shortfall = {
       component: 'microcode',
       required: 213,
@@ -55,7 +55,7 @@ describe('a TCB floor', () => {
     })
   })
 
-  it.each(SNP_TCB_COMPONENTS)('can be about the %s level alone', (component) => {
+  it.each(SNP_TCB_COMPONENTS)('a floor can constrain only the %s component', (component) => {
     const only = { ...floor, bootloader: 0, tee: 0, snp: 0, microcode: 0, [component]: 5 }
     const best = { fmc: 255, bootloader: 255, tee: 255, snp: 255, microcode: 255 }
     expect(judge({ ...best, [component]: 5 }, END, [only]).status).toBe('ok')
@@ -67,7 +67,7 @@ describe('a TCB floor', () => {
     })
   })
 
-  it('is of its product alone', () => {
+  it('a floor does not apply to other products', () => {
     const genoa = compareTcbFloor({ product: 'Genoa', tcb: tcb(1) }, [floor], END)
     expect(genoa).toEqual({ status: 'ok' })
   })
@@ -131,7 +131,7 @@ describe('appraising the floor', () => {
   })
 })
 
-it('a floor says why in up to 128 characters, and has up to a year of grace', () => {
+it('a floor has a reason of 1 to 128 characters and at most 365 days of grace', () => {
   const of = (changes: object) =>
     snpTcbFloors.safeParse([{ product: 'Milan', since: '2026-05-01', reason: 'x', ...changes }])
       .success

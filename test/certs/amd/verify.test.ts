@@ -24,7 +24,7 @@ describe('genuine evidence', () => {
     ),
   )
 
-  it.each(cases)('of $product, $kind, version $version is accepted', async (wanted) => {
+  it.each(cases)('accepts evidence of $product, $kind, version $version', async (wanted) => {
     const authority = await authorityOf(wanted.product, wanted.kind)
     const { evidence } = await issue({ version: wanted.version, guestSvn: 9 }, {}, authority)
     const { claims, checks } = verifySnp(evidence, authority.anchors, NOW)
@@ -45,7 +45,7 @@ describe('genuine evidence', () => {
     expect(new Set(checks.map(({ name }) => name)).size).toBe(18)
   })
 
-  it('may bring the trusted authorities along, in any order', async () => {
+  it('accepts evidence that includes the trusted CA certificates, in any order', async () => {
     const { evidence, authority } = await issue()
     const { ark, ask, asvk } = authority.certificates
     const authorities = [ask, asvk, ark, ask, asvk, ark, ask, asvk, ark]
@@ -61,7 +61,7 @@ describe('genuine evidence', () => {
 
   // AMD wrote wrong names into some certificates; such reports name the processor themselves.
   it.each([3, 4, 5] as const)(
-    'of version %i may have a certificate that names another product',
+    'accepts a version %i report whose certificate names another product',
     async (version) => {
       const { evidence, authority } = await issue({ version }, { leaf: { productName: 'Genoa' } })
       const { checks } = verifySnp(evidence, authority.anchors, NOW)
@@ -80,7 +80,7 @@ describe('genuine evidence', () => {
     expect(verifySnp({ ...evidence, report: twin }, authority.anchors, NOW).claims.vmpl).toBe(0)
   })
 
-  it('of a host that is ahead of what it reports is accepted', async () => {
+  it('accepts current and committed TCBs above the reported TCB', async () => {
     const tcb = { bootloader: 4, tee: 0, snp: 24, microcode: 217 }
     const { evidence, authority } = await issue({
       reportedTcb: tcb,
@@ -90,7 +90,7 @@ describe('genuine evidence', () => {
     expect(verifySnp(evidence, authority.anchors, NOW).claims.tcb.current.microcode).toBe(220)
   })
 
-  it('of two generations of authorities with the same names is accepted from either', async () => {
+  it('accepts evidence under either of two trusted CA generations with the same names', async () => {
     const old = await authorityOf('Milan', 'VCEK', 'default')
     const next = await authorityOf('Milan', 'VCEK', 'look-alike')
     const both: SnpTrustAnchors = new Map([['Milan', [old.certificates, next.certificates]]])
@@ -103,15 +103,15 @@ describe('genuine evidence', () => {
 
 const tcb = { bootloader: 4, tee: 0, snp: 24, microcode: 219 }
 
-describe('trust', () => {
-  it('in AMD does not extend to a simulated authority', async () => {
+describe('trust anchors', () => {
+  it('AMD’s anchors refuse evidence from a simulated CA', async () => {
     const { evidence } = await issue()
     expect(refusalOf(() => verifySnp(evidence, AMD_ANCHORS, NOW))).toEqual(
       invalid('snp.leaf-signature'),
     )
   })
 
-  it('is not remembered from one set of anchors to another', async () => {
+  it('a cached verification does not carry over to other anchors', async () => {
     const { evidence, authority } = await issue()
     verifySnp(evidence, authority.anchors, NOW)
     const foreign = await authorityOf('Milan', 'VCEK', 'look-alike')
@@ -120,7 +120,7 @@ describe('trust', () => {
     )
   })
 
-  it('in a remembered certificate ends with its validity', async () => {
+  it('a cached certificate is refused once it expires', async () => {
     const { evidence, authority } = await issue()
     const { leaf } = verifySnp(evidence, authority.anchors, NOW).claims
     verifySnp(evidence, authority.anchors, leaf.notBefore)
@@ -132,7 +132,7 @@ describe('trust', () => {
   it.each([
     ['the ASK of another product', { ask: 'Genoa' }],
     ['the ARK of another product', { ark: 'Genoa' }],
-  ] as const)('is not placed in anchors with %s', async (_, swap) => {
+  ] as const)('refuses anchors with %s', async (_, swap) => {
     const { evidence, authority } = await issue()
     const genoa = await authorityOf('Genoa')
     const certificates = {
@@ -148,7 +148,7 @@ describe('trust', () => {
     )
   })
 
-  it('is not placed in anchors whose ASK another ARK of the same name signed', async () => {
+  it('refuses anchors whose ASK was signed by another ARK of the same name', async () => {
     const { evidence, authority } = await issue()
     const foreign = await authorityOf('Milan', 'VCEK', 'look-alike')
     const { ark } = foreign.certificates
@@ -159,7 +159,7 @@ describe('trust', () => {
     })
   })
 
-  it('is not placed in anchors whose ASK and ASVK are swapped', async () => {
+  it('refuses anchors whose ASK and ASVK are swapped', async () => {
     const { evidence, authority } = await issue()
     const { ark, ask, asvk } = authority.certificates
     const anchors: SnpTrustAnchors = new Map([['Milan', [{ ark, ask: asvk, asvk: ask }]]])
@@ -184,7 +184,7 @@ it.each<[string, Partial<SnpReportFields>, (leaf: Uint8Array[]) => Uint8Array[],
 })
 
 describe('the trace', () => {
-  it('of a refusal ends with the check that failed, and shows both sides', async () => {
+  it('the trace of a refusal ends with the failed check and both compared values', async () => {
     const { evidence, authority } = await issue({}, { leaf: { tcb: { ...tcb, snp: 25 } } })
     const trace: Check[] = []
     expect(() => verifySnp(evidence, authority.anchors, NOW, trace)).toThrow()

@@ -140,13 +140,16 @@ describe('the wire form', () => {
     })
   })
 
-  test.prop([fc.uint8Array({ maxLength: 300 })])('of garbage gets a typed refusal', (garbage) => {
-    expect(refusalOf(() => parseWireSnpEvidence(garbage))).toMatchObject({
-      code: 'EVIDENCE_MALFORMED',
-    })
-  })
+  test.prop([fc.uint8Array({ maxLength: 300 })])(
+    'random bytes give EVIDENCE_MALFORMED',
+    (garbage) => {
+      expect(refusalOf(() => parseWireSnpEvidence(garbage))).toMatchObject({
+        code: 'EVIDENCE_MALFORMED',
+      })
+    },
+  )
 
-  test.prop([fc.json()])('of other JSON gets a typed refusal', (json) => {
+  test.prop([fc.json()])('unrelated JSON gives EVIDENCE_MALFORMED', (json) => {
     expect(refusalOf(() => parseWireSnpEvidence(utf8ToBytes(json)))).toMatchObject({
       code: 'EVIDENCE_MALFORMED',
     })
@@ -155,12 +158,12 @@ describe('the wire form', () => {
   test.prop([
     fc.uint8Array({ minLength: 1184, maxLength: 1184 }),
     fc.array(fc.uint8Array({ minLength: 1, maxLength: 4096 }), { maxLength: 10 }),
-  ])('survives the way there and back', (bytes, certificates) => {
+  ])('SNP evidence round-trips through the wire format', (bytes, certificates) => {
     const sent = { report: bytes, certificates }
     expect(parseWireSnpEvidence(encodeWireSnpEvidence(sent))).toEqual(sent)
   })
 })
 
-test.prop([fc.string()])('PEM of garbage is nothing', (text) => {
+test.prop([fc.string()])('parseCertificatePem returns undefined for random text', (text) => {
   expect(parseCertificatePem(text)).toBeUndefined()
 })

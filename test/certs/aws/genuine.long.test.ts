@@ -32,13 +32,16 @@ describe.skipIf(folder === undefined)('genuine NitroTPM documents', () => {
     ['document-2026-02-02', '2026-02-02T07:28:28Z', 0, genuine],
     ['document-2026-02-03', '2026-02-03T14:12:02Z', 1, refused('aws.chain-validity')],
     ['enclave-not-tpm', '2025-12-25T13:15:37Z', 1, refused('aws.document-kind')],
-  ])('verify judges %s at %s', async (name, at, exit, expected) => {
-    const { code, out } = await runCli(['verify', 'file', '--at', at, '--json'], {
-      file: read(name),
-    })
-    expect(JSON.parse(out.join('\n'))).toMatchObject(expected)
-    expect(code).toBe(exit)
-  })
+  ])(
+    'the verify command gives the expected verdict for %s at %s',
+    async (name, at, exit, expected) => {
+      const { code, out } = await runCli(['verify', 'file', '--at', at, '--json'], {
+        file: read(name),
+      })
+      expect(JSON.parse(out.join('\n'))).toMatchObject(expected)
+      expect(code).toBe(exit)
+    },
+  )
 
   it('match an entry that names only their PCR 4', () => {
     const { pcrs } = verifyNitroTpm(read('document-2026-02-03'), AWS_ANCHORS, now)

@@ -23,19 +23,19 @@ const snpText = async (version: (typeof VERSIONS)[number], edit: (data: Members)
   JSON.stringify(edit(JSON.parse(encodeAzureSnpJson(await issueSnp(version)))))
 
 describe("the agent's JSON", () => {
-  it.each(VERSIONS)('of version %i becomes the same bytes, SNP', async (version) => {
+  it.each(VERSIONS)('SNP evidence of version %i round-trips through JSON', async (version) => {
     const evidence = await issueSnp(version)
     for (const padded of [false, true])
       expect(parseAzureSnpEvidence(encodeAzureSnpJson(evidence, padded))).toEqual(evidence)
   })
 
-  it.each(VERSIONS)('of version %i becomes the same bytes, TDX', async (version) => {
+  it.each(VERSIONS)('TDX evidence of version %i round-trips through JSON', async (version) => {
     const evidence = await issueTdx(version)
     for (const padded of [false, true])
       expect(parseAzureTdxEvidence(encodeAzureTdxJson(evidence, padded))).toEqual(evidence)
   })
 
-  it.each(VERSIONS)('of version %i can have collateral beside a TDX quote', async (version) => {
+  it.each(VERSIONS)('TDX evidence of version %i can include collateral', async (version) => {
     const evidence = await (await tdxVm()).machine.issue({ version })
     const text = encodeAzureTdxJson(evidence)
     expect(parseAzureTdxEvidence(text)).toEqual(evidence)
@@ -70,7 +70,7 @@ describe("the agent's JSON", () => {
     ['a negative byte', 0, (data) => ({ ...data, report: [-1] }), 'report'],
     ['a text among the bytes', 0, (data) => ({ ...data, report: ['1'] }), 'report'],
   ]
-  it.each(wrong)('with %s is refused', async (_, version, edit, field) => {
+  it.each(wrong)('refuses JSON with %s', async (_, version, edit, field) => {
     const text = await snpText(version, edit)
     expect(refusalOf(() => parseAzureSnpEvidence(text))).toEqual(malformed(field))
   })
@@ -94,7 +94,7 @@ describe("the agent's JSON", () => {
     ],
     ['registers by name', { pcrs: { pcr00: '' } }, 'tpm_quote.pcrs'],
   ]
-  it.each(wrongQuote)('with a quote of %s is refused', async (_, members, field) => {
+  it.each(wrongQuote)('refuses JSON with a quote of %s', async (_, members, field) => {
     const text = await snpText(2, (data) => {
       const quote: unknown = data.tpm_quote
       return { ...data, tpm_quote: { ...(typeof quote === 'object' ? quote : {}), ...members } }
@@ -102,12 +102,12 @@ describe("the agent's JSON", () => {
     expect(refusalOf(() => parseAzureSnpEvidence(text))).toEqual(malformed(field))
   })
 
-  it('with a key twice is refused', async () => {
+  it('refuses JSON with a duplicate key', async () => {
     const text = (await snpText(2, (data) => data)).replace('{', '{"version":1,')
     expect(refusalOf(() => parseAzureSnpEvidence(text))).toEqual(malformed('evidence'))
   })
 
-  it('of SNP is not of TDX, and the reverse', async () => {
+  it('the SNP and TDX parsers refuse each other’s evidence', async () => {
     const snp = encodeAzureSnpJson(await issueSnp(2))
     const tdx = encodeAzureTdxJson(await issueTdx(2))
     expect(refusalOf(() => parseAzureTdxEvidence(snp))).toEqual(malformed('evidence'))
@@ -128,7 +128,7 @@ describe("the agent's JSON", () => {
     [1, 'tpm_quote.message', 512, write.hex],
     [2, 'hcl_report', 8192, write.base64url],
     [2, 'vcek', 4096, write.base64url],
-  ] as const)('of version %i has a %s of at most %i bytes', async (version, field, limit, form) => {
+  ] as const)('evidence version %i limits %s to %i bytes', async (version, field, limit, form) => {
     const [name = '', member] = field.split('.')
     const parse = async (length: number) => {
       const text = await snpText(version, (data) => {
@@ -141,7 +141,7 @@ describe("the agent's JSON", () => {
     expect(await parse(limit + 1)).toEqual({ code: 'INPUT_TOO_LARGE', details: { field, limit } })
   })
 
-  it('has a TD quote of at most 16 KiB', async () => {
+  it('limits the TD quote to 16 KiB', async () => {
     const data: object = JSON.parse(encodeAzureTdxJson(await issueTdx(2)))
     const parse = (length: number) => {
       const text = JSON.stringify({ ...data, td_quote: write.base64url(length) })
@@ -153,7 +153,7 @@ describe("the agent's JSON", () => {
   })
 })
 
-describe('noise', () => {
+describe('random input', () => {
   const total = (parse: (bytes: Uint8Array) => unknown, maxLength: number) =>
     assert(
       property(uint8Array({ maxLength }), (bytes) => {
@@ -180,7 +180,7 @@ describe('noise', () => {
       )
   })
 
-  it('behind an honest beginning is refused with a typed error too', async () => {
+  it('random bytes after a valid prefix cause only typed errors', async () => {
     const { quote, hclReport } = await issueSnp(2)
     for (const [bytes, parse] of [
       [quote.message, parseTpmQuote],

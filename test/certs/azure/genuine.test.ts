@@ -47,7 +47,7 @@ describe.skipIf(genuineFolder === undefined)('genuine Azure SNP evidence', () =>
     expect(refusalOf(() => appraiseSnp(claims.hardware, policy))).toBe('accepted')
   })
 
-  it('has a zero register 8 where no initdata was bound, and another where one was', () => {
+  it('PCR 8 is zero in samples without initdata, and set in samples with it', () => {
     for (const [name, product] of AZURE_SNP_SAMPLES) {
       const { claims } = verifyAzureSnp(
         parseAzureSnpEvidence(readAzureText(name)),
@@ -64,7 +64,7 @@ describe.skipIf(genuineFolder === undefined)('genuine Azure SNP evidence', () =>
     }
   })
 
-  it('took nonces as long as ours', () => {
+  it('a genuine vTPM quote has a longer nonce than ours', () => {
     const [genoa] = AZURE_SNP_SAMPLES
     const { claims } = verifyAzureSnp(
       parseAzureSnpEvidence(readAzureText(genoa[0])),
@@ -93,7 +93,7 @@ describe.skipIf(genuineFolder === undefined)('genuine Azure SNP evidence', () =>
     expect(pairs).toBe(28)
   })
 
-  it('of the quote alone is not evidence', () => {
+  it('refuses a TPM quote without the rest of the evidence', () => {
     const text = readAzureText('az-snp-tpm-quote-v1-trustee.json')
     expect(refusalOf(() => parseAzureSnpEvidence(text))).toMatchObject({
       code: 'EVIDENCE_MALFORMED',

@@ -210,7 +210,7 @@ describe('the policy for Azure VMs', () => {
     ['no boot loader', [9, 11, 12], false],
     ['no command line', [4, 9, 11], false],
     ['no kernel', [4, 12], false],
-  ])('believes that an image enforces its initdata with %s: %s', (_, pcrs, isEnough) => {
+  ])('an image entry with %s may set enforcesInitdata: %s', (_, pcrs, isEnough) => {
     const { error } = parse({ images: [entry(pcrs, { enforcesInitdata: true })] })
     expect(error?.issues.map(({ path }) => path) ?? []).toEqual(
       isEnough ? [] : [['images', 0, 'enforcesInitdata']],
@@ -218,7 +218,7 @@ describe('the policy for Azure VMs', () => {
     expect(parse({ images: [entry(pcrs)] }).success).toBe(true)
   })
 
-  it('knows no image without a register', () => {
+  it('refuses an image entry without a PCR', () => {
     expect(parse({ images: [{}] }).success).toBe(false)
   })
 
@@ -231,7 +231,7 @@ describe('the policy for Azure VMs', () => {
     })
   })
 
-  it('knows no paravisor that nobody signed, even if it is listed', async () => {
+  it('refuses an unsigned paravisor, even if the zero ID key digest is listed', async () => {
     const none = new Uint8Array(48)
     const evidence = await (await snpVm()).issue({}, { report: { idKeyDigest: none } })
     const { claims } = await verifySnpVm(evidence)
@@ -252,7 +252,7 @@ describe('the policy for Azure VMs', () => {
     )
   })
 
-  it('knows the paravisor of a TD by its MRTD', async () => {
+  it('identifies the paravisor of a TD by its MRTD', async () => {
     const { machine, authority } = await tdxVm()
     const { claims } = verifyAzureTdx(await machine.issue(), authority.anchors, NOW)
     const appraise = (mrtds: Uint8Array[]) =>
@@ -308,7 +308,7 @@ describe('the nonce of a request', () => {
     ['a prefix', azureNonce(reportData).subarray(0, 42)],
     ['a zero behind', Uint8Array.of(...azureNonce(reportData), 0)],
     ['the digest itself', new Uint8Array(createHash('sha256').update(reportData).digest())],
-  ])('is not %s', async (_, nonce) => {
+  ])('refuses as nonce %s', async (_, nonce) => {
     const claims = await claimsOf({ version: 1, nonce })
     expect(refusalOf(() => checkAzureReportData(claims, reportData, 2))).toMatchObject({
       code: 'REPORT_DATA_MISMATCH',

@@ -41,7 +41,7 @@ describe('evidence of an Azure SNP VM', () => {
   })
 
   it.each([0, 1] as const)(
-    'of version %i need not have a report for this request',
+    'evidence of version %i need not have the nonce in its report’s user data',
     async (version) => {
       const { claims, checks } = await verifySnpVm(await (await snpVm()).issue({ version }))
       expect(claims.evidenceVersion).toBe(version)
@@ -80,7 +80,7 @@ describe('evidence of an Azure SNP VM', () => {
     await verifySnpVm(await (await snpVm()).issue({}, signerOf(66)))
   })
 
-  it('of version 2 can have a nonce that fills its user data', async () => {
+  it('accepts a 64-byte nonce in version 2 evidence', async () => {
     const nonce = new Uint8Array(64).fill(7)
     const { claims } = await verifySnpVm(await (await snpVm()).issue({ nonce }))
     expect(claims.vtpm.nonce).toEqual(nonce)
@@ -448,8 +448,8 @@ function zeroTail(evidence: AzureSnpEvidence): AzureSnpEvidence {
   return { ...evidence, hclReport }
 }
 
-describe('Azure SNP evidence is refused with', () => {
-  it.each(refusals)('$name', async (wanted) => {
+describe('invalid Azure SNP evidence', () => {
+  it.each(refusals)('refuses $name', async (wanted) => {
     const issued = await (await snpVm()).issue(wanted.fields, wanted.options)
     const evidence = (await wanted.change?.(issued)) ?? issued
     const anchors = await snpAnchors()
@@ -461,7 +461,7 @@ describe('Azure SNP evidence is refused with', () => {
     expect(failed).toEqual(named ? [trace.at(-1)?.name] : [])
   })
 
-  it('a certificate that is not valid yet', async () => {
+  it('refuses a certificate that is not valid yet', async () => {
     const evidence = await (await snpVm()).issue()
     const anchors = await snpAnchors()
     expect(refusalOf(() => verifyAzureSnp(evidence, anchors, NOW - 7 * 86_400))).toEqual(
@@ -469,7 +469,7 @@ describe('Azure SNP evidence is refused with', () => {
     )
   })
 
-  it('a root that looks alike', async () => {
+  it('refuses evidence under a look-alike root', async () => {
     const evidence = await (await snpVm()).issue()
     const { anchors } = await authorityOf('Milan', 'VCEK', 'look-alike')
     expect(refusalOf(() => verifyAzureSnp(evidence, anchors, NOW))).toEqual(

@@ -40,7 +40,7 @@ describe('a TDREPORT', () => {
   })
 
   // The MAC cannot be checked here, so a host can write a TDREPORT whose hashes hold.
-  it('of right hashes has to say what the quote says, in every byte that both have', async () => {
+  it('a TDREPORT with valid hashes must match the quote in every shared byte', async () => {
     const { bytes, tdQuote } = await honest()
     expect(tdReportEqualsQuote(rehash(bytes), tdQuote)).toBe(true)
     for (const at of [...range(128, 192), ...range(264, 384), ...range(TD_INFO, SERVICE_TD_HASH)]) {
@@ -50,7 +50,7 @@ describe('a TDREPORT', () => {
     }
   })
 
-  it('has one form', async () => {
+  it('refuses a TDREPORT with a wrong type, length or reserved byte', async () => {
     const { bytes } = await honest()
     const parse = (changes: [at: number, value: number][]) => {
       const copy = Uint8Array.from(bytes)

@@ -16,7 +16,7 @@ const UNCHECKED = [
 /** Each byte has a bit among them, and all eight places in a byte have their turn. */
 const STRIDE = 7
 
-it('every byte of a TDX report of Azure counts, but those that only its processor can check', async () => {
+it('sampled bit flips in an Azure TDX report are refused, except where only the CPU can check', async () => {
   const { machine, authority } = await tdxVm()
   const evidence = await machine.issue()
   const survivors = survivingFlips(

@@ -19,7 +19,7 @@ const verify = async (evidence: Evidence, trace: Check[] = []) =>
   verifyAzureTdx(evidence, (await tdxVm()).authority.anchors, NOW, trace)
 
 describe('evidence of an Azure TDX VM', () => {
-  it.each([4, 5] as const)('with a quote of version %i is accepted', async (version) => {
+  it.each([4, 5] as const)('accepts evidence with a quote of version %i', async (version) => {
     const { machine } = await tdxVm()
     const nonce = utf8ToBytes('nonce of this request')
     const { claims, checks } = await verify(await machine.issue({ nonce }, { tdx: { version } }))
@@ -142,8 +142,8 @@ const refusals: Refusal[] = [
   },
 ]
 
-describe('Azure TDX evidence is refused with', () => {
-  it.each(refusals)('$name', async (wanted) => {
+describe('invalid Azure TDX evidence', () => {
+  it.each(refusals)('refuses $name', async (wanted) => {
     const { machine, authority } = await tdxVm()
     const issued = await machine.issue(wanted.fields, wanted.options)
     const evidence = (await wanted.change?.(issued)) ?? issued
@@ -155,7 +155,7 @@ describe('Azure TDX evidence is refused with', () => {
     expect(failed).toEqual(named ? [trace.at(-1)?.name] : [])
   })
 
-  it('a root that looks alike', async () => {
+  it('refuses evidence under a look-alike root', async () => {
     const { createTdxAuthority } = await import('../../kit/evidence/tdx.ts')
     const { anchors } = await createTdxAuthority({ now: NOW })
     const evidence = await (await tdxVm()).machine.issue()
@@ -164,7 +164,7 @@ describe('Azure TDX evidence is refused with', () => {
     })
   })
 
-  it('a TDX report under the SNP method', async () => {
+  it('refuses a TDX report under the SNP method', async () => {
     const { hclReport, quote, version } = await (await tdxVm()).machine.issue()
     const { vcek } = await (await snpVm()).issue()
     const anchors = await snpAnchors()

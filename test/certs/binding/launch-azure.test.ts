@@ -30,7 +30,7 @@ function guest(fields: Partial<AzureFields>): AzureGuest {
 const BOTH = { enforcesInitdata: true, bindsInitdata: true }
 const mismatch = { code: 'INITDATA_MISMATCH', details: { anchor: 'pcr8' } }
 
-describe('register 8', () => {
+describe('PCR 8', () => {
   type Known = { paravisor?: Uint8Array; image?: Partial<AllowedAzureImage>; registers?: string }
   type Worth = { set: string; zero: string; checks?: [enforced: string, binds: string] }
   const nothing: Worth = { set: 'self', zero: 'self' }
@@ -52,30 +52,33 @@ describe('register 8', () => {
     ['another image', { image: { ...BOTH, pcr4: digest }, registers: '' }, nothing],
     ['an image without registers', { image: { ...BOTH, pcr4: undefined }, registers: '' }, nothing],
     ['a paravisor that nobody knows', { image: BOTH, paravisor: filled(48, 0x1e) }, nothing],
-  ])('under %s', (_, { image = {}, paravisor = PARAVISOR, ...known }, worth) => {
-    const registers = known.registers ?? (image.enforcesInitdata ? '4, 13' : '4')
-    const entry = { pcr4: PCR4, enforcesInitdata: false, bindsInitdata: false, ...image }
-    const policy = { ...DEFAULT_AZURE_POLICY, idKeyDigests: [paravisor], images: [entry] }
-    const [enforced, binds] = worth.checks ?? ['not-applicable', 'not-applicable']
-    const inputs = {
-      registers,
-      listed: String(image.pcr4 !== digest),
-      paravisor: paravisor === PARAVISOR ? 'known' : 'unknown',
-    }
-    for (const isSet of [true, false])
-      expect(
-        bindAzureInitdata(guest(isSet ? { initdataDigest: digest } : {}), initdata, policy),
-      ).toMatchObject({
-        binding: isSet ? 'pcr8' : 'report_data',
-        vouchedBy: isSet ? worth.set : worth.zero,
-        imageEnforcesInitdata: enforced === 'passed',
-        checks: [
-          { name: 'initdata.pcr8', result: isSet ? 'passed' : 'not-applicable' },
-          { name: 'initdata.enforced-by-image', result: enforced, inputs },
-          { name: 'initdata.image-binds-initdata', result: binds, inputs },
-        ],
-      })
-  })
+  ])(
+    'reports what vouches for the initdata under %s',
+    (_, { image = {}, paravisor = PARAVISOR, ...known }, worth) => {
+      const registers = known.registers ?? (image.enforcesInitdata ? '4, 13' : '4')
+      const entry = { pcr4: PCR4, enforcesInitdata: false, bindsInitdata: false, ...image }
+      const policy = { ...DEFAULT_AZURE_POLICY, idKeyDigests: [paravisor], images: [entry] }
+      const [enforced, binds] = worth.checks ?? ['not-applicable', 'not-applicable']
+      const inputs = {
+        registers,
+        listed: String(image.pcr4 !== digest),
+        paravisor: paravisor === PARAVISOR ? 'known' : 'unknown',
+      }
+      for (const isSet of [true, false])
+        expect(
+          bindAzureInitdata(guest(isSet ? { initdataDigest: digest } : {}), initdata, policy),
+        ).toMatchObject({
+          binding: isSet ? 'pcr8' : 'report_data',
+          vouchedBy: isSet ? worth.set : worth.zero,
+          imageEnforcesInitdata: enforced === 'passed',
+          checks: [
+            { name: 'initdata.pcr8', result: isSet ? 'passed' : 'not-applicable' },
+            { name: 'initdata.enforced-by-image', result: enforced, inputs },
+            { name: 'initdata.image-binds-initdata', result: binds, inputs },
+          ],
+        })
+    },
+  )
 
   const once = sha256(new Uint8Array(32), digest)
   const long = new Uint8Array(createHash('sha384').update('initdata').digest())
@@ -101,12 +104,12 @@ describe('register 8', () => {
       { algorithm: 'sha384', digest: long },
       mismatch,
     ],
-  ])('extended with %s', (_, fields, about, expected) => {
+  ])('compares the initdata with a PCR 8 extended with %s', (_, fields, about, expected) => {
     const bind = () => bindAzureInitdata(guest(fields), about, DEFAULT_AZURE_POLICY)
     expect(refusalOf(bind)).toEqual(expected)
   })
 
-  it('says when a peer pod was booted without any', () => {
+  it('the error says when a peer pod was booted without initdata', () => {
     // The text that cloud-api-adaptor v0.16 to v0.22 writes in that case (`generateDummyInitdata`).
     const toml = 'algorithm = "sha256"\nversion = "0.1.0"\n\n[data]\n"aa.toml" = \'\'\'\n\'\'\''
     const bind = (text: string) => () =>

@@ -45,7 +45,7 @@ describe.each(platforms)('$binding', ({ binding, check, size, bind }) => {
     ['sha256', 32],
     ['sha384', 48],
     ['sha512', 64],
-  ])('has a digest by %s, padded or cut, in all of its bytes', (algorithm, length) => {
+  ])('compares every byte of the padded or truncated %s digest', (algorithm, length) => {
     const digest = Uint8Array.from({ length }, (_, index) => index + 1)
     const fitted = Uint8Array.from({ length: size }, (_, index) => digest[index] ?? 0)
     expect(bind(fitted, { algorithm, digest }).binding).toBe(binding)
@@ -76,22 +76,25 @@ describe.each(platforms)('$binding', ({ binding, check, size, bind }) => {
       ['passed', 'passed'],
     ],
     ['is on no list', [], 'self', 'self', []],
-  ] as const)('under an image that %s', (_, known, anchored, zero, results) => {
-    const digest = filled(48, 0xcc)
-    const [enforced = 'not-applicable', binds = 'not-applicable'] = results
-    const inputs = { listed: String(known.some(({ value }) => value === LAUNCH)) }
-    for (const isSet of [true, false])
-      expect(
-        bind(filled(size, isSet ? 0xcc : 0), { algorithm: 'sha384', digest }, [...known]),
-      ).toMatchObject({
-        binding: isSet ? binding : 'report_data',
-        vouchedBy: isSet ? anchored : zero,
-        imageEnforcesInitdata: enforced === 'passed',
-        checks: [
-          { name: check, result: isSet ? 'passed' : 'not-applicable' },
-          { name: 'initdata.enforced-by-image', result: enforced, inputs },
-          { name: 'initdata.image-binds-initdata', result: binds, inputs },
-        ],
-      })
-  })
+  ] as const)(
+    'reports what vouches for the initdata under an image that %s',
+    (_, known, anchored, zero, results) => {
+      const digest = filled(48, 0xcc)
+      const [enforced = 'not-applicable', binds = 'not-applicable'] = results
+      const inputs = { listed: String(known.some(({ value }) => value === LAUNCH)) }
+      for (const isSet of [true, false])
+        expect(
+          bind(filled(size, isSet ? 0xcc : 0), { algorithm: 'sha384', digest }, [...known]),
+        ).toMatchObject({
+          binding: isSet ? binding : 'report_data',
+          vouchedBy: isSet ? anchored : zero,
+          imageEnforcesInitdata: enforced === 'passed',
+          checks: [
+            { name: check, result: isSet ? 'passed' : 'not-applicable' },
+            { name: 'initdata.enforced-by-image', result: enforced, inputs },
+            { name: 'initdata.image-binds-initdata', result: binds, inputs },
+          ],
+        })
+    },
+  )
 })

@@ -48,7 +48,7 @@ describe('report data version 2', () => {
     expect(bytesToHex(reportDataV2(readCase(entry)))).toBe(entry.expect)
   })
 
-  it('is another one for every field', () => {
+  it('changing any field changes the report data', () => {
     const others: Partial<ReportDataV2>[] = [
       { tee: 'tdx' },
       { method: 'eigenx-tdx' },

@@ -55,7 +55,7 @@ describe('an appraisal', () => {
     })
   })
 
-  it('judges every finding of a rule', () => {
+  it('a rule fails if any of its findings fails', () => {
     const rule = rulesFrom<object>()('several', {}).evaluate(() => [
       { passed: true, inputs: {} },
       { passed: false, inputs: {} },
@@ -142,20 +142,20 @@ it.each<[string, z.ZodType, [unknown, unknown][], unknown[]]>([
     [['2026-05-01', 1_777_593_600]],
     ['2026-02-30', '2026-5-1', '2026-05-01T00:00:00Z'],
   ],
-])('%s is written in one way', (_, type, good, bad) => {
+])('the schema for %s accepts only the canonical form', (_, type, good, bad) => {
   for (const [text, value] of good) expect(type.parse(text)).toEqual(value)
   for (const text of bad) expect(type.safeParse(text).success, String(text)).toBe(false)
 })
 
 describe('a known image', () => {
-  it('is known for nothing by default', () => {
+  it('enforcesInitdata and bindsInitdata default to false', () => {
     expect(z.strictObject(imageFields).parse({})).toEqual({
       enforcesInitdata: false,
       bindsInitdata: false,
     })
   })
 
-  it('counts from a day until a day', () => {
+  it('refuses a validity window that ends before it begins', () => {
     expect([{}, { from: 2 }, { until: 1 }, { from: 1, until: 1 }].every(isWindow)).toBe(true)
     expect(isWindow({ from: 2, until: 1 })).toBe(false)
     const entry = z.strictObject(imageFields).refine(isWindow, WINDOW_ORDER)
@@ -163,7 +163,7 @@ describe('a known image', () => {
     expect(error?.issues.map(({ path }) => path)).toEqual([['until']])
   })
 
-  it('is the entry that vouches for most', () => {
+  it('picks the image entry with the strongest initdata guarantees', () => {
     const entry = (enforcesInitdata: boolean, bindsInitdata: boolean) => ({
       enforcesInitdata,
       bindsInitdata,
@@ -182,7 +182,7 @@ describe('a known image', () => {
   })
 })
 
-it('a list that is empty admits all, another one its entries', () => {
+it('an empty allowlist does not apply, and any other admits only its entries', () => {
   const [one, other] = [Uint8Array.of(1), Uint8Array.of(2)]
   const passed = (...allowed: Uint8Array[]) => onList('x', one, allowed).passed
   expect([passed(), passed(other, one), passed(other)]).toEqual([undefined, true, false])

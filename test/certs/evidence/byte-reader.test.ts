@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { createByteReader } from '../../../certs/evidence/byte-reader.ts'
 
-it('fields are read from the lowest byte up, and never behind the end', () => {
+it('reads little-endian integers, and throws past the end of the input', () => {
   const bytes = Uint8Array.from({ length: 8 }, (_, index) => index + 1)
   const reader = createByteReader(bytes, (field, at) => new Error(`${field} ${at}`))
   const { u8, u16, u32, u64 } = reader

@@ -29,7 +29,7 @@ describe('JSON of evidence', () => {
     })
   })
 
-  it('has a size and a depth', () => {
+  it('limits the size and depth of evidence JSON', () => {
     expect(read('{}'.padEnd(256 * 1024))).toBe('accepted')
     expect(read('{}'.padEnd(256 * 1024 + 1))).toEqual(tooLarge('x', 256 * 1024))
     expect(read('{}  ', 4)).toBe('accepted')
@@ -66,7 +66,7 @@ it('members that do not fit are refused by their path', () => {
   expect(refusalOf(() => readAs(schema, { a: ['x', 1] }, 'f'))).toEqual(malformed('f.a[1]'))
 })
 
-it('bytes as integers are bytes, and not too many', () => {
+it('readIntegers accepts only a bounded array of integers from 0 to 255', () => {
   const read = (value: unknown) => refusalOf(() => readIntegers(value, 'x', 2))
   expect(readIntegers([0n, 255n], 'x', 2)).toEqual(Uint8Array.of(0, 255))
   expect(read([0n, 0n, 0n])).toEqual(tooLarge('x', 2))

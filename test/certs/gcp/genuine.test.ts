@@ -47,7 +47,7 @@ it('the embedded root has its recorded fingerprint', () => {
 })
 
 describe.skipIf(FOLDER === undefined)('genuine evidence', () => {
-  it('of an SEV-SNP VM passes every check except the binding', () => {
+  it('evidence of an SEV-SNP VM passes every check except the binding', () => {
     const { expected, gcpTpm, verify } = sample('snp')
     const cloudTpm = verifyGcpTpm(gcpTpm, GCP_ANCHORS, AT)
     expect(cloudTpm).toMatchObject({
@@ -70,12 +70,12 @@ describe.skipIf(FOLDER === undefined)('genuine evidence', () => {
     ['shielded', /not confidential/],
     ['sev', /plain SEV/],
     ['tdx', /Intel TDX/],
-  ])('of a %s VM with a borrowed report is refused by name', (name, message) => {
+  ])('refuses a %s VM with a borrowed SNP report, and names the VM type', (name, message) => {
     expect(() => sample(name).verify(GCP_METHOD)).toThrow(message)
   })
 
   it.each(['snp', 'shielded', 'sev', 'tdx'])(
-    'of a %s VM has an issuer address that the helper accepts',
+    'accepts the issuer URL in the certificate of a %s VM',
     (name) => {
       expect(readIssuerUrl(parseGcpCertificate(sample(name).gcpTpm.certificate, ''))).toMatch(
         /^https:\/\/privateca-content-/,

@@ -130,7 +130,7 @@ describeTdxRefusals('collateral is refused', [
   },
 ])
 
-it('two documents may have signers of two generations, and neither may be revoked', async () => {
+it('TCB info and QE identity may have different signers, and neither may be revoked', async () => {
   const { anchors } = await tdxAuthority()
   const { quote, collateral: old } = await issueTdx()
   const { collateral: next } = await issueTdx({
@@ -153,7 +153,7 @@ it('two documents may have signers of two generations, and neither may be revoke
   }
 })
 
-it('collateral is as good as the Platform CA that comes with it', async () => {
+it('the Platform CA of the collateral must be unexpired and be the PCK’s issuer', async () => {
   const { anchors } = await tdxAuthority()
   const other = await tdxAuthority('other')
   const { quote } = await issueTdx()
@@ -173,7 +173,7 @@ it('collateral is as good as the Platform CA that comes with it', async () => {
   expect(refusalOf(() => verify(foreign))).toEqual(invalid('tdx.pck-crl.of-platform-ca'))
 })
 
-it('collateral is remembered by all of its parts', async () => {
+it('the collateral hash covers every part', async () => {
   const { collateral } = await issueTdx()
   const { tcbInfo, qeIdentity } = collateral
   const other = Uint8Array.of(1)
@@ -555,7 +555,7 @@ describe('collateral as text', () => {
   })
 })
 
-it('collateral is refused by the day before it was issued', async () => {
+it('refuses collateral before its issue date', async () => {
   const { anchors } = await tdxAuthority()
   const { quote, collateral } = await issueTdx({ at: NOW + 2 * DAY })
   expect(refusalOf(() => verifyTdx({ quote, collateral }, anchors, NOW))).toEqual(

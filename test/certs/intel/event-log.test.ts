@@ -39,7 +39,7 @@ describe('replay', () => {
     expect(bytesToHex(extendRtmr(new Uint8Array(48), digest))).toBe(expected)
   })
 
-  it('leaves registers without events at zero, and the launch alone', () => {
+  it('an MRTD event leaves every RTMR at zero', () => {
     const events = parseCcel(concatBytes(header(), record(0, Uint8Array.of(1))))
     expect(events.map(({ register }) => register)).toEqual(['mrtd'])
     expect(replayEvents(events).every((register) => register.every((byte) => byte === 0))).toBe(
@@ -80,7 +80,7 @@ describe('a CCEL', () => {
     expect(parseCcel(concatBytes(one, padding))).toHaveLength(1)
   })
 
-  it('does not extend what is no action', () => {
+  it('skips EV_NO_ACTION events', () => {
     expect(parseCcel(concatBytes(header(), record(1, new Uint8Array(4), { type: 3 })))).toEqual([])
   })
 
@@ -182,7 +182,8 @@ describe('a CCEL', () => {
     expect(refusalOf(() => parseCcel(data(256 * 1024 + 1)))).toMatchObject(malformedLog)
   })
 
-  test.prop([fc.uint8Array({ maxLength: 400 })])('of random records is read or refused', (bytes) =>
-    expectTyped(() => parseCcel(concatBytes(header(), bytes))),
+  test.prop([fc.uint8Array({ maxLength: 400 })])(
+    'a CCEL of random records parses or gives a typed error',
+    (bytes) => expectTyped(() => parseCcel(concatBytes(header(), bytes))),
   )
 })

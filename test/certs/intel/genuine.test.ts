@@ -33,7 +33,7 @@ import {
 const cases = readGenuineTdx()
 
 describe.skipIf(genuineTdx === undefined)('genuine TDX quotes', () => {
-  it('are there', () => {
+  it('at least 55 cases cover every quote fixture', () => {
     expect(cases.length).toBeGreaterThanOrEqual(55)
     expect(new Set(cases.map(({ row }) => row.quote))).toEqual(new Set(quoteFiles()))
   })
@@ -205,13 +205,13 @@ describe.skipIf(genuineTdx === undefined)('genuine event logs', () => {
     })
   })
 
-  it('with the tail of the agent replay to the known registers', () => {
+  it('a log with the agent’s events appended replays to the known RTMRs', () => {
     const events = parseCcel(readBytes('eventlog/trustee-CCEL_AAEL_alibabacloud'))
     const [first = '', , , last = ''] = hexes(replayEvents(events))
     expect([first.slice(0, 8), last.slice(0, 8)]).toEqual(['b796e1c1', '5e4ecd49'])
   })
 
-  it.each(['dstack-ccel.bin', 'trustee-CCEL_data_ovmf'])('in %s are read to their end', (file) => {
+  it.each(['dstack-ccel.bin', 'trustee-CCEL_data_ovmf'])('parses the event log %s', (file) => {
     expect(parseCcel(readBytes(`eventlog/${file}`)).length).toBeGreaterThan(10)
   })
 })

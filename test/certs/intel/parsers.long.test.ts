@@ -22,22 +22,25 @@ import { issueTdx, malformed } from './kit.ts'
 const some = fc.uint8Array({ maxLength: 2000 })
 const text = fc.oneof(fc.string({ maxLength: 500 }), fc.json())
 
-describe('whatever the bytes are, every parser answers with a value or a typed refusal', () => {
+describe('parsers on arbitrary input', () => {
   // A UniversalString of one byte: the ASN.1 library throws an error of its own.
   const odd = Uint8Array.of(28, 1, 0)
-  test.prop([some], { examples: [[odd]] })('bytes', (bytes) => {
-    for (const parse of [
-      parseTdxQuote,
-      parsePckExtension,
-      parseWireTdxEvidence,
-      (der: Uint8Array) => parseCrl(der, 'list'),
-      (der: Uint8Array) => parseIntelCertificate(der, 'leaf', 'leaf'),
-      (der: Uint8Array) => parseIntelCertificate(der, 'authority', 'ca'),
-    ])
-      expectTyped(() => parse(bytes))
-  })
+  test.prop([some], { examples: [[odd]] })(
+    'arbitrary bytes parse or give a typed error',
+    (bytes) => {
+      for (const parse of [
+        parseTdxQuote,
+        parsePckExtension,
+        parseWireTdxEvidence,
+        (der: Uint8Array) => parseCrl(der, 'list'),
+        (der: Uint8Array) => parseIntelCertificate(der, 'leaf', 'leaf'),
+        (der: Uint8Array) => parseIntelCertificate(der, 'authority', 'ca'),
+      ])
+        expectTyped(() => parse(bytes))
+    },
+  )
 
-  test.prop([text])('text', (input) => {
+  test.prop([text])('arbitrary text parses or gives a typed error', (input) => {
     for (const parse of [parseTcbInfo, parseQeIdentity, parseTdxCollateral, parseAaTdxEvidence])
       expectTyped(() => parse(input))
     expectTyped(() => parseWireTdxEvidence(utf8ToBytes(input)))
@@ -240,7 +243,7 @@ describe('TDX evidence on the wire', () => {
 })
 
 describe("the agent's TDX evidence", () => {
-  it('is a quote, whatever log comes along', async () => {
+  it('returns the quote and drops the event log', async () => {
     const issued = await honest
     expect(parseAaTdxEvidence(issued.aaJson())).toEqual({ quote: issued.quote })
     const withLog = JSON.stringify({ cc_eventlog: 'A'.repeat(512 * 1024), quote: 'BAUG' })

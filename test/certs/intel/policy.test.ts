@@ -287,7 +287,7 @@ const cases: Case[] = [
 
 const honestTd = claimsOf({ version: 5 })
 
-describe('the TDX policy judges', () => {
+describe('the TDX policy evaluates', () => {
   it.each(cases)('$name', async ({ claims, policy, now = NOW, expect: wanted = 'accepted' }) => {
     const honest = await honestTd
     const trace: Check[] = []
@@ -369,7 +369,7 @@ describe('the options of the TDX policy', () => {
       [{ deniedAdvisories: Array(256).fill('INTEL-SA-01036') }],
       [{ deniedAdvisories: Array(257).fill('A') }, { allowedAdvisories: ['A B'] }],
     ],
-  ])('name %s within bounds', (_, good, bad) => {
+  ])('the policy schema validates %s', (_, good, bad) => {
     for (const policy of good) expect(schema.safeParse(policy).error).toBeUndefined()
     for (const policy of bad) expect(schema.safeParse(policy).success).toBe(false)
   })
@@ -380,14 +380,14 @@ describe('the options of the TDX policy', () => {
   })
 })
 
-it('a TD alone is judged by the rules about TDs', async () => {
+it('appraiseTd accepts a production TD and refuses a debug TD', async () => {
   const td = await honestTd
   const judge = (tdAttributes: bigint) =>
     refusalOf(() => appraiseTd({ ...td, tdAttributes }, DEFAULT_TDX_POLICY))
   expect([judge(SEPT), judge(SEPT | 1n)]).toEqual(['accepted', notAllowed('tdx.policy.debug')])
 })
 
-it('of several fitting measurements the one that says most counts', async () => {
+it('picks the matching measurement with the strongest initdata guarantees', async () => {
   const claims = await claimsOf()
   const most = measurement({ enforcesInitdata: true, bindsInitdata: true })
   const entries = [measurement(), most, measurement({ enforcesInitdata: true })]

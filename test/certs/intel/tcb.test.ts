@@ -89,7 +89,7 @@ describe("Intel's convergence of platform, module and quoting enclave", () => {
   })
 })
 
-describe('a level', () => {
+describe('a TCB level', () => {
   const base = input('UpToDate', 'UpToDate', 'UpToDate')
   const [level] = base.tcbInfo.levels
   const withLevel = (change: object, rest: Partial<TcbInput> = {}): TcbInput => ({
@@ -130,17 +130,17 @@ describe('a level', () => {
     expect([at(10), at(11), at(12)]).toEqual(['NotSupported', 'UpToDate', 'UpToDate'])
   })
 
-  it('of the quoting enclave needs its SVN', () => {
+  it('a quoting enclave below the required SVN is NotSupported', () => {
     const at = (qeIsvSvn: number) => evaluateTcb(withLevel({}, { qeIsvSvn })).tcb.status
     expect([at(5), at(6)]).toEqual(['NotSupported', 'UpToDate'])
   })
 
-  it('of a module that the collateral does not know is not reached', () => {
+  it('a TDX module that the collateral does not list is NotSupported', () => {
     const status = evaluateTcb(withLevel({}, { teeTcbSvn: svnOf(5, 2) })).tcb.status
     expect(status).toBe('NotSupported')
   })
 
-  it('counts in listed order, and tells since when a better one exists', () => {
+  it('uses the first matching TCB level, and reports when it was superseded', () => {
     const best = { ...level, sgxComponents: zeros().with(0, 9), date: 5000, status: 'UpToDate' }
     const next = { ...level, sgxComponents: zeros().with(0, 8), date: 4000, status: 'UpToDate' }
     const other = { ...next, sgxComponents: zeros().with(0, 7), status: 'ConfigurationNeeded' }
@@ -169,27 +169,30 @@ describe('several parts that are out of date', () => {
   it.each([
     [2000, 3000],
     [3000, 2000],
-  ])('count from the first day on which one of them was: %i and %i', (platform, qe) => {
-    const honest = input('UpToDate', 'UpToDate', 'UpToDate')
-    const { tcb } = evaluateTcb({
-      ...honest,
-      tcbInfo: {
-        ...honest.tcbInfo,
-        levels: [
-          { ...level, ...at(platform), pceSvn: 12 },
-          { ...level, ...old },
-        ],
-      },
-      qeIdentity: {
-        evaluationNumber: 18,
-        levels: [
-          { ...at(qe), isvSvn: 7 },
-          { ...old, isvSvn: 6 },
-        ],
-      },
-    })
-    expect(tcb).toMatchObject({ status: 'OutOfDate', supersededAt: 2000 })
-  })
+  ])(
+    'supersededAt is the earlier of the platform’s date %i and the QE’s date %i',
+    (platform, qe) => {
+      const honest = input('UpToDate', 'UpToDate', 'UpToDate')
+      const { tcb } = evaluateTcb({
+        ...honest,
+        tcbInfo: {
+          ...honest.tcbInfo,
+          levels: [
+            { ...level, ...at(platform), pceSvn: 12 },
+            { ...level, ...old },
+          ],
+        },
+        qeIdentity: {
+          evaluationNumber: 18,
+          levels: [
+            { ...at(qe), isvSvn: 7 },
+            { ...old, isvSvn: 6 },
+          ],
+        },
+      })
+      expect(tcb).toMatchObject({ status: 'OutOfDate', supersededAt: 2000 })
+    },
+  )
 })
 
 describe('a TD whose module was updated under it', () => {
@@ -234,7 +237,7 @@ describe('a TD whose module was updated under it', () => {
     ['UpToDate', 'Revoked', 'UpToDate', 'Revoked'],
     ['Revoked', 'UpToDate', 'UpToDate', 'Revoked'],
   ] as [PlatformLevel['status'], PartLevel['status'], PartLevel['status'], TdxTcbStatus][])(
-    'on a platform %s, from module %s to %s, is %s',
+    'on a platform that is %s, a module update from %s to %s gives %s',
     (platform, launch, now, status) => {
       expect(evaluateTcb(updated(platform, launch, now)).tcb.status).toBe(status)
     },
@@ -254,7 +257,7 @@ describe('a TD whose module was updated under it', () => {
     [undefined, 'OutOfDate', 'NotSupported'],
     [undefined, 'Revoked', 'NotSupported'],
   ] as [PlatformLevel['status'] | undefined, PlatformLevel['status'], TdxTcbStatus][])(
-    'from a level %s to a level %s is %s',
+    'an update from TCB level %s to %s gives %s',
     (launch, now, status) => {
       const base = input('UpToDate', 'UpToDate', 'UpToDate')
       const level = (at: PlatformLevel['status'], svn: number) =>
@@ -319,7 +322,7 @@ describe('every status can be reached by a whole quote and its collateral', () =
     expect((await claimsOf(options)).tcb.status).toBe(status)
   })
 
-  it('with the advisories of the levels that decided', async () => {
+  it('reports the advisories of the matched TCB levels', async () => {
     const { advisories, tcb } = await claimsOf(older)
     expect(advisories.map(({ id }) => id)).toEqual(['INTEL-SA-01036'])
     expect(tcb).toMatchObject({ module: 'OutOfDate', current: 'UpToDate' })

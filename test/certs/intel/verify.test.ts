@@ -16,7 +16,7 @@ describe('honest TDX evidence', () => {
     { version: 4, tdVersion: '1.0' },
     { version: 5, tdVersion: '1.0' },
     { version: 5, tdVersion: '1.5' },
-  ] as const)('of version $version with a TD $tdVersion report is accepted', async (form) => {
+  ] as const)('accepts a version $version quote with a TD $tdVersion report', async (form) => {
     const { anchors } = await tdxAuthority()
     const reportData = new Uint8Array(64).fill(0xda)
     const { claims, checks } = verifyTdx(
@@ -45,7 +45,7 @@ describe('honest TDX evidence', () => {
     )
   })
 
-  it('leaves the same checks behind when its chain and collateral are known already', async () => {
+  it('records the same checks when the chain and collateral are cached', async () => {
     const { anchors } = await tdxAuthority()
     const evidence = await issueTdx()
     const names = () => {
@@ -64,7 +64,7 @@ describe('honest TDX evidence', () => {
     expect(at(NOW + 8 * 365 * DAY)).toThrow('tdx.pck has expired')
   })
 
-  it('is judged by the clock also when it is known', async () => {
+  it('checks expiry even when the chain and collateral are cached', async () => {
     const { anchors } = await tdxAuthority()
     const evidence = await issueTdx()
     verifyTdx(evidence, anchors, NOW)
@@ -85,7 +85,7 @@ describe('honest TDX evidence', () => {
 })
 
 describe('collateral', () => {
-  it('may be kept by the operator, who is asked for the verified platform', async () => {
+  it('looks up the operator’s collateral by FMSPC and PCE ID', async () => {
     const { anchors } = await tdxAuthority()
     const { quote, collateral } = await issueTdx()
     const findCollateral = vi.fn(() => collateral)
@@ -95,7 +95,7 @@ describe('collateral', () => {
     expect(findCollateral).toHaveBeenCalledWith({ fmspc: bytesToHex(SIM_PCK.fmspc), pceId: '0000' })
   })
 
-  it('of the operator counts before that of the sender', async () => {
+  it('the operator’s collateral takes precedence over the sender’s', async () => {
     const { anchors } = await tdxAuthority()
     const { quote, collateral } = await issueTdx()
     const old = await issueTdx({ at: NOW - 60 * DAY })
@@ -105,7 +105,7 @@ describe('collateral', () => {
     )
   })
 
-  it('is not asked for before the quote is known to be genuine', async () => {
+  it('does not look up collateral for a quote under an untrusted root', async () => {
     const { anchors } = await tdxAuthority('other')
     const { quote } = await issueTdx()
     const findCollateral = vi.fn(() => undefined)
@@ -115,7 +115,7 @@ describe('collateral', () => {
     expect(findCollateral).not.toHaveBeenCalled()
   })
 
-  it('of the sender must not be of an older recovery event than the operator knows', async () => {
+  it('refuses the sender’s collateral below the operator’s minimum evaluation number', async () => {
     const { anchors } = await tdxAuthority()
     const { quote, collateral } = await issueTdx()
     const { collateral: mixed } = await issueTdx({
@@ -151,7 +151,7 @@ describe('collateral', () => {
     }
   })
 
-  it('of several bundles counts by recovery event, then by day, while it is in date', async () => {
+  it('picks unexpired collateral by evaluation number, then by issue date', async () => {
     const { anchors } = await tdxAuthority()
     const long = () => ({ notBefore: NOW - 60 * DAY })
     const open = async (number: number, at = NOW, identity = number) => {
@@ -181,7 +181,7 @@ describe('collateral', () => {
     expect(newestCollateral([next], { fmspc: 'ff', pceId }, NOW)).toBeUndefined()
   })
 
-  it('that is missing refuses the evidence', async () => {
+  it('missing collateral gives COLLATERAL_UNAVAILABLE', async () => {
     const { anchors } = await tdxAuthority()
     const { quote } = await issueTdx()
     expect(refusalOf(() => verifyTdx({ quote }, anchors, NOW))).toMatchObject({
@@ -204,7 +204,7 @@ describe('a revocation that was once seen', () => {
     expect(verifyTdx(before, anchors, NOW).claims.tcb.status).toBe('UpToDate')
   })
 
-  it('is kept by number before date', async () => {
+  it('a cached CRL with a higher number wins over one with a later date', async () => {
     const { anchors } = await tdxAuthority()
     const higher = await issueTdx({
       pckCrl: () => ({ number: 2, thisUpdate: NOW - 3 * DAY, revoked: ['55'] }),

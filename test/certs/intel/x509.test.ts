@@ -84,7 +84,7 @@ describe('a certificate of Intel', () => {
       replace(CONSTRAINTS, extension(CONSTRAINTS, new BasicConstraints({ cA: true }))),
       'path length',
     ],
-  ])('that may sign others is refused with %s', async (_, edit, field) => {
+  ])('refuses a CA certificate with %s', async (_, edit, field) => {
     const [authority = new Uint8Array()] = (await issued).collateral.pckCrlIssuerChain
     const read = (der: Uint8Array) =>
       refusalOf(() => parseIntelCertificate(der, 'authority', 'platform-ca'))
@@ -112,7 +112,7 @@ describe('a certificate of Intel', () => {
   })
 })
 
-it('both ends of a validity count', () => {
+it('a validity period includes both of its ends', () => {
   const check = (now: number) => () =>
     checkValidity('x', { notBefore: 2, notAfter: 3 }, now, createCheckLog())
   expect([1, 2, 3, 4].map((now) => refusalOf(check(now)))).toEqual([

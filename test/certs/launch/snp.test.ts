@@ -54,7 +54,7 @@ test.each(ANSWERS)(
   },
 )
 
-test('without a kernel the firmware alone counts', () => {
+test('a launch without a kernel has the known measurement', () => {
   const { boot: _, ...alone } = launch
   expect(measured({ ...alone, vcpus: 1, cpuSignature: 0x800f12, features: 0x21 })).toBe(
     '3d7cddd5a718d6a017ad791b0a8f7a7426db395a0f22b746756781ef59b31f5aca3d5387387d7cbef91fca43b68c4065',
@@ -154,7 +154,7 @@ describe.skipIf(genuine === undefined)('genuine firmware', () => {
     )
   })
 
-  it('that checks no kernel is refused with one', () => {
+  it('refuses a kernel if the firmware does not check kernel hashes', () => {
     expect(() => measured(start('ovmf_OvmfX64_suffix.bin', ''))).toThrow(/checks no kernel/)
   })
 })
@@ -206,7 +206,7 @@ describe('a file that is no firmware for SEV-SNP', () => {
   it.each([
     ['SEV metadata', 'dc886566-984a-4798-a75e-5585a7bf67cc'],
     ['a reset address', '00f771de-1a7e-4fcb-890e-68c77e2fb44e'],
-  ])('without %s', (_, guid) => {
+  ])('refuses firmware without %s', (_, guid) => {
     expect(() => readSnpFirmware(without(guid))).toThrow('not made for SEV-SNP')
   })
 

@@ -163,7 +163,7 @@ describe('one broken claim', () => {
     expect(await outcome(token, { provider: 'intel' })).toBe(expected)
   })
 
-  it('two nonces, of which one is right', async () => {
+  it('refuses two nonces, even if one is correct', async () => {
     const claims = honest()
     const token = await signToken(
       google,
@@ -172,7 +172,7 @@ describe('one broken claim', () => {
     expect(await outcome(token)).toBe('REPORT_DATA_MISMATCH token.nonce')
   })
 
-  it('the key’s own bytes count, not the key', async () => {
+  it('the nonce binds the exact PEM bytes of the key', async () => {
     const rsaPem = utf8ToBytes(`${new TextDecoder().decode(PEM)}\n`)
     expect(await outcome(await signToken(google, honest()), { rsaPem })).toBe(
       'REPORT_DATA_MISMATCH token.nonce',

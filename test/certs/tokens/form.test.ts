@@ -6,10 +6,10 @@ import { isEigenxError } from '../../../sdk/errors.ts'
 import { makeIssuerKey, makeJwks, publicJwk, signToken } from '../../kit/token-issuer.ts'
 import { google, honest, outcome } from './kit.ts'
 
-describe('form', () => {
+describe('the token format', () => {
   const signText = (text: string | Uint8Array) => signToken(google, {}, { text })
 
-  it('a key given twice in the claims, at any depth', async () => {
+  it('refuses a duplicate key in the claims, at any depth', async () => {
     const text = JSON.stringify(honest())
     const twice = [
       text.replace('"swname"', '"dbgstat":"enabled","swname"'),
@@ -23,7 +23,7 @@ describe('form', () => {
     }
   })
 
-  it('a header with a key given twice', async () => {
+  it('refuses a duplicate key in the header', async () => {
     const token = new TextDecoder().decode(await signToken(google, honest()))
     const [, payload, signature] = token.split('.')
     const header = Buffer.from('{"alg":"none","alg":"RS256","kid":"key-1"}').toString('base64url')
@@ -32,7 +32,7 @@ describe('form', () => {
     )
   })
 
-  it('claims that are no object, too deep, with fractions, or not UTF-8', async () => {
+  it('refuses claims that are not an object, too deep, fractional or not UTF-8', async () => {
     const deep = `{"a":${'['.repeat(20)}${']'.repeat(20)}}`
     const fraction = JSON.stringify(honest()).replace(/"exp":\d+/, '"exp":1.5e12')
     const latin1 = Buffer.from(JSON.stringify({ ...honest(), sub: 'é' }), 'latin1')
@@ -40,7 +40,7 @@ describe('form', () => {
       expect(await outcome(await signText(text))).toBe('EVIDENCE_MALFORMED')
   })
 
-  it('names of prototypes are names like any other', async () => {
+  it('claims named __proto__ and constructor do not crash the verifier', async () => {
     const text = JSON.stringify(honest()).replace(
       '"HOSTNAME"',
       '"__proto__":"x","constructor":"y","HOSTNAME"',
@@ -49,7 +49,7 @@ describe('form', () => {
     expect(['accepted', 'EVIDENCE_MALFORMED']).toContain(outcomeOf)
   })
 
-  it('anything but three base64url segments in their one form', async () => {
+  it('refuses anything but three canonical base64url segments', async () => {
     const token = new TextDecoder().decode(await signToken(google, honest()))
     const last = token.slice(-1)
     const next = String.fromCharCode(last.charCodeAt(0) + 1)
@@ -74,21 +74,21 @@ describe('form', () => {
     expect(await outcome(Uint8Array.of(0xff, 0xfe))).toBe('EVIDENCE_MALFORMED')
   })
 
-  it('too much of anything', async () => {
+  it('refuses an oversized token or header', async () => {
     expect(await outcome(new Uint8Array(65_537).fill(97))).toBe('INPUT_TOO_LARGE')
     const token = `${'a'.repeat(9000)}.e30.AA`
     expect(await outcome(utf8ToBytes(token))).toBe('INPUT_TOO_LARGE')
   })
 
   test.prop([fc.uint8Array({ maxLength: 400 })], { numRuns: 200 })(
-    'no bytes crash it',
+    'random bytes give a typed error',
     async (bytes) => {
       expect(await outcome(bytes)).toMatch(/^EVIDENCE_|^INPUT_/)
     },
   )
 
   test.prop([fc.string({ maxLength: 60 }), fc.jsonValue({ maxDepth: 4 })], { numRuns: 100 })(
-    'no signed claim crashes it',
+    'an arbitrary signed claim is accepted or gives a typed error',
     async (name, value) => {
       const text = JSON.stringify({ ...honest(), [name]: value })
       expect(await outcome(await signText(text))).toMatch(/^accepted$|^EVIDENCE_|^REPORT_|^APP_/)

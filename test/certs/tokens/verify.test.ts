@@ -94,11 +94,11 @@ describe('a token that is accepted', () => {
     ['an instance name of nothing but a dash and the app', 'submods.gce.instance_name', `-${APP}`],
     ['a container without overrides listed', 'submods.container.env_override', undefined],
   ]
-  it.each(variants)('with %s', async (_name, path, value) => {
+  it.each(variants)('accepts a token with %s', async (_name, path, value) => {
     expect(await outcome(await signToken(google, changed(honest(), path, value)))).toBe('accepted')
   })
 
-  it('without the times and the boot that it may leave out, on record as such', async () => {
+  it('accepts a token without nbf and secboot, and records both as absent', async () => {
     const claims = changed(changed(honest(), 'nbf', undefined), 'secboot', undefined)
     const token = await signToken(google, claims)
     const { checks } = await verifyConfidentialSpaceToken(token, expectations(), keys, NOW)
@@ -113,7 +113,7 @@ describe('a token that is accepted', () => {
     [undefined, ''],
     ['x'.repeat(128), 'x'.repeat(128)],
     ['x'.repeat(129), `${'x'.repeat(128)}…`],
-  ])('cannot make its record longer', async (swname, shown) => {
+  ])('truncates swname to 128 characters in the trace', async (swname, shown) => {
     const trace: Check[] = []
     const token = await signToken(google, changed(honest(), 'swname', swname))
     const verify = verifyConfidentialSpaceToken(token, expectations(), keys, NOW, trace)
@@ -121,7 +121,7 @@ describe('a token that is accepted', () => {
     expect(trace.at(-1)?.inputs.swname).toBe(shown)
   })
 
-  it('with a nonce in capitals', async () => {
+  it('accepts an upper-case nonce', async () => {
     const claims = honest()
     const nonce = String(claims.eat_nonce).toUpperCase()
     expect(await outcome(await signToken(google, changed(claims, 'eat_nonce', nonce)))).toBe(
@@ -129,7 +129,7 @@ describe('a token that is accepted', () => {
     )
   })
 
-  it('when another key of the same id stands beside the right one, under another algorithm or the same', async () => {
+  it('finds the right key among several with the same key id', async () => {
     const twin = { ...intel, kid: google.kid }
     const both = await parseJwks(makeJwks(twin, stranger, google))
     const { claims } = await verifyConfidentialSpaceToken(
@@ -161,13 +161,13 @@ describe('times have no skew', () => {
 describe('keys and algorithms', () => {
   const text = () => JSON.stringify(honest())
 
-  it('a stranger’s key under the issuer’s key id', async () => {
+  it('refuses a token signed by another key under the issuer’s key id', async () => {
     expect(await outcome(await signToken(stranger, honest()))).toBe(
       'EVIDENCE_INVALID token.signature',
     )
   })
 
-  it('an unknown key id, the other key’s id, and none', async () => {
+  it('refuses a key id that is unknown, missing or for another algorithm', async () => {
     const named = (kid: string | undefined) => signToken(google, honest(), { header: { kid } })
     expect(await outcome(await named('key-9'))).toBe('EVIDENCE_INVALID token.signing-key')
     // The id exists, under another algorithm.
@@ -192,7 +192,7 @@ describe('keys and algorithms', () => {
       })
   })
 
-  it('no algorithm, with and without a signature', async () => {
+  it('refuses alg "none" with or without a signature, and a missing alg', async () => {
     for (const alg of ['none', 'None', 'NONE', ''])
       for (const signature of [new Uint8Array(), new Uint8Array(256)])
         expect(await outcome(assemble({ alg, kid: 'key-1' }, text(), signature))).toMatch(
@@ -203,7 +203,7 @@ describe('keys and algorithms', () => {
     )
   })
 
-  it('a MAC made with the issuer’s public key as secret', async () => {
+  it('refuses an HMAC keyed with the issuer’s public key', async () => {
     const publicKey = createPublicKey(google.privateKey)
     const secrets = [
       publicKey.export({ type: 'spki', format: 'pem' }),
@@ -219,21 +219,21 @@ describe('keys and algorithms', () => {
     }
   })
 
-  it('keys that the token brings along', async () => {
+  it('does not trust keys in the token’s own header', async () => {
     const header = { jwk: publicJwk(stranger), jku: 'https://127.0.0.1:1/jwks', x5c: ['AAAA'] }
     expect(await outcome(await signToken(stranger, honest(), { header }))).toBe(
       'EVIDENCE_INVALID token.signature',
     )
   })
 
-  it('an extension that must be understood', async () => {
+  it('refuses a token with a critical extension and an all-zero signature', async () => {
     const header = { alg: 'RS256', kid: 'key-1', crit: ['exp'], exp: 1 }
     expect(await outcome(assemble(header, text(), new Uint8Array(256)))).toBe(
       'EVIDENCE_INVALID token.signature',
     )
   })
 
-  it('a payload, a header or a signature of another token', async () => {
+  it('refuses the payload or signature of another token', async () => {
     const one = new TextDecoder().decode(await signToken(google, honest())).split('.')
     const two = new TextDecoder()
       .decode(await signToken(google, changed(honest(), 'sub', 'token-2')))

@@ -59,7 +59,7 @@ describe('parameters of RSASSA-PSS', () => {
     ['sha256', 32],
     ['sha384', 48],
     ['sha512', 64],
-  ] as const)('are those of %s', (hash, saltLength) => {
+  ] as const)('reads the RSASSA-PSS parameters for %s', (hash, saltLength) => {
     expect(readPss(pss({ hash }))).toEqual({ hash, saltLength })
   })
 
@@ -85,7 +85,7 @@ describe('parameters of RSASSA-PSS', () => {
       'garbage',
       new AlgorithmIdentifier({ algorithm: id_RSASSA_PSS, parameters: Uint8Array.of(5, 0).buffer }),
     ],
-  ])('are not %s', (_, identifier) => {
+  ])('readPss returns undefined for %s', (_, identifier) => {
     expect(readPss(identifier)).toBeUndefined()
   })
 })
@@ -209,7 +209,7 @@ describe('a certificate of AMD', () => {
   })
 })
 
-describe('an authority', () => {
+describe('a CA certificate', () => {
   const CONSTRAINTS = '2.5.29.19'
   const USAGE = '2.5.29.15'
   const constraints = (fields: Partial<BasicConstraints>, critical = true) => ({
@@ -222,7 +222,7 @@ describe('an authority', () => {
   })
   const [SIGNS_CERTIFICATES, SIGNS_LISTS] = [0x20, 0x40]
 
-  it('says that it is one, and how many may follow', async () => {
+  it('readAuthority requires CA constraints and key usage, and returns the path length', async () => {
     const root = parseAmdCertificate(await rewritten(() => {}), 'ark')
     const read = (...extensions: [string, { critical: boolean; value: Uint8Array }][]) =>
       readAuthority({ ...root, extensions: new Map(extensions) }, 'ark')
@@ -265,7 +265,7 @@ it('the keys of AMD are of one size each', () => {
   expect(isRsa4096(createPublicKey({ key: der, format: 'der', type: 'spki' }))).toBe(false)
 })
 
-it('times that no calendar has are no times', () => {
+it('refuses an invalid date as a malformed validity', () => {
   expect(refusalOf(() => readTime(() => Number.NaN, 'x'))).toEqual(malformed('x.validity'))
   expect(readTime(() => 1999, 'x')).toBe(1)
   expect([describeTime(0), describeTime(Number.NaN)]).toEqual(['1970-01-01T00:00:00.000Z', 'NaN'])

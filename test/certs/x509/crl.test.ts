@@ -69,7 +69,7 @@ describe('a revocation list', () => {
     expect(serialHex(Uint8Array.of(0, 0xff))).toBe('ff')
   })
 
-  it('of another key is not signed by the root', async () => {
+  it('a CRL signed by another key does not verify under the root', async () => {
     for (const changes of [{ signedBy: 'ask' }, { keySet: 'look-alike' }] as const)
       expect(verifyCrlSignature(parseCrl(await makeList(changes)), await arkKey())).toBe(false)
   })
@@ -241,22 +241,25 @@ describe.skipIf(genuineFolder === undefined)('genuine revocation lists', () => {
     ['vcek_milan_20260819', 'Milan', 11n, [], '2026-10-04T00:00:00.000Z'],
     ['vcek_turin_20260819', 'Turin', 7n, [], '2026-10-04T00:00:00.000Z'],
     ['vlek_milan_20260622', 'Milan', 9n, [], '2026-08-08T00:00:00.000Z'],
-  ] as const)('%s is of its root', (name, product, number, revoked, nextUpdate) => {
-    const crl = parseCrl(read(`snp/crl/kds_${name}.crl.der`))
-    expect([...crl.revoked.keys()]).toEqual(revoked)
-    expect(crl.number).toBe(number)
-    expect(new Date(crl.nextUpdate * 1000).toISOString()).toBe(nextUpdate)
-    const ark = AMD_ANCHORS.get(product)?.[0]?.ark ?? new Uint8Array()
-    expect(verifyCrlSignature(crl, new X509Certificate(ark).publicKey)).toBe(true)
-  })
+  ] as const)(
+    'the CRL %s parses and verifies under its ARK',
+    (name, product, number, revoked, nextUpdate) => {
+      const crl = parseCrl(read(`snp/crl/kds_${name}.crl.der`))
+      expect([...crl.revoked.keys()]).toEqual(revoked)
+      expect(crl.number).toBe(number)
+      expect(new Date(crl.nextUpdate * 1000).toISOString()).toBe(nextUpdate)
+      const ark = AMD_ANCHORS.get(product)?.[0]?.ark ?? new Uint8Array()
+      expect(verifyCrlSignature(crl, new X509Certificate(ark).publicKey)).toBe(true)
+    },
+  )
 
-  it('of Intel are read too', () => {
+  it('parses Intel’s CRLs', () => {
     const folder = 'tdx/collateral/202603-50806f+90c06f-cdai'
     expect(parseCrl(read(`${folder}/pck_crl_platform.der`)).revoked.size).toBe(57)
     expect(parseCrl(read(`${folder}/root_ca_crl.der`)).issuerCommonName).toBe('Intel SGX Root CA')
   })
 
-  it('with a zero byte behind them, as one library hands them out, are refused', () => {
+  it('refuses a genuine CRL with a trailing zero byte', () => {
     const padded = read('tdx/collateral/202503-00806f-teepot/platformCrl.der')
     expect(refusalOf(() => parseCrl(padded))).toEqual(malformed('crl.encoding'))
     expect(parseCrl(padded.subarray(0, -1)).issuerCommonName).toBe('Intel SGX PCK Platform CA')

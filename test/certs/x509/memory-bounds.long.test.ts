@@ -116,7 +116,7 @@ async function forgeries(): Promise<(number: number) => SnpEvidence> {
   }
 }
 
-it('three thousand distinct evidences leave no more behind than the lists hold', async () => {
+it('the caches stay within their limits over 3,000 distinct attestations', async () => {
   const snp: SnpTrustAnchors = new Map((await authorityOf()).anchors)
   const tdx = { ...(await tdxAuthority()).anchors }
   const sources = { crls: createCrlMemory() }

@@ -7,7 +7,7 @@ const read = parseCrl(await makeList())
 const list = (number: bigint, thisUpdate: number) => ({ ...read, number, thisUpdate })
 const key = (byte: number) => Uint8Array.of(byte)
 
-it('of two lists of one issuer the higher number counts, then the later day', () => {
+it('picks an issuer’s newest CRL by number, then by date', () => {
   const lists = [list(1n, 100), list(1n, 200), list(2n, 50)]
   for (const [a, one] of lists.entries())
     for (const [b, other] of lists.entries()) {
@@ -18,7 +18,7 @@ it('of two lists of one issuer the higher number counts, then the later day', ()
     }
 })
 
-it('sixteen issuers are remembered, and their lists go on to be renewed', () => {
+it('caches the CRLs of at most 16 issuers, and still updates them when full', () => {
   const memory = createCrlMemory()
   const [old, middle, next] = [list(1n, 0), list(2n, 0), list(3n, 0)]
   for (let issuer = 0; issuer <= 16; issuer++) memory.newest(key(issuer), middle)

@@ -17,7 +17,7 @@ describe('a chain in PEM', () => {
     ['a block that is no base64', `${pem(1)}${pem(2).replace('A', '!')}`],
     ['an empty block', '-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n'],
     ['a block in one line', pem(1).replaceAll('\n', '')],
-  ])('is none with %s', (_, text) => {
+  ])('parsePemChain returns undefined for a chain with %s', (_, text) => {
     expect(parsePemChain(text, 3)).toBeUndefined()
   })
 })

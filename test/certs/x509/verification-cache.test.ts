@@ -6,8 +6,8 @@ import {
   createVerificationCache,
 } from '../../../certs/x509/verification-cache.ts'
 
-describe('what is remembered', () => {
-  it('is bounded, and what was used last stays', () => {
+describe('the verification cache', () => {
+  it('evicts the least recently used entry', () => {
     const remembered = createVerificationCache<string>(2)
     const built: string[] = []
     const get = (key: string) =>
@@ -19,7 +19,7 @@ describe('what is remembered', () => {
     expect(built).toEqual(['a', 'b', 'c', 'b'])
   })
 
-  it('is not what was refused', () => {
+  it('does not cache a failed verification', () => {
     const remembered = createVerificationCache<string>(2)
     const fail = () => {
       throw new Error('refused')
@@ -28,7 +28,7 @@ describe('what is remembered', () => {
     expect(remembered.get('a', [], () => 'good')).toBe('good')
   })
 
-  it('is gone with the anchors that it was verified with', () => {
+  it('each set of trust anchors has its own cache', () => {
     const per = createCachePerAnchors<string>(2)
     const [one, other] = [{ ...INTEL_ANCHORS }, { ...INTEL_ANCHORS }]
     per(one).get('a', [], () => 'old')
@@ -36,7 +36,7 @@ describe('what is remembered', () => {
     expect(per(other).get('a', [], () => 'new')).toBe('new')
   })
 
-  it('brings its checks along', () => {
+  it('a cache hit adds the original checks to the trace', () => {
     const remembered = createVerificationCache<string>(2)
     const check: Check = { name: 'x', result: 'passed', inputs: {}, source: 's' }
     const build = (trace: Check[]) => {

@@ -333,7 +333,7 @@ data = { "policy.rego" = "package agent_policy", }
     }
   })
 
-  it('finds nothing under names that every object has', () => {
+  it('the file table inherits no keys, and treats __proto__ as a plain name', () => {
     const parsed = parseInitdata(utf8.encode(`${TOML}"__proto__" = "x"\n`))
     expect(parsed.data.constructor).toBeUndefined()
     expect(Object.keys(parsed.data)).toEqual(['policy.rego', '__proto__'])
@@ -349,7 +349,7 @@ data = { "policy.rego" = "package agent_policy", }
     }
   })
 
-  it('answers garbage with its own errors and nothing else', () => {
+  it('random input causes no error other than INITDATA_INVALID', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(codeOf(bytes)).toMatch(/^(?:INITDATA_INVALID|accepted)$/)

@@ -90,13 +90,13 @@ describe('layers by dm-verity root', () => {
     expect(refusals(judge(changed))).toContain(code)
   })
 
-  it('of the app do not allow a sandbox to run another command', () => {
+  it('a sandbox on the app’s layers may not run another command', () => {
     const app = rego.replaceAll(PAUSE_ROOT, APP_ROOT)
     expect(refusals(judge(app))).toEqual([])
     expect(refusals(judge(app.replace('"/pause"', '"sh"')))).toContain('COMMAND_NOT_PINNED')
   })
 
-  it('of a sandbox alone do not count as the app', () => {
+  it('layers used only by a sandbox do not count as the release’s image', () => {
     const type = '"io.kubernetes.cri.container-type": "container"'
     const sandboxes = rego.replace(type, type.replace('"container"', '"sandbox"'))
     expect(sandboxes).not.toBe(rego)

@@ -56,7 +56,7 @@ describe('a sealed variable', () => {
     expect(peer?.message).toContain('--require-guard')
   })
 
-  it('gets none with that check', () => {
+  it('a sealed variable gets no warning if the command has the shell check', () => {
     for (const requireGuard of [false, true])
       expect(found({ command: ['sh', '-c', `${CHECK}; exec app`] }, { requireGuard })).toEqual([])
   })

@@ -13,7 +13,7 @@ const listOf = (spec: Manifest, changes: Manifest, config = {}): unknown =>
 const one = (changes: Manifest = {}, spec: Manifest = {}, config = {}) =>
   Object((listOf(spec, changes, config) as unknown[])[0])
 
-it('a container that says nothing gets what containerd gives', () => {
+it('a container gets containerd’s defaults unless its security context overrides them', () => {
   const bare = { securityContext: undefined, workingDir: undefined, env: undefined }
   const capabilities = [
     ...['AUDIT_WRITE', 'CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'KILL', 'MKNOD'],
@@ -43,7 +43,7 @@ it('a container that says nothing gets what containerd gives', () => {
   )
 })
 
-it('a tag beside a digest is dropped, also in the pod, whose words containerd shows the guest', () => {
+it('drops the tag beside a digest, in both the policy and the manifest', () => {
   const tagged = `ghcr.io/acme/app:1@${APP_DIGEST}`
   const initContainers = [container({ name: 'init', image: tagged })]
   const { policyRego, podYaml: written } = prepare({
@@ -54,7 +54,7 @@ it('a tag beside a digest is dropped, also in the pod, whose words containerd sh
   expect(written.match(/image: .*/g)).toEqual([`image: ${IMAGE}`, `image: ${IMAGE}`])
 })
 
-it('a container before the others is one that ends, or one that stays', () => {
+it('classifies containers as init, sidecar or main', () => {
   const initContainers = [
     container({ name: 'init' }),
     container({ name: 'side', restartPolicy: 'Always' }),
@@ -68,7 +68,7 @@ it('a container before the others is one that ends, or one that stays', () => {
   )
 })
 
-it('mounts are what the guest makes, or files of the host', () => {
+it('classifies mounts as guest scratch space or read-only host files', () => {
   const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
   const account = { destination: ACCOUNT, kind: 'files', read_only: true }
   expect(one({}, { automountServiceAccountToken: true }).mounts).toEqual([account])
@@ -98,7 +98,7 @@ it('mounts are what the guest makes, or files of the host', () => {
   ])
 })
 
-it('a mount has no slash at its end, neither in the policy nor in the pod that is deployed', () => {
+it('strips trailing slashes from mount paths, in both the policy and the manifest', () => {
   const volumes = [{ name: 'c', configMap: { name: 'x' } }]
   const volumeMounts = [{ name: 'c', mountPath: '/etc/app//', subPath: '' }]
   const manifest = podYaml({ volumes }, [container({ volumeMounts })])
@@ -111,7 +111,7 @@ it('a mount has no slash at its end, neither in the policy nor in the pod that i
   expect(one(scratch, { volumes: [{ name: 'v' }] }, config).mounts).toHaveLength(1)
 })
 
-it('says what the image did not tell', () => {
+it('reports an unknown image configuration, and a user that the image lacks', () => {
   const of = (imageConfigs: Readonly<Record<string, ImageConfig>>) => {
     const codes = prepare({ imageConfigs }).findings.map(({ code }) => code)
     return ['IMAGE_CONFIG_UNKNOWN', 'USER_NOT_IN_IMAGE'].map((code) => codes.includes(code))
@@ -125,7 +125,7 @@ it('says what the image did not tell', () => {
   })
 })
 
-it('a volume of an image has no name that files of the host have, in any container', () => {
+it('refuses an image volume with the base name of a host file mount in any container', () => {
   const volumes = [{ name: 'c', configMap: { name: 'x' } }]
   const config = { volumes: ['/srv/data'] }
   const fill = (mountPath: string) => {

@@ -17,7 +17,7 @@ const from = (name: string, valueFrom: Manifest) => ({ name, valueFrom })
 const field = (fieldPath: string) => ({ fieldRef: { fieldPath } })
 
 describe('the environment of a container', () => {
-  it('has the last word of the image, the maps and the manifest, in this order', () => {
+  it('the manifest’s variables override those of ConfigMaps and the image', () => {
     const env = [
       { name: 'A', value: 'own' },
       { name: 'B', value: '$(A)' },
@@ -71,7 +71,7 @@ describe('the environment of a container', () => {
     })
   })
 
-  it('leaves open what is filled in at boot, unless a later line fixes it', () => {
+  it('leaves variables filled at boot unpinned, unless a later entry sets them', () => {
     const env = [
       from('Z', { resourceFieldRef: {} }),
       from('PATH', field('status.podIP')),
@@ -86,7 +86,7 @@ describe('the environment of a container', () => {
     expect(open).toEqual(['B', 'PATH', 'Z'])
   })
 
-  it('has the number that an indexed Job gives each pod, where the pod says nothing of it', () => {
+  it('leaves JOB_COMPLETION_INDEX of an indexed Job unpinned, unless the pod sets it', () => {
     const job = (changes: Manifest) =>
       stringify({
         kind: 'Job',
@@ -121,7 +121,7 @@ describe('the environment of a container', () => {
     ],
     ['nothing at all', { envFrom: [{}] }, 'envFrom[0]'],
     ['another file', { envFrom: [{ configMapRef: { name: 'd' } }] }, 'envFrom[0]'],
-  ])('takes nothing from %s', (_, changes, path) => {
+  ])('refuses variables from %s', (_, changes, path) => {
     expect(refusalOf(() => make(changes))).toEqual({
       code: 'CONFIG_INVALID',
       details: { path: `app.${path}` },

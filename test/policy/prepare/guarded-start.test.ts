@@ -119,7 +119,7 @@ describe('sealed.NAME', () => {
     expect(warnings).toEqual([])
   })
 
-  it('in an image’s own variables requests no secret', () => {
+  it('sealed.NAME in an image’s own variables requests no secret', () => {
     const imageConfigs = { [IMAGE]: { env: ['STOLEN=sealed.MNEMONIC'] } }
     expect(release(podYaml(), { imageConfigs }).entry?.variables).toEqual([])
   })

@@ -21,7 +21,7 @@ import { container, dataOf, FILES, podYaml, prepare } from './kit.ts'
 const helperImage = `registry.example.com/helper@sha256:${'cd'.repeat(32)}`
 const ANNOTATION = 'io.katacontainers.config.hypervisor.cc_init_data'
 
-test('a pod with the helper is one that operators serve, and says what it needs', () => {
+test('a pod with the helper sidecar is not refused, and its findings name the required settings', () => {
   const { findings, policyRego, imageDigest } = prepare({ helperImage })
   expect(findings.filter(({ severity }) => severity === 'refuse')).toEqual([])
   expect(findings.map(({ message }) => message).join()).toMatch(
@@ -42,7 +42,7 @@ test('a pod with the helper is one that operators serve, and says what it needs'
   })
 })
 
-test('the finished file gives the app its socket and the helper its document', () => {
+test('the prepared manifest mounts the socket in the app and the initdata in the helper', () => {
   const own = { name: 'v', mountPath: '/v' }
   const init = container({ name: 'migrate', volumeMounts: [own] })
   const volumes = [{ name: 'v', emptyDir: {} }]
@@ -64,7 +64,7 @@ test('the finished file gives the app its socket and the helper its document', (
   expect(fieldRef.fieldPath).toBe(`metadata.annotations['${ANNOTATION}']`)
 })
 
-it('refuses sealed values: the hub cannot reach a helper in a container', () => {
+it('refuses sealed values: the CDH cannot reach a helper in a container', () => {
   const env = [{ name: 'DB_PASSWORD', value: 'sealed.a.b.c' }]
   expect(() => prepare({ helperImage, podYaml: podYaml({}, [container({ env })]) })).toThrow(
     expect.objectContaining({
@@ -74,7 +74,7 @@ it('refuses sealed values: the hub cannot reach a helper in a container', () => 
   )
 })
 
-it('refuses images with encrypted layers, unless the hub has another key broker', () => {
+it('refuses images with encrypted layers, unless the CDH has another KBS', () => {
   const imageConfigs = { [String(container().image)]: { isEncrypted: true } }
   const { initdataToml } = prepare({ imageConfigs, files: {} })
   expect(initdataToml.split('http://127.0.0.1:8009')).toHaveLength(3)
@@ -84,7 +84,7 @@ it('refuses images with encrypted layers, unless the hub has another key broker'
   expect(prepare({ helperImage, imageConfigs }).findings).toBeDefined()
 })
 
-test('what Kubernetes reads from the finished file is what it read from the first', () => {
+test('the prepared manifest preserves the YAML 1.1 meaning of the original values', () => {
   const yaml = `# Kubernetes reads YAML 1.1
 apiVersion: v1
 kind: ConfigMap

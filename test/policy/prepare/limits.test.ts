@@ -71,22 +71,22 @@ describe('a pod names each limit that it exceeds', () => {
     [40, ['warn AWS', 'warn Azure']],
     [80, ['warn APPLY_TOO_LARGE', 'warn AWS', 'warn Azure']],
     [200, ['refuse ANNOTATIONS_TOO_LARGE', 'warn AWS', 'warn Azure', 'warn GCP']],
-  ])('with %d kB of keys', (kilobytes, expected) => {
+  ])('reports the limits exceeded by %d kB of keys', (kilobytes, expected) => {
     expect(exceeded(kilobytes)).toEqual(expected)
   })
 
-  it('as severe as its platform makes it', () => {
+  it('the severity of an exceeded limit depends on the target platform', () => {
     expect(exceeded(5, { runtimeClassName: 'kata-qemu-snp' })).toEqual(['info AWS'])
     expect(exceeded(5, {}, '[attestation]\nmethod = "aws-snp-nitrotpm"')).toEqual(['refuse AWS'])
   })
 
-  it('counting its other annotations', () => {
+  it('counts the pod’s other annotations towards the size limit', () => {
     const yaml = podYaml().replace('name: demo', `annotations: { a: ${'x'.repeat(255_000)} }`)
     const codes = prepare({ podYaml: yaml }).findings.map(({ code }) => code)
     expect(codes).toContain('ANNOTATIONS_TOO_LARGE')
   })
 
-  it('also the line length of Kata before 3.30', () => {
+  it('reports a policy line that is too long for Kata before 3.30', () => {
     const yaml = podYaml({}, [container({ args: ['x'.repeat(1024)] })])
     expect(prepare({ podYaml: yaml }).findings.map(({ code }) => code)).toContain('LINE_TOO_LONG')
   })
@@ -99,7 +99,7 @@ describe('$(NAME)', () => {
     ['$(A', '$(A'],
     ['$(A) $( $$', 'a $( $'],
     ['$($(A)) $()', '$($(A)) $()'],
-  ])('in %s is %s', (text, expected) => {
+  ])('expands %s to %s', (text, expected) => {
     expect(expandReferences(text, (name) => (name === 'A' ? 'a' : undefined), 99)).toBe(expected)
   })
 
@@ -122,7 +122,7 @@ describe('$(NAME)', () => {
     expect(withEnv(60, 'abcdefgh', (at) => `$(V${at})$(V${at})`)).toThrow('app.env.V13')
   })
 
-  it('is refused as soon as all values together are', () => {
+  it('refuses expanded values that together exceed 1 MiB', () => {
     expect(withEnv(1000, 'x'.repeat(60_000), () => '$(V0)')).toThrow('limit of 1048576')
   })
 })

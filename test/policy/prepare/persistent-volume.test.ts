@@ -74,7 +74,7 @@ describe('a block claim', () => {
     expect(warnings).toEqual([])
   })
 
-  it('of a StatefulSet’s template serves several replicas, and replaces a volume of its name', () => {
+  it('a StatefulSet’s claim template replaces the volume of the same name, and adds no affinity', () => {
     const { objects, volume } = release(statefulSet({}, { volumes: [{ name: 'data' }] }))
     expect(volume?.name).toBe('data')
     expect(objects[0].spec.template.spec.containers[0].volumeDevices).toHaveLength(1)
@@ -132,14 +132,14 @@ describe('a block claim', () => {
     expect(messages).toEqual(isShared ? [expect.stringContaining('CronJob/copy')] : [])
   })
 
-  it('that no container mounts changes nothing', () => {
+  it('an unmounted claim leaves eigenx.toml unchanged', () => {
     expect(release(pod({}, [container()], { volumeMode: null })).toml).toBe(CONFIG)
   })
 
   it.each([
     ['is not in the file', ''],
     ['is only in another namespace', claim().replace('name: db', 'name: db\n  namespace: b')],
-  ])('that %s is reported as not checked', (_, rest) => {
+  ])('a claim that %s is reported as not checked', (_, rest) => {
     const own = podYaml({ volumes: VOLUMES }, [app()]).replace('name: demo', '$&\n  namespace: a')
     expect(release(own + rest).warnings).toEqual(['CLAIM_NOT_CHECKED'])
   })
@@ -201,7 +201,7 @@ describe('two guests never get one disk:', () => {
     })
   })
 
-  it('Kubernetes sees to it for ReadWriteOncePod', () => {
+  it('a ReadWriteOncePod claim adds no label or anti-affinity', () => {
     const [made] = release(pod({}, [app()], { accessModes: ['ReadWriteOncePod'] })).objects
     expect([made.metadata.labels, made.spec.affinity]).toEqual([undefined, undefined])
   })

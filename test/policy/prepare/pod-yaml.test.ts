@@ -16,7 +16,7 @@ describe('the YAML of a pod', () => {
     expect(read('[017, 0o17, on, 12:30]')).toEqual([[15, 15, true, '12:30']])
   })
 
-  it('has a line for each value, or for what is there of it', () => {
+  it('lineOf returns the line of a value, or of its nearest existing parent', () => {
     const [document] = readYaml('a:\n- x\n- name: one\n- name: two\nb: c', (why) => new Error(why))
     const lines = [['a'], ['a', '1'], ['a', 'two'], ['a', 'three'], ['b', 'c', 'd'], ['e']]
     expect(lines.map((path) => document?.lineOf(path))).toEqual([1, 3, 4, 1, 5, 1])
@@ -51,7 +51,7 @@ describe('the YAML of a pod', () => {
     ['lists in one line', '- '.repeat(5000)],
     ['keys in one line', '? '.repeat(5000)],
     ['indentation', Array.from({ length: 300 }, (_, i) => `${' '.repeat(i)}a:\n`).join('')],
-  ])('is refused before the stack ends where %s nest it', (_name, text) => {
+  ])('refuses deep nesting by %s without a stack overflow', (_name, text) => {
     expect(() => read(text)).toThrow('nested')
   })
 
@@ -81,11 +81,11 @@ describe('the YAML of a pod', () => {
     ['commas alone', `[${','.repeat(16_000)}]`],
     ['a number and a text as one key', '1: a\n"1": b'],
     ['an error in the second document', 'a: 1\n---\n}'],
-  ])('with %s is malformed', (_name, text) => {
+  ])('refuses YAML with %s as malformed', (_name, text) => {
     expect(() => read(text)).toThrow('malformed')
   })
 
-  it('may not repeat its anchors without end', () => {
+  it('refuses alias bombs and circular aliases', () => {
     const bomb = Array.from({ length: 12 }, (_, i) =>
       i === 0
         ? 'a0: &a0 [x]'
@@ -97,12 +97,12 @@ describe('the YAML of a pod', () => {
     expect(() => read('&a {kind: List, items: [*a]}')).toThrow('anchors')
   })
 
-  it('may not nest without end through its anchors', () => {
+  it('refuses excessive nesting through aliases', () => {
     const chain = Array.from({ length: 70 }, (_, i) => `- &a${i + 1} [*a${i}]\n`).join('')
     expect(() => read(`- &a0 x\n${chain}`)).toThrow('nested')
   })
 
-  it('ends at its first error: the library still tells errors where this project listens', () => {
+  it('the yaml library’s Composer still has the onError hook', () => {
     expect(new Composer()).toHaveProperty('onError', expect.any(Function))
   })
 })

@@ -45,12 +45,12 @@ describe('a field of the pod', () => {
     ],
     ['volumes.0.name', { volumes: [{ name: 'v' }] }, { volumes: [{ name: 'V' }] }],
     ['volumes', { volumes: many(256, { name: 'v' }) }, { volumes: many(257, { name: 'v' }) }],
-  ])('is judged: %s', (path, good, bad) => {
+  ])('validates the pod field %s', (path, good, bad) => {
     expect(outcome(podYaml(good))).toBe('accepted')
     expect(outcome(podYaml(bad))).toEqual(refused(`spec.${path}`))
   })
 
-  it('is one of up to 32 containers of each kind, each with a name of its own', () => {
+  it('allows up to 32 containers and 32 init containers, with unique names', () => {
     const named = (count: number, prefix: string) =>
       Array.from({ length: count }, (_, at) => container({ name: `${prefix}${at}` }))
     const pod = (containers: number, initContainers: number) =>
@@ -125,7 +125,7 @@ describe('a field of a container', () => {
       [{ restartPolicyRules: [{ action: 'Restart' }] }],
       [{ restartPolicyRules: [{ action: 'Restart' }, { action: 'RestartAllContainers' }] }],
     ],
-  ])('is judged: %s', (path, good, bad) => {
+  ])('validates the container field %s', (path, good, bad) => {
     for (const changes of good) expect(inContainer(changes)).toBe('accepted')
     for (const changes of bad)
       expect(inContainer(changes)).toEqual(refused(`spec.containers[0].${path}`))
@@ -154,7 +154,7 @@ describe('a field of a container', () => {
       { securityContext: { runAsUser: 0 } },
       [{ securityContext: { runAsUser: -1 } }, { securityContext: { runAsUser: 0.5 } }],
     ],
-  ])('has a form and bounds: %s', (path, good, bad) => {
+  ])('enforces the format and bounds of the container field %s', (path, good, bad) => {
     expect(inContainer(good)).toBe('accepted')
     for (const changes of bad)
       expect(inContainer(changes)).toEqual(refused(`spec.containers.0.${path}`))
@@ -202,7 +202,7 @@ describe('the pod of a workload', () => {
     expect(parsePod(yaml).lineOf('init.name')).toBe(line)
   })
 
-  it('is not sought in what only looks like a list or a workload', () => {
+  it('refuses objects that only resemble a list or a workload', () => {
     for (const value of [
       { kind: 'Listed', items: [{ kind: 'Pod', spec }] },
       { kind: 'List', items: 'Pod' },

@@ -70,7 +70,7 @@ describe('prepareRelease', () => {
     expect(prepare({ files: shuffled })).toEqual(prepare())
   })
 
-  it('is about the named container, and pins the document alone, whatever else runs', () => {
+  it('uses the image of the named app container, and pins only the initdata', () => {
     const image = `ghcr.io/acme/side@${SIDE_DIGEST}`
     const side = container({ name: 'side', image, command: ['/side'] })
     const made = prepare({ podYaml: podYaml({}, [side, container()]), appContainer: 'app' })
@@ -146,7 +146,7 @@ describe('prepareRelease', () => {
     expect(made.findings.filter((found) => found.code === 'SCRATCH_MOUNT')).toHaveLength(1)
   })
 
-  it('hands on what Kubernetes adds to variables and settings', () => {
+  it('writes sysctls and the patterns of injected variables into the policy', () => {
     const sysctls = [{ name: 'net.core.somaxconn', value: '9' }]
     const data = (spec: Manifest) => dataOf(prepare({ podYaml: podYaml(spec) }).policyRego)
     expect(data({ securityContext: { sysctls } })).toMatchObject({
@@ -382,7 +382,7 @@ describe('manifests that cannot be released', () => {
     })
   })
 
-  it('gives a broken file no name, which only its author knows', () => {
+  it('reports malformed YAML by line and column, without a file name', () => {
     expect(() => prepare({ podYaml: 'kind: [' })).toThrow(
       'as it is: It is not well-formed YAML. See line 1, column 8.',
     )
@@ -399,7 +399,7 @@ describe('manifests that cannot be released', () => {
     })
   })
 
-  it('refuses a volume for uploads in a pod whose hub has a key broker', () => {
+  it('refuses a disk-backed emptyDir in a pod whose CDH has a KBS', () => {
     const volumes = [{ name: 'v', emptyDir: {} }]
     const volumeMounts = [{ name: 'v', mountPath: '/uploads' }]
     const pod = podYaml({ volumes }, [container({ volumeMounts })])
@@ -422,7 +422,7 @@ describe('manifests that cannot be released', () => {
     }
   })
 
-  it('takes the token beside a key broker, as the API server writes it into a pod', () => {
+  it('accepts the projected service account token in a pod with a KBS', () => {
     const token = 'kube-api-access-7xk2p'
     const cdh = '[kbc]\nname = "cc_kbc"\nurl = "http://127.0.0.1:8009"\n'
     const made = (mountPath: string, volume: object) => {
@@ -445,7 +445,7 @@ describe('manifests that cannot be released', () => {
   })
 })
 
-describe('what only real manifests hold', () => {
+describe('features of real manifests', () => {
   const dataFor = (yaml: string, more = {}) =>
     dataOf(prepare({ podYaml: yaml, ...more }).policyRego)
   const web = { kind: 'Deployment', metadata: { name: 'web' } }
@@ -456,7 +456,7 @@ describe('what only real manifests hold', () => {
     },
   }
 
-  it('is chosen by name from lists and among several', () => {
+  it('selects a workload by name from a list of several', () => {
     const job = { ...deployment, kind: 'Job', metadata: { name: 'migrate' } }
     const list = stringify({ kind: 'List', items: [job, { kind: 'ConfigMap' }, deployment] })
     for (const workload of ['web', 'Deployment/web'])
@@ -559,7 +559,7 @@ describe('describeInitdata', () => {
     expect(described.verdict.pinnedBy).toBe('initdata')
   })
 
-  it('says which documents no pin makes good', () => {
+  it('refuses initdata that lacks a policy and a required file', () => {
     const toml = 'version = "0.1.0"\nalgorithm = "sha256"\n[data]\n"aa.toml" = ""\n'
     const { verdict } = describeInitdata(utf8ToBytes(toml))
     expect(verdict.allowed).toBe(false)

@@ -53,7 +53,7 @@ describe('the user of a container', () => {
       1,
       [1],
     ],
-  ])('is %s', (_, image, own, ofPod, uid, gid, groups) => {
+  ])('resolves the user to %s', (_, image, own, ofPod, uid, gid, groups) => {
     expect(resolve(image, own, ofPod)).toMatchObject({ uid, gid, groups })
   })
 
@@ -68,15 +68,18 @@ describe('the user of a container', () => {
       { runAsUser: 7, runAsGroup: 9 },
     ],
     ['a user of the manifest', FILES, { runAsUser: 8 }, { runAsGroup: 8 }],
-  ])('is stated for a node without the layers: %s', (_, image, own, added) => {
-    const { podYaml: written } = prepare({
-      podYaml: podYaml({}, [container({ securityContext: own })]),
-      imageConfigs: { [APP_IMAGE]: image },
-    })
-    expect(parsePod(written).pod.containers[0]?.securityContext).toEqual({ ...own, ...added })
-  })
+  ])(
+    'writes the user into the manifest where a node without the layers needs it: %s',
+    (_, image, own, added) => {
+      const { podYaml: written } = prepare({
+        podYaml: podYaml({}, [container({ securityContext: own })]),
+        imageConfigs: { [APP_IMAGE]: image },
+      })
+      expect(parsePod(written).pod.containers[0]?.securityContext).toEqual({ ...own, ...added })
+    },
+  )
 
-  it('is warned of groups that a node without the layers would leave out', () => {
+  it('warns of groups that a node without the layers would leave out', () => {
     const warning = (supplementalGroups: number[]) =>
       prepare({
         podYaml: podYaml({ securityContext: { supplementalGroups } }, [

@@ -14,12 +14,15 @@ const edit = (text: string, path: string[], value: unknown): string =>
     .join('---\n')
 
 describe('what Kubernetes reads', () => {
-  it.each(recorded.cases)('is read and kept: $name', ({ yaml, expect: [first, ...others] }) => {
-    expect(values(yaml)).toEqual([first, ...others])
-    expect(values(edit(yaml, ['new'], 1))).toEqual([{ ...first, new: 1 }, ...others])
-  })
+  it.each(recorded.cases)(
+    'parses YAML as Kubernetes does, before and after an edit: $name',
+    ({ yaml, expect: [first, ...others] }) => {
+      expect(values(yaml)).toEqual([first, ...others])
+      expect(values(edit(yaml, ['new'], 1))).toEqual([{ ...first, new: 1 }, ...others])
+    },
+  )
 
-  it('has the later of two keys, and tells where the values differ', () => {
+  it('reports a duplicate key only if its values differ', () => {
     expect(read('a: 1\nb: 1\nb: 1\na: 2')[0]?.overrides).toEqual([{ key: 'a', line: 4 }])
   })
 })

@@ -299,7 +299,7 @@ describe('policy_data as genpolicy writes it', () => {
     expect(codes(data, 'info')).toEqual(expected)
   })
 
-  it('knows by the first argument already that the host fills it in', () => {
+  it('argsExact is false if the host fills in any argument, including the first', () => {
     const exact = (...Args: string[]) =>
       analysePolicy(joinPolicy('x', process({ Args }))).containers[0]?.argsExact
     expect([exact('$(node-name)', 'a'), exact('a', '$(node-name)'), exact('a')]).toEqual([
@@ -322,7 +322,7 @@ describe('policy_data as genpolicy writes it', () => {
   })
 
   it.each([true, undefined, 'false', 0])(
-    'takes logs for readable unless false denies it: %j',
+    'treats logs as readable if ReadStreamRequest is %j instead of false',
     (value) => {
       const data = kataData(
         {},
@@ -364,14 +364,14 @@ describe('the rules half', () => {
       ({ severity, code }) => `${severity} ${code}`,
     )
 
-  it('says what a known set of rules is worth', () => {
+  it('accepts a known rule set unless it is withdrawn, unreviewed or pins no image', () => {
     expect(judge({})).toEqual(['info RULES_KNOWN'])
     expect(judge({ withdrawn: 'It has a hole.' })).toEqual(['refuse RULES_WITHDRAWN'])
     expect(judge({ pinsImage: false })).toEqual(['refuse IMAGE_NOT_PINNED'])
     expect(judge({ pinsImage: false, reviewed: false })).toEqual(['refuse RULES_UNREVIEWED'])
   })
 
-  it('counts with the patterns that its tool ships, in whatever order', () => {
+  it('requires the rule set’s original common patterns, in any key order', () => {
     const canonical = '{"a":[1,"x",null],"b":{"c":true,"d":2}}'
     const commonSha256 = createHash('sha256').update(canonical).digest('hex')
     const same = { b: { d: 2, c: true }, a: [1, 'x', null] }
@@ -400,7 +400,7 @@ describe('the rules half', () => {
       ],
     ],
     [undefined, ['StatsContainerRequest']],
-  ])('hands powers to the host by its defaults: %s', (severity, names) => {
+  ])('requests that are allowed by default give a HOST_POWER severity of %s', (severity, names) => {
     for (const name of names)
       for (const text of [`x\ndefault ${name} := true`, `x\n  default ${name} = true`]) {
         const power = (rego: string) =>
@@ -412,7 +412,7 @@ describe('the rules half', () => {
       }
   })
 
-  it('ends before the last line that begins with the data', () => {
+  it('splits a policy at the last line that begins with policy_data', () => {
     const data = '{"format":1}'
     const split = (rego: string) => {
       const parts = splitPolicy(rego)
@@ -435,25 +435,25 @@ describe('the rules half', () => {
     expect(codesOf(4 * 1024 * 1024 + 1)).toEqual(['POLICY_TOO_LARGE'])
   })
 
-  it('says where its data ends to be JSON', () => {
+  it('reports the offset of a JSON error in policy_data', () => {
     const [found] = analysePolicy('x\npolicy_data := {"a": !}', find({})).findings.slice(-1)
     expect(found?.message).toMatch(/at offset 23\.$/)
   })
 
-  it('denies nothing where no data is', () => {
+  it('treats logs as readable without policy_data or request_defaults', () => {
     expect(analysePolicy('x').logsReadable).toBe(true)
     const none = kataData({}, { request_defaults: null })
     expect(analysePolicy(joinPolicy('x', none)).logsReadable).toBe(true)
   })
 
-  it('may speak of 64 containers', () => {
+  it('accepts a policy with 64 containers', () => {
     const [container = {}] = kataData().containers as JsonObject[]
     expect(codes(kataData({}, { containers: Array(64).fill(container) }))).toEqual([])
   })
 })
 
 describe('any text', () => {
-  it('is answered with findings and never with an exception', () => {
+  it('arbitrary text yields findings, never an exception', () => {
     const piece = fc.oneof(
       fc.string(),
       fc.constantFrom(
@@ -474,7 +474,7 @@ describe('any text', () => {
     )
   })
 
-  it('is answered for any JSON in the data half of either shape', () => {
+  it('arbitrary JSON in policy_data yields an explanation, never an exception', () => {
     const shapes = fc.constantFrom<JsonObject>({}, { format: 'x' }, kataData())
     fc.assert(
       fc.property(
@@ -502,7 +502,7 @@ describe('any text', () => {
       'sets of capabilities with endless names',
       joinPolicy('x', process({ Capabilities: { ['x'.repeat(1_000_000)]: 1 } })),
     ],
-  ])('is told in a few lines with thousands of %s', (_, rego) => {
+  ])('findings stay bounded with thousands of %s', (_, rego) => {
     const { findings } = analysePolicy(rego)
     expect(findings.length).toBeLessThan(100)
     expect(JSON.stringify(findings).length).toBeLessThan(20_000)

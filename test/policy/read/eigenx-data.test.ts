@@ -206,7 +206,7 @@ describe('a container', () => {
     ],
     ['a mount that is none', { mounts: ['/'] }, [`${BAD} .mounts[0]`]],
     ['mounts that are no list', { mounts: null }, [`${BAD} .mounts`]],
-  ])('with %s', (_, changes, expected) => {
+  ])('gives the expected findings for a container with %s', (_, changes, expected) => {
     expect(inApp(changes)).toEqual(expected)
   })
 
@@ -221,7 +221,7 @@ describe('a container', () => {
     'CAP_PERFMON',
     'CAP_MAC_ADMIN',
     '$(privileged_caps)',
-  ])('is said to reach into the guest with %s', (name) => {
+  ])('warns that a container with %s is privileged', (name) => {
     const { findings } = read({ containers: [{ ...APP, capabilities: ['CAP_CHOWN', name] }] })
     expect(findings).toMatchObject([{ severity: 'warn', code: 'CONTAINER_PRIVILEGED' }])
     expect(findings[0]?.message).toContain(`guest: ${name}.`)

@@ -17,11 +17,11 @@ test.each([
   ],
   ['Kata with the defaults', 'tsc=reliable no_timer_check agent.log=debug', false],
   ['a parameter of somebody else', 'not.agent.guest_components_rest_api=all', false],
-])('containers of %s: evidence for everybody %s', (_, text, opens) => {
+])('opensEvidenceRoute for %s is %s', (_, text, opens) => {
   expect(opensEvidenceRoute(text)).toBe(opens)
 })
 
-test('podVM images, the addition of ours to them and Kata say it in these files', () => {
+test('REST_SERVER_FILES lists the systemd unit, our drop-ins and the kernel command line', () => {
   const unit = '/etc/systemd/system/api-server-rest.service'
   expect(REST_SERVER_FILES).toEqual([
     unit,

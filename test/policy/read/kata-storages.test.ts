@@ -98,7 +98,7 @@ function read(containers: JsonObject[], shm: JsonObject = SHM) {
 }
 
 describe('storages of a container', () => {
-  it('are its layers and what the guest makes', () => {
+  it('accepts layers and guest-created storages, and reads the layer roots', () => {
     const { analysis, codes } = read([
       container([...LAYERS, LOCAL, MEMORY]),
       container([...LAYERS].reverse()),
@@ -211,11 +211,11 @@ describe('storages of a container', () => {
 })
 
 describe('patterns that the host could widen', () => {
-  it('are those with any id of a sandbox', () => {
+  it('reports a wildcard sandbox id as SANDBOX_ID_OPEN', () => {
     expect(read([container(LAYERS, { sandboxId: '.*' })]).codes).toEqual(['SANDBOX_ID_OPEN'])
   })
 
-  it('are sources of scratch mounts without both ends', () => {
+  it('reports a scratch mount whose source is unanchored or contains ".."', () => {
     const mount = (source: string) =>
       read([
         container(LAYERS, {

@@ -36,10 +36,13 @@ function failures(request: Fields, changes?: JsonObject): string {
 const withMounts = (mounts: Fields[]): Fields => changed(APP, ['OCI', 'Mounts'], mounts)
 
 describe('mounts', () => {
-  it.each(['/data', '/config', '/proc', '/dev', '/dev/shm', '/sys'])('include %s', (path) => {
-    const request = withMounts(MOUNTS.filter(({ destination }) => destination !== path))
-    expect(failures(request)).toContain(`missing mount ${path}, required mounts`)
-  })
+  it.each(['/data', '/config', '/proc', '/dev', '/dev/shm', '/sys'])(
+    'denies a container without the mount %s',
+    (path) => {
+      const request = withMounts(MOUNTS.filter(({ destination }) => destination !== path))
+      expect(failures(request)).toContain(`missing mount ${path}, required mounts`)
+    },
+  )
 
   it('may lack the token and the volumes of an image', () => {
     const optional = [
@@ -57,7 +60,7 @@ describe('mounts', () => {
     expect(failures(withMounts([inner, ...MOUNTS]), changes)).toContain('missing mount /data/app')
   })
 
-  it('of a single file never become a folder or a link, in which the agent would unseal', () => {
+  it('a single-file mount cannot become a folder or a symlink', () => {
     const agent = agentFor({ mounts: [{ destination: '/a.conf', kind: 'file', read_only: true }] })
     const path = sharedFile('a.conf')
     const copies: Fields[] = [

@@ -64,7 +64,7 @@ describe('a container with a disk and a memory volume', () => {
     ['ReadonlyPaths', '/proc/sys'],
     ['ReadonlyPaths', '/proc/sysrq-trigger'],
     ['MaskedPaths', '/proc/kcore'],
-  ])('keeps in %s the path %s', (list, path) => {
+  ])('denies a request whose %s omits %s', (list, path) => {
     const others = Object(request.OCI).Linux[list].filter((one: Json) => one !== path)
     expect(failures(changed(request, ['OCI', 'Linux', list], others))).toBe('kernel paths')
   })

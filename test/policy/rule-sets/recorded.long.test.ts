@@ -98,18 +98,21 @@ describe.each(TABLE)(
     })
 
     const names = [...new Set(RECORDED.map(({ recording }) => recording))]
-    it.each(names.filter((name) => recordings.test(name)))('answers all of %s', (name) => {
-      const lines = RECORDED.filter(({ recording }) => recording === name)
-      const agent = boot(recordedPolicyData(lines[0]?.pod ?? ''), kata)
-      const wrong = lines.flatMap(({ kind, expected, request }, index) => {
-        const change = differs[kind]
-        if (change !== undefined && change.shown === undefined) return []
-        const sent = asked(kind, change?.shown?.(request) ?? request)
-        const shown = kata === '4.3' ? asFromKata43(sent) : sent
-        if (agent.ask(kind, shown) === expected) return []
-        return [`${index} ${kind} ${expected ? agent.reason(shown) : ''}`]
-      })
-      expect(wrong).toEqual([])
-    })
+    it.each(names.filter((name) => recordings.test(name)))(
+      'gives the expected verdicts for the recorded requests of %s',
+      (name) => {
+        const lines = RECORDED.filter(({ recording }) => recording === name)
+        const agent = boot(recordedPolicyData(lines[0]?.pod ?? ''), kata)
+        const wrong = lines.flatMap(({ kind, expected, request }, index) => {
+          const change = differs[kind]
+          if (change !== undefined && change.shown === undefined) return []
+          const sent = asked(kind, change?.shown?.(request) ?? request)
+          const shown = kata === '4.3' ? asFromKata43(sent) : sent
+          if (agent.ask(kind, shown) === expected) return []
+          return [`${index} ${kind} ${expected ? agent.reason(shown) : ''}`]
+        })
+        expect(wrong).toEqual([])
+      },
+    )
   },
 )

@@ -47,7 +47,7 @@ function review(changes: Partial<RuleReview> = {}, against: readonly string[] = 
 }
 
 describe('a review', () => {
-  it('that is good throughout makes a row that pins', () => {
+  it('a passing review yields a rule set that pins the image', () => {
     expect(rowOf(review(), RULES)).toEqual({
       sha256: hashRules(RULES),
       name: 'a fork of genpolicy',
@@ -61,12 +61,15 @@ describe('a review', () => {
     })
   })
 
-  it.each(CHECKLIST_IDS)('that answers %s for the worse makes one that does not', (id) => {
-    const row = rowOf(review({}, [id]), RULES)
-    expect(row.pinsImage).toBe(false)
-    expect(row.pinsCommand).toBe(!['container', 'command', 'patterns'].includes(id))
-    expect(row.pinsEnv).toBe(!['container', 'environment'].includes(id))
-  })
+  it.each(CHECKLIST_IDS)(
+    'a review that fails the item %s yields a rule set that pins no image',
+    (id) => {
+      const row = rowOf(review({}, [id]), RULES)
+      expect(row.pinsImage).toBe(false)
+      expect(row.pinsCommand).toBe(!['container', 'command', 'patterns'].includes(id))
+      expect(row.pinsEnv).toBe(!['container', 'environment'].includes(id))
+    },
+  )
 
   const { answers } = review()
   it.each<[string, Partial<RuleReview>]>([
@@ -78,14 +81,14 @@ describe('a review', () => {
     ['answers.mounts.answer', { answers: { ...answers, mounts: { answer: '', note: 'x' } } }],
     ['answers.powers.note', { answers: { ...answers, powers: { answer: 'no', note: '' } } }],
     ['sha256', { sha256: '00'.repeat(32) }],
-  ])('without its %s makes none', (path, changes) => {
+  ])('refuses a review without a valid %s', (path, changes) => {
     expect(refusalOf(() => rowOf(review(changes), RULES))).toEqual({
       code: 'CONFIG_INVALID',
       details: { path },
     })
   })
 
-  it('begins with what the text shows by itself', () => {
+  it('readFacts extracts the hash, imports, defaults and data references of the rules', () => {
     expect(readFacts(RULES)).toEqual({
       sha256: hashRules(RULES),
       bytes: RULES.length,

@@ -39,7 +39,7 @@ describe('our rule set', () => {
     })
   })
 
-  it('is the text, and the WASM file the module, whose hashes the record of their build names', () => {
+  it('the rules and the WASM module match the hashes in the build record', () => {
     const stated = record.parse(JSON.parse(readFileSync(RECORD, 'utf8')))
     expect(stated.rulesSha256).toBe(EIGENX_RULES_SHA256)
     expect(createHash('sha256').update(readFileSync(WASM)).digest('hex')).toBe(stated.wasmSha256)
@@ -52,7 +52,7 @@ describe('our rule set', () => {
     )
   })
 
-  it('decides every request of the agent, and a test decides on each decision', () => {
+  it('every request with a default rule has exactly one, and has a test case', () => {
     const decided = readDefaults(EIGENX_RULES).map((rule) => rule.name)
     const tested = new Set([...RULE_CASES.map((item) => item.rule), 'StartContainerRequest'])
     expect(decided.filter((name) => !tested.has(name))).toEqual([])

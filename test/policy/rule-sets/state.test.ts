@@ -44,7 +44,7 @@ function sideRequest(): Fields {
   return changed(changed(small, ['storages'], storages), ['OCI', 'Root', 'Readonly'], true)
 }
 
-describe('an agent that remembers', () => {
+describe('an agent with policy state', () => {
   let agent: Agent
   let boot: Awaited<ReturnType<typeof loadAgent>>
   beforeAll(async () => {
@@ -57,7 +57,7 @@ describe('an agent that remembers', () => {
   const start = (id: string) => agent.ask('StartContainerRequest', { container_id: id })
   const remove = (id: string) => agent.ask('RemoveContainerRequest', { container_id: id })
 
-  it('makes one sandbox, and none beside containers', () => {
+  it('allows one sandbox, and only before any container is created', () => {
     restart()
     expect(agent.ask('CreateSandboxRequest', BOOT)).toBe(true)
     expect(agent.ask('CreateSandboxRequest', BOOT)).toBe(false)
@@ -66,7 +66,7 @@ describe('an agent that remembers', () => {
     expect(agent.ask('CreateSandboxRequest', BOOT)).toBe(false)
   })
 
-  it('keeps a volume at one place for all containers', () => {
+  it('requires the same volume source in every container', () => {
     restart()
     const moved = (id: string): Fields =>
       JSON.parse(JSON.stringify(withId(appRequest(), id)).replaceAll(/2{64}\/rootfs/g, 'x/rootfs'))
@@ -76,7 +76,7 @@ describe('an agent that remembers', () => {
     expect([create(moved('33')), create(moved('44'))]).toEqual([true, true])
   })
 
-  it('gives no id twice: the app would run on the image of the first container', () => {
+  it('denies the reuse of a container id, even after removal', () => {
     restart()
     expect(create(sideRequest())).toBe(true)
     expect(create(appRequest())).toBe(false)
@@ -86,7 +86,7 @@ describe('an agent that remembers', () => {
     expect(create(appRequest())).toBe(false)
   })
 
-  it('runs a container once at a time, and again after it is gone', () => {
+  it('starts a second instance of a container only after the first is removed', () => {
     restart()
     const second = '33'.repeat(32)
     create(appRequest())
@@ -129,7 +129,7 @@ describe('an agent that remembers', () => {
     expect(create(appRequest())).toBe(false)
   })
 
-  it('takes no name of a folder of its own as an id', () => {
+  it('denies the agent’s own folder names as container ids', () => {
     for (const id of ['image', 'sandbox', 'shared']) {
       restart()
       expect(create(withId(appRequest(), id))).toBe(false)
@@ -277,7 +277,7 @@ describe('two volumes on disks', () => {
     ['disks that changed places', false, request(SECOND, ['0:1', 'MDox'], ['0:0', 'MDow'])],
     ['a new disk for one', false, request(SECOND, ['0:0', 'MDow'], ['0:2', 'MDoy'])],
     ['one disk at another place', false, request(SECOND, ['0:0', 'MDoy'], ['0:1', 'MDox'])],
-  ])('get after a restart of the container %s: %s', async (_, expected, again) => {
+  ])('a container restart with %s is allowed: %s', async (_, expected, again) => {
     const agent = (await loadAgent())(data)
     const first = request(FIRST, ['0:0', 'MDow'], ['0:1', 'MDox'])
     expect(agent.ask('CreateContainerRequest', first)).toBe(true)

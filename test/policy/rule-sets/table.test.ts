@@ -28,7 +28,7 @@ describe('the table', () => {
     expect(readFileSync(TABLE, 'utf8')).toBe(renderTable(z.array(Row).parse(RULE_SETS)))
   })
 
-  it('pins images by reviewed sets alone, and by Kata’s only with their patterns held fast', () => {
+  it('only reviewed rule sets pin anything, and an image pin requires commonSha256', () => {
     for (const row of RULE_SETS.filter(({ pinsImage }) => pinsImage !== false)) {
       expect(row.reviewed, row.version).toBe(true)
       expect(row.commonSha256, row.version).toMatch(/^[0-9a-f]{64}$/)
@@ -41,7 +41,7 @@ describe('the table', () => {
       ])
   })
 
-  it('has the rows that its kept reviews lead to', () => {
+  it('the table has the row derived from each stored review', () => {
     const files = readdirSync(REVIEWS)
     for (const file of files) {
       const kept = RuleReview.parse(JSON.parse(readFileSync(new URL(file, REVIEWS), 'utf8')))
@@ -52,11 +52,11 @@ describe('the table', () => {
     expect(files.length).toBeGreaterThan(4)
   })
 
-  it('lets no set of another project pin images, as long as no review finds one that does', () => {
+  it('no third-party rule set pins images', () => {
     expect(RULE_SETS.filter(({ pinsImage }) => pinsImage !== false)).toEqual([])
   })
 
-  it('names releases of Microsoft’s fork without taking their word', () => {
+  it('lists releases of Microsoft’s fork as unreviewed', () => {
     const named = RULE_SETS.filter(({ name, reviewed }) => /^microsoft/.test(name) && !reviewed)
     expect(named.map(({ version }) => version)).toContain('3.15.0.aks0 to 3.15.0.aks0.genpolicy0')
     const [row] = named
@@ -65,7 +65,7 @@ describe('the table', () => {
 })
 
 describe('rules that are listed by name alone', () => {
-  it('are refused as such, and named', () => {
+  it('refuses an unreviewed rule set, and names its version', () => {
     const row = RULE_SETS.find(({ reviewed }) => !reviewed) ?? expect.fail()
     expect(reportRules(row)).toEqual([
       expect.objectContaining({

@@ -62,7 +62,7 @@ describe('the ABIs that are read', () => {
     expect(deployed['event UpgradeConfirmed(address,uint32)']).toBe(UPGRADE_CONFIRMED_TOPIC)
   })
 
-  it('of the epoch log are those of the compiled contract', () => {
+  it('the EpochLog ABI matches the compiled contract', () => {
     const read = epochLogAbi.flatMap((item) =>
       item.type === 'event' ? [toEventSelector(item)] : [],
     )

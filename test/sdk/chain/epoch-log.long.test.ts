@@ -70,7 +70,7 @@ const read = (set: Hash32, fromBlock = 0n, from: ChainReader = reader): Promise<
 const epochsOf = ({ entries }: LogSnapshot) => entries.map(({ epoch }) => epoch)
 
 describe('the epoch log', () => {
-  it('of a set that never posted is empty', async () => {
+  it('the log is empty for a set that never posted', async () => {
     expect(await read(newSet())).toMatchObject({ entries: [], complaints: [] })
   })
 
@@ -216,13 +216,13 @@ describe('the epoch log', () => {
   })
 })
 
-describe('scenario 36: a response with a gap is an error', () => {
+describe('a log response with a gap', () => {
   it.each([
     ['the newest post', (epochs: number) => epochs === 3],
     ['a post in the middle', (epochs: number) => epochs === 2],
     ['the first post', (epochs: number) => epochs === 1],
     ['all posts', () => true],
-  ])('%s left out', async (_name, isHidden) => {
+  ])('refuses a response that omits %s', async (_name, isHidden) => {
     const set = newSet()
     for (const epoch of [1, 2, 3]) await post(entry(set, epoch))
     const hiding: ChainReader = {
@@ -233,7 +233,7 @@ describe('scenario 36: a response with a gap is an error', () => {
     await expect(read(set, 0n, hiding)).rejects.toMatchObject({ code: 'CHAIN_DISAGREES' })
   })
 
-  it('one of two posts of a block left out', async () => {
+  it('refuses a response that omits one of two posts in a block', async () => {
     const set = newSet()
     await inOneBlock(anvil.url, () => submit(anvil.url, key, [entry(set, 1), entry(set, 2)]))
     for (const hidden of [1, 2]) {
@@ -270,7 +270,7 @@ describe('the contract', () => {
       await expect(post(wrong)).rejects.toThrow(/reverted/)
   })
 
-  it('of version 1 refuses what a set posts beyond 3 MiB in a block', async () => {
+  it('EpochLog version 1 refuses a set’s posts beyond 3 MiB in a block', async () => {
     await send(anvil.url, key, [{ ...deployment, gas: 1_000_000n }])
     const set = newSet()
     const junk = Array.from({ length: 50 }, (_, index) => entry(set, index, bodyOf(65_536, 0)))
@@ -281,7 +281,7 @@ describe('the contract', () => {
   })
 
   it.each([48, 80])(
-    'of version 2 takes a complaint and an entry after %i full junk posts in their block',
+    'EpochLog version 2 accepts a complaint and an entry after %i full junk posts in their block',
     async (posts) => {
       const set = newSet()
       await post(entry(set, 0))

@@ -45,7 +45,7 @@ describe('a freshness block', () => {
     })
   })
 
-  it('of a dropped fork is refused', async () => {
+  it('refuses a block of a dropped fork', async () => {
     await mineBlocks(anvil.url, 3)
     const tip = await reader.latestBlock()
     await callNode(anvil.url, 'anvil_reorg', [1, []])
@@ -55,7 +55,7 @@ describe('a freshness block', () => {
     })
   })
 
-  it('that a node still serves but that is not canonical is refused', async () => {
+  it('refuses a non-canonical block that a node still serves', async () => {
     const final = await reader.pinnedBlock()
     const hash = `0x${'ab'.repeat(32)}` as const
     const remembering: ChainReader = {

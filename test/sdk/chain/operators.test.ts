@@ -69,7 +69,7 @@ describe('an operator set', () => {
     ['secp256k1', 'ecdsa', ecdsaOperator],
     ['BN254', 'bn254', bn254Operator],
   ] as const)(
-    'with %s keys is read whole, in the order of the addresses',
+    'reads a whole operator set with %s keys, sorted by address',
     async (_name, curve, make) => {
       const operators = [2, 3, 4, 5].map((index) => make(index))
       const devnet = await deployWith(operators, curve)
@@ -128,7 +128,7 @@ describe('an operator set', () => {
 })
 
 describe('a registration cannot make the set unreadable', () => {
-  it('by registering without a key: it is left out', async () => {
+  it('leaves out a member that registered without a key', async () => {
     const devnet = await deployWith([ecdsaOperator(2)])
     await registerWithoutKey(devnet, devAddress(3), 'http://127.0.0.1:1')
     await finalise(anvil.url)
@@ -136,7 +136,7 @@ describe('a registration cannot make the set unreadable', () => {
     expect(operators.map(({ address }) => address)).toEqual([devAddress(2)])
   })
 
-  it('nor by many accounts: the earliest members count', async () => {
+  it('reads only the first 128 members that registered', async () => {
     const devnet = await deployWith([ecdsaOperator(2), ecdsaOperator(3), ecdsaOperator(4)])
     const word = (hex: string) => hex.replace('0x', '').padStart(64, '0')
     const accounts = Array.from({ length: 126 }, (_, i) => toHex(uintBE(BigInt(i + 1), 20)))
@@ -155,14 +155,14 @@ describe('a registration cannot make the set unreadable', () => {
 })
 
 describe('an operator set is refused', () => {
-  it('without members', async () => {
+  it('refuses an empty operator set', async () => {
     const devnet = await deployWith([])
     await expect(readOperatorSet(reader, devnet)).rejects.toMatchObject({
       code: 'OPERATOR_SET_INVALID',
     })
   })
 
-  it('with an empty key', async () => {
+  it('refuses a set with an empty signing key', async () => {
     const empty = {
       ...ecdsaOperator(2),
       signingKey: { curve: 'ecdsa', address: `0x${'00'.repeat(20)}` },
@@ -173,7 +173,7 @@ describe('an operator set is refused', () => {
     })
   })
 
-  it('with one key behind two operators', async () => {
+  it('refuses a set in which two operators share a key', async () => {
     const twin = { ...ecdsaOperator(3), signingKey: ecdsaOperator(2).signingKey }
     const devnet = await deployWith([ecdsaOperator(2), twin])
     await expect(readOperatorSet(reader, devnet)).rejects.toMatchObject({
@@ -182,7 +182,7 @@ describe('an operator set is refused', () => {
     })
   })
 
-  it('with a member that is listed twice', async () => {
+  it('refuses a set with a duplicate member', async () => {
     const devnet = await deployWith([ecdsaOperator(2)])
     const word = devAddress(2).slice(2).padStart(64, '0')
     const listed = `0x${(32).toString(16).padStart(64, '0')}${(2).toString(16).padStart(64, '0')}${word}${word}`
@@ -199,7 +199,7 @@ describe('an operator set is refused', () => {
     })
   })
 
-  it('if the configured addresses hold other contracts', async () => {
+  it('refuses a wrong contract address or operator set id', async () => {
     const devnet = await deployWith([ecdsaOperator(2)])
     const wrong = { ...devnet, allocationManager: devnet.epochLog }
     await expect(readOperatorSet(reader, wrong)).rejects.toMatchObject({
@@ -213,7 +213,7 @@ describe('an operator set is refused', () => {
 })
 
 describe('membership for the epoch driver', () => {
-  it('is at the final block, or at a block that the chain still has', async () => {
+  it('reads membership at the final block, or at a given canonical block', async () => {
     const devnet = await deployWith([ecdsaOperator(2)])
     const port = createMembershipPort(reader, devnet)
     const now = await port.current()
@@ -261,7 +261,7 @@ describe('membership for the epoch driver', () => {
     await forgetful.stop()
   })
 
-  it('is not that of a block which a reorganisation dropped', async () => {
+  it('membership is undefined at a block that a reorganisation dropped', async () => {
     const devnet = await deployWith([ecdsaOperator(2)])
     const port = createMembershipPort(reader, devnet)
     await mineBlocks(anvil.url, 3)

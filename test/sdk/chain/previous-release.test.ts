@@ -102,7 +102,7 @@ describe('an upgrade with a window', () => {
   })
 })
 
-describe('a release that names as its predecessor', () => {
+describe('a release with a previous-release pin', () => {
   const after = async (seconds: number, block: (since: bigint) => bigint | Promise<bigint>) => {
     const { app, since } = await createA()
     await upgrade(app, 'b', await block(since), seconds)
@@ -117,11 +117,11 @@ describe('a release that names as its predecessor', () => {
     ['a block that is not there yet', HOUR, (since) => since + 1000n],
     ['its own block', HOUR, (since) => since + 1n],
     ['the release of another app', HOUR, async () => (await createA()).since],
-  ])('%s keeps nothing valid', async (_name, seconds, block) => {
+  ])('serves no previous release if the pin names %s', async (_name, seconds, block) => {
     expect(await after(seconds, block)).toEqual(['RELEASE_AMBIGUOUS', 'b'])
   })
 
-  it('one that was never confirmed keeps nothing valid', async () => {
+  it('does not serve a previous release that was never confirmed', async () => {
     const { app } = await createA()
     await upgradeApp(devnet, app, { imageDigest: imageOf('e') })
     await upgrade(app, 'b', (await reader.latestBlock()).number, HOUR)
@@ -130,7 +130,7 @@ describe('a release that names as its predecessor', () => {
     expect(await served(app)).toBe('b')
   })
 
-  it('one that was published beside the creation, and not by it, keeps nothing valid', async () => {
+  it('does not serve an unconfirmed upgrade from the app’s creation block as previous release', async () => {
     const { salt, appId: app } = await chooseApp(devnet)
     await inOneBlock(anvil.url, () =>
       submit(anvil.url, devKey(1), [

@@ -131,20 +131,23 @@ describe('2 of 3 providers', () => {
     ],
   ]
   // Threat model: P10
-  it.each(outvoted)('decide while one %s', async (_name, tamper, alarm) => {
-    const setup = await setUp([tamper, honest, honest], 2)
-    expect(await decide(setup)).toBe('STARTED')
-    if (alarm !== undefined) {
-      // The liar may be slower than the two whose answer was taken.
-      await expect
-        .poll(() => setup.alarms.map(({ provider, kind }) => `${provider} ${kind}`))
-        .toContain(`0 ${alarm}`)
-      expect(JSON.stringify(setup.alarms)).not.toContain(SECRET)
-    }
-  })
+  it.each(outvoted)(
+    'two honest providers reach a quorum while the third %s',
+    async (_name, tamper, alarm) => {
+      const setup = await setUp([tamper, honest, honest], 2)
+      expect(await decide(setup)).toBe('STARTED')
+      if (alarm !== undefined) {
+        // The liar may be slower than the two whose answer was taken.
+        await expect
+          .poll(() => setup.alarms.map(({ provider, kind }) => `${provider} ${kind}`))
+          .toContain(`0 ${alarm}`)
+        expect(JSON.stringify(setup.alarms)).not.toContain(SECRET)
+      }
+    },
+  )
 
   // Threat model: P10
-  it('accept what two of them forge', async () => {
+  it('two colluding providers of three can forge a result', async () => {
     expect(await decide(await setUp([statusOf(3), honest, statusOf(3)], 2))).toBe('APP_NOT_RUNNING')
   })
 
@@ -376,7 +379,7 @@ describe('reads of one decision', () => {
     expect(await decide(setup)).toBe('STARTED')
   })
 
-  it('of blocks: by height and by hash, or undefined', async () => {
+  it('reads blocks by height and by hash, and returns undefined for unknown ones', async () => {
     const reader = createReaderOf(anvil.url)
     await mineBlocks(anvil.url, 1)
     const head = await reader.latestBlock()

@@ -132,7 +132,7 @@ describe('every state of an app', () => {
     expect(await verdict(app, { serveStopped: true })).toBe(withStopped)
   })
 
-  it('unknown', async () => {
+  it('an unknown app gives APP_UNKNOWN', async () => {
     expect(await verdict(`0x${'77'.repeat(20)}`)).toBe('APP_UNKNOWN')
     expect(await verdict(`0x${'00'.repeat(20)}`)).toBe('APP_UNKNOWN')
   })
@@ -222,7 +222,7 @@ describe('several releases in one block', () => {
     expect(await verdict(app)).toBe(digestOf('a'))
   })
 
-  it('B of that block is served once its confirmation is final, and nothing in between', async () => {
+  it('a confirmed upgrade from the creation block is ambiguous until final, and then served', async () => {
     const app = await createWithUpgrade(2)
     await finalise(anvil.url)
     await confirm(app)
@@ -231,7 +231,7 @@ describe('several releases in one block', () => {
     expect(await verdict(app)).toBe(digestOf('b'))
   })
 
-  it('are distinguished by a search that is cached', async () => {
+  it('caches the search for the confirmed release of a block', async () => {
     const app = await createWithUpgrade(3)
     await confirm(app)
     await mineBlocks(anvil.url, 1100)
@@ -253,7 +253,7 @@ describe('several releases in one block', () => {
     expect(starts.at(-1)).toBe(first.block.number - 999n)
   })
 
-  it('A, its confirmation and B in one block serve A', async () => {
+  it('serves the confirmed upgrade, not an unconfirmed one later in the same block', async () => {
     const app = await appAfter(false, [])
     await inOneBlock(anvil.url, async () => {
       await submit(anvil.url, creator, [upgradeCall(app, 'b')])

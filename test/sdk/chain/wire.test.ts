@@ -39,7 +39,7 @@ describe('a provider’s response', () => {
     { ...header, hash: `0x${'ab'.repeat(31)}` },
     { ...header, timestamp: undefined },
   ]
-  it.each(badHeaders.map((value) => [value]))('as header is refused: %j', (value) => {
+  it.each(badHeaders.map((value) => [value]))('refuses the block header %j', (value) => {
     expect(parseHeader(value)).toBeUndefined()
   })
 
@@ -51,11 +51,11 @@ describe('a provider’s response', () => {
     { ...log, blockHash: null },
     { ...log, logIndex: '0x1ffffffffffffff0000' },
   ]
-  it.each(badLogs.map((value) => [value]))('as log is refused: %j', (value) => {
+  it.each(badLogs.map((value) => [value]))('refuses the log %j', (value) => {
     expect(parseLogs([value], 10)).toBeUndefined()
   })
 
-  it('as list of logs is sorted, without repeats and bounded', () => {
+  it('sorts logs, and refuses duplicates and lists above the limit', () => {
     const second = { ...log, logIndex: '0x2' }
     const later = { ...log, blockNumber: '0x11', logIndex: '0x0' }
     const sorted = parseLogs([later, second, log], 3)
@@ -69,15 +69,12 @@ describe('a provider’s response', () => {
     expect(parseLogs({ 0: log, length: 1 }, 1)).toBeUndefined()
   })
 
-  test.prop([fc.anything()])(
-    'of any shape is a value or undefined, never an exception',
-    (value) => {
-      expect(() => [
-        parseHeader(value),
-        parseCallResult(value),
-        parseLogs(value, 5),
-        parseLogs([value], 5),
-      ]).not.toThrow()
-    },
-  )
+  test.prop([fc.anything()])('the response parsers never throw on arbitrary values', (value) => {
+    expect(() => [
+      parseHeader(value),
+      parseCallResult(value),
+      parseLogs(value, 5),
+      parseLogs([value], 5),
+    ]).not.toThrow()
+  })
 })

@@ -9,7 +9,7 @@ const MNEMONIC = `${'abandon '.repeat(11)}about`
 const client = { getMnemonic: async () => MNEMONIC }
 
 describe('the viem account', () => {
-  test.each([0, 1, 7])('%i is the one that every wallet shows for the words', async (index) => {
+  test.each([0, 1, 7])('account %i has the standard address for the mnemonic', async (index) => {
     const account = await toViemAccount(client, { index })
     expect(account.address).toBe(mnemonicToAccount(MNEMONIC, { addressIndex: index }).address)
     expect(account.address).toBe(evmAccount(MNEMONIC, index).address)

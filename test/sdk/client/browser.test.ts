@@ -96,7 +96,7 @@ describe('loadMasterPublicKey', () => {
       )
   })
 
-  test('asks nobody without a pin', async () => {
+  test('sends no request without a valid pin', async () => {
     let asked = 0
     const url = await serve((_, response) => {
       asked++

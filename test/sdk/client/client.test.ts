@@ -50,7 +50,7 @@ describe('each method', () => {
     ])
   })
 
-  test('tells when a newer release has other values, and not when nobody answers', async () => {
+  test('onChange fires when the environment changes, but not when a poll fails', async () => {
     const info = {
       version: '1',
       origin,
@@ -87,7 +87,7 @@ describe('each method', () => {
     expect(found.privateKey).toEqual(new Uint8Array(32))
   })
 
-  test('gives RSA keys as DER, and waits for them longer unless told', async () => {
+  test('returns RSA keys as DER, with a longer default timeout', async () => {
     const seen: TransportRequest[] = []
     const transport = answering(rsaKey, 200, seen)
     const { privateKey, publicKey } = await createClient({ transport }).getKey('a', {
@@ -132,7 +132,7 @@ describe('each method', () => {
   })
 })
 
-describe('an answer that is not the one asked for is refused', () => {
+describe('a response that does not match the request is refused', () => {
   test.each<[string, unknown, (c: ReturnType<typeof createClient>) => Promise<unknown>]>([
     ['not JSON', '<html>', (c) => c.getMnemonic()],
     ['null', null, (c) => c.getMnemonic()],
@@ -205,7 +205,7 @@ describe('an answer that is not the one asked for is refused', () => {
   })
 })
 
-test('secrets are there to be used, not to be printed or stored by accident', async () => {
+test('hides private keys and mnemonics from inspect and JSON.stringify', async () => {
   const secret = '5e'.repeat(32)
   const fields = { algorithm: 'raw', path: 'a', scope: 'app', privateKey: secret, origin }
   const key = await createClient({ transport: answering(fields) }).getKey('a', { algorithm: 'raw' })
@@ -226,7 +226,7 @@ describe('refusals', () => {
     { hint: 'look at details', requestId: 'r-1' },
   )
 
-  test('arrive as the error they were', async () => {
+  test('a helper’s error keeps its code, details, stage, hint and request id', async () => {
     const client = createClient({ transport: answering(sent.toJSON(), 503) })
     const error = await client.getMnemonic().catch((reason: unknown) => reason)
     expect(isEigenxError(error, 'QUORUM_NOT_REACHED')).toBe(true)
@@ -256,7 +256,7 @@ describe('refusals', () => {
     ],
     ['an unknown stage', JSON.stringify({ ...sent.toJSON(), stage: 'x' })],
     ['null', 'null'],
-  ])('with %s become AGENT_PROTOCOL', (_, body) => {
+  ])('an error response with %s becomes AGENT_PROTOCOL', (_, body) => {
     expect(parseProblem(503, body).code).toBe('AGENT_PROTOCOL')
   })
 })
@@ -282,7 +282,7 @@ describe('isReachable', () => {
 describe('env', () => {
   afterEach(() => vi.unstubAllEnvs())
 
-  test('gives the variable, unless nobody unsealed it', () => {
+  test('env returns a variable, and throws if it is still sealed', () => {
     vi.stubEnv('EIGENX_TEST_OPEN', 'value')
     vi.stubEnv('EIGENX_TEST_SEALED', 'sealed.eyJ9.eyJ9.c2ln')
     const client = createClient({ transport: answering({}) })
@@ -325,7 +325,7 @@ describe('the endpoint', () => {
     expect(refusalOf(() => parseEndpoint(text, 'option'))).toMatchObject({ code: 'CONFIG_INVALID' })
   })
 
-  test('from the environment stays on this machine, because others may set it', () => {
+  test('an endpoint from the environment must be local', () => {
     expect(refusalOf(() => parseEndpoint('https://evil.example', 'environment'))).toMatchObject({
       details: { path: SIMULATOR_ENDPOINT },
     })
@@ -403,7 +403,7 @@ describe('over real sockets', () => {
     }
   })
 
-  test('six hundred requests at once are as many answers, over few connections', async () => {
+  test('600 concurrent requests succeed over fewer than 64 connections', async () => {
     const connections = new Set<unknown>()
     const endpoint = await helperAt(join(folder, 'many.sock'), (request, response) => {
       connections.add(request.socket)
@@ -415,7 +415,7 @@ describe('over real sockets', () => {
     expect(connections.size).toBeLessThan(64)
   })
 
-  test('a connection that the helper closes meanwhile costs no call', async () => {
+  test('a call succeeds even if the helper closes a reused connection', async () => {
     const used = new Set<unknown>()
     const endpoint = await helperAt(join(folder, 'closing.sock'), (request, response) => {
       if (used.has(request.socket)) request.socket.destroy()

@@ -59,6 +59,6 @@ test.each([
     () => client.getKey('a', { scope: 'x' as never }),
     /expected app, release:NAME or instance:NAME/,
   ],
-])('what an app gets wrong is named: %s', async (ask, message) => {
+])('the error explains an invalid argument: %s', async (ask, message) => {
   await expect(ask()).rejects.toThrow(message)
 })

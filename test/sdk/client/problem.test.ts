@@ -11,7 +11,7 @@ const EXAMPLES = {
 }
 
 test.each(Object.entries(ERRORS))(
-  '%s comes back as itself, and not with other details',
+  'the error %s round-trips, and malformed details give AGENT_PROTOCOL',
   (code, row) => {
     const [stage, , fields] = row
     const details = Object.fromEntries(

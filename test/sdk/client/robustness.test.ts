@@ -23,7 +23,7 @@ async function outcome(asking: Promise<unknown>): Promise<unknown> {
   }
 }
 
-describe('whatever a helper answers, a client gives a value of its type or an EigenxError', () => {
+describe('any helper response yields a typed value or an EigenxError', () => {
   const methods: readonly ((client: Client) => Promise<unknown>)[] = [
     (client) => client.getMnemonic(),
     (client) => client.getAddresses(),

@@ -36,7 +36,7 @@ test('the bundled helper makes RSA keys, too', async () => {
   )
 })
 
-test('its client tells a missing secret from a missing helper', async () => {
+test('a secret that the simulator lacks gives SECRET_NOT_FOUND', async () => {
   await expect(simulator.client.getSecret('NOT_THERE')).rejects.toMatchObject({
     code: 'SECRET_NOT_FOUND',
   })

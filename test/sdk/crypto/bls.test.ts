@@ -23,7 +23,7 @@ const address = fc
   .uint8Array({ minLength: 20, maxLength: 20 })
   .map((bytes): `0x${string}` => `0x${bytesToHex(bytes)}`)
 
-describe('scenario 48: answers of gnark-crypto', () => {
+describe('test vectors from gnark-crypto', () => {
   test.each([
     ['hashToG1.my-app-id.compressed', 'my-app-id'],
     ['hashToG1.empty.compressed', ''],
@@ -31,7 +31,7 @@ describe('scenario 48: answers of gnark-crypto', () => {
     expect(bytesToHex(bls.serializeG1(bls.hashToG1(appId)))).toBe(answer(name))
   })
 
-  test('the master public key and the app key of one secret', () => {
+  test('the master public key and the app key match gnark-crypto', () => {
     expect(bytesToHex(bls.publicShareOf(SECRET))).toBe(answer('mpk.compressed'))
     expect(bytesToHex(bls.partialSign(SECRET, 'my-app-id'))).toBe(answer('appkey.compressed'))
   })
@@ -47,7 +47,7 @@ describe('scenario 48: answers of gnark-crypto', () => {
   })
 
   test.each(Object.keys(gnark).filter((name) => /^addrToFr\.[0-9a-f]{40}$/.test(name)))(
-    '%s and its decimal form',
+    '%s matches gnark-crypto in hex and decimal',
     (name) => {
       const operator = name.slice('addrToFr.'.length)
       const x = bls.operatorX(`0x${operator}`)
@@ -97,7 +97,7 @@ describe('strict points', () => {
     }
   })
 
-  test('a second name of a good G2 point, its first coordinate plus p, is refused', () => {
+  test('refuses a non-canonical G2 encoding with p added to a coordinate', () => {
     // c1 + p must still fit 381 bits, so look for a point with a small c1.
     for (let k = 1n; ; k++) {
       const bytes = bls.publicShareOf(k)
@@ -198,12 +198,12 @@ describe('scalars and groups', () => {
     expect(bls.thresholdOf(n)).toBe(t)
   })
 
-  test.each([0, -1, 1.5, Number.NaN])('%d operators are no operator set', (n) => {
+  test.each([0, -1, 1.5, Number.NaN])('thresholdOf refuses %d operators', (n) => {
     expect(() => bls.thresholdOf(n)).toThrow(RangeError)
   })
 
   test.each(['0x1', `0x${'g'.repeat(40)}`, `${'a'.repeat(40)}`, `0x${'a'.repeat(42)}`])(
-    '%s names no operator',
+    'refuses the operator address %s',
     (text) => {
       expect(() => bls.operatorX(text as `0x${string}`)).toThrow(
         expect.objectContaining({ code: 'REQUEST_INVALID' }),
@@ -244,7 +244,7 @@ describe('scalars and groups', () => {
     }
   })
 
-  test('remembered points stay right when the memory overflows', () => {
+  test('hashToG1 stays correct after its cache overflows', () => {
     const first = bls.serializeG1(bls.hashToG1('app-0'))
     for (let i = 0; i < 300; i++) bls.hashToG1(`app-${i}`)
     expect(bls.serializeG1(bls.hashToG1('app-0'))).toEqual(first)

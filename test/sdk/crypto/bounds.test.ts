@@ -42,7 +42,7 @@ it.each<[string, () => unknown]>([
   ['a constant polynomial', () => randomPolynomial(1n, 0)],
   ['the smallest scalar', () => parseScalar(uintBE(1, 32))],
   ['the largest scalar', () => parseScalar(uintBE(CURVE_ORDER - 1n, 32))],
-])('%s is taken', (_name, make) => {
+])('accepts %s', (_name, make) => {
   expect(make).not.toThrow()
 })
 
@@ -63,7 +63,7 @@ it('an operator is named with 0x in front', () => {
   expect(() => operatorX(digits as `0x${string}`)).toThrow(/0x and 40 hex digits/)
 })
 
-it('a sum is the same with either way of adding', () => {
+it('multi-scalar multiplication is correct for 64 and for 65 points', () => {
   const base = hashToG1('a')
   for (const count of [64, 65]) {
     const scalars = Array.from({ length: count }, (_, i) => BigInt(i + 1))
@@ -75,7 +75,7 @@ it('a sum is the same with either way of adding', () => {
   }
 })
 
-it('a table of another size than its coordinates has no degree', () => {
+it('the degree test fails for mismatched lengths or a threshold out of range', () => {
   const points = [1n, 2n, 3n].map(multiplyG2Generator)
   const judge = (xs: readonly bigint[], threshold: number) =>
     passesDegreeTest(xs, points, threshold)

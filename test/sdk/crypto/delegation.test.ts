@@ -25,7 +25,7 @@ const points = (count: number) =>
   Array.from({ length: count }, (_, i) => secp256k1.Point.BASE.multiply(BigInt(i + 2)).toBytes())
 
 describe('the secret of a ciphertext', () => {
-  test('is the recorded one, from the answers of any five of seven operators', () => {
+  test('partials from five or all of seven operators combine to the recorded secret', () => {
     expect(bytesToHex(publicKey)).toBe(nox.kmsPublicKeyCompressed.slice(2))
     for (const chosen of [
       [0, 1, 2, 3, 4],
@@ -40,13 +40,13 @@ describe('the secret of a ciphertext', () => {
     }
   })
 
-  test('is another one with a wrong answer, or with one too few', () => {
+  test('a wrong partial, or one too few, yields a different secret', () => {
     const wrong = { ...answerOf(4), partial: answerOf(5).partial }
     for (const answers of [[0, 1, 2, 3].map(answerOf), [...[0, 1, 2, 3].map(answerOf), wrong]])
       expect(bytesToHex(combineDelegated(answers).subarray(1))).not.toBe(nox.sharedSecretX.slice(2))
   })
 
-  test('does not come from one operator twice, nor from what is no point', () => {
+  test('combineDelegated refuses a duplicate operator and an invalid point', () => {
     expect(() => combineDelegated([answerOf(0), answerOf(0)])).toThrow(
       expect.objectContaining({ code: 'SHARE_INVALID' }),
     )
@@ -66,11 +66,14 @@ describe('the secret of a ciphertext', () => {
 })
 
 describe('the proof of a batch', () => {
-  test.each([1, 2, 64])('holds for %i answers of this operator, and for no other operator', (n) => {
-    const answer = delegate(shareOf(0), points(n))
-    expect(verifyDelegated(publicShareOf(0), points(n), answer)).toBe(true)
-    expect(verifyDelegated(publicShareOf(1), points(n), answer)).toBe(false)
-  })
+  test.each([1, 2, 64])(
+    'the proof for %i partials verifies only under its operator’s public share',
+    (n) => {
+      const answer = delegate(shareOf(0), points(n))
+      expect(verifyDelegated(publicShareOf(0), points(n), answer)).toBe(true)
+      expect(verifyDelegated(publicShareOf(1), points(n), answer)).toBe(false)
+    },
+  )
 
   const good = delegate(shareOf(0), points(3))
   const other = delegate(shareOf(1), points(3))
@@ -109,11 +112,11 @@ describe('the proof of a batch', () => {
     expect(verifyDelegated(publicShareOf(0), points(3), { ...good, partials })).toBe(false)
   })
 
-  test('differs at every answer, so that no two tell the share', () => {
+  test('two proofs for the same input differ', () => {
     expect(delegate(shareOf(0), [K]).proof).not.toEqual(delegate(shareOf(0), [K]).proof)
   })
 
-  test('is not made for what is no point', () => {
+  test('delegate refuses an invalid point', () => {
     for (const point of [
       new Uint8Array(33),
       new Uint8Array(),

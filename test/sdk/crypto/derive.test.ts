@@ -32,7 +32,7 @@ const appKey = hex(readCases<PairCase>('derivation/key-pairs.json')[0]?.appKey ?
 const refused = (path: string) =>
   expect.objectContaining({ code: 'REQUEST_INVALID', details: { path } })
 
-describe('published answers', () => {
+describe('published test vectors', () => {
   test.each(readCases<PairCase>('derivation/key-pairs.json'))('$name', (entry) => {
     const pair = deriveKeyPair(hex(entry.appKey), entry)
     expect(bytesToHex(pair.privateKey)).toBe(entry.expect.privateKey)
@@ -56,7 +56,7 @@ describe('published answers', () => {
     expect(deriveMnemonic(hex(first?.appKey ?? ''))).toBe(first?.expect)
   })
 
-  test('every algorithm of the registry has an answer', () => {
+  test('the test vectors cover ed25519, p256, raw, secp256k1 and x25519', () => {
     const covered = new Set(
       readCases<PairCase>('derivation/key-pairs.json').map(({ algorithm }) => algorithm),
     )
@@ -120,7 +120,7 @@ describe('labels', () => {
 
 describe('mnemonics', () => {
   test.each(['', 'test', 'test test test test test test test test test test test test', 'x'])(
-    '%j is none',
+    '%j is not a valid mnemonic',
     (text) => {
       expect(isMnemonic(text)).toBe(false)
     },

@@ -57,7 +57,7 @@ describe('an envelope of generation 1', () => {
   })
 })
 
-it.each([-1, 0.5, 2 ** 32, Number.NaN, '1'])('%s is no generation', (generation) => {
+it.each([-1, 0.5, 2 ** 32, Number.NaN, '1'])('refuses the key generation %s', (generation) => {
   const input = { appId, masterPublicKey, generation: generation as number, data: '' }
   expect(refusalOf(() => encryptForApp(input))).toMatchObject({ code: 'REQUEST_INVALID' })
 })

@@ -37,8 +37,8 @@ const scalar = fc.oneof(fc.constantFrom(...edges), fc.bigInt(1n, R - 1n))
 const base = bls.hashToG1('a point of G1')
 const share = (k: bigint) => bls.publicShareOf(k)
 
-describe('mcl and @noble/curves agree on', () => {
-  test('the hash of every text', async () => {
+describe('the mcl and @noble/curves engines', () => {
+  test('both engines hash a text to the same G1 point', async () => {
     const tag = 'a domain'
     const texts = fc.string({ unit: 'binary', maxLength: 600 }).map(utf8ToBytes)
     const isSame = (text: Uint8Array) => {
@@ -48,7 +48,7 @@ describe('mcl and @noble/curves agree on', () => {
     await fc.assert(fc.property(texts, isSame), { numRuns: 20, examples: [[new Uint8Array()]] })
   })
 
-  test('products with every kind of scalar', async () => {
+  test('both engines agree on scalar multiplication', async () => {
     const examples = edges.map((k): [bigint] => [k])
     const isSame = (k: bigint) => {
       agreed(() => bls.serializeG1(bls.multiplyG1(base, k)))
@@ -57,7 +57,7 @@ describe('mcl and @noble/curves agree on', () => {
     await fc.assert(fc.property(scalar, isSame), { numRuns: 20, examples })
   })
 
-  test.each([0, 1, 2, 5, 70])('a sum of %i points', (count) => {
+  test.each([0, 1, 2, 5, 70])('both engines agree on a sum of %i points', (count) => {
     const scalars = Array.from({ length: count }, (_, i) => edges[i % edges.length] ?? 1n)
     const g1 = scalars.map((k) => bls.multiplyG1(base, k))
     const g2 = scalars.map((k) => bls.parseG2(share(k)))
@@ -68,13 +68,13 @@ describe('mcl and @noble/curves agree on', () => {
     }
   })
 
-  test('a sum that cancels out', () => {
+  test('both engines agree on a sum that is the point at infinity', () => {
     const zero = () => bls.g1Msm([base, base], [5n, R - 5n])
     expect(agreed(() => bls.serializeG1(zero()))).toBe('refused: infinity')
     expect(agreed(() => bls.serializeG1(bls.g1Msm([zero(), base], [7n, 1n])))).toHaveLength(96)
   })
 
-  test('pairings and their products', async () => {
+  test('both engines agree on pairings and their products', async () => {
     await fc.assert(
       fc.property(scalar, scalar, (a, b) => {
         const [left, right] = [bls.multiplyG1(base, a), bls.parseG2(share(b))]
@@ -93,7 +93,7 @@ describe('mcl and @noble/curves agree on', () => {
     )
   })
 
-  test('which bytes are a point', async () => {
+  test('both engines accept and refuse the same point encodings', async () => {
     const good = [bls.serializeG1(base), bls.serializeG1(bls.negateG1(base)), share(7n)]
     const P = bls12_381.fields.Fp.ORDER
     const hostile = [

@@ -71,7 +71,7 @@ describe('recombination', () => {
     },
   )
 
-  test('fewer than t are no quorum', () => {
+  test('fewer than t partials give QUORUM_NOT_REACHED', () => {
     expect(() => recombine({ appId, ...seven, partials: seven.partials.slice(0, 4) })).toThrow(
       expect.objectContaining({
         code: 'QUORUM_NOT_REACHED',
@@ -95,7 +95,7 @@ describe('recombination', () => {
     ['infinity', () => uintBE(0xc0n << 376n, 48), 'malformed-point:infinity'],
     ['a part outside the subgroup', addTorsion, 'malformed-point:subgroup'],
   ]
-  test.each(lies)('%s from n - t operators is named, and the rest is enough', (_, lie, reason) => {
+  test.each(lies)('recovers the key despite %s from n - t operators', (_, lie, reason) => {
     // Pairings are slow, so only the first kind is tried in further places.
     const further =
       lie === lies[0]?.[1]
@@ -120,7 +120,7 @@ describe('recombination', () => {
   })
 
   test.each(lies)(
-    '%s from n - t + 1 operators is no quorum, and all are named',
+    '%s from n - t + 1 operators prevents a quorum, and the error names them all',
     (_, lie, reason) => {
       const input = spoil(seven, [0, 1, 2], lie)
       expect(() => recombine(input)).toThrow(
@@ -140,7 +140,7 @@ describe('recombination', () => {
     },
   )
 
-  test('lies that cancel each other out are named', () => {
+  test('identifies invalid partials whose errors cancel out', () => {
     const xs = seven.partials.slice(0, 5).map(({ operator }) => operatorX(operator))
     const { Fr } = bls12_381.fields
     // σ_0 + δ/λ_0 and σ_1 - δ/λ_1 leave the sum over the first five as it is.
@@ -173,7 +173,7 @@ describe('recombination', () => {
     ).toThrow(expect.objectContaining({ code: 'QUORUM_NOT_REACHED' }))
   })
 
-  test('a stranger does not count', () => {
+  test('discards and reports the partial of a non-member', () => {
     const stranger = { operator: `0x${'9'.repeat(40)}` as const, partial: partialSign(3n, appId) }
     const result = recombine({ appId, ...seven, partials: [stranger, ...seven.partials] })
     expect(result.appKey).toEqual(expected)
@@ -208,7 +208,7 @@ describe('recombination', () => {
 
   // A subset search would need more than 10^7 tries here and never end.
   // Threat model: P2
-  test('scenario 44: n - t liars among 30 operators are all named, and the rest is enough', () => {
+  test('recovers the key and reports 10 bad partials when 10 of 30 operators are Byzantine', () => {
     const set = createSet(30)
     const result = recombine(
       spoil(set, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9], () => partialSign(5n, appId)),
@@ -237,7 +237,7 @@ describe('one partial', () => {
     expect(verifyPartial({ ...good, partial: addTorsion(good.partial) })).toBe(false)
   })
 
-  test('malformed bytes are wrong, not an error', () => {
+  test('verifyPartial returns false for malformed bytes', () => {
     const good = share(first)
     if (good === undefined) return expect.unreachable()
     expect(verifyPartial({ ...good, partial: new Uint8Array(3) })).toBe(false)

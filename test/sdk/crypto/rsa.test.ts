@@ -75,7 +75,7 @@ describe('the RSA search finds the key of node-forge', () => {
   }
   const [LOW, HIGH] = [1n << 255n, 15n << 252n]
 
-  test('for 20 seeds', async () => {
+  test('finds the same RSA key as node-forge for 20 seeds', async () => {
     for (let seed = 0; seed < 20; seed++) await compare(seed)
   })
 
@@ -87,7 +87,7 @@ describe('the RSA search finds the key of node-forge', () => {
     ['the start is just below a prime 30k + 1', [primeFrom(HIGH, 30n, 1n) - 1n]],
     ['the start is a prime', [primeFrom(HIGH, 30n, 7n)]],
     ['the first candidate is a prime', [primeFrom(HIGH, 30n, 1n) - 31n]],
-  ])('when %s', (_, starts) => compare(1, starts))
+  ])('finds the same RSA key as node-forge when %s', (_, starts) => compare(1, starts))
 
   test('the stream continues with the next HKDF block', () => {
     const read = createStream(seedOf(1))

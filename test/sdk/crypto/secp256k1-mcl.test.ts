@@ -132,7 +132,7 @@ describe('a signature', () => {
   const isGood = (signature: Uint8Array, text: Uint8Array = hash, by: Uint8Array = key) =>
     agreed(() => isEcdsaSignature(signature, text, by))
 
-  test('of the key is good with both engines, and with one bit changed with neither', async () => {
+  test('both engines accept a valid signature, and refuse it after a bit flip', async () => {
     const texts = fc.uint8Array({ minLength: 32, maxLength: 32 })
     const isSame = (text: Uint8Array, by: bigint, place: number) => {
       const owner = uintBE(by, 32)
@@ -177,25 +177,25 @@ describe('a signature', () => {
     ['a hybrid key of the wrong sign', good, headed(7 - odd, x, y)],
     ['a coordinate of p', good, headed(4, uintBE(Fp.ORDER, 32), y)],
     ['half a key', good, key.subarray(0, 33)],
-  ])('with %s is refused with both engines', (_, signature, by) => {
+  ])('both engines refuse a signature with %s', (_, signature, by) => {
     expect(isGood(good)).toBe(true)
     expect(isGood(signature, hash, by)).toBe(false)
   })
 
-  test('that would make the sum infinity is refused with both engines', () => {
+  test('both engines refuse a signature that leads to the point at infinity', () => {
     // u1·G + u2·K = 0 where h + r·k = 0.
     const text = uintBE(Fn.neg(Fn.mul(Fn.fromBytes(r), Fn.fromBytes(secret))), 32)
     expect(isGood(good, text)).toBe(false)
   })
 
-  test('is as good as the engine says, which is asked', () => {
+  test('signature verification uses the installed engine', () => {
     setSecp256k1Engine({ ...mcl, sum: () => [BASE.x, BASE.y] })
     expect(isEcdsaSignature(good, hash, key)).toBe(false)
     setSecp256k1Engine(undefined)
   })
 })
 
-test('a process starts with an engine that says what @noble/curves says', async () => {
+test('after startSecp256k1, multiplication agrees with @noble/curves', async () => {
   await startSecp256k1()
   expect(multiplySecretly(BASE, 5n).toHex()).toBe(BASE.multiply(5n).toHex())
 })

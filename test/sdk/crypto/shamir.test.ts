@@ -113,7 +113,7 @@ describe.each([
       expect(shamir.passesDegreeTest(xs, points, threshold)).toBe(expected)
     })
 
-    test('one wrong share among thirty fails it, whichever it is', () => {
+    test('the degree test fails for one wrong share among thirty, or two swapped ones', () => {
       const { xs, points } = table(30, 19)
       expect(shamir.passesDegreeTest(xs, points, 20)).toBe(true)
       for (const index of [0, 13, 29]) {
@@ -124,7 +124,7 @@ describe.each([
       expect(shamir.passesDegreeTest(xs, swapped, 20)).toBe(false)
     })
 
-    test('errors that cancel under a codeword that can be foreseen fail it', () => {
+    test('the degree test fails for errors that cancel under a predictable codeword', () => {
       const inverse = (x: bigint): bigint => {
         let [result, power] = [1n, x]
         for (let e = CURVE_ORDER - 2n; e > 0n; e >>= 1n) {
@@ -160,14 +160,14 @@ describe.each([
       }
     })
 
-    test('too few points or a wrong count fail it', () => {
+    test('the degree test fails for too few points, mismatched lengths or a zero threshold', () => {
       const { xs, points } = table(4, 1)
       expect(shamir.passesDegreeTest(xs, points.slice(1), 2)).toBe(false)
       expect(shamir.passesDegreeTest(xs.slice(0, 1), points.slice(0, 1), 2)).toBe(false)
       expect(shamir.passesDegreeTest(xs, points, 0)).toBe(false)
     })
 
-    test('any threshold-sized part of it gives the master public key', () => {
+    test('a threshold of public shares interpolates to the master public key', () => {
       const { xs, points } = table(7, 4)
       const mpk = parsePoint(publicShareOf(99n))
       for (const start of [0, 1, 2]) {

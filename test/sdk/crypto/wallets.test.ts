@@ -47,7 +47,7 @@ describe('EVM accounts', () => {
     expect({ ...account, privateKey: bytesToHex(privateKey) }).toEqual(entry.expect)
   })
 
-  test('are those of viem', () => {
+  test('EVM addresses match those of viem', () => {
     for (const index of [0, 3, 100])
       expect(evmAccount(junk, index).address).toBe(
         mnemonicToAccount(junk, { addressIndex: index }).address,
@@ -124,7 +124,7 @@ describe('BIP-32 chains', () => {
   })
 
   test.each(['', 'one', `${junk} `, junk.replace(' ', '  '), `${junk} more`])(
-    '%j is no mnemonic',
+    'refuses the mnemonic %j',
     (text) => {
       expect(() => evmAccount(text, 0)).toThrow(refused('mnemonic'))
     },

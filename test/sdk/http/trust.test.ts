@@ -71,7 +71,7 @@ describe('a store that distrusts a root', async () => {
     ['a chain through it, cross-signed by a good root', [leaked, await certify(bad, good)], false],
     ['a good CA with a cross-certificate from it', [await certify(good, bad)], true],
     ['a chain to a good root', [await certify('Good CA', good)], true],
-  ])('judges %s', async (_what, chain, isAccepted) => {
+  ])('gives the expected verdict for %s', async (_what, chain, isAccepted) => {
     expect(await connects(chain, roots)).toBe(true)
     expect(await connects(chain, buildStore(roots, [], [bad.pem]))).toBe(isAccepted)
   })
@@ -139,12 +139,12 @@ describe('outgoing TLS', async () => {
   const [namesake = good] = namesakes
   const [honest, forged] = [await serverUnder(good), await serverUnder(namesake)]
 
-  test.each(Object.entries(CLIENTS))('of %s trusts an extra CA', async (_name, connect) => {
+  test.each(Object.entries(CLIENTS))('%s trusts an extra CA', async (_name, connect) => {
     trustExtra(good.pem)
     await expect(connect(honest).then(() => 'connected')).resolves.toBe('connected')
   })
 
-  test.each(Object.entries(CLIENTS))('of %s refuses a distrusted root', async (_name, connect) => {
+  test.each(Object.entries(CLIENTS))('%s refuses a distrusted root', async (_name, connect) => {
     trustExtra(namesake.pem)
     await expect(connect(forged)).rejects.toThrow()
   })
@@ -176,7 +176,7 @@ describe('outgoing TLS', async () => {
     [['https://rpc.example/#ca=ab'], 'SHA-256 fingerprint'],
     [[`http://127.0.0.1/${pin}`], 'https URL'],
     [['https://rpc.example/', `https://rpc.example/${pin}`], 'listed twice'],
-  ])('of the providers %j is a configuration error', (rpcUrls, message) => {
+  ])('refuses the RPC URLs %j', (rpcUrls, message) => {
     expect(() => createChainReader({ rpcUrls, quorum: rpcUrls.length, chainId: 1 })).toThrow(
       message,
     )

@@ -45,11 +45,11 @@ describe('readFileBounded', () => {
     await expect(readFileBounded(path, limit)).rejects.toMatchObject(tooLarge)
   })
 
-  test('ends on a device without end, whose size says 0', async () => {
+  test('stops reading /dev/zero at the size limit', async () => {
     await expect(readFileBounded('/dev/zero', limit)).rejects.toMatchObject(tooLarge)
   })
 
-  test('says what the file system says', async () => {
+  test('propagates ENOENT and EISDIR', async () => {
     await expect(readFileBounded(join(folder, 'none'), limit)).rejects.toMatchObject({
       code: 'ENOENT',
     })
@@ -61,7 +61,7 @@ describe.each([
   ['replacePrivateFile', replacePrivateFile],
   ['writePrivateFile', writePrivateFile],
 ])('%s', (_name, write) => {
-  test('writes a new file and one that others could read, for the owner alone', async () => {
+  test('writes with mode 0600, even over a world-readable file', async () => {
     const path = join(folder, 'secret')
     await write(path, 'first')
     expect([await readFile(path, 'utf8'), await modeOf(path)]).toEqual(['first', 0o600])
@@ -71,7 +71,7 @@ describe.each([
     expect(await readdir(folder)).toEqual(['secret'])
   })
 
-  test('whoever has the older file open does not see the new content', async () => {
+  test('replaces the inode instead of writing in place', async () => {
     const path = join(folder, 'secret')
     await writeFile(path, 'older', { mode: 0o644 })
     const older = await stat(path)
@@ -90,7 +90,7 @@ describe.each([
   })
 })
 
-test('a link is replaced where the program chose the path, and followed where a person did', async () => {
+test('writePrivateFile follows a symlink, and replacePrivateFile replaces it', async () => {
   const [target, link] = [join(folder, 'target'), join(folder, 'link')]
   await writeFile(target, 'older', { mode: 0o644 })
   await symlink('target', link)

@@ -197,7 +197,7 @@ describe('a checkpoint is rejected', () => {
     expect(await collect(answers())).toBeUndefined()
   })
 
-  it('when truncated or extended', () => {
+  it('refuses a truncated or extended endorsement', () => {
     const bytes = encodeEndorsement(genuine[0] as Endorsement)
     expect(() => parseEndorsement(bytes.subarray(0, -1))).toThrow('too short')
     expect(() => parseEndorsement(Uint8Array.of(...bytes, 0))).toThrow('left over')

@@ -89,7 +89,7 @@ describe('a complaint', () => {
     ['with another shared value', complain(good, { shared: ristrettoPublicKey(4n) }), 'not proven'],
     ['about another attempt', complain({ ...deal(1n), attemptId: hashOf('x') }), 'another attempt'],
     ['without a dealing', { ...complain(good), dealing: new Uint8Array(9) }, 'another kind'],
-  ])('%s convicts nobody', (_name, complaint, reason) => {
+  ])('refuses a complaint %s', (_name, complaint, reason) => {
     expect(() => verifyComplaint(DOMAIN, GENESIS, complaint)).toThrow(reason)
   })
 

@@ -87,11 +87,14 @@ describe('the operators that remain', () => {
     ['other than the one that leaves', termsWithout([2], [leaveOf(1)]), false],
     ['fewer than leave', termsWithout([], [leaveOf(1)]), false],
     ['as many as leave', termsWithout([1], [leaveOf(1)]), true],
-  ])('are the members; terms that leave out one %s are refused', (_name, terms, expected) => {
-    expect(admittedOperators(DOMAIN, terms, INFOS, undefined) !== undefined).toBe(expected)
-  })
+  ])(
+    'checks the members against the leaves when the terms leave out one %s',
+    (_name, terms, expected) => {
+      expect(admittedOperators(DOMAIN, terms, INFOS, undefined) !== undefined).toBe(expected)
+    },
+  )
 
-  it('and their leaves are part of the attempt id', () => {
+  it('the attempt id depends on the leaves', () => {
     const one = termsWithout([1], [leaveOf(1)])
     const two = termsWithout([1], [leaveOf(1, NOW + 50)])
     expect(attemptIdOf(DOMAIN, one)).not.toBe(attemptIdOf(DOMAIN, two))

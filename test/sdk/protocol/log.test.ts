@@ -443,7 +443,7 @@ describe('versionAt', () => {
     [2_299, 0],
     [2_300, 1],
     [9_999, 1],
-  ])('at %i is the version of epoch %s', (time, epoch) => {
+  ])('versionAt(%i) returns epoch %s', (time, epoch) => {
     expect(versionAt(winners, time)?.output.epoch).toBe(epoch)
   })
 

@@ -409,7 +409,7 @@ describe('typed statements', () => {
     expect(foreign).toBe(toHex(signature))
   })
 
-  it('scenario 42: differ by chain, contract, AVS, set, struct and attempt', () => {
+  it('statements differ by chain, contract, AVS, set, struct and attempt', () => {
     const base = { attemptId, recipient: first.address, dealings: GENESIS.dealings }
     const statements = [
       acksStatement(DOMAIN, base),
@@ -496,7 +496,7 @@ function unsignedFields<T extends object>(
     .map(([name]) => name)
 }
 
-describe('a signature covers every field of', () => {
+describe('signed fields', () => {
   const other = hashOf('other')
   const signedAcks = { attemptId, recipient: first.address, dealings: GENESIS.dealings }
   const otherAcks = { attemptId: other, recipient: second.address, dealings: [] }
@@ -504,11 +504,11 @@ describe('a signature covers every field of', () => {
   const output = encodeOutput(GENESIS)
   const { signature: _none, ...unsigned } = dealing
 
-  it('acks', () => {
+  it('the signature of acks covers every field', () => {
     expect(unsignedFields(signedAcks, otherAcks, statementOfAcks, isAcksOf)).toEqual([])
   })
 
-  it('a candidate', () => {
+  it('the signature of a candidate covers every field', () => {
     expect(
       unsignedFields(
         { attemptId, proposer: first.address, output },
@@ -519,7 +519,7 @@ describe('a signature covers every field of', () => {
     ).toEqual([])
   })
 
-  it('a dealing', () => {
+  it('the signature of a dealing covers every field', () => {
     expect(
       unsignedFields(
         unsigned,
@@ -538,7 +538,7 @@ describe('a signature covers every field of', () => {
     ).toEqual([])
   })
 
-  it('an output, and names its signer', () => {
+  it('the signature of an output covers every field except the operator', () => {
     expect(
       unsignedFields(
         { attemptId, output: other, operator: first.address },

@@ -43,7 +43,7 @@ function propose(terms: Terms = TERMS, ofLast: Proposal['records'][number] = NON
 const refused = expect.objectContaining({ code: 'PEER_UNAUTHENTICATED' })
 
 describe('a proposal with a member that announced no key', () => {
-  it('is accepted', () => {
+  it('accepts a proposal with a member that announced no key', () => {
     expect(checkCommittee(DOMAIN, propose(), INFOS, undefined)).toBeUndefined()
   })
 

@@ -31,7 +31,7 @@ describe('a scalar', () => {
     [ORDER - 1n, ORDER - 1n],
     [0n, undefined],
     [ORDER, undefined],
-  ])('of %i is read as %s', (value, expected) => {
+  ])('parses the scalar %i as %s', (value, expected) => {
     expect(parseRistrettoScalar(word(value))).toBe(expected)
   })
 

@@ -105,7 +105,7 @@ describe.runIf(existsSync('/proc/self/fd'))('no file stays open', () => {
       return existsSync(link) && readlinkSync(link).startsWith(path)
     })
 
-  test('after a read that is destroyed, refused or short, or a failed write', async () => {
+  test('closes the file after a destroyed, refused or short read, or a failed write', async () => {
     const path = await mkdtemp(join(root, 'open-'))
     const folder = storage.folder(path)
     await folder.set('large', randomBytes(400_000))
@@ -119,7 +119,7 @@ describe.runIf(existsSync('/proc/self/fd'))('no file stays open', () => {
     await expect.poll(() => openBelow(path)).toEqual([])
   })
 
-  test('after a large value is dropped unread', async () => {
+  test('closes the file when a large unread value is garbage-collected', async () => {
     const script = `
       import { readdirSync } from 'node:fs'
       import { storageWith } from ${JSON.stringify(new URL('kit.ts', import.meta.url).href)}

@@ -266,7 +266,9 @@ describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
     expect(stderr).toMatch(/cannot renew the certificate .*: the CA cannot be reached/)
   })
 
-  test('an old pod answers for a newer key generation, but not the reverse', async ({ expect }) => {
+  test('an old pod serves the ACME challenge of a newer key generation, but not the reverse', async ({
+    expect,
+  }) => {
     const podWith = createApp()
     const [oldPort = 0, newPort = 0, thirdPort] = await findFreePorts(3)
     const options = optionsFor('rotation.example.test')

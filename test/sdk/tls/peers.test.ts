@@ -41,7 +41,7 @@ const ask = (port: number, { agent }: Peers) =>
     sent.once('error', reject)
   })
 
-test('pods of apps that expect each other talk, and know who asks', async () => {
+test('pods of mutually allowed apps connect, and the server learns the client’s app id', async () => {
   const a = await createPeers(podOf(A), { appIds: [A, B] })
   const b = await createPeers(podOf(B), { appIds: [A] })
   const server = a.createServer(({ socket }, response) => response.end(a.verifyPeer(socket)))
@@ -66,7 +66,7 @@ test.each([
   expect(seen).toBe(0)
 })
 
-test('whoever else asks is dropped before the app sees the request', async () => {
+test('drops an unauthorized client before the app sees the request', async () => {
   let seen = 0
   const a = await createPeers(podOf(A))
   const port = await listen(a.createServer((_, response) => response.end(String(++seen))))
@@ -124,7 +124,7 @@ test('the private key is not printed', async () => {
   expect(JSON.parse(JSON.stringify(copy))).not.toHaveProperty('key')
 })
 
-test('a client can ask who answered, as often as it likes', async () => {
+test('a client can call verifyPeer repeatedly to get the server’s app id', async () => {
   const a = await createPeers(podOf(A))
   const port = await listen(a.createServer((_, response) => response.end()))
   const [{ socket }] = await once(get({ port, host: '127.0.0.1', agent: a.agent }), 'response')

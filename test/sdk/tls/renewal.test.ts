@@ -97,7 +97,7 @@ test.each([
   expect(world.served).toEqual([[next, 'https://ca.test/why']])
 })
 
-test('it asks again after Retry-After, and renews at once for a window in the past', async () => {
+test('polls ARI again after Retry-After, and renews at once for a window in the past', async () => {
   const { world, start } = await setUp()
   world.advice = { window: { start: hoursIn(50), end: hoursIn(51) }, retryAfterMs: 6 * HOUR_MS }
   await start()
@@ -158,7 +158,7 @@ describe('a response with renewal information', () => {
     ['0', 1 / 60],
     ['9999999', 24],
     [undefined, 6],
-  ])('with Retry-After %s holds for %d hours', (header, hours) => {
+  ])('Retry-After %s sets the next poll in %d hours', (header, hours) => {
     expect(parse({ suggestedWindow }, header)).toEqual({
       window: { start: hoursIn(24), end: hoursIn(25) + 500 },
       retryAfterMs: hours * HOUR_MS,

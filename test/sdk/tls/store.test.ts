@@ -30,11 +30,11 @@ async function tampered(change: (entry: string) => string): Promise<Map<string, 
   return new Map([...(await storeWith())].map(([name, entry]) => [name, change(entry)]))
 }
 
-test('an entry of the app is served', async () => {
+test('serves a certificate that the app stored', async () => {
   expect((await getTlsCertificate(pod, { ...common, store: await storeWith() })).cert).toBe(pem)
 })
 
-test('nothing else is, and the CA is named as the reason', async () => {
+test('ignores foreign or tampered store entries, and reports the unreachable CA', async () => {
   const other = await certificateFor(key, domain)
   const [staging = ''] = (await storeWith({ directoryUrl: `${directoryUrl}/staging` })).values()
   const stores = await Promise.all([
@@ -54,7 +54,7 @@ test('nothing else is, and the CA is named as the reason', async () => {
   )
 })
 
-test('a chain with garbage, or for another key or name, is no certificate', async () => {
+test('refuses a chain with garbage, or for another key or domain', async () => {
   const garbage = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n'
   expect(validityOf(pem, { domain, key })).toBeDefined()
   expect(validityOf(`${pem}${garbage}`, { domain, key })).toBeUndefined()

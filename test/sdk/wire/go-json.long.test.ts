@@ -249,12 +249,12 @@ describe('base64', () => {
 })
 
 describe('what Go encodes', () => {
-  test('a struct with a null pointer and a null slice', () => {
+  test('encodes a null pointer and a null slice as Go does', () => {
     const json = marshalGo({ AppID: 'a<b>&c', T: 7, Q: null, E: null })
     expect(json).toBe(outcome('json.untagged+null'))
   })
 
-  test('a point and a message', () => {
+  test('encodes a G1 point and an authenticated message as Go does', () => {
     const point = Uint8Array.from(Buffer.from(outcome('hashToG1.my-app-id.compressed'), 'hex'))
     expect(marshalGo({ CompressedBytes: point })).toBe(outcome('json.G1Point'))
     const hash: number[] = JSON.parse(outcome('json.authmsg')).hash
@@ -262,7 +262,7 @@ describe('what Go encodes', () => {
     expect(marshalGo({ payload: utf8ToBytes('x'), hash, signature })).toBe(outcome('json.authmsg'))
   })
 
-  test('escapes, sorted maps, omitted fields, the closing line break', () => {
+  test('escapes text, sorts maps, omits undefined fields and appends a newline as Go does', () => {
     expect(marshalGo('"\\\b\f\n\r\t\u0001\u007f\u2028\u2029<>&é\ud800')).toBe(
       '"\\"\\\\\\b\\f\\n\\r\\t\\u0001\u007f\\u2028\\u2029\\u003c\\u003e\\u0026é\ufffd"',
     )
@@ -281,7 +281,7 @@ describe('what Go encodes', () => {
   })
 })
 
-test('who keeps a text of a message does not keep the message', () => {
+test('a parsed string does not retain the whole message in memory', () => {
   setFlagsFromString('--expose-gc')
   const heapAfterGc = () => {
     runInNewContext('gc')()

@@ -26,7 +26,7 @@ describe('a partial key on its way to the pod', () => {
     })
   })
 
-  test('fits with the hash of its answer under the smallest key, and Go reads the same point', () => {
+  test('a partial key and its response hash fit under the smallest RSA key, in Go-compatible JSON', () => {
     const wrapped = { partial, responseHash: new Uint8Array(32).fill(7) }
     const { CompressedBytes, ...rest } = JSON.parse(
       new TextDecoder().decode(encodeWrappedPartial(wrapped)),
@@ -69,7 +69,7 @@ describe('a partial key on its way to the pod', () => {
 })
 
 describe('the pod’s RSA key', () => {
-  test('is read whatever stands around the block and in its label', () => {
+  test('parses a PEM key regardless of its label and surrounding text', () => {
     const der = Uint8Array.from(publicKey.export({ type: 'spki', format: 'der' }))
     const variants = [
       pemOf(publicKey),
@@ -84,7 +84,7 @@ describe('the pod’s RSA key', () => {
     }
   })
 
-  test('is the one that OpenSSL reads, whatever keys were read before', () => {
+  test('parses the same key as OpenSSL, regardless of earlier keys', () => {
     const pemOfModulus = (modulus: Buffer, e = 'AQAB') => {
       const key = { kty: 'RSA', n: modulus.toString('base64url'), e }
       return pemOf(createPublicKey({ format: 'jwk', key }))
@@ -113,7 +113,7 @@ describe('the pod’s RSA key', () => {
     }
   })
 
-  test('is known by its place, where a modulus repeats what stands before it', () => {
+  test('locates the modulus correctly when it repeats the DER prefix', () => {
     // No other test has a key of this exponent: the first one of a size shows where the modulus is.
     const spkiOf = (modulus: Buffer) => {
       const key = { kty: 'RSA', n: modulus.toString('base64url'), e: 'AQAAAQ' }

@@ -76,7 +76,7 @@ describe('POST /secrets', () => {
     expect(() => wire.parseSecretsRequest(utf8ToBytes(json))).toThrow(invalid(path))
   })
 
-  test('an answer without our fields is Go’s, byte for byte', () => {
+  test('a response without our fields matches Go’s byte for byte', () => {
     expect(
       wire.encodeSecretsResponse({
         encryptedEnv: '',
@@ -106,7 +106,7 @@ describe('POST /secrets', () => {
     expect(wire.parseSecretsResponse(utf8ToBytes(wire.encodeSecretsResponse(value)))).toEqual(value)
   })
 
-  test('an answer with a foreign binding or operator is refused', () => {
+  test('refuses a response with an invalid binding or operator', () => {
     for (const [json, path] of [
       ['{"binding":"none"}', 'binding'],
       ['{"operator":"me"}', 'operator'],
@@ -116,7 +116,7 @@ describe('POST /secrets', () => {
 })
 
 describe('POST /app/sign', () => {
-  test('bodies are Go’s', () => {
+  test('request and response bodies use Go’s format', () => {
     const partial = partialSign(1234567n, 'my-app-id')
     const body = wire.encodeSignResponse({ operator, partial })
     expect(body).toMatch(
@@ -132,7 +132,7 @@ describe('POST /app/sign', () => {
 
 describe('GET /pubkey', () => {
   const masterPublicKey = publicShareOf(5n)
-  test('an answer without our fields is Go’s, keys in alphabetical order', () => {
+  test('a response without our fields matches Go’s, with sorted keys', () => {
     const b64 = Buffer.from(masterPublicKey).toString('base64')
     const answer = {
       operator,
@@ -148,13 +148,13 @@ describe('GET /pubkey', () => {
     )
   })
 
-  test('a joiner without a master public key says null', () => {
+  test('encodes a missing master public key as null', () => {
     const answer = { operator, isActive: false, version: 1, commitments: [] } as const
     const body = wire.encodePubkeyResponse(answer)
     expect(body).toContain('"masterPublicKey":null')
   })
 
-  test('an answer with our fields has them beside Go’s', () => {
+  test('a response carries our fields beside Go’s', () => {
     const outputHash = `0x${'0a'.repeat(32)}` as const
     const ours = {
       epoch: 3,
