@@ -1,14 +1,18 @@
 /** The simulator, used as its own output says, and stopped with Ctrl-C. */
+
 import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { basename, join } from 'node:path'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { locateCli } from '../../scripts/checkout/programs.ts'
 import { createClient } from '../../sdk/index.ts'
 import { DEMO_SECRET } from '../../toolkit/sim/app.ts'
 import { type Child, isRunning, namedProcesses, startChild } from '../kit/child.ts'
 import { runCli } from '../kit/cli.ts'
+import { checkout } from '../toolkit/release/kit.ts'
 
 let child: Child
 let folder: string
@@ -73,6 +77,19 @@ test('sim run passes plain and sealed variables, and returns the exit code', asy
   ])
 })
 
+test('sim apply refuses a release of another network, and the pod keeps running', async () => {
+  const other = await mkdtemp(join(folder, 'other-'))
+  for (const [path, content] of (await checkout().prepare()).files)
+    await writeFile(join(other, basename(path)), content)
+  expect(await runCli(['sim', 'apply', other, '--state', state])).toMatchObject({
+    code: 1,
+    err: [expect.stringContaining('prepared for another network')],
+  })
+  expect(await createClient({ endpoint: socketPath }).getSecret(DEMO_SECRET.name)).toBe(
+    DEMO_SECRET.value,
+  )
+})
+
 const canMount = spawnSync('unshare', ['-m', 'setpriv', '--reuid', '65534', 'true']).status === 0
 
 // Needs root. The engine is a stand-in with what matters here: a bind mount and another user.
@@ -117,3 +134,21 @@ test('Ctrl-C stops every process, and leaves only the state folder', async () =>
   expect(child.leftFiles()).toEqual([])
   expect(await readFile(join(state, 'release/pod.yaml'), 'utf8')).toContain('kind: Pod')
 })
+
+test('Ctrl-C during the start of "sim -- COMMAND" runs no command, and exits 1', async () => {
+  const [marker, early] = [join(folder, 'ran'), join(folder, 'early')]
+  const sim = startChild(process.execPath, [
+    await locateCli(),
+    'sim',
+    '--verbose',
+    '--state',
+    early,
+    '--',
+    'touch',
+    marker,
+  ])
+  onTestFinished(sim.remove)
+  await sim.waitFor(/^chain /m, 60_000)
+  sim.interrupt()
+  expect([await sim.ended, existsSync(marker)]).toEqual([1, false])
+}, 90_000)
