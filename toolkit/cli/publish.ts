@@ -174,9 +174,13 @@ export async function showStatus(
     say(`In ${folder}, ${refusal.shortMessage}. ${refusal.hint}`)
     if (isServed) return 1
   }
-  return (options.check === true ? isServed && matches && !isCutOff : 'release' in view.served)
-    ? 0
-    : 1
+  if (!check) return 'release' in view.served ? 0 : 1
+  if (!isServed || !matches || isCutOff) return 1
+  if (guests.isConfirmed || options.probe === false || !found.strict) return 0
+  io.err(
+    'The check fails, because too few operators confirmed that they serve this release’s guest. To deploy without that confirmation, pass --no-probe.',
+  )
+  return 1
 }
 
 /** @returns Whether the manifest may be deployed. */

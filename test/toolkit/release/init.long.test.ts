@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { EigenxError } from '../../../sdk/errors.ts'
 import * as open from '../../../toolkit/network/open.ts'
 import * as neighbours from '../../../toolkit/release/folder/neighbours.ts'
+import * as bootstrap from '../../../toolkit/release/publish/bootstrap-probe.ts'
 import { deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
 import { runCli } from '../../kit/cli.ts'
@@ -245,4 +246,41 @@ it('init --image, import, prepare and publish release an app, and a failing verd
     [],
     ['--allow-unverifiable'],
   ])
+})
+
+it.each([
+  [true, 1],
+  [false, 0],
+])(
+  'with strict = %s, status --check exits %i if no operator confirms the guest',
+  async (strict, code) => {
+    const probe = vi.spyOn(bootstrap, 'probeBootstrapUrls').mockResolvedValue([])
+    onTestFinished(() => probe.mockRestore())
+    const project = newRepository()
+    await follow(project, `init app --name strict-${strict}`)
+    const settings = 'app/eigenx.release.toml'
+    project.files[settings] = String(project.files[settings]).replace(
+      'strict = true',
+      `strict = ${strict}`,
+    )
+    await publish(project, 'app', 1)
+    expect(await project.run('release status app/release --check')).toMatchObject({
+      code,
+      text: expect.stringContaining('not confirmed'),
+    })
+    await follow(
+      project,
+      'release status app/release',
+      'release status app/release --check --no-probe',
+    )
+  },
+)
+
+it('init warns if the network has more measurements than a release can pin', async () => {
+  const entries = Array.from(
+    { length: 64 },
+    (_, i) => `[[attestation.measurements]]\nvalue = "${String(i + 10).repeat(48)}"\n`,
+  )
+  const project = checkout({ 'network.toml': `${network}\n${entries.join('')}` })
+  expect((await project.run('init app --name many')).said).toContain('pins 65 measurements')
 })

@@ -36,6 +36,8 @@ type FolderStatus = Place & {
   isServed: boolean
   bootstrap: readonly ProbedUrl[]
   guests: GuestService
+  /** The setting of eigenx.release.toml. */
+  strict: boolean
   waitsFor: string
 }
 
@@ -44,7 +46,7 @@ export async function readStatus(
   folder: string,
   options: ChainOptions & ProbeOptions,
 ): Promise<FolderStatus> {
-  const { config, content, label } = await readReleaseFolder(io, folder)
+  const { config, content, label, strict } = await readReleaseFolder(io, folder)
   const pod = await readReleasedPod(io, folder, config)
   return withAppChain<FolderStatus>(config, options, async (chain) => {
     const [view, bootstrap, guests] = await Promise.all([
@@ -61,6 +63,7 @@ export async function readStatus(
       isServed: 'release' in served && isSame(served.release, content),
       bootstrap,
       guests,
+      strict,
       waitsFor: await describeWait(chain, releases),
     }
   })
