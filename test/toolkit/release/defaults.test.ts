@@ -149,3 +149,15 @@ test('prepare warns of sealed.NAME in a command, which stays public text', async
   const { code, text } = await project.prepare(`--image-config ${image}=image.json`)
   expect([code, text]).toEqual([0, expect.stringContaining('The command holds the public text')])
 })
+
+test('import adds a variable whose name only another container or field has', () => {
+  const manifest = `${formatDeployment('app', ['ABOVE'])}            - name: BELOW
+              value: public
+        - name: worker
+          env: [{ name: TOKEN, value: sealed.TOKEN }]
+`
+  const names = ['app', 'ABOVE', 'BELOW', 'TOKEN']
+  expect(addVariables(manifest, names).added).toEqual(['app', 'TOKEN'])
+  const unindented = manifest.replaceAll(/^ {12}/gm, ' '.repeat(10))
+  expect(addVariables(unindented, names).added).toEqual(['app', 'TOKEN'])
+})

@@ -194,3 +194,19 @@ describe('the verifier', () => {
     },
   )
 })
+
+it('prepare warns of sealed.NAME in a probe or inside a longer file, which stays public text', async () => {
+  const app =
+    appWith(`${podOf(0)}      livenessProbe: { exec: { command: [/ping, -a, sealed.TOKEN] } }
+      volumeMounts: [{ name: v, mountPath: /conf }]
+  volumes: [{ name: v, configMap: { name: v } }]
+---
+{ apiVersion: v1, kind: ConfigMap, metadata: { name: v }, data: { part: token=sealed.TOKEN, whole: sealed.TOKEN } }
+`)
+  await app.run('secrets set TOKEN', 'abc')
+  const { code, text, said } = await app.prepare('--allow-exec-probes')
+  expect([code, text.match(/\S+(?= holds the public text)/g)], said).toEqual([
+    0,
+    ['hook', '/conf/part'],
+  ])
+})

@@ -1,11 +1,13 @@
 /** Compares the secrets that a prepared pod uses with those that its folder has. Pure. @module */
+
 import * as z from 'zod'
 import { makeFinding } from '../../../policy/findings.ts'
-import { listSecretsOf, readGuardTable } from '../../../policy/guard-table.ts'
+import { listSecretsOf, pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import { PLACEHOLDER } from '../../../policy/prepare/marker.ts'
 import { isSealed } from '../../../policy/prepare/resources.ts'
 import { splitPolicy } from '../../../policy/read/rego.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
+import type { FileContents } from '../../chain/disclosed-files.ts'
 import { entryOf, isMnemonicName, MNEMONIC } from '../../secrets/entries.ts'
 import { hasEntry, listStored } from '../../secrets/listing.ts'
 import { secretNamedBy } from '../../secrets/references.ts'
@@ -19,7 +21,12 @@ const SHELL_PLACEHOLDER = /\$\{([A-Za-z_]\w{0,127})[-:?+}]|^\$([A-Z_][A-Z\d_]*)$
 
 const PolicyData = z.object({
   containers: z.array(
-    z.object({ name: z.string(), args: z.array(z.string()), env: z.array(z.string()) }),
+    z.object({
+      name: z.string(),
+      args: z.array(z.string()),
+      env: z.array(z.string()),
+      exec: z.array(z.array(z.string())).default([]),
+    }),
   ),
 })
 
@@ -34,17 +41,24 @@ export type SecretUse = {
   methods: readonly string[]
   /** `NAME=value` entries of the pod's images, which the developer did not write. */
   imageVariables: readonly string[]
+  /** The files of the manifest's ConfigMaps. */
+  files: FileContents
 }
 
-export function checkSecretUse({ data, secrets, methods, imageVariables }: SecretUse): Finding[] {
-  const containers = readContainers(data)
-  const variables = listVariables(containers)
+export function checkSecretUse({
+  data,
+  secrets,
+  methods,
+  imageVariables,
+  files,
+}: SecretUse): Finding[] {
+  const variables = listVariables(readContainers(data))
   const written = variables.filter(
     ({ name, value }) => !imageVariables.includes(`${name}=${value}`),
   )
   return [
     ...written.flatMap(checkPlaceholder),
-    ...checkEmbedded(containers, written, secrets),
+    ...checkEmbedded(listPublicTexts(data, written, files), secrets),
     ...checkUnused(data, variables, secrets),
     ...(methods.some(isAzure) ? checkUnsealingTime(variables) : []),
   ]
@@ -103,30 +117,50 @@ function checkPlaceholder({ container, name, value }: Variable): Finding[] {
   return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)]
 }
 
-/** Finds `sealed.NAME` in a command or inside a longer value, such as `postgres://app:sealed.PASSWORD@db`. */
-function checkEmbedded(
-  containers: Containers,
+type PublicText = { path: string; subject: string; text: string; hint: string }
+
+/** The values, commands and pinned files that reach a container as they are written. */
+function listPublicTexts(
+  data: Data,
   variables: readonly Variable[],
-  secrets: StoredSecrets,
-): Finding[] {
+  files: FileContents,
+): PublicText[] {
+  const values = variables
+    .filter(({ value }) => !isSealed(value))
+    .map(({ container, name, value }) => ({
+      path: `${container}.env.${name}`,
+      subject: name,
+      text: value,
+      hint: 'Store the whole value as one secret.',
+    }))
+  const hint = 'Pass the secret in a variable.'
+  const commands = readContainers(data).flatMap(({ name, args, exec }) => [
+    { path: `${name}.command`, subject: 'The command', text: args.join(' '), hint },
+    { path: name, subject: 'A probe or hook', text: exec.flat().join(' '), hint },
+  ])
+  const pinned = [...(readGuardTable(data) ?? [])].flatMap(([container, { mounts }]) =>
+    mounts.flatMap((mount) =>
+      mount.files.map((file) => ({
+        path: `${container}.volumeMounts`,
+        subject: pathInContainer(mount, file),
+        text: 'sha256' in file ? String(files.get(file.sha256) ?? '') : '',
+        hint: 'Store the whole file as one secret.',
+      })),
+    ),
+  )
+  return [...values, ...commands, ...pinned]
+}
+
+/** Finds `sealed.NAME` inside a longer text, such as `postgres://app:sealed.PASSWORD@db`. */
+function checkEmbedded(texts: readonly PublicText[], secrets: StoredSecrets): Finding[] {
   const names = [MNEMONIC, ...listStored(secrets).map(({ name }) => name)]
   const placeholders = new Set(names.map((name) => `sealed.${name}`))
-  const check = (path: string, subject: string, text: string, hint: string): Finding[] => {
+  return texts.flatMap(({ path, subject, text, hint }) => {
     const found = text.match(/\bsealed\.\w+/g)?.find((word) => placeholders.has(word))
     if (found === undefined) return []
-    const message = `${subject} holds the public text ${found}, because only a variable’s whole value becomes a secret. ${hint}`
-    return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', path, message)]
-  }
-  return [
-    ...variables
-      .filter(({ value }) => !isSealed(value))
-      .flatMap(({ container, name, value }) =>
-        check(`${container}.env.${name}`, name, value, 'Store the whole value as one secret.'),
-      ),
-    ...containers.flatMap(({ name, args }) =>
-      check(`${name}.command`, 'The command', args.join(' '), 'Pass the secret in a variable.'),
-    ),
-  ]
+    const message = `${subject} holds the public text ${found}, because only a whole variable or file becomes a secret. ${hint}`
+    return makeFinding('warn', 'VARIABLE_PLACEHOLDER', path, message)
+  })
 }
 
 /** With guarded start, any secret may be meant for `getSecret` alone, so an unused one is no warning. */

@@ -47,7 +47,7 @@ spec:
   return addVariables(manifest, variables).text
 }
 
-/** Adds the variables that the manifest does not name yet. A manifest without the mark stays as it is. */
+/** Adds the variables that the marked list does not have yet. A manifest without the mark stays as it is. */
 export function addVariables(
   manifest: string,
   variables: readonly string[],
@@ -55,7 +55,9 @@ export function addVariables(
   const lines = manifest.split('\n')
   const end = lines.findIndex((line) => line.trim() === END_OF_VARIABLES)
   if (end < 0) return { text: manifest, added: [] }
-  const named = [...manifest.matchAll(/\bname: ["']?([\w.-]+)/g)].map(([, name]) => name)
+  const named = [...listAround(lines, end).matchAll(/\bname: ["']?([\w.-]+)/g)].map(
+    ([, name]) => name,
+  )
   const added = variables.filter(
     (name) =>
       /^\w+$/.test(name) && !named.includes(name) && (name === MNEMONIC || !isMnemonicName(name)),
@@ -67,6 +69,20 @@ export function addVariables(
     ),
   )
   return { text: lines.toSpliced(end, 0, ...entries).join('\n'), added }
+}
+
+/** The text of the YAML list that contains the line `at`, whose items are indented as that line is. */
+function listAround(lines: readonly string[], at: number): string {
+  const depth = lines[at]?.search(/\S/) ?? 0
+  const isOutside = (line: string): boolean => {
+    const start = line.search(/\S/)
+    if (start < 0 || line[start] === '#') return false
+    return start < depth || (start === depth && line[start] !== '-')
+  }
+  const end = lines.findIndex((line, index) => index > at && isOutside(line))
+  return lines
+    .slice(lines.slice(0, at).findLastIndex(isOutside) + 1, end < 0 ? undefined : end)
+    .join('\n')
 }
 
 /** Returns the last part of the image's repository as a DNS label: `my-app` for `org/my_app:1.0`. */

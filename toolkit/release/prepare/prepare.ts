@@ -20,7 +20,12 @@ import { describeWrongRecipient, splitRecipients } from '../../../sdk/node/age-r
 import { forecastFindings } from '../../assessment/forecast.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 import { findBypasses } from '../../chain/delay.ts'
-import { discloseFiles, listPinnedHashes, readManifestFiles } from '../../chain/disclosed-files.ts'
+import {
+  discloseFiles,
+  type FileContents,
+  listPinnedHashes,
+  readManifestFiles,
+} from '../../chain/disclosed-files.ts'
 import { generationsPin } from '../../chain/generations.ts'
 import { checkPublicEnv } from '../../chain/limits.ts'
 import { pinItems } from '../../chain/pins.ts'
@@ -143,6 +148,8 @@ export async function preparePod(
   }
   checkPins(release, path)
   checkLimits(prepared, release, secrets)
+  const hasFiles = listPinnedHashes(data).length > 0
+  const pinnedFiles = hasFiles ? readManifestFiles(prepared.podYaml, release.workload) : undefined
   const findings = [
     ...prepared.findings,
     ...settings.findings,
@@ -164,7 +171,7 @@ export async function preparePod(
       settingsPath: path,
     }),
     ...composed.findings,
-    ...(config ? forecastInspection(prepared, release, secrets, images.imageConfigs) : []),
+    ...(config ? forecastInspection(prepared, release, secrets, { ...images, pinnedFiles }) : []),
     ...checkVolumeApp(earlier.config, config),
     ...checkPlaceholders(prepared, config),
     ...checkMnemonic(secrets, config),
@@ -176,6 +183,7 @@ export async function preparePod(
         config?.attestation.method ?? 'auto',
         ...pinItems(release.publicEnv[PIN_KEYS.methods]),
       ],
+      files: pinnedFiles ?? new Map(),
       imageVariables: Object.values(images.imageConfigs).flatMap(({ env = [] }) => env),
     }),
     ...(await checkSealed(io, { ...options, out: folder }, secrets, prepared)),
@@ -189,19 +197,18 @@ export async function preparePod(
 
 /** Only for a developer who discloses the release, or has set the pins that `inspect` requires. */
 function forecastInspection(
-  { initdataToml, podYaml }: PreparedRelease,
+  { initdataToml }: PreparedRelease,
   release: ReleaseJson,
   { encryptedEnv }: StoredSecrets,
-  imageConfigs: PodImages['imageConfigs'],
+  {
+    imageConfigs,
+    pinnedFiles,
+  }: Pick<PodImages, 'imageConfigs'> & { pinnedFiles: FileContents | undefined },
 ): Finding[] {
   const isDisclosed = release.disclose === true
   if (!isDisclosed && Object.values(findBypasses(release)).includes(true)) return []
   const initdata = parseInitdata(utf8ToBytes(initdataToml))
-  const hasFiles = listPinnedHashes(initdata.data).length > 0
-  const workload = toWorkload(
-    initdata,
-    hasFiles ? readManifestFiles(podYaml, release.workload) : undefined,
-  )
+  const workload = toWorkload(initdata, pinnedFiles)
   const configs = new Map(
     workload.images.map((image) => {
       const digest = image.slice(image.indexOf('@'))
