@@ -100,7 +100,7 @@ describe.each(KINDS)('evidence of the kind %s', (tee) => {
     const claims = verifyInPod(first(tee), anchors, NOW)
     const trace: Check[] = []
     appraiseEvidence(claims, DEFAULTS, NOW, trace)
-    expect(trace.some(({ name }) => name.startsWith(tee === 'tdx' ? 'tdx.policy.' : ''))).toBe(true)
+    expect(trace.some(({ name }) => name.includes('.policy.'))).toBe(true)
     expect(bindEvidence(claims, initdata, DEFAULTS).binding).not.toBe('report_data')
     const nobody = { snp: new Map(), tdx: { roots: [] } }
     expect(refusalOf(() => verifyInPod(first(tee), nobody, NOW))).toMatchObject({

@@ -1,4 +1,4 @@
-import { createHmac, createPublicKey } from 'node:crypto'
+import { createHmac, createPublicKey, sign } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 import type { Check } from '../../../certs/evidence/types.ts'
 import { parseJwks } from '../../../certs/tokens/jwks.ts'
@@ -226,11 +226,14 @@ describe('keys and algorithms', () => {
     )
   })
 
-  it('refuses a token with a critical extension and an all-zero signature', async () => {
-    const header = { alg: 'RS256', kid: 'key-1', crit: ['exp'], exp: 1 }
-    expect(await outcome(assemble(header, text(), new Uint8Array(256)))).toBe(
-      'EVIDENCE_INVALID token.signature',
-    )
+  it.each([
+    [{}, 'accepted'],
+    [{ crit: ['exp'] }, 'EVIDENCE_INVALID token.signature'],
+  ])('a signed token with an unknown extension and %j gives: %s', async (more, expected) => {
+    const header = { alg: 'RS256', kid: google.kid, exp: 1, ...more }
+    const signed = assemble(header, text(), new Uint8Array()).subarray(0, -1)
+    const signature = sign('sha256', signed, google.privateKey)
+    expect(await outcome(assemble(header, text(), signature))).toBe(expected)
   })
 
   it('refuses the payload or signature of another token', async () => {

@@ -217,6 +217,12 @@ describe('an image with a validity period', () => {
     )
   })
 
+  it('a list whose only image has expired does not become an empty list, which admits any image', async () => {
+    expect(await askSnp({}, `${KNOWN_IMAGE}\nuntil = "${day(-1)}"`)).toBe(
+      '401 EVIDENCE_NOT_ALLOWED snp.policy.measurement',
+    )
+  })
+
   it('an expired image is refused while another image is listed', async () => {
     const both = `${KNOWN_IMAGE}\nuntil = "${day(-1)}"\n[[attestation.measurements]]\nvalue = "${OTHER}"`
     expect(await askSnp({}, both)).toBe('401 EVIDENCE_NOT_ALLOWED snp.policy.measurement')

@@ -141,3 +141,14 @@ test('plain HTTP verifies nothing, and ends with exit code 1', async () => {
   expect([code, out.join('\n')]).toEqual([1, expect.stringMatching(/unknown +Live .*plain HTTP/)])
   expect(out.filter((line) => line.startsWith('passed'))).toEqual([])
 })
+
+test('the brief report omits only the details of passed rows', () => {
+  const rows = [
+    row('Control', 'passed', '', { warnings: ['a warning'], details: [['owner', 'omitted']] }),
+    row('Wallet', 'passed', '', { details: [['address', 'the address']] }),
+    row('Source', 'failed', '', { details: [['image', 'the cause']] }),
+  ]
+  const text = formatReport(reportOf(rows), createPaint(false), true).join('\n')
+  expect(text).toMatch(/a warning.*the address.*the cause.*This does not cover.*--verbose/s)
+  expect(text).not.toContain('omitted')
+})
