@@ -37,9 +37,21 @@ export function noteFaults(world: World): void {
     const isRegistered = world.chain.members.some((member) => member.address === address)
     if (seat === undefined && !isRegistered && !processes.has(address)) continue
     // A member with a key in the last output needs no message to be included again.
-    const mayBeMissed = (seat === undefined || isAbsent(seat)) && world.loss + world.delayMs > 0
+    const mayBeMissed =
+      (seat === undefined || isAbsent(seat)) &&
+      (world.loss + world.delayMs > 0 ||
+        countLinks(world, address, world.chain.members) < world.chain.members.length)
+    const isCutOff =
+      newest !== undefined &&
+      countLinks(world, address, newest.output.members) < newest.output.threshold
     const fault = faults.get(address)
-    if (wasRestarted || mayBeMissed || isByzantine(world, sim) || isImpaired(world, sim))
+    if (
+      wasRestarted ||
+      mayBeMissed ||
+      isCutOff ||
+      isByzantine(world, sim) ||
+      isImpaired(world, sim)
+    )
       faults.set(address, { at: world.clock, healedEpoch: Number.POSITIVE_INFINITY })
     else if (
       fault &&
@@ -51,12 +63,24 @@ export function noteFaults(world: World): void {
   }
 }
 
+/** Counts the peers that the member reaches in both directions. A member reaches itself. */
+function countLinks(
+  { partition }: World,
+  member: Address,
+  peers: readonly { address: Address }[],
+): number {
+  return peers.filter(
+    ({ address }) =>
+      address === member || !(partition(member, address) || partition(address, member)),
+  ).length
+}
+
 function isByzantine({ coalition }: World, sim: SimNode): boolean {
   return (sim.tamper ?? sim.announces) !== undefined || coalition.has(addressOf(sim))
 }
 
-/** Whether the member is down, or cannot rely on its clock, the chain or its peers. */
-function isImpaired({ chain, nodes, partition, proofs }: World, sim: SimNode): boolean {
+/** Whether the member is down, or cannot rely on its clock, the chain or its attestation. */
+function isImpaired({ chain, nodes, proofs }: World, sim: SimNode): boolean {
   const { address, socket, signingKey } = sim.identity.info
   const registered = chain.finalMembers().find((member) => member.address === address)
   const isMisregistered =
@@ -75,8 +99,7 @@ function isImpaired({ chain, nodes, partition, proofs }: World, sim: SimNode): b
     chain.stuck ||
     isMisregistered ||
     (key !== undefined &&
-      nodes.some((peer) => proofs?.(peer).accepts(key, Number.POSITIVE_INFINITY) === false)) ||
-    nodes.map(addressOf).some((peer) => partition(address, peer) || partition(peer, address))
+      nodes.some((peer) => proofs?.(peer).accepts(key, Number.POSITIVE_INFINITY) === false))
   )
 }
 

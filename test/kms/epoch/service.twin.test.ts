@@ -39,3 +39,15 @@ it('a restarted member is faulty until it holds a share of an output that was pr
   await pass(world, 1)
   expect(faulty()).toEqual([false, false, false, false])
 })
+
+it('a partition excuses only the members that reach fewer than a threshold', async () => {
+  const { world } = await establish({ seed: 1, n: 4 })
+  world.partition = (...ends) => ends.includes(addressOf(nodeAt(world, 3)))
+  await pass(world, 1)
+  expect(world.nodes.map((sim) => isFaulty(world, addressOf(sim), 1))).toEqual([
+    false,
+    false,
+    false,
+    true,
+  ])
+})

@@ -18,3 +18,15 @@ it.each<[Family, FaultKind, seed: number, slots: number]>([
   },
   300_000,
 )
+
+it('a plan without faults checks every output for service', async () => {
+  const { failure, served, epochs } = await live({ ...planOfFamily('mainnet', 108, 1), faults: [] })
+  expect([failure, served]).toEqual([undefined, epochs])
+}, 60_000)
+
+it('a set keeps its key after every volume is restored from an old snapshot', async () => {
+  const kind = 'every volume restored'
+  const fault = { slot: 1, kind, mode: 'calm', after: 0, span: 1, who: 0, amount: 0 } as const
+  const { failure, faults } = await live({ ...planOfFamily('disasters', 3, 2), faults: [fault] })
+  expect([failure, [...faults.keys()]]).toEqual([undefined, [kind]])
+}, 300_000)

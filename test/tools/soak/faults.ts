@@ -192,12 +192,13 @@ export function beginFault(world: World, fault: Fault, ledger: Ledger): Undo | u
     if (member === undefined || !ledger.mayFail(member)) return undefined
     // The end of a second attack by the same member would also end the first.
     if (!isLie(kind) && ledger.byzantine.has(member)) return undefined
+    if (ledger.heldDown.has(member)) return undefined
     const isWandering = kind === 'leaves and returns'
     if (isWandering && !ledger.mayWander(member)) return undefined
     ledger.byzantine.add(member)
     if (isWandering) ledger.wandering.set(member, { until: Number.POSITIVE_INFINITY, outputs: 0 })
     const reform = corrupt(world, member, isLie(kind) ? kind : proposesMutants)
-    if (!isLie(kind)) stopDuring(world, member, fault, ledger)
+    if (!isWandering) stopDuring(world, member, fault, ledger)
     member.isSlow = fault.amount % 2 === 0
     const isProvable = kind.startsWith('deals wrong shares')
     if (isProvable) ledger.suspect(member)
@@ -211,7 +212,7 @@ export function beginFault(world: World, fault: Fault, ledger: Ledger): Undo | u
           outputs: world.witness.history.length + 2,
         })
       ledger.byzantine.delete(member)
-      if (!isLie(kind)) ledger.heldDown.delete(member)
+      if (!isWandering) ledger.heldDown.delete(member)
       member.isSlow = false
       reform()
     }

@@ -78,6 +78,8 @@ export async function live(plan: Plan, isDetailed = false): Promise<RunReport> {
   const run = startRun(plan, isDetailed)
   let slot = 0
   try {
+    // A founder that is down in the first turn would count as faulty.
+    for (const sim of run.ledger.registered) await boot(run.world, sim)
     for (; slot < plan.slots; slot++) await runSlot(run, slot)
     assertCompared(run.report)
   } catch (error) {
@@ -152,7 +154,8 @@ async function runSlot(run: Run, slot: number): Promise<void> {
   const begun = world.clock
   const before = world.witness.history.length
   trace.begin(slot)
-  if (slot % 7 === 3) for (const sim of world.nodes) run.copies.set(sim, copyOf(sim.medium))
+  if (slot === 1 || slot % 7 === 3)
+    for (const sim of world.nodes) run.copies.set(sim, copyOf(sim.medium))
   const waiting = report.plan.faults.filter((fault) => fault.slot === slot)
   let quietSince = begun
   for (;;) {
@@ -229,7 +232,7 @@ async function beginDue(run: Run, waiting: Fault[], begun: number): Promise<void
     if (world.clock < begun + fault.after * 1000) continue
     waiting.splice(waiting.indexOf(fault), 1)
     const undo = await begin(run, fault)
-    const kind = undo === undefined ? 'left out: too many in trouble, or nobody there' : fault.kind
+    const kind = undo === undefined ? `left out: ${fault.kind}` : fault.kind
     report.faults.set(kind, (report.faults.get(kind) ?? 0) + 1)
     trace.note(`${undo === undefined ? 'left out' : 'begins'}: ${fault.kind}`)
     if (undo === undefined) continue

@@ -1,5 +1,6 @@
 /** Destroys every disk, then runs `kms recover` with backups that are some epochs old. */
 import { canRecoverFrom, dealersNeeded, isMemberOf } from '../../../kms/epoch/recovery/plan.ts'
+import { MAX_KEPT_SHARES } from '../../../kms/epoch/rules/erasure.ts'
 import { createMemoryMedium } from '../../kit/memory-store.ts'
 import { backUp, destroy, requestRecovery } from '../../kms/epoch/disaster.ts'
 import { boot } from '../../kms/epoch/kit.ts'
@@ -9,8 +10,8 @@ import type { Ledger } from './ledger.ts'
 import { type Copies, copyOf } from './losses.ts'
 
 /**
- * @param wait - If given, the operators first run from the old copies of their volumes, and then
- * recover with what is left on them.
+ * @param wait - If given, the volumes are copied now, and restored after more epochs than shares are
+ * kept for. The operators run from those copies, and then recover with what is left on them.
  * @returns False, with nothing done, if an epoch is in flight or the backups would not suffice.
  */
 export async function beginDisaster(
@@ -19,6 +20,12 @@ export async function beginDisaster(
   copies: Copies,
   wait?: Wait,
 ): Promise<boolean> {
+  if (wait !== undefined) {
+    for (const sim of world.nodes) copies.set(sim, copyOf(sim.medium))
+    const target = world.witness.history.length + MAX_KEPT_SHARES + 3
+    const isIdle = () => [...ledger.registered].every(({ node }) => node?.status().phase === 'idle')
+    await wait(900, () => world.witness.history.length >= target && isIdle())
+  }
   const latest = world.witness.history.at(-1)?.output
   const members = [...ledger.registered]
   const isCalm = members.every(
