@@ -11,7 +11,7 @@ import { readReleaseJson } from './folder.ts'
 
 const MAX_NEIGHBOURS = 256
 const SIMULATOR_ENTRIES = ['developer-key.hex', 'operator-1']
-const ANCESTORS = ['..', '../..', '../../../..']
+const ANCESTORS = ['..', '../..', '../../..']
 
 type Neighbour = { folder: string; appId: string }
 
