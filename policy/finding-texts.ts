@@ -372,6 +372,10 @@ export const FINDING_TEXTS = {
     (path: string) =>
       `Mounted file by file (subPath), because the guest would unseal whatever the host writes into a folder. The files get no updates, and the image’s own files in ${path} stay visible.`,
   ),
+  MOUNT_SPELLING: warn(
+    (inner: string, outer: string) =>
+      `The host could mount ${outer} over ${inner}. Spell the common part of both paths in the same way.`,
+  ),
   'VOLUME_SPLIT:scratch': info(
     'Each subPath becomes an emptyDir of its own, because Kata would copy it from the host.',
   ),

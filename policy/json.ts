@@ -12,8 +12,7 @@ export type JsonObject = { readonly [key: string]: JsonValue }
 export type JsonValue = null | boolean | number | string | readonly JsonValue[] | JsonObject
 
 export type JsonRead =
-  | { ok: true; value: JsonValue }
-  | { ok: false; offset: number; reason: string }
+  { ok: true; value: JsonValue } | { ok: false; offset: number; reason: string }
 
 const LIMITS = { maxDepth: 31, maxValues: 100_000, maxEscapes: Number.POSITIVE_INFINITY }
 

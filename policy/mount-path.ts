@@ -67,3 +67,33 @@ export function findCovered(pins: readonly PinnedMount[], copied: readonly strin
     .flatMap(({ destination, files }) => files.map(({ path }) => `${destination}/${path}`))
     .filter(isWithin(ofHost))
 }
+
+/** The kernel file systems that the rules let the host mount in every container. */
+const KERNEL_MOUNTS: readonly string[] = [
+  '/dev',
+  '/dev/mqueue',
+  '/dev/pts',
+  '/dev/shm',
+  '/proc',
+  '/sys',
+  '/sys/fs/cgroup',
+]
+
+/**
+ * The `paths` that lie in another mount whose path is spelled differently, such as `/run/app/conf` in
+ * `/var/run/app`. The rules compare paths as text, so the host could mount the outer volume last.
+ * @param mounts - The destinations of all of the container's mounts.
+ */
+export function findMisnested(
+  paths: readonly string[],
+  mounts: readonly string[],
+): { inner: string; outer: string }[] {
+  const outers = [...mounts, ...KERNEL_MOUNTS].map((path) => ({ path, prefix: resolvePath(path) }))
+  return paths.flatMap((inner) => {
+    const [written, resolved] = [`${inner}/`, resolvePath(inner)]
+    const outer = outers.find(
+      ({ path, prefix }) => resolved.startsWith(prefix) && !written.startsWith(`${path}/`),
+    )
+    return outer === undefined ? [] : { inner, outer: outer.path }
+  })
+}

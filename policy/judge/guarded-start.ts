@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import { type GuardTable, readGuardTable } from '../guard-table.ts'
-import { findCovered, findReplaceable } from '../mount-path.ts'
+import { findCovered, findMisnested, findReplaceable } from '../mount-path.ts'
 import { splitPolicy } from '../read/rego.ts'
 import { DATA_PATH } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
@@ -79,6 +79,10 @@ function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTab
     entry.variables.every((variable) => variables.has(`${variable.name}=`)) &&
     pinned.every((destination) => copied.has(destination)) &&
     findReplaceable(pinned, [...copied]).length === 0 &&
+    findMisnested(
+      pinned,
+      mounts.map(({ destination }) => destination),
+    ).length === 0 &&
     findCovered(entry.mounts, [...copied]).length === 0
   )
 }

@@ -343,6 +343,11 @@ const REFUSALS = {
       `The host could mount its own file over the pinned file ${path}.`,
       'Give that file a mount of its own, with subPath.',
     ),
+  'pinned-misnested': (inner: string, outer: string) =>
+    text(
+      `The host could mount ${outer} over the pinned ${inner}.`,
+      'Spell the common part of both paths in the same way.',
+    ),
   'pinned-file-size': (key: string, most: number) =>
     text(
       `The ConfigMap’s file ${key} is larger than ${most} bytes.`,

@@ -12,7 +12,7 @@
 
 import { createHash } from 'node:crypto'
 import { finding, quote } from '../findings.ts'
-import { findCovered, findReplaceable, isBelow } from '../mount-path.ts'
+import { findCovered, findMisnested, findReplaceable, isBelow } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { ImageConfig } from './container.ts'
 import type { PinMount } from './pinned-files.ts'
@@ -83,10 +83,11 @@ export function planVolumes(
   }))
   const copied = own.flatMap(({ mounts }) => mounts.filter(({ kind }) => kind !== 'scratch'))
   const copies = new Set(copied.map(({ destination }) => lastStep(destination)))
-  const mounts = own.map(({ container, mounts }): [string, PolicyMount[]] => [
-    container.name,
-    [...mounts, ...makeImageVolumes(container, configOf(container), copies, refuse)],
-  ])
+  const mounts = own.map(({ container, mounts }): [string, PolicyMount[]] => {
+    const all = [...mounts, ...makeImageVolumes(container, configOf(container), copies, refuse)]
+    findings.push(...checkNesting(container, all, pin, refuse))
+    return [container.name, all]
+  })
   const isShared = allContainers(pod)
     .flatMap(({ volumeMounts = [] }) => volumeMounts)
     .some((mount) => !isInMemory(volumes.get(mount.name)) && !isToken(mount, volumes))
@@ -293,6 +294,23 @@ function makeMounts(
   for (const path of findCovered(pins, ofHost))
     refuse('pinned-file-covered', `${container.name}.volumeMounts`, quote(path))
   return mounts
+}
+
+/** Refuses a pinned mount that the host could cover with another volume, and warns of other such mounts. */
+function checkNesting(
+  container: PodContainer,
+  mounts: readonly PolicyMount[],
+  pin: PinMount | undefined,
+  refuse: Refuse,
+): Finding[] {
+  const byPath = new Map(container.volumeMounts?.map((mount) => [mount.mountPath, mount]))
+  const destinations = mounts.map(({ destination }) => destination)
+  const path = `${container.name}.volumeMounts`
+  return findMisnested([...byPath.keys()], destinations).map(({ inner, outer }) => {
+    const mount = byPath.get(inner)
+    if (mount && pin?.(mount)) refuse('pinned-misnested', path, quote(inner), quote(outer))
+    return finding('MOUNT_SPELLING', path, quote(inner), quote(outer))
+  })
 }
 
 /**
