@@ -66,8 +66,14 @@ export async function beginDisaster(
       await boot(world, sim)
     }
     await wait(20)
+    // A volume that was copied during an epoch also yields that epoch's share.
+    for (const backup of backups) backup.saved = await backUp(world, backup.sim)
+    destroy(
+      world,
+      [],
+      backups.flatMap(({ saved }) => saved.shares.map(({ output }) => output)),
+    )
   }
-  for (const { sim, saved } of backups)
-    await requestRecovery(world, sim, [wait ? await backUp(world, sim) : saved])
+  for (const { sim, saved } of backups) await requestRecovery(world, sim, [saved])
   return true
 }
