@@ -114,8 +114,9 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
 
       const env = [{ name: 'DB_PASSWORD', value: 'sealed.a.b.c' }]
       const { initdataToml } = prepare({ podYaml: podYaml({}, [container({ env })]) })
-      // One boot serves two pods: the second one needs no key.
-      const start = `mkdir -p "$(dirname ${INITDATA})"
+      // One boot serves two pods: the second one needs no key. Kata's kernel has the drivers built in.
+      const start = `modprobe -a dm-crypt dm-integrity authenc xts
+mkdir -p "$(dirname ${INITDATA})"
 base64 -d /launch/initdata | gzip -d > ${INITDATA}
 attestation-agent --initdata-toml ${INITDATA} &
 ${launch.ports.map(listen).join('\n')}
