@@ -228,7 +228,7 @@ export function describeBackup({ backup }: KeyReport): string {
     none: 'NONE',
   }[backup.state]
   if (backup.error !== null) return `${state}; automatic backups FAIL with ${backup.error}`
-  return backup.automatic ? state : `${state}; configure [backup] for automatic backups`
+  return backup.automatic ? state : `${state}; automatic backups are off`
 }
 
 /** @param copiedAtMs - `undefined` if no copy job reports to this operator; in 1970 before its first success. */

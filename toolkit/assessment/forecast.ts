@@ -31,7 +31,7 @@ function listObstacles(assessment: Assessment, configs: ImageConfigs): string[] 
 
 function describeReview({ hash, question, lines }: Review): string {
   const shown = lines.map(([label, value]) => `${label} ${escapeInvisible(value)}`).join('; ')
-  return `"inspect" will say "Needs review" until a user passes --accept ${hash}. With --strict, or without provenance, "inspect" prints another hash. ${question} ${shown}`
+  return `"inspect" will say "Needs review" and print a hash to accept. Only for images with provenance, and without --strict, that is --accept ${hash}. ${question} ${shown}`
 }
 
 /** For `release prepare`. A release that is not disclosed gets only notes. */

@@ -47,11 +47,12 @@ export async function readView({ reader, appController, app }: AppPlace): Promis
  * Whether the pods of each release will get their key.
  * @param isCutOff - No bootstrap URL of the folder works.
  * @param isGuestServed - A threshold of operators is known to serve a guest of the release in effect.
+ *   Absent if the command did not check that.
  */
 export function describeView(
   { releases, served }: ReleaseView,
   isCutOff = false,
-  isGuestServed = false,
+  isGuestServed?: boolean,
 ): string[] {
   if (releases.unavailable !== undefined)
     return [
@@ -64,12 +65,16 @@ export function describeView(
     return [`No pod gets its key at a start: ${served.shortMessage}. ${served.hint ?? ''}`.trim()]
   const isFinal = served.release.block.number === releases.current?.block.number
   const until = isFinal ? windowEnd(releases) : undefined
+  const doubt =
+    isGuestServed === undefined
+      ? 'which "release status" checks for that release’s folder'
+      : 'which is not confirmed'
   return [
     isCutOff
       ? `Operators serve release ${nameOf(served.release)}, but only to pods that find them.`
       : isGuestServed
         ? `Pods of release ${nameOf(served.release)} get their key at every start.`
-        : `Release ${nameOf(served.release)} is in effect. Its pods get a key only if the operators serve their guest, which is not confirmed.`,
+        : `Release ${nameOf(served.release)} is in effect. Its pods get a key only if the operators serve their guest, ${doubt}.`,
     ...(isFinal ? [] : ['Those of the newer release get it once its confirmation is final.']),
     ...(until === undefined
       ? []

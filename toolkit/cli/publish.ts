@@ -163,7 +163,11 @@ export async function showStatus(
     io.out(`App ${title} is ${status}. The release in ${folder} is ${found.description}.`)
     for (const line of describeControl(view, waitsFor)) io.out(line)
     if (refusal === undefined || !isServed)
-      for (const line of describeView(view, isCutOff && isServed, isServed && guests.isConfirmed))
+      for (const line of describeView(
+        view,
+        isCutOff && isServed,
+        isServed ? guests.isConfirmed === true : undefined,
+      ))
         io.out(line)
     for (const line of describeProbe(bootstrap)) io.out(printable(line))
   }

@@ -284,3 +284,47 @@ it('init warns if the network has more measurements than a release can pin', asy
   const project = checkout({ 'network.toml': `${network}\n${entries.join('')}` })
   expect((await project.run('init app --name many')).said).toContain('pins 65 measurements')
 })
+
+it('a rollback of a secret asks for a restart, and the next upgrade names the returning value', async () => {
+  const project = newRepository()
+  await follow(project, 'init app --name returning')
+  const set = (name: string, value: string) =>
+    project.run(
+      `secrets set ${name} --app-only --config app/eigenx.toml --release app/release`,
+      value,
+    )
+  const said = async (command: string) => (await project.run(`release ${command} app/release`)).said
+  for (const value of ['good', 'bad']) {
+    await set('TOKEN', value)
+    await publish(project, 'app', 1)
+  }
+  expect(await said('rollback --timeout 0')).toMatch(/Back to release 0.*rollout restart/s)
+  await mineBlocks(anvil.url, 3)
+  const again = await said('rollback --timeout 0')
+  expect(again).toContain('Already rolled back')
+  expect(again).not.toContain('rollout restart')
+  expect((await project.run('release status app/release --no-probe')).text).toMatch(
+    /get the current secrets.*which "release status" checks/s,
+  )
+  await set('OTHER', 'new')
+  expect(await said('upgrade --dry-run')).toMatch(/brings back values of release 1.*: TOKEN\./)
+  await set('TOKEN', 'corrected')
+  project.files['pod.yaml'] = podOf(2)
+  await follow(project, 'release prepare pod.yaml --config app/eigenx.toml --out app/release')
+  expect(await said('upgrade --dry-run')).not.toMatch(/brings back|rollout restart/)
+})
+
+it('ending disclosure gets a warning, and needs a flag at a terminal', async () => {
+  const project = newRepository()
+  await follow(project, 'init app --name disclosed')
+  await publish(project, 'app', 1, '--disclose --allow-unverifiable')
+  await publish(project, 'app', 2, '--dry-run')
+  for (const isTerminal of [false, true]) {
+    const argv = ['release', 'upgrade', 'app/release', '--dry-run', '--json']
+    const { out, err } = await runCli(argv, project.files, { isTerminal })
+    expect(err.join()).toContain('ends disclosure')
+    expect(JSON.parse(out.join('\n')).missingFlags).toEqual(
+      isTerminal ? ['--allow-unverifiable'] : [],
+    )
+  }
+})

@@ -122,7 +122,10 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       )
       .option('--replace-secrets', 'accept secrets that cannot be compared with those on chain')
       .option(...CHANGE_WALLET)
-      .option('--allow-unverifiable', 'accept that "inspect" will fail this disclosed release')
+      .option(
+        '--allow-unverifiable',
+        'accept that "inspect" will fail this release, or that disclosure ends',
+      )
   // The default must not shorten the window of a release that is already published.
   const chosenWindow = (command: Pick<Command, 'getOptionValueSource'>, hours: number) => ({
     keepPrevious: command.getOptionValueSource('keepPrevious') === 'default' ? undefined : hours,

@@ -15,6 +15,9 @@ import type { ReleaseFolder } from '../folder/folder.ts'
 export const DISCLOSURE_WARNING =
   'Disclosure makes the initdata public for ever: image names, commands, plain variables, pinned files and eigenx.toml. Sealed values stay secret.'
 
+export const END_OF_DISCLOSURE_WARNING =
+  'This upgrade ends disclosure. Once an undisclosed manifest has had the app key, "inspect" cannot verify the app without that release’s files. Pass --disclose, or write disclose = true at the top of eigenx.release.toml.'
+
 export const isDisclosed = (release: ReleaseContent | undefined): boolean =>
   release?.publicEnv[DISCLOSURE] !== undefined
 
@@ -42,15 +45,27 @@ export function withDisclosure(
   return { ...content, publicEnv }
 }
 
-/** The line of the plan, if `content` begins or ends disclosure. */
+/**
+ * The line of the plan, if `content` begins or ends disclosure.
+ * @param options.needsConsent - Ending disclosure needs a flag. Scripts get only the warning.
+ */
 export function describeDisclosure(
   head: ReleaseContent | undefined,
   content: ReleaseContent,
-  isNew: boolean,
+  { isNew, needsConsent }: { isNew: boolean; needsConsent: boolean },
 ): Change[] {
   const line = { subject: 'variable', name: DISCLOSURE } as const
   if (isDisclosed(content) === isDisclosed(head)) return []
   if (isDisclosed(content)) return [{ ...line, action: 'add', detail: 'discloses the initdata' }]
   const detail = 'without --disclose, users cannot see what this release runs'
-  return isNew ? [{ ...line, action: 'remove', detail }] : []
+  return isNew
+    ? [
+        {
+          ...line,
+          action: 'remove',
+          detail,
+          ...(needsConsent && { requires: '--allow-unverifiable' }),
+        },
+      ]
+    : []
 }

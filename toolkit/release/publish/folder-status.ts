@@ -1,4 +1,5 @@
 /** `release status`: which release a folder is, and whether its pods can start. @module */
+
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { type AppChain, type ChainOptions, withAppChain } from '../../chain/app-chain.ts'
@@ -15,6 +16,7 @@ import type { Io } from '../../io.ts'
 import { readReleaseFolder } from '../folder/folder.ts'
 import { type ProbedUrl, type ProbeOptions, probeBootstrapUrls } from './bootstrap-probe.ts'
 import { readPredecessors } from './predecessors.ts'
+import { needsRestart } from './secret-warnings.ts'
 import { type GuestService, readGuestService, readReleasedPod } from './served-guests.ts'
 
 /** Each costs several RPC calls, and older ones are recognised by the current release's record. */
@@ -83,7 +85,10 @@ async function findPlace(
     const until = 'release' in served ? windowEnd(releases) : undefined
     const service =
       until === undefined ? 'is no longer served' : `is served until ${formatTime(until)}`
-    const description = `the previous one, ${nameOf(found)}, and ${service}`
+    const secrets = needsRestart(current, found)
+      ? '. The current release has the same pod, so starting pods get the current secrets'
+      : ''
+    const description = `the previous one, ${nameOf(found)}, and ${service}${secrets}`
     return { place: 'previous', description, isInWindow: until !== undefined }
   }
   if (found !== undefined)

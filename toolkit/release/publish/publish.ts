@@ -47,6 +47,7 @@ import {
 import {
   DISCLOSURE_WARNING,
   describeDisclosure,
+  END_OF_DISCLOSURE_WARNING,
   isDisclosed,
   withDisclosure,
 } from './disclosure.ts'
@@ -55,6 +56,7 @@ import { checkGenerationsServed, checkPinsKnown } from './operator-features.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
 import { readPredecessors } from './predecessors.ts'
 import { chooseRollback } from './rollback.ts'
+import { listReturningSecrets, needsRestart, RESTART_WARNING } from './secret-warnings.ts'
 import { type GuestService, readGuestService, readReleasedPod } from './served-guests.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
 import { releaseServed, statusReached, type WaitResult, waitFor } from './wait.ts'
@@ -119,9 +121,16 @@ export async function publishFolder(
     const copied = isSuspect
       ? await checkNeighbours(io, path, { app: chain.app, head, mayBeNew })
       : []
-    const changes = [...copied, ...planned, ...describeDisclosure(head, content, isNew)]
+    const disclosure = describeDisclosure(head, content, {
+      isNew,
+      needsConsent: io.isTerminal === true,
+    })
+    const changes = [...copied, ...planned, ...disclosure]
     for (const warning of listHostWarnings(head, folder, options)) io.err(`warning: ${warning}`)
     if (isDisclosed(content) && !isDisclosed(head)) io.err(`warning: ${DISCLOSURE_WARNING}`)
+    if (disclosure[0]?.action === 'remove') io.err(`warning: ${END_OF_DISCLOSURE_WARNING}`)
+    for (const warning of await listReturningSecrets(chain, current, content))
+      io.err(printableLines(`warning: ${warning}`))
     if (options.delay && !isDisclosed(content) && (isNew || !isDisclosed(head)))
       io.err('note: with --disclose, users can see what an upgrade changes during its delay')
     const isNewKey = isNew && changes.some(({ subject }) => subject === 'wallet')
@@ -196,7 +205,11 @@ export async function rollBack(
       (one) => readPreviousRelease(chain.reader, chain, one),
       options.to,
     )
-    io.err(`Back to release ${nameOf(content)}. Deploy its pod.yaml, and revert your sources.`)
+    io.err(
+      releases.pending === undefined && isSame(content, releases.current)
+        ? `Already rolled back: release ${nameOf(content)} is current.`
+        : `Back to release ${nameOf(content)}. Deploy its pod.yaml. Then revert your manifest and secrets, or the next upgrade undoes this rollback.`,
+    )
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
     await checkGuests(io, config, releases, content, options)
     return apply(
@@ -307,6 +320,7 @@ async function apply(
   const warnings = checkDelay(releases, content, { delay, keepPrevious: windowFor(releases) })
   if (options.keepPrevious === undefined && pendingWindow(releases, content) === 0)
     warnings.push('As with the pending release, the current one gets no window.')
+  if (needsRestart(releases.current, content)) warnings.push(RESTART_WARNING)
   options.onPlan?.(changes)
   for (const warning of warnings) io.err(`warning: ${warning}`)
   const planned = { app: chain.app, changes, missingFlags: missingFlags(changes, options) }

@@ -1,0 +1,41 @@
+/** Warns when pods would use other secrets than the publisher expects. @module */
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import type { Release } from '../../../sdk/chain/types.ts'
+import type { AppChain } from '../../chain/app-chain.ts'
+import { differences } from '../../chain/changes.ts'
+import { parseReleaseInfo } from '../../chain/release-info.ts'
+import { nameOfEntry } from '../../secrets/entries.ts'
+import { readPredecessors } from './predecessors.ts'
+
+export const RESTART_WARNING =
+  'Secrets change but the pod does not, so "kubectl apply" restarts nothing, and containers keep their old values. Once the release is in effect, run "kubectl rollout restart deployment NAME".'
+
+const hasSamePod = (a: ReleaseContent, b: ReleaseContent): boolean =>
+  a.imageDigest === b.imageDigest &&
+  a.publicEnv[PIN_KEYS.initdata] === b.publicEnv[PIN_KEYS.initdata]
+
+export const needsRestart = (current: ReleaseContent | undefined, next: ReleaseContent): boolean =>
+  current !== undefined && hasSamePod(current, next) && current.encryptedEnv !== next.encryptedEnv
+
+const versionsOf = (release: ReleaseContent): Record<string, string> =>
+  parseReleaseInfo(release)?.secrets?.entries ?? {}
+
+/** Names the secrets that return to their value in the previous release, as after a rollback. */
+export async function listReturningSecrets(
+  chain: AppChain,
+  current: Release | undefined,
+  content: ReleaseContent,
+): Promise<string[]> {
+  if (current === undefined || current.encryptedEnv === content.encryptedEnv) return []
+  const [previous] = await readPredecessors(chain, current, 1)
+  if (previous === undefined) return []
+  const before = versionsOf(previous)
+  const names = differences(versionsOf(current), versionsOf(content))
+    .filter(({ name, next }) => next !== undefined && next === before[name])
+    .map(({ name }) => nameOfEntry(name))
+  if (names.length === 0) return []
+  return [
+    `This upgrade brings back values of release ${previous.rmsReleaseId}, which was rolled back or replaced: ${names.join(', ')}. If a value was wrong, run "secrets set NAME", and upgrade again.`,
+  ]
+}
