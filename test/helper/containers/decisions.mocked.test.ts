@@ -1,22 +1,28 @@
+import { spawn, spawnSync } from 'node:child_process'
 import {
   closeSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
   openSync,
+  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { createServer } from 'node:net'
+import { createServer, Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
 import { bech32 } from '@scure/base'
 import { afterAll, describe, expect, it, vi } from 'vitest'
+import { callTtrpc } from '../../../certs/agent/ttrpc.ts'
 import { parsePod } from '../../../helper/config/initdata-file.ts'
 import { runGuard } from '../../../helper/containers/guard.ts'
 import { readOutputMode } from '../../../helper/containers/output-mode.ts'
+import { runRelay } from '../../../helper/containers/relay.ts'
+import { removeRoots } from '../../../helper/containers/root.ts'
 import {
   findSealedFiles,
   findSealedVariables,
@@ -26,10 +32,17 @@ import { createAttempts } from '../../../helper/identity/attempts.ts'
 import { createQuorumCache } from '../../../helper/quorum/round.ts'
 import { joinPolicy } from '../../../policy/read/rego.ts'
 import { EIGENX_RULES } from '../../../policy/rule-sets/eigenx/rules.ts'
+import { requestDirect } from '../../../sdk/http/node-http.ts'
 import { describeSpec } from '../../boot/container-agent.ts'
-import { prepare } from '../../policy/prepare/kit.ts'
+import { encode } from '../../boot/marked-agent.ts'
+import { container, podYaml, prepare } from '../../policy/prepare/kit.ts'
 import { CONFIG } from '../../policy/prepare/volume-kit.ts'
+import { IMAGE, PROXY_IMAGE, specOf, TOKEN } from './marked-kit.ts'
 
+vi.mock('node:child_process')
+vi.mock('node:net', async (original) => ({ ...(await original()), Socket: vi.fn() }))
+vi.mock('../../../certs/agent/ttrpc.ts')
+vi.mock('../../../sdk/http/node-http.ts')
 vi.mock('node:timers/promises', () => ({ setTimeout: async () => undefined }))
 vi.mock('../../../helper/identity/request-key.ts', () => ({ createRequestKey: async () => ({}) }))
 vi.mock('../../../helper/identity/obtain.ts', () => ({ obtainIdentity: async () => 'requested' }))
@@ -108,7 +121,9 @@ describe('the guard', () => {
     cwd.mockRestore()
     closeSync(reasonFd)
     unit.close()
-    const files = ['plain-output', 'cdi/eigenx-guard.json'].filter((f) => existsSync(join(own, f)))
+    const files = ['plain-output', 'relay', 'cdi/eigenx-guard.json'].filter((f) =>
+      existsSync(join(own, f)),
+    )
     return { output, files, reason: readFileSync(join(own, 'reason'), 'utf8') }
   }
 
@@ -140,8 +155,17 @@ describe('the guard', () => {
     })
   })
 
+  const pause = { annotations: { 'io.katacontainers.pkg.oci.container_type': 'pod_sandbox' } }
+  it('with guarded start, leaves every container but the pause container to the relay', async () => {
+    const initdata = [tomlOf({ guardedStart: true })]
+    expect(await guard(initdata, [], pause)).toMatchObject({
+      output: '/dev/null',
+      files: ['relay'],
+    })
+    expect(await guard(initdata)).toMatchObject({ output: 'relay' })
+  })
+
   it('gives the host plain output only if the release allows it', async () => {
-    const pause = { annotations: { 'io.katacontainers.pkg.oci.container_type': 'pod_sandbox' } }
     const files = ['cdi/eigenx-guard.json']
     expect(await guard([DENIED])).toEqual({ output: '/dev/null', files: [], reason: '' })
     expect(await guard([ENCRYPTED], [], pause)).toMatchObject({ output: '/dev/null', files })
@@ -191,4 +215,132 @@ it('a pod that requires the guard requests no key before the guard has run', asy
   await expect(attempt(true)).rejects.toThrow('requires the container guard')
   writeFileSync(proof, '')
   expect(await attempt(true)).toBe('requested')
+})
+
+/** relay.long.test.ts has real pipes and processes. */
+describe('the relay', () => {
+  const app = container({ env: [{ name: 'API_TOKEN', value: 'sealed.TOKEN' }] })
+  const proxy = container({ name: 'proxy', image: PROXY_IMAGE })
+  const tomlOf = (yaml: string) => prepare({ podYaml: yaml, guardedStart: true }).initdataToml
+  const [ONE_IMAGE, TWO_IMAGES] = [tomlOf(podYaml({}, [app])), tomlOf(podYaml({}, [app, proxy]))]
+  const PINNED = tomlOf(
+    podYaml({ volumes: [{ name: 'v', configMap: { name: 'v' } }] }, [
+      container({ volumeMounts: [{ name: 'v', mountPath: '/conf' }] }),
+    ]).concat('---\n{ apiVersion: v1, kind: ConfigMap, metadata: { name: v }, data: { a: b } }'),
+  )
+  const SPEC = specOf(['/app'])
+  const CHILD = 2 ** 30
+  const respond = (status: number, body: unknown) => async () =>
+    ({ status, body: Buffer.from(JSON.stringify(body)) }) as never
+  const fail = () => Promise.reject(new Error(TOKEN))
+
+  /** @returns `sent`: the messages that `kata-agent init` got. */
+  async function relay({
+    toml = TWO_IMAGES,
+    spec = SPEC,
+    isContainer = true,
+    helper = respond(200, [['TOKEN', TOKEN]]),
+    cdh = async () => new Uint8Array(),
+  } = {}) {
+    const own = mkdtempSync(join(folder, 'relay-'))
+    const path = (name: string) => join(own, name)
+    writeFileSync(path('initdata'), toml)
+    const agent = Object.assign(new PassThrough(), { setTimeout: () => undefined })
+    agent.write(encode(JSON.stringify({ ...spec, root: { path: '/of-agent' } })))
+    agent.end(encode(JSON.stringify(spec.process)))
+    const pipe = new PassThrough()
+    const write = vi.spyOn(pipe, 'write')
+    const kill = vi.spyOn(process, 'kill').mockReturnValue(true)
+    vi.mocked(Socket).mockImplementation(
+      new Proxy(PassThrough, { construct: () => agent }) as never,
+    )
+    vi.mocked(spawn).mockReturnValue({ pid: CHILD, stdio: [pipe], unref: vi.fn() } as never)
+    vi.mocked(requestDirect).mockImplementation(helper)
+    vi.mocked(callTtrpc).mockImplementation(cdh)
+    const [CWFD_FD, CLOG_FD] = [openSync(path('reason'), 'w'), openSync(path('log'), 'w')]
+    for (const [name, value] of Object.entries({ INIT: isContainer, CRFD_FD: 0, CWFD_FD, CLOG_FD }))
+      vi.stubEnv(name, String(value))
+    const isRelayed = await runRelay(['init'], {
+      folder: own,
+      socket: own,
+      cdhSocket: own,
+      initdata: [path('initdata')],
+    })
+    const killed = kill.mock.calls.flat()
+    kill.mockRestore()
+    vi.unstubAllEnvs()
+    const sent = write.mock.calls.slice(0, 2).map(([bytes]) => JSON.parse(bytes.subarray(8)))
+    return {
+      isRelayed,
+      sent,
+      killed,
+      reason: readFileSync(path('reason'), 'utf8'),
+      roots: path('roots'),
+    }
+  }
+
+  it('gives a container its secret, and a root that the CDH pulled for its own image', async () => {
+    const { isRelayed, sent, roots } = await relay()
+    expect(sent).toEqual([
+      { ...SPEC, root: { path: expect.stringContaining(roots) } },
+      { args: ['/app'], env: [`API_TOKEN=${TOKEN}`] },
+    ])
+    expect(Buffer.from(vi.mocked(callTtrpc).mock.lastCall?.[0].payload ?? []).toString()).toContain(
+      IMAGE,
+    )
+    expect([isRelayed, readdirSync(roots)]).toEqual([true, []])
+  })
+
+  it('does not give the container the agent’s output pipes if the release denies logs', async () => {
+    await relay()
+    const stdio = vi.mocked(spawn).mock.lastCall?.[2].stdio
+    for (const fd of [1, 2]) expect(stdio?.[fd]).toBeGreaterThan(2)
+  })
+
+  it.each<[string, Parameters<typeof relay>[0]]>([
+    ['a pod with one image needs no CDH', { toml: ONE_IMAGE, cdh: fail }],
+    ['a probe needs no CDH', { isContainer: false, cdh: fail }],
+    [
+      'a container without secrets needs no helper',
+      { spec: specOf(['/proxy'], 'proxy'), helper: fail },
+    ],
+  ])('%s', async (_, given) => {
+    expect(await relay(given)).toMatchObject({ isRelayed: true, killed: [], reason: '' })
+  })
+
+  it.each<[string, Parameters<typeof relay>[0], string]>([
+    ['an unknown marker', { spec: specOf(['/app'], 'other') }, 'no marker that the release lists'],
+    [
+      'a sealed variable',
+      { spec: { ...SPEC, process: { ...SPEC.process, env: ['API_TOKEN=', `KEY=${SEALED}`] } } },
+      'did not unseal "KEY"',
+    ],
+    ['a missing pinned mount', { toml: PINNED }, 'no read-only volume at "/conf"'],
+    ['an unreachable helper', { helper: fail }, 'did not supply "TOKEN"'],
+    ['an error of the helper', { helper: respond(503, [['TOKEN', TOKEN]]) }, 'reports 503'],
+    ['a failed pull', { cdh: fail }, 'did not pull'],
+  ])('kills the child before its first message after %s', async (_, given, reason) => {
+    const result = await relay(given)
+    expect(result).toMatchObject({ isRelayed: false, sent: [], killed: [-CHILD, 'SIGKILL'] })
+    expect(vi.mocked(spawn).mock.lastCall?.[2].detached).toBe(true)
+    expect(result.reason).toContain(reason)
+    expect(result.reason).not.toContain(TOKEN)
+  })
+
+  it.runIf(existsSync('/proc/self'))(
+    'removes neither the root of a running relay nor the files of a mounted root',
+    () => {
+      const roots = mkdtempSync(join(folder, 'roots-'))
+      const [running, mounted] = [`${process.ppid}-running`, `${CHILD}-mounted`]
+      for (const name of [running, mounted, `${CHILD}-killed`, `${process.pid}-own`]) {
+        mkdirSync(join(roots, name, 'rootfs'), { recursive: true })
+        writeFileSync(join(roots, name, 'config.json'), '')
+      }
+      writeFileSync(join(roots, mounted, 'rootfs/file'), '')
+      vi.mocked(spawnSync).mockClear()
+      removeRoots(roots)
+      expect(new Set(readdirSync(roots))).toEqual(new Set([running, mounted]))
+      expect(spawnSync).toHaveBeenCalledTimes(3)
+    },
+  )
 })

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { pinMounts } from '../../../helper/containers/files.ts'
-import { findImage, unmarkProcess } from '../../../helper/containers/marked.ts'
+import { admitsImageSwap, findImage, unmarkProcess } from '../../../helper/containers/marked.ts'
 import {
   encodeMessage,
   MAX_MESSAGE_BYTES,
@@ -48,6 +48,14 @@ describe('the agent’s messages', () => {
     expect(encodeMessage(parseBody(OciProcess, Buffer.from(text)))).toEqual(encode(text))
   })
 
+  it.each([
+    ['another type', encode('{}', 2).subarray(0, 8)],
+    ['no body', encode('')],
+    ['a missing byte', encode('{}').subarray(0, 7)],
+  ])('a header with %s is refused', (_, header) => {
+    expect(() => parseHeader(header)).toThrow(/does not know$/)
+  })
+
   it('an oversized or malformed message is refused without quoting it', () => {
     const header = encode('a'.repeat(MAX_MESSAGE_BYTES + 1)).subarray(0, 8)
     expect(() => parseHeader(header)).toThrow(/does not know$/)
@@ -65,6 +73,13 @@ describe('a process', () => {
       args: ['/app'],
       env: ['A=default', 'A=a secret\n', 'AB='],
     })
+  })
+
+  it.each([
+    ['is missing', new Map(), /did not supply "TOKEN"$/],
+    ['has a NUL byte', new Map([['TOKEN', 'a\0b']]), /NUL byte in "A"$/],
+  ])('a process whose secret %s is refused', (_, secrets, message) => {
+    expect(() => unmarkProcess({ args, env: ['A='] }, app, secrets)).toThrow(message)
   })
 
   it.each([
@@ -91,7 +106,7 @@ describe('a pinned mount', () => {
   const FILE = { path: 'a', mode: 0o440, sha256: hashFile(Buffer.from('released')) }
 
   /** A folder as kubelet writes it. */
-  function volume() {
+  function volume(group = 0) {
     const base = mkdtempSync(join(folder, 'pod-'))
     const source = join(base, 'host/conf')
     mkdirSync(join(source, '..2027'), { recursive: true })
@@ -102,7 +117,7 @@ describe('a pinned mount', () => {
     const pin = (files: PinnedFile[] = [FILE], changes = {}, others: OciSpec['mounts'] = []) =>
       pinMounts(
         [{ destination: '/conf', source, options: ['rbind', 'ro'], ...changes }, ...others],
-        [{ destination: '/conf', group: 0, files }],
+        [{ destination: '/conf', group, files }],
         { folder: join(base, 'copies'), secrets, hostFiles: join(base, 'host/') },
       )[0]?.source ?? ''
     return { source, file, pin }
@@ -117,6 +132,28 @@ describe('a pinned mount', () => {
     expect(readdirSync(copy)).toEqual(['a'])
     expect(readFileSync(join(copy, 'a'), 'utf8')).toBe('released')
     expect(statSync(join(copy, 'a')).mode & 0o7777).toBe(0o440)
+  })
+
+  it.runIf(process.getuid?.() === 0)('a pinned file belongs to the pod’s fsGroup', () => {
+    expect(statSync(join(volume(7).pin(), 'a')).gid).toBe(7)
+  })
+
+  it('a pinned mount without files is an empty folder', () => {
+    expect(readdirSync(volume().pin([]))).toEqual([])
+  })
+
+  it('a file mounted inside gets a mount point, which never replaces a pinned file', () => {
+    const { file, pin } = volume()
+    const inner = ['/conf/a', '/conf/b', '/other/conf/c'].map((destination) => ({
+      destination,
+      source: file,
+      options: [],
+    }))
+    const copy = pin([FILE], {}, inner)
+    expect(readdirSync(copy).map((name) => readFileSync(join(copy, name), 'utf8'))).toEqual([
+      'released',
+      '',
+    ])
   })
 
   it('a pinned mount with a subPath is a copy of one file', () => {
@@ -175,6 +212,7 @@ describe('the helper', () => {
     changes: Record<string, EnvironmentValue | undefined>,
     method = 'POST',
     header = 'true',
+    path = `${SECRETS_ROUTE}app`,
   ) {
     const entries = {
       [PIN_KEYS.initdata]: open(`${'0'.repeat(96)},${initdataSha384}`),
@@ -187,7 +225,6 @@ describe('the helper', () => {
       ({ environment: new Map(Object.entries(entries)) }) as unknown as AppIdentity
     const others = { maxBodyBytes: 0, handle: async () => json('no such route', 404) }
     const app = withSecretsRoute(others, parseInitdata(Buffer.from(initdataToml)), { get })
-    const path = `${SECRETS_ROUTE}app`
     const { body } = await app.handle({
       method,
       path,
@@ -223,6 +260,24 @@ describe('the helper', () => {
     ])
   })
 
+  it.each([`${SECRETS_ROUTE}other`, '/other/secrets/app'])(
+    'gives no secret at %s',
+    async (path) => {
+      expect(await request({}, 'POST', 'true', path)).toBe('no such route')
+    },
+  )
+
+  it.each([
+    ['a sealed value of the exact name', sealed('exact'), sealed(btoa('other'))],
+    ['a public value of the CDH', undefined, open(btoa('public'))],
+    ['a value of the CDH that is not base64', undefined, sealed('!')],
+    ['a value of the CDH that is not UTF-8', undefined, sealed(btoa('\xff'))],
+  ])('takes no secret from the CDH’s name with %s', (_, exact, ofCdh) => {
+    const environment = new Map([['eigenx/env/A', ofCdh]])
+    if (exact) environment.set('A', exact)
+    expect(findSecret(environment, 'A')).toBe(exact)
+  })
+
   it('finds a secret of the CDH by its name, before a public value and never as the wallet', () => {
     const value = sealed(Buffer.from('é').toString('base64'))
     const environment = new Map([
@@ -235,4 +290,8 @@ describe('the helper', () => {
     expect(findSecret(environment, 'eigenx/env/A')).toEqual(value)
     expect(listSecretNames(environment).filter((name) => !name.includes('/'))).toEqual(['A', 'B'])
   })
+})
+
+it('a policy that cannot be read counts as admitting an image swap', () => {
+  expect(admitsImageSwap('package agent_policy')).toBe(true)
 })
