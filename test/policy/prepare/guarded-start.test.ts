@@ -2,8 +2,15 @@ import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { markerOf } from '../../../policy/container-guard.ts'
-import { MAX_PINNED_FILE_BYTES, readGuardTable } from '../../../policy/guard-table.ts'
+import { finding } from '../../../policy/findings.ts'
+import {
+  GuardedContainers,
+  listSecretsOf,
+  MAX_PINNED_FILE_BYTES,
+  readGuardTable,
+} from '../../../policy/guard-table.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { applyGuardedStart } from '../../../policy/judge/guarded-start.ts'
 import { analyseFiles, judgePolicy } from '../../../policy/judge/judge.ts'
 import { hashFile, UNPINNED_VOLUMES } from '../../../policy/prepare/pinned-files.ts'
 import { parsePod } from '../../../policy/prepare/pod.ts'
@@ -151,6 +158,21 @@ describe('the files of a volume', () => {
 
   it.each<[string, string, object[], number?]>([
     ['data and binaryData', mounting(SITE), [a, b]],
+    ['an empty list of items', mounting({ configMap: { name: 'site', items: [] } }), [a, b]],
+    [
+      'a missing optional item',
+      mounting({
+        configMap: {
+          name: 'site',
+          optional: true,
+          items: [
+            { key: 'a', path: 'a' },
+            { key: 'c', path: 'c' },
+          ],
+        },
+      }),
+      [a],
+    ],
     ['a subPath', mounting(SITE, { subPath: 'a' }), [{ ...a, path: '' }]],
     [
       'items',
@@ -207,6 +229,10 @@ describe('the files of a volume', () => {
       'a plain value of a Secret',
       mounting({ secret: { secretName: 'keys' } }, { subPath: 'plain' }),
     ],
+    [
+      'a subPath of a Secret outside the manifest',
+      mounting({ secret: { secretName: 'other' } }, { subPath: 'a' }),
+    ],
     ['a downward API source', mounting({ projected: { sources: [SITE, { downwardAPI: {} }] } })],
   ])('stay the host’s with %s', (_, yaml) => {
     expect(release(yaml)).toMatchObject({ entry: { mounts: [] }, warnings: ['HOST_FILES'] })
@@ -255,6 +281,18 @@ describe('a pinned mount inside another volume', () => {
     expect(codesOf(JSON.stringify(data).replaceAll('/elsewhere', path))).toContain(
       'GUARD_NOT_ENFORCED',
     )
+  })
+
+  it('counts as the host’s without files, or with a file under the host’s volume', () => {
+    const { data } = release(nested('unlisted', '/elsewhere')).initdata
+    const text = JSON.stringify(data)
+    for (const changed of [
+      text.replaceAll('/elsewhere', '/run/conf/inner').replace(/\{ path = [^}]{1,200}\},/g, ''),
+      text.replaceAll('/run/conf', '/elsewhere/a'),
+    ])
+      expect(analyseFiles(JSON.parse(changed)).findings.map(({ code }) => code)).toContain(
+        'GUARD_NOT_ENFORCED',
+      )
   })
 
   it('is accepted if that volume is pinned too', () => {
@@ -319,6 +357,8 @@ describe('a pod with several images', () => {
       'name = "HOSTNAME"',
     ],
     ['the table has a mount that the policy lacks', 'eigenx.toml', '"/conf"', '"/etc/hosts"'],
+    ['the table has a folder that the policy lacks', 'eigenx.toml', '"/conf"', '"/other"'],
+    ['no command has a marker', 'policy.rego', /\/proc\/eigenx-guard/g, '/bin'],
     ['a file name leaves its folder', 'eigenx.toml', 'path = "a"', 'path = "../a"'],
     ['there is no table', 'eigenx.toml', /\[container_guard.*/s, ''],
   ])('keeps its findings if %s', (_, file, from, to) => {
@@ -329,6 +369,22 @@ describe('a pod with several images', () => {
     expect(findings.map(({ code }) => code)).toEqual(
       expect.arrayContaining(['IMAGE_SWAP', 'HOST_FILES', 'GUARD_NOT_ENFORCED']),
     )
+  })
+
+  it('a secret goes only to the container that names it', () => {
+    const table = readGuardTable(release(yaml, { allowExecProbes: true }).initdata.data)
+    expect(['app', 'proxy'].map((name) => table?.get(name)?.variables.length)).toEqual([1, 0])
+  })
+
+  it.each([
+    ['eigenx-tee', '5', ['GUARDED_START']],
+    ['eigenx-tee', '4', ['IMAGE_SWAP', 'GUARD_NOT_ENFORCED']],
+    ['eigenx-tee', undefined, ['IMAGE_SWAP', 'GUARD_NOT_ENFORCED']],
+    ['other', '5', ['IMAGE_SWAP', 'GUARD_NOT_ENFORCED']],
+  ])('under the rules %s %s, its findings are %j', (name, version, codes) => {
+    const analysis = { containers: [], rules: { name, version } } as never
+    const findings = applyGuardedStart(initdata.data, analysis, [finding('IMAGE_SWAP', '')])
+    expect(findings.map(({ code }) => code)).toEqual(codes)
   })
 
   it('gets no key from a release that does not pin its initdata', () => {
@@ -346,4 +402,44 @@ it('refuses a pinned file under the service account’s mount', () => {
     container({ volumeMounts }),
   ])
   expect(() => release(yaml + OBJECTS)).toThrow('its own file over')
+})
+
+describe('the guard’s table', () => {
+  const FILE = { path: 'a', mode: 0o777, secret: 'FILE' }
+  const MOUNT = { destination: '/conf', group: 0, files: [FILE] }
+  const VARIABLE = { name: 'A', secret: 'TOKEN' }
+  const mount = (changes: object) => ({ app: { mounts: [{ ...MOUNT, ...changes }] } })
+  const paths = (...list: string[]) => mount({ files: list.map((path) => ({ ...FILE, path })) })
+  const names = (length: number) => Array.from({ length }, (_, at) => `f${at}`)
+
+  it('names the secrets of variables and of files', () => {
+    const table = GuardedContainers.parse({ app: { variables: [VARIABLE], mounts: [MOUNT] } })
+    expect(Object.values(table).flatMap(listSecretsOf)).toEqual(['TOKEN', 'FILE'])
+  })
+
+  it.each<[string, object]>([
+    ['a container name that leaves the guard’s folder', { '../app': {} }],
+    ['an absolute file name', paths('/a')],
+    ['a file name with a dot segment', paths('./a')],
+    ['a file name with a NUL byte', paths('a\0')],
+    ['an oversized file name', paths('a'.repeat(513))],
+    ['a repeated file', paths('a', 'a')],
+    ['a mount that is both a file and a folder', paths('', 'a')],
+    ['too many files', paths(...names(257))],
+    ['a file with both a secret and a hash', mount({ files: [{ ...FILE, sha256: sha256('') }] })],
+    ['a negative mode', mount({ files: [{ ...FILE, mode: -1 }] })],
+    ['a negative group', mount({ group: -1 })],
+    ['a relative destination', mount({ destination: 'conf/a' })],
+    ['a source in the guest', mount({ source: '/run' })],
+    ['a repeated destination', { app: { mounts: [MOUNT, MOUNT] } }],
+    [
+      'too many mounts',
+      { app: { mounts: names(257).map((name) => ({ ...MOUNT, destination: `/${name}` })) } },
+    ],
+    ['a variable name with a value', { app: { variables: [{ ...VARIABLE, name: 'A=b' }] } }],
+    ['a secret that is a path', { app: { variables: [{ ...VARIABLE, secret: 'eigenx/env/A' }] } }],
+    ['too many variables', { app: { variables: Array(1025).fill(VARIABLE) } }],
+  ])('is malformed with %s', (_, table) => {
+    expect(GuardedContainers.safeParse(table).success).toBe(false)
+  })
 })
