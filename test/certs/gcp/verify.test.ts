@@ -2,9 +2,16 @@ import 'reflect-metadata'
 import { Extension, KeyUsageFlags } from '@peculiar/x509'
 import { expect, it } from 'vitest'
 import { encodeSnpRoots } from '../../../certs/amd/anchors.ts'
+import { parseCloudRoots } from '../../../certs/cloud-tpm/roots.ts'
+import { findCloudImage } from '../../../certs/cloud-tpm/verifiers.ts'
+import { INSTANCE_EXTENSION, readInstance } from '../../../certs/gcp/certificate.ts'
+import { firmwarePcr } from '../../../certs/gcp/firmware.ts'
+import { verifyGcpTpm } from '../../../certs/gcp/verify.ts'
 import { GCP_FORMAT, type GcpTpmEvidence, gcpExtraData } from '../../../certs/gcp/wire.ts'
 import { recogniseEvidence } from '../../../certs/kinds.ts'
 import { appraiseEvidence, DEFAULT_EVIDENCE_POLICY, verifyEvidence } from '../../../certs/verify.ts'
+import { readPurpose } from '../../../certs/x509/purpose.ts'
+import { PLATFORMS } from '../../../sdk/wire/platforms.ts'
 import { type CertificateFields, makeKeys } from '../../../toolkit/sim/certificates.ts'
 import { createGoogle, keyExtensions, SIMULATED_GCE } from '../../../toolkit/sim/gcp.ts'
 import { runCli } from '../../kit/cli.ts'
@@ -119,6 +126,7 @@ it.each<[string, Partial<GcpTpmEvidence> | Promise<Partial<GcpTpmEvidence>>, str
     { signature: foreign.quote(PCRS, extraData).signature },
     'gcp.quote-signature',
   ],
+  ['an oversized signature', { signature: new Uint8Array(65) }, 'gcp_tpm.signature'],
   ['a short signature', { signature: OTHER }, 'gcp.quote-signature'],
   [
     'a quote of 23 PCRs',
@@ -174,4 +182,75 @@ it('the verify command shows the project, and trusts simulated roots only on req
     ).out.join('\n')
   expect(await run('--gcp-roots', 'google')).toMatch(/project +123456789012.*ACCEPTED/s)
   expect(await run()).toMatch(/FAIL +gcp.root/)
+})
+
+it.each([0, 1, 2, 3])(
+  'a VM with technology %i is refused before any policy applies',
+  (technology) => {
+    const quote = google.quote(PCRS.with(0, firmwarePcr(technology)), extraData)
+    expect(() => verifyGcpTpm(quote, google.anchors, NOW)).toThrow('needs SEV-SNP')
+  },
+)
+
+it('the quoted bytes cannot be split into other PCRs', () => {
+  const pcrs = PCRS.with(0, Buffer.concat(PCRS.slice(0, 2))).with(1, new Uint8Array())
+  expect(() => verifyGcpTpm({ ...honest.gcpTpm, pcrs }, google.anchors, NOW)).toThrow('24 PCRs')
+})
+
+it.each([0, 2, 4, 7, 11, 12, 13])(
+  'an entry with another PCR %i does not vouch for the image',
+  (at) => {
+    const find = (value: unknown) =>
+      findCloudImage(
+        { platform: honest.tee, pcrs: PCRS },
+        {
+          [PLATFORMS[honest.tee].cloudTpm.section]: {
+            images: [{ pcr4: PCRS[4], [`pcr${at}`]: value } as never],
+          },
+        },
+      )
+    expect(find(PCRS[at])).toBeDefined()
+    expect(find(OTHER)).toBeUndefined()
+  },
+)
+
+it.each([0, 4])('a file with %i roots is refused', (count) => {
+  expect(() =>
+    parseCloudRoots(PLATFORMS[honest.tee].cloudTpm, google.chainPem.repeat(count / 2)),
+  ).toThrow('one to 3')
+})
+
+const der = (tag: string, hex: string) => tag + (hex.length / 2).toString(16).padStart(2, '0') + hex
+const extension = (oid: string, hex: string) =>
+  new Map([[oid, { critical: false, value: Buffer.from(hex, 'hex') }]])
+function instanceWith({ project = '01', properties = '', after = '' }) {
+  const hex = der('30', `0c0161${der('02', project)}0c01610201010c0161${properties}`) + after
+  return readInstance({ extensions: extension(INSTANCE_EXTENSION, hex) } as never)
+}
+
+it.each([
+  ['no properties', ''],
+  ['only a later property', der('a0', der('30', der('a2', '0101ff')))],
+])('an instance extension with %s is not of production', (_, properties) => {
+  expect(instanceWith({ properties })).toMatchObject({ project: '1', isProduction: false })
+})
+
+it.each([
+  ['a negative project', { project: '80' }],
+  ['an oversized project', { project: '01'.repeat(10) }],
+  ['trailing bytes', { after: '0500' }],
+])('an instance extension with %s is malformed', (_, parts) => {
+  expect(() => instanceWith(parts)).toThrow('instance extension')
+})
+
+it('a certificate without extensions is no CA, and has no key usage', () => {
+  expect(readPurpose(new Map(), '')).toMatchObject({ isCa: false, usage: 0 })
+})
+
+it.each([
+  ['basicConstraints', '2.5.29.19', '30000500'],
+  ['basicConstraints', '2.5.29.19', der('30', '0101ff0201000500')],
+  ['keyUsage', '2.5.29.15', '030207800500'],
+])('%s with trailing bytes is malformed, case %#', (name, oid, hex) => {
+  expect(() => readPurpose(extension(oid, hex), '')).toThrow(name)
 })
