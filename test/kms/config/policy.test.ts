@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { admitsNoMore } from '../../../kms/config/compare-setting.ts'
 import { describeDifferences, diffPolicies } from '../../../kms/config/policy-diff.ts'
 import { policyExpiries } from '../../../kms/config/policy-expiries.ts'
 import { hashPolicy, PublishedPolicy } from '../../../kms/config/published-policy.ts'
@@ -44,6 +45,30 @@ it.each([
   ['a setting without a known order', set('gcp.project_id = "a"'), set('gcp.project_id = "b"')],
 ])('%s counts as widening the policy, and so does the reverse change', (_, one, other) => {
   expect([admitsMore(one, other), admitsMore(other, one)]).toEqual([true, true])
+})
+
+it.each<[string, unknown, unknown]>([
+  ['require_hardened_boot', true, false],
+  ['freshness_seconds', 60, 61],
+  ['tdx.minimum_tee_tcb_svn', [1, 2], [1, 1]],
+  ['tdx.denied_advisories', ['a', 'b'], ['a']],
+  ['tdx.xfam', '0x3', '0x7'],
+  ['chip_ids', ['a'], ['a', 'b']],
+  ['gcp_vtpm.products', ['Milan'], ['Milan', 'Genoa']],
+  ['gcp_vtpm.products', ['Milan'], undefined],
+])('%s = %j admits less than %j', (name, narrow, wide) => {
+  const path = `attestation.${name}`
+  expect([admitsNoMore(path, wide, narrow), admitsNoMore(path, narrow, wide)]).toEqual([
+    true,
+    false,
+  ])
+})
+
+it.each([
+  ['freshness_seconds', 60],
+  ['tdx.xfam', '0x3'],
+])('removing the limit %s may admit more', (name, old) => {
+  expect(admitsNoMore(`attestation.${name}`, old, undefined)).toBe(false)
 })
 
 it('publishes no path or source of collateral, and reads what it publishes', () => {

@@ -67,3 +67,9 @@ test('during a flood, other addresses get the slots and queue positions that a b
     { numRuns: 30 },
   )
 })
+
+test('a request beyond the burst is refused before its body is read', () => {
+  const { admit, serve } = operator(30)
+  serve(31)
+  expect(admit('nat', '')).toEqual({ retryAfterSeconds: 1 })
+})

@@ -1,6 +1,7 @@
 /** The guard of `network remove`, on written reports. holders.long.twin.test.ts uses real operators. */
 import { expect, it } from 'vitest'
 import type { MembershipDeps, OperatorReport } from '../../../kms/membership/deps.ts'
+import { warnOfNewSeats } from '../../../kms/membership/new-seats.ts'
 import { checkRemoval } from '../../../kms/membership/removal.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { thresholdOf } from '../../../sdk/crypto/bls.ts'
@@ -176,3 +177,14 @@ it.each<[string, string, Network, string]>([
 ])('a removal is refused if %s', (_, letters, network, message) =>
   expect(remove(letters, network)).rejects.toThrow(message),
 )
+
+it.each([
+  [7, 0, /^$/],
+  [ADMISSION.leastMembers - 1, 1, /^$/],
+  [0, 5, /need 4 shares\.$/],
+  [5, 1, /at most 1 of the other 5 may fail/],
+  [4, 1, /tolerance is ZERO/],
+  [ADMISSION.leastMembers, 4, /too few shares/],
+])('with %i members, the warning about %i new seats matches %s', (present, joining, warning) => {
+  expect(warnOfNewSeats(present, joining) ?? '').toMatch(warning)
+})

@@ -2,6 +2,8 @@
 import { describe, expect, it } from 'vitest'
 import { type EncryptionKeys, rotateEncryptionKey } from '../../../../kms/epoch/memory/own-keys.ts'
 import {
+  isKeyUnknown,
+  lastOutputRecords,
   learnEncryptionKeys,
   learnFromProposal,
   missingFrom,
@@ -240,4 +242,50 @@ it('newer keys are learned from a proposal; of two with one sequence number, the
   const silent = { ...old, record: { ...old.record, sequence: 2e9, signature: new Uint8Array(0) } }
   learnFromProposal(d.cache, await naming(set, silent))
   expect(known()?.sequence).toBe(newest.record.sequence)
+})
+
+describe('a proposal that omits a member whose record is stored', () => {
+  function withoutFirst({ terms, ...proposal }: Proposal, threshold: number): Proposal {
+    const members = terms.members.map((one, i) =>
+      i === 0 ? { ...one, encryptionKey: NO_ENCRYPTION_KEY } : one,
+    )
+    return { ...proposal, terms: { ...terms, members, threshold } }
+  }
+
+  it('is refused if no spare share would be left', async () => {
+    const set = await begin()
+    const [a, , , { cache }] = set.members
+    const honest = await proposalNow(set)
+    const stored = new Map([[a.address, a.cache.keys.record]])
+    expect(missingFrom(cache, withoutFirst(honest, 3), stored)).toEqual([a.cache.keys.record])
+    expect(missingFrom(cache, withoutFirst(honest, 2), stored)).toEqual([])
+    expect(missingFrom(cache, withoutFirst(honest, 3))).toEqual([])
+  })
+
+  it('is refused after a restart if the last output has the member’s key, while that key is valid', async () => {
+    const set = await begin()
+    const [a, b, , d] = set.members
+    const proposal = withoutFirst(await proposalNow(set), 2)
+    await proceed(set.world, set.members, () => d.cache.runtime.state().log.winners.length === 1)
+    const refused = async ({ cache }: Member, info = a.sim.identity.info) =>
+      missingFrom(cache, proposal, await lastOutputRecords(cache, [info])).map(
+        ({ operator }) => operator,
+      )
+    const restarted = await copyOf(set, d)
+    expect(await refused(restarted)).toEqual([a.address])
+    expect(await refused(restarted, { ...b.sim.identity.info, address: a.address })).toEqual([])
+    const peerAttestation = { refresh: async () => undefined, accepts: () => false }
+    expect(await refused(await copyOf(set, d, { peerAttestation }))).toEqual([])
+    restarted.cache.recovery.plan = { after: d.cache.runtime.state().log.winners[0]?.hash } as never
+    expect(await refused(restarted)).toEqual([])
+  })
+})
+
+it('a key from a proposal counts as unknown until its member has served it', async () => {
+  const set = await begin()
+  const [a, , , { cache }] = set.members
+  learnFromProposal(cache, await proposalNow(set))
+  expect(isKeyUnknown(cache, a.address)).toBe(true)
+  await learnEncryptionKeys(cache)
+  expect(isKeyUnknown(cache, a.address)).toBe(false)
 })

@@ -62,6 +62,12 @@ describe('a replaced share', () => {
     expect(served.map(({ output }) => output.epoch)).toEqual([2])
   })
 
+  it('is still served if only the local clock is past its grace period', () => {
+    expect(servedWinners(OPTIONS, stateOf(genuine(1), { finalTime: 131 }), 9_000_000)).toHaveLength(
+      2,
+    )
+  })
+
   it('at most eight replaced shares are retained', () => {
     expect(retained(genuine(9), 9_000)).toEqual(upTo(9).slice(1))
   })
@@ -108,6 +114,10 @@ describe('a doubtful output', () => {
     const after = (verifiedEpoch: number) =>
       retained(forgedAt(2, 20), 9 * DAY, { verifiedEpoch, confirmedEpoch: 1 })
     expect([-1, 1, 2].map(after)).toEqual([[1, 2, ...KEPT], [1, 2, ...KEPT], KEPT])
+  })
+
+  it('is retained with its predecessor on a node that holds neither share', () => {
+    expect(retained(forgedAt(2, 20), 9 * DAY, {}, { shares: [] })).toEqual([1, 2, 20])
   })
 
   it('a doubtful output and its successors neither evict nor expire shares that await a confirmation', () => {

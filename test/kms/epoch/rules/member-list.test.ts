@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest'
+import { describeListChange, hashMemberList } from '../../../../kms/config/member-list.ts'
 import { listedMemberOf, matchesList } from '../../../../kms/epoch/rules/member-list.ts'
+import { findWrongSigningKey } from '../../../../kms/membership/signing-key.ts'
 import type { OperatorInfo } from '../../../../sdk/chain/types.ts'
 
 const address = `0x${'ab'.repeat(20)}` as const
@@ -20,3 +22,36 @@ it.each<[string, boolean, OperatorInfo[]]>([
 ])('a registry with %s matches the list: %s', (_, matches, registry) => {
   expect(matchesList([listedMemberOf(listed)], [address], registry)).toBe(matches)
 })
+
+const second: OperatorInfo = { ...bn254('c', 'd'), address: `0x${'cd'.repeat(20)}` }
+const rekeyed = { ...listed, signingKey: second.signingKey }
+const list = [listed, second].map(listedMemberOf)
+
+it('a member cannot take its seat with the signing key of another member', () => {
+  const committee = [address, second.address]
+  expect(matchesList(list, committee, [listed, second])).toBe(true)
+  expect(matchesList(list, committee, [rekeyed, second])).toBe(false)
+})
+
+it('a replaced signing key is a change of the list, and another order is not', () => {
+  const replaced = list.with(0, listedMemberOf(bn254('e', 'e')))
+  expect(describeListChange(list, replaced).map((line) => line.split(' ')[0])).toEqual([
+    'removes',
+    'adds',
+    'threshold',
+  ])
+  expect(hashMemberList(replaced)).not.toBe(hashMemberList(list))
+  expect(describeListChange(list, list.toReversed())).toEqual([])
+  expect(hashMemberList(list.toReversed())).toBe(hashMemberList(list))
+})
+
+it.each<[string, boolean, OperatorInfo[]]>([
+  ['its own key', false, [second, listed]],
+  ['no entry', false, [second]],
+  ['another key', true, [{ ...rekeyed, address: `0x${'AB'.repeat(20)}` }]],
+])(
+  'an operator with %s in the registry reports a wrong signing key: %s',
+  (_, isWrong, operators) => {
+    expect(findWrongSigningKey({ operators }, listed) !== undefined).toBe(isWrong)
+  },
+)
