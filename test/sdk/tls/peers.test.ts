@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import { get, request, type Server } from 'node:https'
 import { type AddressInfo, createServer as createTcpServer } from 'node:net'
-import { connect, createServer as createTlsServer } from 'node:tls'
+import { connect, createServer as createTlsServer, TLSSocket } from 'node:tls'
 import { inspect } from 'node:util'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Client } from '../../../sdk/client/client.ts'
 import { partialSign, publicShareOf, randomScalar } from '../../../sdk/crypto/bls.ts'
 import { createPeers, type Peers } from '../../../sdk/peers.ts'
@@ -179,3 +179,35 @@ test.each(['TLSv1.2', 'TLSv1.3'] as const)(
     expect(received).toBe(0)
   },
 )
+
+test('a client without a certificate is dropped before it sends a request', async () => {
+  const server = (await createPeers(podOf(A))).createServer(() => undefined)
+  const client = connect({
+    port: await listen(server),
+    host: '127.0.0.1',
+    rejectUnauthorized: false,
+  }).on('error', () => {})
+  const [{ destroyed }] = await once(server, 'secureConnection')
+  client.destroy()
+  expect(destroyed).toBe(true)
+})
+
+describe('on another runtime than Node', () => {
+  beforeEach(() => void vi.stubGlobal('navigator', { userAgent: 'Other' }))
+  afterEach(() => {
+    vi.unstubAllGlobals()
+    vi.restoreAllMocks()
+  })
+
+  test('the self-test passes if refused connections end', async () => {
+    await expect(createPeers(podOf(A))).resolves.toHaveProperty('agent')
+  })
+
+  test('the self-test fails if a client sends its request to a server that it refused', async () => {
+    const { destroy } = TLSSocket.prototype
+    vi.spyOn(TLSSocket.prototype, 'destroy').mockImplementation(function (this: TLSSocket, error) {
+      return error?.message.includes('self-test') ? this : destroy.call(this, error)
+    })
+    await expect(createPeers(podOf(A))).rejects.toMatchObject({ code: 'VERSION_UNSUPPORTED' })
+  })
+})
