@@ -1,7 +1,14 @@
 import { describe, expect, test } from 'vitest'
+import { DEFAULT_CAPABILITIES } from '../../../toolkit/assessment/container.ts'
+import { compareContainer, listDifferences } from '../../../toolkit/assessment/differences.ts'
+import { listFileSettings } from '../../../toolkit/assessment/file-settings.ts'
+import { applyGuard } from '../../../toolkit/assessment/guarded.ts'
+import { Container } from '../../../toolkit/assessment/policy-data.ts'
+import { SECRETS_LINE } from '../../../toolkit/assessment/release.ts'
 import { reviewOf } from '../../../toolkit/assessment/verdict.ts'
 import { renderReport } from '../../../toolkit/inspect/html.ts'
 import type { Report } from '../../../toolkit/inspect/report.ts'
+import { reviewKnownRisks, reviewStrictly } from '../../../toolkit/inspect/reviews.ts'
 import { formatReport } from '../../../toolkit/inspect/text.ts'
 import { APP_ID } from '../../helper/kit.ts'
 import { configOf } from '../release/kit.ts'
@@ -186,4 +193,185 @@ test.each([
   const [page = '', text = ''] = formsOf(report)
   for (const part of [page.split('</header>')[0], text.split('Verified.')[1]])
     expect(part?.includes('owner is also the registrar')).toBe(isSaid)
+})
+
+describe('the lines of a review', () => {
+  const pod = { enforcesShapes: true, volumePaths: [] }
+  const config = { ...IMAGE, env: [...IMAGE.env, 'URL=$(IP)'], volumes: ['/data'] }
+  const image = { repository: 'acme/app', commit: commitOf(1), config }
+  const attested = new Map([[imageOf(1), image]])
+  const BUILT = Container.parse({
+    name: 'app',
+    image: imageOf(1),
+    image_digest: '',
+    args: config.cmd,
+    env: config.env,
+    cwd: config.workingDir,
+    user: { uid: 0, gid: 0, additional_gids: [] },
+    capabilities: DEFAULT_CAPABILITIES,
+    no_new_privileges: false,
+    readonly_root: false,
+    mounts: [{ kind: 'image_volume', destination: '/data', read_only: false }],
+  })
+  const mounted = (kind: Container['mounts'][number]['kind'], destination: string, more = {}) => ({
+    mounts: [{ kind, destination, read_only: false, ...more }],
+  })
+  const textOf = (lines: readonly (readonly string[])[] = []) =>
+    lines.map((line) => line.join(' ')).join('\n')
+  const workloadOf = (...list: Partial<Container>[]) => ({
+    containers: list.map((changes) => ({ ...BUILT, ...changes })),
+    pod,
+    settings: [],
+  })
+  /** Each list of workloads is one release. */
+  const inputOf = (...releases: { containers: Container[] }[][]) => ({
+    holders: releases.map(
+      (workloads, id) =>
+        ({
+          id,
+          workloads,
+          images: workloads.flatMap(({ containers }) => containers.map((one) => one.image)),
+          reviews: { code: [], identity: [] },
+        }) as never,
+    ),
+    ahead: [],
+    attested,
+    unattested: new Set<string>(),
+    accepted: [],
+  })
+
+  test('a container that runs as it was built has none', () => {
+    expect(compareContainer(BUILT, pod, image).lines).toEqual([])
+  })
+
+  test.each<[string, Partial<Container>]>([
+    ['command ["other"]', { args: ['other'] }],
+    ['directory /srv', { cwd: '/srv/' }],
+    ['variable removed PATH', { env: config.env.slice(1) }],
+    ['variable PORT=81', { env: ['PORT=81'] }],
+    ['variable PORT=80', { open_env: ['PORT'] }],
+    ['variable URL=$(IP)', { boot_values: { IP: 'ip' } }],
+    ['host fills in $(IP)', { boot_values: { IP: 'ip' } }],
+    ['host sets NODE (any word)', { open_env: ['NODE'] }],
+    ['set to the commit SHA (40 digits)', { env: [`SHA=${commitOf(1)}`] }],
+    ['sealed A (the secret B)', { env: ['A=sealed.B'] }],
+    ['/data (read-only)', mounted('image_volume', '/data', { read_only: true })],
+    ['/undeclared', mounted('image_volume', '/undeclared')],
+    ['/etc/hosts (v)', mounted('scratch', '/etc/hosts', { volume: 'v' })],
+    ['/scratch', mounted('scratch', '/scratch')],
+    ['user 0:0,7', { user: { uid: 0, gid: 0, additional_gids: [7] } }],
+    ['capability CAP_OTHER', { capabilities: ['CAP_OTHER'] }],
+    ['restrictions no default capabilities', { capabilities: [] }],
+    [`restrictions no ${DEFAULT_CAPABILITIES[0]}`, { capabilities: DEFAULT_CAPABILITIES.slice(1) }],
+    [
+      'restrictions read-only root, no new privileges',
+      { readonly_root: true, no_new_privileges: true },
+    ],
+    ['host may run ["/check"]', { exec: [['/check']] }],
+    ['content a', { guarded: { lines: [['content', 'a']], hiddenFiles: [] } }],
+  ])('a changed container shows "%s"', (line, changes) => {
+    expect(textOf(compareContainer({ ...BUILT, ...changes }, pod, image).lines)).toContain(line)
+  })
+
+  test('the pod shows its settings, public values and secrets', () => {
+    const release = { publicEnv: { 'A=B': 'c', SHA: commitOf(1) }, encryptedEnv: 'ab' }
+    const workload = { ...workloadOf({}), settings: [['sysctl', 'a=1']] }
+    const [, section] = listDifferences(
+      { release, reviews: { identity: [] } } as never,
+      workload as never,
+      attested,
+    )
+    expect(section?.lines).toEqual([
+      ['sysctl', 'a=1'],
+      ['public value set to the commit', 'SHA (40 digits)'],
+      ['public value', '"A=B"=c'],
+      SECRETS_LINE,
+    ])
+  })
+
+  test.each([
+    ['eigenx.toml', 'test = true'],
+    ['eigenx.toml', 'later.app_id = "a"'],
+    ['eigenx.toml', 'app_id_later = "a"'],
+    ['eigenx.toml', '"chain.chain_id" = 1'],
+    ['eigenx.toml', 'later = "container_guard.containers."'],
+    ['aa.toml', 'app_id = "a"'],
+    ['cdh.toml', 'kbc.name = "other"'],
+    ['cdh.toml', 'not TOML'],
+  ])('%s shows the line %s', (name, line) => {
+    expect(listFileSettings({ [name]: line })).toEqual([[name, expect.stringContaining(line)]])
+  })
+
+  test('a contract is shown only if the pod has RPC providers', () => {
+    const count = (...rpcUrls: string[]) =>
+      listFileSettings({ 'eigenx.toml': 'operators.epoch_log = "a"' }, {
+        chain: { rpcUrls },
+      } as never).length
+    expect([count(), count('http://127.0.0.1:1')]).toEqual([0, 1])
+  })
+
+  test('a pin hides no other mount, and files beyond 512 KiB count as undisclosed', () => {
+    const files = ['a', 'b', 'c'].map((path) => ({ path, mode: 0, sha256: 'hash' }))
+    const table = new Map([
+      ['app', { variables: [], mounts: [{ destination: '/conf', group: 7, files }] }],
+    ])
+    const mounts = [
+      mounted('files', '/conf'),
+      mounted('files', '/host'),
+      mounted('scratch', '/conf'),
+    ].flatMap((one) => one.mounts)
+    const [result] = applyGuard(
+      [{ ...BUILT, mounts }],
+      table,
+      new Map([['hash', Buffer.alloc(256 * 1024)]]),
+    )
+    expect(result?.mounts).toEqual(mounts.slice(1))
+    expect(result?.guarded?.hiddenFiles).toEqual(['/conf/c'])
+    expect(result?.guarded?.lines[0]).toEqual(['pinned mount', '/conf (group 7)'])
+  })
+
+  test.each([
+    ['a removed container', workloadOf({}, { name: 'proxy' }), workloadOf({ cwd: '/srv' })],
+    ['another stage', workloadOf({ stage: 'init', cwd: '/srv' }), workloadOf({ cwd: '/srv' })],
+    ['two containers of one name', workloadOf({}, {}), workloadOf({}, { cwd: '/srv' })],
+  ])('a release with %s is shown in full', (_, before, after) => {
+    expect(textOf(reviewStrictly(inputOf([before], [after])).entries[0]?.lines)).toMatch(
+      /release 1 has these settings instead.*directory \/srv$/s,
+    )
+  })
+
+  test('an accepted workload does not accept another workload of its release', () => {
+    const [known, other] = [workloadOf({ cwd: '/srv' }), workloadOf({ cwd: '/opt' })]
+    const accepted = reviewStrictly(inputOf([known])).entries.map(({ hash }) => hash)
+    const input = { ...inputOf([known], [other, known]), accepted }
+    expect(reviewStrictly(input)).toMatchObject({
+      entries: [{ isAccepted: false }],
+      openSettings: new Set(input.holders.slice(1)),
+    })
+  })
+
+  test('one open release with an image without provenance leaves the images open', () => {
+    const input = inputOf([workloadOf({ cwd: '/srv' })], [workloadOf({}, { image: postgresOf(8) })])
+    expect(reviewStrictly({ ...input, unattested: new Set([postgresOf(8)]) }).hasOpenImages).toBe(
+      true,
+    )
+  })
+
+  test('by default, one accepted command does not accept that of another container', () => {
+    const input = inputOf([workloadOf({ args: ['a'] }, { args: ['b'] })])
+    const hashes = reviewKnownRisks(input).entries.map(({ hash }) => hash)
+    const open = (accepted: string[]) => reviewKnownRisks({ ...input, accepted }).openSettings.size
+    expect([open(hashes.slice(1)), open(hashes)]).toEqual([1, 0])
+  })
+
+  test('a wallet variable that the host now sets is shown', () => {
+    const before = workloadOf({
+      guarded: { lines: [['wallet in variable', 'SEED']], hiddenFiles: [] },
+    })
+    const { entries } = reviewKnownRisks(inputOf([before], [workloadOf({ open_env: ['SEED'] })]))
+    expect(entries.flatMap(({ lines }) => lines)).toContainEqual([
+      'wallet replaced in',
+      'app: SEED',
+    ])
+  })
 })

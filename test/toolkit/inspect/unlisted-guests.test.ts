@@ -34,6 +34,7 @@ const WITH_TDX = {
   ...azure({ 'azure.mrtds': [hex('2')] }),
   methods: ['az-snp-vtpm', 'az-tdx-vtpm'],
 }
+const RTMR_LIST = { ...policy(tdx()), settings: { 'tdx.rtmr1': [hex('1')] } }
 const ANY_BOOT = azure({ 'azure.require_secure_boot': false })
 
 test.each<[string, boolean, PublishedPolicy, (PublishedPolicy | undefined)[], object]>([
@@ -55,6 +56,33 @@ test.each<[string, boolean, PublishedPolicy, (PublishedPolicy | undefined)[], ob
     false,
     azure({}, { requireSecureBoot: false }),
     three(ANY_BOOT),
+    {},
+  ],
+  ['any paravisor', true, azure(), three(azure({ 'azure.id_key_digests': [] })), {}],
+  [
+    'a second paravisor',
+    true,
+    azure(),
+    three(azure({ 'azure.id_key_digests': [hex('1'), hex('2')] })),
+    {},
+  ],
+  ['an unhardened guest that the release admits', true, A, three(SOFT), {}],
+  [
+    'a guest that nobody trusts with initdata',
+    false,
+    A,
+    three(policy(guest('b', { enforcesInitdata: false }))),
+    {},
+  ],
+  ['an RTMR list that the operators have too', false, RTMR_LIST, three(RTMR_LIST), {}],
+  [
+    'a guest that only the operators trust with initdata, where self-asserted initdata is allowed',
+    true,
+    {
+      ...policy(guest('b', { enforcesInitdata: false })),
+      settings: { allow_self_asserted_initdata: true },
+    },
+    three(B),
     {},
   ],
   ['no pin', true, A, three(B), {}],
@@ -91,13 +119,7 @@ test.each<[string, boolean, PublishedPolicy, (PublishedPolicy | undefined)[], ob
     three(policy(tdx())),
     pins('d'),
   ],
-  [
-    'an RTMR list that only the file has',
-    true,
-    { ...policy(tdx()), settings: { 'tdx.rtmr1': [hex('1')] } },
-    three(policy(tdx())),
-    {},
-  ],
+  ['an RTMR list that only the file has', true, RTMR_LIST, three(policy(tdx())), {}],
   [
     'a method that the release excludes',
     false,
@@ -117,4 +139,9 @@ test('an earlier or pending release that admits an unlisted guest sets the exit 
   expect(historyRow(appOf([listed]), set, [0]).result).toBe('passed')
   expect(historyRow(appOf([unlisted, listed]), set, [0])).toMatchObject(unmet)
   expect(pendingRow(appOf([listed], { pending: unlisted }), set)).toMatchObject(unmet)
+})
+
+test('with silent operators, only a pin names an unlisted guest', () => {
+  const check = createGuestCheck(A, three(), 3, NOW)
+  expect([check(pins('ab')), check({})]).toMatchObject([{ isNamed: true }, { isNamed: false }])
 })
