@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { checkImage } from '../../../toolkit/image/check.ts'
 import { type InstallOptions, installHelper } from '../../../toolkit/image/install.ts'
 import { REQUIRED_PARAMETERS } from '../../../toolkit/image/podvm/launcher.ts'
+import { checkLauncherInputs, closeLauncherInputs } from '../../../toolkit/image/podvm/own-build.ts'
 import { Rootfs } from '../../../toolkit/image/rootfs.ts'
 import { readUnit } from '../../../toolkit/image/systemd.ts'
 import { runCli } from '../../kit/cli.ts'
@@ -36,6 +37,7 @@ const refused = async (cmdline = CMDLINE): Promise<string[]> =>
   (await checkImage(image, { cmdline })).findings.flatMap(({ code, path }) =>
     /^(?:HOST|PARAMETER)_/.test(code) ? path : [],
   )
+const openInputs = () => [...checkLauncherInputs(new Rootfs(image), true)].map(({ path }) => path)
 const dropIn = (unit: string, line: string): Files => ({
   [`${UNITS}/${unit}.d/z.conf`]: `[Service]\n${line}`,
 })
@@ -148,4 +150,46 @@ test('outside a cloud, user data may still come from a disk', async () => {
   const { values } = readUnit(new Rootfs(image), 'process-user-data.service')
   expect(values('Service.ExecStartPre')).toEqual([expect.stringContaining('cidata')])
   expect(await refused()).toEqual([])
+})
+
+test('the check finds each login service, each boot target and each folder of generators', () => {
+  const targets = {
+    dropbear: 'sockets',
+    'debug-shell': 'swap',
+    waagent: 'local-fs',
+    walinuxagent: 'default',
+    'amazon-ssm-agent': 'default',
+    'google-guest-agent': 'default',
+  }
+  const prefixes = { own: '/etc', local: '/usr/local/lib', unmerged: '/lib' }
+  for (const [name, target] of Object.entries(targets))
+    writeFiles(image, { ...service(name, ''), ...enable(`${name}.service`, target) })
+  for (const [name, prefix] of Object.entries(prefixes))
+    writeFiles(image, { [`${prefix}/systemd/system-generators/${name}`]: '#!' })
+  expect(openInputs()).toEqual(
+    expect.arrayContaining([
+      ...Object.keys(targets).map((name) => `${name}.service`),
+      ...Object.keys(prefixes),
+    ]),
+  )
+})
+
+test.each<[string, Files]>([
+  ['/etc/fstab', { '/etc/fstab': '/dev/sdb / swap' }],
+  ['/etc/fstab', { '/etc/fstab': 'tmpfs /tmp tmpfs\nLABEL=a#b /var ext4\n' }],
+  ['process-user-data.service', dropIn('process-user-data.service', 'ExecStartPre=/bin/true')],
+  ['/usr/lib/sysctl.d/55-magic-sysrq.conf', { '/etc/sysctl.d/99.conf.off': 'kernel.sysrq=0' }],
+  [
+    'kata-agent.service',
+    dropIn('kata-agent.service', 'DevicePolicy=closed\nDeviceAllow=char-* rwm'),
+  ],
+])('a setting that only looks safe does not hide %s', (path, files) => {
+  writeFiles(image, files)
+  expect(openInputs()).toContain(path)
+})
+
+test('add-helper does not overwrite a generator of the builder', () => {
+  writeFiles(image, { '/etc/systemd/system-generators/own': '#!' })
+  closeLauncherInputs(new Rootfs(image))
+  expect(openInputs()).toContain('own')
 })

@@ -4,6 +4,7 @@ import { beforeAll, expect, test } from 'vitest'
 import { parseAllDocuments, stringify } from 'yaml'
 import { INITDATA_ANNOTATION } from '../../../policy/initdata/parse.ts'
 import { type DriftOptions, findDrift } from '../../../toolkit/release/drift/check.ts'
+import { listSecrets } from '../../../toolkit/release/drift/secrets.ts'
 import { checkout, type Files, readerOf } from './kit.ts'
 
 type Json = ReturnType<typeof JSON.parse>
@@ -186,6 +187,29 @@ test('a list is searched for the workload’s pods, and its ConfigMaps take prec
   expect(await list(foreign, foreign)).toEqual(['refuse live'])
 })
 
+test('a list’s renamed pod is found by its initdata, and its outdated workload by its name', async () => {
+  const { template } = patch('metadata/labels', {})
+  const [app] = template.spec.containers
+  app.env.push({ name: 'OTHER_SERVICE_HOST', value: '10.0.0.1' })
+  template.spec.volumes = [{ name: 'other', emptyDir: { medium: 'Memory' } }]
+  app.volumeMounts[0].name = 'other'
+  const outdated = patch('metadata/annotations', undefined).objects[1]
+  expect(await checkLive(yamlOf(podOf(template, 'renamed'), outdated))).toEqual([
+    'refuse Pod/renamed#app.env.OTHER_SERVICE_HOST',
+    'refuse Pod/renamed#app.volumeMounts.other',
+    'refuse Pod/renamed#app.volumeMounts.map',
+    `refuse Deployment/web#metadata.annotations.${INITDATA_ANNOTATION}`,
+  ])
+})
+
+test('a pod.yaml without a pod fails, and so does a missing one if a manifest is named', async () => {
+  expect(await check({ 'release/pod.yaml': '' })).toEqual(['refuse release/pod.yaml'])
+  const { 'release/pod.yaml': live = '', ...rest } = files
+  await expect(
+    findDrift(readerOf({ ...rest, live }), 'release', { manifest: 'live' }),
+  ).rejects.toThrow('pod.yaml')
+})
+
 test('empty or malformed output of kubectl fails, and UTF-16 with CRLF is read', async () => {
   expect(await checkLive('')).toEqual(['refuse live'])
   await expect(checkLive('a: [')).rejects.toThrow('cannot read live: It is not well-formed YAML')
@@ -247,6 +271,11 @@ test.each([
   expect(await check(changed, { refuseSecrets: true })).toEqual(
     names.map((name) => `refuse ${name}`),
   )
+})
+
+test('a list’s Secret with only a misspelled field is found', () => {
+  const items = [{ kind: 'Secret', metadata: { name: 'db' }, stringdata: { a: 'sample-password' } }]
+  expect(listSecrets({ kind: 'List', items }, true)).toEqual(['Secret/db'])
 })
 
 test('a prepared manifest does not begin with a brace, which kubectl 1.32 reads as JSON', () => {

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import { PLATFORMS, type Platform } from '../../../sdk/wire/platforms.ts'
+import { whyPodIsRefused } from '../../../toolkit/release/publish/guest-refusals.ts'
 import { assessPinnedGuests } from '../../../toolkit/release/publish/served-guests.ts'
 
 type Settings = PublishedPolicy['settings']
@@ -32,6 +33,7 @@ test.each<[Platform, string, Settings[], object]>([
   ['snp', 'processor', [GENOA], floor('Milan')],
   ['snp', 'processor', [GENOA, { products: ['Turin'] }], {}],
   [GCP, 'signing key', [{ signers: ['VLEK'] }], {}],
+  [AZURE, 'signing key', [{ signers: ['VLEK'] }], {}],
   [GCP, 'machine', [{}], machines('my-project')],
   ['snp', 'machine', [{}], machines('123456789012')],
   ['snp', 'machine', [{ chip_ids: ['a'.repeat(128)] }], machines('b'.repeat(128))],
@@ -60,3 +62,43 @@ test.each<[Platform, Settings[], object]>([
     expect(assess(platform, operators, env).isConfirmed).toBe(true)
   },
 )
+
+test.each<[Settings, Record<string, string>, RegExp]>([
+  [{}, {}, /^$/],
+  [{ self_asserted_needs_opt_in: true }, { EIGENX_TEE_MIN_BINDING: 'report_data' }, /^$/],
+  [{ self_asserted_needs_opt_in: true }, {}, /enforces_initdata/],
+  [{}, { EIGENX_TEE_MIN_BINDING: 'launch' }, /enforces_initdata/],
+  [{}, { EIGENX_TEE_REFUSE_MARKS: 'unvouched-image' }, /enforces_initdata/],
+  [{}, { EIGENX_TEE_REFUSE_MARKS: 'self-asserted-initdata' }, /enforces_initdata/],
+  [{ accept_report_data_v1: false }, {}, /report_data = "v1"/],
+])(
+  'with the settings %j and the pins %j, the refusal of an unvouched guest matches %s',
+  (settings, publicEnv, reason) => {
+    const method = 'eigenx-snp'
+    const guest = {
+      platform: 'snp',
+      method,
+      registers: {},
+      ...FLAGS,
+      enforcesInitdata: false,
+    } as const
+    const policy = {
+      methods: [method],
+      guests: [guest],
+      settings: { allow_self_asserted_initdata: true, ...settings },
+    }
+    expect(
+      whyPodIsRefused(policy, guest, {
+        publicEnv,
+        pod: { method, reportData: 'v1' },
+        nowSeconds: 0,
+      }) ?? '',
+    ).toMatch(reason)
+  },
+)
+
+test('a release that allows only owner signatures gets a warning and no confirmation', () => {
+  expect(assess('snp', [{}], { EIGENX_TEE_METHODS: 'ecdsa' })).toEqual({
+    warnings: [expect.stringContaining('no pod gets a key')],
+  })
+})
