@@ -4,6 +4,9 @@ import type { PinnedMount } from './guard-table.ts'
 /** Longer paths cannot be mounted (PATH_MAX). */
 export const MAX_PATH = 4096
 
+/** Credentials of the pod in its cluster, not code. */
+export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
+
 /**
  * The components of a path, with `.` and `..` resolved. Nearly every image links /var/run to /run.
  */
@@ -20,12 +23,15 @@ export function resolveSteps(path: string): string[] {
 /** With a slash at both ends, so that a folder's path is a prefix of the paths inside it. */
 export const resolvePath = (path: string): string => ['', ...resolveSteps(path), ''].join('/')
 
+/** Much faster than `startsWith` for long prefixes. */
+const begins = (text: string, prefix: string): boolean => text.slice(0, prefix.length) === prefix
+
 /** Whether a path is one of `places`, or is inside one. */
 export function isWithin(places: readonly string[]): (path: string) => boolean {
   const prefixes = [...new Set(places.map(resolvePath))]
   return (path) => {
     const resolved = resolvePath(path)
-    return prefixes.some((prefix) => resolved.startsWith(prefix))
+    return prefixes.some((prefix) => begins(resolved, prefix))
   }
 }
 
@@ -34,7 +40,7 @@ export function isBelow(folders: readonly string[]): (path: string) => boolean {
   const prefixes = [...new Set(folders.map(resolvePath))]
   return (path) => {
     const resolved = resolvePath(path)
-    return prefixes.some((prefix) => resolved !== prefix && resolved.startsWith(prefix))
+    return prefixes.some((prefix) => resolved !== prefix && begins(resolved, prefix))
   }
 }
 
@@ -82,6 +88,7 @@ const KERNEL_MOUNTS: readonly string[] = [
 /**
  * The `paths` that lie in another mount whose path is spelled differently, such as `/run/app/conf` in
  * `/var/run/app`. The rules compare paths as text, so the host could mount the outer volume last.
+ * The rules never protect the service account's path, however the outer path is spelled.
  * @param mounts - The destinations of all of the container's mounts.
  */
 export function findMisnested(
@@ -92,7 +99,9 @@ export function findMisnested(
   return paths.flatMap((inner) => {
     const [written, resolved] = [`${inner}/`, resolvePath(inner)]
     const outer = outers.find(
-      ({ path, prefix }) => resolved.startsWith(prefix) && !written.startsWith(`${path}/`),
+      ({ path, prefix }) =>
+        begins(resolved, prefix) &&
+        (!begins(written, `${path}/`) || (inner === SERVICE_ACCOUNT && path !== inner)),
     )
     return outer === undefined ? [] : { inner, outer: outer.path }
   })

@@ -5,8 +5,7 @@
  */
 
 import { finding, quote } from '../findings.ts'
-import { isWithin, POD_FILES, resolveSteps } from '../mount-path.ts'
-import { SERVICE_ACCOUNT } from '../read/eigenx-data.ts'
+import { isWithin, POD_FILES, resolveSteps, SERVICE_ACCOUNT } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { PreparedContainer } from './container.ts'
 import type { PolicyMount } from './volumes.ts'

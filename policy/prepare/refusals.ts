@@ -346,7 +346,7 @@ const REFUSALS = {
   'pinned-misnested': (inner: string, outer: string) =>
     text(
       `The host could mount ${outer} over the pinned ${inner}.`,
-      'Spell the common part of both paths in the same way.',
+      'Spell the common part of both paths in the same way, and pin no files at the service account’s path.',
     ),
   'pinned-file-size': (key: string, most: number) =>
     text(

@@ -12,7 +12,13 @@
 
 import { createHash } from 'node:crypto'
 import { finding, quote } from '../findings.ts'
-import { findCovered, findMisnested, findReplaceable, isBelow } from '../mount-path.ts'
+import {
+  findCovered,
+  findMisnested,
+  findReplaceable,
+  isBelow,
+  SERVICE_ACCOUNT,
+} from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { ImageConfig } from './container.ts'
 import type { PinMount } from './pinned-files.ts'
@@ -21,7 +27,6 @@ import { allContainers, mapContainers, type Pod, type PodContainer } from './pod
 import type { Refuse } from './refusals.ts'
 import { asRecord, isSealed, type Resources } from './resources.ts'
 
-export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 const FILE_VOLUMES = ['configMap', 'secret', 'projected', 'downwardAPI']
 /** The runtime names a copy after its last path segment, and the rules admit these names. */
 const COPY_NAME = /^[A-Za-z0-9._-]+$/
@@ -306,10 +311,13 @@ function checkNesting(
   const byPath = new Map(container.volumeMounts?.map((mount) => [mount.mountPath, mount]))
   const destinations = mounts.map(({ destination }) => destination)
   const path = `${container.name}.volumeMounts`
-  return findMisnested([...byPath.keys()], destinations).map(({ inner, outer }) => {
+  return findMisnested([...byPath.keys()], destinations).flatMap(({ inner, outer }) => {
     const mount = byPath.get(inner)
     if (mount && pin?.(mount)) refuse('pinned-misnested', path, quote(inner), quote(outer))
-    return finding('MOUNT_SPELLING', path, quote(inner), quote(outer))
+    // The host may omit the token in any case.
+    return inner === SERVICE_ACCOUNT
+      ? []
+      : finding('MOUNT_SPELLING', path, quote(inner), quote(outer))
   })
 }
 

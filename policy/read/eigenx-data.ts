@@ -18,7 +18,7 @@
 import { createFindings, type FindingSink, finding, quote, quoteList } from '../findings.ts'
 import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
-import { isBelow, MAX_PATH, resolvePath } from '../mount-path.ts'
+import { isBelow, MAX_PATH, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
 import {
   DATA_PATH,
@@ -250,9 +250,6 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
 
 /** A DNS label: the rules compare it with the last part of the storage's path. */
 const VOLUME_NAME = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
-
-/** Credentials of the pod in its cluster, not code. */
-export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 export function hostFiles(path: string, destination: string): Finding {
   const found = finding('HOST_FILES', path, quote(destination))

@@ -1,7 +1,9 @@
 /** The rules order nested mounts by the text of their paths, so `prepare` checks the spelling. */
+
 import { describe, expect, it } from 'vitest'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { analyseFiles } from '../../../policy/judge/judge.ts'
+import { SERVICE_ACCOUNT } from '../../../policy/mount-path.ts'
 import { container, podYaml, prepare } from './kit.ts'
 
 function release(outer: string, inner: string, guardedStart = true) {
@@ -49,4 +51,9 @@ describe.each([
     const edited = JSON.parse(JSON.stringify(data).replaceAll('/elsewhere', inner))
     expect(codesOf(analyseFiles(edited))).toContain('GUARD_NOT_ENFORCED')
   })
+})
+
+it('prepare refuses pinned files at the service account’s path inside another volume', () => {
+  expect(() => release('/var/run/secrets', SERVICE_ACCOUNT)).toThrow('over the pinned')
+  expect(codesOf(release('/work', SERVICE_ACCOUNT))).toContain('GUARDED_START')
 })

@@ -3,15 +3,17 @@
  * No message quotes a variable's value or an argument, which may be secret. Pure.
  * @module
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import { quote } from '../../../policy/findings.ts'
+import { SERVICE_ACCOUNT } from '../../../policy/mount-path.ts'
 import { type ImageConfig, makeContainer } from '../../../policy/prepare/container.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
 import type { Pod, PodContainer } from '../../../policy/prepare/pod-spec.ts'
 import type { Refuse } from '../../../policy/prepare/refusals.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { isServiceLink } from '../../../policy/prepare/service-links.ts'
-import { isFiles, isInMemory, isScratch, SERVICE_ACCOUNT } from '../../../policy/prepare/volumes.ts'
+import { isFiles, isInMemory, isScratch } from '../../../policy/prepare/volumes.ts'
 import { VOLUME_DEVICE_PATH } from '../../../policy/volume-device.ts'
 import type { Container } from '../../assessment/policy-data.ts'
 import { listFields } from '../folder/baseline.ts'
