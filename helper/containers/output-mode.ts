@@ -6,8 +6,7 @@ import type { Initdata } from '../../policy/types.ts'
 import { ContainerGuardSchema } from '../config/container-guard.ts'
 
 export type OutputMode =
-  | { kind: 'plain' | 'discard' }
-  | { kind: 'encrypt'; recipients: readonly string[] }
+  { kind: 'plain' | 'discard' } | { kind: 'encrypt'; recipients: readonly string[] }
 
 /** As in our rule sets and in genpolicy's. */
 const DENIED_BY_DEFAULT = /^default ReadStreamRequest ?:?= ?false\b/m

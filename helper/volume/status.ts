@@ -28,8 +28,7 @@ export type VolumeRefusal = { code: keyof typeof VOLUME_REMEDIES; message: strin
 
 /** A refusal stands until a disk opens: the runtime unplugs a disk whose container did not start. */
 export type VolumeStatus =
-  | { state: 'waiting' | 'open' | 'closing' }
-  | ({ state: 'refused'; hint: string } & VolumeRefusal)
+  { state: 'waiting' | 'open' | 'closing' } | ({ state: 'refused'; hint: string } & VolumeRefusal)
 
 export function readVolumeStatus(path = STATUS_FILE): VolumeStatus {
   try {

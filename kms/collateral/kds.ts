@@ -28,8 +28,7 @@ const MAX_OUTCOMES = 1024
 export type KdsRequest = { id: VcekId; report: Uint8Array; caller: string }
 
 export type KdsOutcome =
-  | { kind: 'fetched'; vcek: Vcek }
-  | { kind: 'unknown' | 'unavailable' | 'shed'; reason: string }
+  { kind: 'fetched'; vcek: Vcek } | { kind: 'unknown' | 'unavailable' | 'shed'; reason: string }
 
 export type KdsDeps = {
   settings: () => Pick<KmsConfig['collateral'], 'amdUrl' | 'timeoutMs'>

@@ -110,8 +110,7 @@ export type StorageKeyAnswer = { name?: string; key: string; origin: KeyOrigin }
 
 /** With a name in the request `value`, without one `names`. */
 export type SecretAnswer =
-  | { name: string; value: string; sealed: boolean }
-  | { names: readonly string[] }
+  { name: string; value: string; sealed: boolean } | { names: readonly string[] }
 
 export type InfoAnswer = {
   version: string

@@ -22,13 +22,7 @@ export const MAKE_KEYS: readonly string[][] = [
 ]
 
 type Daemon =
-  | 'etcd'
-  | 'containerd'
-  | 'apiserver'
-  | 'controllers'
-  | 'scheduler'
-  | 'kubelet'
-  | 'proxy'
+  'etcd' | 'containerd' | 'apiserver' | 'controllers' | 'scheduler' | 'kubelet' | 'proxy'
 
 export const DAEMONS: Readonly<Record<Daemon, string[]>> = {
   etcd: words(`etcd --data-dir /run/etcd --listen-client-urls http://127.0.0.1:2379

@@ -9,12 +9,7 @@ import { TOKEN_ISSUERS } from '../../certs/tokens/verify.ts'
 import { createKeyPair } from '../../sdk/node/key-pair.ts'
 
 export type Json =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly Json[]
-  | { readonly [key: string]: Json | undefined }
+  string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json | undefined }
 export type JsonObject = { readonly [key: string]: Json | undefined }
 
 export const PROJECT = 'eigen-pods'

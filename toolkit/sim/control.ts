@@ -22,13 +22,7 @@ const MAX_RESPONSE_BYTES = 1024 * 1024
 const TIMEOUT_MS = 3_600_000
 
 export type SimCommand =
-  | 'upgrade'
-  | 'apply'
-  | 'restart-pod'
-  | 'kill-operator'
-  | 'start-operator'
-  | 'fund'
-  | 'read-data'
+  'upgrade' | 'apply' | 'restart-pod' | 'kill-operator' | 'start-operator' | 'fund' | 'read-data'
 
 /** Each takes one argument, possibly empty, and returns a message for the user. */
 export type SimCommands = Readonly<Record<SimCommand, (argument: string) => Promise<string[]>>>

@@ -23,9 +23,7 @@ export type Tamper = (
 
 /** Where a node can crash. */
 export type Moment =
-  | { at: 'commit'; when: 'before' | 'after' }
-  | { at: 'push'; message: Uint8Array }
-  | { at: 'post' }
+  { at: 'commit'; when: 'before' | 'after' } | { at: 'push'; message: Uint8Array } | { at: 'post' }
 
 export type SimNode = {
   identity: Identity
