@@ -240,6 +240,16 @@ export const HOST_CAN: Readonly<Record<string, readonly Choice[]>> = {
       reason: 'A service account can turn its token off, and engines differ in the others.',
     },
   ],
+  'cover a mount with an outer volume whose path is spelled differently, such as `/run/app/a` with `/var/run/app`. `release prepare` warns of such paths, and refuses them for pinned files, but knows no symbolic link of the image other than `/var/run`':
+    [
+      {
+        of: CREATE,
+        field: 'OCI.Mounts',
+        change: /^reordered$/,
+        reason:
+          'The rules compare paths as text. In that sense no later mount covers a required one.',
+      },
+    ],
   'give a container a `/dev/shm` of its own': [
     {
       of: CREATE,
@@ -317,9 +327,9 @@ export const WITHOUT_EFFECT: readonly Choice[] = [
   },
   {
     of: PROCESS,
-    field: '*rocess.Env|OCI.Mounts',
+    field: '*rocess.Env',
     change: /^reordered$/,
-    reason: 'Each name counts once, and no required mount is covered by a later one.',
+    reason: 'Each name counts once.',
   },
   {
     of: [...APP, ...EXEC],
