@@ -99,12 +99,16 @@ export function createChain(
   const at = (index: number): Block => blocks[Math.max(1, index)] as Block
   const tip = (): Block => at(blocks.length - 1)
   const ref = ({ number, hash, timestamp }: Block): BlockRef => ({ number, hash, timestamp })
-  const setAt = (block: Block): OperatorSet => ({
-    avs: DOMAIN.avs,
-    operatorSetId: DOMAIN.operatorSetId,
-    operators: chain.membersAt(block.number),
-    block: ref(block),
-  })
+  let isSetRead = false
+  const setAt = (block: Block): OperatorSet => {
+    isSetRead = true
+    return {
+      avs: DOMAIN.avs,
+      operatorSetId: DOMAIN.operatorSetId,
+      operators: chain.membersAt(block.number),
+      block: ref(block),
+    }
+  }
   const place = (block: Block): Place => ({
     block: ref(block),
     logIndex: block.entries.length + block.complaints.length,
@@ -185,8 +189,8 @@ export function createChain(
       return sets.at(-1)?.members ?? []
     },
     set members(next) {
-      // A change before the first new block applies to the initial set.
-      const from = blocks.length === 2 ? 0n : tip().number + 1n
+      // A test may choose the initial set until a node has read it: a final block never changes.
+      const from = blocks.length === 2 && !isSetRead ? 0n : tip().number + 1n
       sets.push({ from, members: next })
     },
     membersAt: (block) => sets.findLast(({ from }) => from <= block)?.members ?? [],

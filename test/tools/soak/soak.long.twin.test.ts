@@ -48,6 +48,13 @@ describe('a soak', () => {
     expect(reports.some(({ events }) => events.has('checkpoint adopted'))).toBe(true)
   })
 
+  it('a change of members in the first second leaves the set of the first block unchanged', async () => {
+    const world = createWorld({ seed: 1, n: 4 })
+    const { block, operators } = await world.chain.membership.current()
+    world.chain.members = world.chain.members.slice(1)
+    expect((await world.chain.membership.at(block))?.operators).toEqual(operators)
+  })
+
   it('disk and memory use stay bounded over a soak run', () => {
     // Between epochs every slot of a life holds them to what is named and needed; while one is made
     // they may hold more.
