@@ -1,4 +1,5 @@
 /** Compares the paths at which a container mounts volumes. @module */
+import { posix } from 'node:path'
 import type { PinnedMount } from './guard-table.ts'
 
 /** Longer paths cannot be mounted (PATH_MAX). */
@@ -26,12 +27,16 @@ export const resolvePath = (path: string): string => ['', ...resolveSteps(path),
 /** Much faster than `startsWith` for long prefixes. */
 const begins = (text: string, prefix: string): boolean => text.slice(0, prefix.length) === prefix
 
+/** A mount at /var hides the image's link, and so contains the paths that begin with /var/run. */
+const hidesLink = (prefix: string, path: string): boolean =>
+  prefix === '/var/' && begins(posix.normalize(`${path.slice(0, MAX_PATH)}/`), '/var/run/')
+
 /** Whether a path is one of `places`, or is inside one. */
 export function isWithin(places: readonly string[]): (path: string) => boolean {
   const prefixes = [...new Set(places.map(resolvePath))]
   return (path) => {
     const resolved = resolvePath(path)
-    return prefixes.some((prefix) => begins(resolved, prefix))
+    return prefixes.some((prefix) => begins(resolved, prefix) || hidesLink(prefix, path))
   }
 }
 
@@ -40,7 +45,9 @@ export function isBelow(folders: readonly string[]): (path: string) => boolean {
   const prefixes = [...new Set(folders.map(resolvePath))]
   return (path) => {
     const resolved = resolvePath(path)
-    return prefixes.some((prefix) => resolved !== prefix && begins(resolved, prefix))
+    return prefixes.some(
+      (prefix) => (resolved !== prefix && begins(resolved, prefix)) || hidesLink(prefix, path),
+    )
   }
 }
 
@@ -98,9 +105,10 @@ export function findMisnested(
   const outers = [...mounts, ...KERNEL_MOUNTS].map((path) => ({ path, prefix: resolvePath(path) }))
   return paths.flatMap((inner) => {
     const [written, resolved] = [`${inner}/`, resolvePath(inner)]
+    const isInVar = hidesLink('/var/', inner)
     const outer = outers.find(
       ({ path, prefix }) =>
-        begins(resolved, prefix) &&
+        (begins(resolved, prefix) || (prefix === '/var/' && isInVar)) &&
         (!begins(written, `${path}/`) || (inner === SERVICE_ACCOUNT && path !== inner)),
     )
     return outer === undefined ? [] : { inner, outer: outer.path }

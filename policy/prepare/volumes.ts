@@ -301,7 +301,10 @@ function makeMounts(
   return mounts
 }
 
-/** Refuses a pinned mount that the host could cover with another volume, and warns of other such mounts. */
+/**
+ * Refuses an image's VOLUME in a folder of the host, and a pinned mount that the host could cover with
+ * another volume. Warns of other mounts that the host could cover.
+ */
 function checkNesting(
   container: PodContainer,
   mounts: readonly PolicyMount[],
@@ -311,6 +314,15 @@ function checkNesting(
   const byPath = new Map(container.volumeMounts?.map((mount) => [mount.mountPath, mount]))
   const destinations = mounts.map(({ destination }) => destination)
   const path = `${container.name}.volumeMounts`
+  const isInHostFolder = isBelow(
+    mounts.flatMap(({ kind, destination }) => {
+      const mount = byPath.get(destination)
+      return kind === 'files' && !(mount && pin?.(mount)) ? destination : []
+    }),
+  )
+  for (const { kind, destination } of mounts)
+    if (kind === 'image_volume' && isInHostFolder(destination))
+      refuse('image-volume', path, destination)
   return findMisnested([...byPath.keys()], destinations).flatMap(({ inner, outer }) => {
     const mount = byPath.get(inner)
     if (mount && pin?.(mount)) refuse('pinned-misnested', path, quote(inner), quote(outer))
