@@ -1,5 +1,4 @@
 /** Compares the paths at which a container mounts volumes. @module */
-import { posix } from 'node:path'
 import type { PinnedMount } from './guard-table.ts'
 
 /** Longer paths cannot be mounted (PATH_MAX). */
@@ -10,12 +9,13 @@ export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 
 /**
  * The components of a path, with `.` and `..` resolved. Nearly every image links /var/run to /run.
+ * @param hasLink - Whether that link applies.
  */
-export function resolveSteps(path: string): string[] {
+export function resolveSteps(path: string, hasLink = true): string[] {
   const steps: string[] = []
   for (const step of path.slice(0, MAX_PATH).split('/')) {
     if (step === '..') steps.pop()
-    else if (step === 'run' && steps.length === 1 && steps[0] === 'var') steps[0] = step
+    else if (hasLink && step === 'run' && steps.length === 1 && steps[0] === 'var') steps[0] = step
     else if (step !== '' && step !== '.') steps.push(step)
   }
   return steps
@@ -28,8 +28,11 @@ export const resolvePath = (path: string): string => ['', ...resolveSteps(path),
 const begins = (text: string, prefix: string): boolean => text.slice(0, prefix.length) === prefix
 
 /** A mount at /var hides the image's link, and so contains the paths that begin with /var/run. */
-const hidesLink = (prefix: string, path: string): boolean =>
-  prefix === '/var/' && begins(posix.normalize(`${path.slice(0, MAX_PATH)}/`), '/var/run/')
+function hidesLink(prefix: string, path: string): boolean {
+  if (prefix !== '/var/') return false
+  const steps = resolveSteps(path, false)
+  return steps[0] === 'var' && steps.length > 1
+}
 
 /** Whether a path is one of `places`, or is inside one. */
 export function isWithin(places: readonly string[]): (path: string) => boolean {

@@ -7,7 +7,7 @@
 
 import { posix } from 'node:path'
 import { finding, quote } from '../findings.ts'
-import { isBelow, resolvePath } from '../mount-path.ts'
+import { isBelow, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import { CDI_VARIABLE, VOLUME_DEVICE_PATH, volumeCdiDevice } from '../volume-device.ts'
 import { type ClaimPlan, listClaims, planClaim } from './claims.ts'
@@ -167,8 +167,10 @@ export function markPlaceholders(
   const at = `${container}.volumeMounts.${volume.name}`
   for (const { destination, kind } of mounts) {
     const isRepeated = mounts.filter((one) => normalize(one.destination) === destination).length > 1
-    // Resolved first, so that a claim at /var stays possible beside the token.
-    const isCovered = isInside(resolvePath(destination))
+    // The token's path is resolved first, so that a claim at /var stays possible beside it.
+    const isCovered = isInside(
+      destination === SERVICE_ACCOUNT ? resolvePath(destination) : destination,
+    )
     if (!isCovered && !(paths.includes(destination) && isRepeated)) continue
     refuse(kind === 'image_volume' ? 'claim-covers-image' : 'claim-covers', at, quote(destination))
   }

@@ -323,6 +323,12 @@ function checkNesting(
   for (const { kind, destination } of mounts)
     if (kind === 'image_volume' && isInHostFolder(destination))
       refuse('image-volume', path, destination)
+  const ofImage = mounts.flatMap((one) => (one.kind === 'image_volume' ? one.destination : []))
+  for (const pinned of [...byPath.values()].flatMap((mount) => pin?.(mount) ?? [])) {
+    const isHidden = isBelow(ofImage.filter(isBelow([pinned.destination])))
+    const files = pinned.files.map((file) => `${pinned.destination}/${file.path}`)
+    for (const file of files.filter(isHidden)) refuse('pinned-file-covered', path, quote(file))
+  }
   return findMisnested([...byPath.keys()], destinations).flatMap(({ inner, outer }) => {
     const mount = byPath.get(inner)
     if (mount && pin?.(mount)) refuse('pinned-misnested', path, quote(inner), quote(outer))
