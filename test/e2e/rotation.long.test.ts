@@ -1,5 +1,5 @@
 /** Follows the incident-response page through a key rotation, with real operators and pods. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -19,8 +19,10 @@ const section = page.split(/^## /m).find((part) => part.startsWith('An app key')
 const commands = [...section.matchAll(/^ +eigenx-tee (.+)$/gm)].map(([, line = '']) => line)
 
 const folder = mkdtempSync(join(tmpdir(), 'eigenx-rotation-'))
+const keyFile = join(folder, 'key.hex')
 let devnet: Devnet
 beforeAll(async () => {
+  writeFileSync(keyFile, devKey(2), { mode: 0o600 })
   devnet = await startDevnet({ operators: 2, ownContracts: true, bootstrap: true })
   vi.stubEnv('ECLOUD_PRIVATE_KEY', devKey(2))
   vi.stubEnv('EIGENX_RPC_URLS', devnet.contracts.rpcUrl)
@@ -41,7 +43,7 @@ async function readLedger(client: Client): Promise<string> {
 
 async function follow(app: Checkout, lines: readonly string[]): Promise<void> {
   for (const line of lines) {
-    const { code, said } = await app.run(line)
+    const { code, said } = await app.run(line.replace('key.hex', keyFile))
     expect(code, `${line}: ${said}`).toBe(0)
   }
 }

@@ -17,7 +17,7 @@ import { certify, namesakeOf, serverUnder } from '../../kit/extra-roots.ts'
 const PROGRAM = `
 import { get } from 'node:https'
 import { isMainThread, Worker } from 'node:worker_threads'
-import { requestBytes } from './sdk/client/node-http.ts'
+import { requestBytes } from './sdk/http/node-http.ts'
 const urls = process.env.URLS.split(' ')
 const reached = (ask) => Promise.all(urls.map((url) => ask(url).then(() => true, () => false)))
 if (isMainThread && process.env.IN_WORKER) new Worker(new URL(import.meta.url))
