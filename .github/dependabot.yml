@@ -12,7 +12,7 @@ updates:
       development:
         dependency-type: development
   - package-ecosystem: docker
-    directories: [/kms/deploy, /helper/deploy]
+    directories: [/kms/deploy, /helper/deploy, /docs/examples/https-sidecar]
     schedule:
       interval: weekly
   - package-ecosystem: github-actions

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { ROOT, readPackage } from '../scripts/contents.ts'
 import { sbomOf } from '../scripts/sbom.ts'
+import { runtimeWarning } from '../sdk/node/runtime.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'eigenx-tee-samples-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -51,12 +52,21 @@ test('the SBOM has each package once, and says which product contains it', () =>
   ])
 })
 
-test('both Dockerfiles start from the same image, pinned by digest', () => {
-  const images = ['helper', 'kms'].flatMap((part) => {
-    const dockerfile = readFileSync(join(ROOT, part, 'deploy/Dockerfile'), 'utf8')
+const baseImages = ['helper/deploy', 'kms/deploy', 'docs/examples/https-sidecar'].flatMap(
+  (part) => {
+    const dockerfile = readFileSync(join(ROOT, part, 'Dockerfile'), 'utf8')
     const stages: string[] = dockerfile.match(/(?<=^FROM .* AS )\w+/gm) ?? []
     const bases: string[] = dockerfile.match(/(?<=^FROM )\S+/gm) ?? []
     return bases.filter((name) => !stages.includes(name))
-  })
-  expect(images).toEqual([expect.stringMatching(/@sha256:[0-9a-f]{64}$/), images[0]])
+  },
+)
+
+test('all Dockerfiles start from the same image, pinned by digest', () => {
+  const [first] = baseImages
+  expect(baseImages).toEqual([expect.stringMatching(/@sha256:[0-9a-f]{64}$/), first, first])
+})
+
+test('the base image has a Node.js version that kms serve does not warn of', () => {
+  const [, version = 'unknown'] = /^node:([\d.]+)-/.exec(baseImages[0] ?? '') ?? []
+  expect(runtimeWarning(version)).toBeUndefined()
 })

@@ -1,7 +1,7 @@
 # An operator of the KMS. From a checkout:
 #   docker build -t registry.example.com/eigenx-tee -f kms/deploy/Dockerfile .
 # `--target manager` builds the delegation manager instead, and `--target cli` the full command line.
-FROM node:26.13.0-slim@sha256:5adad64f9a1fca2d51972caa65983634c8a774eb300d72b20f7f2a0f60368072 AS base
+FROM node:26.13.1-slim@sha256:abe7e5a82b61a8ef67b315b85497c9e65173387ccf2f4a029248184b8e020be5 AS base
 
 FROM base AS build
 WORKDIR /src
