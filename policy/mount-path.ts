@@ -55,6 +55,31 @@ export function isBelow(folders: readonly string[]): (path: string) => boolean {
 }
 
 /**
+ * The `paths` in which `..` may follow a symbolic link, so that their text does not say where they
+ * lead. The link may be /var/run, or one that the host creates in one of its `folders`:
+ * `/config/x/../../app` is `/config/app` if `x` links to `a/b`. A path that is too long to be
+ * resolved is ambiguous too.
+ */
+export function findAmbiguous(paths: readonly string[], folders: readonly string[]): string[] {
+  // Comparing only the last two steps of each folder keeps the time linear.
+  const tails = folders.map((folder) => resolveSteps(folder).slice(-2))
+  const names = new Set(tails.map((tail) => tail.at(-1)))
+  const ends = new Set(tails.map((tail) => tail.join('/')))
+  return paths.filter((path) => {
+    if (path.length > MAX_PATH) return true
+    const steps = path.split('/').filter((step) => step !== '' && step !== '.')
+    const passed = steps.slice(0, steps.lastIndexOf('..') + 1)
+    // After the first `..`, the text no longer gives a step's parent, so the name alone counts.
+    const first = passed.indexOf('..')
+    const isFolder = (step: string, at: number): boolean =>
+      at > first ? names.has(step) : ends.has(at === 0 ? step : `${passed[at - 1]}/${step}`)
+    const entersFolder = passed.some((step, at) => isFolder(step, at) && passed[at + 1] !== '..')
+    const passesRun = passed[1] === 'run' || passed.includes('run', first)
+    return entersFolder || (passed.includes('var') && passesRun)
+  })
+}
+
+/**
  * The pinned mounts that lie in a mount of the host's files. The host can replace any entry there,
  * and Linux then detaches what was mounted on the entry.
  * @param copied - The destinations of all of a container's file mounts, pinned or not.

@@ -3,9 +3,9 @@ import * as z from 'zod'
 import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import { type GuardTable, readGuardTable } from '../guard-table.ts'
-import { findCovered, findMisnested, findReplaceable } from '../mount-path.ts'
+import { findAmbiguous, findCovered, findMisnested, findReplaceable } from '../mount-path.ts'
 import { splitPolicy } from '../read/rego.ts'
-import { DATA_PATH } from '../read/shape.ts'
+import { DATA_PATH, MAX_LIST } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
 
 const PATH = `eigenx.toml#${GUARD_TABLE}.containers`
@@ -18,10 +18,15 @@ const Container = z.object({
   args: texts,
   exec: z.array(texts).default([]),
   env: texts,
-  mounts: z.array(z.object({ destination: z.string(), kind: z.string() })),
+  mounts: z.array(z.object({ destination: z.string(), kind: z.string() })).max(MAX_LIST),
 })
 type Container = z.infer<typeof Container>
-const PolicyData = z.object({ containers: z.array(Container) })
+/** Distinct names bound an operator's work: each repetition would check the same pinned files again. */
+const PolicyData = z.object({
+  containers: z
+    .array(Container)
+    .refine((all) => new Set(all.map(({ name }) => name)).size === all.length),
+})
 
 /**
  * The findings of an initdata, without IMAGE_SWAP and those about pinned mounts if known rules pin
@@ -74,15 +79,14 @@ function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTab
     ),
   )
   const pinned = entry.mounts.map(({ destination }) => destination)
+  const destinations = mounts.map(({ destination }) => destination)
   return (
     [args, ...exec].every(([first]) => first === markerOf(name)) &&
     entry.variables.every((variable) => variables.has(`${variable.name}=`)) &&
     pinned.every((destination) => copied.has(destination)) &&
     findReplaceable(pinned, [...copied]).length === 0 &&
-    findMisnested(
-      pinned,
-      mounts.map(({ destination }) => destination),
-    ).length === 0 &&
+    (pinned.length === 0 || findAmbiguous(destinations, [...copied]).length === 0) &&
+    findMisnested(pinned, destinations).length === 0 &&
     findCovered(entry.mounts, [...copied]).length === 0
   )
 }

@@ -168,9 +168,8 @@ export function markPlaceholders(
   for (const { destination, kind } of mounts) {
     const isRepeated = mounts.filter((one) => normalize(one.destination) === destination).length > 1
     // The token's path is resolved first, so that a claim at /var stays possible beside it.
-    const isCovered = isInside(
-      destination === SERVICE_ACCOUNT ? resolvePath(destination) : destination,
-    )
+    const isToken = kind === 'files' && destination === SERVICE_ACCOUNT
+    const isCovered = isInside(isToken ? resolvePath(destination) : destination)
     if (!isCovered && !(paths.includes(destination) && isRepeated)) continue
     refuse(kind === 'image_volume' ? 'claim-covers-image' : 'claim-covers', at, quote(destination))
   }

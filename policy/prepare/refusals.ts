@@ -338,6 +338,11 @@ const REFUSALS = {
       `${destination} lies in a folder that the host writes, so the host could replace the pinned files.`,
       'Mount the pinned files elsewhere, or mount each of the host’s files with subPath.',
     ),
+  'ambiguous-mount': (path: string) =>
+    text(
+      `In the mount path ${path}, ".." may follow a symbolic link, so the mount could lie in a folder of the host.`,
+      'Write the path without "..".',
+    ),
   'pinned-file-covered': (path: string) =>
     text(
       `The host could mount its own file over the pinned file ${path}.`,

@@ -13,10 +13,13 @@
 import { createHash } from 'node:crypto'
 import { finding, quote } from '../findings.ts'
 import {
+  findAmbiguous,
   findCovered,
   findMisnested,
   findReplaceable,
   isBelow,
+  isWithin as isWithinAny,
+  POD_FILES,
   SERVICE_ACCOUNT,
 } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
@@ -87,9 +90,10 @@ export function planVolumes(
     mounts: makeMounts(pod, container, volumes, { opensSealed, pin }, refuse),
   }))
   const copied = own.flatMap(({ mounts }) => mounts.filter(({ kind }) => kind !== 'scratch'))
-  const copies = new Set(copied.map(({ destination }) => lastStep(destination)))
+  const copies = new Set([...POD_FILES, ...copied.map((one) => one.destination)].map(lastStep))
   const mounts = own.map(({ container, mounts }): [string, PolicyMount[]] => {
     const all = [...mounts, ...makeImageVolumes(container, configOf(container), copies, refuse)]
+    checkImageVolumes(container, all, pin, refuse)
     findings.push(...checkNesting(container, all, pin, refuse))
     return [container.name, all]
   })
@@ -301,9 +305,35 @@ function makeMounts(
   return mounts
 }
 
+/** Refuses an image's VOLUME that lies in a folder of the host, or that hides a pinned file. */
+function checkImageVolumes(
+  container: PodContainer,
+  mounts: readonly PolicyMount[],
+  pin: PinMount | undefined,
+  refuse: Refuse,
+): void {
+  const path = `${container.name}.volumeMounts`
+  const pins = container.volumeMounts?.flatMap((mount) => pin?.(mount) ?? []) ?? []
+  const pinned = pins.map(({ destination }) => destination)
+  const pathsOf = (kind: PolicyMount['kind']): string[] =>
+    mounts.flatMap((mount) => (mount.kind === kind ? mount.destination : []))
+  const isInHostFolder = isBelow(pathsOf('files').filter((one) => !pinned.includes(one)))
+  for (const volume of pathsOf('image_volume')) {
+    if (isInHostFolder(volume)) refuse('image-volume', path, volume)
+    const isInVolume = isWithinAny([volume])
+    // The rules order mounts by their text, so these pinned mounts come after the VOLUME.
+    const inner = pinned.filter((one) => isWithin(one, volume))
+    const hidden = pins
+      .filter(({ destination }) => isBelow([destination])(volume))
+      .flatMap(({ destination, files }) => files.map((file) => `${destination}/${file.path}`))
+      .filter((file) => isInVolume(file) && !inner.includes(file))
+    for (const file of hidden) refuse('pinned-file-covered', path, quote(file))
+  }
+}
+
 /**
- * Refuses an image's VOLUME in a folder of the host, and a pinned mount that the host could cover with
- * another volume. Warns of other mounts that the host could cover.
+ * Refuses an ambiguous path, and a pinned mount that the host could cover with another volume. Warns
+ * of other mounts that the host could cover.
  */
 function checkNesting(
   container: PodContainer,
@@ -314,21 +344,11 @@ function checkNesting(
   const byPath = new Map(container.volumeMounts?.map((mount) => [mount.mountPath, mount]))
   const destinations = mounts.map(({ destination }) => destination)
   const path = `${container.name}.volumeMounts`
-  const isInHostFolder = isBelow(
-    mounts.flatMap(({ kind, destination }) => {
-      const mount = byPath.get(destination)
-      return kind === 'files' && !(mount && pin?.(mount)) ? destination : []
-    }),
+  const copied = mounts.flatMap(({ kind, destination }) =>
+    kind === 'files' || kind === 'file' ? destination : [],
   )
-  for (const { kind, destination } of mounts)
-    if (kind === 'image_volume' && isInHostFolder(destination))
-      refuse('image-volume', path, destination)
-  const ofImage = mounts.flatMap((one) => (one.kind === 'image_volume' ? one.destination : []))
-  for (const pinned of [...byPath.values()].flatMap((mount) => pin?.(mount) ?? [])) {
-    const isHidden = isBelow(ofImage.filter(isBelow([pinned.destination])))
-    const files = pinned.files.map((file) => `${pinned.destination}/${file.path}`)
-    for (const file of files.filter(isHidden)) refuse('pinned-file-covered', path, quote(file))
-  }
+  for (const destination of findAmbiguous(destinations, copied))
+    refuse('ambiguous-mount', path, quote(destination))
   return findMisnested([...byPath.keys()], destinations).flatMap(({ inner, outer }) => {
     const mount = byPath.get(inner)
     if (mount && pin?.(mount)) refuse('pinned-misnested', path, quote(inner), quote(outer))

@@ -18,7 +18,7 @@
 import { createFindings, type FindingSink, finding, quote, quoteList } from '../findings.ts'
 import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
-import { isBelow, MAX_PATH, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
+import { findAmbiguous, isBelow, MAX_PATH, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
 import {
   DATA_PATH,
@@ -243,8 +243,10 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
       )
   })
   const isInFolder = isBelow(folders)
+  const paths = [...folders, ...volumes.map(([, destination]) => destination)]
+  const isAmbiguous = folders.length > 0 && findAmbiguous(paths, folders).length > 0
   for (const [at, destination] of volumes)
-    if (isInFolder(destination))
+    if (isAmbiguous || isInFolder(destination))
       findings.push(finding('VOLUME_IN_HOST_FOLDER', at, quote(destination)))
 }
 

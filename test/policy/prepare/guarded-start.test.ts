@@ -15,6 +15,8 @@ import { analyseFiles, judgePolicy } from '../../../policy/judge/judge.ts'
 import { hashFile, UNPINNED_VOLUMES } from '../../../policy/prepare/pinned-files.ts'
 import { parsePod } from '../../../policy/prepare/pod.ts'
 import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
+import { joinPolicy, splitPolicy } from '../../../policy/read/rego.ts'
+import { MAX_LIST } from '../../../policy/read/shape.ts'
 import { listPermissions } from '../../../toolkit/release/folder/host-consent.ts'
 import { demandOf, refusals } from '../samples.ts'
 import { appOf, container, dataOf, type Manifest, podYaml, prepare } from './kit.ts'
@@ -369,6 +371,21 @@ describe('a pod with several images', () => {
     expect(findings.map(({ code }) => code)).toEqual(
       expect.arrayContaining(['IMAGE_SWAP', 'HOST_FILES', 'GUARD_NOT_ENFORCED']),
     )
+  })
+
+  it('is not guarded if its policy repeats a container, or lists too many mounts', () => {
+    const data = dataOf(prepared.policyRego)
+    const [first = {}] = data.containers as object[]
+    const isGuarded = (containers: object[]) => {
+      const rules = splitPolicy(prepared.policyRego)?.rules ?? ''
+      const policy = joinPolicy(rules, { ...data, containers } as never)
+      const { findings } = analyseFiles({ ...initdata.data, 'policy.rego': policy })
+      return findings.some(({ code }) => code === 'GUARDED_START')
+    }
+    const mounts = Array(MAX_LIST + 1).fill({ destination: '/conf', kind: 'files' })
+    expect(isGuarded([first])).toBe(true)
+    expect(isGuarded([first, first])).toBe(false)
+    expect(isGuarded([{ ...first, mounts }])).toBe(false)
   })
 
   it('a secret goes only to the container that names it', () => {

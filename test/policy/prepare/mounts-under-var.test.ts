@@ -42,6 +42,8 @@ it.each([
   ['GUARD_NOT_ENFORCED', OF_HOST, PINNED, '/var/run/app'],
   ['GUARD_NOT_ENFORCED', SCRATCH, PINNED, SERVICE_ACCOUNT],
   ['VOLUME_IN_HOST_FOLDER', OF_HOST, SCRATCH, '/var/run/app'],
+  ['GUARD_NOT_ENFORCED', OF_HOST, PINNED, '/var/x/../../app'],
+  ['VOLUME_IN_HOST_FOLDER', OF_HOST, SCRATCH, '/var/x/../../app'],
 ])('the judge reports %s for %j at /var with %j at %s', (code, outer, inner, path) => {
   const { data } = parseInitdata(Buffer.from(release(outer, '/moved', inner, path).initdataToml))
   const edited = JSON.parse(JSON.stringify(data).replaceAll('/moved', '/var'))
