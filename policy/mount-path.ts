@@ -62,7 +62,7 @@ export function isBelow(folders: readonly string[]): (path: string) => boolean {
  */
 export function findAmbiguous(paths: readonly string[], folders: readonly string[]): string[] {
   // Comparing only the last two steps of each folder keeps the time linear.
-  const tails = folders.map((folder) => resolveSteps(folder).slice(-2))
+  const tails = [...folders, ...POD_FILES].map((folder) => resolveSteps(folder).slice(-2))
   const names = new Set(tails.map((tail) => tail.at(-1)))
   const ends = new Set(tails.map((tail) => tail.join('/')))
   return paths.filter((path) => {
@@ -87,7 +87,10 @@ export function findAmbiguous(paths: readonly string[], folders: readonly string
 export const findReplaceable = (pinned: readonly string[], copied: readonly string[]): string[] =>
   pinned.filter(isWithin(copied.filter((path) => !pinned.includes(path))))
 
-/** The rules let the host mount these files in every container. */
+/**
+ * The rules let the host mount these files in every container. Such a file can also be a folder, if
+ * the pod has a folder of the same name.
+ */
 export const POD_FILES: readonly string[] = [
   '/etc/hosts',
   '/etc/hostname',

@@ -294,7 +294,7 @@ function makeMounts(
   if (pod.automountServiceAccountToken !== false && !hasOwn)
     mounts.push({ destination: SERVICE_ACCOUNT, kind: 'files', read_only: true })
   const ofHost = mounts.filter(({ kind }) => kind !== 'scratch').map((item) => item.destination)
-  for (const mount of scratchBelow(ofHost, container, volumes))
+  for (const mount of scratchBelow([...ofHost, ...POD_FILES], container, volumes))
     refuse('volume-in-host-folder', pathOf(container, mount))
   const pins = container.volumeMounts?.flatMap((mount) => pin?.(mount) ?? []) ?? []
   const pinned = pins.map(({ destination }) => destination)
@@ -317,7 +317,9 @@ function checkImageVolumes(
   const pinned = pins.map(({ destination }) => destination)
   const pathsOf = (kind: PolicyMount['kind']): string[] =>
     mounts.flatMap((mount) => (mount.kind === kind ? mount.destination : []))
-  const isInHostFolder = isBelow(pathsOf('files').filter((one) => !pinned.includes(one)))
+  const isInHostFolder = isBelow(
+    [...pathsOf('files'), ...POD_FILES].filter((one) => !pinned.includes(one)),
+  )
   for (const volume of pathsOf('image_volume')) {
     if (isInHostFolder(volume)) refuse('image-volume', path, volume)
     const isInVolume = isWithinAny([volume])

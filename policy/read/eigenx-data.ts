@@ -18,7 +18,14 @@
 import { createFindings, type FindingSink, finding, quote, quoteList } from '../findings.ts'
 import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
-import { findAmbiguous, isBelow, MAX_PATH, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
+import {
+  findAmbiguous,
+  isBelow,
+  MAX_PATH,
+  POD_FILES,
+  resolvePath,
+  SERVICE_ACCOUNT,
+} from '../mount-path.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
 import {
   DATA_PATH,
@@ -242,7 +249,7 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
         malformed(`${at}.kind`, '"scratch", "persistent", "files", "file" or "image_volume"'),
       )
   })
-  const isInFolder = isBelow(folders)
+  const isInFolder = isBelow([...folders, ...POD_FILES])
   const paths = [...folders, ...volumes.map(([, destination]) => destination)]
   const isAmbiguous = folders.length > 0 && findAmbiguous(paths, folders).length > 0
   for (const [at, destination] of volumes)

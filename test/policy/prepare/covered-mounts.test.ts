@@ -90,3 +90,10 @@ it('a path that is too long to be resolved is ambiguous', () => {
   const long = `${'/'.repeat(MAX_PATH)}host/data`
   expect(findAmbiguous([long, '/data'], ['/host'])).toEqual([long])
 })
+
+it('nothing may be mounted in or through /etc/hosts, which the host could supply as a folder', () => {
+  const folder = { '/srv/hosts': OF_HOST }
+  expect(release({ ...folder, '/etc/hosts/data': SCRATCH })).toThrow('host could replace')
+  expect(release({ ...folder, '/etc/hosts/x/../../../app': SCRATCH })).toThrow('symbolic link')
+  expect(release(folder, ['/etc/hosts/data'])).toThrow('host would fill it')
+})

@@ -262,6 +262,7 @@ it.each([
   ['/config/plugins', true],
   ['//config/./a/b/', true],
   ['/x/../config/a', true],
+  ['/etc/hosts/data', true],
   ['/configs/plugins', false],
   ['/config/../plugins', false],
 ])('a volume at %s lies in the host’s /config: %s', (destination, expected) => {
