@@ -15,7 +15,7 @@ import {
   serveVolumeKey,
   startLiveGuest,
 } from '../test/boot/live-guest.ts'
-import { readProgram } from '../toolkit/cli/add-helper.ts'
+import { readProgram } from '../toolkit/image/input.ts'
 import type { Row } from './row.ts'
 
 const MIB = 2 ** 20

@@ -1,7 +1,7 @@
 /** `image add-helper`. @module */
 import { readFile, stat } from 'node:fs/promises'
 import { printable } from '../../sdk/node/printable.ts'
-import { locateGuestBundle } from '../built/programs.ts'
+import { readProgram } from '../image/input.ts'
 import { installHelper } from '../image/install.ts'
 import { NITRO_PROGRAM } from '../image/nitro-tpm.ts'
 import type { AnchorChoice } from '../image/podvm-drop-ins.ts'
@@ -35,8 +35,4 @@ async function readBinary(flag: string, path: string | undefined): Promise<Buffe
   if (!found?.isFile() || found.size > MAX_BINARY_BYTES)
     throw invalidImage(`${flag} ${path} is not a file of at most 1 GiB`)
   return await readFile(path)
-}
-
-export async function readProgram(): Promise<Uint8Array> {
-  return await readFile(await locateGuestBundle())
 }

@@ -1,8 +1,8 @@
 /** `image check`. @module */
 import { printable } from '../../sdk/node/printable.ts'
 import { type CheckOptions, checkImage, type ImageReport } from '../image/check.ts'
+import { readText } from '../image/input.ts'
 import type { ExitCode, Io } from '../io.ts'
-import { readText } from './extension-input.ts'
 
 const ANCHORS = [
   { anchor: 'host_data', label: 'HOST_DATA', platform: 'SEV-SNP' },

@@ -14,11 +14,11 @@ import { tdxBootRegisters, tdxMrTd } from '../../certs/launch/tdx.ts'
 import { bytesToHex, parseHex } from '../../sdk/bytes.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { sha256 } from '../../sdk/node/sha256.ts'
+import { findSnpGaps, findTdxGaps, type MeasuredBoot } from '../image/boot-gaps.ts'
+import type { References } from '../image/extension/run.ts'
+import { MAX_VCPUS, warnOfGaps, wholeNumber } from '../image/measure-io.ts'
 import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
-import type { References } from './extension.ts'
 import { reviewCmdline } from './measure-cmdline.ts'
-import { findSnpGaps, findTdxGaps, type MeasuredBoot } from './measure-hardening.ts'
-import { MAX_VCPUS, warnOfGaps, wholeNumber } from './measure-io.ts'
 
 const FIRMWARE = { field: 'firmware', maxBytes: FIRMWARE_LIMIT }
 const KERNEL = { field: 'a kernel', maxBytes: 256 * 1024 * 1024 }
@@ -144,7 +144,7 @@ async function passesCheck(io: Io, input: BootFiles): Promise<boolean> {
   if ((input.recipe ?? input.kataConfig) === undefined) return true
   if (input.cmdline === undefined || input.initrd !== undefined)
     throw new UsageError('--recipe goes with --cmdline, and without --initrd')
-  const { describeFinding, findCmdlineProblems } = await import('./extension.ts')
+  const { describeFinding, findCmdlineProblems } = await import('../image/extension/run.ts')
   const findings = findCmdlineProblems(input.cmdline, input)
   for (const finding of findings) io.err(describeFinding(finding))
   return findings.length === 0

@@ -12,7 +12,7 @@ vi.mock('../../../toolkit/image/firmware/known.ts', async (original) => ({
   ...(await original<object>()),
   isHardenedFirmware: () => known.firmware,
 }))
-vi.mock('../../../toolkit/cli/extension.ts', () => ({
+vi.mock('../../../toolkit/image/extension/run.ts', () => ({
   describeFinding: String,
   findCmdlineProblems: () => [],
 }))

@@ -5,11 +5,11 @@ import { join } from 'node:path'
 import { parse } from 'smol-toml'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { buildExtension } from '../../../toolkit/cli/extension.ts'
 import {
   composeCmdline,
   readBootSettings,
 } from '../../../toolkit/image/extension/compose-cmdline.ts'
+import { buildExtension } from '../../../toolkit/image/extension/run.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { checkVcpus } from '../../../toolkit/release/folder/vcpus.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'

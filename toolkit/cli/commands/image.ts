@@ -47,7 +47,7 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
       ),
     )
     .action(async (options) =>
-      exit(await (await import('../extension.ts')).buildExtension(io, options)),
+      exit(await (await import('../../image/extension/run.ts')).buildExtension(io, options)),
     )
 
   image
@@ -90,7 +90,7 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
       ),
     )
     .action(async (base, options) =>
-      exit(await (await import('../podvm.ts')).runImagePodVm(io, base, options)),
+      exit(await (await import('../../image/podvm/run.ts')).runImagePodVm(io, base, options)),
     )
 
   image
@@ -168,7 +168,9 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     .action(async (rootfs, options, command) => {
       const { cmdline, recipe, kataConfig, firmware } = options
       if (rootfs === undefined && cmdline !== undefined && options.anchor === undefined)
-        return exit((await import('../extension.ts')).runCmdlineCheck(io, cmdline, options))
+        return exit(
+          (await import('../../image/extension/run.ts')).runCmdlineCheck(io, cmdline, options),
+        )
       if (rootfs === undefined || (recipe ?? kataConfig ?? firmware) !== undefined)
         return command.error(
           'error: pass either <rootfs>, or --cmdline, --recipe and --kata-config',

@@ -2,20 +2,26 @@
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path'
-import { refusal } from '../../policy/findings.ts'
-import { parseImageReference } from '../../policy/image.ts'
-import type { Finding } from '../../policy/types.ts'
-import { CDI_KERNEL_PARAMETER } from '../../policy/volume-device.ts'
-import { isEigenxError } from '../../sdk/errors.ts'
-import { printable } from '../../sdk/node/printable.ts'
-import { runtimeWarning } from '../../sdk/node/runtime.ts'
-import { VERSION } from '../../sdk/version.ts'
-import { checkCmdline } from '../image/extension/cmdline.ts'
-import { addHelperFiles } from '../image/extension/contents.ts'
-import { copiedFiles } from '../image/extension/dependencies.ts'
-import { type Verity, writeDisk } from '../image/extension/disk.ts'
-import { encodeErofs } from '../image/extension/erofs.ts'
-import { DISK_PARAMETER, reviewCmdlineHardening } from '../image/extension/hardening.ts'
+import { refusal } from '../../../policy/findings.ts'
+import { parseImageReference } from '../../../policy/image.ts'
+import type { Finding } from '../../../policy/types.ts'
+import { CDI_KERNEL_PARAMETER } from '../../../policy/volume-device.ts'
+import { isEigenxError } from '../../../sdk/errors.ts'
+import { printable } from '../../../sdk/node/printable.ts'
+import { runtimeWarning } from '../../../sdk/node/runtime.ts'
+import { VERSION } from '../../../sdk/version.ts'
+import type { ExitCode, Io } from '../../io.ts'
+import { saveOnlyLayer } from '../../oci/image.ts'
+import { FIRMWARE_FILE, isHardenedFirmware } from '../firmware/known.ts'
+import { readBytes, readProgram, readText } from '../input.ts'
+import { versionIn } from '../node-runtime.ts'
+import { MAX_BINARY_BYTES } from '../rootfs.ts'
+import { checkCmdline } from './cmdline.ts'
+import { addHelperFiles } from './contents.ts'
+import { copiedFiles } from './dependencies.ts'
+import { type Verity, writeDisk } from './disk.ts'
+import { encodeErofs } from './erofs.ts'
+import { DISK_PARAMETER, reviewCmdlineHardening } from './hardening.ts'
 import {
   checkRuntimeClass,
   DROP_IN_FILE,
@@ -26,29 +32,16 @@ import {
   makeDropIn,
   parseKataConfig,
   requiredParameters,
-} from '../image/extension/kata-config.ts'
-import { readTree } from '../image/extension/read-tree.ts'
-import { compareRecipes, parseRecipe, type Recipe } from '../image/extension/recipe.ts'
-import {
-  type Content,
-  invalidInput,
-  sha256,
-  splitPath,
-  type Tree,
-} from '../image/extension/tree.ts'
-import { FIRMWARE_FILE, isHardenedFirmware } from '../image/firmware/known.ts'
-import { versionIn } from '../image/node-runtime.ts'
-import { MAX_BINARY_BYTES } from '../image/rootfs.ts'
-import type { ExitCode, Io } from '../io.ts'
-import { saveOnlyLayer } from '../oci/image.ts'
-import { readProgram } from './add-helper.ts'
-import { readBytes, readText } from './extension-input.ts'
+} from './kata-config.ts'
 import {
   checkMeasureOptions,
   type MeasureOptions,
   removeMeasurements,
   writeMeasurements,
-} from './extension-measure.ts'
+} from './measurements.ts'
+import { readTree } from './read-tree.ts'
+import { compareRecipes, parseRecipe, type Recipe } from './recipe.ts'
+import { type Content, invalidInput, sha256, splitPath, type Tree } from './tree.ts'
 
 const DISK = 'eigenx-coco.img'
 const REGISTRY = 'docker://'

@@ -1,7 +1,8 @@
-/** Reads the files that `image extension` and `image check --cmdline` are given. @module */
+/** Reads the files from which guest images are built and checked. @module */
 import * as fs from 'node:fs'
 import { decodeText } from '../../sdk/node/text.ts'
-import { invalidInput } from '../image/extension/tree.ts'
+import { locateGuestBundle } from '../built/programs.ts'
+import { invalidInput } from './extension/tree.ts'
 
 const MAX_TEXT_BYTES = 1024 * 1024
 
@@ -17,4 +18,9 @@ export function readBytes(flag: string, path: string, maxBytes = MAX_TEXT_BYTES)
     throw invalidInput(`cannot read ${flag} ${path}: ${Object(error).code}`)
   }
   throw invalidInput(`${flag} ${path} is not a file of at most ${maxBytes / 1024 ** 2} MiB`)
+}
+
+/** The helper as a single-file bundle. */
+export async function readProgram(): Promise<Uint8Array> {
+  return await fs.promises.readFile(await locateGuestBundle())
 }

@@ -4,8 +4,8 @@
  * @module
  */
 import type { Hypervisor } from '../../certs/launch/snp.ts'
-import { reviewCmdlineHardening } from '../image/extension/hardening.ts'
-import { isHardenedFirmware } from '../image/firmware/known.ts'
+import { reviewCmdlineHardening } from './extension/hardening.ts'
+import { isHardenedFirmware } from './firmware/known.ts'
 
 export type MeasuredBoot = {
   commandLine: string

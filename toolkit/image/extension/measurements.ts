@@ -3,28 +3,23 @@
 import * as fs from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { stringify as stringifyToml } from 'smol-toml'
-import { CPU_SIGNATURES, readSnpFirmware, snpMeasurement } from '../../certs/launch/snp.ts'
-import { parseImageReference } from '../../policy/image.ts'
-import type { Finding } from '../../policy/types.ts'
-import { bytesToHex } from '../../sdk/bytes.ts'
-import { printable } from '../../sdk/node/printable.ts'
-import { sha256 } from '../../sdk/node/sha256.ts'
-import { checkCmdline } from '../image/extension/cmdline.ts'
-import {
-  compareKata,
-  composeCmdline,
-  NEWEST_KATA,
-  readBootSettings,
-} from '../image/extension/compose-cmdline.ts'
-import type { Verity } from '../image/extension/disk.ts'
-import { CPU_MODEL } from '../image/extension/kata-config.ts'
-import { findUnknownSettings } from '../image/extension/kata-settings.ts'
-import { invalidInput } from '../image/extension/tree.ts'
-import { type PreflightInput, preflightChart } from '../image/preflight.ts'
-import type { Io } from '../io.ts'
-import { readBytes, readText } from './extension-input.ts'
-import { findSnpGaps } from './measure-hardening.ts'
-import { MAX_VCPUS, warnOfGaps, wholeNumber } from './measure-io.ts'
+import { CPU_SIGNATURES, readSnpFirmware, snpMeasurement } from '../../../certs/launch/snp.ts'
+import { parseImageReference } from '../../../policy/image.ts'
+import type { Finding } from '../../../policy/types.ts'
+import { bytesToHex } from '../../../sdk/bytes.ts'
+import { printable } from '../../../sdk/node/printable.ts'
+import { sha256 } from '../../../sdk/node/sha256.ts'
+import type { Io } from '../../io.ts'
+import { findSnpGaps } from '../boot-gaps.ts'
+import { readBytes, readText } from '../input.ts'
+import { MAX_VCPUS, warnOfGaps, wholeNumber } from '../measure-io.ts'
+import { type PreflightInput, preflightChart } from '../preflight.ts'
+import { checkCmdline } from './cmdline.ts'
+import { compareKata, composeCmdline, NEWEST_KATA, readBootSettings } from './compose-cmdline.ts'
+import type { Verity } from './disk.ts'
+import { CPU_MODEL } from './kata-config.ts'
+import { findUnknownSettings } from './kata-settings.ts'
+import { invalidInput } from './tree.ts'
 
 /** No CPU limit, and limits of 1, 2, 4 and 8. */
 const USUAL_VCPUS = ['1', '2', '3', '5', '9']
