@@ -31,6 +31,9 @@ const ATTESTERS: Readonly<Record<CloudTpmPlatform, Attester>> = {
   'gcp-snp-vtpm': { label: 'the vTPM', addTo: withGcpTpm },
 }
 
+/** A guest image sets this to `configfs-tsm` if its Attestation Agent has no attester. */
+export const SOURCE_VARIABLE = 'EIGENX_EVIDENCE_SOURCE'
+
 const UNIX = 'unix://'
 const REST_URL = 'http://127.0.0.1:8006'
 

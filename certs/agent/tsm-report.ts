@@ -1,5 +1,5 @@
 /**
- * Evidence from the guest's own kernel, where no Attestation Agent runs: bare-metal guests with
+ * Evidence from the guest's own kernel, where no Attestation Agent has an attester. It needs
  * Linux 6.7 or later.
  *
  * Every request has a folder of its own. `generation` shows whether another process wrote to that

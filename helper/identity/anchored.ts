@@ -13,12 +13,14 @@ import { existsSync } from 'node:fs'
 import { readSignedFields, type SignedFields } from '../../certs/agent/evidence.ts'
 import type { EvidenceSource } from '../../certs/agent/rest.ts'
 import { AGENT_SOCKET } from '../../certs/agent/socket.ts'
+import { SOURCE_VARIABLE } from '../../certs/agent/source.ts'
 import { azureInitdataRegister } from '../../certs/azure/binding.ts'
 import { fitDigest } from '../../certs/binding/anchor.ts'
 import { extendedPcr } from '../../certs/cloud-tpm/pcr.ts'
 import type { Platform } from '../../certs/platforms.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { equalBytes, isZero } from '../../sdk/bytes.ts'
+import { readEnvironment } from '../../sdk/environment.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { PLATFORMS } from '../../sdk/wire/platforms.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'
@@ -31,12 +33,14 @@ const ANCHOR_NAMES = {
 
 /**
  * An unverified initdata must not choose the agent that verifies it: wherever the guest's own
- * Attestation Agent has its socket, `aa_url` is ignored.
+ * Attestation Agent has its socket, `aa_url` is ignored. The guest image can also select the kernel.
  */
 export function trustedSource(
   { attestation }: Pick<EigenxConfig, 'attestation'>,
   exists: (path: string) => boolean = existsSync,
 ): EigenxConfig['attestation'] {
+  if (readEnvironment(SOURCE_VARIABLE) === 'configfs-tsm')
+    return { ...attestation, source: 'configfs-tsm', aaUrl: undefined }
   return exists(AGENT_SOCKET) ? { ...attestation, aaUrl: undefined } : attestation
 }
 

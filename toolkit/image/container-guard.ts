@@ -118,6 +118,7 @@ function guardFiles(
     install: `\
 #!/bin/sh
 set -eu
+# No -p: this must fail if systemd starts kata-agent again, which would reset the policy's state.
 mkdir -m 700 ${GUARD_FOLDER}
 : > ${GENUINE_AGENT}
 # Private, or the next mount would cover this one too.

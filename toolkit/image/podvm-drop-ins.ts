@@ -5,7 +5,12 @@
 import { type Anchor, extendsPcr8, INITDATA_OPTION, WAIT_FOR_AA } from './anchors.ts'
 import { AA_UNIT, AGENT_UNIT, CDH_UNIT, PROVISION_UNIT, REST_UNIT } from './layout.ts'
 import { NEEDS_PCR_8 } from './nitro-tpm.ts'
-import { AGENT_WITHOUT_DISKS, FORWARDER_SANDBOX, FORWARDER_UNIT } from './podvm/launcher.ts'
+import {
+  AGENT_WITHOUT_DISKS,
+  EARLY_FORWARDER_SANDBOX,
+  FORWARDER_SANDBOX,
+  FORWARDER_UNIT,
+} from './podvm/launcher.ts'
 import { mountsConfigDisk } from './podvm/own-build.ts'
 import { invalidImage, type Rootfs } from './rootfs.ts'
 import { readUnit, type Unit } from './systemd.ts'
@@ -19,13 +24,24 @@ export const RESOURCES_ONLY = `\
 ExecStart=
 ExecStart=/usr/local/bin/api-server-rest --features resource
 `
+const AFTER_CDH = `\
+# Without the CDH this server exits, and soon reaches its start limit. Its path unit starts it later.
+[Unit]
+ConditionPathExists=/run/confidential-containers/cdh.sock
+`
+const AFTER_NETWORK = `\
+# On Google Cloud, process-user-data tries the metadata server once, and otherwise gets no initdata.
+[Unit]
+Wants=network-online.target
+After=network-online.target
+`
 export const POWER_OFF = '[Unit]\nFailureAction=poweroff\n'
-export const NEEDS_INITDATA = `[Unit]\nRequires=${PROVISION_UNIT}\nAfter=${PROVISION_UNIT}\n`
+const NEEDS_INITDATA = `[Unit]\nRequires=${PROVISION_UNIT}\nAfter=${PROVISION_UNIT}\n`
 const EXTEND_PCR_8 = `/bin/sh -c 'tpm2_pcrextend 8:sha256=$$(head -c64 /run/peerpod/initdata.digest)'`
 const DECODED_INITDATA = '/run/eigenx-initdata.toml'
 
 const CREDENTIALS = 'CDH_DEFAULT_IMAGE_AUTHENTICATED_REGISTRY_CREDENTIALS'
-export const REGISTRY_CREDENTIALS = `\
+const REGISTRY_CREDENTIALS = `\
 # This variable selects the host's imagePullSecrets and overrides cdh.toml. If cdh.toml names
 # credentials, the variable gets the one value that UnsetEnvironment removes.
 [Service]
@@ -33,6 +49,32 @@ ExecStartPre=/bin/sh -c 'case "$$(cat /run/peerpod/cdh.toml)" in *authenticated_
 EnvironmentFile=-/run/eigenx-cdh.env
 UnsetEnvironment=${CREDENTIALS}=unset
 `
+
+export const needsInitdata = (hasNitroTpm: boolean): string =>
+  NEEDS_INITDATA + (hasNitroTpm ? NEEDS_PCR_8 : '')
+
+/**
+ * The drop-ins of every podVM, by the name of their unit.
+ * @param more - What one kind of build appends. Each text begins with a section.
+ * @param hasPathUnit - Whether a path unit starts the service, as in the Adaptor's published image.
+ */
+export function composeDropIns(
+  hasNitroTpm: boolean,
+  more: Readonly<Record<string, string>>,
+  hasPathUnit: (service: string) => boolean = () => true,
+): Record<string, string> {
+  const needs = needsInitdata(hasNitroTpm)
+  const dropIns: Record<string, string> = {
+    [PROVISION_UNIT]: AFTER_NETWORK + POWER_OFF,
+    [AA_UNIT]: needs,
+    [CDH_UNIT]: needs + REGISTRY_CREDENTIALS,
+    [AGENT_UNIT]: needs + AGENT_WITHOUT_DISKS,
+    [FORWARDER_UNIT]: hasPathUnit(FORWARDER_UNIT) ? FORWARDER_SANDBOX : EARLY_FORWARDER_SANDBOX,
+    [REST_UNIT]: RESOURCES_ONLY + (hasPathUnit(REST_UNIT) ? AFTER_CDH : ''),
+  }
+  for (const [unit, text] of Object.entries(more)) dropIns[unit] = (dropIns[unit] ?? '') + text
+  return dropIns
+}
 
 /** The anchor that the image is set up for, by its builder or by an earlier `add-helper`. */
 export function defaultAnchor(root: Rootfs): AnchorChoice {
@@ -44,7 +86,7 @@ export function defaultAnchor(root: Rootfs): AnchorChoice {
   return provision.values('Service.ExecStartPost').some(extendsPcr8) ? 'pcr8' : 'none'
 }
 
-/** @returns Drop-ins by the name of their unit. */
+/** For `add-helper`. @returns Drop-ins by the name of their unit. */
 export function podVmDropIns(
   root: Rootfs,
   anchor: AnchorChoice,
@@ -52,19 +94,20 @@ export function podVmDropIns(
 ): Record<string, string> {
   const original = (name: string): Unit => readUnit(root, name, DROP_IN)
   const compares = anchor === 'host_data' || anchor === 'mr_config_id'
-  const needs = NEEDS_INITDATA + (hasNitroTpm ? NEEDS_PCR_8 : '')
-  const gate = needs + (compares ? `[Service]\nExecStartPre=${WAIT_FOR_AA}\n` : '')
+  const gate = compares ? `[Service]\nExecStartPre=${WAIT_FOR_AA}\n` : ''
   const extend =
     anchor === 'pcr8' ? requirePcr8(original(PROVISION_UNIT).values('Service.ExecStartPost')) : ''
   const noDisk = anchor === 'pcr8' || hasNitroTpm ? dropConfigDisk(original(PROVISION_UNIT)) : ''
-  return {
-    [PROVISION_UNIT]: `${POWER_OFF}${extend}${noDisk}[X-Eigenx]\nAnchor=${anchor}\n`,
-    [AA_UNIT]: needs + (compares ? POWER_OFF + compareInitdata(original(AA_UNIT)) : ''),
-    [CDH_UNIT]: gate + REGISTRY_CREDENTIALS,
-    [AGENT_UNIT]: gate + AGENT_WITHOUT_DISKS,
-    [FORWARDER_UNIT]: FORWARDER_SANDBOX,
-    [REST_UNIT]: RESOURCES_ONLY,
-  }
+  return composeDropIns(
+    hasNitroTpm,
+    {
+      [PROVISION_UNIT]: `${extend}${noDisk}[X-Eigenx]\nAnchor=${anchor}\n`,
+      [AA_UNIT]: compares ? POWER_OFF + compareInitdata(original(AA_UNIT)) : '',
+      [CDH_UNIT]: gate,
+      [AGENT_UNIT]: gate,
+    },
+    (service) => original(service.replace('.service', '.path')).exists,
+  )
 }
 
 /** @param commands - The unit's own `ExecStartPost`. */

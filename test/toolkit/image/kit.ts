@@ -101,6 +101,7 @@ export const FULL_PODVM: Files = {
     `ExecStart=${BIN}/agent-protocol-forwarder`,
   ),
   ...onPath('agent-protocol-forwarder', '/run/kata-containers/agent.sock'),
+  ...onPath('api-server-rest', CDH_SOCKET),
 }
 
 /** Replaces files; `undefined` removes one. */

@@ -63,9 +63,15 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
         .makeOptionMandatory(),
     )
     .requiredOption('--node <file>', 'Node.js binary for the guest')
-    .requiredOption(
+    .option(
       '--attestation-agent <file>',
-      'the Attestation Agent with the cloud’s attester, or its .tar.xz',
+      'the Attestation Agent with the cloud’s attester, or its .tar.xz; only Azure needs one',
+    )
+    .addOption(
+      new Option(
+        '--processor <name>',
+        'selects the instance types and the hardware policy; Milan by default, but choose Genoa on Azure',
+      ).choices(['Milan', 'Genoa'] as const),
     )
     .requiredOption(
       '--out <folder>',
@@ -86,7 +92,7 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
       'after',
       help(
         'The same inputs give the same disk on any machine. Needs neither root nor Docker. You trust the base image’s kernel and programs. See docs/reference/podvm.md.',
-        '$ eigenx-tee image podvm podvm.tar.xz --cloud azure --node node-v24/bin/node --library libstdc++.so.6 --attestation-agent attestation-agent.tar.xz --out guest/',
+        '$ eigenx-tee image podvm podvm.tar.xz --cloud azure --processor Genoa --node node-v24/bin/node --library libstdc++.so.6 --attestation-agent attestation-agent.tar.xz --out guest/',
       ),
     )
     .action(async (base, options) =>

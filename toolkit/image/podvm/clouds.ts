@@ -1,5 +1,16 @@
 /** Everything in which the podVMs of two clouds differ. @module */
+import type { SnpProduct } from '../../../certs/evidence/types.ts'
 import { GUEST_LISTS, PLATFORMS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
+
+/** A cloud's SEV-SNP hosts with one kind of processor. */
+export type Hosts = {
+  processor: SnpProduct
+  /** What these hosts are known to report. It excludes older hosts, and does not mean "patched". */
+  minimumTcb: { snp: number; microcode: number }
+  /** The first is the default. The Adaptor refuses a pod that fits none. */
+  instanceTypes: readonly string[]
+  warning?: string
+}
 
 export type CloudProfile = {
   /** The attestation method that operators enable. */
@@ -16,6 +27,10 @@ export type CloudProfile = {
   hasParavisor: boolean
   /** `providerConfigs.CLOUD` of the Cloud API Adaptor's chart. */
   provider: Readonly<Record<string, string>>
+  /** The provider's settings for the default instance type, and for the list of all. */
+  typeSettings: readonly [one: string, all: string]
+  /** The first applies without `--processor`. */
+  hosts: readonly [Hosts, ...Hosts[]]
 }
 
 function fromTable({
@@ -32,12 +47,25 @@ function fromTable({
   }
 }
 
+export const MILAN_ON_AZURE =
+  'A Milan chip’s secrets can be extracted in software, and on Azure only the chip signs the evidence. So one such chip, anywhere, could obtain every app’s key.'
+
+const VCPUS = [2, 4, 8, 16]
+
 export const CLOUDS = {
   aws: {
     ...fromTable(PLATFORMS['aws-snp-nitrotpm']),
     entry: {},
     hasNitroTpm: true,
-    provider: { DISABLECVM: 'false', PODVM_INSTANCE_TYPE: 'm6a.large' },
+    provider: { DISABLECVM: 'false' },
+    typeSettings: ['PODVM_INSTANCE_TYPE', 'PODVM_INSTANCE_TYPES'],
+    hosts: [
+      {
+        processor: 'Milan',
+        minimumTcb: { snp: 29, microcode: 222 },
+        instanceTypes: ['m6a.large', 'm6a.xlarge', 'm6a.2xlarge', 'm6a.4xlarge'],
+      },
+    ],
   },
   azure: {
     ...fromTable(PLATFORMS['az-snp-vtpm']),
@@ -46,8 +74,21 @@ export const CLOUDS = {
     provider: {
       DISABLECVM: 'false',
       ENABLE_SECURE_BOOT: 'false',
-      AZURE_INSTANCE_SIZE: 'Standard_DC2as_v5',
     },
+    typeSettings: ['AZURE_INSTANCE_SIZE', 'AZURE_INSTANCE_SIZES'],
+    hosts: [
+      {
+        processor: 'Milan',
+        minimumTcb: { snp: 24, microcode: 219 },
+        instanceTypes: VCPUS.map((count) => `Standard_DC${count}as_v5`),
+        warning: `Standard_DC2as_v5 has a Milan processor. ${MILAN_ON_AZURE} Build with --processor Genoa, which selects Standard_DC2as_v6.`,
+      },
+      {
+        processor: 'Genoa',
+        minimumTcb: { snp: 23, microcode: 84 },
+        instanceTypes: VCPUS.map((count) => `Standard_DC${count}as_v6`),
+      },
+    ],
   },
   gcp: {
     ...fromTable(PLATFORMS['gcp-snp-vtpm']),
@@ -56,8 +97,15 @@ export const CLOUDS = {
     provider: {
       DISABLECVM: 'false',
       GCP_CONFIDENTIAL_TYPE: 'SEV_SNP',
-      GCP_MACHINE_TYPE: 'n2d-standard-2',
     },
+    typeSettings: ['GCP_MACHINE_TYPE', 'GCP_INSTANCE_TYPES'],
+    hosts: [
+      {
+        processor: 'Milan',
+        minimumTcb: { snp: 29, microcode: 222 },
+        instanceTypes: VCPUS.map((count) => `n2d-standard-${count}`),
+      },
+    ],
   },
 } as const satisfies Record<Lowercase<NonNullable<PlatformRow['cloud']>>, CloudProfile>
 

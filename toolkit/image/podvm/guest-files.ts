@@ -1,27 +1,21 @@
 /** The files that `image podvm` adds to a guest. The root partition is unchanged, so all are below /run. @module */
 import { NITRO_TPM_VARIABLE } from '../../../certs/agent/nitro-tpm.ts'
+import { SOURCE_VARIABLE } from '../../../certs/agent/source.ts'
 import { DENY_ALL } from '../agent-config.ts'
 import { unitGuardFiles } from '../container-guard.ts'
 import { parseElf } from '../elf.ts'
 import { HELPER_UNIT, helperCommand, podVmUnits } from '../helper-units.ts'
-import { AA_UNIT, AGENT_UNIT, BOOT_TARGET, CDH_UNIT, PROVISION_UNIT, REST_UNIT } from '../layout.ts'
-import { NEEDS_PCR_8, PCR_SCRIPT, PCR_SCRIPT_TEXT, PCR_UNIT, PCR_UNIT_TEXT } from '../nitro-tpm.ts'
+import { AA_UNIT, AGENT_UNIT, BOOT_TARGET, PROVISION_UNIT } from '../layout.ts'
+import { PCR_SCRIPT, PCR_SCRIPT_TEXT, PCR_UNIT, PCR_UNIT_TEXT } from '../nitro-tpm.ts'
 import { versionIn } from '../node-runtime.ts'
 import {
+  composeDropIns,
   DROP_IN,
-  NEEDS_INITDATA,
+  needsInitdata,
   POWER_OFF,
-  REGISTRY_CREDENTIALS,
-  RESOURCES_ONLY,
   requirePcr8,
 } from '../podvm-drop-ins.ts'
-import {
-  AGENT_WITHOUT_DISKS,
-  FORWARDER_SANDBOX,
-  FORWARDER_UNIT,
-  SYSCTL_FILE,
-  SYSCTL_TEXT,
-} from './launcher.ts'
+import { SYSCTL_FILE, SYSCTL_TEXT } from './launcher.ts'
 import type { Programs } from './programs.ts'
 
 const FOLDER = '/run/eigenx-podvm'
@@ -40,6 +34,20 @@ guest_components_procs = "none"
 visible_cdi_devices = true
 `
 
+/** kata-agent reports a request without a rule as an internal error, and passes on what a rule prints. */
+const NO_INITDATA_POLICY = `${DENY_ALL}
+import future.keywords
+CreateSandboxRequest := false if print("this guest got no initdata with a policy: deploy release/pod.yaml")
+`
+
+const REPORTS_FROM_KERNEL = `\
+# The base's Attestation Agent has no attester, and serves only the CDH.
+Environment=${SOURCE_VARIABLE}=configfs-tsm
+[Unit]
+Wants=modprobe@sev_guest.service sys-kernel-config.mount
+After=modprobe@sev_guest.service sys-kernel-config.mount
+`
+
 const selfTest = (programs: readonly string[]): string => `\
 # Names a missing library on the console. It runs before the guest has initdata or a secret.
 [Unit]
@@ -56,11 +64,11 @@ ${programs.map((name) => `ExecStart=/lib64/ld-linux-x86-64.so.2 --list ${FOLDER}
 
 /** @returns Contents by path in the guest. */
 export function guestFiles(programs: Programs): Record<string, Buffer | string> {
-  const { node, nitroTpmAttest } = programs
+  const { node, attestationAgent, nitroTpmAttest } = programs
   const guestNode = { path: `${FOLDER}/node`, version: versionIn(node) }
   const helper = helperCommand(guestNode, `${FOLDER}/helper.mjs`)
   const attesters = {
-    'attestation-agent': programs.attestationAgent,
+    ...(attestationAgent && { 'attestation-agent': attestationAgent }),
     ...(nitroTpmAttest && { 'nitro-tpm-attest': nitroTpmAttest }),
   }
   const dynamic = Object.entries(attesters).filter(([, bytes]) => parseElf(bytes)?.interpreter)
@@ -81,38 +89,37 @@ export function guestFiles(programs: Programs): Record<string, Buffer | string> 
     }),
     ...below(LIBRARIES, Object.fromEntries(programs.libraries)),
     ...below(RUNTIME_UNITS, units),
-    ...below(RUNTIME_UNITS, dropIns(nitroTpmAttest !== undefined), `.d/${DROP_IN}`),
+    ...below(RUNTIME_UNITS, dropIns(programs), `.d/${DROP_IN}`),
     [`${RUNTIME_UNITS}/${PODVM_TARGET}`]: `[Unit]\nRequires=${BOOT_TARGET.podvm}\nWants=${Object.keys(units).join(' ')}\nAllowIsolate=yes\n`,
     [`/run/${SYSCTL_FILE}`]: SYSCTL_TEXT,
     // The base copies its own default policy here only if the file is absent.
-    [POLICY_FILE]: `${DENY_ALL}\n`,
+    [POLICY_FILE]: NO_INITDATA_POLICY,
   }
 }
 
 /** Each sets whole commands, so that a later base cannot extend PCR 8 a second time. */
-function dropIns(hasNitroTpm: boolean): Record<string, string> {
-  const needs = NEEDS_INITDATA + (hasNitroTpm ? NEEDS_PCR_8 : '')
-  return {
-    [PROVISION_UNIT]: `${POWER_OFF}Requires=${SELF_TEST_UNIT}
+function dropIns({ attestationAgent, nitroTpmAttest }: Programs): Record<string, string> {
+  const hasNitroTpm = nitroTpmAttest !== undefined
+  return composeDropIns(hasNitroTpm, {
+    [PROVISION_UNIT]: `[Unit]
+Requires=${SELF_TEST_UNIT}
 After=${SELF_TEST_UNIT}
 [Service]
 ExecStartPre=
 ${hasNitroTpm ? 'ExecStartPost=\n' : requirePcr8([])}`,
-    [AA_UNIT]: `${needs}[Service]
+    [AA_UNIT]: `[Service]
 ExecStart=
-ExecStart=${FOLDER}/attestation-agent -c /run/peerpod/aa.toml
+ExecStart=${attestationAgent ? FOLDER : '/usr/local/bin'}/attestation-agent -c /run/peerpod/aa.toml
 `,
-    [CDH_UNIT]: needs + REGISTRY_CREDENTIALS,
-    [AGENT_UNIT]: `${needs}${POWER_OFF}${AGENT_WITHOUT_DISKS}ExecStartPre=${FOLDER}/guard/install
+    [AGENT_UNIT]: `${POWER_OFF}[Service]
+ExecStartPre=${FOLDER}/guard/install
 ExecStart=
 ExecStart=${AGENT_PROGRAM} --config ${FOLDER}/agent-config.toml
 `,
-    [REST_UNIT]: RESOURCES_ONLY,
-    [FORWARDER_UNIT]: FORWARDER_SANDBOX,
-    [HELPER_UNIT]: `${needs}[Service]
+    [HELPER_UNIT]: `${needsInitdata(hasNitroTpm)}[Service]
 Environment=LD_LIBRARY_PATH=${LIBRARIES} ${NITRO_TPM_VARIABLE}=${FOLDER}/nitro-tpm-attest
-`,
-  }
+${attestationAgent ? '' : REPORTS_FROM_KERNEL}`,
+  })
 }
 
 function below<T>(folder: string, files: Record<string, T>, suffix = ''): Record<string, T> {

@@ -75,19 +75,34 @@ export const ALLOWED_UNITS: readonly string[] = [
 export const SYSCTL_FILE = 'sysctl.d/zz-eigenx.conf'
 export const SYSCTL_TEXT = 'kernel.sysrq = 0\n'
 
-export const FORWARDER_SANDBOX = `\
-# The forwarder handles the host's requests before the agent policy sees them. It may configure the
-# network, but cannot mount, create folders, or reach a disk, the TPM, the CDH or the helper.
+const AGENT_SOCKET = '/run/kata-containers/agent.sock'
+
+const FORWARDER_LIMITS = `\
+# The forwarder handles the host's requests before the agent policy sees them. A request may configure
+# the network, but cannot make the forwarder mount, create folders, or open a disk, the TPM or the CDH.
+# This does not contain a compromised forwarder: it enters the pod's network, where the helper listens.
 [Service]
 CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_NET_BIND_SERVICE CAP_SYS_ADMIN
 NoNewPrivileges=yes
 PrivateDevices=yes
 ProtectSystem=strict
-InaccessiblePaths=/run/confidential-containers -/run/eigenx -/run/eigenx-guard -/run/dbus -/run/systemd/private
 SystemCallFilter=@system-service
 SystemCallFilter=~@mount mkdir mkdirat
 SystemCallErrorNumber=EPERM
 Environment=XTABLES_LOCKFILE=/dev/shm/xtables.lock
+`
+
+export const FORWARDER_SANDBOX = `${FORWARDER_LIMITS}\
+TemporaryFileSystem=/run:ro
+BindReadOnlyPaths=/run/peerpod/apf.json /run/netns/podns ${AGENT_SOCKET} /run/systemd/notify
+# Other units want the forwarder before those paths exist. Its path unit starts it later.
+[Unit]
+ConditionPathExists=${AGENT_SOCKET}
+`
+
+/** For a forwarder without a path unit, as in the Adaptor's v0.18. Images of eigenx-tee 0.5.0 have it too. */
+export const EARLY_FORWARDER_SANDBOX = `${FORWARDER_LIMITS}\
+InaccessiblePaths=/run/confidential-containers -/run/eigenx -/run/eigenx-guard -/run/dbus -/run/systemd/private
 `
 
 export const AGENT_WITHOUT_DISKS = `\

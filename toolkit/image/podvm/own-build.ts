@@ -14,6 +14,7 @@ import {
   AGENT_WITHOUT_DISKS,
   ALLOWED_GENERATORS,
   ALLOWED_UNITS,
+  EARLY_FORWARDER_SANDBOX,
   FORWARDER_SANDBOX,
   FORWARDER_UNIT,
   isKnownParameter,
@@ -88,7 +89,9 @@ export function* checkLauncherInputs(root: Rootfs, isOnCloud: boolean): Generato
     yield refusal('HOST_DISK', AGENT_UNIT, `It can open the launcher's disks. ${RUN_AGAIN}`)
   if (
     readUnit(root, FORWARDER_UNIT).exists &&
-    !hasSettings(root, FORWARDER_UNIT, FORWARDER_SANDBOX)
+    ![FORWARDER_SANDBOX, EARLY_FORWARDER_SANDBOX].some((one) =>
+      hasSettings(root, FORWARDER_UNIT, one),
+    )
   )
     yield refusal('HOST_DISK', FORWARDER_UNIT, `Its sandbox is missing or changed. ${RUN_AGAIN}`)
   const sysRq = findSysRqSetting(root)

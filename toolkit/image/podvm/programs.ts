@@ -10,7 +10,8 @@ export type Programs = {
   node: Buffer
   /** For Node.js, sorted by file name. */
   libraries: ReadonlyMap<string, Buffer>
-  attestationAgent: Buffer
+  /** Without one, the helper gets its reports from the kernel. */
+  attestationAgent: Buffer | undefined
   nitroTpmAttest: Buffer | undefined
 }
 

@@ -3,8 +3,6 @@ import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
-import { stringify as stringifyToml } from 'smol-toml'
-import { stringify as stringifyYaml } from 'yaml'
 import { configInvalid, isEigenxError } from '../../../sdk/errors.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { runtimeWarning } from '../../../sdk/node/runtime.ts'
@@ -21,6 +19,7 @@ import { boundedDisk, type Disk, damaged, MIB, piecesOf } from './disk.ts'
 import type { Programs } from './programs.ts'
 import { openDisk } from './qcow2.ts'
 import { comparePodVmRecipes, type PodVmRecipe, parsePodVmRecipe } from './recipe.ts'
+import { formatMeasurements, formatValues, hostsOf } from './settings.ts'
 import { unpackIfArchive } from './unpack.ts'
 
 const DISK = 'podvm.raw'
@@ -29,7 +28,8 @@ const MAX_PROGRAM_BYTES = 256 * 1024 * 1024
 export type PodVmOptions = {
   cloud: Cloud
   node: string
-  attestationAgent: string
+  attestationAgent?: string | undefined
+  processor?: string
   out: string
   library?: readonly string[]
   nitroTpmAttest?: string
@@ -51,7 +51,9 @@ export async function runImagePodVm(
     const output = fs.statSync(join(options.out, DISK), { throwIfNoEntry: false })
     if (output?.ino === input.ino && output.dev === input.dev)
       throw configInvalid('podvm', `--out would replace the base image ${base}`)
-    const attestationAgent = await unpackIfArchive(options.attestationAgent, join(scratch, 'agent'))
+    const attestationAgent =
+      options.attestationAgent &&
+      (await unpackIfArchive(options.attestationAgent, join(scratch, 'agent')))
     const programs = readPrograms({ ...options, attestationAgent }, await loadHelper())
     fd = fs.openSync(await unpackIfArchive(base, join(scratch, 'base')), 'r')
     return await build(io, openDisk(fileAsDisk(fd)), programs, options)
@@ -72,6 +74,7 @@ async function build(
   options: PodVmOptions,
 ): Promise<ExitCode> {
   const { cloud, out, expect, preflight } = options
+  const hosts = hostsOf(cloud, options.processor)
   const expected =
     expect === undefined ? undefined : parsePodVmRecipe(readText('--expect', expect), expect)
   const busybox = preflight === undefined ? undefined : await readPreflightImage(io, preflight)
@@ -91,21 +94,23 @@ async function build(
       })
     : {}
   save(out, guest, base.size, {
-    'values.yaml': stringifyYaml({
-      provider: cloud,
-      providerConfigs: { [cloud]: CLOUDS[cloud].provider },
-    }),
+    'values.yaml': formatValues(cloud, hosts, guest),
     'recipe.json': `${JSON.stringify(recipe, null, 2)}\n`,
     ...Object.fromEntries(Object.entries(chart).map(([name, text]) => [`preflight/${name}`, text])),
-    'measurements.toml': formatMeasurements(cloud, guest),
+    'measurements.toml': formatMeasurements(cloud, hosts, guest),
   })
 
   io.out(printable(`Wrote ${DISK}, measurements.toml, values.yaml and recipe.json to ${out}`))
   io.out(`Base   ${recipe.inputs.base}`)
   io.out(`PCR 4  ${guest.pcrs.pcr4}`)
+  const { snp, microcode } = hosts.minimumTcb
+  io.out(
+    `Hosts  ${hosts.instanceTypes[0]}: ${hosts.processor}, with a TCB of at least snp ${snp} and microcode ${microcode}`,
+  )
   const confirm = busybox ? `install the chart ${join(out, 'preflight')}` : 'build with --preflight'
   io.out(printable(`The PCRs are computed. To confirm them in your cloud, ${confirm}.`))
   if (expected) io.out('Reproduced the expected podVM.')
+  if (hosts.warning) io.err(`Warning: ${hosts.warning}`)
   const version = versionIn(programs.node)
   const outdated = version && runtimeWarning(version)
   if (outdated) io.err(`Warning: In the podVM, ${outdated}.`)
@@ -119,8 +124,10 @@ async function build(
 }
 
 function readPrograms(options: PodVmOptions, helper: Uint8Array): Programs {
-  const { cloud, nitroTpmAttest, library = [] } = options
-  const { hasNitroTpm } = CLOUDS[cloud]
+  const { cloud, attestationAgent, nitroTpmAttest, library = [] } = options
+  const { hasNitroTpm, hasParavisor } = CLOUDS[cloud]
+  if (hasParavisor && attestationAgent === undefined)
+    throw configInvalid('podvm', `--cloud ${cloud} needs --attestation-agent`)
   if (hasNitroTpm !== (nitroTpmAttest !== undefined))
     throw configInvalid(
       'podvm',
@@ -138,7 +145,8 @@ function readPrograms(options: PodVmOptions, helper: Uint8Array): Programs {
     helper: Buffer.from(helper),
     node: read('--node', options.node),
     libraries,
-    attestationAgent: read('--attestation-agent', options.attestationAgent),
+    attestationAgent:
+      attestationAgent === undefined ? undefined : read('--attestation-agent', attestationAgent),
     nitroTpmAttest:
       nitroTpmAttest === undefined ? undefined : read('--nitro-tpm-attest', nitroTpmAttest),
   }
@@ -160,7 +168,7 @@ function recipeOf(cloud: Cloud, base: Disk, programs: Programs, guest: PodVm): P
     base: baseHash.digest('hex'),
     helper: sha256(programs.helper),
     node: sha256(programs.node),
-    'attestation-agent': sha256(programs.attestationAgent),
+    ...(programs.attestationAgent && { 'attestation-agent': sha256(programs.attestationAgent) }),
     ...(programs.nitroTpmAttest && { 'nitro-tpm-attest': sha256(programs.nitroTpmAttest) }),
     ...Object.fromEntries(
       [...programs.libraries].map(([name, bytes]) => [`library:${name}`, sha256(bytes)]),
@@ -168,21 +176,6 @@ function recipeOf(cloud: Cloud, base: Disk, programs: Programs, guest: PodVm): P
   }
   const { rootHash, cmdline, pcrs } = guest
   return { format: 1, version: VERSION, cloud, inputs, root_hash: rootHash, cmdline, pcrs }
-}
-
-function formatMeasurements(cloud: Cloud, { pcrs, isHardened }: PodVm): string {
-  const { method, table, entry } = CLOUDS[cloud]
-  const image = {
-    ...pcrs,
-    enforces_initdata: true,
-    ...(isHardened && { hardened_boot: true }),
-    ...entry,
-  }
-  const tables = {
-    network: { runtime_class: RUNTIME_CLASS },
-    attestation: { methods: [method], [table]: { images: [image] } },
-  }
-  return `# For --measurements of "network create" and "network update".\n${stringifyToml(tables)}`
 }
 
 /** An interrupted run leaves no measurements beside a disk that they do not describe. */
