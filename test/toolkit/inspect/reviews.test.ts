@@ -14,6 +14,7 @@ import { APP_ID } from '../../helper/kit.ts'
 import { configOf } from '../release/kit.ts'
 import { commitOf, inspect, postgresOf, releaseOf, SEALED, variables } from './apps.ts'
 import { setOf } from './kit.ts'
+import { inspectInput, readAnswers } from './known-answers.ts'
 import { IMAGE, imageOf } from './workloads.ts'
 
 const strict = true
@@ -24,6 +25,11 @@ const formsOf = (report: Report): string[] => [
 ]
 const withPort = (PORT: string, version = 1) =>
   releaseOf([{ image: imageOf(version), ...variables({ PORT }) }])
+
+test.each(readAnswers('2531a494'))('the hashes of 0.5.0 stay for %s', async (_, input, known) => {
+  expect((await inspectInput(input, true)).hashes).toEqual(known.strict)
+  expect((await inspectInput(input, false)).hashes).toEqual(known.default)
+})
 
 describe('--strict', () => {
   test('verifies an image that runs as it was built without a review', async () => {
