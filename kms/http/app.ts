@@ -237,7 +237,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     guardRoute(
       secrets,
       { method: 'POST', maxBody: MAX_SECRETS_BODY, style: 'go', backpressure: true },
-      withProbes(operator, withPriority(createSecretsHandler(secretsDeps))),
+      withProbes(operator, withPriority(createSecretsHandler(secretsDeps)), settings.allowedApps),
     ),
   )
   app.all(

@@ -19,12 +19,18 @@ import type { KeyReport, StatusReport } from '../telemetry/report.ts'
 import { MASTER_KEY, type PeerKey, type PeerReport } from '../telemetry/set-view.ts'
 
 const TIMEOUT_MS = 5_000
-const MAX_REPORT_BYTES = 262_144
+export const MAX_REPORT_BYTES = 262_144
 const MAX_LISTED = 16
 const MAX_REFUSAL_BYTES = 65_536
+const PROBE_HEADERS = { accept: 'application/problem+json', 'content-type': 'application/json' }
 
 /** No release can parse it as a request, so it causes no decision and no audit record. */
 export const ROUTE_PROBE = '["probe"]'
+
+/** A request with an app id and no key. Operators before 0.6.0 record their refusal of it. */
+export const APP_PROBE = /^\{"probe":true,"app_id":"(0x[0-9a-fA-F]{40})"\}/
+/** Below the size of a key request, and above the 8 KiB at which some firewalls block a body. */
+const APP_PROBE_BYTES = 10_240
 
 /** Makes a URL that no cache has seen. */
 export const createNonce = (): string => randomBytes(8).toString('hex')
@@ -129,7 +135,7 @@ export async function probePeer(
       ...common,
       method: 'POST',
       url: `${socket}${path}`,
-      headers: { accept: 'application/problem+json', 'content-type': 'application/json' },
+      headers: PROBE_HEADERS,
       body: ROUTE_PROBE,
       maxBytes: MAX_REFUSAL_BYTES,
     })
@@ -143,6 +149,31 @@ export async function probePeer(
     const master = await probeRoute('/secrets')
     const delegation = result.report.keys.size > 1 ? await probeRoute(DELEGATE_PATH) : undefined
     return (master ?? delegation) ? { ...result, blocked: { master, delegation } } : result
+  } catch (error) {
+    return { kind: 'failed', problem: describeFailure(error) }
+  }
+}
+
+export type AppProbe =
+  { kind: 'allowed' | 'not-allowed' | 'busy' } | { kind: 'failed'; problem: string }
+
+/** Whether a key request of this app reaches the operator, and passes its `policy.allowed_apps`. */
+export async function probeApp({ address, socket }: Peer, appId: string): Promise<AppProbe> {
+  try {
+    const response = await requestBytes({
+      method: 'POST',
+      url: `${socket}/secrets`,
+      headers: PROBE_HEADERS,
+      body: JSON.stringify({ probe: true, app_id: appId }).padEnd(APP_PROBE_BYTES),
+      timeoutMs: TIMEOUT_MS,
+      maxBytes: MAX_REFUSAL_BYTES,
+      peer: 'it',
+    })
+    const problem = whyNotOwnRefusal(address, response)
+    if (problem !== undefined) return { kind: 'failed', problem }
+    const { code } = Object(tryJson(response.body))
+    if (code === 'METHOD_DISABLED') return { kind: 'not-allowed' }
+    return { kind: code === 'REQUEST_INVALID' ? 'allowed' : 'busy' }
   } catch (error) {
     return { kind: 'failed', problem: describeFailure(error) }
   }

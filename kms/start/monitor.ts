@@ -194,7 +194,15 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
     ?.toSorted((a, b) => a.tolerance - b.tolerance)
     .slice(0, MAX_REPORTED_GUESTS)
   const memberListHash = hashMemberList(config.epoch.exactMembers)
-  return { ...known, memberListHash, reasons, set: { ...view, guests }, dependencies }
+  return {
+    ...known,
+    appController: config.contracts.appController,
+    collateral: parts.verifier.expiries(),
+    memberListHash,
+    reasons,
+    set: { ...view, guests },
+    dependencies,
+  }
 }
 
 function dependenciesOf(

@@ -21,6 +21,11 @@ import type { PublishedPolicy, Setting } from '../config/published-policy.ts'
 export type WantedGuest = GuestIdentity &
   Pick<Guest, 'enforcesInitdata' | 'hardenedBoot' | 'requireSecureBoot'>
 
+/** `message` completes a sentence that begins with the operator. */
+export type GuestRefusal = { code: 'no-method' | 'unlisted' | 'guest-refused'; message: string }
+
+export const refusesGuest = (message: string): GuestRefusal => ({ code: 'guest-refused', message })
+
 /**
  * @param fits - Whether an entry is of that guest. By default the guest has all its registers.
  * @returns Why the policy refuses the guest on any host, if it does.
@@ -30,31 +35,32 @@ export function whyGuestIsRefused(
   wanted: WantedGuest,
   nowSeconds: number,
   fits = (entry: Guest): boolean => isEntryOf(wanted, entry),
-): string | undefined {
-  if (!isEnabled(wanted.platform, methods)) return 'does not enable its method'
+): GuestRefusal | undefined {
+  if (!isEnabled(wanted.platform, methods))
+    return { code: 'no-method', message: 'does not enable its method' }
   const needsHardened = wanted.hardenedBoot || settings.require_hardened_boot === true
   const needsEnforcing =
     needsHardened || wanted.enforcesInitdata || settings.allow_self_asserted_initdata !== true
   const list = guests.filter(({ platform }) => platform === wanted.platform)
   if (list.length === 0 && !needsEnforcing) return undefined
   const entries = list.filter(fits)
-  if (entries[0] === undefined) return 'does not list it'
+  if (entries[0] === undefined) return { code: 'unlisted', message: 'does not list it' }
   const isExcluded = ({ registers }: Guest): boolean =>
     Object.entries({ ...registers, ...wanted.registers }).some(([name, value]) => {
       const allowed = settings[`tdx.${name}`]
       return Array.isArray(allowed) && allowed.length > 0 && !allowed.includes(value)
     })
-  if (entries.every(isExcluded)) return 'does not allow one of its RTMRs'
+  if (entries.every(isExcluded)) return refusesGuest('does not allow one of its RTMRs')
   const current = entries.filter((entry) => isCurrent(entry, nowSeconds))
-  if (current.length === 0) return `lists it only ${describePeriod(entries[0])}`
+  if (current.length === 0) return refusesGuest(`lists it only ${describePeriod(entries[0])}`)
   if (needsEnforcing && !current.some((entry) => entry.enforcesInitdata))
-    return 'lists it without enforces_initdata'
+    return refusesGuest('lists it without enforces_initdata')
   if (needsHardened && !current.some((entry) => entry.hardenedBoot))
-    return 'lists it without hardened_boot'
+    return refusesGuest('lists it without hardened_boot')
   const lacksSecureBoot =
     wanted.requireSecureBoot === false && settings['azure.require_secure_boot'] !== false
   if (lacksSecureBoot && strongest(current)?.requireSecureBoot !== false)
-    return 'serves it only with Secure Boot'
+    return refusesGuest('serves it only with Secure Boot')
   return undefined
 }
 

@@ -68,7 +68,7 @@ function assessGuests(
     const wanted = { ...guest, hardenedBoot: reference.settings.require_hardened_boot === true }
     const at = Math.max(nowSeconds, startOf(guest))
     const refusing = [...policies].flatMap(([operator, policy]) => {
-      const reason = whyGuestIsRefused(policy, wanted, at)
+      const reason = whyGuestIsRefused(policy, wanted, at)?.message
       return reason === undefined ? [] : { operator, reason }
     })
     const doubtful = [

@@ -42,6 +42,8 @@ export type NodeStatus = {
 
 const operators = z.array(operator).readonly()
 
+const Expiries = z.array(z.object({ kind: line, name: line, expiresAt: z.number() })).readonly()
+
 /** The progress of the epoch protocol. */
 const Protocol = z.object({
   phase: z.enum(PHASES),
@@ -160,10 +162,7 @@ export const StatusReport = z.object({
     .object({ block: z.number(), lagSeconds: z.number(), seenSecondsAgo: z.number() })
     .nullable(),
   /** What has expired or expires within `collateral.warn_days`, earliest first. */
-  expiring: z
-    .array(z.object({ kind: line, name: line, expiresAt: z.number() }))
-    .readonly()
-    .default([]),
+  expiring: Expiries.default([]),
   /** In ETH: the account's balance, and the cost of a year of epochs at the current gas price. */
   money: z.object({ balance: z.number(), year: z.number() }).nullable().default(null),
   /** What operators' evidence proves about the machines that hold their encryption keys. */
@@ -184,6 +183,10 @@ export const StatusReport = z.object({
   policyHash: line.optional(),
   /** SHA-256 of `epoch.exact_members`, if that is set. */
   memberListHash: line.optional(),
+  /** The contract from which the operator reads releases. */
+  appController: operator.optional(),
+  /** The vendors' roots, CRLs and DCAP collateral that are loaded. */
+  collateral: Expiries.optional(),
   /** The whole set, as this operator's probes found it. It has no influence on `status`. */
   set: SetView.optional(),
   dependencies: z.array(Dependency).readonly().optional(),

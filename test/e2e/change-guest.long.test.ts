@@ -153,7 +153,10 @@ test('a timelocked app moves from guest A to guest B, and its pod gets the same 
   await expectRun(publish, 1, /timelocked/)
   expect(await restartPod()).toBe(mnemonic)
   expect(await restartPod(B)).toMatch(/EVIDENCE_NOT_ALLOWED/)
-  await vi.waitFor(() => expectRun(publish, 0, /get their key at every start/), 30_000)
+  await vi.waitFor(
+    () => expectRun(publish, 0, /4 of 4 operators are ready and list this guest; pods need 3\.\n/),
+    30_000,
+  )
   expect(await restartPod()).toBe(mnemonic)
 
   // 4. The cluster.

@@ -33,7 +33,7 @@ import {
   startReferrersRegistry,
 } from '../toolkit/inspect/sigstore-kit.ts'
 
-const CLAIM = /get their key at every start/
+const CLAIM = /1 of 1 operators are ready and list this guest; pods need 1\.\n/
 const PREPARE = 'release prepare pod.yaml --config eigenx.toml --network network.toml --out release'
 const [sigstore, registry, intel] = await Promise.all([
   createSigstore(),

@@ -44,15 +44,12 @@ export async function readView({ reader, appController, app }: AppPlace): Promis
 }
 
 /**
- * Whether the pods of each release will get their key.
- * @param isCutOff - No bootstrap URL of the folder works.
- * @param isGuestServed - A threshold of operators is known to serve a guest of the release in effect.
- *   Absent if the command did not check that.
+ * Which releases are valid.
+ * @param service - What the operators said about the release in effect, if they were queried.
  */
 export function describeView(
   { releases, served }: ReleaseView,
-  isCutOff = false,
-  isGuestServed?: boolean,
+  service = 'To check whether the operators serve it, run "release status" on its folder.',
 ): string[] {
   if (releases.unavailable !== undefined)
     return [
@@ -65,23 +62,17 @@ export function describeView(
     return [`No pod gets its key at a start: ${served.shortMessage}. ${served.hint ?? ''}`.trim()]
   const isFinal = served.release.block.number === releases.current?.block.number
   const until = isFinal ? windowEnd(releases) : undefined
-  const doubt =
-    isGuestServed === undefined
-      ? 'which "release status" checks for that release’s folder'
-      : 'which is not confirmed'
   return [
-    isCutOff
-      ? `Operators serve release ${nameOf(served.release)}, but only to pods that find them.`
-      : isGuestServed
-        ? `Pods of release ${nameOf(served.release)} get their key at every start.`
-        : `Release ${nameOf(served.release)} is in effect. Its pods get a key only if the operators serve their guest, ${doubt}.`,
-    ...(isFinal ? [] : ['Those of the newer release get it once its confirmation is final.']),
-    ...(until === undefined
-      ? []
-      : [`Those of the release before get it until ${formatTime(until)}.`]),
-    'All others are refused when they start again. While they run, they keep their key.',
+    `Release ${nameOf(served.release)} is in effect.`,
+    service,
+    ...(isFinal ? [] : ['The newer release takes effect once its confirmation is final.']),
+    ...(until === undefined ? [] : [`The release before stays valid until ${formatTime(until)}.`]),
+    'Pods of all other releases are refused when they start again. While they run, they keep their key.',
   ]
 }
+
+export const finalBlockOf = ({ served }: ReleaseView): bigint | undefined =>
+  'release' in served ? served.block.number : undefined
 
 /** What a release that is not served yet waits for. */
 export async function describeWait(

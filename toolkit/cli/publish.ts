@@ -29,14 +29,23 @@ import {
 } from '../chain/status.ts'
 import { readEigenxToml } from '../eigenx-toml.ts'
 import { type ExitCode, type Io, UsageError } from '../io.ts'
-import { type Drift, type DriftOptions, findDrift } from '../release/drift/check.ts'
+import { type Drift, type DriftOptions, findDrift, hasDrift } from '../release/drift/check.ts'
+import { describeProbe, type ProbeOptions } from '../release/publish/bootstrap-probe.ts'
 import {
-  describeProbe,
-  isUnreachable,
-  type ProbeOptions,
-} from '../release/publish/bootstrap-probe.ts'
-import { readStatus } from '../release/publish/folder-status.ts'
+  type FolderStatus,
+  findFailure,
+  isFolderServed,
+  readStatus,
+} from '../release/publish/folder-status.ts'
+import type { KeyService } from '../release/publish/key-service.ts'
 import { type LookupOptions, listApps, withRegistry } from '../release/publish/lookup.ts'
+import {
+  describeOutcome,
+  describePlan,
+  describeRefusal,
+  ENDINGS,
+  exitCodeOf,
+} from '../release/publish/outcome-text.ts'
 import type { CancelChoice } from '../release/publish/ownership.ts'
 import {
   cancelPending,
@@ -52,30 +61,6 @@ import { describeFindings } from '../terminal.ts'
 
 type Json = { json: boolean }
 
-const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' } as const
-const REPEAT = 'The transactions stay on chain; run the command again to keep waiting.'
-const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, string?]>> = {
-  served: [0],
-  stopped: [0],
-  transferred: [0],
-  cancelled: [0],
-  offered: [
-    0,
-    'The transfer takes effect when the recipient runs the same command. "release status" shows from when it can.',
-  ],
-  'transfer-timelocked': [1, 'Nothing was sent. Run this command again after the delay.'],
-  planned: [0, 'Dry run: nothing was sent.'],
-  unsigned: [
-    0,
-    'Nothing was sent. Run this again after your wallet has: it then waits for the effect.',
-  ],
-  refused: [1, 'Nothing was sent. Update your sources, or confirm these changes with:'],
-  'not-served': [1],
-  timelocked: [1, 'Do not deploy it yet. Run this command again after the delay to confirm it.'],
-  timeout: [1, `Timed out. ${REPEAT}`],
-  interrupted: [1, `Interrupted. ${REPEAT}`],
-}
-
 export async function changeApp(
   io: Io,
   command: 'publish' | 'rollback' | 'start' | 'stop',
@@ -89,7 +74,7 @@ export async function changeApp(
     ? setAppStatus(text, folder, command === 'start' ? 'STARTED' : 'STOPPED', options)
     : (command === 'publish' ? publishFolder : rollBack)(text, folder, { ...options, onPlan }))
   const code = report(io, outcome, options)
-  if (io.isTerminal && command === 'publish' && outcome.status === 'served')
+  if (io.isTerminal && command === 'publish' && outcome.status === 'served' && code === 0)
     io.err(
       `Next: kubectl apply -f ${shellWord(join(folder, 'pod.yaml'))}    # on the simulator: eigenx-tee sim apply`,
     )
@@ -114,22 +99,18 @@ export async function cancel(
   return report(io, await cancelPending(text, folder, options), options)
 }
 
-function report(io: Io, { view, isGuestServed, ...outcome }: Outcome, { json }: Json): ExitCode {
-  const [code, ending] = ENDINGS[outcome.status]
+function report(io: Io, whole: Outcome, { json }: Json): ExitCode {
+  const { view, service, ...outcome } = whole
+  const [, ending] = ENDINGS[outcome.status]
   const lock = outcome.status === 'timelocked' && view?.releases.timelock?.pending
-  for (const line of view
-    ? describeView(
-        view,
-        isUnreachable(outcome.bootstrap ?? []),
-        isGuestServed && outcome.status === 'served',
-      )
-    : [])
-    (json ? io.err : io.out)(line)
+  for (const line of describeOutcome(whole)) (json ? io.err : io.out)(line)
   if (lock) io.err(`The release is pending. ${describeTimelock(lock)}`)
   if (ending !== undefined) io.err(printable([ending, ...(outcome.missingFlags ?? [])].join(' ')))
-  const result = json ? { ...outcome, ...(view && viewJson(view)) } : outcome.batch
+  const result = json
+    ? { ...outcome, service: service && serviceJson(service), ...(view && viewJson(view)) }
+    : outcome.batch
   if (result !== undefined) io.out(JSON.stringify(result, null, 2))
-  return code
+  return exitCodeOf(whole)
 }
 
 export async function showStatus(
@@ -145,57 +126,49 @@ export async function showStatus(
   if (options.network !== undefined) throw new UsageError('--network goes with an app id')
   const found = await readStatus(io, folder, options)
   const manifest = check ? await findDrift(io, folder, options) : undefined
-  const { app, name, view, place, isServed, bootstrap, guests, waitsFor } = found
-  const isCutOff = isUnreachable(bootstrap)
-  const { refusal } = guests
-  const folderIsServed = (isServed || found.isInWindow === true) && refusal === undefined
-  const { status } = view.releases
-  if (options.json)
-    io.out(
-      JSON.stringify(
-        { app, name, folder: place, folderIsServed, bootstrap, manifest, ...viewJson(view) },
-        null,
-        2,
-      ),
+  const { app, name, view, place, bootstrap, service } = found
+  const failure = findFailure(found, manifest && { ...options, hasDrift: hasDrift(manifest) })
+  if (options.json) {
+    const head = { app, name, folder: place, folderIsServed: isFolderServed(found), failure }
+    const facts = { service: serviceJson(service), bootstrap, manifest, ...viewJson(view) }
+    io.out(JSON.stringify({ ...head, ...facts }, null, 2))
+  } else for (const line of describeFolder(folder, found)) io.out(printable(line))
+  const say = options.json ? io.err : io.out
+  for (const line of manifest ? describeDrift(manifest) : []) say(line)
+  for (const warning of service.warnings) io.err(printableLines(`warning: ${warning}`))
+  for (const line of describeRefusal(service)) say(line)
+  if (failure === 'unconfirmed')
+    io.err(
+      'The check fails, because too few operators confirmed that they serve this release’s guest. To deploy without that confirmation, pass --no-probe.',
     )
-  else {
-    const title = name === undefined ? app : `${app} (${printable(name)})`
-    io.out(`App ${title} is ${status}. The release in ${folder} is ${found.description}.`)
-    for (const line of describeControl(view, waitsFor)) io.out(line)
-    if (refusal === undefined || !isServed)
-      for (const line of describeView(
-        view,
-        isCutOff && isServed,
-        isServed ? guests.isConfirmed === true : undefined,
-      ))
-        io.out(line)
-    for (const line of describeProbe(bootstrap)) io.out(printable(line))
-  }
-  const matches = manifest === undefined || reportDrift(options.json ? io.err : io.out, manifest)
-  for (const warning of guests.warnings) io.err(printableLines(`warning: ${warning}`))
-  if (refusal !== undefined) {
-    const say = options.json ? io.err : io.out
-    say(`In ${folder}, ${refusal.shortMessage}. ${refusal.hint}`)
-    if (isServed) return 1
-  }
-  if (!check) return 'release' in view.served ? 0 : 1
-  if (!isServed || !matches || isCutOff) return 1
-  if (guests.isConfirmed || options.probe === false || !found.strict) return 0
-  io.err(
-    'The check fails, because too few operators confirmed that they serve this release’s guest. To deploy without that confirmation, pass --no-probe.',
-  )
-  return 1
+  return failure === undefined ? 0 : 1
 }
 
-/** @returns Whether the manifest may be deployed. */
-function reportDrift(print: Io['out'], { compared, findings }: Drift): boolean {
-  for (const line of describeFindings(findings, (_, text) => text)) print(line)
-  const matches = findings.every(({ severity }) => severity !== 'refuse')
-  if (!matches) print('The manifest fails the check: see docs/how-to/check-a-deployment.md.')
-  else if (compared.length > 0)
-    print(printable(`The manifest matches the release: ${compared.join(', ')}.`))
-  return matches
+function describeFolder(folder: string, found: FolderStatus): string[] {
+  const { app, name, view, description, isServed, service } = found
+  const title = name === undefined ? app : `${app} (${name})`
+  return [
+    `App ${title} is ${view.releases.status}. The release in ${folder} is ${description}.`,
+    ...describeControl(view, found.waitsFor),
+    ...describeView(view, isServed ? service.summary : undefined),
+    ...describeProbe(found.bootstrap),
+  ]
 }
+
+function describeDrift(drift: Drift): string[] {
+  const lines = describeFindings(drift.findings, (_, text) => text)
+  if (hasDrift(drift))
+    lines.push('The manifest fails the check: see docs/how-to/check-a-deployment.md.')
+  else if (drift.compared.length > 0)
+    lines.push(printable(`The manifest matches the release: ${drift.compared.join(', ')}.`))
+  return lines
+}
+
+const serviceJson = ({ verdict, summary, obstacles }: KeyService): object => ({
+  verdict,
+  summary,
+  obstacles,
+})
 
 async function showApp(
   io: Io,
@@ -282,15 +255,6 @@ export async function printMasterKey(
   )
   io.out(options.json ? JSON.stringify({ masterPublicKey: key }) : `master_public_key = "${key}"`)
   return 0
-}
-
-function describePlan(changes: readonly Change[]): string {
-  const lines = changes.map(({ action, subject, name, detail, requires }) => {
-    const short = detail?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
-    const parts = [name, short, requires && `(needs ${requires})`].filter(Boolean)
-    return printable(`  ${SIGNS[action]} ${subject.padEnd(8)} ${parts.join('  ')}`)
-  })
-  return lines.length === 0 ? 'Plan: no changes.' : ['Plan:', ...lines].join('\n')
 }
 
 function viewJson({ releases, served }: ReleaseView): object {

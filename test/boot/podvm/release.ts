@@ -82,7 +82,7 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   await type('eigenx-tee secrets import .env')
   await type(fromGuide('release prepare'))
   expect(await type(`${fromGuide('release publish')} 2>&1`)).toContain(
-    'get their key at every start',
+    '2 of 2 operators are ready and list this guest; pods need 2.\n',
   )
   const initdata = parseInitdata(await readFile(join(project, 'release/initdata.toml')))
   return { project, devnet, initdata, type, apply }

@@ -125,7 +125,7 @@ describe('a release', () => {
     const upgraded = await upgrading
     expect(upgraded.code).toBe(0)
     expect(upgraded.err[2]).toContain('An admin of the AppController has to confirm it')
-    expect(upgraded.out.join('\n')).toMatch(/Those of the release before get it until \d{4}-/)
+    expect(upgraded.out.join('\n')).toMatch(/The release before stays valid until \d{4}-/)
     expect(await served(app)).toEqual(['b', 'a'])
 
     const back = run(['release', 'rollback'], b)
@@ -166,7 +166,7 @@ describe('a release', () => {
     await send(anvil.url, devKey(1), transactions)
     const after = await run(argv, files)
     expect(after.out[0]).toMatch(/^done/)
-    expect(after.out[1]).toMatch(/is in effect\. .* not confirmed/)
+    expect(after.out.join(' ')).toMatch(/is in effect\. .* not confirmed/)
   })
 })
 

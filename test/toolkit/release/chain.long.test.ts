@@ -144,7 +144,7 @@ it(
     // Nothing listens at the bootstrap URL of this folder.
     expect(await own.run(`release status --check ${at}`)).toMatchObject({
       code: 1,
-      text: expect.stringMatching(/only to pods that find them[\s\S]*None of the bootstrap_urls/),
+      text: expect.stringMatching(/not confirmed[\s\S]*None of the bootstrap_urls/),
     })
     expect(await own.run(`release publish ${at}`)).toMatchObject({
       code: 0,

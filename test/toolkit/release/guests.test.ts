@@ -5,7 +5,6 @@ import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { operatorsRow } from '../../../toolkit/inspect/chain-rows.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { applySettings, type SettingOptions } from '../../../toolkit/network/settings.ts'
-import { assessPinnedGuests } from '../../../toolkit/release/publish/served-guests.ts'
 import { findMismatches } from '../../../toolkit/sim/rehearsal/network.ts'
 import {
   A,
@@ -18,6 +17,7 @@ import {
   policyOf,
   SHARED,
 } from '../../kms/config/policy-kit.ts'
+import { decideByPolicies } from './service-kit.ts'
 
 const tableOf = (text: string) => parseTable(`[network]\nversion = 1\n${SHARED}${text}`, '')
 const ENDED = 'until = "2020-01-31"\n'
@@ -70,7 +70,7 @@ describe.each(PLATFORMS)('on %s', (name) => {
 
 describe('a release that pins guests', () => {
   const assess = (texts: (string | undefined)[], env: Record<string, string> = {}) =>
-    assessPinnedGuests(
+    decideByPolicies(
       { EIGENX_TEE_MEASUREMENTS: 'b'.repeat(96), ...env },
       new Map(texts.map((text, index) => [`op${index}`, text ? policyOf(text) : undefined])),
       3,
@@ -86,9 +86,9 @@ describe('a release that pins guests', () => {
     ['enables no method that the release allows', METHODS.aws + ENTRIES.aws('b')],
   ])('a pinned guest is refused if one operator too many %s', (reason, other) => {
     const env = { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' }
-    expect(assess([HARDENED, HARDENED, HARDENED, other], env)).toEqual({
-      warnings: [],
-      isConfirmed: true,
+    expect(assess([HARDENED, HARDENED, HARDENED, other], env)).toMatchObject({
+      summary: '3 of 4 operators are ready and list this guest; pods need 3.',
+      verdict: 'served',
     })
     const { refusal, warnings } = assess([HARDENED, undefined, other, other], env)
     expect(refusal?.details).toMatchObject({ needed: 3, got: 2 })
@@ -105,18 +105,18 @@ describe('a release that pins guests', () => {
   })
 
   it.each([
-    ['older operators', [A, undefined, undefined, undefined], {}, /unknown: op1, op2, op3/],
+    ['older operators', [A, undefined, undefined, undefined], {}, /op3 did not send its policy/],
     ['split floors', [B, B, ...Array(2).fill(B + floor('2026-01-01'))], {}, /op3 \(minimum_tcb/],
     [
       'a second guest',
-      [B, B, B, A],
+      [B, B, B, A + B],
       { EIGENX_TEE_MEASUREMENTS: `${'a'.repeat(96)},${'b'.repeat(96)}` },
       /1 of 4 .* aaaa/,
     ],
   ])('a release that pins guests gets only a warning for %s', (_, texts, env, warning) => {
-    expect(assess(texts, env)).toEqual({
+    expect(assess(texts, env)).toMatchObject({
       warnings: [expect.stringMatching(warning)],
-      isConfirmed: texts.every(Boolean) || undefined,
+      verdict: texts.every(Boolean) ? 'served' : 'unconfirmed',
     })
   })
 })

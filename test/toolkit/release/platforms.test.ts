@@ -12,14 +12,12 @@ import { applySettings } from '../../../toolkit/network/settings.ts'
 import { projectPin } from '../../../toolkit/release/prepare/init-pins.ts'
 import { followNetwork } from '../../../toolkit/release/prepare/network-pins.ts'
 import { checkMethod } from '../../../toolkit/release/publish/method.ts'
-import {
-  assessPinnedGuests,
-  readReleasedPod,
-} from '../../../toolkit/release/publish/served-guests.ts'
+import { readReleasedPod } from '../../../toolkit/release/publish/read-service.ts'
 import { operatorSettings } from '../../../toolkit/sim/rehearsal/network.ts'
 import { measurementOf, measurementsFile } from '../../kit/platforms.ts'
 import { NOW, SHARED } from '../../kms/config/policy-kit.ts'
 import { APP, configOf, readerOf } from './kit.ts'
+import { decideByPolicies } from './service-kit.ts'
 
 const EMPTY = parseTable(`[network]\nversion = 1\n${SHARED}`, '')
 const AZURE = PLATFORMS['az-snp-vtpm']
@@ -35,7 +33,7 @@ async function networkOf(...files: Table[]) {
 /** Each file is the list of one operator, and all operators are needed. */
 async function assess({ method }: PlatformRow, files: Table[], env = {}, helper = {}) {
   const networks = await Promise.all(files.map((file) => networkOf(file)))
-  return assessPinnedGuests(
+  return decideByPolicies(
     { EIGENX_TEE_METHODS: method, EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot', ...env },
     new Map(networks.map(({ config }, at) => [`op${at}`, publishPolicy(config)])),
     files.length,
@@ -82,13 +80,13 @@ describe.each(PLATFORM_ROWS)('$method', (row) => {
   it.each([{}, { EIGENX_TEE_MEASUREMENTS: measurementOf(row, 'a') }])(
     'a release is confirmed only if the operators serve one common guest (%#)',
     async (env) => {
-      expect(await assess(row, [a, a], env)).toEqual({ warnings: [], isConfirmed: true })
+      expect(await assess(row, [a, a], env)).toMatchObject({ warnings: [], verdict: 'served' })
       const foreign = PLATFORM_ROWS.filter((one) => one !== row).map((one) =>
         measurementsFile(one, 'a'),
       )
       for (const other of [b, ended, unhardened, ...foreign])
-        expect(await assess(row, [a, other], env)).toEqual({
-          warnings: expect.any(Array),
+        expect(await assess(row, [a, other], env)).toMatchObject({
+          verdict: 'refused',
           refusal: expect.objectContaining({ code: 'QUORUM_NOT_REACHED' }),
         })
     },
@@ -136,12 +134,18 @@ it('a served bare-metal guest does not confirm a peer pod whose cloud image is r
     measurementsFile(AZURE, 'b', { hardened_boot: false }),
   )
   const withClass = async (name: string) => {
-    const io = readerOf({ 'release/pod.yaml': `spec:\n  runtimeClassName: ${name}\n` })
-    const pod = await readReleasedPod(io, 'release', parseEigenxToml(configOf(APP)))
+    const io = readerOf({
+      'release/pod.yaml': `# runtimeClassName: kata-remote\n{ apiVersion: v1, kind: Pod, metadata: { name: app }, spec: { runtimeClassName:  ${name}, containers: [{ name: app, image: app }] } }`,
+    })
+    const pod = await readReleasedPod(io, 'release', {
+      config: parseEigenxToml(configOf(APP)),
+      workload: 'Pod/app',
+    })
     return assess(AZURE, [both], { EIGENX_TEE_METHODS: 'eigenx-snp,az-snp-vtpm' }, pod)
   }
-  expect(await withClass('kata-qemu-snp')).toEqual({ warnings: [], isConfirmed: true })
-  expect(await withClass('kata-remote')).toEqual({
+  expect(await withClass('kata-qemu-snp')).toMatchObject({ warnings: [], verdict: 'served' })
+  expect(await withClass('kata-remote')).toMatchObject({
+    verdict: 'unconfirmed',
     warnings: [expect.stringContaining('only on bare-metal')],
   })
 })
@@ -171,7 +175,8 @@ describe('Azure', () => {
   })
 
   it('an image that needs Secure Boot is not confirmed', async () => {
-    expect(await assess(AZURE, [exempt, strict])).toEqual({
+    expect(await assess(AZURE, [exempt, strict])).toMatchObject({
+      verdict: 'unconfirmed',
       warnings: [expect.stringContaining('only with Secure Boot')],
     })
   })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import { PLATFORMS, type Platform } from '../../../sdk/wire/platforms.ts'
 import { whyPodIsRefused } from '../../../toolkit/release/publish/guest-refusals.ts'
-import { assessPinnedGuests } from '../../../toolkit/release/publish/served-guests.ts'
+import { decideByPolicies } from './service-kit.ts'
 
 type Settings = PublishedPolicy['settings']
 const FLAGS = { enforcesInitdata: true, bindsInitdata: false, hardenedBoot: true }
@@ -23,7 +23,7 @@ function assess(platform: Platform, operators: Settings[], env: object) {
     settings,
   })
   const policies = new Map(operators.map((settings, at) => [`op${at}`, policyOf(settings)]))
-  return assessPinnedGuests({ EIGENX_TEE_METHODS: method, ...env }, policies, policies.size, 0)
+  return decideByPolicies({ EIGENX_TEE_METHODS: method, ...env }, policies, policies.size, 0)
 }
 
 test.each<[Platform, string, Settings[], object]>([
@@ -41,7 +41,8 @@ test.each<[Platform, string, Settings[], object]>([
   ['tdx', 'TCB status', [{ 'tdx.statuses': ['UpToDate'] }], statuses('uptodate')],
   [AZURE, 'paravisor', [paravisors('a'), paravisors('b')], {}],
 ])('%s is not confirmed without a common %s (%#)', (platform, what, operators, env) => {
-  expect(assess(platform, operators, env)).toEqual({
+  expect(assess(platform, operators, env)).toMatchObject({
+    verdict: 'unconfirmed',
     warnings: expect.arrayContaining([expect.stringContaining(`no ${what}`)]),
   })
 })
@@ -59,7 +60,7 @@ test.each<[Platform, Settings[], object]>([
 ])(
   '%s is confirmed if one kind of host satisfies the pins and every operator',
   (platform, operators, env) => {
-    expect(assess(platform, operators, env).isConfirmed).toBe(true)
+    expect(assess(platform, operators, env).verdict).toBe('served')
   },
 )
 
@@ -67,6 +68,7 @@ test.each<[Settings, Record<string, string>, RegExp]>([
   [{}, {}, /^$/],
   [{ self_asserted_needs_opt_in: true }, { EIGENX_TEE_MIN_BINDING: 'report_data' }, /^$/],
   [{ self_asserted_needs_opt_in: true }, {}, /enforces_initdata/],
+  [{}, { EIGENX_TEE_KEY_GENERATIONS: '1' }, /report_data = "v1"/],
   [{}, { EIGENX_TEE_MIN_BINDING: 'launch' }, /enforces_initdata/],
   [{}, { EIGENX_TEE_REFUSE_MARKS: 'unvouched-image' }, /enforces_initdata/],
   [{}, { EIGENX_TEE_REFUSE_MARKS: 'self-asserted-initdata' }, /enforces_initdata/],
@@ -92,13 +94,14 @@ test.each<[Settings, Record<string, string>, RegExp]>([
         publicEnv,
         pod: { method, reportData: 'v1' },
         nowSeconds: 0,
-      }) ?? '',
+      })?.message ?? '',
     ).toMatch(reason)
   },
 )
 
 test('a release that allows only owner signatures gets a warning and no confirmation', () => {
-  expect(assess('snp', [{}], { EIGENX_TEE_METHODS: 'ecdsa' })).toEqual({
+  expect(assess('snp', [{}], { EIGENX_TEE_METHODS: 'ecdsa' })).toMatchObject({
+    verdict: 'unconfirmed',
     warnings: [expect.stringContaining('no pod gets a key')],
   })
 })

@@ -40,6 +40,9 @@ export type Drift = {
   findings: readonly Finding[]
 }
 
+export const hasDrift = ({ findings }: Drift): boolean =>
+  findings.some(({ severity }) => severity === 'refuse')
+
 /** @throws UsageError; EigenxError CONFIG_INVALID, INPUT_TOO_LARGE */
 export async function findDrift(io: Io, folder: string, options: DriftOptions): Promise<Drift> {
   const ownPath = join(folder, 'pod.yaml')

@@ -35,7 +35,7 @@ import { listPermissions, type Permission } from './host-consent.ts'
 import { imageNameOf } from './plan-workload.ts'
 import { findMissingSecrets } from './secret-use.ts'
 
-const POD_FILE = { field: 'the release’s pod.yaml', maxBytes: 2 * MAX_YAML_CHARACTERS }
+export const POD_FILE = { field: 'the release’s pod.yaml', maxBytes: 2 * MAX_YAML_CHARACTERS }
 export const RELEASE_FILE = { field: 'a file of the release', maxBytes: MAX_INITDATA_ENCODED }
 
 const ReleaseJson = z.strictObject({

@@ -10,7 +10,14 @@ export type ProbeOptions = {
   probe?: boolean
 }
 
-export type ProbedUrl = { url: string; problem?: string }
+export type ProbedUrl = {
+  url: string
+  problem?: string
+  /** The URL leads to an operator, which cannot serve at present. */
+  isNotReady?: true
+}
+
+const NOT_READY = ['KEY_NOT_READY', 'CHAIN_UNAVAILABLE', 'OVERLOADED', 'RATE_LIMITED']
 
 /** Queries each server as a pod would, and verifies its view against the pinned master public key. */
 export function probeBootstrapUrls(
@@ -31,10 +38,10 @@ export function describeProbe(probed: readonly ProbedUrl[]): string[] {
   const summary = isUnreachable(probed)
     ? 'None of the bootstrap_urls in this folder works from this machine. Unless its pods can reach one, they cannot start.'
     : `Only ${probed.length - failed.length} of the ${probed.length} bootstrap_urls in this folder work from this machine. Its pods need one at every start.`
-  return [
-    `${summary} Copy the current URLs from the network file to eigenx.toml, and publish a new release.`,
-    ...failed.map(({ url, problem }) => `  ${url}: ${problem}`),
-  ]
+  const advice = failed.every(({ isNotReady }) => isNotReady)
+    ? ''
+    : ' If a URL has changed, copy the current URLs from the network file to eigenx.toml, and publish a new release.'
+  return [summary + advice, ...failed.map(({ url, problem }) => `  ${url}: ${problem}`)]
 }
 
 async function probeUrl(config: EigenxConfig, url: string): Promise<ProbedUrl> {
@@ -43,6 +50,7 @@ async function probeUrl(config: EigenxConfig, url: string): Promise<ProbedUrl> {
     return await withBootstrapViews({ exchange: requestBytes }, alone, async () => ({ url }))
   } catch (error) {
     if (!isEigenxError(error, 'QUORUM_NOT_REACHED')) throw error
-    return { url, problem: error.details.refusals[0]?.message ?? error.shortMessage }
+    const { code = '', message = error.shortMessage } = error.details.refusals[0] ?? {}
+    return { url, problem: message, ...(NOT_READY.includes(code) && { isNotReady: true }) }
   }
 }

@@ -6,6 +6,7 @@ import { type AppChain, type ChainOptions, withAppChain } from '../../chain/app-
 import { isSame, parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
 import {
   describeWait,
+  finalBlockOf,
   formatTime,
   nameOf,
   type ReleaseView,
@@ -14,10 +15,16 @@ import {
 } from '../../chain/status.ts'
 import type { Io } from '../../io.ts'
 import { readReleaseFolder } from '../folder/folder.ts'
-import { type ProbedUrl, type ProbeOptions, probeBootstrapUrls } from './bootstrap-probe.ts'
+import {
+  isUnreachable,
+  type ProbedUrl,
+  type ProbeOptions,
+  probeBootstrapUrls,
+} from './bootstrap-probe.ts'
+import type { KeyService } from './key-service.ts'
 import { readPredecessors } from './predecessors.ts'
+import { readKeyService, readReleasedPod } from './read-service.ts'
 import { needsRestart } from './secret-warnings.ts'
-import { type GuestService, readGuestService, readReleasedPod } from './served-guests.ts'
 
 /** Each costs several RPC calls, and older ones are recognised by the current release's record. */
 const MAX_SEARCHED = 8
@@ -30,14 +37,14 @@ type Place = {
   isInWindow?: boolean
 }
 
-type FolderStatus = Place & {
+export type FolderStatus = Place & {
   app: Address
   name: string | undefined
   view: ReleaseView
-  /** Whether it is the newest release that operators serve. */
+  /** Whether it is the newest release that is in effect on chain. */
   isServed: boolean
   bootstrap: readonly ProbedUrl[]
-  guests: GuestService
+  service: KeyService
   /** The setting of eigenx.release.toml. */
   strict: boolean
   waitsFor: string
@@ -48,14 +55,21 @@ export async function readStatus(
   folder: string,
   options: ChainOptions & ProbeOptions,
 ): Promise<FolderStatus> {
-  const { config, content, label, strict } = await readReleaseFolder(io, folder)
-  const pod = await readReleasedPod(io, folder, config)
+  const { config, content, label, strict, workload } = await readReleaseFolder(io, folder)
+  const pod = await readReleasedPod(io, folder, { config, workload })
   return withAppChain<FolderStatus>(config, options, async (chain) => {
-    const [view, bootstrap, guests] = await Promise.all([
+    const [view, bootstrap] = await Promise.all([
       readView(chain),
       probeBootstrapUrls(config, options),
-      readGuestService(config, content.publicEnv, options, io.now().getTime() / 1000, pod),
     ])
+    const query = {
+      publicEnv: content.publicEnv,
+      pod,
+      appController: chain.appController,
+      finalBlock: finalBlockOf(view),
+      isCutOff: isUnreachable(bootstrap),
+      nowSeconds: io.now().getTime() / 1000,
+    }
     const { releases, served } = view
     return {
       ...(await findPlace(chain, view, content)),
@@ -64,12 +78,34 @@ export async function readStatus(
       view,
       isServed: 'release' in served && isSame(served.release, content),
       bootstrap,
-      guests,
+      service: await readKeyService(config, query, options),
       strict,
       waitsFor: await describeWait(chain, releases),
     }
   })
 }
+
+/** Why `release status` exits with 1. */
+export type StatusFailure =
+  'no-release' | 'refused' | 'other-release' | 'drift' | 'cut-off' | 'unconfirmed'
+
+/** @param check - Present with `--check`. */
+export function findFailure(
+  { view, isServed, service, bootstrap, strict }: FolderStatus,
+  check?: ProbeOptions & { hasDrift: boolean },
+): StatusFailure | undefined {
+  if (!('release' in view.served)) return 'no-release'
+  if (isServed && service.verdict === 'refused') return 'refused'
+  if (check === undefined) return undefined
+  if (!isServed) return 'other-release'
+  if (check.hasDrift) return 'drift'
+  if (isUnreachable(bootstrap)) return 'cut-off'
+  return service.verdict !== 'served' && strict && check.probe !== false ? 'unconfirmed' : undefined
+}
+
+/** The folder's release is valid on chain, and the operators are not known to refuse it. */
+export const isFolderServed = ({ isServed, isInWindow, service }: FolderStatus): boolean =>
+  (isServed || isInWindow === true) && service.verdict !== 'refused'
 
 async function findPlace(
   chain: AppChain,

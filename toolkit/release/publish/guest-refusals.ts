@@ -8,9 +8,14 @@ import {
   pinOf,
 } from '../../../kms/config/guests.ts'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
-import { impliedRegisters, whyGuestIsRefused } from '../../../kms/telemetry/guest-service.ts'
+import {
+  type GuestRefusal,
+  impliedRegisters,
+  refusesGuest,
+  whyGuestIsRefused,
+} from '../../../kms/telemetry/guest-service.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
-import { GUEST_LISTS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
+import { GUEST_LISTS, type PlatformRow, rowOfMethod } from '../../../sdk/wire/platforms.ts'
 import { pinItems, refusesUnhardenedBoot } from '../../chain/pins.ts'
 
 /** Bounds the work that one operator's policy can cause. */
@@ -56,24 +61,33 @@ const requiredBy = (entry: Guest): Guest['registers'] => ({
   ...entry.registers,
 })
 
-export const NO_METHOD = 'enables no method that the release allows'
+export const NO_METHOD: GuestRefusal = {
+  code: 'no-method',
+  message: 'enables no method that the release allows',
+}
 
 export function whyPodIsRefused(
   policy: PublishedPolicy,
   guest: Candidate,
   { publicEnv, pod, nowSeconds }: PodRelease,
-): string | undefined {
+): GuestRefusal | undefined {
   if (!policy.methods.includes(guest.method)) return NO_METHOD
   const marks = pinItems(publicEnv[PIN_KEYS.refusedMarks])
+  const hasGenerations = PIN_KEYS.keyGenerations in publicEnv
   const refusesV1 =
-    policy.settings.accept_report_data_v1 === false || marks.includes('report-data-v1')
-  if (pod?.reportData === 'v1' && refusesV1) return 'refuses report_data = "v1" of eigenx.toml'
+    hasGenerations ||
+    rowOfMethod(guest.method)?.cloud !== undefined ||
+    policy.settings.accept_report_data_v1 === false ||
+    marks.includes('report-data-v1')
+  if (pod?.reportData === 'v1' && refusesV1)
+    return refusesGuest('refuses report_data = "v1" of eigenx.toml')
   const binding = publicEnv[PIN_KEYS.minBinding]
   const needsOptIn = policy.settings.self_asserted_needs_opt_in === true
   const wanted = {
     ...guest,
     hardenedBoot: refusesUnhardenedBoot(publicEnv),
     enforcesInitdata:
+      hasGenerations ||
       (binding === undefined ? needsOptIn : binding !== 'report_data') ||
       marks.includes('unvouched-image') ||
       marks.includes('self-asserted-initdata'),

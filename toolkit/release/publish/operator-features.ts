@@ -50,6 +50,9 @@ const NEWER_PINS = [
   },
 ]
 
+export const findNewerPin = (publicEnv: PublicEnv): (typeof NEWER_PINS)[number] | undefined =>
+  NEWER_PINS.find(({ isUsed }) => isUsed(publicEnv))
+
 /**
  * Older operators also refuse a release whose pin has a value that they do not know. `init` writes
  * such pins by default, so only operators that are known to be too old stop the publication.
@@ -60,7 +63,7 @@ export async function checkPinsKnown(
   publicEnv: PublicEnv,
   options: ChainOptions,
 ): Promise<void> {
-  const pin = NEWER_PINS.find(({ isUsed }) => isUsed(publicEnv))
+  const pin = findNewerPin(publicEnv)
   if (pin === undefined) return
   const view = await withView(config, options, async (found) => found).catch(refusalAsNothing())
   if (view === undefined) return
@@ -127,7 +130,7 @@ export async function announces(operator: Endpoint, isTest: boolean): Promise<bo
 }
 
 /** @returns `undefined` if the operator is unreachable, or is a Go operator. */
-async function readFeatures(
+export async function readFeatures(
   { address, url }: Endpoint,
   isTest: boolean,
 ): Promise<readonly string[] | undefined> {

@@ -30,7 +30,7 @@ import { checkPublicEnv } from '../../chain/limits.ts'
 import { checkMasterKey } from '../../chain/master-key.ts'
 import { isSame } from '../../chain/release-info.ts'
 import { sendSteps, type Unsigned } from '../../chain/send.ts'
-import { describeTransfer, nameOf } from '../../chain/status.ts'
+import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
@@ -40,6 +40,7 @@ import type { Plan } from '../plan/plan.ts'
 import { listHostWarnings, planPublication, planRollback } from '../plan/plan-app.ts'
 import {
   describeProbe,
+  isUnreachable,
   type ProbedUrl,
   type ProbeOptions,
   probeBootstrapUrls,
@@ -51,15 +52,15 @@ import {
   isDisclosed,
   withDisclosure,
 } from './disclosure.ts'
-import type { ReleasedPod } from './guest-refusals.ts'
+import type { KeyService } from './key-service.ts'
 import { checkGenerationsServed, checkPinsKnown } from './operator-features.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
 import { readPredecessors } from './predecessors.ts'
+import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
 import { chooseRollback } from './rollback.ts'
 import { listReturningSecrets, needsRestart, RESTART_WARNING } from './secret-warnings.ts'
-import { type GuestService, readGuestService, readReleasedPod } from './served-guests.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
-import { releaseServed, statusReached, type WaitResult, waitFor } from './wait.ts'
+import { type OnWait, releaseServed, statusReached, type WaitResult, waitFor } from './wait.ts'
 
 export type SendOptions = ChainOptions &
   SignerOptions & {
@@ -76,6 +77,7 @@ export type PublishOptions = SendOptions &
     disclose?: boolean
     /** `publish`, not `upgrade`: the user may believe that the app does not exist yet. */
     mayBeNew?: boolean
+    onWait?: OnWait
     /** Called before anything is sent. */
     onPlan?: (changes: readonly Change[]) => void
   }
@@ -94,8 +96,8 @@ export type Outcome = Omit<WaitResult, 'status'> & {
   changes?: readonly Change[]
   missingFlags?: readonly string[]
   bootstrap?: readonly ProbedUrl[]
-  /** A threshold of operators is known to serve a guest of the release. */
-  isGuestServed?: boolean
+  /** The last result of querying the operators. */
+  service?: KeyService | undefined
   /** With `from`: the transactions for the Safe Transaction Builder. */
   batch?: unknown
 }
@@ -123,7 +125,7 @@ export async function publishFolder(
       : []
     const disclosure = describeDisclosure(head, content, {
       isNew,
-      needsConsent: io.isTerminal === true,
+      needsConsent: io.isTerminal === true || folder.strict,
     })
     const changes = [...copied, ...planned, ...disclosure]
     for (const warning of listHostWarnings(head, folder, options)) io.err(`warning: ${warning}`)
@@ -144,45 +146,49 @@ export async function publishFolder(
     if (isNew) await checkPinsKnown(folder.config, content.publicEnv, options)
     const named = { ...chain, name: folder.label.name }
     const plan = { content, changes }
-    let isGuestServed = false
-    const requireGuest = async (now: AppReleases): Promise<void> => {
-      const { refusal, isConfirmed = false } = await checkGuests(
-        io,
-        folder.config,
-        now,
-        content,
-        options,
-        await readReleasedPod(io, path, folder.config),
-      )
-      if (refusal !== undefined) throw refusal
-      isGuestServed = isConfirmed
+    const pod = await readReleasedPod(io, path, folder)
+    const query = { publicEnv: content.publicEnv, pod, isCutOff: isUnreachable(bootstrap) }
+    const measure = createMeter(io, chain, folder.config, query, options)
+    let service: KeyService | undefined
+    const check = async (now: AppReleases): Promise<void> => {
+      service = await measure({ delaySeconds: secondsUntilEffect(now, content) })
+      if (service.refusal !== undefined) throw service.refusal
     }
-    return {
-      ...(await apply(io, named, releases, plan, options, requireGuest)),
-      bootstrap,
-      isGuestServed,
-    }
+    const outcome = await apply(io, named, releases, plan, options, check)
+    // The wait for finality can take a quarter of an hour.
+    if (outcome.status === 'served' && outcome.view !== undefined)
+      service = await measure({ finalBlock: finalBlockOf(outcome.view) })
+    return { ...outcome, bootstrap, service }
   })
 }
 
-/** Warns of guests that lack a threshold on the day when the release can take effect. */
-async function checkGuests(
+/** @returns A function that queries the operators, and prints each warning once. */
+function createMeter(
   io: Io,
+  { appController }: AppChain,
   config: EigenxConfig,
+  release: Pick<ServiceQuery, 'publicEnv' | 'pod' | 'isCutOff'>,
+  options: ChainOptions & ProbeOptions,
+): (when: Pick<ServiceQuery, 'delaySeconds' | 'finalBlock'>) => Promise<KeyService> {
+  let printed: readonly string[] = []
+  return async (when) => {
+    const query = { ...release, ...when, appController, nowSeconds: io.now().getTime() / 1000 }
+    const service = await readKeyService(config, query, options)
+    for (const warning of service.warnings)
+      if (!printed.includes(warning)) io.err(printableLines(`warning: ${warning}`))
+    printed = service.warnings
+    return service
+  }
+}
+
+function secondsUntilEffect(
   { timelock, current, pending, latest }: AppReleases,
   content: ReleaseContent,
-  options: ChainOptions & ProbeOptions,
-  pod?: ReleasedPod,
-): Promise<GuestService> {
+): number {
   const lock = timelock?.pending
-  const isWaiting = lock !== undefined && lock.state !== 'expired' && isSame(pending, content)
-  const isImmediate = current === undefined || isSame(current, content)
-  const delay = isImmediate ? 0 : (timelock?.delaySeconds ?? 0)
-  const wait = isWaiting ? Math.max(0, lock.readyAt - latest.timestamp) : delay
-  const at = io.now().getTime() / 1000 + wait
-  const service = await readGuestService(config, content.publicEnv, options, at, pod)
-  for (const warning of service.warnings) io.err(printableLines(`warning: ${warning}`))
-  return service
+  if (lock !== undefined && lock.state !== 'expired' && isSame(pending, content))
+    return Math.max(0, lock.readyAt - latest.timestamp)
+  return current === undefined || isSame(current, content) ? 0 : (timelock?.delaySeconds ?? 0)
 }
 
 /** Publishes an earlier release again, with its secrets. */
@@ -211,7 +217,8 @@ export async function rollBack(
         : `Back to release ${nameOf(content)}. Deploy its pod.yaml. Then revert your manifest and secrets, or the next upgrade undoes this rollback.`,
     )
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
-    await checkGuests(io, config, releases, content, options)
+    const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
+    await measure({ delaySeconds: secondsUntilEffect(releases, content) })
     return apply(
       io,
       chain,
@@ -337,7 +344,13 @@ async function apply(
   )
   if (unsigned !== undefined) return { ...unsigned, ...planned }
   const sentAt = performance.now()
-  const result = await waitFor(io, chain, releaseServed(chain, content, timeout ?? 0), timeout)
+  const result = await waitFor(
+    io,
+    chain,
+    releaseServed(chain, content, timeout ?? 0),
+    timeout,
+    options.onWait,
+  )
   const seen = result.view?.releases
   if (result.status !== 'timelocked' || seen?.timelock?.pending?.state !== 'ready')
     return { ...result, ...planned }
@@ -345,7 +358,7 @@ async function apply(
   const left = timeout && timeout - (performance.now() - sentAt) / 1000
   const confirmed =
     (await send(io, chain, seen, options, async (now) => confirmSteps(chain, now, content))) ??
-    (await waitFor(io, chain, releaseServed(chain, content), left))
+    (await waitFor(io, chain, releaseServed(chain, content), left, options.onWait))
   return { ...confirmed, ...planned }
 }
 

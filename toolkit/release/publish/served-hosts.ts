@@ -1,8 +1,11 @@
 /** Whether any host can satisfy both a release's pins and a threshold of operators. Pure. @module */
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
+import type { Health } from '../../../kms/peer/health.ts'
 import { CLOUD_NUMBER, PIN_KEYS } from '../../../policy/judge/release.ts'
-import { PLATFORM_ROWS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
+import { DAY_SECONDS } from '../../../sdk/time.ts'
+import { PLATFORM_ROWS, type PlatformRow, rowOfMethod } from '../../../sdk/wire/platforms.ts'
 import { pinItems } from '../../chain/pins.ts'
+import type { Obstacle } from './operator-state.ts'
 
 type PublicEnv = Readonly<Record<string, string>>
 /** `undefined` stands for any value. */
@@ -48,6 +51,49 @@ export function findHostConflict(
   return `With ${method}, no ${name} is known to suit both the release and ${needed} operators. Check ${places.filter(Boolean).join(' and ')}.`
 }
 
+/** Whether the operator lacks the collateral for every host that the platform and the release leave. */
+export function findMissingCollateral(
+  policy: PublishedPolicy,
+  { collateral, dependencies = [] }: Health,
+  method: string,
+  { publicEnv, nowSeconds }: { publicEnv: PublicEnv; nowSeconds: number },
+): Obstacle | undefined {
+  const row = rowOfMethod(method)
+  if (row === undefined || (row.processor === 'snp' && policy.settings.require_crl !== true))
+    return undefined
+  // Operators before 0.6.0 report only one state for all their collateral.
+  if (collateral === undefined) {
+    const found = dependencies.find(
+      ({ kind, state }) => kind === 'collateral' && state === 'critical',
+    )
+    return found && { code: 'no-collateral', message: `reports: ${found.summary}` }
+  }
+  // TDX evidence may bring its own collateral.
+  if (row.processor === 'tdx')
+    return collateral.some(
+      ({ kind, expiresAt }) => kind === 'tdx-collateral' && expiresAt >= nowSeconds,
+    )
+      ? undefined
+      : { code: 'no-collateral', message: 'has no unexpired DCAP collateral' }
+  const oldest = nowSeconds - DAY_SECONDS * Number(policy.settings.crl_grace_days ?? 0)
+  const { processor, signer } = snpProperties(row, publicEnv)
+  const admits = (property: Property, value: string): boolean =>
+    (property.values?.includes(value) ?? true) &&
+    isSatisfiable({ ...property, values: [value] }, [policy], 1)
+  const hasCrl = collateral.some(({ kind, name, expiresAt }) => {
+    const [product = '', key = ''] = name.split(' ')
+    return (
+      kind === 'amd-crl' &&
+      expiresAt >= oldest &&
+      admits(processor, product) &&
+      admits(signer, key.toUpperCase())
+    )
+  })
+  return hasCrl
+    ? undefined
+    : { code: 'no-crl', message: 'requires an AMD CRL, and has no unexpired one for this platform' }
+}
+
 function isSatisfiable(
   { values, setting }: Property,
   policies: readonly PublishedPolicy[],
@@ -64,8 +110,9 @@ function isSatisfiable(
   )
 }
 
+const itemsOf = (text: string | undefined): Values => text?.split(',').map((item) => item.trim())
+
 function listProperties(row: PlatformRow, env: PublicEnv): Property[] {
-  const itemsOf = (pin: string): Values => env[pin]?.split(',').map((item) => item.trim())
   const common: Property[] = []
   if (row.paravisors)
     common.push({ name: 'paravisor', values: undefined, setting: `azure.${row.paravisors}` })
@@ -74,11 +121,18 @@ function listProperties(row: PlatformRow, env: PublicEnv): Property[] {
     common.push({ name: 'machine', pin: PIN_KEYS.machines, ...machinesOf(row, machines) })
   if (row.processor === 'tdx') {
     const pin = PIN_KEYS.tdxStatuses
-    return [...common, { name: 'TCB status', values: itemsOf(pin), setting: 'tdx.statuses', pin }]
+    return [
+      ...common,
+      { name: 'TCB status', values: itemsOf(env[pin]), setting: 'tdx.statuses', pin },
+    ]
   }
+  return [...common, ...Object.values(snpProperties(row, env))]
+}
+
+function snpProperties(row: PlatformRow, env: PublicEnv): Record<'processor' | 'signer', Property> {
   const hosts: Hosts = row.cloud ? CLOUD_HOSTS[row.cloud] : {}
   const pin = PIN_KEYS.minimumSnpTcb
-  const pinned = itemsOf(pin)?.map((floor) => floor.replace(/=.*/, ''))
+  const pinned = itemsOf(env[pin])?.map((floor) => floor.replace(/=.*/, ''))
   const processor = {
     name: hosts.products
       ? `processor (${row.cloud} has ${hosts.products.join(', ')})`
@@ -87,7 +141,7 @@ function listProperties(row: PlatformRow, env: PublicEnv): Property[] {
     setting: hosts.productSetting ?? 'products',
     pin,
   }
-  return [...common, processor, { name: 'signing key', values: hosts.signers, setting: 'signers' }]
+  return { processor, signer: { name: 'signing key', values: hosts.signers, setting: 'signers' } }
 }
 
 /** The pinned machines that the platform's evidence can name. */

@@ -27,12 +27,16 @@ export type WaitResult = {
 /** Returns the result, or a sentence on what is still awaited. */
 type Check = (view: ReleaseView, isEarly: boolean) => Promise<WaitResult | string>
 
+/** Called after each poll that ends no wait. `view` is absent if the providers failed. */
+export type OnWait = (view: ReleaseView | undefined, elapsedSeconds: number) => void
+
 /** Polls the chain, and reports each awaited condition once. */
 export async function waitFor(
   io: Io,
   chain: AppChain,
   check: Check,
   timeoutSeconds = Number.POSITIVE_INFINITY,
+  onWait?: OnWait,
 ): Promise<WaitResult> {
   const interruption = new AbortController()
   const { signal } = interruption
@@ -41,7 +45,8 @@ export async function waitFor(
   let reported = ''
   for (let poll = 1; ; poll++) {
     const isEarly = performance.now() - startedAt < CATCH_UP_MS
-    const seen = await readView(chain)
+    const reading = readView(chain)
+    const seen = await reading
       .then((view) => check(view, isEarly))
       .catch((error: unknown) => {
         // During the wait, providers may fail or be at different heights.
@@ -52,6 +57,7 @@ export async function waitFor(
     if (typeof seen !== 'string') return seen
     if (seen !== reported) io.err(`${seen} Ctrl-C only stops waiting.`)
     reported = seen
+    onWait?.(await reading.catch(() => undefined), (performance.now() - startedAt) / 1000)
     const leftMs = startedAt + 1000 * timeoutSeconds - performance.now()
     if (leftMs <= 0) return { status: 'timeout' }
     const pauseMs = exponentialDelayMs(poll, FIRST_PAUSE_MS, LONGEST_PAUSE_MS)

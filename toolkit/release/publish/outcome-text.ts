@@ -1,0 +1,55 @@
+/** The text and exit code of a publication, for the `release` commands and `deploy`. Pure. @module */
+import { printable } from '../../../sdk/node/printable.ts'
+import type { Change } from '../../chain/changes.ts'
+import { describeView } from '../../chain/status.ts'
+import type { ExitCode } from '../../io.ts'
+import type { KeyService } from './key-service.ts'
+import type { Outcome } from './publish.ts'
+
+const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' } as const
+const REPEAT = 'The transactions stay on chain; run the command again to keep waiting.'
+export const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, string?]>> = {
+  served: [0],
+  stopped: [0],
+  transferred: [0],
+  cancelled: [0],
+  offered: [
+    0,
+    'The transfer takes effect when the recipient runs the same command. "release status" shows from when it can.',
+  ],
+  'transfer-timelocked': [1, 'Nothing was sent. Run this command again after the delay.'],
+  planned: [0, 'Dry run: nothing was sent.'],
+  unsigned: [
+    0,
+    'Nothing was sent. Run this again after your wallet has: it then waits for the effect.',
+  ],
+  refused: [1, 'Nothing was sent. Update your sources, or confirm these changes with:'],
+  'not-served': [1],
+  timelocked: [1, 'Do not deploy it yet. Run this command again after the delay to confirm it.'],
+  timeout: [1, `Timed out. ${REPEAT}`],
+  interrupted: [1, `Interrupted. ${REPEAT}`],
+}
+
+export function describePlan(changes: readonly Change[]): string {
+  const lines = changes.map(({ action, subject, name, detail, requires }) => {
+    const short = detail?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
+    const parts = [name, short, requires && `(needs ${requires})`].filter(Boolean)
+    return printable(`  ${SIGNS[action]} ${subject.padEnd(8)} ${parts.join('  ')}`)
+  })
+  return lines.length === 0 ? 'Plan: no changes.' : ['Plan:', ...lines].join('\n')
+}
+
+export const exitCodeOf = ({ status, service }: Outcome): ExitCode =>
+  service?.verdict === 'refused' ? 1 : ENDINGS[status][0]
+
+export function describeOutcome({ view, status, service }: Outcome): string[] {
+  if (view === undefined) return []
+  // Otherwise another release is in effect than the one for which the operators were queried.
+  const measured = status === 'served' ? service : undefined
+  return [...describeView(view, measured?.summary), ...describeRefusal(measured)]
+}
+
+export function describeRefusal(service: KeyService | undefined): string[] {
+  const refusal = service?.refusal
+  return refusal ? [`For this folder, ${refusal.shortMessage}. ${refusal.hint}`] : []
+}
