@@ -312,6 +312,25 @@ export const FINDING_TEXTS = {
     (title: string, reason: string) =>
       `The rules are ${title}, which were withdrawn: prepare the release again. ${reason}`,
   ),
+  OPEN_PORTS: info(
+    (ports: string) => `Open ports: ${ports}. No other port can be reached from outside the pod.`,
+  ),
+  PORT_CLOSED: info(
+    (ports: string) =>
+      `The image exposes ${ports}, which only the pod’s containers can reach. To open a port, declare it under ports.`,
+  ),
+  PORT_UNDECLARED: warn(
+    (ports: string) =>
+      `The image exposes ${ports}, which the manifest does not declare. The host can still connect there, and every container can obtain the app key. To close undeclared ports, set declared_ports_only = true under [prepare] in eigenx.release.toml.`,
+  ),
+  PROBE_PORT_OPEN: warn(
+    (port: string) =>
+      `This probe or hook opens ${port} to the host, because kubelet connects from outside the pod. If the port is private, remove the probe or hook. Otherwise declare the port under ports.`,
+  ),
+  SERVICE_PORT_CLOSED: warn(
+    (port: string) =>
+      `The Service sends traffic to ${port}, which is closed. Declare the port under a container’s ports.`,
+  ),
   SANDBOX_ID_OPEN: refuse(
     'The host may choose an id of the sandbox that changes the patterns of mounts.',
   ),

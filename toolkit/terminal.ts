@@ -23,7 +23,7 @@ export function createPaint(color: boolean): Paint {
 export function needsAttention({ severity, code, message }: Finding): boolean {
   if (severity !== 'info') return true
   if (code === 'INSPECT') return message.includes(WILL_FAIL)
-  return code === 'SECRET_UNUSED' || code === 'OPTIONS_NOT_SAVED'
+  return ['SECRET_UNUSED', 'OPTIONS_NOT_SAVED', 'PORT_CLOSED'].includes(code)
 }
 
 /** Two lines for each. */

@@ -2,12 +2,19 @@
 import * as z from 'zod'
 import { MAX_LOG_RECIPIENTS } from '../../policy/container-guard.ts'
 import { GuardedContainers } from '../../policy/guard-table.ts'
+import { OpenPorts } from '../../policy/open-ports.ts'
 import { isRecipient } from '../logs/age.ts'
 
-export const ContainerGuardSchema = z.strictObject({
-  logs_to: z
-    .array(z.string().refine(isRecipient, 'expected an X25519 age recipient (age1…)'))
-    .max(MAX_LOG_RECIPIENTS)
-    .default([]),
-  containers: GuardedContainers.optional(),
-})
+export const ContainerGuardSchema = z
+  .strictObject({
+    logs_to: z
+      .array(z.string().refine(isRecipient, 'expected an X25519 age recipient (age1…)'))
+      .max(MAX_LOG_RECIPIENTS)
+      .default([]),
+    open_ports: OpenPorts.optional(),
+    containers: GuardedContainers.optional(),
+  })
+  .refine(
+    (table) => table.open_ports === undefined || table.containers !== undefined,
+    'has open_ports without guarded start',
+  )

@@ -197,6 +197,9 @@ function readConfig(document: Document) {
     containerGuard: document.container_guard && {
       logsTo: document.container_guard.logs_to,
       ...(document.container_guard.containers && { isMarked: true }),
+      ...(document.container_guard.open_ports && {
+        openPorts: document.container_guard.open_ports,
+      }),
     },
     /** Deprecated, ignored or risky settings, to be logged. */
     warnings: listIgnored(document),

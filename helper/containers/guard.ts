@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { GUARD_CDI_KIND, GUARD_CDI_NAME } from '../../policy/container-guard.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
+import { readOpenPorts } from '../../policy/open-ports.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { findInitdata, INITDATA_PATHS } from '../config/find-initdata.ts'
 import { parseFound } from '../config/initdata-file.ts'
@@ -55,6 +56,7 @@ async function decide(options: GuardOptions, bundle: string): Promise<string> {
   const data = await readInitdata(options.initdata)
   const isPause = spec.annotations?.['io.katacontainers.pkg.oci.container_type'] === 'pod_sandbox'
   if (readGuardTable(data) !== undefined) {
+    if (readOpenPorts(data) !== undefined) throw new Refusal('this guest has no packet filter')
     writeFileSync(join(options.folder, RELAY_FILE), '')
     return isPause ? DISCARD : RELAY
   }

@@ -31,6 +31,8 @@ export type ImageConfig = ImageUsers & {
   env?: readonly string[]
   workingDir?: string
   stopSignal?: string
+  /** Such as `5432/tcp`. */
+  exposedPorts?: readonly string[]
   volumes?: readonly string[]
   /** The `volumes` that contain files in the image; absent if the layers were not read. */
   filledVolumes?: readonly string[]

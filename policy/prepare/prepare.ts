@@ -61,6 +61,7 @@ import {
 } from './persistent-volume.ts'
 import { checkPod, type Manifest, type ManifestEdit, parsePod } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
+import { planPorts } from './ports.ts'
 import { createRefusalReport, type Refuse, WHOLE_FILE } from './refusals.ts'
 import { isSealed } from './resources.ts'
 import { type PolicyMount, planVolumes } from './volumes.ts'
@@ -88,6 +89,8 @@ export type PrepareInput = {
    * verifies the files of ConfigMaps, and gives each container its own image.
    */
   guardedStart?: boolean
+  /** The guest admits connections only to declared and probed ports. Needs `guardedStart`. */
+  declaredPortsOnly?: boolean
   /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
   allowExecProbes?: boolean
   /**
@@ -270,7 +273,8 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     start?.pin,
   )
   const guarded = start?.tableOf(volumes.pod)
-  const tables = [table?.toml, guardTable, guarded && formatGuardTable(guarded, refuse)]
+  const ports = planPorts({ ...parsed, pod }, input, configOf, refuse)
+  const tables = [table?.toml, guardTable, ports.toml, guarded && formatGuardTable(guarded, refuse)]
   const files = appendTables(given, tables.join(''), refuse)
   const unpinnedMounts = (name: string): PolicyMount[] =>
     (volumes.mounts.get(name) ?? []).filter(
@@ -304,6 +308,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
         checkSealedVariables(pod, container, isGuarded, isMarked),
       ),
       ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar, isMarked)]),
+      ...ports.findings,
       ...volumes.findings,
       ...(volume?.findings ?? []),
       ...(table?.findings ?? []),

@@ -375,6 +375,25 @@ const REFUSALS = {
     '--guarded-start, --require-guard and --logs-to are written into eigenx.toml.',
     'Pass --config.',
   ),
+  'filter-unavailable': fixed(
+    'declared_ports_only needs the container guard to install a packet filter, and a guest without the helper has no guard.',
+    'Use a guest image with the helper, or remove the setting.',
+  ),
+  'filter-unguarded': fixed(
+    'declared_ports_only needs guarded start, or the host could boot a guest without the packet filter.',
+    'Set guarded_start = true under [prepare] in eigenx.release.toml.',
+  ),
+  'filter-removable': (capabilities: string) =>
+    text(
+      `With ${capabilities}, the container could remove the packet filter of declared_ports_only.`,
+      'Remove the capability, or remove the setting and let private services listen on 127.0.0.1.',
+    ),
+  'port-invalid': fixed(
+    'declared_ports_only opens only TCP and UDP ports from 1 to 65535.',
+    'Write a port as { containerPort: 3000 }. A probe takes a number, or the name of one of its container’s ports.',
+  ),
+  'too-many-ports': (most: number) =>
+    text(`declared_ports_only opens at most ${most} ports.`, 'Declare fewer ports.'),
   'log-recipients': (most: number, found: string) =>
     text(
       `--logs-to takes up to ${most} X25519 age recipients${found}.`,

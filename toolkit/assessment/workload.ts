@@ -7,6 +7,8 @@ import { type EigenxConfig, parseStoredEigenxToml } from '../../helper/config/ei
 import { readGuardTable } from '../../policy/guard-table.ts'
 import { listLogRecipients } from '../../policy/judge/container-guard.ts'
 import { analyseFiles } from '../../policy/judge/judge.ts'
+import { describePorts } from '../../policy/open-ports.ts'
+import { canRemoveFilter } from '../../policy/prepare/ports.ts'
 import { splitPolicy } from '../../policy/read/rego.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../../policy/types.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
@@ -89,6 +91,8 @@ export function toWorkload(
     ? readGuardTable(data)
     : undefined
   const containers = applyGuard(markFillable(policy?.containers ?? []), table, files)
+  const isFilterKept =
+    table && policy?.containers.every(({ capabilities }) => !capabilities.some(canRemoveFilter))
   const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
   const pod = {
     enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
@@ -121,6 +125,7 @@ export function toWorkload(
             ...env.map((variable): Detail => ['variable', variable]),
           ])),
       ...describePolicy(analysis, policy),
+      ['open ports', describePorts(isFilterKept ? config?.containerGuard?.openPorts : undefined)],
       ...linesOf('eigenx.toml', data),
       ...settings,
       ...open.flatMap(({ severity, code, path, message }): Detail[] =>

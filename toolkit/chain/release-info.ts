@@ -11,6 +11,7 @@ import { basename, resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
+import { OpenPorts } from '../../policy/open-ports.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import { PREVIOUS_RELEASE } from '../../sdk/chain/previous-release.ts'
@@ -63,6 +64,8 @@ const ReleaseInfo = z.object({
   permissions: z.array(z.string()).optional(),
   /** The release requires the container guard. */
   guard: z.boolean().optional(),
+  /** The open ports, if the release closes the others. */
+  ports: OpenPorts.optional(),
   /** Fingerprint of the workload's kind and name. */
   workload: z.string().optional(),
   /** Digests of all containers' images. */

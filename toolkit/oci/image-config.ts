@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { quote } from '../../policy/findings.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
+import { asRecord } from '../../policy/prepare/resources.ts'
 import { configInvalid } from '../../sdk/errors.ts'
 import { describeMismatch } from '../../sdk/node/documents.ts'
 
@@ -57,6 +58,7 @@ export function parseImageConfig(json: unknown, source: string): ImageConfig {
     throw configInvalid(source, `${source}: the image is for ${platform.slice(0, 40)}`, {
       hint: 'SEV-SNP and TDX guests need another architecture: build with --platform linux/amd64.',
     })
+  const exposedPorts = listExposed(settings.ExposedPorts)
   return {
     entrypoint: settings.Entrypoint ?? [],
     cmd: settings.Cmd ?? [],
@@ -64,8 +66,17 @@ export function parseImageConfig(json: unknown, source: string): ImageConfig {
     workingDir: settings.WorkingDir ?? '',
     user: settings.User ?? '',
     ...(settings.StopSignal && { stopSignal: settings.StopSignal }),
+    ...(exposedPorts.length > 0 && { exposedPorts }),
     volumes: Object.keys(settings.Volumes ?? {}),
   }
+}
+
+/** No runtime acts on these keys, so a malformed one is skipped. The default protocol is TCP. */
+function listExposed(ports: unknown): string[] {
+  const named = Object.keys(asRecord(ports)).map((key) =>
+    key.includes('/') ? key.toLowerCase() : `${key}/tcp`,
+  )
+  return [...new Set(named)].filter((port) => /^\d{1,5}(?:-\d{1,5})?\/(?:tcp|udp|sctp)$/.test(port))
 }
 
 /** Why `findSettings` found none. */

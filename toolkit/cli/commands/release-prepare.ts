@@ -115,6 +115,10 @@ const addSourceOptions = (command: Command) =>
       'start containers only through the guard, which supplies sealed.NAME, pins ConfigMap files and keeps images apart (guests from 0.5.0)',
     )
     .option(
+      '--declared-ports-only',
+      'close every port that no container declares and no probe uses; needs guarded start (guests from 0.6.0)',
+    )
+    .option(
       '--require-guard',
       'request the key only in a guest that refuses containers whose variables are still sealed (0.4.0 and later)',
     )

@@ -3,6 +3,7 @@
  * unintentionally lose an app, a wallet, a secret, a volume, a pin or a limit on the host. Pure.
  * @module
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
@@ -32,6 +33,7 @@ import type { ReleaseFolder } from '../folder/folder.ts'
 import { type Consents, compareHostAccess } from '../folder/host-access.ts'
 import { findUnasked } from '../folder/host-consent.ts'
 import { compareWorkload, recordWorkload } from '../folder/plan-workload.ts'
+import { comparePorts } from './plan-ports.ts'
 import {
   compareFolderSecrets,
   compareRestoredSecrets,
@@ -113,6 +115,7 @@ function withRecord(head: ReleaseContent | undefined, folder: ReleaseFolder): Re
     host: folder.hostAccess.map(({ id }) => id),
     permissions: folder.permissions?.map(({ id }) => id),
     guard: folder.config.containerGuard && true,
+    ports: folder.config.containerGuard?.openPorts,
     workload: folder.workload === undefined ? recorded?.workload : recordWorkload(folder.workload),
     secrets: summaryToPublish(head, folder.secrets),
     volume: folder.config.volume && recordVolume(folder.config.volume, prepared, head),
@@ -127,6 +130,7 @@ function describeFirst(content: ReleaseContent, { hostAccess, secrets }: Release
     ...imagesOf(content).map((name): Change => ({ subject: 'image', action: 'add', name })),
     ...compareEnv({}, declaredEnv(content)),
     ...compareHostAccess([], parseReleaseInfo(content)?.host, hostAccess),
+    ...comparePorts(undefined, content),
     ...describeFirstSecrets(content, secrets),
     ...compareVolumes(undefined, content),
   ].map(withoutFlag)
@@ -162,6 +166,7 @@ function compareContents(
     changes.push({ subject: 'pin', action: 'change', name: 'container policy' })
   changes.push(...compareEnv(declaredEnv(before), declaredEnv(after)))
   if (before.publicEnv[PIN_KEYS.initdata] === after.publicEnv[PIN_KEYS.initdata]) return changes
+  changes.push(...comparePorts(before, after, consents !== undefined))
   const [had, has] = [before, after].map((release) => parseReleaseInfo(release)?.host)
   return [...changes, ...compareHostAccess(had, has, folder?.hostAccess, consents)]
 }

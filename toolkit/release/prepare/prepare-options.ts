@@ -20,6 +20,7 @@ export type SourceOptions = ImageOptions & {
   logsTo?: readonly string[]
   requireGuard?: boolean
   guardedStart?: boolean
+  declaredPortsOnly?: boolean
   allowExecProbes?: boolean
   allowImageSwap?: boolean
   volumeCreate?: boolean
@@ -49,6 +50,7 @@ export const PrepareTable = z
     logs_to: listOf(Text),
     require_guard: z.boolean(),
     guarded_start: z.boolean(),
+    declared_ports_only: z.boolean(),
     convert_volumes: z.boolean(),
     volume_create: z.boolean(),
     with_helper: Text,

@@ -116,6 +116,7 @@ export async function preparePod(
     logsTo: (options.logsTo ?? []).flatMap(splitRecipients).map(checkLogRecipient),
     requireGuard: options.requireGuard === true,
     guardedStart,
+    declaredPortsOnly: options.declaredPortsOnly === true,
     volumeCreate: options.volumeCreate !== false,
     convertVolumes: options.convertVolumes === true,
     editPod: (pod) =>

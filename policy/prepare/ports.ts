@@ -1,0 +1,127 @@
+/** The ports that a manifest opens, and those that its images or Services expect beside them. @module */
+import { finding } from '../findings.ts'
+import { describePorts, isPort, MAX_OPEN_PORTS } from '../open-ports.ts'
+import { STRONG_CAPABILITIES } from '../read/eigenx-data.ts'
+import type { Finding } from '../types.ts'
+import { planCapabilities } from './capabilities.ts'
+import type { ImageConfig } from './container.ts'
+import type { Manifest } from './pod.ts'
+import { allContainers, HOOKS, type Pod, type PodContainer, PROBES } from './pod-spec.ts'
+import { type Refuse, WHOLE_FILE } from './refusals.ts'
+import { asRecord } from './resources.ts'
+
+/** An image can expose a range of thousands. */
+const MAX_NAMED = 16
+
+/** `port` is not validated. `path` is as in a refusal. */
+type PortUse = { port: string; path: string }
+type ConfigOf = (container: PodContainer) => ImageConfig | undefined
+
+export const canRemoveFilter = (capability: string): boolean =>
+  capability === 'CAP_NET_ADMIN' || STRONG_CAPABILITIES.includes(capability)
+
+/** @returns `toml` is the line for the guard's table; empty without the packet filter. */
+export function planPorts(
+  manifest: Manifest,
+  input: { declaredPortsOnly?: boolean; guardedStart?: boolean; helperImage?: string },
+  configOf: ConfigOf,
+  refuse: Refuse,
+): { toml: string; findings: Finding[] } {
+  const containers = allContainers(manifest.pod)
+  const declared = containers.flatMap(listDeclared).map(({ port }) => port)
+  if (input.declaredPortsOnly !== true)
+    return { toml: '', findings: reportExposed('PORT_UNDECLARED', containers, declared, configOf) }
+
+  if (input.helperImage !== undefined) refuse('filter-unavailable', WHOLE_FILE)
+  else if (input.guardedStart !== true) refuse('filter-unguarded', WHOLE_FILE)
+  for (const container of containers) {
+    const strong = planCapabilities(container, false, () => {}).granted.filter(canRemoveFilter)
+    const path = `${container.name}.securityContext.capabilities.add`
+    if (strong.length > 0) refuse('filter-removable', path, strong.join(', '))
+  }
+  const uses = listPortUses(manifest.pod)
+  for (const { port, path } of uses) if (!isPort(port)) refuse('port-invalid', path)
+  const open = [...new Set(uses.map(({ port }) => port))]
+    .sort()
+    .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
+  if (open.length > MAX_OPEN_PORTS) refuse('too-many-ports', 'spec.containers', MAX_OPEN_PORTS)
+  return {
+    toml: `open_ports = ${JSON.stringify(open)}\n`,
+    findings: [
+      finding('OPEN_PORTS', 'pod.yaml#spec.containers', describePorts(open)),
+      ...uses
+        .filter(({ port }) => !declared.includes(port))
+        .map(({ port, path }) => finding('PROBE_PORT_OPEN', `pod.yaml#${path}`, port)),
+      ...reportExposed('PORT_CLOSED', containers, open, configOf),
+      ...listServiceTargets(manifest)
+        .filter(({ port }) => isPort(port) && !open.includes(port))
+        .map(({ port, path }) => finding('SERVICE_PORT_CLOSED', `pod.yaml#${path}`, port)),
+    ],
+  }
+}
+
+/** Every port to which the pod expects connections from outside. */
+export const listPortUses = (pod: Pod): PortUse[] =>
+  allContainers(pod).flatMap((one) => [...listDeclared(one), ...listProbed(one)])
+
+const recordsOf = (list: unknown): Readonly<Record<string, unknown>>[] =>
+  [list ?? []].flat().map(asRecord)
+
+function portOf(number: unknown, protocol?: unknown): string {
+  const name = protocol || 'TCP'
+  return typeof number === 'number' && typeof name === 'string'
+    ? `${number}/${name.toLowerCase()}`
+    : ''
+}
+
+function listDeclared({ name, ports }: PodContainer): PortUse[] {
+  return recordsOf(ports).map(({ containerPort, protocol }, index) => ({
+    port: portOf(containerPort, protocol),
+    path: `${name}.ports[${index}]`,
+  }))
+}
+
+/** kubelet connects from the node, and always by TCP. With `host`, it connects to another machine. */
+function listProbed(container: PodContainer): PortUse[] {
+  const actions = [
+    ...PROBES.flatMap((field) =>
+      ['httpGet', 'tcpSocket', 'grpc'].map((kind) => [field, container[field]?.[kind]] as const),
+    ),
+    ...HOOKS.map((hook) => [`lifecycle.${hook}`, container.lifecycle?.[hook]?.httpGet] as const),
+  ]
+  return actions.flatMap(([field, action]) => {
+    const { port, host } = asRecord(action)
+    if (port === undefined || host) return []
+    const named = recordsOf(container.ports).find(({ name }) => name === port)
+    return { port: portOf(named?.containerPort ?? port), path: `${container.name}.${field}` }
+  })
+}
+
+function listServiceTargets({ neighbours, template }: Manifest): PortUse[] {
+  const labels = asRecord(asRecord(template.value.metadata).labels)
+  return neighbours.flatMap(({ value: { kind, spec } }) => {
+    const { selector, ports } = asRecord(spec)
+    const wanted = Object.entries(asRecord(selector))
+    const isOwn = wanted.length > 0 && wanted.every(([name, value]) => labels[name] === value)
+    if (kind !== 'Service' || !isOwn) return []
+    return recordsOf(ports).map(({ port, targetPort, protocol }, index) => ({
+      port: portOf(targetPort || port, protocol),
+      path: `Service.spec.ports[${index}]`,
+    }))
+  })
+}
+
+function reportExposed(
+  kind: 'PORT_UNDECLARED' | 'PORT_CLOSED',
+  containers: readonly PodContainer[],
+  known: readonly string[],
+  configOf: ConfigOf,
+): Finding[] {
+  return containers.flatMap((container) => {
+    const others = configOf(container)?.exposedPorts?.filter((port) => !known.includes(port)) ?? []
+    if (others.length === 0) return []
+    const more = others.length > MAX_NAMED ? ` and ${others.length - MAX_NAMED} more` : ''
+    const named = others.slice(0, MAX_NAMED).join(', ') + more
+    return finding(kind, `pod.yaml#${container.name}.ports`, named)
+  })
+}
