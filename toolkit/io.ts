@@ -50,6 +50,8 @@ export type Io = {
   color: boolean
   /** Whether a person reads `out`. Only then may a command shorten its output. */
   isTerminal?: boolean
+  /** Reads one line; `undefined` if the input ends. Absent unless a person is at the keyboard. */
+  ask?: (question: string) => Promise<string | undefined>
   now: () => Date
   /** Resolves at the first SIGINT, SIGTERM or SIGHUP. */
   interrupted: () => Promise<void>
@@ -77,6 +79,7 @@ export async function readInput(io: Io, path: string, limit: ReadLimit): Promise
       isEigenxError(cause, 'INPUT_TOO_LARGE')
         ? `${name}: too large for ${limit.field}, which has at most ${limit.maxBytes} bytes`
         : `cannot read ${name}: ${systemReason(cause)}`,
+      { cause },
     )
   }
 }
@@ -128,6 +131,14 @@ export async function writeOutput(
 /** Replaces a user's file that holds no secret, such as a configuration. @throws UsageError */
 export async function rewriteInput(io: Io, path: string, content: string): Promise<void> {
   await io.rewriteFile(path, content).catch(cannotWrite(path))
+}
+
+const EDITED_FILE = { field: 'a text file', maxBytes: 8 * 1024 * 1024 }
+
+/** As `rewriteInput`, for an edit of decoded text: the file keeps its CRLF line ends. */
+export async function rewriteText(io: Io, path: string, text: string): Promise<void> {
+  const hasCrLf = Buffer.from(await readInput(io, path, EDITED_FILE)).includes('\r')
+  await rewriteInput(io, path, hasCrLf ? text.replaceAll('\n', '\r\n') : text)
 }
 
 const cannotWrite =

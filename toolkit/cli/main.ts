@@ -4,6 +4,7 @@
  * @module
  */
 import { mkdir, readdir, stat } from 'node:fs/promises'
+import { isatty } from 'node:tty'
 import { openOutput } from '../../sdk/node/command-line.ts'
 import {
   collectBounded,
@@ -16,6 +17,14 @@ import { run } from './program.ts'
 
 // biome-ignore lint/style/noProcessEnv: NO_COLOR, see https://no-color.org
 const noColor = process.env.NO_COLOR !== undefined && process.env.NO_COLOR !== ''
+
+async function ask(question: string): Promise<string | undefined> {
+  const { createInterface } = await import('node:readline')
+  const lines = createInterface({ input: process.stdin, output: process.stdout })
+  return new Promise<string | undefined>((resolve) => {
+    lines.once('close', () => resolve(undefined)).question(question, resolve)
+  }).finally(() => lines.close())
+}
 
 const io: Io = {
   ...openOutput(),
@@ -36,6 +45,7 @@ const io: Io = {
     (await import('../oci/image.ts')).readImage(reference, io.err, options),
   color: process.stdout.isTTY === true && !noColor,
   isTerminal: process.stdout.isTTY === true,
+  ...(isatty(0) && isatty(1) && { ask }),
   now: () => new Date(),
   interrupted: () =>
     new Promise((resolve) => {

@@ -1,5 +1,5 @@
 /** Output of the `network` commands and of `init`. @module */
-import { isAbsolute, join, relative } from 'node:path'
+import { join } from 'node:path'
 import {
   describeGuest,
   describeOperators,
@@ -32,7 +32,6 @@ import { type NetworkStatus, readNetworkStatus } from '../network/status.ts'
 import { foundTeam, type Team } from '../network/team.ts'
 import { teamUrls } from '../network/team-values.ts'
 import { exportNetwork, type Recorded, updateNetwork } from '../network/update.ts'
-import { type InitAppOptions, initApp } from '../release/prepare/init-app.ts'
 
 type Json = { json: boolean }
 
@@ -210,26 +209,6 @@ export async function exportFile(
   options: { config: string; out: string } & Json,
 ): Promise<void> {
   printRecorded(io, options.out, await exportNetwork(io, options), options)
-}
-
-export async function init(io: Io, folder: string, options: InitAppOptions & Json): Promise<void> {
-  const result = await initApp(io, folder, options)
-  if (options.json) return printJson(io, result)
-  if (options.image !== undefined) {
-    const key =
-      options.keyFile &&
-      (isAbsolute(options.keyFile) ? options.keyFile : relative(folder, options.keyFile))
-    return io.out(`Wrote ${result.files.join(', ')} for app ${result.app}.
-Next${folder === '.' ? '' : `, in ${folder}`}:
-  eigenx-tee secrets import .env    # if the app has secrets
-  eigenx-tee release prepare
-  eigenx-tee release publish${key ? ` --key-file ${shellWord(key)}` : ''}`)
-  }
-  const release = join(folder, 'release/')
-  io.out(`Wrote ${result.files.join(' and ')} for app ${result.app}. Next:
-  eigenx-tee release prepare pod.yaml --config ${shellWord(result.files[0] ?? '')} --out ${shellWord(release)}
-  eigenx-tee release publish ${shellWord(release)}`)
-  io.err(`Publishing needs --rpc-url or ${RPC_VARIABLE}.`)
 }
 
 function printRecorded(io: Io, file: string, { network, facts }: Recorded, { json }: Json): void {

@@ -22,6 +22,7 @@ import {
   listEntries,
   sealedGeneration,
 } from './listing.ts'
+import { followTeam } from './log-readers.ts'
 import { followsSecrets, setMnemonicLine } from './mnemonic-line.ts'
 import { chooseWallet, type NewWallet } from './mnemonics.ts'
 import { addVerificationKey, signReference } from './references.ts'
@@ -50,6 +51,7 @@ export type NewSecret = {
  * @param options.replace - Remove all other secrets, and seal to the configured app in any case.
  * @param options.isByName - The user typed the names, which did not come from a file.
  * @param options.isGuarded - The app has `guarded_start = true`.
+ * @param options.mayErase - An empty value may replace one that is not empty.
  * @returns The secrets that were set.
  * @throws UsageError
  */
@@ -57,7 +59,7 @@ export async function setSecrets(
   io: Io,
   files: SecretsFiles,
   secrets: readonly NewSecret[],
-  { replace = false, isByName = false, isGuarded = false } = {},
+  { replace = false, isByName = false, isGuarded = false, mayErase = true } = {},
 ): Promise<ListedSecret[]> {
   for (const { name } of secrets) checkName(name)
   checkLeastSize(secrets)
@@ -66,6 +68,7 @@ export async function setSecrets(
   const written: Record<string, string> = {}
   const { index } = await editSecrets(io, files, replace, async (draft) => {
     review(io, secrets, draft.config, isByName)
+    if (!mayErase) checkErased(draft, secrets)
     const before = listEntries(draft.values, draft.references)
     const deliveries = new Map(before.map(({ name, delivery }) => [name, delivery]))
     if (replace) draft.values = {}
@@ -143,13 +146,26 @@ export async function addRecipient(io: Io, files: SecretsFiles, given: string): 
 
 export async function removeRecipient(io: Io, files: SecretsFiles, given: string): Promise<void> {
   const recipient = parseRecipient(given)
-  await editSecrets(io, files, false, ({ recipients, ownRecipient }) => {
+  const { team } = await editSecrets(io, files, false, ({ recipients, ownRecipient }) => {
     // Only the key in use is known to exist.
     if (recipient === ownRecipient)
       throw new UsageError('this is your own key: another recipient has to remove it')
     if (!recipients.delete(recipient))
       throw new UsageError('no such recipient: "secrets recipients" lists them')
   })
+  await followTeam(io, files.config, { members: team.members, removed: recipient })
+}
+
+/** A template such as .env.example has the same names as .env, and would erase every value. */
+function checkErased({ values }: Draft, secrets: readonly NewSecret[]): void {
+  const hasValue = (entry: string): boolean => Object.hasOwn(values, entry) && values[entry] !== ''
+  const erased = secrets
+    .filter(({ name, value }) => value.length === 0 && [name, entryOf(name, 'kbs')].some(hasValue))
+    .map(({ name }) => name)
+  if (erased.length > 0)
+    throw new UsageError(
+      `${erased.join(', ')}: the value is empty, and would erase the sealed one; run "secrets import" with --allow-empty if that is intended`,
+    )
 }
 
 /** A secret that was set by name gets only a warning. An imported file may be the wrong one. */
@@ -198,6 +214,7 @@ async function editSecrets(
   const { wallet, isImported } = edited
   if (files.config !== '-' && (wallet === 'named' || (wallet && followsSecrets(toml))))
     await rewriteEigenxToml(io, files.config, [toml, setMnemonicLine(toml, isImported)])
+  if (edited.isNew) await followTeam(io, files.config, { members: edited.team.members })
   return edited
 }
 

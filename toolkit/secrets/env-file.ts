@@ -12,6 +12,8 @@ export const ENV_FILE = { field: 'a .env file', maxBytes: 1024 * 1024 }
 
 const ASSIGNMENT = /^(?:export[ \t]+)?([\w.-]+)[ \t]*=[ \t]*/
 const BLANK_OR_COMMENT = /^\s*(?:#|$)/
+/** `${NAME}`, `${NAME:-default}` or `$NAME`. Inside a word, as in a password hash, `$` is data. */
+const REFERENCE = /\$\{\w+[-:?+}]|(?<![\w$])\$[A-Za-z_]\w*(?![\w$])/
 
 /**
  * @param warn - Called where dotenv may parse a line differently than intended. Never gets a value.
@@ -33,6 +35,10 @@ export function parseEnvFile(
     const place = `${path}, line ${index + 1}`
     const refusal = (cause: string): Error => configInvalid(path, `${place}: ${cause}`)
     const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
+    if (/[.-]/.test(name))
+      throw refusal(
+        'a secret’s name has only letters, digits and _; rename it, and give the variable its name in pod.yaml',
+      )
     if (!isVariableName(name)) throw refusal('expected NAME=value')
     const start = line.slice(head.length).trimStart()
     const isQuoted = /^["'`]/.test(start)
@@ -44,13 +50,27 @@ export function parseEnvFile(
     const { value, ...others } = dotenv.parse(`value=${written}`)
     if (value === undefined || Object.keys(others).length > 0) throw refusal('expected NAME=value')
     if (!isQuoted && /^(?:[^#]*[^\s#])?#/.test(line.slice(line.indexOf('=') + 1)))
-      warn(`${place}: # starts a comment; quote the value of ${name} if it contains #`)
-    if (!start.startsWith("'") && /\$\{\w+\}/.test(value))
-      warn(`${place}: variables in the value of ${name} are not expanded`)
-    if ((values.get(name) ?? value) !== value) warn(`${place}: ${name} overrides an earlier line`)
+      warn(`warning: ${place}: # starts a comment; quote the value of ${name} if it contains #`)
+    if (!start.startsWith("'") && REFERENCE.test(value))
+      warn(`warning: ${place}: variables in the value of ${name} are not expanded`)
+    if (hasAmbiguousEscape(written, value))
+      warn(
+        `warning: ${place}: a backslash stays in the value of ${name}, where Python, Go or a shell may read an escape; write the value in single quotes without escapes, or use "secrets set ${name}"`,
+      )
+    if ((values.get(name) ?? value) !== value)
+      warn(`warning: ${place}: ${name} overrides an earlier line`)
     values.set(name, value)
   }
   return Object.fromEntries(values)
+}
+
+/**
+ * dotenv replaces only `\n` and `\r`, and only in double quotes. Other readers replace more there,
+ * `\\` and `\'` in single quotes too, and `\n` or an escaped symbol without quotes.
+ */
+function hasAmbiguousEscape(written: string, value: string): boolean {
+  if (written.startsWith('"')) return value.includes('\\')
+  return (written.startsWith("'") ? /\\[\\']/ : /\\[n\W]/).test(value)
 }
 
 /** The lines of a quoted value; `undefined` if it never ends, or text follows the closing quote. */

@@ -5,6 +5,7 @@
  */
 
 import { basename, dirname, join, resolve } from 'node:path'
+import { errorCode } from '../../sdk/error-code.ts'
 import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../io.ts'
 import { type DeveloperKey, SECRETS_KEY } from './keys.ts'
@@ -32,7 +33,7 @@ export async function readKnownTeam(
   for (const path of recipients.map((recipient) => pathOf(recipient, place))) {
     const text = await readIfThere(io, path, FILE).catch((error) => {
       // Jobs with a key in the environment may have no usable home folder.
-      if (/: (?:permission denied|not a directory)$/.test(error.message)) return undefined
+      if (['EACCES', 'ENOTDIR'].includes(errorCode(error.cause) ?? '')) return undefined
       throw error
     })
     if (text === undefined) continue

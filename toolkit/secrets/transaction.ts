@@ -56,6 +56,8 @@ export type Edit = (draft: Draft) => void | Promise<void>
 export type Edited = {
   index: VaultIndex
   team: Team
+  /** The folder had no secrets before. */
+  isNew: boolean
   isImported: boolean
   /** `named`: the user typed the name MNEMONIC. `changed`: the command affected it otherwise. */
   wallet: 'named' | 'changed' | undefined
@@ -139,7 +141,7 @@ export async function editVault(
     const isAffected =
       named.has(MNEMONIC) || isImported !== Object.hasOwn(before.content.values, MNEMONIC)
     const wallet = choosesWallet ? 'named' : isAffected ? 'changed' : undefined
-    return { index, team, isImported, wallet }
+    return { index, team, isNew: draft.isNew, isImported, wallet }
   })
 }
 

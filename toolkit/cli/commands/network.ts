@@ -89,7 +89,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .option('--fund <eth>', 'with --team: the balance to give each operator, for gas', parseEther)
     .option(
       '--backup-to <recipient>',
-      'with --team: back up shares to this age key; repeatable',
+      'with --team: back up shares to this age key; repeatable (default with --image: team, the secrets’ recipients)',
       collect,
     )
     .option(
@@ -237,9 +237,14 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .option('--from <address>', 'the Safe or other wallet that will own the app')
     .option(
       '--image <name>',
-      'also write pod.yaml, a Deployment of this image, and turn on guarded start, resolved tags and logs to your key',
+      'turn on guarded start and encrypted logs, and write a Deployment of this image unless pod.yaml exists',
     )
-    .option('--name <name>', 'derive the new app’s id from this name, such as staging')
+    .option('--disclose', 'put every release’s settings on chain, so that users can verify the app')
+    .option(
+      '--no-disclose',
+      'keep the settings off chain (default with --image: ask at a terminal)',
+    )
+    .option('--name <name>', 'derive the app’s id and Deployment name from this, such as staging')
     .option(
       '--method <name>',
       'pin only this attestation method; repeatable (default: all of the network, except those that trust a cloud’s TPM)',
@@ -261,11 +266,11 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'Verifies the master public key against the EpochLog, and sends nothing. Without --name it takes the next app id of your account that is not on chain or in a folder nearby.',
-        '$ eigenx-tee init --image registry.example.com/my-app:1.0 --key-file key.hex',
-        '$ eigenx-tee init staging --name staging --key-file key.hex',
+        '$ eigenx-tee init --image registry.example.com/my-app:1.0 --disclose --key-file ~/.config/eigenx-tee/owner.key',
+        '$ eigenx-tee init staging --name staging --image registry.example.com/my-app:1.0 --no-disclose',
       ),
     )
-    .action(async (folder, options) => (await handlers()).init(io, folder, options))
+    .action(async (folder, options) => (await import('../init.ts')).init(io, folder, options))
 }
 
 function parseEther(text: string): bigint {

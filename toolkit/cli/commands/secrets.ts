@@ -38,7 +38,10 @@ export function addSecretsCommands(program: Command, { io, exit }: Context): voi
           'CDH provider that opens the reference; eigenx needs the CDH plugin',
         ).choices(['kbs', 'eigenx'] as const),
       )
-      .option('--allow-empty', 'accept an empty value')
+      .option(
+        '--allow-empty',
+        'accept an empty value; "import" needs this only to erase a sealed value',
+      )
       .option(...JSON_OPTION)
 
   setting(
@@ -55,7 +58,7 @@ export function addSecretsCommands(program: Command, { io, exit }: Context): voi
   setting(
     'import',
     'add or replace all variables of a .env file',
-    'Values are read as dotenv reads them. If any line is invalid, nothing is imported.',
+    'Values are read as dotenv reads them. If any line is invalid, nothing is imported. The owner’s key and runtime settings such as NODE_OPTIONS are skipped and named.',
     '$ eigenx-tee secrets import .env --app-only',
   )
     .argument('<file>', '.env file; - is standard input')
@@ -123,7 +126,7 @@ export function addSecretsCommands(program: Command, { io, exit }: Context): voi
   command(
     'remove-recipient',
     'exclude a recipient from future versions of the secrets',
-    'Their key still opens earlier versions of secrets.jwe, so rotate the values. Then publish a release, which records the removal for jobs without a key.',
+    'Their key still opens earlier versions of secrets.jwe, so rotate the values. Then deploy a release, which ends their access to new logs, and records the removal for jobs without a key.',
     '$ eigenx-tee secrets remove-recipient age1…',
   )
     .argument('<recipient>')

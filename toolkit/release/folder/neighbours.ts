@@ -57,7 +57,7 @@ export async function checkNeighbours(
 }
 
 /** The simulator's folder is no second app: users copy its release to upgrade the simulated one. */
-async function isSimulatorState(io: Io, folder: string): Promise<boolean> {
+export async function isSimulatorState(io: Io, folder: string): Promise<boolean> {
   const entries = await list(io, folder)
   return SIMULATOR_ENTRIES.every((name) => entries.includes(name))
 }

@@ -1,4 +1,5 @@
 /** The Deployment that `init --image` writes, and that `sim` uses for an app without a manifest. Pure. @module */
+import { createHash } from 'node:crypto'
 import { stringify } from 'yaml'
 import { parseImageReference } from '../../../policy/image.ts'
 import { UsageError } from '../../io.ts'
@@ -9,18 +10,27 @@ export const DEFAULT_ENV_FILE = '.env'
 
 /** Marks the list of variables that `secrets import` may extend. */
 const END_OF_VARIABLES = '# "eigenx-tee secrets import" adds new variables above this line.'
+/** Without this line, those two commands leave the manifest alone. */
+const SET_AND_RM = '# "eigenx-tee secrets set" and "secrets rm" edit this list too.'
+/** Leaves room in a label for the suffix that a StatefulSet adds. */
+const MAX_NAME = 52
 
 /** Kubernetes reads YAML 1.1, in which a name such as `NO` or `1e3` is not a string. */
 const scalar = (text: string): string => stringify(text, { version: '1.1', lineWidth: 0 }).trimEnd()
 
 /**
  * @param variables - The names of the secrets that the container gets.
+ * @param app - The app's name, which keeps two apps of one image apart in a cluster.
  * @throws UsageError if `image` is not an image reference
  */
-export function formatDeployment(image: string, variables: readonly string[]): string {
+export function formatDeployment(
+  image: string,
+  variables: readonly string[],
+  app?: string,
+): string {
   if (parseImageReference(image) === undefined)
     throw new UsageError('--image: expected a name such as registry.example.com/my-app:1.0')
-  const name = scalar(nameOf(image))
+  const name = scalar(withAppName(nameOf(image), app))
   const manifest = `# Edit this file, and deploy the copy that "eigenx-tee release prepare" writes to release/.
 apiVersion: apps/v1
 kind: Deployment
@@ -41,6 +51,7 @@ spec:
         - name: app
           image: ${scalar(image)}
           # sealed.NAME is the secret NAME, and sealed.${MNEMONIC} is the app's wallet.
+          ${SET_AND_RM}
           env:
             ${END_OF_VARIABLES}
 `
@@ -55,24 +66,42 @@ export function addVariables(
   const lines = manifest.split('\n')
   const end = lines.findIndex((line) => line.trim() === END_OF_VARIABLES)
   if (end < 0) return { text: manifest, added: [] }
-  const named = [...listAround(lines, end).matchAll(/\bname: ["']?([\w.-]+)/g)].map(
-    ([, name]) => name,
-  )
+  const named = listNames(lines.slice(...listAround(lines, end)).join('\n'))
   const added = variables.filter(
     (name) =>
-      /^\w+$/.test(name) && !named.includes(name) && (name === MNEMONIC || !isMnemonicName(name)),
+      /^\w+$/.test(name) && !named.has(name) && (name === MNEMONIC || !isMnemonicName(name)),
   )
   const entries = added.map((name) =>
-    (lines[end] ?? '').replace(
-      END_OF_VARIABLES,
-      `- { name: ${scalar(name)}, value: sealed.${name} }`,
-    ),
+    (lines[end] ?? '').replace(END_OF_VARIABLES, formatVariable(name)),
   )
   return { text: lines.toSpliced(end, 0, ...entries).join('\n'), added }
 }
 
-/** The text of the YAML list that contains the line `at`, whose items are indented as that line is. */
-function listAround(lines: readonly string[], at: number): string {
+export const followsSetAndRm = (manifest: string): boolean => manifest.includes(SET_AND_RM)
+
+/** Removes the line that `addVariables` wrote. An entry in another form or list stays. */
+export function removeVariable(manifest: string, name: string): string {
+  const lines = manifest.split('\n')
+  const mark = lines.findIndex((line) => line.trim() === END_OF_VARIABLES)
+  if (mark < 0) return manifest
+  const [start, end] = listAround(lines, mark)
+  const entry = formatVariable(name)
+  return lines.filter((line, at) => at < start || at >= end || line.trim() !== entry).join('\n')
+}
+
+const formatVariable = (name: string): string =>
+  `- { name: ${scalar(name)}, value: sealed.${name} }`
+
+/** The values of all `name` fields, including those in comments. */
+export const listNames = (yaml: string): Set<string> =>
+  new Set(yaml.match(/(?<=\bname: ["']?)[\w.-]+/g))
+
+/** The secrets that lines other than comments name as `sealed.NAME`. */
+export const listSealedNames = (yaml: string): Set<string> =>
+  new Set(yaml.replace(/^[ \t]*#.*/gm, '').match(/(?<=\bsealed\.)\w+/g))
+
+/** The lines of the YAML list that contains the line `at`, whose items are indented as that line is. */
+function listAround(lines: readonly string[], at: number): [start: number, end: number] {
   const depth = lines[at]?.search(/\S/) ?? 0
   const isOutside = (line: string): boolean => {
     const start = line.search(/\S/)
@@ -80,18 +109,25 @@ function listAround(lines: readonly string[], at: number): string {
     return start < depth || (start === depth && line[start] !== '-')
   }
   const end = lines.findIndex((line, index) => index > at && isOutside(line))
-  return lines
-    .slice(lines.slice(0, at).findLastIndex(isOutside) + 1, end < 0 ? undefined : end)
-    .join('\n')
+  return [lines.slice(0, at).findLastIndex(isOutside) + 1, end < 0 ? lines.length : end]
 }
+
+/** A name that has to be changed into a DNS label gets a hash, so that `a.b` and `a_b` differ. */
+function withAppName(base: string, app: string | undefined): string {
+  if (app === undefined || app === base) return base
+  const name = `${base}-${app}`
+  if (toLabel(name, MAX_NAME) === name) return name
+  return `${toLabel(name, MAX_NAME - 9)}-${createHash('sha256').update(name).digest('hex').slice(0, 8)}`
+}
+
+const toLabel = (text: string, length: number): string =>
+  text
+    .slice(0, length)
+    .match(/[a-z0-9]+/g)
+    ?.join('-') ?? 'app'
 
 /** Returns the last part of the image's repository as a DNS label: `my-app` for `org/my_app:1.0`. */
 function nameOf(image: string): string {
   const last = image.split('@')[0]?.split('/').at(-1)?.split(':')[0] ?? ''
-  return (
-    last
-      .slice(0, 52)
-      .match(/[a-z0-9]+/g)
-      ?.join('-') ?? 'app'
-  )
+  return toLabel(last, MAX_NAME)
 }

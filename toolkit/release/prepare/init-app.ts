@@ -10,7 +10,7 @@ import { splitRecipients } from '../../../sdk/node/age-recipient.ts'
 import { usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { readSender, type SignerOptions } from '../../chain/app-chain.ts'
 import { namedAppId, nextAppId } from '../../chain/app-id.ts'
-import { formatAppLabel } from '../../chain/app-label.ts'
+import { checkAppName, formatAppLabel } from '../../chain/app-label.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { awaitKey } from '../../network/await-key.ts'
@@ -23,11 +23,14 @@ import {
 } from '../../network/open.ts'
 import { MNEMONIC } from '../../secrets/entries.ts'
 import { hasEntry } from '../../secrets/listing.ts'
+import { TEAM } from '../../secrets/log-readers.ts'
 import { formatMnemonicLine } from '../../secrets/mnemonic-line.ts'
+import { formatOwnerLine } from '../../secrets/owners.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { findNeighbours } from '../folder/neighbours.ts'
 import { draftDeployment, safeSettings } from './init-image.ts'
 import { chooseMethods, helperMethod, pinsOf, projectPin } from './init-pins.ts'
+import { askDisclosure, requireNetworkFile, warnOfKeyInProject } from './init-prompts.ts'
 import { followNetwork, runtimeClassFor } from './network-pins.ts'
 import { checkLogRecipient } from './prepare.ts'
 import { parseSettings, readSettingsText, settingsPath } from './settings.ts'
@@ -40,7 +43,9 @@ export type InitAppOptions = NetworkOptions &
     method?: readonly string[]
     project?: readonly string[]
     logsTo?: readonly string[]
+    disclose?: boolean
     wait?: boolean
+    json?: boolean
   }
 
 const CONFIG_HEADER = `# Goes into the pod's initdata, so it is public, and a change needs a new release.
@@ -50,6 +55,9 @@ const LABEL_NOTE =
   '# Keep the next line: "release publish" reads it to tell this app from your others.\n'
 const STRICT =
   '# An upgrade that gives the host a new permission needs --allow-host.\nstrict = true\n\n'
+const DISCLOSE_NOTE = '# Whether releases put the pod’s settings on chain, for users to verify.\n'
+const WITHOUT_IMAGE =
+  'note: without --image, init does not turn on guarded start, logs for your team, or allow_socket_get = false. For a new app, use "init --image NAME", which keeps an existing pod.yaml.'
 const PINS_HEADER = '# Which pods get the app key: docs/reference/release-pins.md.\n'
 
 /** @returns The files that were written. Existing release settings are kept. */
@@ -67,6 +75,8 @@ export async function initApp(
     throw new UsageError(
       '--name makes a new app, and --app-id names an existing one: pass only one',
     )
+  if (name !== undefined) checkAppName(name)
+  await requireNetworkFile(io, options.network)
   const network = await readNetwork(io, options.network)
   const { config } = network
   const settings = settingsPath(path)
@@ -79,7 +89,8 @@ export async function initApp(
     throw new UsageError(`--logs-to: ${settings} exists already, so set prepare.logs_to there`)
   if (hasSettings && image !== undefined)
     throw new UsageError(`--image: ${settings} exists already; nothing was overwritten`)
-  const manifest = image === undefined ? undefined : await draftDeployment(io, folder, image)
+  if (hasSettings && options.disclose !== undefined)
+    throw new UsageError(`--disclose: ${settings} exists already, so set disclose there`)
   const kept = pinItems(
     parseSettings((await readSettingsText(io, settings)) ?? '', settings)[PIN_KEYS.methods],
   )
@@ -91,9 +102,18 @@ export async function initApp(
   const method = helperMethod(methods)
   for (const other of methods.filter((one) => usesCloudTpm(one) && one !== method))
     io.err(`warning: a pod attests with ${other} only if attestation.method in ${path} names it`)
-  const logsTo = options.logsTo?.flatMap(splitRecipients).map(checkLogRecipient)
+  const logsTo = options.logsTo
+    ?.flatMap(splitRecipients)
+    .map((one) => (one === TEAM ? one : checkLogRecipient(one)))
   const reserved = (await findNeighbours(io, folder)).map((other) => other.appId)
   const owner = appId ?? (await readSender(options))
+  const account = typeof owner === 'string' ? undefined : owner.sender
+  if (options.keyFile !== undefined) await warnOfKeyInProject(io, options.keyFile)
+  const hasImage = image !== undefined
+  const manifest = hasImage && (await draftDeployment(io, folder, { image, name, owner: account }))
+  const disclose =
+    options.disclose ?? (hasImage ? await askDisclosure(io, options.json === true) : undefined)
+  if (!hasImage && !hasSettings) io.err(WITHOUT_IMAGE)
   if (options.wait) await awaitKey(io, options)
   const [facts, app] = await withNetworkChain(network, options.rpcUrl, async (chain) => {
     const found = await readSetFacts(chain)
@@ -117,17 +137,21 @@ export async function initApp(
     },
     ...(method !== undefined && { attestation: { method } }),
   })
-  const head = { version: 1, app_id: app, ...(manifest && { allow_socket_get: false }) }
+  const head = { version: 1, app_id: app, ...(hasImage && { allow_socket_get: false }) }
   const text = `${stringifyToml(head).trimEnd()}\n${wallet}\n\n${tables}`
   const appConfig = parseEigenxToml(text)
   const runtimeClass = runtimeClassFor(network, methods)
   const prepare = {
     ...(runtimeClass !== undefined && { runtime_class: runtimeClass }),
     ...(logsTo && { logs_to: logsTo }),
-    ...(manifest && (await safeSettings(io, logsTo))),
+    ...(hasImage && (await safeSettings(io, logsTo, secrets?.team !== undefined))),
   }
   const sections = { pins, ...(Object.keys(prepare).length > 0 && { prepare }) }
-  const draft = `${STRICT}${PINS_HEADER}${stringifyToml(sections).trimEnd()}\n`
+  const draft = [
+    account === undefined ? '' : `${formatOwnerLine(account)}\n`,
+    disclose === undefined ? '' : `${DISCLOSE_NOTE}disclose = ${disclose}\n`,
+    `${STRICT}${PINS_HEADER}${stringifyToml(sections).trimEnd()}\n`,
+  ].join('')
   // Leaves out the guests that have expired, and adds the vCPU counts of the others.
   const { text: settingsText } =
     'measurements' in pins && !hasSettings

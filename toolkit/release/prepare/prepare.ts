@@ -16,7 +16,7 @@ import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { EMPTY_POLICY } from '../../../sdk/chain/release-event.ts'
 import { configInvalid, isEigenxError } from '../../../sdk/errors.ts'
 import { isLoopbackUrl } from '../../../sdk/loopback.ts'
-import { describeWrongRecipient, splitRecipients } from '../../../sdk/node/age-recipient.ts'
+import { describeWrongRecipient } from '../../../sdk/node/age-recipient.ts'
 import { forecastFindings } from '../../assessment/forecast.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 import { findBypasses } from '../../chain/delay.ts'
@@ -36,6 +36,7 @@ import { PLACEHOLDER_DIGEST, PLACEHOLDER_REGISTRY } from '../../oci/placeholder.
 import { readDeveloperKey } from '../../secrets/keys.ts'
 import { isDevnet, isKnownFingerprint } from '../../secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from '../../secrets/listing.ts'
+import { resolveLogReaders } from '../../secrets/log-readers.ts'
 import { readSecrets, type StoredSecrets } from '../../secrets/store.ts'
 import { toBaseline } from '../folder/baseline.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
@@ -102,6 +103,7 @@ export async function preparePod(
   const folder = out ?? check ?? DEFAULT_FOLDER
   const files = await readGuestFiles(io, toml, options)
   const secrets = await readSecrets(io, folder, options.key)
+  const logReaders = resolveLogReaders(options.logsTo, secrets)
   const earlier = out === undefined ? {} : await readEarlierOutput(io, out)
   if (config && earlier.config)
     checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
@@ -113,7 +115,7 @@ export async function preparePod(
     resources: Object.keys(secrets.listing?.summary.entries ?? {}),
     allowExecProbes: options.allowExecProbes === true,
     allowImageSwap: options.allowImageSwap === true,
-    logsTo: (options.logsTo ?? []).flatMap(splitRecipients).map(checkLogRecipient),
+    logsTo: logReaders.recipients.map(checkLogRecipient),
     requireGuard: options.requireGuard === true,
     guardedStart,
     declaredPortsOnly: options.declaredPortsOnly === true,
@@ -152,7 +154,7 @@ export async function preparePod(
   const hasFiles = listPinnedHashes(data).length > 0
   const pinnedFiles = hasFiles ? readManifestFiles(prepared.podYaml, release.workload) : undefined
   const findings = [
-    ...prepared.findings,
+    ...logReaders.review(prepared.findings),
     ...settings.findings,
     ...(out === undefined ? [] : checkUnsavedFlags(flags, settings.prepare, path)),
     ...checkManifest(manifest, resolved),

@@ -1,0 +1,32 @@
+/** `secrets set` and `secrets rm`: one secret that the user names, and its line in pod.yaml. @module */
+import { parseUtf8 } from '../../sdk/bytes.ts'
+import type { Io } from '../io.ts'
+import { hasGuardedStart } from '../release/prepare/settings.ts'
+import { type NewSecret, removeSecret, type SecretsFiles, setSecrets } from './edit.ts'
+import { explainCredential, findCredentials } from './env-rules.ts'
+import { readSecretNames } from './import.ts'
+import type { ListedSecret } from './listing.ts'
+import { followNewSecret, followRemoval } from './manifest.ts'
+import { readOwners } from './owners.ts'
+
+export async function setByName(
+  io: Io,
+  files: SecretsFiles,
+  secret: NewSecret,
+): Promise<ListedSecret[]> {
+  const { name, value, delivery } = secret
+  const isGuarded = await hasGuardedStart(io, files.config)
+  const isNewVariable =
+    isGuarded && delivery !== 'app-only' && !(await readSecretNames(io, files)).has(name)
+  const owners = await readOwners(io, files.config)
+  const sealed = await setSecrets(io, files, [secret], { isByName: true, isGuarded })
+  if (findCredentials({ [name]: parseUtf8(value) ?? '' }, owners).length > 0)
+    io.err(`warning: ${explainCredential(name)} To undo this, run "secrets rm ${name}".`)
+  else if (isNewVariable) await followNewSecret(io, files.config, name)
+  return sealed
+}
+
+export async function removeByName(io: Io, files: SecretsFiles, name: string): Promise<void> {
+  await removeSecret(io, files, name)
+  await followRemoval(io, files.config, name)
+}

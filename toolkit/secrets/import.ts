@@ -1,0 +1,139 @@
+/** `secrets import`: seals a `.env` file, and names each line that it treats otherwise. @module */
+import { utf8ToBytes } from '../../sdk/bytes.ts'
+import { printable } from '../../sdk/node/printable.ts'
+import { type Io, readTextInput, UsageError } from '../io.ts'
+import { listNames, listSealedNames } from '../release/prepare/deployment.ts'
+import { hasGuardedStart } from '../release/prepare/settings.ts'
+import { type NewSecret, type SecretsFiles, setSecrets } from './edit.ts'
+import { isMnemonicName, isVariableName, MNEMONIC } from './entries.ts'
+import { ENV_FILE, parseEnvFile } from './env-file.ts'
+import {
+  explainCredential,
+  explainSettings,
+  findCredentials,
+  isRuntimeSetting,
+} from './env-rules.ts'
+import { type ListedSecret, listStored } from './listing.ts'
+import { type AppManifest, addToContainer, readAppManifest } from './manifest.ts'
+import { readOwners } from './owners.ts'
+import { readSecrets } from './store.ts'
+
+export type ImportOptions = SecretsFiles & {
+  /** The address of the account that publishes the app. */
+  owner?: string | undefined
+  delivery?: NewSecret['delivery']
+  /** An empty value may replace one that is not empty. */
+  allowEmpty?: boolean
+  /** A file without variables is an error. */
+  requireVariables?: boolean
+}
+
+/**
+ * Prints only to standard error. Unchanged values change no file.
+ * @returns The secrets of the file that are now sealed.
+ * @throws UsageError; EigenxError CONFIG_INVALID
+ */
+export async function importEnvFile(
+  io: Io,
+  file: string,
+  options: ImportOptions,
+): Promise<ListedSecret[]> {
+  const { config, delivery } = options
+  const source = file === '-' ? 'standard input' : printable(file)
+  const values = parseEnvFile(await readTextInput(io, file, ENV_FILE), file, io.err)
+  if (options.requireVariables && Object.keys(values).length === 0)
+    throw new UsageError(`${file} has no variables`)
+  const isGuarded = await hasGuardedStart(io, config)
+  const stored = await readSecretNames(io, options)
+  const isForContainer = delivery !== 'app-only'
+  const manifest = isGuarded && isForContainer ? await readAppManifest(io, config) : undefined
+
+  const credentials = findCredentials(values, await readOwners(io, config, options.owner))
+  for (const name of credentials) io.err(describeCredential(name, stored.has(name)))
+  const names = Object.keys(values).filter((name) => !credentials.includes(name))
+  const wallets = names.filter((name) => isMnemonicName(name) && (isGuarded || values[name] === ''))
+  for (const name of wallets)
+    io.err(
+      `Skipped ${name}: ${isGuarded ? `sealed.${MNEMONIC} is the app’s own wallet` : 'the value is empty'}. To import a wallet, run "secrets set ${name}".`,
+    )
+  const settings = isForContainer ? names.filter(isRuntimeSetting) : []
+  const skipped = new Set([...wallets, ...skipSettings(io, settings, stored, manifest)])
+
+  const secrets = names
+    .filter((name) => !skipped.has(name))
+    .map((name) => ({
+      name,
+      value: utf8ToBytes(values[name] ?? ''),
+      delivery: isMnemonicName(name) ? undefined : delivery,
+    }))
+  const mayErase = options.allowEmpty === true
+  const sealed =
+    secrets.length === 0 ? [] : await setSecrets(io, options, secrets, { isGuarded, mayErase })
+  const variables = names.filter((name) => !isRuntimeSetting(name))
+  if (manifest) await addToContainer(io, manifest, variables)
+  for (const line of describeResult(source, values, stored, sealed)) io.err(line)
+  return sealed
+}
+
+export async function readSecretNames(
+  io: Io,
+  { release, key }: SecretsFiles,
+): Promise<Set<string>> {
+  return new Set(listStored(await readSecrets(io, release, key)).map(({ name }) => name))
+}
+
+const describeCredential = (name: string, isStored: boolean): string =>
+  isStored
+    ? `warning: ${explainCredential(name)} Skipped, but an earlier value is still sealed: run "secrets rm ${name}". If a release had the credential, replace the credential; "release transfer" changes the app’s owner.`
+    : `Skipped: ${explainCredential(name)}`
+
+/**
+ * A setting that the app has sealed before still gets its new value. So does one of an app whose
+ * manifest is unknown, which may name the setting.
+ * @returns The settings that are not sealed.
+ */
+function skipSettings(
+  io: Io,
+  settings: readonly string[],
+  stored: ReadonlySet<string>,
+  manifest: AppManifest | undefined,
+): string[] {
+  const [used, named] = [listSealedNames(manifest?.text ?? ''), listNames(manifest?.text ?? '')]
+  const isKept = (name: string): boolean => !manifest || stored.has(name) || used.has(name)
+  const [kept, skipped] = [settings.filter(isKept), settings.filter((name) => !isKept(name))]
+  const plain = skipped.filter((name) => named.has(name))
+  const lost = skipped.filter((name) => !named.has(name))
+  if (kept.length > 0) io.err(`warning: sealing ${kept.join(', ')}. ${explainSettings(kept)}`)
+  if (plain.length > 0)
+    io.err(`Skipped ${plain.join(', ')}: the value in ${manifest?.path} counts.`)
+  if (lost.length > 0) io.err(`Skipped ${lost.join(', ')}. ${explainSettings(lost)}`)
+  return skipped
+}
+
+function describeResult(
+  source: string,
+  values: Readonly<Record<string, string>>,
+  stored: ReadonlySet<string>,
+  sealed: readonly ListedSecret[],
+): string[] {
+  const names = sealed.map(({ name }) => name)
+  const lines = names
+    .filter(isMnemonicName)
+    .map(
+      (name) =>
+        `warning: ${name} of ${source} is now the app’s wallet, so anyone with that file can spend from it. To keep the derived wallet, run "secrets rm ${name}".`,
+    )
+  const meantPublic = names.filter((name) => name.endsWith('_PUBLIC') && !stored.has(name))
+  if (meantPublic.length > 0)
+    lines.push(
+      `note: sealed like any other name, unlike in EigenCompute: ${meantPublic.join(', ')}. To let users see a value, move the value into the manifest.`,
+    )
+  const absent = [...stored].filter(
+    (name) => isVariableName(name) && !isMnemonicName(name) && !Object.hasOwn(values, name),
+  )
+  if (absent.length > 0)
+    lines.push(
+      `note: not in ${source}, but still sealed for the app: ${absent.join(', ')}. To remove a secret, run "secrets rm ${absent[0]}".`,
+    )
+  return lines
+}
