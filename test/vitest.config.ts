@@ -33,7 +33,7 @@ export default defineConfig({
     // No module keeps state that a test could feel, and the tests that exchange modules (twins and
     // mocks) have projects of their own, and so workers of their own.
     isolate: false,
-    globalSetup: ['test/kit/run-folder.ts'],
+    globalSetup: ['test/kit/run-folder.ts', 'test/kit/state-home.ts'],
     setupFiles: ['test/kit/seed.ts'],
     // The long tests list each file with its duration, for the log of CI.
     reporters: [

@@ -41,6 +41,8 @@ export type PublishedApp = {
   imageDigest: string
   prepared: PreparedRelease
   initdata: Initdata
+  /** The names that the status page lists. */
+  secrets?: readonly string[]
 }
 
 export type PublishInput = {

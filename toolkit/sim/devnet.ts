@@ -35,10 +35,13 @@ import { type Machine, startMachine } from './machine.ts'
 import {
   type ConfigOverrides,
   findFreePorts,
+  foldersOf,
   isFree,
   type Operator,
+  type OperatorKeys,
   type OperatorSetup,
   planOperators,
+  readOperatorKeys,
   startOperator,
 } from './operators.ts'
 import { saveChain } from './saved-chain.ts'
@@ -68,6 +71,8 @@ export type DevnetOptions = {
   operatorCli?: string
   /** The state folder, from which a saved devnet resumes. @default a temporary folder */
   folder?: string
+  /** Keeps the operators' private keys out of `folder`. */
+  keyFolder?: string
   /** Puts the app on chain. @default the demonstration's */
   publish?: (input: PublishInput) => Promise<PublishedApp>
   /** Publishes only once the operators serve the key, which takes a few seconds more. @default false */
@@ -110,7 +115,9 @@ const BLOCK_TIME_SECONDS = 1
 const OPERATOR_BALANCE = '0x56bc75e2d63100000'
 const MAX_OPERATORS = 30
 
-type Saved = { contracts: DevnetContracts; agentPort: number; operators: readonly OperatorSetup[] }
+type Saved = { contracts: DevnetContracts; agentPort: number; operators: readonly SavedOperator[] }
+/** The keys are absent if the devnet has a key folder. */
+type SavedOperator = Pick<OperatorSetup, 'address' | 'url' | 'port'> & Partial<OperatorKeys>
 
 export async function startDevnet(options: DevnetOptions = {}): Promise<Devnet> {
   const cleanup = createCleanup()
@@ -134,6 +141,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
   }
   const folder = options.folder ?? (await mkdtemp(join(tmpdir(), 'eigenx-tee-devnet-')))
   if (options.folder === undefined) cleanup.add(() => rm(folder, { recursive: true, force: true }))
+  const { keyFolder = folder } = options
   const saved = await readSaved(folder)
   const [vendor, cli, { chain, contracts, planned, agentPort, members }] = await settleAll(
     [
@@ -141,6 +149,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
       locateCli(),
       prepareChain({
         folder,
+        keyFolder,
         saved,
         operators: options.operators ?? 4,
         isOwn: options.ownContracts === true,
@@ -227,7 +236,11 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
         const [packed] = await callAnvil(chain.url, [['anvil_dumpState', [withPast]]])
         return packed
       })
-      const kept: Saved = { contracts, agentPort, operators: planned }
+      const listed =
+        keyFolder === folder
+          ? planned
+          : planned.map(({ address, url, port }) => ({ address, url, port }))
+      const kept: Saved = { contracts, agentPort, operators: listed }
       await replacePrivateFile(join(folder, SAVED), `${JSON.stringify(kept, null, 2)}\n`)
     },
     stop: cleanup.run,
@@ -250,6 +263,7 @@ async function readSaved(folder: string): Promise<Saved | undefined> {
 
 type ChainInput = {
   folder: string
+  keyFolder: string
   saved: Saved | undefined
   operators: number
   isOwn: boolean
@@ -260,7 +274,7 @@ type ChainInput = {
 
 /** Starts the node, deploys the contracts, and registers the operators before they run. */
 async function prepareChain(input: ChainInput) {
-  const { folder, saved, operators, isOwn, gated, cleanup, report } = input
+  const { folder, keyFolder, saved, operators, isOwn, gated, cleanup, report } = input
   const [chainPort = 0, agentPort = 0, ...ports] = await planPorts(saved, operators)
   const stateFile = saved && join(folder, CHAIN)
   const chain = await startAnvil({
@@ -272,8 +286,9 @@ async function prepareChain(input: ChainInput) {
   })
   cleanup.add(() => chain.stop())
   report({ step: 'chain', url: chain.url, pid: chain.pid })
-  if (saved !== undefined) return goOn({ folder, saved, chain, ports, agentPort, report })
-  const planned = planOperators(folder, ports)
+  if (saved !== undefined)
+    return goOn({ folder, keyFolder, saved, chain, ports, agentPort, report })
+  const planned = planOperators(folder, ports, keyFolder)
   await installMulticall(chain.url)
   const standIns = await deployDevnet({ rpcUrl: chain.url, canonicalLog: true })
   const contracts = isOwn
@@ -318,6 +333,7 @@ async function planPorts(saved: Saved | undefined, operators: number): Promise<n
 
 type SavedChain = {
   folder: string
+  keyFolder: string
   saved: Saved
   chain: Anvil
   ports: readonly number[]
@@ -326,14 +342,21 @@ type SavedChain = {
 }
 
 /** Advances the chain's clock, which stopped when the chain was saved. */
-async function goOn({ folder, saved, chain, ports, agentPort, report }: SavedChain) {
+async function goOn({ folder, keyFolder, saved, chain, ports, agentPort, report }: SavedChain) {
   const contracts = { ...saved.contracts, rpcUrl: chain.url }
   report({ step: 'contracts', contracts })
-  const planned = saved.operators.map((setup, index) => {
-    const port = ports[index] ?? setup.port
-    const place = join(folder, `operator-${index + 1}`)
-    return { ...setup, port, url: `http://127.0.0.1:${port}`, folder: place }
-  })
+  const planned = await Promise.all(
+    saved.operators.map(async (setup, index): Promise<OperatorSetup> => {
+      const { address, signingKey, storeKey } = setup
+      const port = ports[index] ?? setup.port
+      const folders = foldersOf(index, folder, keyFolder)
+      const keys =
+        signingKey && storeKey
+          ? { signingKey, storeKey }
+          : await readOperatorKeys(folders.keyFolder)
+      return { address, port, url: `http://127.0.0.1:${port}`, ...folders, ...keys }
+    }),
+  )
   await callAnvil(chain.url, [['evm_setTime', [Date.now()]]])
   // An operator may have left since the first start.
   const members = await readMembers(contracts)

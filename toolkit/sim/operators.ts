@@ -3,7 +3,7 @@
  * and configuration file, as an operator would set it up by hand.
  * @module
  */
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { stringify as stringifyToml } from 'smol-toml'
@@ -12,6 +12,7 @@ import { mergeTables } from '../../kms/network/file.ts'
 import type { Hex } from '../../sdk/bytes.ts'
 import { bytesToHex, lowerHex } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
+import { replacePrivateFile } from '../../sdk/node/files.ts'
 import type { Cleanup } from './cleanup.ts'
 import type { Devnet as DevnetContracts } from './contracts/deploy.ts'
 import { type Program, startProgram } from './program.ts'
@@ -47,6 +48,8 @@ export type OperatorSetup = {
   url: string
   port: number
   folder: string
+  /** Holds the two key files. @default folder */
+  keyFolder?: string
   signingKey: Hex
   /** Seals the store; 64 hex digits. */
   storeKey: string
@@ -66,18 +69,37 @@ export type Operator = OperatorSetup & {
 }
 
 /** Keys of operators for these ports, nothing on disk yet. */
-export function planOperators(folder: string, ports: readonly number[]): OperatorSetup[] {
+export function planOperators(
+  folder: string,
+  ports: readonly number[],
+  keys = folder,
+): OperatorSetup[] {
   return ports.map((port, index) => {
     const signingKey = generatePrivateKey()
     return {
       address: lowerHex(privateKeyToAccount(signingKey).address),
       url: `http://127.0.0.1:${port}`,
       port,
-      folder: join(folder, `operator-${index + 1}`),
+      ...foldersOf(index, folder, keys),
       signingKey,
       storeKey: bytesToHex(crypto.getRandomValues(new Uint8Array(STORE_KEY_BYTES))),
     }
   })
+}
+
+type Folders = { folder: string; keyFolder: string }
+
+export const foldersOf = (index: number, folder: string, keys: string): Folders => ({
+  folder: join(folder, `operator-${index + 1}`),
+  keyFolder: join(keys, `operator-${index + 1}`),
+})
+
+export type OperatorKeys = Pick<OperatorSetup, 'signingKey' | 'storeKey'>
+
+export async function readOperatorKeys(keyFolder: string): Promise<OperatorKeys> {
+  const read = async (name: string): Promise<string> =>
+    (await readFile(join(keyFolder, name), 'utf8')).trim()
+  return { signingKey: `0x${await read('signing-key.hex')}`, storeKey: await read('store-key.hex') }
 }
 
 export type OperatorEnvironment = {
@@ -136,10 +158,10 @@ async function writeOperatorFolder(
   environment: OperatorEnvironment,
   setup: OperatorSetup,
 ): Promise<string> {
-  const { folder } = setup
-  await mkdir(folder, { recursive: true, mode: 0o700 })
+  const { folder, keyFolder = folder } = setup
+  for (const path of [folder, keyFolder]) await mkdir(path, { recursive: true, mode: 0o700 })
   const secret = (name: string, content: string) =>
-    writeFile(join(folder, name), `${content}\n`, { mode: 0o600 })
+    replacePrivateFile(join(keyFolder, name), `${content}\n`)
   await secret('signing-key.hex', setup.signingKey.slice(2))
   await secret('store-key.hex', setup.storeKey)
   const config = operatorConfig(environment, setup)
@@ -166,9 +188,9 @@ function operatorConfig(
   { contracts, operatorCount }: OperatorEnvironment,
   setup: OperatorSetup,
 ): Record<string, Record<string, unknown>> {
-  const { folder, address, port, url } = setup
+  const { folder, keyFolder = folder, address, port, url } = setup
   return {
-    operator: { address, signing_key_file: join(folder, 'signing-key.hex') },
+    operator: { address, signing_key_file: join(keyFolder, 'signing-key.hex') },
     listen: { host: '127.0.0.1', port, public_url: url },
     chain: {
       chain_id: contracts.chainId,
@@ -184,7 +206,7 @@ function operatorConfig(
       avs: contracts.avs,
       operator_set_id: contracts.operatorSetId,
     },
-    store: { path: join(folder, 'store.db'), key_file: join(folder, 'store-key.hex') },
+    store: { path: join(folder, 'store.db'), key_file: join(keyFolder, 'store-key.hex') },
     epoch: {
       genesis: true,
       post_seconds: postWindow(operatorCount),

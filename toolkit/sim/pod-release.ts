@@ -32,6 +32,7 @@ import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
 import { secretNamedBy } from '../secrets/references.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from './app.ts'
 import { appCall, contracts as compiled, devAddress, devKey, send } from './contracts/deploy.ts'
+import { SIM_SECRETS_KEY } from './key-folder.ts'
 
 type PodManifest = {
   yaml: string
@@ -122,7 +123,7 @@ const isSealed = ({ value }: { value?: string | undefined }) =>
 
 function missing(name: string): never {
   throw new UsageError(
-    `${name} is a sealed variable of the pod: give its value for the simulator in .env, or in the file of --secrets`,
+    `${name} is a sealed variable of the pod: give its value for the simulator in .env, or in the file of --secrets. If the app no longer needs the variable, run "secrets rm ${name}" or edit the manifest`,
   )
 }
 
@@ -137,11 +138,12 @@ export async function releasePod(
   folder: string,
   input: PublishInput,
   source: PodSource,
+  keyFolder = folder,
 ): Promise<PublishedApp & { flags: readonly string[] }> {
   const { yaml: _, secrets, ...which } = source
   const config = join(folder, 'eigenx.toml')
   const release = join(folder, 'release')
-  const key = join(folder, 'secrets-key.json')
+  const key = join(keyFolder, SIM_SECRETS_KEY)
   const appId = (await knownApp(io, config, input)) ?? (await nextApp(input))
   const wallet = formatMnemonicLine(Object.hasOwn(secrets, MNEMONIC))
   await writeOutput(io, config, `${wallet}\n${describeConfig(input, appId)}`)

@@ -11,7 +11,7 @@ import { callSimulator, type EnvironmentRoute } from './control.ts'
 import { openReference, type RunningPod, readGuardSecrets } from './pod-secrets.ts'
 
 /** A container's values of these would be wrong on this machine. */
-const LOCAL: readonly string[] = ['PATH', 'HOME']
+export const LOCAL: readonly string[] = ['PATH', 'HOME']
 
 const PolicyData = z.object({
   containers: z.array(z.object({ name: z.string(), env: z.array(z.string()) })),

@@ -14,11 +14,12 @@ import type { PublishInput } from './app.ts'
 import { openControl, openPage } from './control.ts'
 import { type Devnet, type DevnetProgress, startDevnet } from './devnet.ts'
 import { networkOf } from './inspection.ts'
-import { type PodSource, releasePod } from './pod-release.ts'
+import { openKeyFolder } from './key-folder.ts'
+import { releasePod } from './pod-release.ts'
 import { methodOf, updateReleaseSettings } from './release-settings.ts'
 import { runCommand } from './run.ts'
 import { createSimulator, describeWarnings } from './simulator.ts'
-import { chooseFiles, readSource, saveChoice } from './source.ts'
+import { chooseFiles, readSource, type SimSource, saveChoice } from './source.ts'
 import { openStateFolder } from './state-folder.ts'
 import { interruptSignal } from './story.ts'
 import type { SimulatedTee } from './vendor.ts'
@@ -52,7 +53,7 @@ const QUIET_MS = 5000
 export async function runSim(io: Io, options: SimOptions): Promise<ExitCode> {
   const folder = resolve(options.state)
   try {
-    await openStateFolder(folder, options.state)
+    await openStateFolder(io, folder, options.state)
     return await runIn(folder, io, options)
   } catch (cause) {
     if (!(cause instanceof Error && 'syscall' in cause)) throw cause
@@ -75,22 +76,24 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
   let status = hasCommand ? 1 : 0
   let devnet: Devnet | undefined
   let page: Awaited<ReturnType<typeof openPage>> | undefined
-  let secrets: readonly string[] = []
+  let settings: SimSource['settings'] = {}
   try {
     const files = await chooseFiles(io, folder, { ...options, ...(hasCommand && { project: '.' }) })
-    const source = await readSource(io, files)
+    const first = await readSource(io, files)
+    const keyFolder = await openKeyFolder(io, folder)
     await saveChoice(io, folder, files)
     // The output of the release commands is too verbose for every run of the simulator.
     const quiet = { ...io, out: () => {}, err: () => {} }
     const method = [methodOf(options.tee)].find(usesCloudTpm)
     await updateReleaseSettings(folder, { ...options, verifiable })
-    const publish = async (input: PublishInput, next: PodSource) => {
-      const published = await releasePod(quiet, folder, { ...input, method }, next)
-      secrets = Object.keys(next.secrets)
-      return published
+    const publish = async (input: PublishInput, next: SimSource) => {
+      const published = await releasePod(quiet, folder, { ...input, method }, next.pod, keyFolder)
+      settings = next.settings
+      return { ...published, secrets: Object.keys(next.pod.secrets) }
     }
     devnet = await startDevnet({
       folder,
+      keyFolder,
       operators: options.operators,
       tee: options.tee,
       ownContracts: options.ownContracts || verifiable,
@@ -98,7 +101,9 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
       gated: true,
       signal: interruption.signal,
       onProgress: progress.print,
-      publish: (input) => publish(input, source),
+      // Publishing checks the master key, and the first key that is posted may not be the one that counts.
+      publishesLate: true,
+      publish: (input) => publish(input, first),
     })
     const simulator = await createSimulator(
       devnet,
@@ -119,23 +124,24 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
       ETH_RPC_URL: devnet.chain.url,
       EIGENX_RPC_URLS: devnet.chain.url,
     }
-    const controls = { commands, view: async () => ({ ...(await view()), secrets }) }
+    const controls = { commands, view }
     page = await openPage(controls, simulator.report)
     await writeOutput(io, join(folder, 'network.toml'), formatNetwork(await networkOf(devnet)))
     const environment = join(folder, 'env')
     await writeOutput(io, environment, shellExports(variables))
     await devnet.save()
     const environmentOf = async (name: string, isProcess: boolean) => ({
+      ...(isProcess && settings),
       ...(await simulator.environment(name, isProcess)),
       ...variables,
     })
     control.serve({ ...controls, environment: environmentOf })
     for (const line of describeWarnings(devnet.app)) io.err(line)
-    if (source.yaml.includes('ETH_RPC_URL'))
+    if (first.pod.yaml.includes('ETH_RPC_URL'))
       io.err('note: commands get the simulator’s chain as ETH_RPC_URL, in place of your value')
     const use = hasCommand
       ? [`Status page: ${page.url}`]
-      : describeUse(folder, socketPath, page.url)
+      : describeUse(folder, keyFolder, socketPath, page.url)
     // Last, since scripts send commands as soon as they read this.
     for (const line of [...started, ...use]) if (line !== '' || !isBrief) print(line)
     if (hasCommand) {
@@ -182,7 +188,12 @@ function createProgressPrinter(io: Io) {
   return { print, stop: () => clearInterval(timer) }
 }
 
-function describeUse(folder: string, socketPath: string, page: string): string[] {
+function describeUse(
+  folder: string,
+  keyFolder: string,
+  socketPath: string,
+  page: string,
+): string[] {
   return [
     '',
     'In your browser:',
@@ -197,7 +208,7 @@ function describeUse(folder: string, socketPath: string, page: string): string[]
     'Call the helper’s HTTP API:',
     `  curl --unix-socket ${shellWord(socketPath)} -H 'eigenx-request: true' -d '' http://pod/GetAddresses`,
     '',
-    `For development only: ${folder} keeps unprotected keys for the next run.`,
+    `For development only: ${keyFolder} keeps unprotected keys for the next run.`,
     'Ctrl-C stops everything.',
   ]
 }

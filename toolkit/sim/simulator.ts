@@ -8,6 +8,7 @@ import { renderReport } from '../inspect/html.ts'
 import { toWorkload } from '../inspect/releases.ts'
 import { UsageError } from '../io.ts'
 import type { readPublishableFolder } from '../release/folder/folder.ts'
+import { listStored } from '../secrets/listing.ts'
 import { createPaint, describeFindings, needsAttention, WILL_FAIL } from '../terminal.ts'
 import type { PublishedApp, PublishInput } from './app.ts'
 import { openSealed } from './cdh.ts'
@@ -141,7 +142,7 @@ export async function createSimulator(
       )
     },
     apply: async (path) => {
-      const { config, initdata, content } = await readFolder(path)
+      const { config, initdata, content, secrets } = await readFolder(path)
       if (config.operators.masterPublicKey !== bytesToHex(genesis.masterPublicKey))
         throw new UsageError(
           `${path} was prepared for another network: try it with "release rehearse"`,
@@ -152,6 +153,7 @@ export async function createSimulator(
         imageDigest: content.imageDigest,
         initdata,
         prepared,
+        secrets: listStored(secrets).map(({ name }) => name),
       }
       return [...(await boot(`The pod now runs app ${config.appId}.`)), ...(await fundIfNew())]
     },
@@ -202,6 +204,7 @@ export async function createSimulator(
       appId: app.appId,
       image: app.imageDigest,
       pins: app.prepared.pins,
+      secrets: app.secrets ?? [],
       pod: podStatus,
       socketPath,
       chainUrl: chain.url,

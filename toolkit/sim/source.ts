@@ -7,15 +7,31 @@ import {
   DEFAULT_ENV_FILE,
   DEFAULT_MANIFEST,
   formatDeployment,
+  listNames,
+  listSealedNames,
 } from '../release/prepare/deployment.ts'
 import { MANIFEST } from '../release/prepare/prepare.ts'
 import { ENV_FILE, parseEnvFile } from '../secrets/env-file.ts'
+import {
+  explainCredential,
+  explainSettings,
+  findCredentials,
+  isRuntimeSetting,
+} from '../secrets/env-rules.ts'
+import { readOwners } from '../secrets/owners.ts'
 import { DEMO_POD, DEMO_SECRET } from './app.ts'
 import { checkSource, followGuardedStart, type PodSource } from './pod-release.ts'
+import { LOCAL } from './run.ts'
 
 export type SourceFiles = Partial<Record<'pod' | 'secrets' | 'workload', string | undefined>> & {
   /** The folder whose pod.yaml and .env are the defaults, if they exist. */
   project?: string | undefined
+}
+
+export type SimSource = {
+  pod: PodSource
+  /** Runtime settings of the file. They stand in for the image's ENV, since no image runs here. */
+  settings: Readonly<Record<string, string>>
 }
 
 const CHOSEN = 'files.json'
@@ -43,15 +59,48 @@ export const saveChoice = (io: Io, folder: string, files: SourceFiles): Promise<
   writeOutput(io, join(folder, CHOSEN), JSON.stringify(files))
 
 /** Refuses a pod that cannot be released, before anything is started for it. */
-export async function readSource(io: Io, files: SourceFiles): Promise<PodSource> {
-  const { project, workload } = files
+export async function readSource(io: Io, files: SourceFiles): Promise<SimSource> {
+  const { project } = files
   const read = async (path: string | undefined, name: string, limit: typeof MANIFEST) =>
     path === undefined
       ? project && readIfThere(io, join(project, name), limit)
       : readTextInput(io, path, limit)
   const env = await read(files.secrets, DEFAULT_ENV_FILE, ENV_FILE)
-  const secrets = parseEnvFile(env ?? '', files.secrets ?? DEFAULT_ENV_FILE, io.err)
+  const values = parseEnvFile(env ?? '', files.secrets ?? DEFAULT_ENV_FILE, io.err)
   const yaml = await read(files.pod, DEFAULT_MANIFEST, MANIFEST)
+  const named = listSealedNames(yaml ?? '')
+  const credentials = findCredentials(values, await readOwners(io))
+  for (const name of credentials)
+    io.err(`${named.has(name) ? 'warning' : 'Skipped'}: ${explainCredential(name)}`)
+  const entries = Object.entries(values).filter(
+    ([name]) => named.has(name) || !credentials.includes(name),
+  )
+  const pod = await choosePod(io, files, yaml, Object.fromEntries(entries))
+  const given = listNames(pod.yaml)
+  const settings = entries.filter(
+    ([name]) =>
+      pod.guardedStart && isRuntimeSetting(name) && !given.has(name) && !LOCAL.includes(name),
+  )
+  const names = settings.map(([name]) => name)
+  if (names.length > 0)
+    io.err(
+      `note: only local commands get ${names.join(', ')} from this file. ${explainSettings(names)}`,
+    )
+  const secrets = Object.entries(pod.secrets).filter(
+    ([name]) => named.has(name) || !names.includes(name),
+  )
+  return {
+    pod: { ...pod, secrets: Object.fromEntries(secrets) },
+    settings: Object.fromEntries(settings),
+  }
+}
+
+async function choosePod(
+  io: Io,
+  { project, workload }: SourceFiles,
+  yaml: string | undefined,
+  secrets: PodSource['secrets'],
+): Promise<PodSource> {
   if (yaml !== undefined) {
     const which = workload === undefined ? {} : { workload }
     const source = await followGuardedStart(io, { yaml, secrets, ...which })
@@ -60,6 +109,7 @@ export async function readSource(io: Io, files: SourceFiles): Promise<PodSource>
   }
   if (project === undefined)
     return await followGuardedStart(io, { ...DEMO, secrets: { ...DEMO.secrets, ...secrets } })
-  const written = formatDeployment(`${PLACEHOLDER_REGISTRY}/app`, Object.keys(secrets))
+  const variables = Object.keys(secrets).filter((name) => !isRuntimeSetting(name))
+  const written = formatDeployment(`${PLACEHOLDER_REGISTRY}/app`, variables)
   return await followGuardedStart(io, { yaml: written, secrets, guardedStart: true })
 }

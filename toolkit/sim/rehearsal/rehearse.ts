@@ -126,7 +126,7 @@ export async function rehearse(
     ])
   }
   const needsFolder = config.volume !== undefined && command.length > 0
-  const volume = needsFolder ? await keepVolume(options.state, initdata) : undefined
+  const volume = needsFolder ? await keepVolume(io, options.state, initdata) : undefined
 
   const settled = { ...options, ...real.options, config: options.config }
   const sources = { options: settled, podYaml, toml, env, platform: release.platform, replaced }
@@ -161,9 +161,13 @@ export async function rehearse(
 }
 
 /** Apart from the volumes of `sim`, whose app has other keys and secrets. */
-async function keepVolume(state: string, initdata: Initdata): Promise<SimulatedVolume | undefined> {
+async function keepVolume(
+  io: Io,
+  state: string,
+  initdata: Initdata,
+): Promise<SimulatedVolume | undefined> {
   try {
-    await openStateFolder(resolve(state), state)
+    await openStateFolder(io, resolve(state), state)
     return await openVolume(resolve(state, 'rehearsal-volumes'), initdata)
   } catch (cause) {
     if (!(cause instanceof Error && 'syscall' in cause)) throw cause
