@@ -49,6 +49,12 @@ export function mergeRefusals(histories: readonly OperatorHistory[]): readonly M
 export const countOperators = (count: number): string =>
   `${count} operator${count === 1 ? '' : 's'}`
 
+/** Beside a wrong initdata, earlier operators also list settings that a pinned initdata may have. */
+function listCauses(findings: ListedRefusal['findings']): ListedRefusal['findings'] {
+  const unpinned = findings.filter(({ code }) => code === 'INITDATA_NOT_PINNED')
+  return unpinned.length > 0 ? unpinned : findings
+}
+
 export function describeRefusals(refusals: readonly MergedRefusal[]): string[] {
   if (refusals.length === 0) return []
   const rows = refusals.map(({ time, operators, code, count, method, machine, caller }) =>
@@ -61,7 +67,9 @@ export function describeRefusals(refusals: readonly MergedRefusal[]): string[] {
     ].map(printable),
   )
   const reasons = refusals.map(({ reason, findings }) =>
-    printable([reason, ...findings.map(({ code, path }) => `${code} at ${path}`)].join('; ')),
+    printable(
+      [reason, ...listCauses(findings).map(({ code, path }) => `${code} at ${path}`)].join('; '),
+    ),
   )
   return [
     'Recent refusals, the latest of each code:',

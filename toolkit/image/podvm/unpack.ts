@@ -1,10 +1,12 @@
-/** Unpacks the `.tar.xz` archives in which a podVM and an Attestation Agent are published. @module */
+/** Unpacks the tar archives in which a podVM and an Attestation Agent are published. @module */
 import { spawn } from 'node:child_process'
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { configInvalid } from '../../../sdk/errors.ts'
 import { MAX_DISK_BYTES } from './disk.ts'
+
+const TAR_FLAGS = { '.tar.xz': '-xvJOf', '.tar.gz': '-xvzOf', '.tgz': '-xvzOf', '.tar': '-xvOf' }
 
 /**
  * Node.js cannot read xz, so this runs `tar`. No name in the archive becomes a path.
@@ -13,10 +15,11 @@ import { MAX_DISK_BYTES } from './disk.ts'
  * @throws EigenxError CONFIG_INVALID
  */
 export async function unpackIfArchive(path: string, target: string): Promise<string> {
-  if (!path.endsWith('.tar.xz')) return path
+  const flags = Object.entries(TAR_FLAGS).find(([end]) => path.endsWith(end))?.[1]
+  if (flags === undefined) return path
   writeFileSync(target, '', { flag: 'wx' })
   // tar takes a relative path with a colon for a remote file.
-  const tar = spawn('tar', ['-xvJOf', resolve(path)], { stdio: ['ignore', 'pipe', 'pipe'] })
+  const tar = spawn('tar', [flags, resolve(path)], { stdio: ['ignore', 'pipe', 'pipe'] })
   const ended = new Promise((done) => tar.on('close', done).on('error', done))
   // tar joins the contents of all files, and lists their names on standard error, among its warnings.
   let files = 0
@@ -36,6 +39,6 @@ export async function unpackIfArchive(path: string, target: string): Promise<str
     })
   }
   throw configInvalid('podvm', `cannot unpack ${path}`, {
-    hint: 'Check that the file exists and is complete, and that tar and xz are installed.',
+    hint: 'Check that the file exists and is complete, and that tar and xz or gzip are installed.',
   })
 }

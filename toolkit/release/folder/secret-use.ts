@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { makeFinding } from '../../../policy/findings.ts'
 import { listSecretsOf, pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
+import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { PLACEHOLDER } from '../../../policy/prepare/marker.ts'
 import { isSealed } from '../../../policy/prepare/resources.ts'
 import { splitPolicy } from '../../../policy/read/rego.ts'
@@ -12,6 +13,7 @@ import { entryOf, isMnemonicName, MNEMONIC } from '../../secrets/entries.ts'
 import { hasEntry, listStored } from '../../secrets/listing.ts'
 import { secretNamedBy } from '../../secrets/references.ts'
 import type { StoredSecrets } from '../../secrets/store.ts'
+import { checkCommandPlaceholders } from './placeholders.ts'
 
 export const OPT_IN = 'guarded_start = true under [prepare] in eigenx.release.toml'
 /** Two attestations, and Azure's attester waits three seconds for each report. */
@@ -25,6 +27,7 @@ const PolicyData = z.object({
       name: z.string(),
       args: z.array(z.string()),
       env: z.array(z.string()),
+      open_env: z.array(z.string()).default([]),
       exec: z.array(z.array(z.string())).default([]),
     }),
   ),
@@ -39,25 +42,23 @@ export type SecretUse = {
   secrets: StoredSecrets
   /** The attestation methods that the pod may use. */
   methods: readonly string[]
-  /** `NAME=value` entries of the pod's images, which the developer did not write. */
-  imageVariables: readonly string[]
+  /** The variables and commands of the pod's images, which the developer did not write. */
+  images: readonly ImageConfig[]
   /** The files of the manifest's ConfigMaps. */
   files: FileContents
 }
 
-export function checkSecretUse({
-  data,
-  secrets,
-  methods,
-  imageVariables,
-  files,
-}: SecretUse): Finding[] {
-  const variables = listVariables(readContainers(data))
+export function checkSecretUse({ data, secrets, methods, images, files }: SecretUse): Finding[] {
+  const imageVariables = images.flatMap(({ env = [] }) => env)
+  const imageWords = images.flatMap(({ entrypoint = [], cmd = [] }) => [...entrypoint, ...cmd])
+  const containers = readContainers(data)
+  const variables = listVariables(containers)
   const written = variables.filter(
     ({ name, value }) => !imageVariables.includes(`${name}=${value}`),
   )
   return [
     ...written.flatMap(checkPlaceholder),
+    ...containers.flatMap((one) => checkCommandPlaceholders(one, imageWords)),
     ...checkEmbedded(listPublicTexts(data, written, files), secrets),
     ...checkUnused(data, variables, secrets),
     ...(methods.some(isAzure) ? checkUnsealingTime(variables) : []),
@@ -80,7 +81,7 @@ export function findMissingSecrets(
 export function checkGuardSecrets(data: Data, secrets: StoredSecrets, folder: string): Finding[] {
   return findMissingSecrets(data, secrets).map(({ container, name, isCertain }) => {
     const message = isCertain
-      ? `${folder} has no secret for sealed.${name}. Run "secrets set ${name}".`
+      ? `${folder} has no secret for sealed.${name}. Run "secrets set ${name}", or delete that entry from the manifest.`
       : `sealed.${name} is not checked: the secrets in ${folder} cannot be listed.`
     return makeFinding(isCertain ? 'refuse' : 'warn', 'SEALED_VALUE_UNKNOWN', container, message)
   })

@@ -187,7 +187,7 @@ export async function preparePod(
         ...pinItems(release.publicEnv[PIN_KEYS.methods]),
       ],
       files: pinnedFiles ?? new Map(),
-      imageVariables: Object.values(images.imageConfigs).flatMap(({ env = [] }) => env),
+      images: Object.values(images.imageConfigs),
     }),
     ...(await checkSealed(io, { ...options, out: folder }, secrets, prepared)),
     ...(check === undefined ? [] : await checkAgainst(io, check, prepared)),
