@@ -156,6 +156,9 @@ export const FINDING_TEXTS = {
     (path: string) =>
       `PATH includes ${path}, where the host writes files. The host can so supply programs that the container runs with the app’s keys. Mount the volume elsewhere.`,
   ),
+  HOSTS_NOT_PINNED: warn(
+    'The host writes /etc/hosts, so it can point localhost and hostAliases at its own server, and receive a database’s password. Set pin_hosts = true and guarded_start = true under [prepare] in eigenx.release.toml (guests from 0.6.0), or connect to 127.0.0.1.',
+  ),
   HOST_SCRIPT: warn(
     (path: string) =>
       `The container runs ${path}, which the host writes. The host can so run its own code with the app’s keys. Put the script into the image, or inline into the command.`,

@@ -1,7 +1,9 @@
 /** Reads and rewrites an app's eigenx.toml. @module */
 
+import { parse, stringify } from 'smol-toml'
 import { parseStoredEigenxToml } from '../helper/config/eigenx-toml.ts'
 import { configInvalid } from '../sdk/errors.ts'
+import { formatAppLabel, parseAppLabel } from './chain/app-label.ts'
 import { type Io, readIfThere, readInput, readTextInput, rewriteInput, UsageError } from './io.ts'
 import { setTomlValue } from './toml-edit.ts'
 
@@ -13,6 +15,12 @@ export async function readEigenxToml(io: Io, path: string): Promise<string> {
   const text = await (path === '-' ? readTextInput : readIfThere)(io, path, CONFIG)
   if (text !== undefined) return text
   throw new UsageError(`there is no ${path}: docs/reference/eigenx-toml.md has one to fill in`)
+}
+
+/** The same settings in less of a podVM's user data. The app's label stays, because `publish` reads it. */
+export function withoutComments(toml: string): string {
+  const label = parseAppLabel(toml)
+  return `${label.name || label.origin ? `${formatAppLabel(label)}\n` : ''}${stringify(parse(toml))}`
 }
 
 /** Keeps the file's line ends. @throws UsageError */

@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import { MAX_LOG_RECIPIENTS } from '../../policy/container-guard.ts'
 import { GuardedContainers } from '../../policy/guard-table.ts'
+import { HostAliases } from '../../policy/hosts.ts'
 import { OpenPorts } from '../../policy/open-ports.ts'
 import { isRecipient } from '../logs/age.ts'
 
@@ -12,6 +13,7 @@ export const ContainerGuardSchema = z
       .max(MAX_LOG_RECIPIENTS)
       .default([]),
     open_ports: OpenPorts.optional(),
+    hosts: HostAliases.optional(),
     containers: GuardedContainers.optional(),
   })
   .refine(

@@ -3,7 +3,7 @@
  * mounts its own copy, so the host's later writes and extra files never reach the container.
  *
  * The copies are not in the container's bundle, which kata-agent empties after a failed request for
- * the same id. A restart replaces each copy, so they do not accumulate.
+ * the same id. A restart reuses the verified copy, because the host may have the next release's file by then.
  * @module
  */
 import { createHash } from 'node:crypto'
@@ -18,7 +18,6 @@ import {
   openSync,
   readSync,
   renameSync,
-  statSync,
   writeFileSync,
 } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -27,12 +26,20 @@ import {
   type PinnedMount,
   pathInContainer,
 } from '../../policy/guard-table.ts'
+import { formatHosts, HOSTS_FILE } from '../../policy/hosts.ts'
 import { requireSecret, type Secrets } from './marked.ts'
 import type { OciSpec } from './messages.ts'
 import { Refusal } from './refusal.ts'
 import { HOST_FILES } from './sealed.ts'
 
 type Mounts = OciSpec['mounts']
+
+/** The agent applies options in order, so the host could undo `ro` with a later `rw`. */
+const bind = (source: string, access: 'ro' | 'rw') => ({
+  type: 'bind',
+  source,
+  options: ['rbind', 'rprivate', access],
+})
 
 export type PinOptions = {
   /** For the copies of this container alone. */
@@ -50,18 +57,36 @@ export function pinMounts(
   const copies = new Map<string, string>()
   for (const [index, pin] of pins.entries()) {
     const mount = mounts.find(({ destination }) => destination === pin.destination)
-    if (!mount?.source.startsWith(hostFiles) || !mount.options.includes('ro'))
-      throw new Refusal('it has no read-only volume at', [pin.destination])
+    if (!mount?.source.startsWith(hostFiles))
+      throw new Refusal('it has no volume of the host at', [pin.destination])
     const copy = join(folder, String(index))
     writeCopy(copy, mount.source, pin, secrets)
     copies.set(pin.destination, copy)
   }
-  const pinned = mounts.map((one) => ({
-    ...one,
-    source: copies.get(one.destination) ?? one.source,
-  }))
-  for (const [destination, copy] of copies) addMountPoints(copy, destination, pinned)
-  return pinned
+  for (const [destination, copy] of copies) addMountPoints(copy, destination, mounts)
+  return mounts.map((mount) => {
+    const copy = copies.get(mount.destination)
+    return copy === undefined ? mount : { ...mount, ...bind(copy, 'ro') }
+  })
+}
+
+/**
+ * Replaces the host's /etc/hosts, which the host may also omit. The new mount is the last, so that
+ * none covers it. As in Kubernetes, the container may edit the file unless its root is read-only.
+ */
+export function pinHosts(
+  { mounts, root }: Pick<OciSpec, 'mounts' | 'root'>,
+  aliases: readonly string[],
+  { folder, hostFiles = HOST_FILES }: Omit<PinOptions, 'secrets'>,
+): Mounts {
+  const source = mounts.find(({ destination }) => destination === HOSTS_FILE)?.source
+  const ofHost = source?.startsWith(hostFiles) ? readRegular(source) : undefined
+  const copy = join(folder, 'hosts')
+  writeFile(copy, '', formatHosts(aliases, String(ofHost ?? '')), 0o644, 0)
+  return [
+    ...mounts.filter(({ destination }) => destination !== HOSTS_FILE),
+    { destination: HOSTS_FILE, ...bind(copy, root.readonly === true ? 'ro' : 'rw') },
+  ]
 }
 
 function writeCopy(copy: string, source: string, pin: PinnedMount, secrets: Secrets): void {
@@ -70,20 +95,36 @@ function writeCopy(copy: string, source: string, pin: PinnedMount, secrets: Secr
     const content =
       'secret' in file
         ? requireSecret(secrets, file.secret)
-        : readVerified(join(source, file.path), file.sha256)
+        : (readVerified(join(copy, file.path), file.sha256) ??
+          readVerified(join(source, file.path), file.sha256))
     if (content === undefined)
       throw new Refusal('the host did not supply the released file', [pathInContainer(pin, file)])
-    const [draft, path] = [`${copy}.${process.pid}`, join(copy, file.path)]
-    makeFolder(dirname(path))
-    writeFileSync(draft, content, { mode: 0o600 })
-    if (pin.group !== 0) chownSync(draft, -1, pin.group)
-    chmodSync(draft, file.mode)
-    renameSync(draft, path)
+    writeFile(copy, file.path, content, file.mode, pin.group)
   }
 }
 
-/** @returns `undefined` unless the path leads to a regular file with this hash. */
+function writeFile(
+  copy: string,
+  name: string,
+  content: string | Buffer,
+  mode: number,
+  group: number,
+): void {
+  const [draft, path] = [`${copy}.${process.pid}`, join(copy, name)]
+  makeFolder(dirname(path))
+  writeFileSync(draft, content, { mode: 0o600 })
+  if (group !== 0) chownSync(draft, -1, group)
+  chmodSync(draft, mode)
+  renameSync(draft, path)
+}
+
 function readVerified(path: string, sha256: string): Buffer | undefined {
+  const bytes = readRegular(path)
+  return bytes && createHash('sha256').update(bytes).digest('hex') === sha256 ? bytes : undefined
+}
+
+/** @returns `undefined` unless the path leads to a regular file within the size limit. */
+function readRegular(path: string): Buffer | undefined {
   if (!existsSync(path)) return undefined
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK)
   try {
@@ -91,7 +132,7 @@ function readVerified(path: string, sha256: string): Buffer | undefined {
     if (!stats.isFile() || stats.size > MAX_PINNED_FILE_BYTES) return undefined
     const bytes = Buffer.alloc(stats.size)
     readSync(fd, bytes)
-    return createHash('sha256').update(bytes).digest('hex') === sha256 ? bytes : undefined
+    return bytes
   } finally {
     closeSync(fd)
   }
@@ -99,13 +140,10 @@ function readVerified(path: string, sha256: string): Buffer | undefined {
 
 /** kata-agent cannot create the mount point of another volume inside a read-only copy. */
 function addMountPoints(copy: string, folder: string, mounts: Mounts): void {
-  for (const { destination, source } of mounts) {
+  for (const { destination } of mounts) {
     if (!destination.startsWith(`${folder}/`)) continue
     const point = join(copy, join('/', destination.slice(folder.length)))
-    if (existsSync(point)) continue
-    const isFile = statSync(source, { throwIfNoEntry: false })?.isFile() === true
-    makeFolder(isFile ? dirname(point) : point)
-    if (isFile) writeFileSync(point, '')
+    if (!existsSync(point)) makeFolder(point)
   }
 }
 

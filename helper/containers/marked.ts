@@ -33,10 +33,14 @@ export function unmarkProcess(
     const value = requireSecret(secrets, secret)
     // kata-agent would log such a variable with its value.
     if (value.includes('\0')) throw new Refusal('there is a NUL byte in', [name])
-    env[at] = `${name}=${value}`
+    env[at] = `${name}=${trimVariable(value)}`
   }
   return { ...process, args, env }
 }
+
+/** kata-agent trims each variable like this before Kata 4.4. A secret must not change with the guest. */
+export const trimVariable = (value: string): string =>
+  value.replace(/^\p{White_Space}+/u, '').replace(/(?<!\p{White_Space})\p{White_Space}+$/u, '')
 
 /** @throws Refusal */
 export function requireSecret(secrets: Secrets, name: string): string {

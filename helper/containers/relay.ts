@@ -12,10 +12,13 @@ import { closeSync, openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
+import { GUARD_TABLE } from '../../policy/container-guard.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
+import { HOSTS_FILE, HostAliases } from '../../policy/hosts.ts'
+import { readHelperConfig } from '../../policy/judge/helper-config.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
-import { pinMounts } from './files.ts'
+import { pinHosts, pinMounts } from './files.ts'
 import { chooseOutput, PLAIN, readInitdata, requireUnsealed } from './guard.ts'
 import {
   admitsImageSwap,
@@ -38,6 +41,7 @@ import { FILES_FOLDER, ROOTS_FOLDER } from './paths.ts'
 import { Refusal, reportFailure } from './refusal.ts'
 import { pullRoot, removeRoots } from './root.ts'
 import { requestSecrets } from './secrets-client.ts'
+import { loadSecrets, saveSecrets } from './started-secrets.ts'
 
 /** Longer than the waits for the helper and the CDH together. */
 const AGENT_SILENCE_MS = 120_000
@@ -75,12 +79,15 @@ export async function runRelay(
 
     const spec = parseBody(OciSpec, await messages.next())
     const container = findMarked(readGuardTable(data), spec)
-    const secrets = await requestSecrets(options.socket, container)
+    const secrets = isContainer
+      ? await requestSecrets(options.socket, container)
+      : loadSecrets(options.folder, container)
     // An exec probe or a hook joins the mount namespace of its container.
     const edited = isContainer ? await editSpec(spec, { container, secrets, data }, options) : spec
     init.pipe.write(encodeMessage(edited))
 
     const unmarked = unmarkProcess(parseBody(OciProcess, await messages.next()), container, secrets)
+    if (isContainer) saveSecrets(options.folder, container, secrets)
     // The agent reads a failure of its child to the end of this pipe.
     closeSync(reasonFd)
     reasonFd = undefined
@@ -108,7 +115,12 @@ async function editSpec(
 ): Promise<OciSpec> {
   const policy = data['policy.rego'] ?? ''
   const copies = join(folder, FILES_FOLDER, container.name)
-  const mounts = pinMounts(spec.mounts, container.mounts, { folder: copies, secrets })
+  const pinned = pinMounts(spec.mounts, container.mounts, { folder: copies, secrets })
+  const { hosts } = Object(readHelperConfig(data)[GUARD_TABLE])
+  const mounts =
+    hosts === undefined || container.mounts.some(({ destination }) => destination === HOSTS_FILE)
+      ? pinned
+      : pinHosts({ ...spec, mounts: pinned }, HostAliases.parse(hosts), { folder: copies })
   requireUnsealed({ ...spec, mounts }, policy)
   if (!admitsImageSwap(policy)) return { ...spec, mounts }
   const path = await pullRoot(join(folder, ROOTS_FOLDER), findImage(spec), cdhSocket)

@@ -51,6 +51,7 @@ import {
 } from './guest-config.ts'
 import { addHelper, HELPER_NEEDS } from './helper.ts'
 import { findHostScripts } from './host-scripts.ts'
+import { describeHosts, reportUnpinnedHosts } from './hosts.ts'
 import { checkSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
 import { formatGuardTable, refuseMarked } from './marker.ts'
 import {
@@ -91,6 +92,8 @@ export type PrepareInput = {
   guardedStart?: boolean
   /** The guest admits connections only to declared and probed ports. Needs `guardedStart`. */
   declaredPortsOnly?: boolean
+  /** With `guardedStart`: the guard writes `localhost` and the pod's `hostAliases` into /etc/hosts. */
+  pinHosts?: boolean
   /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
   allowExecProbes?: boolean
   /**
@@ -265,6 +268,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   }
   const opensSealed = opensSecrets(given) || (broker && sealed.length > 0)
 
+  const hosts = isMarked && input.pinHosts === true ? describeHosts(pod, refuse) : ''
   const volumes = planVolumes(
     { ...parsed, pod: start?.pod ?? pod },
     configOf,
@@ -274,7 +278,13 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   )
   const guarded = start?.tableOf(volumes.pod)
   const ports = planPorts({ ...parsed, pod }, input, configOf, refuse)
-  const tables = [table?.toml, guardTable, ports.toml, guarded && formatGuardTable(guarded, refuse)]
+  const tables = [
+    table?.toml,
+    guardTable,
+    ports.toml,
+    hosts,
+    guarded && formatGuardTable(guarded, refuse),
+  ]
   const files = appendTables(given, tables.join(''), refuse)
   const unpinnedMounts = (name: string): PolicyMount[] =>
     (volumes.mounts.get(name) ?? []).filter(
@@ -309,6 +319,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
       ),
       ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar, isMarked)]),
       ...ports.findings,
+      ...reportUnpinnedHosts(pod, containers, guarded, input.pinHosts === true),
       ...volumes.findings,
       ...(volume?.findings ?? []),
       ...(table?.findings ?? []),

@@ -154,6 +154,16 @@ const REFUSALS = {
     'By default the host may not run commands in the container.',
     'Use a sleep or httpGet hook, or admit exactly this command with --allow-exec-probes.',
   ),
+  'host-alias': (line: string) =>
+    text(
+      `${line} is not an IP address and a host name in lower case.`,
+      'Write each entry as { ip: 127.0.0.1, hostnames: [db] }.',
+    ),
+  'host-aliases-many': (limit: number) =>
+    text(
+      `The pod has more than ${limit} host aliases.`,
+      'Mount /etc/hosts from a ConfigMap, with subPath.',
+    ),
   'image-malformed': (image: string) =>
     text(`${image} is not an image reference.`, 'Write it as registry/name@sha256:…'),
   'image-mutable': (pinned: string) =>

@@ -38,6 +38,8 @@ const DEFAULTS: readonly string[] = [
   'attestation.report_data = "v2"',
   'attestation.source = "agent"',
   'container_guard.logs_to = []',
+  // Only keeps the host from redirecting localhost.
+  'container_guard.hosts = []',
   // Only turns deprecated requests off.
   'allow_socket_get = false',
 ]

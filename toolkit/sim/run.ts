@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import * as z from 'zod'
+import { trimVariable } from '../../helper/containers/marked.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
 import { splitPolicy } from '../../policy/read/rego.ts'
 import type { Initdata } from '../../policy/types.ts'
@@ -45,7 +46,7 @@ export async function containerEnvironment(
   // kata-agent trims the value of every variable.
   return Object.fromEntries(
     Object.entries(variables).flatMap(([name, value]) =>
-      LOCAL.includes(name) ? [] : [[name, value.trim()]],
+      LOCAL.includes(name) ? [] : [[name, trimVariable(value)]],
     ),
   )
 }

@@ -241,8 +241,8 @@ describe('the relay', () => {
     isContainer = true,
     helper = respond(200, [['TOKEN', TOKEN]]),
     cdh = async () => new Uint8Array(),
+    own = mkdtempSync(join(folder, 'relay-')),
   } = {}) {
-    const own = mkdtempSync(join(folder, 'relay-'))
     const path = (name: string) => join(own, name)
     writeFileSync(path('initdata'), toml)
     const agent = Object.assign(new PassThrough(), { setTimeout: () => undefined })
@@ -271,6 +271,7 @@ describe('the relay', () => {
     vi.unstubAllEnvs()
     const sent = write.mock.calls.slice(0, 2).map(([bytes]) => JSON.parse(bytes.subarray(8)))
     return {
+      own,
       isRelayed,
       sent,
       killed,
@@ -291,6 +292,52 @@ describe('the relay', () => {
     expect([isRelayed, readdirSync(roots)]).toEqual([true, []])
   })
 
+  it('a probe gets the values of its container’s last start, without the helper or the CDH', async () => {
+    const { own } = await relay()
+    const probe = async () =>
+      (await relay({ own, isContainer: false, helper: fail, cdh: fail })).sent[1].env
+    const helper = respond(200, [['TOKEN', 'next']])
+    await relay({ own, spec: specOf(['/proxy'], 'proxy') })
+    await relay({ own, helper, cdh: fail })
+    expect(await probe()).toEqual([`API_TOKEN=${TOKEN}`])
+    await relay({ own, helper })
+    expect(await probe()).toEqual(['API_TOKEN=next'])
+  })
+
+  /** A container with one file of the host, which asks for a writable mount. */
+  function withFile(name: string, destination: string, text: string) {
+    const file = join(mkdtempSync(join(folder, 'host-')), 'file')
+    writeFileSync(file, text)
+    const source = `${HOST_FILES}../../../..${file}`
+    return { ...specOf(['/app'], name), mounts: [{ destination, source, options: ['ro', 'rw'] }] }
+  }
+
+  it('each container has its own read-only copy of a pinned file, also of /etc/hosts', async () => {
+    const names = ['app', 'proxy']
+    const containers = names.map((name) =>
+      container({ name, volumeMounts: [{ name: 'v', mountPath: '/etc/hosts', subPath: name }] }),
+    )
+    const yaml = `${podYaml({ volumes: [{ name: 'v', configMap: { name: 'v' } }] }, containers)}---
+{ apiVersion: v1, kind: ConfigMap, metadata: { name: v }, data: { app: app, proxy: proxy } }`
+    const toml = prepare({ podYaml: yaml, guardedStart: true, pinHosts: true }).initdataToml
+    const own = mkdtempSync(join(folder, 'relay-'))
+    const mounts = []
+    for (const name of names)
+      mounts.push(
+        ...(await relay({ own, toml, spec: withFile(name, '/etc/hosts', name) })).sent[0].mounts,
+      )
+    expect(mounts.map(({ source }) => readFileSync(source, 'utf8'))).toEqual(names)
+    expect(mounts[0].options).toEqual(['rbind', 'rprivate', 'ro'])
+  })
+
+  it('with pinned hosts, a container gets the release’s names even if the host omits /etc/hosts', async () => {
+    const yaml = podYaml({ hostAliases: [{ ip: '127.0.0.1', hostnames: ['db'] }] })
+    const toml = prepare({ podYaml: yaml, guardedStart: true, pinHosts: true }).initdataToml
+    const [{ destination, source }] = (await relay({ toml })).sent[0].mounts
+    expect(destination).toBe('/etc/hosts')
+    expect(readFileSync(source, 'utf8')).toMatch(/^127.0.0.1 localhost .*\n127.0.0.1 db\n$/s)
+  })
+
   it('does not give the container the agent’s output pipes if the release denies logs', async () => {
     await relay()
     const stdio = vi.mocked(spawn).mock.lastCall?.[2].stdio
@@ -299,7 +346,6 @@ describe('the relay', () => {
 
   it.each<[string, Parameters<typeof relay>[0]]>([
     ['a pod with one image needs no CDH', { toml: ONE_IMAGE, cdh: fail }],
-    ['a probe needs no CDH', { isContainer: false, cdh: fail }],
     [
       'a container without secrets needs no helper',
       { spec: specOf(['/proxy'], 'proxy'), helper: fail },
@@ -315,7 +361,7 @@ describe('the relay', () => {
       { spec: { ...SPEC, process: { ...SPEC.process, env: ['API_TOKEN=', `KEY=${SEALED}`] } } },
       'did not unseal "KEY"',
     ],
-    ['a missing pinned mount', { toml: PINNED }, 'no read-only volume at "/conf"'],
+    ['a missing pinned mount', { toml: PINNED }, 'no volume of the host at "/conf"'],
     ['an unreachable helper', { helper: fail }, 'did not supply "TOKEN"'],
     ['an error of the helper', { helper: respond(503, [['TOKEN', TOKEN]]) }, 'reports 503'],
     ['a failed pull', { cdh: fail }, 'did not pull'],

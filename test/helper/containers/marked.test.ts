@@ -68,10 +68,10 @@ describe('a process', () => {
   const app = { name: 'app', variables: [{ name: 'A', secret: 'TOKEN' }], mounts: [] }
   const args = [markerOf('app'), '/app']
 
-  it('gets the secret after the image’s own value of that name', () => {
+  it('gets the trimmed secret after the image’s own value of that name', () => {
     expect(unmarkProcess({ args, env: ['A=default', 'A=', 'AB='] }, app, secrets)).toEqual({
       args: ['/app'],
-      env: ['A=default', 'A=a secret\n', 'AB='],
+      env: ['A=default', 'A=a secret', 'AB='],
     })
   })
 
@@ -142,19 +142,19 @@ describe('a pinned mount', () => {
     expect(readdirSync(volume().pin([]))).toEqual([])
   })
 
-  it('a file mounted inside gets a mount point, which never replaces a pinned file', () => {
-    const { file, pin } = volume()
-    const inner = ['/conf/a', '/conf/b', '/other/conf/c'].map((destination) => ({
-      destination,
-      source: file,
-      options: [],
-    }))
-    const copy = pin([FILE], {}, inner)
-    expect(readdirSync(copy).map((name) => readFileSync(join(copy, name), 'utf8'))).toEqual([
-      'released',
-      '',
-    ])
-  })
+  it.each(['a', ''])(
+    'a restart has its own release’s file %j after the host’s has changed',
+    (path) => {
+      const { source, file, pin } = volume()
+      const start = () => join(pin([{ ...FILE, path }], { source: path ? source : file }), path)
+      start()
+      writeFileSync(file, 'the next release')
+      expect(readFileSync(start(), 'utf8')).toBe('released')
+      rmSync(file)
+      writeFileSync(start(), 'a damaged copy')
+      expect(start).toThrow('did not supply')
+    },
+  )
 
   it('a pinned mount with a subPath is a copy of one file', () => {
     const { file, pin } = volume()
@@ -192,10 +192,10 @@ describe('a pinned mount', () => {
     expect(() => pin([{ ...FILE, sha256: hashFile(bytes) }])).toThrow('released file')
   })
 
-  it.each([{ destination: '/other' }, { options: ['rw'] }, { source: folder }])(
-    'a pinned mount with another destination, mode or source is refused, case %#',
+  it.each([{ destination: '/other' }, { source: folder }])(
+    'a pinned mount with another destination or source is refused, case %#',
     (changes) => {
-      expect(() => volume().pin([FILE], changes)).toThrow('no read-only volume')
+      expect(() => volume().pin([FILE], changes)).toThrow('no volume of the host')
     },
   )
 })

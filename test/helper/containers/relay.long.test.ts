@@ -1,6 +1,14 @@
 /** The guard's script and `helper relay` as real processes with real pipes. */
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
@@ -30,7 +38,7 @@ async function guestFor(release: Partial<PrepareInput> = { allowLogs: true }) {
 }
 
 describe('a marked container', () => {
-  it('a marked container and its probe get the secret, which reaches no other container and no file', async () => {
+  it('a marked container and its probe get the secret, which reaches no other container, and only a file of root', async () => {
     const guest = await guestFor()
     const app = await guest.start(ENV)
     expect(await app.output).toBe(FILLED)
@@ -38,7 +46,9 @@ describe('a marked container', () => {
     expect(await guest.run(ENV, { exec: ENV.process })).toBe(FILLED)
     expect(guest.state.pulls).toHaveLength(1)
     expect(await guest.run(specOf(['/usr/bin/env'], 'proxy'))).toBe('')
-    expect(spawnSync('grep', ['-rF', TOKEN, guest.path('')]).status).toBe(1)
+    const saved = guest.path('app.secrets')
+    expect(String(spawnSync('grep', ['-rlF', TOKEN, guest.path('')]).stdout)).toBe(`${saved}\n`)
+    expect(statSync(saved).mode & 0o777).toBe(0o600)
   })
 
   it('has its own arguments, no descriptor of the guard, and the agent’s limit of open files', async () => {

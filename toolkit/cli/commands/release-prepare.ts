@@ -110,6 +110,11 @@ const addSourceOptions = (command: Command) =>
       'encrypt the containers’ output to this age recipient (repeatable); implies --require-guard',
       (recipient: string, earlier: string[] | undefined) => [...(earlier ?? []), recipient],
     )
+    .option('--strip-comments', 'leave the comments of eigenx.toml out of the initdata')
+    .option(
+      '--pin-hosts',
+      'with --guarded-start: the release decides what localhost and hostAliases mean (guests from 0.6.0)',
+    )
     .option(
       '--guarded-start',
       'start containers only through the guard, which supplies sealed.NAME, pins ConfigMap files and keeps images apart (guests from 0.5.0)',

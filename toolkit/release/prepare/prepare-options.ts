@@ -25,6 +25,8 @@ export type SourceOptions = ImageOptions & {
   allowImageSwap?: boolean
   volumeCreate?: boolean
   convertVolumes?: boolean
+  pinHosts?: boolean
+  stripComments?: boolean
 }
 
 const Text = z.string().min(1)
@@ -54,6 +56,8 @@ export const PrepareTable = z
     convert_volumes: z.boolean(),
     volume_create: z.boolean(),
     with_helper: Text,
+    pin_hosts: z.boolean(),
+    strip_comments: z.boolean(),
     /** The vCPU counts of the pinned measurements. */
     vcpus: z.array(z.int().min(1)).min(1),
   })

@@ -30,7 +30,7 @@ import { generationsPin } from '../../chain/generations.ts'
 import { checkPublicEnv } from '../../chain/limits.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSURE } from '../../chain/release-info.ts'
-import { readEigenxToml } from '../../eigenx-toml.ts'
+import { readEigenxToml, withoutComments } from '../../eigenx-toml.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { PLACEHOLDER_DIGEST, PLACEHOLDER_REGISTRY } from '../../oci/placeholder.ts'
 import { readDeveloperKey } from '../../secrets/keys.ts'
@@ -121,6 +121,7 @@ export async function preparePod(
     declaredPortsOnly: options.declaredPortsOnly === true,
     volumeCreate: options.volumeCreate !== false,
     convertVolumes: options.convertVolumes === true,
+    pinHosts: options.pinHosts === true,
     editPod: (pod) =>
       fillPod(pod, {
         resolved,
@@ -233,10 +234,10 @@ export function checkLogRecipient(text: string): string {
 async function readGuestFiles(
   io: Io,
   toml: string | undefined,
-  { aa, cdh }: PrepareOptions,
+  { aa, cdh, stripComments }: PrepareOptions,
 ): Promise<Record<string, string>> {
   return {
-    ...(toml !== undefined && { 'eigenx.toml': toml }),
+    ...(toml !== undefined && { 'eigenx.toml': stripComments ? withoutComments(toml) : toml }),
     ...(aa !== undefined && { 'aa.toml': await readTextInput(io, aa, GUEST_FILE) }),
     ...(cdh !== undefined && { 'cdh.toml': await readTextInput(io, cdh, GUEST_FILE) }),
   }
