@@ -10,7 +10,14 @@ import type { Devnet } from '../../toolkit/sim/contracts/deploy.ts'
 import type { OperatorSetup } from '../../toolkit/sim/operators.ts'
 import { deserialize, unpack } from '../tools/releases/archive.ts'
 
-export const RELEASES = ['6951a60', '30861f9', 'e124e422', '445e1523', '0f117196'] as const
+export const RELEASES = [
+  '6951a60',
+  '30861f9',
+  'e124e422',
+  '445e1523',
+  '0f117196',
+  '2531a494',
+] as const
 export type Release = (typeof RELEASES)[number]
 
 type Keys = Record<'mnemonic' | 'storageKey' | 'ed25519', string>

@@ -1,5 +1,5 @@
 /** Every format that a release stored opens today, with the same keys. */
-import { createPrivateKey } from 'node:crypto'
+import { createPrivateKey, hash } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -20,6 +20,7 @@ import { loadOperatorSets } from '../../kms/epoch/memory/operator-sets.ts'
 import { checkNetwork, formatNetwork, parseTable } from '../../kms/network/file.ts'
 import { openReleaseStore, parsePlace } from '../../kms/releases/store.ts'
 import type { Store } from '../../kms/store/store.ts'
+import { readGuardTable } from '../../policy/guard-table.ts'
 import { judgePolicy, parseInitdata, releaseDemand } from '../../policy/index.ts'
 import { bytesToHex, parseHex, parseUtf8, tryJson } from '../../sdk/bytes.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
@@ -36,6 +37,9 @@ import { openEntries } from '../../sdk/tls/entries.ts'
 import { checkCmdline } from '../../toolkit/image/extension/cmdline.ts'
 import { parseKataConfig } from '../../toolkit/image/extension/kata-config.ts'
 import { parseRecipe } from '../../toolkit/image/extension/recipe.ts'
+import { parsePodVmRecipe } from '../../toolkit/image/podvm/recipe.ts'
+import type { Io } from '../../toolkit/io.ts'
+import { addMeasurements } from '../../toolkit/network/measurements.ts'
 import { findDrift } from '../../toolkit/release/drift/check.ts'
 import { parseSettings } from '../../toolkit/release/prepare/settings.ts'
 import { clientOf, identityOf, makeHelper } from '../helper/kit.ts'
@@ -134,6 +138,7 @@ describe.each(RELEASES)('data of %s', (release) => {
     'release',
     ...(since('445e1523') ? ['volume/release'] : []),
     ...(since('0f117196') ? ['guarded/release'] : []),
+    ...(since('2531a494') ? ['marked/release'] : []),
   ]
   test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
     const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))
@@ -411,4 +416,48 @@ describe.each(RELEASES)('data of %s', (release) => {
         .reduce((log, event) => applyEvent(domain, log, event, new Map(sets)), EMPTY_LOG)
     expect([1, 2, 3].map((count) => after(count).winners.length)).toEqual([1, 2, 1])
   })
+
+  // The following formats came with 2531a494.
+  if (release === '0f117196') return
+
+  test('the guard table of a release keeps its variables and files', () => {
+    const { data } = parseInitdata(fixture.read('marked/release/initdata.toml'))
+    expect(parseEigenxToml(data['eigenx.toml'] ?? '').containerGuard).toBeDefined()
+    expect(readGuardTable(data)?.get('app')).toMatchObject({
+      variables: [{ name: 'MNEMONIC' }, { name: 'TOKEN', secret: 'TOKEN' }],
+      mounts: [
+        {
+          destination: '/etc/app',
+          files: [
+            { path: 'app.conf', sha256: hash('sha256', 'port = 8080') },
+            { path: 'token', secret: 'TOKEN' },
+          ],
+        },
+      ],
+    })
+  })
+
+  test('the exact member lists of a network file and of a team are read', () => {
+    const { config } = checkNetwork(
+      parseTable(`${fixture.read('listed.toml')}`, 'listed'),
+      'listed',
+    )
+    expect(config.epoch.exactMembers?.map(({ operator }) => operator).sort()).toEqual(
+      fixture.operators.map(({ address }) => address.toLowerCase()).sort(),
+    )
+    const team = parseKmsConfig(`${fixture.read('listed/team/operator.toml')}`)
+    expect(team.epoch.exactMembers).toHaveLength(4)
+  })
+
+  test.each(['aws', 'azure', 'gcp'])(
+    'the recipe and measurements of a podVM for %s agree',
+    async (cloud) => {
+      const recipe = parsePodVmRecipe(`${fixture.read(`podvm/${cloud}/recipe.json`)}`, 'recipe')
+      const files = { 'guest.toml': fixture.read(`podvm/${cloud}/measurements.toml`) }
+      const io = { ...readerOf(files), err: (_line: string): void => undefined } as Io
+      const network = JSON.stringify(await addMeasurements(io, {}, ['guest.toml']))
+      expect(recipe.cloud).toBe(cloud)
+      expect(network).toContain(`"pcr4":"${recipe.pcrs.pcr4}"`)
+    },
+  )
 })

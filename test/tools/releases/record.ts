@@ -29,6 +29,7 @@ import { DEMO_POD } from '../../../toolkit/sim/app.ts'
 import { callAnvil, type Devnet } from '../../../toolkit/sim/devnet.ts'
 import { startPostgres } from '../../kit/postgres.ts'
 import { pack, serialize } from './archive.ts'
+import { recordGuardedApp, recordMemberLists, recordPodVms } from './record-guarded.ts'
 import { recordBranches, recordExtension, recordVolumeRelease } from './record-guest.ts'
 import { IMAGE_CONFIG, recordNetwork, recordRotatedApp, recordSimulator } from './record-network.ts'
 import { recordEncryptedLogs, recordRepudiation, recordTeam } from './record-signed.ts'
@@ -46,6 +47,8 @@ const hasNetworks = has('kms/network/file.ts')
 const hasVolumes = has('helper/volume')
 /** From 0f117196 on. */
 const hasSignedSecrets = has('helper/logs')
+/** From 2531a494 on. */
+const hasGuardedStart = has('policy/guard-table.ts')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -75,6 +78,7 @@ try {
   const rotated = hasNetworks ? await recordNetworkFormats() : undefined
   if (hasVolumes) await recordGuestFormats()
   if (hasSignedSecrets) await recordSignedFormats()
+  if (hasGuardedStart) await recordGuardedFormats()
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
@@ -113,6 +117,13 @@ async function recordSignedFormats(): Promise<void> {
   await recordEncryptedLogs(recording, load, recipient)
   await recordTeam(recording, recipient)
   await recordRepudiation(recording, load)
+}
+
+async function recordGuardedFormats(): Promise<void> {
+  const recording = { devnet, write, cli }
+  await recordGuardedApp(recording)
+  await recordPodVms(recording, load)
+  await recordMemberLists(recording, recipient)
 }
 
 async function recordCertificateEntry(): Promise<void> {
