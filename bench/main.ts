@@ -8,6 +8,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { answerRows } from './answers.ts'
 import { bootRows } from './boot.ts'
+import { costlyRows, LIMITED } from './costly.ts'
 import { cryptoRows } from './crypto.ts'
 import { delegationRows } from './delegation.ts'
 import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
@@ -57,6 +58,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   answers: inDevnet(ONE, answerRows),
   threads: inDevnet(ONE, threadRows),
   memory: inDevnet(ONE, memoryRows),
+  costly: inDevnet(LIMITED, costlyRows),
   inspect: inDevnet(OWN_CONTRACTS, inspectRows),
   testing: alone(testingRows),
   fleet: alone(fleetRows),

@@ -45,16 +45,12 @@ const NUMBER = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?/y
 const SPACE = /[ \t\r\n]*/y
 /** A run of characters that need no care, up to the closing quote or an escape. */
 const PLAIN = /[ !#-[\]-\uffff]*/y
-const SIMPLE_ESCAPES: Readonly<Record<string, string>> = {
-  '"': '"',
-  '\\': '\\',
-  '/': '/',
-  b: '\b',
-  f: '\f',
-  n: '\n',
-  r: '\r',
-  t: '\t',
-}
+const [QUOTE, BACKSLASH] = [0x22, 0x5c]
+/** By character code: whether the character may follow a backslash by itself. */
+const IS_ESCAPE = Array.from({ length: 128 }, (_, code) =>
+  '"\\/bfnrt'.includes(String.fromCharCode(code)),
+)
+const HEX_DIGITS = /[0-9a-fA-F]{0,4}/y
 
 /** Reads the whole text as one value. @throws JsonFault */
 export function parseJson<T>(text: string, limits: JsonLimits, build: JsonBuilder<T>): T {
@@ -177,33 +173,26 @@ function readArray<T>(cursor: Reader<T>, depth: number): T[] {
 }
 
 function readString(cursor: Cursor): string {
-  const parts: string[] = []
-  cursor.at++
-  for (;;) {
-    parts.push(match(cursor, PLAIN))
-    if (take(cursor, '"')) return parts.join('')
-    if (!take(cursor, '\\')) throw unexpected(cursor, 'in string literal')
-    if (cursor.escapes-- === 0) throw new JsonFault('size', cursor.at, 'too many escapes')
-    parts.push(readEscape(cursor))
+  const { text } = cursor
+  const start = cursor.at++
+  const plain = match(cursor, PLAIN)
+  if (take(cursor, '"')) return plain
+  for (let code = text.charCodeAt(cursor.at); code !== QUOTE; code = text.charCodeAt(cursor.at)) {
+    if (!(code >= 0x20)) throw unexpected(cursor, 'in string literal')
+    cursor.at++
+    if (code === BACKSLASH) skipEscape(cursor)
   }
+  cursor.at++
+  // The literal is valid. The engine decodes it without making a string of each escape.
+  return JSON.parse(text.slice(start, cursor.at))
 }
 
-function readEscape(cursor: Cursor): string {
-  const char = cursor.text[cursor.at] ?? ''
-  if (char === 'u') {
-    const digits = cursor.text.slice(cursor.at + 1, cursor.at + 5)
-    const good = /^[0-9a-fA-F]*/.exec(digits)?.[0].length ?? 0
-    if (good < 4) {
-      cursor.at += 1 + good
-      throw unexpected(cursor, 'in \\u hexadecimal character escape')
-    }
-    cursor.at += 5
-    return String.fromCharCode(Number.parseInt(digits, 16))
-  }
-  const value = Object.hasOwn(SIMPLE_ESCAPES, char) ? SIMPLE_ESCAPES[char] : undefined
-  if (value === undefined) throw unexpected(cursor, 'in string escape code')
-  cursor.at++
-  return value
+function skipEscape(cursor: Cursor): void {
+  if (cursor.escapes-- === 0) throw new JsonFault('size', cursor.at, 'too many escapes')
+  if (IS_ESCAPE[cursor.text.charCodeAt(cursor.at)]) cursor.at++
+  else if (!take(cursor, 'u')) throw unexpected(cursor, 'in string escape code')
+  else if (match(cursor, HEX_DIGITS).length < 4)
+    throw unexpected(cursor, 'in \\u hexadecimal character escape')
 }
 
 function readNumber(cursor: Cursor): string {
@@ -225,7 +214,7 @@ function readWord<W>(cursor: Cursor, word: string, value: W): W {
 }
 
 function skipSpace(cursor: Cursor): void {
-  match(cursor, SPACE)
+  if (cursor.text.charCodeAt(cursor.at) <= 0x20) match(cursor, SPACE)
 }
 
 function take(cursor: Cursor, char: string): boolean {

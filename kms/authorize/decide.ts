@@ -5,9 +5,9 @@
  * that point. Cheap checks come before expensive ones, the chain is read only for verified
  * evidence, and the key share is used last. All I/O goes through `deps`.
  *
- *   fields -> app id -> method -> evidence -> appraisal -> initdata -> RSA key -> REPORT_DATA ->
- *   binding -> freshness -> app state and release -> policy -> registry -> key version -> sign ->
- *   wrap
+ *   fields -> app id -> method -> evidence -> appraisal -> initdata's hash -> RSA key ->
+ *   REPORT_DATA -> binding -> freshness -> app state and release -> initdata pin -> initdata's
+ *   text -> policy -> registry -> key version -> sign -> wrap
  *
  * No method parses the RSA key before the evidence is verified, so unauthenticated input never
  * reaches OpenSSL's key parser.
@@ -20,7 +20,6 @@
 import type { Check } from '../../certs/evidence/types.ts'
 import { platformOf } from '../../certs/platforms.ts'
 import type { TokenProvider } from '../../certs/tokens/claims.ts'
-import { judgePolicy } from '../../policy/judge/judge.ts'
 import type { Finding } from '../../policy/types.ts'
 import { concatBytes, equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
@@ -48,6 +47,7 @@ import {
   enforcePolicy,
   enforceRegistry,
   enforceVerdict,
+  evaluatePolicy,
   recordRelease,
   selectRelease,
 } from './release.ts'
@@ -290,8 +290,8 @@ async function authorizeAttested(
     await deps.chain.decideApp(appAddress(request.appId)),
     trail,
     (requirements, release) =>
-      matchesGenerations(initdata, release) &&
-      judgePolicy({ initdata, demand: requirements, allowDigestOnly }).allowed,
+      evaluatePolicy(initdata, requirements, allowDigestOnly).allowed &&
+      matchesGenerations(initdata.parse(), release),
   )
   const requirements = recordRelease(decision, trail)
 

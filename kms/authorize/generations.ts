@@ -39,7 +39,7 @@ export function enforceGenerations(
   request: Pick<SecretsRequest, 'reportDataVersion' | 'stackId'>,
 ): void {
   const generations = pinnedGenerations(release.publicEnv)
-  const [expected, actual] = [pinnedIn(release), listedIn(initdata)]
+  const [expected, actual] = [pinnedIn(release), listedIn(initdata.parse())]
   if (generations === undefined && expected === actual) return
   const refusal =
     expected === actual ? findWeakness(vouchedBy, request) : mismatch(expected, actual)

@@ -1,7 +1,7 @@
 /**
  * Verifies a pod's hardware evidence and its binding to this request. No I/O.
  *
- * In order: verify the evidence, appraise platform and guest against the operator's policy, parse
+ * In order: verify the evidence, appraise platform and guest against the operator's policy, hash
  * the initdata, compare REPORT_DATA with the request, and find what anchors the initdata.
  * @module
  */
@@ -21,18 +21,16 @@ import {
   platformOfClaims,
   verifyEvidence,
 } from '../../certs/verify.ts'
-import type { Initdata } from '../../policy/types.ts'
+import type { DecodedInitdata } from '../../policy/initdata/parse.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import type { SecretsRequest } from '../../sdk/wire/secrets.ts'
 import { findListedGuest } from './guest.ts'
-import { createInitdataCache } from './initdata-cache.ts'
+import { bindUnparsed, readInitdata } from './initdata.ts'
 import { parseRecipientKey } from './rsa.ts'
 import type { DecisionTrail } from './trail.ts'
 import type { EvidenceDeps, PlatformFacts, VerifiedPod } from './types.ts'
-
-const readInitdata = createInitdataCache()
 
 /**
  * @param nowSeconds - Unix seconds, for certificates, collateral and TCB grace periods.
@@ -49,12 +47,14 @@ export function verifyPod(
   const claims = verifyAndAppraise(deps, evidence, trail, nowSeconds)
 
   trail.enter('initdata')
-  const initdata = readInitdata(request.ccInitData)
-  verifyReportData(deps, request, { claims, initdata }, trail)
+  const decoded = readInitdata(deps, request.ccInitData)
+  verifyReportData(deps, request, { claims, initdata: decoded }, trail)
 
   trail.enter('binding')
   const { settings } = deps
-  const bound = bindEvidence(claims, initdata, settings, trail.checks)
+  const { bound, initdata } = bindUnparsed(decoded, trail, (named, checks) =>
+    bindEvidence(claims, named, settings, checks),
+  )
   trail.binding = bound.binding
   trail.guest = findListedGuest(claims, settings)
   if (bound.vouchedBy === 'self') requireSelfAssertedAllowed(settings, ANCHORS[tee], trail)
@@ -95,7 +95,7 @@ const NO_INTEL = { anchors: { roots: [] }, sources: {} }
 function verifyReportData(
   { settings }: EvidenceDeps,
   request: SecretsRequest,
-  { claims, initdata }: { claims: Claims | AzureClaims; initdata: Initdata },
+  { claims, initdata }: { claims: Claims | AzureClaims; initdata: DecodedInitdata },
   trail: DecisionTrail,
 ): void {
   const platform = platformOfClaims(claims)

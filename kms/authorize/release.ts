@@ -6,13 +6,14 @@
 
 import type { BoundInitdata } from '../../certs/binding/launch.ts'
 import { repositoryOf } from '../../policy/image.ts'
-import { judgePolicy } from '../../policy/judge/judge.ts'
+import { analyseFiles, judgeAnalysed, judgePin } from '../../policy/judge/judge.ts'
 import { releaseDemand } from '../../policy/judge/release.ts'
 import type { Finding, Initdata, PolicyVerdict, ReleaseDemand } from '../../policy/types.ts'
 import type { AppDecision } from '../../sdk/chain/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { memoize } from '../../sdk/memoize.ts'
 import type { DecisionTrail } from './trail.ts'
+import type { AttestedInitdata } from './types.ts'
 
 const requirementsOf = memoize(releaseDemand)
 
@@ -96,12 +97,25 @@ export type ReleaseVerdict = {
 
 /** Pods of one release send the same initdata, so its policy is evaluated only once. */
 const verdicts = memoize((initdata: Initdata) => {
+  const observed = analyseFiles(initdata.data)
   const evaluate = (allowDigestOnly: boolean) =>
     memoize((requirements: ReleaseDemand) =>
-      judgePolicy({ initdata, demand: requirements, allowDigestOnly }),
+      judgeAnalysed({ initdata, demand: requirements, allowDigestOnly }, observed),
     )
   return { strict: evaluate(false), lax: evaluate(true) }
 })
+
+/** Parses the initdata only if the release's pins allow its hash. @throws as `initdata.parse` */
+export function evaluatePolicy(
+  initdata: AttestedInitdata,
+  requirements: ReleaseDemand,
+  allowDigestOnly: boolean,
+): PolicyVerdict {
+  return (
+    judgePin(requirements, initdata.sha384) ??
+    verdicts(initdata.parse())[allowDigestOnly ? 'lax' : 'strict'](requirements)
+  )
+}
 
 /**
  * Evaluates the initdata and its policy.rego against the release.
@@ -109,11 +123,11 @@ const verdicts = memoize((initdata: Initdata) => {
  */
 export function enforcePolicy(
   trail: DecisionTrail,
-  initdata: Initdata,
+  initdata: AttestedInitdata,
   requirements: ReleaseDemand,
   allowDigestOnly: boolean,
 ): PolicyVerdict {
-  const verdict = verdicts(initdata)[allowDigestOnly ? 'lax' : 'strict'](requirements)
+  const verdict = evaluatePolicy(initdata, requirements, allowDigestOnly)
   enforceVerdict(trail, verdict, requirements, {
     rules: verdict.analysis?.rules?.name ?? verdict.analysis?.rulesSha256 ?? 'none',
     source: 'policy.rego of the attested initdata',

@@ -42,6 +42,8 @@ export type EvidenceDeps = Omit<EvidenceTrust, 'tdx'> &
     findVcek?: FindVcek
     /** Who is charged for a KDS fetch: the client's address, or a peer operator's. */
     caller?: string
+    /** Counts further requests against the rate limit of `caller`. */
+    charge?: (caller: string, requests: number) => void
   }
 
 export type VcekLookup = { vcek: Vcek } | { reason: string; isTemporary: boolean }
@@ -93,9 +95,16 @@ export type PlatformFacts = {
   snpTcb: { product: SnpProduct; tcb: SnpTcb } | undefined
 }
 
+/** Initdata whose hash the evidence binds. Parsing is costly, so it waits for the release's pins. */
+export type AttestedInitdata = {
+  sha384: Uint8Array
+  /** @throws EigenxError INITDATA_INVALID, INITDATA_MISMATCH */
+  parse: () => Initdata
+}
+
 /** What a pod's verified evidence proves. */
 export type VerifiedPod = Omit<PlatformFacts, 'method'> & {
-  initdata: Initdata
+  initdata: AttestedInitdata
   /** What anchors the initdata. `self` needs the operator's permission and the release's opt-in. */
   vouchedBy: BoundInitdata['vouchedBy']
 }

@@ -29,6 +29,8 @@ export type Start = () => Refusal | (() => void)
 
 export type Admission = Pick<Gate, 'backpressureMs'> & {
   admit: (caller: string, ticket: string) => Refusal | Start
+  /** Counts a costly request as this many further ones. */
+  charge: (caller: string, requests: number) => void
 }
 
 /** The limit of a route that whole clusters call at once. */
@@ -70,6 +72,9 @@ export function createAdmission(
   }
   return {
     backpressureMs: gate.backpressureMs,
+    charge: (caller, requests) => {
+      for (const limiter of [queued, total]) limiter?.take(caller, requests * costMs, clock())
+    },
     admit: (caller, ticket) => {
       const position = gate.positionOf(caller, ticket)
       // A ticket holder was charged when the ticket was issued. Many pods may share one address.

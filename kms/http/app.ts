@@ -84,6 +84,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
   const { operator, log, now, config, tenants = [] } = deps
   const decision = {
     quota: createConcurrencyQuota(config.limits.secrets.concurrent),
+    charge: (caller: string, requests: number): void => secrets.admission.charge(caller, requests),
     ...deps.decision,
   }
   const { metrics, createSecretsHandler = secretsHandler } = deps

@@ -66,6 +66,7 @@ export type MainThreadApi = Omit<ChainReader, 'chainId' | 'finality' | 'close'> 
   SecretsDeps['decision']['keys'] & {
     log: (level: 'info' | 'error', fields: object, text: string) => void
     findVcek: FindVcek
+    charge: (caller: string, requests: number) => void
     see: (list: SeenCrl) => void
     /** Takes slots in the `ConcurrencyQuota` until that call has returned. @throws OVERLOADED */
     enter: (callId: number, holders: readonly string[]) => Promise<void>
@@ -133,6 +134,7 @@ export function createThreads(input: ThreadsInput) {
       sign: (...args) => deps.decision.keys.sign(...args),
       findVcek: async (...args) =>
         deps.decision.findVcek?.(...args) ?? { reason: 'no VCEK source', isTemporary: false },
+      charge: (...args) => deps.decision.charge?.(...args),
       record: deps.record,
       onRefused: deps.onRefused,
       log: (level, fields, text) => deps.log[level](fields, text),

@@ -64,6 +64,7 @@ async function start({ config }: ThreadData): Promise<void> {
       anchors: anchors.snp,
       ...cloudAnchorsOf(anchors),
       findVcek: main.findVcek,
+      charge: (caller, requests) => void main.charge.asEvent(caller, requests),
       revocation: snp.deps,
       ...(tdx === undefined ? {} : { tdx: tdx.deps }),
       keys: { sign: main.sign },

@@ -20,7 +20,7 @@ import {
   type TomlTable,
   type TomlValue,
 } from 'smol-toml'
-import { parseUtf8, toBase64 } from '../../sdk/bytes.ts'
+import { parseUtf8, toBase64, tryJson } from '../../sdk/bytes.ts'
 import { EigenxError, inputTooLarge } from '../../sdk/errors.ts'
 import { type Initdata, type InitdataAlgorithm, MAX_INITDATA_DECODED } from '../types.ts'
 import { isTable, measureToml } from './toml-structure.ts'
@@ -33,27 +33,39 @@ const MAX_FILES = 64
 const MAX_FILE_NAME = 128
 /** The only version that the guest's readers know (kata-agent, `src/agent/src/initdata.rs`). */
 const INITDATA_VERSION = '0.1.0'
-const ALGORITHMS = ['sha256', 'sha384', 'sha512'] as const
+export const ALGORITHMS = ['sha256', 'sha384', 'sha512'] as const
 /** A policy has thousands of lines, but the TOML around it has only a few keys. */
 const MAX_LINES = 200_000
 const MAX_SEPARATORS = 8192
+/** Of a document in another form than that of `stringifyInitdata`. Each costs the parser a string. */
+const MAX_ESCAPES = 200_000
+
+/** Initdata that is decompressed and hashed, but not parsed. */
+export type DecodedInitdata = Pick<Initdata, 'encoding' | 'received' | 'toml' | 'sha384'>
 
 /** Raw TOML or base64(gzip(TOML)). @throws EigenxError INITDATA_INVALID, INPUT_TOO_LARGE */
 export function parseInitdata(received: Uint8Array): Initdata {
+  return parseDecoded(decodeInitdata(received))
+}
+
+/** The cheap half of `parseInitdata`. @throws as `parseInitdata` */
+export function decodeInitdata(received: Uint8Array): DecodedInitdata {
   if (received.length > MAX_INITDATA_ENCODED) throw tooLarge('initdata', MAX_INITDATA_ENCODED)
   const copy = received.slice()
   const encoding = looksEncoded(copy) ? 'base64-gzip' : 'toml'
   const toml = encoding === 'toml' ? copy : gunzipOne(decodeBase64(copy))
-  const { algorithm, data } = parseDocument(toml)
-  return {
-    algorithm,
-    data,
-    encoding,
-    received: copy,
-    toml,
-    sha384: digestOf('sha384', toml),
-    digest: digestOf(algorithm, toml),
-  }
+  return { encoding, received: copy, toml, sha384: digestOf('sha384', toml) }
+}
+
+/** @throws EigenxError INITDATA_INVALID */
+export function parseDecoded(decoded: DecodedInitdata): Initdata {
+  const { algorithm, data } = parseDocument(decoded.toml)
+  const { encoding, received, toml, sha384 } = decoded
+  return { algorithm, data, encoding, received, toml, sha384, digest: digestBy(algorithm, decoded) }
+}
+
+export function digestBy(algorithm: InitdataAlgorithm, decoded: DecodedInitdata): Uint8Array {
+  return algorithm === 'sha384' ? decoded.sha384.slice() : digestOf(algorithm, decoded.toml)
 }
 
 /** Serialises initdata, with its files sorted by name. */
@@ -143,14 +155,21 @@ function gzipHeaderLength(bytes: Uint8Array): number {
 
 function inflateBounded(body: Uint8Array): { bytes: Uint8Array; consumed: number } {
   try {
-    const options = { info: true, maxOutputLength: MAX_INITDATA_DECODED }
+    // One chunk of the size in the trailer saves two copies. The caller verifies that size.
+    const stated = body.length < 4 ? 0 : Buffer.from(body.subarray(-4)).readUInt32LE()
+    const chunkSize = Math.max(16 * 1024, Math.min(stated, MAX_INITDATA_DECODED) + 1)
+    const options = { info: true, maxOutputLength: MAX_INITDATA_DECODED, chunkSize }
     // With `info`, Node also returns the engine, which counts the input it used; @types/node leaves
     // that out.
     const { buffer, engine } = inflateRawSync(body, options) as unknown as {
       buffer: Uint8Array
       engine: { bytesWritten: number }
     }
-    return { bytes: new Uint8Array(buffer), consumed: engine.bytesWritten }
+    const bytes =
+      buffer.length + 1 === chunkSize
+        ? new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length)
+        : new Uint8Array(buffer)
+    return { bytes, consumed: engine.bytesWritten }
   } catch (cause) {
     if (cause instanceof RangeError) throw tooLarge('initdata (decoded)', MAX_INITDATA_DECODED)
     throw invalid('gzip does not inflate', cause)
@@ -164,8 +183,14 @@ function parseDocument(toml: Uint8Array): Document {
   if (text === undefined) throw invalid('not UTF-8')
   if (text.startsWith('\ufeff')) throw invalid('begins with a byte order mark')
   if (text.includes('\0')) throw invalid('contains NUL')
-  const { lines, separators, isNewer } = measureToml(text)
+  const own = parseOwnForm(text)
+  if (own !== undefined) return own
+  const { lines, separators, escapes, isNewer } = measureToml(
+    text,
+    Math.max(MAX_LINES, MAX_ESCAPES),
+  )
   if (lines > MAX_LINES || separators > MAX_SEPARATORS) throw invalid('too many lines or keys')
+  if (escapes > MAX_ESCAPES) throw invalid(`more than ${MAX_ESCAPES} escapes`)
   if (isNewer) throw invalid('an inline table, or an escape that TOML 1.0 does not have')
   const table = parseTable(text)
   const extra = Object.keys(table).find((key) => !['version', 'algorithm', 'data'].includes(key))
@@ -174,6 +199,26 @@ function parseDocument(toml: Uint8Array): Document {
   const algorithm = ALGORITHMS.find((name) => name === table.algorithm)
   if (algorithm === undefined) throw invalid(`algorithm is none of ${ALGORITHMS.join(', ')}`)
   return { algorithm, data: parseData(table.data) }
+}
+
+/**
+ * Reads the form that `stringifyInitdata` writes, in which each file is a JSON string on one line.
+ * `JSON.parse` decodes escapes twenty times faster than the TOML parser.
+ * @returns `undefined` unless writing the result gives exactly this text.
+ */
+function parseOwnForm(text: string): Document | undefined {
+  const [, declared, , , ...lines] = text.split('\n', MAX_FILES + 4)
+  const algorithm = ALGORITHMS.find((name) => declared === `algorithm = "${name}"`)
+  const data: Record<string, string> = Object.create(null)
+  for (const line of lines.filter((one) => one !== '')) {
+    const [start = '', name] = /^"([\w.-]{1,128})" = (?=")/.exec(line) ?? []
+    const content = name && tryJson(line.slice(start.length))
+    if (name === undefined || typeof content !== 'string') return undefined
+    data[name] = content
+  }
+  return algorithm && stringifyInitdata({ algorithm, data }) === text
+    ? { algorithm, data }
+    : undefined
 }
 
 function parseTable(text: string): TomlTable {

@@ -14,6 +14,8 @@ export type TomlStructure = {
   lines: number
   /** Characters outside strings and comments that separate keys, values and tables. */
   separators: number
+  /** Escapes in strings. */
+  escapes: number
   /**
    * The text has syntax that TOML 1.1 parsers accept and 1.0 parsers may reject: an inline table
    * (1.1 allows line breaks and a trailing comma in it), or the escape `\e` or `\x`.
@@ -23,19 +25,28 @@ export type TomlStructure = {
 
 const PLAIN = /[^"'#\n.=[{,]*/y
 const COMMENT = /#[^\n]*/y
-/** Matches up to a quote, an escape or, in a single-line string, a line break. */
-const RUNS = { '"': /[^"\\\n]*/y, '"""': /[^"\\]*/y } as const
+const [LINE_FEED, QUOTE, BACKSLASH] = [0x0a, 0x22, 0x5c]
 const LITERAL = /'[^'\n]*'?/y
 
-export function measureToml(text: string): TomlStructure {
-  const found: TomlStructure = { lines: 0, separators: 0, isNewer: false }
-  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) found.lines++
+/** @param limit - Counting stops once a count exceeds this limit. */
+export function measureToml(text: string, limit: number = Number.POSITIVE_INFINITY): TomlStructure {
+  const found: TomlStructure = { lines: 0, separators: 0, escapes: 0, isNewer: false }
+  for (
+    let at = text.indexOf('\n');
+    at >= 0 && found.lines <= limit;
+    at = text.indexOf('\n', at + 1)
+  )
+    found.lines++
+  let parts = 0
   for (let at = skip(PLAIN, text, 0); at < text.length; at = skip(PLAIN, text, at)) {
+    // Valid TOML has a separator after each string and comment. Other text counts as if it had.
+    found.separators = Math.max(found.separators, parts++ >> 2)
+    if (found.separators > limit || found.escapes > limit) break
     const char = text[at]
     if (char === '#') at = skip(COMMENT, text, at)
-    else if (text.startsWith('"""', at)) at = endOfBasic(text, at + 3, '"""', found)
+    else if (text.startsWith('"""', at)) at = endOfBasic(text, at + 3, '"""', found, limit)
     else if (text.startsWith("'''", at)) at = endAfter(text, "'''", at + 3)
-    else if (char === '"') at = endOfBasic(text, at + 1, '"', found)
+    else if (char === '"') at = endOfBasic(text, at + 1, '"', found, limit)
     else if (char === "'") at = skip(LITERAL, text, at)
     else {
       if (char === '{') found.isNewer = true
@@ -58,18 +69,22 @@ function skip(pattern: RegExp, text: string, from: number): number {
 function endOfBasic(
   text: string,
   from: number,
-  quotes: keyof typeof RUNS,
+  quotes: '"' | '"""',
   found: TomlStructure,
+  limit: number,
 ): number {
-  for (let at = from; ; ) {
-    at = skip(RUNS[quotes], text, at)
-    if (text[at] === '\\') {
-      if (text[at + 1] === 'e' || text[at + 1] === 'x') found.isNewer = true
-      at += 2
-    } else if (text.startsWith(quotes, at)) return at + quotes.length
-    else if (quotes === '"' || at >= text.length) return at
-    else at++
+  for (let at = from; at < text.length && found.escapes <= limit; at++) {
+    const code = text.charCodeAt(at)
+    if (code === BACKSLASH) {
+      found.escapes++
+      at++
+      if (text[at] === 'e' || text[at] === 'x') found.isNewer = true
+    } else if (code === QUOTE) {
+      if (quotes === '"' || (text.charCodeAt(at + 1) === QUOTE && text[at + 2] === '"'))
+        return at + quotes.length
+    } else if (code === LINE_FEED && quotes === '"') return at
   }
+  return text.length
 }
 
 function endAfter(text: string, mark: string, from: number): number {

@@ -93,7 +93,21 @@ export function analyseFiles(
 
 /** @param find As in `analysePolicy`. */
 export function judgePolicy(input: JudgeInput, find = findRuleSet): PolicyVerdict {
-  const observed = analyseFiles(input.initdata.data, find)
+  return judgeAnalysed(input, analyseFiles(input.initdata.data, find))
+}
+
+/** The refusal of initdata that differs from the release's pins. It needs only the hash. */
+export function judgePin(demand: ReleaseDemand, sha384: Uint8Array): PolicyVerdict | undefined {
+  const hash = bytesToHex(sha384)
+  const findings = demand.initdataSha384.includes(hash) ? [] : checkInitdataPin(demand, hash)
+  return findings.length === 0 ? undefined : verdict(findings, undefined, undefined)
+}
+
+/** @param observed - `analyseFiles` of this initdata, which several releases can share. */
+export function judgeAnalysed(
+  input: JudgeInput,
+  observed: ReturnType<typeof analyseFiles>,
+): PolicyVerdict {
   const { analysis } = observed
   const sha384 = bytesToHex(input.initdata.sha384)
   if (input.demand.initdataSha384.includes(sha384)) return evaluatePinned(input.demand, observed)

@@ -9,7 +9,10 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 
 /** @returns The bytes, or the offset that Go names in its refusal. */
 export function decodeGoBase64(text: string): Uint8Array | number {
-  return parseBase64(text) ?? parseBase64(tidy(text.replace(/[\r\n]/g, ''))) ?? refusedOffset(text)
+  const bytes = parseBase64(text)
+  if (bytes !== undefined) return bytes
+  const packed = text.replace(/[\r\n]/g, '')
+  return parseBase64(tidy(packed)) ?? refusedOffset(text, packed)
 }
 
 /** Clears the stray bits of the last digit. */
@@ -26,15 +29,9 @@ function tidy(packed: string): string {
  * Of the first byte that cannot stand where it does, or of the group that the text leaves
  * unfinished.
  */
-function refusedOffset(text: string): number {
-  let inGroup = 0
-  let at = 0
-  for (; at < text.length; at++) {
-    const char = text.charAt(at)
-    if (isBreak(char)) continue
-    if (!DIGITS.includes(char)) break
-    inGroup = (inGroup + 1) % 4
-  }
+function refusedOffset(text: string, packed: string): number {
+  const at = `${text}=`.search(/[^A-Za-z0-9+/\r\n]/)
+  const inGroup = `${packed}=`.search(/[^A-Za-z0-9+/]/) % 4
   if (at === text.length) return at - inGroup
   if (text.charAt(at) !== '=' || inGroup < 2) return at
   if (inGroup === 3) return skipBreaks(text, at + 1)

@@ -49,6 +49,8 @@ const DEFAULT_LIMITS: GoLimits = {
   maxDepth: 32,
   maxTokens: 32_768,
 }
+/** Of the message itself. A repeated field is decoded each time. */
+const MAX_MEMBERS = 1024
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n }
 
 /**
@@ -65,6 +67,8 @@ export function parseGoJson<const S extends GoStruct>(
   const tree = readTree(input, { ...DEFAULT_LIMITS, ...limits })
   if (tree.type !== 'object' && tree.type !== 'null')
     throw mismatch(tree.type, struct.name, undefined)
+  if (tree.type === 'object' && tree.entries.length > MAX_MEMBERS)
+    throw tooLarge(`has more than ${MAX_MEMBERS} members`, MAX_MEMBERS)
   const { fields } = struct
   const result = new Map<string, Value>(
     Object.entries(fields).map(([name, type]) => [name, zero(type)]),
@@ -152,10 +156,7 @@ function zero(type: keyof Decoded): Value {
 
 /** Go folds ASCII letters, and the two other runes that Unicode folds onto ASCII ones. */
 function foldKey(key: string): string {
-  return key
-    .replace(/[A-Z]/g, (letter) => letter.toLowerCase())
-    .replaceAll('\u017f', 's')
-    .replaceAll('\u212a', 'k')
+  return key.toLowerCase().replaceAll('\u017f', 's')
 }
 
 function mismatch(found: string, wanted: string, location: FieldLocation | undefined): EigenxError {

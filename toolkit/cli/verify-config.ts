@@ -96,7 +96,7 @@ export async function evaluateKept(
     const sent = request === undefined ? kept : evidenceOf(tee, request)
     const evidence = await completeEvidence(deps, sent, trail, nowSeconds)
     if (request === undefined) verifyAndAppraise(deps, evidence, trail, nowSeconds)
-    else verifyPod(deps, tee, request, trail, nowSeconds, evidence)
+    else verifyPod(deps, tee, request, trail, nowSeconds, evidence).initdata.parse()
     return { ...known, verdict: 'accepted', ...factsOf(trail) }
   } catch (thrown) {
     const refusal = asEigenxError(thrown).toJSON()

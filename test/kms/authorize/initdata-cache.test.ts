@@ -5,7 +5,7 @@ import { makeInitdata } from '../kit.ts'
 it('the initdata cache holds 40 apps whose requests alternate', () => {
   const read = createInitdataCache()
   const apps = Array.from({ length: 40 }, (_, app) => makeInitdata(`# ${app}`.padEnd(40_000)))
-  expect(new Set([...apps, ...apps].map(read)).size).toBe(40)
+  expect(new Set([...apps, ...apps].map((app) => read(app))).size).toBe(40)
 })
 
 it('the initdata cache evicts the least recently used entry, and skips oversized ones', () => {

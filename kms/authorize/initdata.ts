@@ -1,0 +1,100 @@
+/**
+ * The initdata of a key request. A request of 30 KB can hold 8 MiB of TOML, so the text is parsed
+ * only after its hash has matched REPORT_DATA, the launch and the release's pins.
+ * @module
+ */
+import type { BoundInitdata, NamedInitdata } from '../../certs/binding/launch.ts'
+import type { Check } from '../../certs/evidence/types.ts'
+import {
+  ALGORITHMS,
+  type DecodedInitdata,
+  digestBy,
+  parseDecoded,
+} from '../../policy/initdata/parse.ts'
+import type { Initdata, InitdataAlgorithm } from '../../policy/types.ts'
+import { memoize } from '../../sdk/memoize.ts'
+import { createInitdataCache } from './initdata-cache.ts'
+import type { DecisionTrail } from './trail.ts'
+import type { AttestedInitdata, EvidenceDeps } from './types.ts'
+
+/** This much initdata that is not in the cache counts as one more request of its sender. */
+const INITDATA_BYTES_PER_REQUEST = 64 * 1024
+const HEADER_BYTES = 1024
+
+/** @throws EigenxError INITDATA_MISMATCH */
+type Bind = (initdata: NamedInitdata, checks: Check[]) => BoundInitdata
+
+const decodeOnce = createInitdataCache()
+const parseOnce = memoize((decoded: DecodedInitdata): Initdata | { error: unknown } => {
+  try {
+    return parseDecoded(decoded)
+  } catch (error) {
+    return { error }
+  }
+})
+
+/** @throws EigenxError INITDATA_INVALID, INPUT_TOO_LARGE */
+export function readInitdata(
+  { caller = '', charge }: Pick<EvidenceDeps, 'caller' | 'charge'>,
+  received: Uint8Array,
+): DecodedInitdata {
+  return decodeOnce(received, (bytes) => {
+    const requests = Math.floor(bytes / INITDATA_BYTES_PER_REQUEST)
+    if (requests > 0) charge?.(caller, requests)
+  })
+}
+
+/**
+ * The launch holds a digest by the algorithm that the document declares. Without parsing, any
+ * algorithm may match; `parse` then requires the declared one.
+ * @throws EigenxError INITDATA_MISMATCH
+ */
+export function bindUnparsed(
+  decoded: DecodedInitdata,
+  trail: DecisionTrail,
+  bind: Bind,
+): { bound: BoundInitdata; initdata: AttestedInitdata } {
+  const { algorithm, bound } = bindByAnyAlgorithm(decoded, trail, bind)
+  const parse = (): Initdata => {
+    const parsed = parseOnce(decoded)
+    if ('error' in parsed) {
+      trail.enter('initdata')
+      throw parsed.error
+    }
+    if (parsed.algorithm === algorithm) return parsed
+    const { step } = trail
+    trail.enter('binding')
+    bind(parsed, trail.checks)
+    trail.enter(step)
+    return parsed
+  }
+  let known: Initdata | undefined
+  return { bound, initdata: { sha384: decoded.sha384, parse: () => (known ??= parse()) } }
+}
+
+function bindByAnyAlgorithm(
+  decoded: DecodedInitdata,
+  trail: DecisionTrail,
+  bind: Bind,
+): { algorithm: InitdataAlgorithm; bound: BoundInitdata } {
+  let refusal: { error: unknown; checks: Check[] } | undefined
+  for (const algorithm of new Set([guessAlgorithm(decoded), ...ALGORITHMS])) {
+    const checks: Check[] = []
+    try {
+      const bound = bind({ algorithm, digest: digestBy(algorithm, decoded) }, checks)
+      trail.checks.push(...checks)
+      return { algorithm, bound }
+    } catch (error) {
+      refusal ??= { error, checks }
+    }
+  }
+  trail.checks.push(...(refusal?.checks ?? []))
+  throw refusal?.error
+}
+
+/** Only decides which algorithm is tried first, and is named in a refusal. */
+const guessAlgorithm = memoize(({ toml }: DecodedInitdata): InitdataAlgorithm => {
+  const header = Buffer.from(toml.subarray(0, HEADER_BYTES)).toString('latin1')
+  const [, name] = /^algorithm ?= ?["'](sha\d{3})/m.exec(header) ?? []
+  return ALGORITHMS.find((known) => known === name) ?? 'sha384'
+})

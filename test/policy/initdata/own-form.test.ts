@@ -1,0 +1,43 @@
+/** The form that `release prepare` writes has its own reader, which must agree with the TOML parser. */
+import { fc, test } from '@fast-check/vitest'
+import { expect } from 'vitest'
+import { encodeInitdata, parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
+import { utf8ToBytes } from '../../../sdk/bytes.ts'
+
+const write = (text: string) => stringifyInitdata({ algorithm: 'sha384', data: { 'a.toml': text } })
+function read(toml: string) {
+  try {
+    return parseInitdata(utf8ToBytes(encodeInitdata(utf8ToBytes(toml)))).data
+  } catch (error) {
+    return `${error}`
+  }
+}
+const PIECES = [
+  '\\/',
+  '\\ud800',
+  '\\ud83d\\ude00',
+  '\x7f',
+  '\\u007f',
+  '\\u0000',
+  '\\\\',
+  '\\"',
+  '"',
+  '\t',
+  'é',
+  '"\n"a.toml" = "',
+  '"\n"b.toml" = "',
+]
+
+test.prop([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 300 })(
+  'a trailing comment, which only the TOML parser reads, changes no result',
+  (pieces) => {
+    const toml = write('TEXT').replace('TEXT', pieces.join(''))
+    expect(read(toml)).toEqual(read(`${toml}# comment\n`))
+  },
+)
+
+test('the limit on escapes does not apply to the form that `release prepare` writes', () => {
+  const text = '"'.repeat(200_001)
+  expect(read(write(text))).toEqual({ 'a.toml': text })
+  expect(read(`${write(text)}# comment\n`)).toContain('more than 200000 escapes')
+})
