@@ -30,7 +30,7 @@ export function finding<Kind extends keyof Texts>(
   ...values: Parameters<Texts[Kind]['message']>
 ): Finding {
   const { severity, message } = FINDING_TEXTS[kind]
-  const [code = ''] = kind.split(':')
+  const code = kind.includes(':') ? kind.slice(0, kind.indexOf(':')) : kind
   return makeFinding(severity, code, path, Reflect.apply(message, undefined, values))
 }
 

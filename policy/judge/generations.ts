@@ -25,6 +25,6 @@ export function pinnedGenerations(
  * @returns An empty list, which no release pins, if the value is invalid.
  */
 export function listedGenerations({ data }: Pick<Initdata, 'data'>): readonly number[] {
-  const { key_generations: list = DEFAULT_GENERATIONS } = readHelperConfig(data)
+  const { key_generations: list = DEFAULT_GENERATIONS } = readHelperConfig({ ...data })
   return isGenerationList(list) ? list : []
 }

@@ -4,7 +4,7 @@ import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import { type GuardTable, readGuardTable } from '../guard-table.ts'
 import { findAmbiguous, findCovered, findMisnested, findReplaceable } from '../mount-path.ts'
-import { splitPolicy } from '../read/rego.ts'
+import { splitPolicyOf } from '../read/rego.ts'
 import { DATA_PATH, MAX_LIST } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
 
@@ -65,7 +65,7 @@ function readContainers(
 ): Container[] | undefined {
   const { name, version } = analysis?.rules ?? {}
   if (name !== 'eigenx-tee' || !(Number(version) >= FIRST_RULE_SET)) return undefined
-  const policy = splitPolicy(data['policy.rego'] ?? '')?.data
+  const policy = splitPolicyOf(data)?.data
   return PolicyData.safeParse(policy?.ok === true && policy.value).data?.containers
 }
 

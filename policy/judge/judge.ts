@@ -27,7 +27,7 @@
 
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { finding } from '../findings.ts'
-import { analysePolicy } from '../read/analyse.ts'
+import { analysePolicyOf } from '../read/analyse.ts'
 import { findRuleSet } from '../rule-sets/known.ts'
 import type {
   Finding,
@@ -66,11 +66,12 @@ const POLICY_FILE = 'policy.rego'
  * @param find As in `analysePolicy`.
  */
 export function analyseFiles(
-  data: Initdata['data'],
+  files: Initdata['data'],
   find = findRuleSet,
 ): Pick<PolicyVerdict, 'analysis' | 'findings'> {
-  const rego = data[POLICY_FILE]
-  const read = rego === undefined ? undefined : analysePolicy(rego, find)
+  // The checks share parsed files through this copy, so an operator's cache does not retain them.
+  const data = { ...files }
+  const read = data[POLICY_FILE] === undefined ? undefined : analysePolicyOf(data, find)
   // The policy lets the host read the streams, but a guest that gets the key writes only ciphertext.
   const analysis =
     read && listLogRecipients(data).length > 0 ? { ...read, logsReadable: false } : read

@@ -13,18 +13,24 @@ import { canonicalJson } from '../../sdk/json.ts'
 import { createFindings, finding } from '../findings.ts'
 import type { JsonObject } from '../json.ts'
 import { findRuleSet } from '../rule-sets/known.ts'
-import type { Finding, KnownRuleSet, PolicyAnalysis, RuleSet } from '../types.ts'
+import type { Finding, Initdata, KnownRuleSet, PolicyAnalysis, RuleSet } from '../types.ts'
 import { readEigenxData } from './eigenx-data.ts'
 import { readKataData } from './kata-data.ts'
-import { MAX_POLICY, readDefaults, splitPolicy } from './rego.ts'
+import { MAX_POLICY, readDefaults, splitPolicyOf } from './rego.ts'
 import { DATA_PATH, type DataReading, HOST_POWERS } from './shape.ts'
 
 const POLICY_PATH = 'policy.rego'
 
 /** @param find Looks up a rule set by hash. Only tests replace it. */
 export function analysePolicy(rego: string, find = findRuleSet): PolicyAnalysis {
+  return analysePolicyOf({ [POLICY_PATH]: rego }, find)
+}
+
+/** `analysePolicy` of an initdata's policy. */
+export function analysePolicyOf(data: Initdata['data'], find = findRuleSet): PolicyAnalysis {
+  const rego = data[POLICY_PATH] ?? ''
   if (rego.length > MAX_POLICY) return unread(undefined, [finding('POLICY_TOO_LARGE', POLICY_PATH)])
-  const parts = splitPolicy(rego)
+  const parts = splitPolicyOf(data)
   if (parts === undefined)
     return unread(undefined, [finding('RULES_UNKNOWN:no-data', POLICY_PATH), ...readPowers(rego)])
   const row = find(parts.rulesSha256)

@@ -15,7 +15,9 @@
 
 import { createHash } from 'node:crypto'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
+import { memoize } from '../../sdk/memoize.ts'
 import { isJsonObject, type JsonObject, readStrictJson } from '../json.ts'
+import type { Initdata } from '../types.ts'
 
 const MARKER = 'policy_data := '
 
@@ -42,6 +44,11 @@ export function splitPolicy(rego: string): PolicyParts | undefined {
   }
 }
 
+/** `splitPolicy` of an initdata's policy, which several checks read. */
+export const splitPolicyOf: (data: Initdata['data']) => PolicyParts | undefined = memoize(
+  (data: Initdata['data']) => splitPolicy(data['policy.rego'] ?? ''),
+)
+
 /** The identity of a rule set, as the table in `rule-sets/known.ts` lists it. */
 export function hashRules(rules: string): string {
   return createHash('sha256').update(utf8ToBytes(rules)).digest('hex')
@@ -59,6 +66,8 @@ function readData(text: string, start: number): PolicyParts['data'] {
   return { ok: true, value: read.value }
 }
 
+const DEFAULT_LINE = /(?<![^\n])[^\S\n]*default[^\S\n]+(\w+)[^\S\n]*:?=[^\S\n]*(true|false)\b/g
+
 export type DefaultRule = { name: string; value: boolean; line: number }
 
 /**
@@ -67,10 +76,10 @@ export type DefaultRule = { name: string; value: boolean; line: number }
  */
 export function readDefaults(rules: string): readonly DefaultRule[] {
   const out: DefaultRule[] = []
-  rules.split('\n').forEach((line, index) => {
-    const found = /^\s*default\s+(\w+)\s*:?=\s*(true|false)\b/.exec(line)
-    const name = found?.[1]
-    if (name !== undefined) out.push({ name, value: found?.[2] === 'true', line: index + 1 })
-  })
+  let [at, line] = [0, 1]
+  for (const { 1: name = '', 2: value, index } of rules.matchAll(DEFAULT_LINE)) {
+    for (; at < index; at++) if (rules.charCodeAt(at) === 0x0a) line++
+    out.push({ name, value: value === 'true', line })
+  }
   return out
 }

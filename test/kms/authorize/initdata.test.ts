@@ -26,7 +26,7 @@ async function bodyOf(toml: Uint8Array, launched: Uint8Array = digest('sha256', 
   return { ...body, cc_init_data: toBase64(toml) }
 }
 
-async function codeOf(body: object, release = makeRelease(), previous?: Release) {
+async function codeOf(body: Record<string, unknown>, release = makeRelease(), previous?: Release) {
   const honest = honestChain(release)
   const decideApp: typeof honest.decideApp = async (app) => ({
     ...(await honest.decideApp(app)),
@@ -77,4 +77,10 @@ it.each([
   const body = await makeBody(authority, { rsa })
   expect((await post(world, '/secrets', { ...body, ...changes })).status).not.toBe(429)
   expect((await post(world, '/secrets', body)).status).toBe(next)
+})
+
+it('a request with more than 1,024 members is refused', async () => {
+  const members = Object.fromEntries(Array.from({ length: 1024 }, (_, index) => [`m${index}`, 0]))
+  const body = await makeBody(authority, { rsa })
+  expect(await codeOf({ ...body, ...members })).toBe('INPUT_TOO_LARGE')
 })
