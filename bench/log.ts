@@ -5,7 +5,7 @@
  */
 import { readLatestOutputs } from '../kms/custody/latest-output.ts'
 import { PUBLISH_HEAD_MS } from '../kms/start/audit.ts'
-import { BALANCES_PER_PRICE, CHAIN_PROBE_MS } from '../kms/start/chain-probes.ts'
+import { BALANCES_PER_PRICE, CHAIN_PROBE_MS, FINAL_BLOCKS_PER_HISTORY } from '../kms/start/chain-probes.ts'
 import { readOperatorSet } from '../sdk/chain/operators.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
 import { NO_OUTPUT } from '../sdk/protocol/terms.ts'
@@ -21,6 +21,7 @@ import {
 import type { Row } from './row.ts'
 
 const FIVE_YEARS = 5 * EPOCHS_A_YEAR
+const FINALITY_STEP_MS = 384_000
 const DAY_MS = 86_400_000
 /** Two epochs, after one finality step in which the operator learns the chain's rhythm. */
 const IDLE_POLLS = { warmup: 64, counted: 740 }
@@ -119,7 +120,8 @@ async function idle(chain: AgedChain): Promise<number> {
     if (probe % 2 === 0) await reader.latestBlock()
     chain.now += POLL_MS
   }
-  return (
-    (callsToReach(chain, node.status().latest?.epoch) * DAY_MS) / (IDLE_POLLS.counted * POLL_MS)
-  )
+  const polled = callsToReach(chain, node.status().latest?.epoch)
+  // The history probe is too rare for the counted polls. It takes up to two calls on archive providers.
+  const history = (2 * DAY_MS) / (FINAL_BLOCKS_PER_HISTORY * FINALITY_STEP_MS)
+  return (polled * DAY_MS) / (IDLE_POLLS.counted * POLL_MS) + history
 }

@@ -8,6 +8,11 @@ const YEAR_SECONDS = 365 * 86_400
  * Registering costs about as much as a month of these.
  */
 const MIN_POSTS_PER_YEAR = 120
+/**
+ * A member's new encryption key starts a reshare, which also covers keys that change at about the
+ * same time. Four members that rotate daily make one to four epochs a day.
+ */
+const KEYS_PER_RESHARE = 2
 /** Prague's floor price of calldata (EIP-7623). */
 const GAS_PER_BYTE = 40
 /** A post is mostly calldata, and most of that describes the members. */
@@ -30,8 +35,11 @@ export function estimateFunding(
   members: number,
 ): Funding {
   const { reshareSeconds, postSeconds, vetoSeconds, activationDelaySeconds } = epoch
-  const period = reshareSeconds + postSeconds + vetoSeconds + activationDelaySeconds
-  const turns = reshareSeconds === 0 ? 0 : YEAR_SECONDS / period / members
+  const windows = postSeconds + vetoSeconds + activationDelaySeconds
+  const epochsEvery = (seconds: number): number =>
+    seconds === 0 ? 0 : YEAR_SECONDS / (seconds + windows)
+  const rotationSeconds = epoch.keyRotationSeconds / Math.ceil(members / KEYS_PER_RESHARE)
+  const turns = Math.max(epochsEvery(reshareSeconds), epochsEvery(rotationSeconds)) / members
   const post = Number(formatEther(wallet.feePerGas)) * gasOfPost(members, wallet.gasPerByte)
   return {
     balance: Number(formatEther(wallet.balance)),

@@ -25,7 +25,7 @@ import { assessGas } from '../telemetry/dependencies.ts'
 import { checkCollateral } from './doctor-collateral.ts'
 import { checkAllowlist, checkAppRegistry } from './doctor-contracts.ts'
 import { checkDependencies, checkProviders } from './doctor-health.ts'
-import { checkFinalState, checkHistory } from './doctor-history.ts'
+import { checkFinalState, checkHistory, checkLogReading } from './doctor-history.ts'
 import { checkService } from './doctor-service.ts'
 import { withChain } from './with-chain.ts'
 
@@ -120,6 +120,9 @@ async function runChecks(
       ? 'Set listen.public_url in operator.toml.'
       : `Run \`eigenx-tee kms serve\`, and let ${publicUrl} lead to it.`
   const { quorum, service, report } = await checkService(deps, config)
+  const unread = log.done ? await checkLogReading(deps, config, report) : []
+  if (unread.length > 0)
+    return [chain, log, ...unread, ...checkProviders(deps.reader, config), running]
   // Below the threshold no share can be confirmed, so the checks would wrongly report a missing
   // one.
   const joining = await checkJoin(deps, keys, { withShares: !quorum.some(hasFailed) })

@@ -21,7 +21,7 @@ import { describeGuest, describeRefusals } from './describe-set.ts'
 type Reader = Pick<ChainReader, 'latestBlock' | 'providers'>
 
 /** These have steps of their own, from fresh reads. */
-const CHECKED_ELSEWHERE = ['gas', 'backup']
+const CHECKED_ELSEWHERE = ['gas', 'backup', 'history']
 
 const stepOf = ({ name, state, summary, action }: Dependency): ChecklistItem => ({
   done: state === 'ok',

@@ -4,22 +4,29 @@
  * @module
  */
 import { zeroAddress } from 'viem'
-import { versionAbi } from '../../sdk/chain/abi/registries.ts'
-import { contractAt } from '../../sdk/chain/contract.ts'
-import { createSpan, readLogHead, readPageBefore } from '../../sdk/chain/log-pages.ts'
 import { readOperatorSet } from '../../sdk/chain/operators.ts'
-import { mayLackHistory } from '../../sdk/chain/pruned.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import { isRegistryV2 } from '../../sdk/chain/release-record.ts'
 import { readTimelock } from '../../sdk/chain/timelock.ts'
 import type { Address, BlockRef } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
-import { epochSetId } from '../../sdk/protocol/digest.ts'
+import {
+  createHistoryProbe,
+  describeGap,
+  hasStateOf,
+  isVersion2, unlessPruned,
+  USE_ARCHIVE,
+} from '../chain/history.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
+import { domainOf } from '../config/to-policy.ts'
+import { CATCHING_UP } from '../epoch/receive/log.ts'
+import type { MembershipDeps } from '../membership/deps.ts'
+import { surveyHolders } from '../membership/holders.ts'
 import type { ChecklistItem } from '../membership/membership.ts'
 import { listReleases } from '../releases/peers.ts'
 import { nameOf } from '../releases/store.ts'
+import { CHAIN_UNREADABLE, type StatusReport } from '../telemetry/report.ts'
 
 /** Far more than the 128 blocks of a full node: a finality stall of a day and a half on Ethereum. */
 const OLD_BLOCKS = 10_000n
@@ -40,9 +47,45 @@ export async function checkFinalState(
     {
       done: false,
       text: `the RPC providers have the state of the ${reader.finality} block`,
-      next: `It is ${latest.number - final.number} blocks old, and full nodes keep the state of about 128. Put archive providers into chain.rpc_urls.`,
+      next: `It is ${latest.number - final.number} blocks old, and full nodes keep the state of about 128. ${USE_ARCHIVE}`,
     },
   ]
+}
+
+/**
+ * Returns a check only if it fails. An operator that cannot read the EpochLog knows of no key, and
+ * the later checks would take that for a set without one.
+ * @param report - Of the operator's process, if it runs.
+ */
+export async function checkLogReading(
+  deps: MembershipDeps & { reader: ChainReader },
+  { contracts }: KmsConfig,
+  report: StatusReport | undefined,
+): Promise<ChecklistItem[]> {
+  if (report !== undefined && report.outputHash !== null) return []
+  const failure = (next: string): ChecklistItem[] => [
+    { done: false, text: 'the operator can read the EpochLog', next },
+  ]
+  const probe = createHistoryProbe(deps.reader, contracts, deps.domain)
+  const history = (await probe().catch(refusalAsNothing())) ?? 'complete'
+  if (history !== 'complete' && !(await hasCheckpoint(deps).catch(refusalAsNothing())))
+    return failure(
+      `${USE_ARCHIVE} Then restart the operator. A new or restored operator must replay the log while too few peers hold a share, and ${describeGap(history)}.`,
+    )
+  const reason = report?.reasons.find((one) => one.startsWith(CHAIN_UNREADABLE))
+  if (reason?.endsWith(CATCHING_UP))
+    return failure('Wait: the operator is still reading the EpochLog.')
+  if (reason === undefined) return []
+  return failure(
+    `The process reports that ${reason}. Repair chain.rpc_urls, with archive providers after a restore, and restart the operator.`,
+  )
+}
+
+async function hasCheckpoint(deps: MembershipDeps): Promise<boolean> {
+  const { keys } = await surveyHolders(deps, await deps.membership.current())
+  return keys.some(
+    ({ domain, active }) => domain === deps.domain && active.holders.length >= active.threshold,
+  )
 }
 
 /** Warnings only: the operator works without any of this. @throws EigenxError CHAIN_* */
@@ -52,19 +95,13 @@ export async function checkHistory(
 ): Promise<ChecklistItem[]> {
   const { avs, epochLog, keyRegistrar, appController } = config.contracts
   const latest = await reader.latestBlock()
-  const isV2 = async (address: Address): Promise<boolean> => {
-    const call = contractAt(reader, {
-      contract: 'contract',
-      address,
-      abi: versionAbi,
-      block: latest,
-    })
-    return (await call('version', []).catch(refusalAsNothing('CONTRACT_UNEXPECTED'))) === 2n
-  }
+  const isV2 = (address: Address): Promise<boolean> => isVersion2(reader, address, latest)
   const isOwnRegistry = avs === keyRegistrar
   const hasPastSets = isOwnRegistry && (await isV2(avs))
   const timelock = await readTimelock(reader, { appController, app: zeroAddress }, latest)
-  const { hasState, hasEvents } = await probeProviders(reader, config)
+  const hasState = await hasOldState(reader, config, latest)
+  const history = await createHistoryProbe(reader, config.contracts, domainOf(config))().catch(unlessPruned)
+  const hasEvents = history === 'complete' || history?.lacks === 'state'
   const lacks = [
     !(await isV2(epochLog)) &&
       'the EpochLog is version 1: anyone can exhaust its quota, and so block complaints',
@@ -84,37 +121,16 @@ export async function checkHistory(
   ]
 }
 
-/** Tries the state of an old block, and the first post of the EpochLog. */
-async function probeProviders(
+export async function hasOldState(
   reader: ChainReader,
   { contracts }: KmsConfig,
-): Promise<{ hasState: boolean; hasEvents: boolean }> {
-  const latest = await reader.latestBlock()
-  const source = { epochLog: contracts.epochLog, set: epochSetId(contracts) }
-  const { firstBlock } = await readLogHead({ reader, source }, latest)
+  latest: BlockRef,
+): Promise<boolean> {
   const old = await reader.blockByNumber(
     latest.number > OLD_BLOCKS ? latest.number - OLD_BLOCKS : 1n,
   )
-  const [hasState, hasEvents] = await Promise.all([
-    old !== undefined && hasStateOf(reader, source.epochLog, old),
-    firstBlock === 0n ||
-      succeeds(readPageBefore({ reader, source, span: createSpan() }, firstBlock, firstBlock)),
-  ])
-  return { hasState, hasEvents }
+  return old !== undefined && hasStateOf(reader, contracts.epochLog, old)
 }
-
-/** A revert also proves that the state is available. */
-const hasStateOf = (reader: ChainReader, to: Address, block: BlockRef): Promise<boolean> =>
-  succeeds(reader.call({ to, data: '0x', block }))
-
-const succeeds = (reading: Promise<unknown>): Promise<boolean> =>
-  reading.then(
-    () => true,
-    (error: unknown) => {
-      if (mayLackHistory(error)) return false
-      throw error
-    },
-  )
 
 /** Compares the releases that the operator stores with its peers' lists. Returns only a warning. */
 async function checkReleases(reader: ChainReader, config: KmsConfig): Promise<ChecklistItem[]> {

@@ -3,7 +3,7 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { POINT_BYTES } from '../../sdk/crypto/delegation.ts'
 import { blsGroup } from '../../sdk/crypto/group.ts'
 import { secp256k1Group } from '../../sdk/crypto/secp256k1.ts'
-import { EigenxError } from '../../sdk/errors.ts'
+import { EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/errors.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import { print } from '../../sdk/node/terminal.ts'
 import { loadKmsConfig } from '../config/load.ts'
@@ -24,6 +24,7 @@ import {
 import { usage } from '../errors.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
 import { announceLeave, cancelLeave, epochWithoutOperator } from '../membership/membership.ts'
+import { whyLeaveStopsReshares } from '../membership/removal.ts'
 import { withChain } from './with-chain.ts'
 
 import { withStores } from './with-stores.ts'
@@ -41,6 +42,7 @@ export type LeaveOptions = ConfigOption & {
   force: boolean
   check: boolean
   takeBack: boolean
+  requireReshare?: boolean
 }
 
 export async function leave(options: LeaveOptions): Promise<string> {
@@ -54,6 +56,7 @@ export async function leave(options: LeaveOptions): Promise<string> {
       return `${await cancelLeave(deps, signer, now)} operators accepted the cancellation. This operator gets a share again at a later reshare.`
     if (!options.check) {
       const { force } = options
+      await checkReshares(deps, signer.operator, options)
       const accepted = await announceLeave(deps, signer, { now, holdsSeconds: hours * 3600, force })
       print(`${accepted} operators accepted the leave. Waiting for a reshare without this operator …
 If this operator left or got a new encryption key within the last hour, that epoch may come up to an hour later.`)
@@ -79,6 +82,20 @@ If this operator left or got a new encryption key within the last hour, that epo
       )
     }
   })
+}
+
+/** Without `--require-reshare` this only warns, because a script may add the replacement afterwards. */
+async function checkReshares(
+  deps: MembershipDeps,
+  self: Address,
+  { requireReshare }: LeaveOptions,
+): Promise<void> {
+  const reading = whyLeaveStopsReshares(deps, self)
+  const problem = await (requireReshare ? reading : reading.catch(refusalAsNothing()))
+  if (problem === undefined) return
+  const hint = 'Replace the operator instead: docs/how-to/replace-an-operator.md.'
+  if (requireReshare) throw requestInvalid('leave', problem, { hint: `${hint} Nothing was sent.` })
+  print(`warning: ${problem}. ${hint} "kms leave --take-back" cancels the leave.`)
 }
 
 /** The chain has only hashes of initdata, so an operator cannot list the pods that pin its URL. */

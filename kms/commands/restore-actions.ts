@@ -1,9 +1,15 @@
 /** `kms restore` and `kms recover`. Loaded only when one of them runs. @module */
 import { randomBytes } from '@noble/hashes/utils.js'
-import { mayLackHistory } from '../../sdk/chain/pruned.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { EigenxError, isEigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import type { CertifiedOutput, Domain } from '../../sdk/protocol/types.ts'
+import {
+  createHistoryProbe,
+  describeGap,
+  type HistoryGap,
+  USE_ARCHIVE,
+  unlessPruned,
+} from '../chain/history.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { readLatestOutputs } from '../custody/latest-output.ts'
@@ -26,7 +32,11 @@ import { followWithProgress } from './replay-progress.ts'
 import { withChain } from './with-chain.ts'
 import { withStores } from './with-stores.ts'
 
-export type RestoreOptions = OpenOptions & { config: string; from: string }
+export type RestoreOptions = OpenOptions & {
+  config: string
+  from: string
+  requireVerified?: boolean
+}
 export type RecoverOptions = OpenOptions & {
   config: string
   from: string[]
@@ -36,6 +46,9 @@ export type RecoverOptions = OpenOptions & {
 
 /** The latest final output of a key, and how many other members hold their share. */
 type KeyState = { latest: CertifiedOutput; holders: number }
+/** With a `gap`, an operator that has lost its store can neither replay the log nor get a checkpoint. */
+type Reading =
+  (KeyState & { gap?: undefined }) | ((KeyState | { latest?: undefined }) & { gap: HistoryGap })
 type Outcome = { ok: boolean; text: string }
 
 const entropy = (): Entropy => ({ rng: randomBytes, nowSeconds: Math.floor(Date.now() / 1000) })
@@ -52,24 +65,30 @@ export async function restore(options: RestoreOptions): Promise<string> {
       const own = mergeSaved(one.domain, saved)
       if (!saved.some((found) => found.domain === one.domain))
         return { ok: index > 0, text: 'Not restored: the backup has nothing of this key.' }
-      const { ok, text } = await readKeyState(config, index, own).then(
-        (state) => assessRestore(operator, own, state),
-        (error: unknown): Outcome => {
-          if (!isEigenxError(error)) throw error
-          return {
-            ok: true,
-            text: `NOT VERIFIED against the chain (${error.code}): the shares may be out of date. Start the operator and run \`kms doctor\`.`,
-          }
-        },
-      )
       const epochs = describeEpochs(own.shares.map(({ output }) => output.epoch))
-      return {
-        ok,
-        text: `Restored the encryption keys${own.imported ? ', the imported share' : ''} and the shares of ${epochs}. ${text}`,
+      const restored = `Restored the encryption keys${own.imported ? ', the imported share' : ''} and the shares of ${epochs}.`
+      try {
+        const state = await readKeyState(config, index, own)
+        if (state?.gap !== undefined)
+          return {
+            ok: false,
+            text: `WILL NOT SERVE: ${explainGap(state.gap)} Then start the operator, and run \`kms doctor\`. ${restored} Do not restore again.`,
+          }
+        const { ok, text } = assessRestore(operator, own, state)
+        return { ok, text: `${restored} ${text}` }
+      } catch (error) {
+        if (!isEigenxError(error)) throw error
+        return {
+          ok: options.requireVerified !== true,
+          text: `NOT VERIFIED, because the EpochLog cannot be read (${error.code}: ${error.shortMessage}). The operator serves only once it can: check chain.rpc_urls, which needs archive providers if too few peers hold a share. ${restored} They may be out of date. Start the operator and run \`kms doctor\`.`,
+        }
       }
     })
   })
 }
+
+const explainGap = (gap: HistoryGap): string =>
+  `${describeGap(gap)}. A restored operator must replay the log while too few peers hold a share. ${USE_ARCHIVE}`
 
 function assessRestore(operator: Address, saved: SavedKey, state: KeyState | undefined): Outcome {
   if (state === undefined)
@@ -126,6 +145,12 @@ export async function recover(options: RecoverOptions): Promise<string> {
             ok: index > 0 && own.shares.length === 0,
             text: 'The epoch log has no key to recover. Use `kms restore`.',
           }
+        if (state.latest === undefined)
+          return {
+            ok: false,
+            text: `NOT REQUESTED: ${explainGap(state.gap)} Then repeat this command.`,
+          }
+        const warning = state.gap ? `WARNING: ${explainGap(state.gap)} ` : ''
         const latest = state.latest.output
         if (state.holders >= latest.threshold && options.force !== true) {
           if (!(await isInUse(store))) await restoreStores([{ store, domain }], saved, entropy())
@@ -144,7 +169,7 @@ export async function recover(options: RecoverOptions): Promise<string> {
         await store.commit(writes)
         return {
           ok: true,
-          text: `Recovery requested after epoch ${latest.epoch}, offering ${describeEpochs(epochs)}. The key is not back yet: at least ${latest.threshold} members must offer a common epoch. Start the operator and follow \`kms status\`.`,
+          text: `${warning}Recovery requested after epoch ${latest.epoch}, offering ${describeEpochs(epochs)}. The key is not back yet: at least ${latest.threshold} members must offer a common epoch. Start the operator and follow \`kms status\`.`,
         }
       })
     },
@@ -191,16 +216,26 @@ function readKeyState(
   config: KmsConfig,
   index: number,
   { shares }: SavedKey,
-): Promise<KeyState | undefined> {
-  return withChain(config, async (deps) => {
+): Promise<Reading | undefined> {
+  return withChain<Reading | undefined>(config, async (deps) => {
     const key = deps.tenants?.[index - 1] ?? deps
     const today = await deps.membership.current()
     const saved = shares.at(-1)?.output
     const input = { ...deps, domain: key.domain, today, memory: {}, masterPublicKey: saved?.mpk }
     const report = (line: string) => process.stderr.write(`${labelOf(key.domain)}: ${line}\n`)
-    const outputs: readonly CertifiedOutput[] =
-      (saved && (await readLatestOutputs({ ...input, saved }).catch(unlessPruned))) ??
-      (await followWithProgress(input, report)).log.winners
+    const probeHistory = createHistoryProbe(deps.reader, config.contracts, key.domain)
+    let outputs: readonly CertifiedOutput[]
+    try {
+      // If the events are pruned, a checkpoint may still give the latest output.
+      outputs =
+        (saved && (await readLatestOutputs({ ...input, saved }).catch(unlessPruned))) ??
+        (await followWithProgress(input, report)).log.winners
+    } catch (error) {
+      unlessPruned(error)
+      const gap = await probeHistory()
+      if (gap === 'complete') throw error
+      return { gap }
+    }
     const latest = outputs.at(-1)
     if (latest === undefined) return undefined
     const { timestamp } = today.block
@@ -211,13 +246,10 @@ function readKeyState(
     const others = latest.output.members
       .map(({ address }) => address)
       .filter((address) => address !== config.operator.address)
-    return { latest, holders: await countHolders(key, others, active.output.epoch) }
+    const holders = await countHolders(key, others, active.output.epoch)
+    const gap = holders < active.output.threshold ? await probeHistory() : 'complete'
+    return gap === 'complete' ? { latest, holders } : { latest, holders, gap }
   })
-}
-
-/** If the events are pruned, a checkpoint may still give the latest output. */
-function unlessPruned(error: unknown): undefined {
-  if (!mayLackHistory(error)) throw error
 }
 
 function labelOf({ delegation }: Domain): string {

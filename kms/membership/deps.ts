@@ -24,6 +24,8 @@ export type OperatorReport = {
   outputHash: string | null
   shareHeld: boolean
   epoch?: number | null
+  /** `null` until the process has read the EpochLog. */
+  finality?: object | null
   platforms?: readonly DelegationKey[]
   protocol: {
     latest?: { epoch: number; shareHeld: boolean; threshold?: number | undefined } | undefined

@@ -104,7 +104,9 @@ function checkShare(
       next:
         active === 'split'
           ? `The operators report different active epochs. ${DISAGREEMENT_HINT}`
-          : describeWait(report, operator, delegation === undefined ? 'epoch' : 'delegation'),
+          : agreed !== undefined && report?.outputHash === null
+            ? 'Wait: the set has a key, and this operator has not caught up with the EpochLog yet.'
+            : describeWait(report, operator, delegation === undefined ? 'epoch' : 'delegation'),
     },
     {
       done: isMember && holds,
@@ -120,6 +122,7 @@ function describeWait(
   section: 'epoch' | 'delegation',
 ): string {
   const { waiting = [], nextActivation = null } = report?.protocol ?? {}
+  if (report?.finality === null) return 'Wait: the operator has not read the EpochLog yet.'
   if (report?.outputHash === null && nextActivation === null)
     return `There is no key yet. The DKG starts once four operators are registered and run with ${section}.genesis = true in operator.toml. Its key activates after the veto and finality windows of [epoch].`
   if (waiting.includes(operator))

@@ -27,16 +27,20 @@ const REPLACE_FIRST =
 
 /**
  * @param registered - The registry at the latest block, in lower case.
+ * @param joining - Replacements that register after the removal.
  * @throws EigenxError REQUEST_INVALID, OPERATORS_DISAGREE
  */
 export async function checkRemoval(
   deps: MembershipDeps,
   registered: readonly Address[],
   operators: readonly Address[],
+  joining: readonly Address[] = [],
 ): Promise<void> {
   const removed = operators.filter((operator) => registered.includes(operator))
   if (removed.length === 0) return
-  const staying = registered.filter((operator) => !removed.includes(operator))
+  const staying = [...new Set([...registered, ...joining])].filter(
+    (operator) => !removed.includes(operator),
+  )
   const set = await deps.membership.current().catch(refusalAsNothing('OPERATOR_SET_INVALID'))
   const { keys = [], responding = 0 } = set ? await surveyHolders(deps, set) : {}
   const { leastMembers } = ADMISSION
@@ -51,10 +55,28 @@ export async function checkRemoval(
   if (staying.length < leastMembers)
     throw refuse(
       `${staying.length} operators would remain, and a reshare of the key shares needs ${leastMembers}.`,
-      'Let a replacement join first.',
+      'Let a replacement join first, or use `eigenx-tee network replace`.',
     )
   for (const key of keys) checkShares(key, change)
   for (const key of keys) checkNextReshare(key, change)
+}
+
+/** @throws EigenxError CHAIN_*, OPERATORS_DISAGREE */
+export async function whyLeaveStopsReshares(
+  deps: MembershipDeps,
+  self: Address,
+): Promise<string | undefined> {
+  const set = await deps.membership.current()
+  const staying = set.operators
+    .map(({ address }) => lowerHex(address))
+    .filter((one) => one !== self)
+  for (const key of (await surveyHolders(deps, set)).keys) {
+    const { leastMembers } = key.output.admission
+    const { length } = nextMembers(key, typicalReport(key, [self]), staying)
+    if (length < leastMembers)
+      return `this leave stops every reshare of ${keyName(key.domain)}, so this operator's share stays valid: ${length} members would remain, and a reshare needs ${leastMembers}`
+  }
+  return undefined
 }
 
 function checkShares(key: KeyHolders, change: Change): void {

@@ -1,9 +1,13 @@
 /**
- * The chain reads that only monitoring needs: the balance, and the newest block where nothing else
- * has read it lately. They are spaced to show a fault within a minute at the least cost in RPC calls.
+ * The chain reads that only monitoring needs: the balance, the start of the EpochLog, and the newest
+ * block where nothing else has read it lately. They are spaced to show a fault soon at the least cost
+ * in RPC calls.
  * @module
  */
+
+import { createChainReader } from '../../sdk/chain/reader.ts'
 import { estimateFunding, type Wallet } from '../chain/funding.ts'
+import { createHistoryProbe, type History } from '../chain/history.ts'
 import { asEigenxError } from '../errors.ts'
 import { tenantName } from '../telemetry/fields.ts'
 import type { Chain } from './chain.ts'
@@ -15,8 +19,12 @@ export const CHAIN_PROBE_MS = 50_000
 const STEPS = 10
 /** Balance reads for each read of the gas price. */
 export const BALANCES_PER_PRICE = 12
+/** Changes of the final block between two history probes: 38 minutes on Ethereum. */
+export const FINAL_BLOCKS_PER_HISTORY = 6
 
 export type ChainProbes = {
+  /** `undefined` before the first result. */
+  history(): History | undefined
   /** Timestamp of the newest block seen. */
   newestAtSeconds(): number | undefined
   /** Why a tenant's chain cannot be read; `null` before the first result. */
@@ -25,7 +33,7 @@ export type ChainProbes = {
 
 /** @param repeat - Runs `work` until the operator stops, with the pause that it returns. */
 export function startChainProbes(
-  { config }: Context,
+  { config, closers }: Context,
   { chain, keys }: { chain: Chain; keys: Keys },
   repeat: (work: () => Promise<number>) => unknown,
 ): ChainProbes {
@@ -61,6 +69,21 @@ export function startChainProbes(
     return STEPS * stepMs
   })
 
+  // A provider that has pruned events must not count as one that contradicts the others.
+  const historyReader = createChainReader(config.chain)
+  closers.push(() => historyReader.close())
+  const probeHistory = createHistoryProbe(historyReader, config.contracts, keys.apps.domain)
+  let history: History | undefined
+  const finalBlocks = new Set<bigint | undefined>()
+  repeat(async () => {
+    finalBlocks.add(status.chain?.finalizedBlock)
+    const isDue = finalBlocks.size > FINAL_BLOCKS_PER_HISTORY || status.chainFailure !== undefined
+    if (history !== undefined && !isDue) return stepMs
+    finalBlocks.clear()
+    history = await probeHistory().catch(() => history)
+    return STEPS * stepMs
+  })
+
   const problems = new Map<string, string | undefined>()
   for (const tenant of keys.tenants) {
     let failures = 0
@@ -78,6 +101,7 @@ export function startChainProbes(
   }
 
   return {
+    history: () => history,
     newestAtSeconds: () => newestAt,
     tenantProblem: (tenant) => (problems.has(tenant) ? problems.get(tenant) : null),
   }

@@ -26,6 +26,7 @@ import {
   assessConfiguration,
   assessGas,
   assessGuestDates,
+  assessHistory,
   assessMemberList,
   assessOffsiteCopy,
   assessProviders,
@@ -183,9 +184,10 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
   const known = { ...own, version: VERSION, policyHash: publishedOf(config).hash }
   if (isBrief && own.status === 'ready' && tenants.length === 0) return known
   const dependencies = dependenciesOf(context, parts, probed, own)
-  // A wrong clock explains why an operator waits. It never makes a ready one wait.
+  // These explain why an operator waits. They never make a ready one wait.
+  const kinds = own.keyVersion === null ? ['clock', 'history'] : ['clock']
   const causes = dependencies.filter(
-    (one) => own.status === 'waiting' && one.kind === 'clock' && isProblem(one),
+    (one) => own.status === 'waiting' && kinds.includes(one.kind) && isProblem(one),
   )
   const reasons = [...causes.map(({ summary }) => summary), ...own.reasons]
   if (isBrief) return { ...known, reasons, dependencies }
@@ -234,6 +236,7 @@ function dependenciesOf(
     assessClock(newestAt && nowSeconds - newestAt, survey.clockOffsets()),
     assessChain(own.finality, problem, config.epoch.pollMs),
     ...assessProviders(chain.reader.providers?.() ?? [], config.chain.quorum),
+    assessHistory(chains.history()),
     assessStore({ outage, ...stores.get(MASTER_KEY) }),
     assessGas(own.money),
     assessCollateral({ needs, expiries, warnDays: current().collateral.warnDays }, nowSeconds),

@@ -5,13 +5,14 @@
  */
 import type { ProviderStatus } from '../../sdk/chain/provider-health.ts'
 import { describeFunding, ether, type Funding, isBalanceLow } from '../chain/funding.ts'
+import { describeGap, type History, USE_ARCHIVE } from '../chain/history.ts'
 import { type Dependency, describeSeconds, type Severity, toLine } from './fields.ts'
 import type { Expiry, KeyReport, StatusReport } from './report.ts'
 
 /** Block timestamps and HTTP dates are exact to a few seconds. */
 const CLOCK_SECONDS = { warning: 30, critical: 300 }
 /** Ethereum finalizes in 13 to 19 minutes. */
-const MAX_FINALITY_LAG_SECONDS = 1800
+export const MAX_FINALITY_LAG_SECONDS = 1800
 const MIN_UNREAD_SECONDS = 120
 const MAX_OFFSITE_AGE_SECONDS = 600
 const MIN_FREE_BYTES = 64 * 2 ** 20
@@ -19,6 +20,7 @@ const MIN_FREE_BYTES = 64 * 2 ** 20
 const NAMES = {
   chain: 'chain',
   rpc: 'RPC provider',
+  history: 'log history',
   clock: 'clock',
   store: 'store',
   gas: 'gas',
@@ -80,6 +82,15 @@ export function assessChain(
   return lagSeconds > MAX_FINALITY_LAG_SECONDS
     ? stateOf(subject, 'warning', `finality is late: ${summary}`, CHECK_PROVIDERS)
     : stateOf(subject, 'ok', summary)
+}
+
+export function assessHistory(history: History | undefined): Dependency {
+  const subject = { kind: 'history' } as const
+  if (history === undefined) return stateOf(subject, 'unknown', 'not read yet')
+  if (history === 'complete')
+    return stateOf(subject, 'ok', 'the RPC providers have the start of the EpochLog')
+  const summary = `${describeGap(history)}: a restore of the set needs archive providers`
+  return stateOf(subject, 'warning', summary, USE_ARCHIVE)
 }
 
 /** @param problem - `null` before the first read. */
@@ -162,7 +173,7 @@ export function assessGas(money: Funding | null): Dependency {
   const subject = { kind: 'gas' } as const
   if (money === null) return stateOf(subject, 'unknown', 'balance not read yet')
   if (!isBalanceLow(money)) return stateOf(subject, 'ok', describeFunding(money))
-  const action = `Send it ${ether(money.year / 12 - money.balance)} at least: a month of epochs.`
+  const action = `Send it ${ether(money.year - money.balance)} for a year of epochs.`
   return stateOf(subject, 'warning', `${describeFunding(money)}: LOW, add ETH for gas`, action)
 }
 

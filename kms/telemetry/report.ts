@@ -287,6 +287,8 @@ function reportKey({ keys, epoch, backups }: KeyFacts, nowMs: number): KeyReport
   }
 }
 
+export const CHAIN_UNREADABLE = 'the chain cannot be read'
+
 /** Why the chain view makes every grant fail now, if it does. */
 export function chainProblemOf(
   { chain, chainFailure }: NodeStatus,
@@ -296,7 +298,7 @@ export function chainProblemOf(
   const isUnreadable =
     chainFailure !== undefined &&
     (chain === undefined || nowMs - chainFailure.sinceMs >= CHAIN_FAILURE_GRACE_MS)
-  if (isUnreadable) return `the chain cannot be read: ${chainFailure.reason}`
+  if (isUnreadable) return `${CHAIN_UNREADABLE}: ${chainFailure.reason}`
   const lagSeconds = Math.floor(nowMs / 1000) - (chain?.newestAtSeconds ?? nowMs / 1000)
   return maxLagSeconds > 0 && lagSeconds > maxLagSeconds
     ? `the newest block of the chain is ${lagSeconds} seconds old, and ${maxLagSeconds} are allowed`

@@ -1,6 +1,5 @@
 /** `network create`: deploys what the chain lacks, then writes the network file. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { requireDeploymentProxy, requireSupportedChain } from '../../kms/chain/log-contract.ts'
 import { isPending } from '../../kms/chain/steps.ts'
 import { whyAllRequestsAreRefused } from '../../kms/config/guest-images.ts'
 import { majorityOf } from '../../kms/config/operator-toml.ts'
@@ -13,14 +12,17 @@ import {
   type NetworkParameters,
   networkContracts,
 } from '../../kms/network/registries.ts'
-import { type ChainReader, createChainReader } from '../../sdk/chain/reader.ts'
+import { createChainReader } from '../../sdk/chain/reader.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { EigenxError } from '../../sdk/errors.ts'
+import { ADMISSION } from '../../sdk/protocol/admission.ts'
 import { readSender, type SignerOptions } from '../chain/app-chain.ts'
 import { sendSteps, type Unsigned } from '../chain/send.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
+import { describeCosts, readPrices } from './costs.ts'
 import { formatNetworkFile, formatWithinLimit, parseNetworkFile } from './file-text.ts'
 import { requireRpcUrls, withNetworkChain } from './open.ts'
+import { checkChain } from './preflight.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
 
 /** Each reshare costs a transaction. */
@@ -33,6 +35,8 @@ export type CreateOptions = SignerOptions &
     rpcUrl?: readonly string[]
     owner?: Address
     operator?: readonly Address[]
+    /** Only for a team: wei that each of its operators should have. */
+    fund?: bigint
     name: string
     out: string
   }
@@ -53,13 +57,11 @@ export async function createNetwork(
   // Before a contract is deployed.
   formatWithinLimit(edited, out)
   const network = existing === undefined ? requireHardenedBoot(io, edited, out) : edited
-  return withNetworkChain(network, rpcUrls, async ({ config, reader }) => {
-    await requireFinality(reader)
-    await requireSupportedChain(reader)
-    await requireDeploymentProxy(
-      reader,
-      'Deploy it first: https://github.com/Arachnid/deterministic-deployment-proxy. Nothing was sent.',
-    )
+  return withNetworkChain(network, rpcUrls, async (chain) => {
+    const { config, reader } = chain
+    await checkChain(io, chain, options.fund !== undefined)
+    const members = Math.max(ADMISSION.leastMembers, operators.length)
+    io.err(describeCosts(config, await readPrices(config), members, options.fund).join('\n'))
     const replan = () => deploymentSteps(reader, contracts)
     const hint = (from: Address): string =>
       `Check that ${from} has ETH for gas, then run the same command again.`
@@ -154,20 +156,4 @@ function requireHardenedBoot(io: Io, network: Network, path: string): Network {
     'warning: no listed guest has a hardened boot, so this network does not require one. Once one has, run "network update --set attestation.require_hardened_boot=true".',
   )
   return network
-}
-
-async function requireFinality(reader: ChainReader): Promise<void> {
-  await reader.latestBlock()
-  await reader.pinnedBlock().catch((cause: unknown) => {
-    if (!isEigenxError(cause, 'CHAIN_UNAVAILABLE')) throw cause
-    throw new EigenxError(
-      cause.code,
-      `The RPC providers have no ${reader.finality} block.`,
-      cause.details,
-      {
-        hint: 'Operators and pods decide at that block. Use providers or a chain that report one. Nothing was sent.',
-        cause,
-      },
-    )
-  })
 }

@@ -45,10 +45,11 @@ export function addCustodyCommands(kms: Command): void {
     .option(...PASSPHRASE_FILE)
     .option(...KEY_FILE)
     .option('--part-file <file...>', 'custodians’ parts')
+    .option('--require-verified', 'exit code 1 also if the chain cannot be read')
     .addHelpText(
       'after',
       help(
-        'The configuration must name the backup’s operator and set, and a new store. Each share is checked against its certified output. Exit code 1 if the backup lacks the latest epoch and too few peers hold it: see "kms recover".',
+        'The configuration must name the backup’s operator and set, and a new store. Each share is checked against its certified output. Exit code 1 if the backup lacks the latest epoch and too few peers hold it: see "kms recover". Exit code 1 also if the operator must replay the EpochLog, and the RPC providers have pruned its start.',
         '$ eigenx-tee kms restore --config operator.toml --from operator.backup --passphrase-file passphrase.txt',
         '$ eigenx-tee kms restore --config operator.toml --from operator.backup --part-file a.part b.part c.part',
       ),

@@ -54,13 +54,14 @@ export function addMembershipCommands(kms: Command): void {
     .requiredOption(...CONFIG)
     .option('--hours <n>', 'how long the request is valid', '24')
     .option('--force', 'leave even if clients will lack a threshold of shares for a while', false)
+    .option('--require-reshare', 'request nothing if too few members would remain for a reshare')
     .option('--take-back', 'cancel the request', false)
     .option('--check', 'request nothing; exit code 1 while it may not deregister', false)
     .addHelpText(
       'after',
       help(
         'Keep the node running: it takes part in one more reshare. Run "kms deregister" only when this command says so, then stop the node. If the request expires or is cancelled first, the operator rejoins the committee.',
-        '$ eigenx-tee kms leave --config operator.toml --hours 48',
+        '$ eigenx-tee kms leave --config operator.toml --hours 48 --require-reshare',
         '$ eigenx-tee kms leave --config operator.toml --check    exit code 0: it may deregister',
       ),
     )

@@ -16,7 +16,9 @@ it.each([
   // 365 days of 600 + 120 + 300 + 1200 seconds are 14,205 epochs, of which each of ten posts a tenth.
   ['ten members share the posts of a year', 'reshare_seconds = 600', 10, 0.206],
   ['a lone one pays them all', 'reshare_seconds = 600', 1, 0.653],
-  ['changes of members cost as well', 'reshare_seconds = 0', 10, 0.0174],
+  ['changes of members cost as well', 'reshare_seconds = 0\nkey_rotation_seconds = 0', 10, 0.0174],
+  // 704 epochs, of which each of four posts a quarter.
+  ['key rotation reshares whatever reshare_seconds says', 'reshare_seconds = 2592000', 4, 0.0139],
 ])('%s', (_name, epoch, members, ether) => {
   expect(yearOf(epoch, members)).toBeCloseTo(ether, 3)
 })
