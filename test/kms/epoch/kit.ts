@@ -167,11 +167,21 @@ function countEntries({ cache, outbox, runner }: EpochParts): number {
   return caches.reduce((sum, { size }) => sum + size, others)
 }
 
+function optionsOf({ options, memberListOf }: World, sim: SimNode): EpochOptions {
+  if (memberListOf === undefined) return options
+  return {
+    ...options,
+    get exactMembers() {
+      return memberListOf(sim)
+    },
+  }
+}
+
 export async function boot(world: World, sim: SimNode): Promise<void> {
   sim.restarts += 1
   if (sim.fuse <= 0) sim.fuse = Number.POSITIVE_INFINITY
   try {
-    const parts = await loadEpochParts(depsOf(world, sim), world.options)
+    const parts = await loadEpochParts(depsOf(world, sim), optionsOf(world, sim))
     sim.node = {
       ...createEpochNode(parts),
       countEntries: () => countEntries(parts),

@@ -163,6 +163,8 @@ export type World = {
   /** How far behind a node must be to request a checkpoint. */
   checkpointLagSeconds?: number
   options: EpochOptions
+  /** Gives each node its own exact member list, in place of that of `options`. */
+  memberListOf?: (sim: SimNode) => EpochOptions['exactMembers']
   reports: (EpochReport & { node: Address })[]
   /** Every operator that has been Byzantine. No other may be convicted. */
   byzantine: Set<Address>

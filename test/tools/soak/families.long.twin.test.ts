@@ -30,3 +30,14 @@ it('a set keeps its key after every volume is restored from an old snapshot', as
   const { failure, faults } = await live({ ...planOfFamily('disasters', 3, 2), faults: [fault] })
   expect([failure, [...faults.keys()]]).toEqual([undefined, [kind]])
 }, 300_000)
+
+it('a replacement waits until the members have adopted the new list', async () => {
+  const kind = 'replacement'
+  const fault = { slot: 1, kind, mode: 'calm', after: 0, span: 1, who: 0, amount: 0 } as const
+  const { failure, faults, virtualSeconds } = await live({
+    ...planOfFamily('lists', 3, 2),
+    ...{ n: 4, pool: 5, listLagSeconds: [0, 30, 300, 320, 340], faults: [fault] },
+  })
+  expect([failure, [...faults.keys()]]).toEqual([undefined, [kind]])
+  expect(virtualSeconds).toBeGreaterThan(300)
+}, 300_000)

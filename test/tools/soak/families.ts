@@ -6,7 +6,7 @@ import { ATTACK_NAMES } from '../../kms/epoch/byzantine/attacks.ts'
 import { MAINNET_DEPTH } from '../../kms/epoch/mainnet.ts'
 import { diceOf, type Fault, type FaultKind, LOSS_KINDS, type Plan, planOf } from './plan.ts'
 
-export const FAMILIES = ['mixed', 'proposers', 'mainnet', 'disasters'] as const
+export const FAMILIES = ['mixed', 'proposers', 'mainnet', 'disasters', 'lists'] as const
 export type Family = (typeof FAMILIES)[number]
 
 export function familyOf(seed: number): Family {
@@ -41,7 +41,7 @@ export function planOfFamily(family: Family, seed: number, slots: number): Plan 
         : make(slot, pick([attack, accident])),
     ]
     if (dice.chance(0.3)) faults.push(make(slot, pick(['proposes mutants', accident] as const)))
-    if (dice.chance(0.3))
+    if (family === 'lists' || dice.chance(0.3))
       faults.push(make(slot, pick(['join', 'deregistration', 'replacement'] as const)))
     return faults
   }
@@ -83,6 +83,9 @@ export function planOfFamily(family: Family, seed: number, slots: number): Plan 
     // On mainnet that is more than the hour after which a new key triggers a reshare.
     keyRotationSeconds: 2 * epochSeconds + dice.below(epochSeconds),
     ...((isDisaster || dice.chance(0.3)) && { newcomerSeconds: 6 * epochSeconds }),
+    ...(family === 'lists' && {
+      listLagSeconds: Array.from({ length: n + 2 }, () => dice.below(3 * epochSeconds)),
+    }),
     hasProductionRatio: true,
     faults: Array.from({ length: slots - 1 }, (_, i) => i + 1).flatMap(
       isDisaster ? beyondTolerance : withinTolerance,

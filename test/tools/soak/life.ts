@@ -13,6 +13,7 @@ import type { SimNode, World } from '../../kms/epoch/world.ts'
 import { beginFault, type Undo, type Wait } from './faults.ts'
 import { createLedger, type Ledger } from './ledger.ts'
 import { beginLoss, type Copies, copyOf } from './losses.ts'
+import { lagMemberLists } from './member-lists.ts'
 import { changeMembers, dismiss, isIn, register } from './membership.ts'
 import { type Fault, isLoss, isMemberChange, isRegistrarFault, type Plan } from './plan.ts'
 import { beginDisaster } from './recovery.ts'
@@ -122,6 +123,7 @@ function startRun(plan: Plan, isDetailed: boolean): Run {
   const events = new Map<string, number>()
   for (const sim of world.nodes.slice(0, plan.n)) ledger.registered.add(sim)
   register(world, ledger)
+  if (plan.listLagSeconds) lagMemberLists(world, ledger, plan.listLagSeconds)
   return {
     world,
     ledger,
@@ -171,7 +173,8 @@ async function runSlot(run: Run, slot: number): Promise<void> {
     // A join or a removal may have to wait for the limits, one after the other.
     const patience =
       (report.plan.family === 'mainnet' ? MAINNET_PATIENCE_SECONDS : PATIENCE_SECONDS) +
-      2 * (report.plan.newcomerSeconds ?? 0)
+      2 * (report.plan.newcomerSeconds ?? 0) +
+      Math.max(0, ...(report.plan.listLagSeconds ?? []))
     if (world.clock - quietSince > patience * 1000)
       throw new Error(`stalled: no convergence ${patience} s after the last fault`)
     await runUntil(world, () => false, 1, undefined, stepOf(run))

@@ -103,7 +103,7 @@ export type Fault = {
 export type Plan = {
   seed: number
   /** See `families.ts`. Absent: `mixed`. */
-  family?: 'proposers' | 'mainnet' | 'disasters'
+  family?: 'proposers' | 'mainnet' | 'disasters' | 'lists'
   /** Members at genesis, and operators in all. */
   n: number
   pool: number
@@ -116,6 +116,8 @@ export type Plan = {
   newcomerSeconds?: number
   /** The peer timeout is a thirtieth of the veto window, as in production. Absent: a third. */
   hasProductionRatio?: boolean
+  /** By node, how late it adopts a new exact member list. Absent: no node has a list. */
+  listLagSeconds?: readonly number[]
   faults: readonly Fault[]
 }
 
