@@ -155,6 +155,15 @@ groups:
           action: "Read the log of the copy job. With the chart, that is the container `offsite`."
           panel: Dependencies
           runbook: docs/how-to/alert-runbook.md#offsitebackupstale
+      - alert: LogHistoryPruned
+        expr: eigenx_tee_dependency_state{dependency="history"} > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The RPC providers of {{ $labels.instance }} could not support a restore of the set."
+          action: "Put archive providers into chain.rpc_urls."
+          panel: Dependencies
+          runbook: docs/how-to/alert-runbook.md#loghistorypruned
       - alert: AccountLow
         expr: >-
           max without (dependency) (eigenx_tee_dependency_state{dependency="gas"}) > 0

@@ -22,6 +22,9 @@ keysSecret: eigenx-tee-keys
 # is then optional. One Ingress has the hosts of all their URLs.
 operators: {}
 
+# A team's StatefulSets that keep their current pod, separated by spaces. ../upgrade-team.sh sets this.
+held: ""
+
 # An rclone sidecar copies each operator's encrypted backups to a bucket outside the cluster.
 offsite:
   # An rclone remote and path, such as backups:my-bucket/kms. Each operator gets a folder there.
@@ -69,4 +72,7 @@ ingress:
   annotations: {}
 
 # ServiceMonitor and PrometheusRule of the Prometheus operator, and a dashboard for Grafana's sidecar.
-monitoring: false
+# true, false, or auto: if the cluster has both kinds, and `config` serves metrics.
+monitoring: auto
+# The labels by which your Prometheus selects both. For kube-prometheus-stack: { release: ITS-RELEASE }
+monitoringLabels: {}

@@ -51,6 +51,7 @@ const CASES: [string, ...[string, number | string, number | string][]][] = [
   ['BackupStale', [state('"backup"'), 0, 1]],
   ['BackupStale', ['backup_current{}', 1, 0], ['key_share_held{}', 1, 1]],
   ['OffsiteBackupStale', [state('"offsite"'), 0, 1]],
+  ['LogHistoryPruned', [state('"history"'), 0, 1]],
   ['MemberListDiffers', [state('"members"'), 0, 1]],
   ['AccountLow', [state('"gas"'), 0, 1]],
   ['AccountLow', ['account_ether{}', 1.1, 0.9], ['account_year_ether{}', 12, 12]],

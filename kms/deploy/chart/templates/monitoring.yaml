@@ -1,5 +1,5 @@
-{{- if .Values.monitoring }}
-{{- if not (regexMatch "(?s)\\n\\[metrics\\][^\\[]*\"0\\.0\\.0\\.0\"" .Values.config) }}
+{{- if include "isMonitored" . }}
+{{- if not (include "servesMetrics" .) }}
 {{- fail "config: monitoring needs host = \"0.0.0.0\" in the section [metrics]" }}
 {{- end }}
 apiVersion: monitoring.coreos.com/v1
@@ -7,6 +7,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "labels" (list $ $.Release.Name) | nindent 4 }}
+    {{- with .Values.monitoringLabels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   # The job is called eigenx-tee-operator, as in alerts.yaml.
   jobLabel: app.kubernetes.io/name
@@ -20,6 +21,7 @@ kind: PrometheusRule
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "labels" (list $ $.Release.Name) | nindent 4 }}
+    {{- with .Values.monitoringLabels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
   {{- .Files.Get "alerts.yaml" | nindent 2 }}
 ---

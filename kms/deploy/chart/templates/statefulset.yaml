@@ -16,6 +16,12 @@ spec:
   serviceName: {{ .name }}
   # Otherwise a pod that does not start would stay as it is when its configuration is mended.
   podManagementPolicy: Parallel
+  {{- if $.Values.operators }}
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      partition: {{ if and (has .name (splitList " " ($.Values.held | default ""))) (not .maintenance) }}1{{ else }}0{{ end }}
+  {{- end }}
   selector:
     matchLabels: {{- include "selector" .name | nindent 6 }}
   template:
