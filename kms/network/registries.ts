@@ -6,6 +6,7 @@
 import { encodeDeployData, encodeFunctionData, keccak256, stringToHex, zeroAddress } from 'viem'
 import { type Hex, lowerHex } from '../../sdk/bytes.ts'
 import { avsRegistrarAbi } from '../../sdk/chain/abi/operator-registration.ts'
+import { keyRegistrarAbi } from '../../sdk/chain/abi/operator-set.ts'
 import { operatorRegistryAbi } from '../../sdk/chain/abi/registries.ts'
 import { contractAt } from '../../sdk/chain/contract.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
@@ -131,6 +132,17 @@ export async function allowlistSteps(
   )
 }
 
+/** Whether the operator is allowed, or was ever a member. @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED */
+export async function isKnownOperator(
+  reader: Reader,
+  avs: Address,
+  operator: Address,
+): Promise<boolean> {
+  const call = registryAt(reader, avs, await reader.latestBlock())
+  const args = [{ avs, id: 0 }, operator] as const
+  return (await call('isOperatorAllowed', args)) || call('isRegistered', args)
+}
+
 /** The owner offers the registry, and the recipient accepts it. Naming the owner withdraws an offer. */
 export function ownershipStep(
   avs: Address,
@@ -158,6 +170,6 @@ const registryAt = (reader: Reader, address: Address, block: BlockRef) =>
   contractAt(reader, {
     contract: 'operator registry',
     address,
-    abi: [...operatorRegistryAbi, ...avsRegistrarAbi] as const,
+    abi: [...operatorRegistryAbi, ...avsRegistrarAbi, ...keyRegistrarAbi] as const,
     block,
   })

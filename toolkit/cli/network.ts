@@ -27,6 +27,7 @@ import { lastingUrls } from '../network/bootstrap-urls.ts'
 import { type CreateOptions, createNetwork } from '../network/create.ts'
 import { changeMembers, type MemberChanges } from '../network/members.ts'
 import type { NetworkOptions } from '../network/open.ts'
+import { type ReplaceOptions, replaceOperator } from '../network/replace.ts'
 import type { SettingOptions } from '../network/settings.ts'
 import { type NetworkStatus, readNetworkStatus } from '../network/status.ts'
 import { foundTeam, type Team } from '../network/team.ts'
@@ -106,6 +107,8 @@ function printTeam(
   io.out(`The network is described in ${out}. ${file('values.yaml')} has the keys of its four operators. Run them:
   helm upgrade --install kms "$(npm root --global)/eigenx-tee/dist/kms/deploy/chart" \\
     --values ${file('values.yaml')} --set-file config=${file('operator.toml')} --set image=…@sha256:…${hasBackups ? OFFSITE_FLAGS : ''}
+That file alone gives the master key. Encrypt it afterwards:
+  age -r age1… -o ${file('values.yaml.age')} ${file('values.yaml')} && rm ${file('values.yaml')}
 Your team will hold every share, and so can derive every app's key. Handing seats to others later does
 not undo that: see docs/how-to/independent-operators.md.`)
   if (!hasBackups)
@@ -133,6 +136,18 @@ export async function administer(
     )
   if (result.status === 'unsigned') printBatch(io, result, options)
   else if (options.json) printJson(io, result)
+}
+
+export async function replace(io: Io, old: Address, options: ReplaceOptions & Json): Promise<void> {
+  const result = await replaceOperator(textOf(io, options), old, options)
+  if (result.status === 'unsigned') return printBatch(io, result, options)
+  if (options.json) return printJson(io, result)
+  const [removed, added] = [result.removed, result.added].map(({ address, number }) =>
+    number === undefined ? address : `${address} (the team's number ${number})`,
+  )
+  io.out(`Removed  ${removed}
+Admitted ${added}
+The old share stays valid until the set has reshared. Continue with step 2 of docs/how-to/replace-an-operator.md.`)
 }
 
 export async function members(

@@ -79,7 +79,7 @@ export function transferRegistry(
   ])
 }
 
-async function administer(
+export async function administer(
   io: Io,
   options: OwnerOptions,
   plan: (chain: NetworkChain, sender: Address) => Promise<ChainStep[]>,
@@ -97,7 +97,7 @@ async function administer(
   })
 }
 
-async function fundingStep(
+export async function fundingStep(
   { config }: NetworkChain,
   to: Address,
   wanted: bigint,

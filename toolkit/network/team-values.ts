@@ -1,9 +1,10 @@
-/** `team/values.yaml`: the operators of one team, as values of the chart. It holds their keys. Pure. @module */
-import { privateKeyToAddress } from 'viem/accounts'
-import { parseDocument, stringify } from 'yaml'
+/** `team/values.yaml`: the operators of one team, as values of the chart. It holds their keys. @module */
+import { randomBytes } from 'node:crypto'
+import { generatePrivateKey, privateKeyToAddress } from 'viem/accounts'
+import { type Document, parseDocument, stringify } from 'yaml'
 import * as z from 'zod'
 import { isBootstrapUrl } from '../../kms/network/file.ts'
-import { lowerHex } from '../../sdk/bytes.ts'
+import { bytesToHex, lowerHex } from '../../sdk/bytes.ts'
 import { parseSocket } from '../../sdk/chain/operators.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { UsageError } from '../io.ts'
@@ -21,10 +22,32 @@ const key = z.string().regex(/^[0-9a-f]{64}$/)
 const Saved = z.object({ url: z.string(), signingKey: key, storeKey: key })
 const Values = z.object({ network: z.string(), operators: z.record(z.enum(NUMBERS), Saved) })
 
+const number = z.string().regex(/^[1-9]\d{0,3}$/)
+const Seats = z.object({
+  network: z.string(),
+  lastNumber: number.optional(),
+  operators: z.record(
+    number,
+    z.union([Saved.extend({ replaces: z.string().optional() }), z.enum(['', 'null'])]),
+  ),
+})
+
+const HEADER = `# SECRET: this file alone gives the master key, and so every app's key, without any volume or backup.
+# Keep it only encrypted. Whoever can read Helm's Secrets in the operators' namespace has it too.
+`
+/** Quoted, because Helm would read an address, or a key of digits, as a number. */
+const STYLE = { defaultStringType: 'QUOTE_DOUBLE', defaultKeyType: 'PLAIN', lineWidth: 0 } as const
+
+export const isOrigin = (url: string): boolean => isBootstrapUrl(url) && new URL(url).origin === url
+
+export const generateKeys = (): Pick<TeamOperator, 'signingKey' | 'storeKey'> => ({
+  signingKey: generatePrivateKey().slice(2),
+  storeKey: bytesToHex(randomBytes(32)),
+})
+
 /** @param pattern - With `{n}` for an operator's number. @throws UsageError */
 export function teamUrls(pattern: string): string[] {
   const urls = NUMBERS.flatMap((n) => parseSocket(pattern.replaceAll('{n}', n)) ?? [])
-  const isOrigin = (url: string): boolean => isBootstrapUrl(url) && new URL(url).origin === url
   if (new Set(urls).size === NUMBERS.length && urls.every(isOrigin)) return urls
   throw new UsageError(
     '--team: expected an https URL without a path, with {n} for the operator’s number, such as https://kms-{n}.example.com',
@@ -44,13 +67,7 @@ export function formatTeamValues(network: string, operators: readonly TeamOperat
     reloadGuests: true,
     operators: Object.fromEntries(operators.map((o, i) => [NUMBERS[i], o])),
   }
-  // Quoted, because Helm would read an address, or a key of digits, as a number.
-  const text = stringify(values, {
-    defaultStringType: 'QUOTE_DOUBLE',
-    defaultKeyType: 'PLAIN',
-    lineWidth: 0,
-  })
-  return `# SECRET: the keys of all operators. With their volumes, it gives every app's key.\n${text}`
+  return HEADER + stringify(values, STYLE)
 }
 
 /** @throws UsageError, which quotes nothing of the text */
@@ -68,4 +85,45 @@ export function parseTeamValues(
   if (data.network !== network)
     throw new UsageError(`${path} belongs to another network; nothing was overwritten`)
   return NUMBERS.map((n) => data.operators[n])
+}
+
+/** `replaces` lets an interrupted replacement continue with the same keys. */
+export type Seat = TeamOperator & { number: number; replaces?: string | undefined }
+
+/** A number names a volume and a folder of backups, so `lastNumber` keeps it from being used again. */
+export type TeamSeats = { seats: readonly Seat[]; lastNumber: number }
+
+/** Every scalar stays text: `helm get values` prints addresses and keys without quotes. */
+const documentOf = (text: string): Document =>
+  parseDocument(text.replace(HEADER, ''), { schema: 'failsafe', logLevel: 'silent' })
+
+/** @throws UsageError, which quotes nothing of the text */
+export function parseSeats(text: string, path: string, network: string): TeamSeats {
+  const document = documentOf(text)
+  const { data } = Seats.safeParse(document.errors.length > 0 ? undefined : document.toJS())
+  if (data === undefined)
+    throw new UsageError(
+      `${path} does not have a team's operators: expected the output of "helm get values kms --output yaml"`,
+    )
+  if (data.network !== network)
+    throw new UsageError(`${path} belongs to another network; nothing was overwritten`)
+  const seats = Object.entries(data.operators).flatMap(([n, one]) =>
+    typeof one === 'string' ? [] : { ...one, ...teamOperator(one.url, one), number: Number(n) },
+  )
+  const numbers = [...NUMBERS, ...Object.keys(data.operators), data.lastNumber ?? 0]
+  return { seats, lastNumber: Math.max(...numbers.map(Number)) }
+}
+
+/** Keeps all other values of the text. */
+export function withSeat(text: string, { number, ...seat }: Seat): string {
+  const document = documentOf(text)
+  document.setIn(['operators', String(number)], document.createNode(seat))
+  document.set('lastNumber', String(number))
+  return HEADER + document.toString(STYLE)
+}
+
+export function withoutSeat(text: string, { number }: Seat): string {
+  const document = documentOf(text)
+  document.deleteIn(['operators', String(number)])
+  return HEADER + document.toString(STYLE)
 }

@@ -3,17 +3,15 @@
  * repeated, because the keys are saved before anything is sent to their accounts.
  * @module
  */
-import { randomBytes } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { generatePrivateKey } from 'viem/accounts'
 import { executeSteps } from '../../kms/chain/steps.ts'
 import { planConfig } from '../../kms/commands/init-config.ts'
 import { parseKmsConfig } from '../../kms/config/operator-toml.ts'
 import { readOperatorKeys } from '../../kms/custody/signer.ts'
 import { planRegistration, readMembers } from '../../kms/membership/registration.ts'
 import { NETWORK_FILE, type Network } from '../../kms/network/file.ts'
-import { bytesToHex, parseHex } from '../../sdk/bytes.ts'
+import { parseHex } from '../../sdk/bytes.ts'
 import type { Unsigned } from '../chain/send.ts'
 import {
   type Io,
@@ -30,6 +28,7 @@ import { withMembers } from './members.ts'
 import { type NetworkChain, withNetworkChain } from './open.ts'
 import {
   formatTeamValues,
+  generateKeys,
   parseTeamValues,
   SHARED_ADDRESS,
   SHARED_URL,
@@ -66,12 +65,7 @@ export async function foundTeam(
     const id = `${settings.chainId}:${contracts.avs}`
     const text = await readIfThere(io, valuesPath, NETWORK_FILE)
     const saved = text === undefined ? undefined : parseTeamValues(text, valuesPath, id)
-    const operators = urls.map((url, i) =>
-      teamOperator(
-        url,
-        saved?.[i] ?? { signingKey: generatePrivateKey().slice(2), storeKey: newKey() },
-      ),
-    )
+    const operators = urls.map((url, i) => teamOperator(url, saved?.[i] ?? generateKeys()))
     await requireOwnNetwork(chain, operators, valuesPath)
     const kept = await readIfThere(io, configPath, NETWORK_FILE)
     if (kept !== undefined && saved === undefined)
@@ -120,8 +114,6 @@ export async function foundTeam(
 const HEADER =
   '# For all operators of values.yaml: the chart fills in the address and the public_url of each.\n#'
 
-const newKey = (): string => bytesToHex(randomBytes(32))
-
 /** The file may have the user's edits, so it is not overwritten. */
 function requireSameSettings(keptText: string, wantedText: string, path: string): void {
   const [kept, wanted] = [parseKmsConfig(keptText), parseKmsConfig(wantedText)]
@@ -154,8 +146,8 @@ async function requireOwnNetwork(
     throw new UsageError('--team: the network has its key already, so there is nothing to found')
 }
 
-/** Unlike `kms register`, before the node runs: a set without a key has no threshold to raise. */
-async function register(
+/** Unlike `kms register`, before the node runs: neither a founder nor a replacement raises a threshold. */
+export async function register(
   io: Io,
   { config, reader }: NetworkChain,
   { address, url, signingKey }: TeamOperator,

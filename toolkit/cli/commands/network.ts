@@ -100,7 +100,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .addHelpText(
       'after',
       help(
-        'Deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
+        'Checks the chain and the RPC providers, and prints what a year costs. Then deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
         '$ eigenx-tee network create --rpc-url https://… --key-file key.hex --measurements guest.txt',
         "$ eigenx-tee network create --key-file key.hex --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.05",
       ),
@@ -133,6 +133,25 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .action(async (operators, options) =>
       (await handlers()).administer(io, 'remove', operators, options),
     )
+
+  owning('replace', 'give the seat of a lost, stolen or retiring operator to a new one')
+    .argument('<address>', 'the operator to remove', addressArgument('<address>'))
+    .option(
+      '--with <address>',
+      'an independent operator (default: create one in team/values.yaml, beside the network file)',
+      addressArgument('--with'),
+    )
+    .option('--url <url>', 'of the team’s new operator (default: that of the old one)')
+    .option('--fund <eth>', 'the balance to give the new operator, for gas', parseEther)
+    .option('--force', 'even if too few operators or key shares remain for a reshare')
+    .addHelpText(
+      'after',
+      help(
+        'Changes the registry, the member list of the network file, and team/values.yaml. The ETH of a team’s old operator goes to the owner. The old share stays valid until the reshare: see docs/how-to/replace-an-operator.md. The command can be repeated after an interruption.',
+        '$ eigenx-tee network replace 0x… --fund 0.05 --key-file key.hex',
+      ),
+    )
+    .action(async (operator, options) => (await handlers()).replace(io, operator, options))
 
   owning('transfer', 'hand the operator registry to another owner')
     .requiredOption('--to <address>', 'the new owner, such as a Safe', addressArgument('--to'))

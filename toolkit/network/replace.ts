@@ -1,0 +1,136 @@
+/**
+ * `network replace`: gives one operator's seat to a new operator, in one reshare. The old operator
+ * takes no part, so it may be lost or stolen. Every step can be repeated.
+ * @module
+ */
+import { dirname, join } from 'node:path'
+import { withChain } from '../../kms/commands/with-chain.ts'
+import { readMembers } from '../../kms/membership/registration.ts'
+import { checkRemoval } from '../../kms/membership/removal.ts'
+import { NETWORK_FILE } from '../../kms/network/file.ts'
+import { allowlistSteps, isKnownOperator, readOwnership } from '../../kms/network/registries.ts'
+import type { Address } from '../../sdk/chain/types.ts'
+import { readSender } from '../chain/app-chain.ts'
+import type { Unsigned } from '../chain/send.ts'
+import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
+import { administer, fundingStep, type OwnerOptions } from './administer.ts'
+import { changeMembers } from './members.ts'
+import { type NetworkChain, readNetwork, withNetworkChain } from './open.ts'
+import { refund } from './refund.ts'
+import { register } from './team.ts'
+import {
+  generateKeys,
+  isOrigin,
+  parseSeats,
+  type Seat,
+  type TeamSeats,
+  teamOperator,
+  withoutSeat,
+  withSeat,
+} from './team-values.ts'
+
+export type ReplaceOptions = OwnerOptions & {
+  /** An independent operator. Without it, the team gets a new operator. */
+  with?: Address
+  url?: string
+  /** Wei that the new operator should have. */
+  fund?: bigint
+  force?: boolean
+}
+
+/** `number` is set for an operator of the team. */
+type Party = { address: Address; number: number | undefined }
+export type Replaced = { status: 'done'; removed: Party; added: Party }
+
+export async function replaceOperator(
+  io: Io,
+  old: Address,
+  options: ReplaceOptions,
+): Promise<Unsigned | Replaced> {
+  const network = await readNetwork(io, options.network)
+  const { contracts, chain: settings, epoch } = network.config
+  const path = join(dirname(options.network), 'team', 'values.yaml')
+  let text = (await readIfThere(io, path, NETWORK_FILE)) ?? ''
+  const team = text ? parseSeats(text, path, `${settings.chainId}:${contracts.avs}`) : undefined
+  const oldSeat = team?.seats.find(({ address }) => address === old)
+  const { address, seat } = chooseSuccessor(old, team, path, options)
+  const { sender } = await readSender(options)
+
+  return withNetworkChain<Unsigned | Replaced>(network, options.rpcUrl, async (chain) => {
+    await checkReplacement(chain, { old, address, sender }, options)
+    if (seat !== undefined && !team?.seats.includes(seat)) {
+      text = withSeat(text, seat)
+      await writeOutput(io, path, text)
+      io.err(`note: ${path} has the only copy of the new operator's keys. Keep it to continue.`)
+    }
+    // The removal comes first, so that no epoch can have both operators.
+    const sent = await administer(io, options, async ({ reader }) => [
+      ...(await allowlistSteps(reader, contracts.avs, [old], 'removeOperator')),
+      ...(await allowlistSteps(reader, contracts.avs, [address], 'allowOperator')),
+      ...(options.fund === undefined ? [] : [await fundingStep(chain, address, options.fund)]),
+    ])
+    if (sent.status === 'unsigned') return sent
+    if (seat !== undefined) await register(io, chain, seat)
+    if (epoch.exactMembers !== undefined) {
+      const remove = epoch.exactMembers.flatMap(({ operator }) => (operator === old ? old : []))
+      await changeMembers(io, { ...options, add: [address], remove })
+    }
+    if (oldSeat !== undefined) {
+      await refund(io, chain.config, oldSeat, sender)
+      await writeOutput(io, path, withoutSeat(text, oldSeat))
+    }
+    return {
+      status: 'done',
+      removed: { address: old, number: oldSeat?.number },
+      added: { address, number: seat?.number },
+    }
+  })
+}
+
+/** A team's new operator takes over the old one's URL, which released pods pin. */
+function chooseSuccessor(
+  old: Address,
+  team: TeamSeats | undefined,
+  path: string,
+  options: ReplaceOptions,
+): { address: Address; seat?: Seat } {
+  const saved = team?.seats.find(({ replaces }) => replaces === old)
+  if (options.with !== undefined) {
+    if (options.url !== undefined) throw new UsageError('--url does not go with --with')
+    if (options.with === old) throw new UsageError('--with: the new operator needs a new address')
+    if (saved === undefined) return { address: options.with }
+    throw new UsageError(`--with: ${saved.address} of ${path} replaces that operator already`)
+  }
+  if (team === undefined)
+    throw new UsageError(
+      `${path} is missing or empty: write it with "helm get values kms --output yaml", or name an independent operator with --with`,
+    )
+  if (!options.fund)
+    throw new UsageError('the new operator needs --fund: the ETH for its gas, such as 0.05')
+  if (saved !== undefined) return { address: saved.address, seat: saved }
+  const url = options.url ?? team.seats.find(({ address }) => address === old)?.url
+  if (url === undefined)
+    throw new UsageError(`${old} is not in ${path}: give the team's new operator a --url`)
+  if (!isOrigin(url) || team.seats.some((one) => one.url === url && one.address !== old))
+    throw new UsageError('--url: expected an https URL without a path, which no other operator has')
+  const seat = { ...teamOperator(url, generateKeys()), number: team.lastNumber + 1, replaces: old }
+  return { address: seat.address, seat }
+}
+
+async function checkReplacement(
+  { config, reader }: NetworkChain,
+  { old, address, sender }: Record<'old' | 'address' | 'sender', Address>,
+  { force }: ReplaceOptions,
+): Promise<void> {
+  const { contracts, epoch } = config
+  const { owner } = await readOwnership(reader, contracts.avs)
+  if (owner !== sender) throw new UsageError(`the registry's owner is ${owner}, not ${sender}`)
+  const isListed = epoch.exactMembers?.some(({ operator }) => operator === old)
+  if (!isListed && !(await isKnownOperator(reader, contracts.avs, old)))
+    throw new UsageError(`${old} is no operator of this network: "network status" lists them`)
+  const registered = await readMembers({ reader, contracts }, await reader.latestBlock())
+  if (registered.includes(old) && registered.includes(address))
+    throw new UsageError(`${address} has a seat already: use "network remove" for ${old}`)
+  if (force !== true)
+    await withChain(config, (deps) => checkRemoval(deps, registered, [old], [address]))
+}
