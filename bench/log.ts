@@ -5,7 +5,11 @@
  */
 import { readLatestOutputs } from '../kms/custody/latest-output.ts'
 import { PUBLISH_HEAD_MS } from '../kms/start/audit.ts'
-import { BALANCES_PER_PRICE, CHAIN_PROBE_MS, FINAL_BLOCKS_PER_HISTORY } from '../kms/start/chain-probes.ts'
+import {
+  BALANCES_PER_PRICE,
+  CHAIN_PROBE_MS,
+  FINAL_BLOCKS_PER_HISTORY,
+} from '../kms/start/chain-probes.ts'
 import { readOperatorSet } from '../sdk/chain/operators.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
 import { NO_OUTPUT } from '../sdk/protocol/terms.ts'

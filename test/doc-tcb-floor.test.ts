@@ -7,8 +7,10 @@ import { applySettings } from '../toolkit/network/settings.ts'
 const read = (page: string) =>
   readFileSync(new URL(`../docs/how-to/${page}`, import.meta.url), 'utf8')
 
-test('the production guide’s options set the floor that the reference values give', async () => {
-  const set = [...read('production.md').matchAll(/^--set '(.*)'$/gm)].map(([, line = '']) => line)
+test('the options for your own hosts set the floor that the reference values give', async () => {
+  const set = [...read('your-own-hosts.md').matchAll(/^--set '(.*)'$/gm)].map(
+    ([, line = '']) => line,
+  )
   const names = ['allocation_manager', 'key_registrar', 'app_controller', 'epoch_log', 'avs']
   const addresses = Object.fromEntries(names.map((name) => [name, `0x${'ab'.repeat(20)}`]))
   const contracts = { ...addresses, operator_set_id: 0 }

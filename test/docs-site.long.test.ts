@@ -69,6 +69,6 @@ it('redirects the old address of each moved page, and keeps the fragment', () =>
     '/docs/how-to/alert-runbook.html#backupstale',
   )
   expect(redirectOf('docs/how-to/measure-an-image.html')).toBe(
-    '/docs/how-to/build-a-guest-image.html#compute-launch-measurements',
+    '/docs/how-to/custom-guests.html#compute-launch-measurements',
   )
 })

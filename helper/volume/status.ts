@@ -20,7 +20,7 @@ export const VOLUME_REMEDIES = {
   'read-only': 'Attach the claim for writing. A container can still mount it read-only.',
   'several-disks': 'Attach only the pod’s claim.',
   'create-disabled': 'Attach the disk that holds the data, or release with --volume-create=true.',
-  'missing-program': 'Add it to the guest image: see docs/how-to/build-a-guest-image.md.',
+  'missing-program': 'Add it to the guest image: see docs/how-to/custom-guests.md.',
   failed: 'See the kernel’s messages on the guest’s console.',
 } as const
 

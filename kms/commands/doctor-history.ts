@@ -15,8 +15,9 @@ import {
   createHistoryProbe,
   describeGap,
   hasStateOf,
-  isVersion2, unlessPruned,
+  isVersion2,
   USE_ARCHIVE,
+  unlessPruned,
 } from '../chain/history.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { domainOf } from '../config/to-policy.ts'
@@ -100,7 +101,9 @@ export async function checkHistory(
   const hasPastSets = isOwnRegistry && (await isV2(avs))
   const timelock = await readTimelock(reader, { appController, app: zeroAddress }, latest)
   const hasState = await hasOldState(reader, config, latest)
-  const history = await createHistoryProbe(reader, config.contracts, domainOf(config))().catch(unlessPruned)
+  const history = await createHistoryProbe(reader, config.contracts, domainOf(config))().catch(
+    unlessPruned,
+  )
   const hasEvents = history === 'complete' || history?.lacks === 'state'
   const lacks = [
     !(await isV2(epochLog)) &&

@@ -125,7 +125,7 @@ function failed(reason: string): EigenxError<'SIGNER_FAILED'> {
     `The signing service did not sign: ${reason}.`,
     { reason },
     {
-      hint: 'See docs/how-to/web3signer.md.',
+      hint: 'See docs/how-to/run-an-operator.md#remote-signing-with-web3signer.',
     },
   )
 }

@@ -91,19 +91,21 @@ export async function serveChain(cluster: Cluster, cleanup: Cleanup): Promise<{ 
 
 /**
  * Forwards a TLS port of the node to a Service, which need not exist yet.
- * @returns A function to call after the Service was deleted.
+ * @returns A function to call after the Service was deleted, with the name of its successor if that differs.
  */
 export async function serveService(
   cluster: Cluster,
   name: string,
   port: number,
-): Promise<() => void> {
+): Promise<(successor?: string) => void> {
+  let service = name
   let address: string | undefined
   await serveTls(cluster, port, async () => {
-    address ??= await cluster.kubectl('get', 'service', name, '-o', 'jsonpath={.spec.clusterIP}')
+    address ??= await cluster.kubectl('get', 'service', service, '-o', 'jsonpath={.spec.clusterIP}')
     return cluster.network.connect(address, 80)
   })
-  return () => {
+  return (successor = service) => {
+    service = successor
     address = undefined
   }
 }

@@ -1,12 +1,13 @@
 /**
- * Follows docs/how-to/production.md in a real cluster, hands over a seat, and restores the team after
+ * Follows docs/how-to/production.md in a real cluster, replaces and hands over a seat, and restores the team after
  * the loss of its namespace. runc stands in for Kata, whose files are made up. The firmware is made up too, unless `.ci/install-firmware` has run.
  */
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { parseAllDocuments, parseDocument } from 'yaml'
+import { parseAllDocuments } from 'yaml'
 import { INITDATA_ANNOTATION, parseInitdata } from '../../policy/initdata/parse.ts'
 import { locateCli, locateGuestBundle } from '../../scripts/checkout/programs.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
@@ -18,6 +19,7 @@ import { createVendor } from '../../toolkit/sim/vendor.ts'
 import { FIRMWARE, hasFirmware } from '../boot/measured-boot.ts'
 import { ROOT } from '../kit/child.ts'
 import { patternOf, readSteps, type Step } from '../kit/walkthrough.ts'
+import { selectedTiers } from '../tiers.ts'
 import { COCO, kataRelease } from '../toolkit/image/extension-kit.ts'
 import { makeElf, writeFiles } from '../toolkit/image/kit.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
@@ -36,20 +38,21 @@ import {
 } from './operator-set.ts'
 import { REGISTRY } from './registry.ts'
 import { isReady, RUNC_AS_KATA } from './released.ts'
-import { type Bucket, prepareMnemonicPod, serveBucket } from './team-loss.ts'
+import { type Bucket, type PrintedMnemonic, prepareMnemonicPod, serveBucket } from './team-loss.ts'
 
 const TIMEOUT_MS = 600_000
 const readPage = (name: string) => readFileSync(join(ROOT, 'docs/how-to', name), 'utf8')
-const PAGE = readPage('production.md')
+const PAGE = readPage('production.md') + readPage('your-own-hosts.md').split('\n## Set a TCB')[0]
 const STEPS = readSteps(PAGE)
 const HANDOVER = readSteps(readPage('independent-operators.md'))
 const DEPLOY = readSteps(readPage('deploy-an-operator.md'))
+const REPLACE = readSteps(readPage('replace-an-operator.md'))
 const NAMESPACE = 'team'
 const TEAM = [1, 2, 3, 4]
 const portOf = (n: number): number => 8440 + n
 const CA_FLAGS = `--set-json 'extraEnv=[{"name":"NODE_EXTRA_CA_CERTS","value":"/etc/eigenx-tee/ca.crt"}]'`
 
-test('the page has eight distinct commands and no file, and marks what is not run', () => {
+test('the page has nine distinct commands and no file, and marks what is not run', () => {
   const blocks = [...PAGE.matchAll(/([\s\S]*?)```(\w*)\n([\s\S]*?)```/g)]
   const inLanguages = (...names: string[]) =>
     blocks.filter(([, , name = '']) => names.includes(name))
@@ -57,7 +60,7 @@ test('the page has eight distinct commands and no file, and marks what is not ru
     .flatMap(([, , , text = '']) => text.replaceAll('\\\n', ' ').trim().split('\n'))
     .filter((line) => !line.startsWith('export '))
     .map((line) => /^\S+( [a-z][a-z-]*){0,2}/.exec(line)?.[0])
-  expect(new Set(commands).size).toBe(8)
+  expect(new Set(commands).size).toBe(9)
   expect(inLanguages('yaml', 'toml')).toEqual([])
   for (const [, before] of inLanguages('bash')) expect(before).toContain('(**untested**)')
 })
@@ -68,8 +71,10 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
   let cluster: Cluster
   let variables: string
   let bucket: Bucket
-  const forgetServices: (() => void)[] = []
-  const unused = new Set(STEPS.filter(({ kind }) => kind === 'type').slice(1))
+  const forgetServices: ((successor?: string) => void)[] = []
+  const unused = new Set(
+    STEPS.filter(({ kind, text }) => kind === 'type' && !text.startsWith('export KATA')).slice(1),
+  )
   const read = (name: string) => readFileSync(join(cluster.folder, name), 'utf8')
   const shell = (commands: string) =>
     cluster.runClient(['bash', '-ec', `exec 2>&1; export ${variables}\n${commands}`])
@@ -86,6 +91,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     )
     unused.delete(step)
     const commands = step.text
+      .replaceAll('~/.config/eigenx-tee/', '')
       .replaceAll('/opt/', `${cluster.folder}/opt/`)
       .replace(/ghcr\.io\S+/, `${REGISTRY}/coco:latest`)
       .replace(/docker\.io\S+/, `${REGISTRY}/busybox:latest`)
@@ -136,7 +142,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       `IMAGE=${cluster.push('operator', await operatorImage(folder))}`,
       `BACKUPS=${await identityToRecipient(identity)} OFFSITE=${bucket.to}`,
       `EIGENX_SECRETS_KEY=${await generateIdentity()}`,
-      /KATA=\S+/.exec(STEPS[0]?.text ?? '')?.[0],
+      /KATA=\S+/.exec(PAGE)?.[0],
     ].join(' ')
     for (const n of TEAM) forgetServices.push(await serveService(cluster, `kms-${n}`, portOf(n)))
     await createNamespace()
@@ -236,20 +242,25 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     `${text.replace('kms-{n}.example.com', `${NODE_ADDRESS}:844{n}`).replace('0.05', '1')} ${QUICK_EPOCHS} --set routes.app_sign=true`
   const withImages = (text: string) =>
     text.replace('$IMAGE', () => `$IMAGE --set offsite.image=${bucket.image} ${CA_FLAGS}`)
-  const runOperators = () => follow('team/values.yaml', withImages)
-  const applyToTeam = async () => {
-    await follow('kms apply', undefined, DEPLOY)
-    // Any change of a pod makes the kubelet update its volumes at once.
-    await shell(
-      'kubectl annotate pods -l app.kubernetes.io/part-of=kms --overwrite synced=$(date +%s%N)',
+  /** Any change of a pod makes the kubelet update its volumes at once. */
+  const syncVolumes = () =>
+    shell('kubectl annotate pods -l app.kubernetes.io/part-of=kms --overwrite synced=$(date +%s%N)')
+  const reportOf = async (n: number) =>
+    JSON.parse(await getFrom(cluster, portOf(n), '/health/ready'))
+  const podIds = (...numbers: number[]) =>
+    shell(
+      `kubectl get pods ${numbers.map((n) => `kms-${n}-0`).join(' ')} -o 'jsonpath={.items[*].metadata.uid}'`,
     )
-  }
+  const hasPlainKeys = () => existsSync(join(cluster.folder, 'team/values.yaml'))
+  let runPod: () => Promise<PrintedMnemonic>
   const servedKey = async (n: number) =>
     JSON.parse(await getFrom(cluster, portOf(n), '/pubkey')).masterPublicKey
 
   test('creates four operators, releases the pod with team logs, and adds a timelock', async () => {
     await follow('network create', found)
-    await runOperators()
+    await follow('--values team/values.yaml', withImages)
+    await follow('age -r')
+    expect(hasPlainKeys()).toBe(false)
     await follow('eigenx-tee init', (text) =>
       text.replace(/registry.example.com\S+/, `${REGISTRY}/wallet:latest`),
     )
@@ -297,46 +308,103 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       `[[attestation.measurements]]\nvalue = "${'b0'.repeat(48)}"\nhardened_boot = true\n`,
     )
     await shell('eigenx-tee network update --measurements b.toml')
-    await applyToTeam()
+    await follow('kms apply', undefined, DEPLOY)
+    await syncVolumes()
     await waitFor('guest B', () =>
       shell('eigenx-tee network status --guest b.toml --min-tolerance 1'),
     )
     expect(await pods()).toBe(before)
   })
 
-  test('replaces a founding operator with an independent one, and keeps the key', async () => {
+  test.runIf(selectedTiers().includes('extended'))(
+    'upgrades one operator at a time, and stops at the first that fails',
+    async () => {
+      const others = await podIds(2, 3, 4)
+      await expect(
+        follow('upgrade-team', (text) => `IMAGE=${REGISTRY}/missing; TIMEOUT=20 ${text}`, DEPLOY),
+      ).rejects.toThrow('kms-1 does not start')
+      expect(await podIds(2, 3, 4)).toBe(others)
+
+      await shell(`sed -i 's/^\\[epoch\\]/&\\ngrace_seconds = 601/' team/operator.toml`)
+      let isDone = false
+      const upgrade = follow('upgrade-team', undefined, DEPLOY).finally(() => (isDone = true))
+      const serving = new Set<number>()
+      while (!isDone) {
+        const reports = await Promise.allSettled(TEAM.map(reportOf))
+        serving.add(reports.filter(({ status }) => status === 'fulfilled').length)
+        await Promise.race([upgrade, sleep(500)])
+      }
+      expect(Math.min(...serving), await upgrade).toBe(3)
+      for (const id of (await podIds(2, 3, 4)).split(' ')) expect(others).not.toContain(id)
+    },
+  )
+
+  test('replaces a stolen seat, reshares without it, and serves the same mnemonic throughout', async () => {
+    runPod = await prepareMnemonicPod(cluster)
+    const before = await runPod()
+    const { operator: stolen } = await reportOf(4)
+    const others = await podIds(1, 2, 3)
+    const onPage = (text: string) =>
+      follow(
+        text,
+        (commands) => `OLD=${stolen}\n${commands.replace('0.05', '1').replace('7200', '240')}`,
+        REPLACE,
+      )
+    const expectSameMnemonic = async () => expect((await runPod()).mnemonic).toBe(before.mnemonic)
+
+    await expect(
+      shell(
+        'kubectl exec kms-4-0 -- node /app/dist/helper/cli/main.js kms leave --config /etc/eigenx-tee/operator.toml --require-reshare',
+      ),
+    ).rejects.toThrow(/stops every reshare.*3 members would remain/)
+    expect((await reportOf(1)).protocol.leaving).toEqual([])
+
+    await addVolume(cluster, 'kms-5', 'ReadWriteOncePod', NAMESPACE)
+    await onPage('helm get values')
+    expect(await onPage('network replace')).toContain(`ETH of ${stolen} back`)
+    // The stolen operator still runs, and responds at the URL of its successor.
+    await expectSameMnemonic()
+    await onPage('kms apply')
+    forgetServices[3]?.('kms-5')
+    await syncVolumes()
+    await expectSameMnemonic()
+    await onPage('kms doctor')
+    const { operator: successor, members } = await reportOf(4)
+    expect(members).toHaveLength(4)
+    expect(members).toContain(successor)
+    expect(members).not.toContain(stolen)
+    await onPage('kubectl delete')
+    const after = await runPod()
+    expect(after.mnemonic).toBe(before.mnemonic)
+    expect(after.version).toBeGreaterThan(before.version)
+    expect([await podIds(1, 2, 3), hasPlainKeys()]).toEqual([others, false])
+  })
+
+  test('hands the new seat to an independent operator, but no second seat in that week', async () => {
     const key = await servedKey(1)
     await serveTls(cluster, portOf(5), () => cluster.network.connect('127.0.0.1', 8000))
-    const onPage = (text: string, fill?: (commands: string) => string) =>
-      follow(text, fill, HANDOVER)
-    const printed = await onPage('kms init', (text) =>
-      text.replace('kms.example', `${NODE_ADDRESS}:${portOf(5)}`),
+    const printed = await follow(
+      'kms init',
+      (text) => text.replace('kms.example', `${NODE_ADDRESS}:${portOf(5)}`),
+      HANDOVER,
     )
     const [newcomer = ''] = /0x\w{40}/.exec(printed) ?? []
-    expect(
-      await onPage('network allow', (text) =>
-        text.replaceAll('0x…', newcomer).replace('0.05', '1'),
-      ),
-    ).toMatch(/tolerance is ZERO.*\nsent /s)
-    await applyToTeam()
-    await onPage('kms apply')
-    await onPage('kms serve', (text) => `${text} > operator.log 2>&1 &`)
+    const handOver = (old: string) =>
+      follow(
+        '--with',
+        (text) => `OLD=${old} NEW=${newcomer}\n${text.replace('0.05', '1')}`,
+        REPLACE,
+      )
+    const [founder, recent] = await Promise.all([3, 4].map(reportOf))
+    await follow('helm get values', undefined, REPLACE)
+    await expect(handOver(founder.operator)).rejects.toThrow('members for seven days')
+    await handOver(recent.operator)
+    await follow('kms apply', undefined, REPLACE)
+    await syncVolumes()
+    await follow('kms apply', undefined, HANDOVER)
+    await follow('kms serve', (text) => `${text} > operator.log 2>&1 &`, HANDOVER)
     await shell('eigenx-tee kms doctor --config operator/operator.toml --timeout 240')
-    const values = parseDocument(read('team/values.yaml'))
-    const founder = String(values.getIn(['operators', '4', 'address']))
-    await onPage('members --remove', (text) => text.replace('0x…', founder))
-    await applyToTeam()
-    expect(await onPage('kms apply', (text) => text.replace(' --no-wait', ''))).toMatch(
-      /4 of 5 -> 3 of 4.*The operator runs/s,
-    )
-    await onPage('kms leave', (text) => text.replace('0x…', founder))
 
-    await expect(follow('network create', found)).rejects.toThrow(
-      `has the operator ${newcomer.toLowerCase()}`,
-    )
-    values.deleteIn(['operators', '4'])
-    writeFileSync(join(cluster.folder, 'team/values.yaml'), String(values))
-    await runOperators()
     expect(await cluster.kubectl('get', 'statefulsets', '-o', 'name')).toMatch(
       /^(\S+kms-[123]\n){3}$/,
     )
@@ -344,17 +412,14 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       shell('eigenx-tee network status --min-tolerance 1'),
     )
     expect(status).toContain(newcomer.toLowerCase())
-    expect(status).not.toContain(founder)
+    expect(status).not.toContain(recent.operator)
     expect(await servedKey(5)).toEqual(key)
-    expect(await cluster.kubectl('get', 'secrets', '-o', 'name')).toContain('secret/kms-4')
+    expect(await cluster.kubectl('get', 'secrets', '-o', 'name')).toContain('secret/kms-5')
   })
 
   test('restores a deleted namespace from the bucket, reshares, and serves the same mnemonic', async () => {
-    const runPod = await prepareMnemonicPod(cluster)
     const before = await runPod()
     expect(before.mnemonic.split(' ')).toHaveLength(24)
-    const reportOf = async (n: number) =>
-      JSON.parse(await getFrom(cluster, portOf(n), '/health/ready'))
     const waitForCopies = (epoch: number) =>
       waitFor(`the copies of epoch ${epoch}`, async () => {
         const names = (await bucket.list()).filter((name) =>
@@ -365,6 +430,8 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     const { epoch, dependencies } = await reportOf(1)
     expect(dependencies).toContainEqual(expect.objectContaining({ kind: 'offsite', state: 'ok' }))
     await waitForCopies(epoch)
+
+    await follow('helm get values', undefined, DEPLOY)
 
     // One share remains, that of the independent operator.
     await shell(`kubectl delete namespace ${NAMESPACE}; kubectl delete persistentvolumes --all`)
@@ -385,5 +452,6 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     expect(after.mnemonic).toBe(before.mnemonic)
     expect(after.version).toBeGreaterThan(before.version)
     await waitForCopies(reshared)
+    expect(hasPlainKeys()).toBe(false)
   })
 })

@@ -24,7 +24,7 @@ import {
   UsageError,
 } from '../io.ts'
 
-const GUIDE = 'docs/how-to/build-the-firmware.md'
+const GUIDE = 'docs/how-to/your-own-hosts.md#build-the-firmware'
 const SHOWN_LINES = 20
 
 type Options = { out: string; source?: string }

@@ -91,7 +91,11 @@ describe('kms backup and restore', () => {
     await expect(restore({ ...options, from: file('b') })).rejects.toThrow(/in use/)
     await loseDisk()
     expect(await restore({ ...options, from: file('b') })).toMatch(
-      /the encryption keys.*NOT VERIFIED/,
+      /^Master key: NOT VERIFIED, because the EpochLog cannot be read.*chain.rpc_urls.*the encryption keys/,
+    )
+    await loseDisk()
+    await expect(restore({ ...options, from: file('b'), requireVerified: true })).rejects.toThrow(
+      'NOT VERIFIED',
     )
     expect(await withStore((store) => store.secret(KEY))).toEqual(VALUE)
   })

@@ -39,7 +39,7 @@ test.each([
 ])('%s uses the RuntimeClass that the production guide sets up', (page) => {
   const read = (path: string) =>
     readFileSync(new URL(`../../../docs/${path}`, import.meta.url), 'utf8')
-  const [, shim] = /shims\.([\w-]+)\.dropIn/.exec(read('how-to/production.md')) ?? []
+  const [, shim] = /shims\.([\w-]+)\.dropIn/.exec(read('how-to/your-own-hosts.md')) ?? []
   expect(new Set(read(page).match(/kata-qemu[\w-]*/g))).toEqual(new Set([`kata-${shim}`]))
 })
 

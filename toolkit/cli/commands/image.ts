@@ -107,7 +107,7 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     .addHelpText(
       'after',
       help(
-        'Needs the compilers of Debian 12 for amd64, but not root. Exit code 0: the result is the released firmware, byte for byte. See docs/how-to/build-the-firmware.md.',
+        'Needs the compilers of Debian 12 for amd64, but not root. Exit code 0: the result is the released firmware, byte for byte. See docs/how-to/your-own-hosts.md#build-the-firmware.',
         '$ eigenx-tee image firmware --out guest/',
       ),
     )
@@ -167,7 +167,7 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     .addHelpText(
       'after',
       help(
-        'Exit code 0: operators may list its measurement with enforces_initdata = true for the anchors shown as enforced. That also depends on the kernel command line, which is not in the image: see docs/how-to/build-a-guest-image.md.',
+        'Exit code 0: operators may list its measurement with enforces_initdata = true for the anchors shown as enforced. That also depends on the kernel command line, which is not in the image: see docs/how-to/custom-guests.md.',
         '$ eigenx-tee image check ./rootfs --anchor host_data',
       ),
     )
