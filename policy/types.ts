@@ -40,6 +40,8 @@ export type Finding = {
   path: string
   /** One plain sentence. */
   message: string
+  /** With the code INSPECT: no review can make the release "Verified". */
+  failsInspection?: true
 }
 
 /** What one known rule set enforces, by hash. */

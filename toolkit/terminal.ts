@@ -5,9 +5,6 @@
 import type { Finding } from '../policy/types.ts'
 import { printable } from '../sdk/node/printable.ts'
 
-/** Begins the forecast of a release that no review can make "Verified". */
-export const WILL_FAIL = '"inspect" will fail this release'
-
 const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const
 
 export type Style = keyof typeof CODES
@@ -20,9 +17,8 @@ export function createPaint(color: boolean): Paint {
 }
 
 /** Whether brief output shows the finding: a refusal, a warning, or a note that asks for an action. */
-export function needsAttention({ severity, code, message }: Finding): boolean {
-  if (severity !== 'info') return true
-  if (code === 'INSPECT') return message.includes(WILL_FAIL)
+export function needsAttention({ severity, code, failsInspection }: Finding): boolean {
+  if (severity !== 'info' || failsInspection) return true
   return ['SECRET_UNUSED', 'OPTIONS_NOT_SAVED', 'PORT_CLOSED'].includes(code)
 }
 

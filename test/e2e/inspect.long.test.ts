@@ -165,12 +165,14 @@ test('--since reports a timelocked upgrade with its image and readyAt', async ()
 test('a pending upgrade needs a review of its command, and names the release that it revives', async () => {
   await prepare(3, '/app, --debug')
   const plan = await release('upgrade --disclose --dry-run')
-  const [, hash] = /--accept (\w{64}).*--debug/.exec(plan.text) ?? []
+  expect(plan.text).toContain('"inspect --strict" says "Needs review"')
+  expect(plan.text).not.toContain('--accept')
   await release('upgrade --disclose')
   const line = `${url} --app ${app} --repo ${REPOSITORY}`
   const open = await inspect(line)
   expect(open).toMatchObject({ code: 1, open: [{ name: 'Pending', needsReview: true }] })
-  expect(open.report.reviews).toMatchObject([{ hash, releases: ['3'], isAccepted: false }])
+  const hash = open.report.reviews?.[0]?.hash
+  expect(open.report.reviews).toMatchObject([{ releases: ['3'], isAccepted: false }])
   expect(open.rows.Pending?.reason).toContain('It keeps release 1 valid until 20')
   pages.review = open.html
   pages.strict = (await inspect(`${app} --strict`)).html

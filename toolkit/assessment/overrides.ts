@@ -1,24 +1,14 @@
-/** Compares the containers of releases with what their images would run by themselves. @module */
+/** Reads from their registries what images would run by themselves. @module */
 import { type ImageReference, parseImageReference } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
-import { reviewOverrides } from './container.ts'
-import type { Assessment } from './release.ts'
-import type { Review } from './verdict.ts'
 
 /** RFC 2606. The simulator's images have such names. */
 export const RESERVED_HOST = /(^|\.)(example(\.(com|net|org))?|invalid)(:\d+)?$/
 const CONCURRENT_IMAGES = 16
 
-export type ImageConfigs = ReadonlyMap<string, ImageConfig | undefined>
+type ImageConfigs = ReadonlyMap<string, ImageConfig | undefined>
 export type ReadImageConfig = (reference: ImageReference) => Promise<ImageConfig | undefined>
-
-/** Only the containers whose image is a key of `configs` are compared. */
-export const listOverrides = ({ workloads }: Assessment, configs: ImageConfigs): Review[] =>
-  workloads
-    .flatMap(({ containers }) => containers)
-    .filter(({ image }) => configs.has(image))
-    .flatMap((container) => reviewOverrides(container, configs.get(container.image)) ?? [])
 
 /** An image that its registry does not give has the value `undefined`. */
 export async function readImageConfigs(

@@ -9,7 +9,7 @@ import { toWorkload } from '../inspect/releases.ts'
 import { UsageError } from '../io.ts'
 import type { readPublishableFolder } from '../release/folder/folder.ts'
 import { listStored } from '../secrets/listing.ts'
-import { createPaint, describeFindings, needsAttention, WILL_FAIL } from '../terminal.ts'
+import { createPaint, describeFindings, needsAttention } from '../terminal.ts'
 import type { PublishedApp, PublishInput } from './app.ts'
 import { openSealed } from './cdh.ts'
 import { describeFailure, type SimCommands } from './control.ts'
@@ -260,7 +260,7 @@ export function describeWarnings({ prepared }: PublishedApp): string[] {
       !finding.path.includes('eigenx.toml') &&
       !['OPTIONS_NOT_SAVED', 'RUNTIME_CLASS_MISSING'].includes(finding.code) &&
       // The reviews would be those of the simulator's made-up images.
-      (finding.code !== 'INSPECT' || finding.message.includes(WILL_FAIL)),
+      (finding.code !== 'INSPECT' || finding.failsInspection),
   )
   return describeFindings(own, createPaint(false))
 }

@@ -233,7 +233,7 @@ describe('release prepare says what inspect will report', () => {
 
   test.each([
     [`disclose = true\n${PINS}`, podOf(1, FEATURES['its name']?.env), /^info: .*can be "Verified"/],
-    [`disclose = true\n${PINS}`, other, /^warn: .*"Needs review".*--accept \w{64}.*--debug/],
+    [`disclose = true\n${PINS}`, other, /^info: .*"Needs review"(?!.*(?:\w{64}|--debug))/],
     [`disclose = true\n${PINS}`, hosts, /^warn: .*will fail .*\/etc\/hosts.*rotates its key/],
     ['disclose = true\n', podOf(1), /^warn: .*will fail .*ecdsa/],
     [PINS, hosts, /^info: Once it is disclosed, .*will fail/],

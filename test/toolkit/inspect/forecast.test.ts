@@ -1,17 +1,32 @@
 import { expect, test } from 'vitest'
 import { APP_REGISTRY_V1_ADDRESS } from '../../../sdk/chain/abi/registries.ts'
-import { forecastChanges } from '../../../toolkit/assessment/forecast.ts'
+import { forecastChanges, forecastFindings } from '../../../toolkit/assessment/forecast.ts'
+import { needsAttention } from '../../../toolkit/terminal.ts'
 import { APP } from '../release/kit.ts'
 import { appOf, envOf } from './kit.ts'
-import { IMAGE, workloadOf } from './workloads.ts'
+import { workloadOf } from './workloads.ts'
 
 test.each([
   [APP_REGISTRY_V1_ADDRESS, 'can be "Verified"'],
   [APP, 'cannot verify the history'],
 ])('the plan of a first release in the registry %s says: %s', async (appController, detail) => {
-  const io = { readImage: async () => ({ config: IMAGE }) }
   const content = appOf([envOf(workloadOf({}))]).current?.release
   const place = Object({ appController })
-  const changes = await forecastChanges(Object(io), place, Object({}), Object(content))
+  const changes = await forecastChanges({}, place, Object({}), Object(content))
   expect(changes).toMatchObject([{ detail: expect.stringContaining(detail) }])
+})
+
+test('a release that will fail needs a confirmation, and appears in brief output', async () => {
+  const { release, workloads } =
+    appOf([envOf(workloadOf({}), { EIGENX_TEE_METHODS: 'ecdsa' })]).current ?? {}
+  const place = Object({ appController: APP })
+  const changes = await forecastChanges({ isTerminal: true }, place, Object({}), Object(release))
+  expect(changes.map(({ requires }) => requires)).toEqual(['--allow-unverifiable', undefined])
+  const notes = forecastFindings(Object(release), {
+    workload: Object(workloads?.[0]),
+    isDisclosed: false,
+  })
+  expect(notes.filter((note) => needsAttention({ ...note, message: '' }))).toMatchObject([
+    { severity: 'info' },
+  ])
 })
