@@ -32,6 +32,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'cluster/',
     'e2e/inspect.',
     'examples/',
+    'helper/containers/filter.',
     'kms/contracts/slither.',
     'kms/deploy/alerts.',
     'kms/deploy/chart.',

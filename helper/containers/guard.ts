@@ -16,6 +16,7 @@ import type { Initdata } from '../../policy/types.ts'
 import { findInitdata, INITDATA_PATHS } from '../config/find-initdata.ts'
 import { parseFound } from '../config/initdata-file.ts'
 import type { RelayRequest } from '../logs/unit.ts'
+import { installFilter } from './filter.ts'
 import { OciSpec } from './messages.ts'
 import { type OutputMode, readOutputMode } from './output-mode.ts'
 import { GUARD_CDI_FILE, LOG_SOCKET, PLAIN_OUTPUT_FILE, RELAY_FILE } from './paths.ts'
@@ -56,7 +57,9 @@ async function decide(options: GuardOptions, bundle: string): Promise<string> {
   const data = await readInitdata(options.initdata)
   const isPause = spec.annotations?.['io.katacontainers.pkg.oci.container_type'] === 'pod_sandbox'
   if (readGuardTable(data) !== undefined) {
-    if (readOpenPorts(data) !== undefined) throw new Refusal('this guest has no packet filter')
+    const ports = readOpenPorts(data)
+    // First, so that no relay runs without the filter.
+    if (ports !== undefined) installFilter(options.folder, ports)
     writeFileSync(join(options.folder, RELAY_FILE), '')
     return isPause ? DISCARD : RELAY
   }

@@ -11,8 +11,10 @@ export const LOG_SOCKET = 'logs.sock'
 export const FIFO_SUFFIX = '.fifo'
 /** Exists if the release lets the host read plain output. */
 export const PLAIN_OUTPUT_FILE = 'plain-output'
-/** Exists once the guard has seen that the pod has guarded start. */
+/** Exists once the guard has seen that the pod has guarded start, and has installed any packet filter. */
 export const RELAY_FILE = 'relay'
+/** A bind mount of the pod's network namespace, which the guest makes at boot. */
+export const NETWORK_FILE = 'network'
 export const FILES_FOLDER = 'files'
 export const ROOTS_FOLDER = 'roots'
 

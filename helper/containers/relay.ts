@@ -16,9 +16,11 @@ import { GUARD_TABLE } from '../../policy/container-guard.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
 import { HOSTS_FILE, HostAliases } from '../../policy/hosts.ts'
 import { readHelperConfig } from '../../policy/judge/helper-config.ts'
+import { readOpenPorts } from '../../policy/open-ports.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { pinHosts, pinMounts } from './files.ts'
+import { requirePodNetwork } from './filter.ts'
 import { chooseOutput, PLAIN, readInitdata, requireUnsealed } from './guard.ts'
 import {
   admitsImageSwap,
@@ -79,6 +81,7 @@ export async function runRelay(
 
     const spec = parseBody(OciSpec, await messages.next())
     const container = findMarked(readGuardTable(data), spec)
+    if (readOpenPorts(data) !== undefined) requirePodNetwork(options.folder, spec)
     const secrets = isContainer
       ? await requestSecrets(options.socket, container)
       : loadSecrets(options.folder, container)

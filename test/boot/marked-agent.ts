@@ -20,6 +20,7 @@ export type Spec = {
   process: Process
   mounts: Mount[]
   annotations: Record<string, string>
+  linux?: { namespaces: { type: string; path: string }[] }
 }
 
 export type MarkedRequest = {

@@ -12,6 +12,7 @@
 import {
   GUARD_FOLDER,
   LOG_SOCKET,
+  NETWORK_FILE,
   PLAIN_OUTPUT_FILE,
   RELAY_FILE,
 } from '../../helper/containers/paths.ts'
@@ -124,6 +125,11 @@ mkdir -m 700 ${GUARD_FOLDER}
 # Private, or the next mount would cover this one too.
 mount -n --bind --make-private ${agent} ${GENUINE_AGENT}
 mount -n --bind ${folder}/${cover} ${agent}
+# A peer pod has a network namespace of its own. The mount keeps it from being replaced.
+network=/run/netns/podns
+[ -e $network ] || network=/proc/$$/ns/net
+: > ${GUARD_FOLDER}/${NETWORK_FILE}
+mount -n --bind $network ${GUARD_FOLDER}/${NETWORK_FILE}
 mkdir -p /run/systemd/system
 for unit in ${LOG_UNIT} ${LOG_SOCKET_UNIT}; do
   cat ${folder}/$unit > /run/systemd/system/$unit

@@ -18,7 +18,12 @@ await (await startProcess({ agent, bundle, spec, command: 'true', mayRead: true 
 const app = await startMarkedProcess({
   agent,
   bundle: '/run/kata-containers/app',
-  spec: { process: released, mounts: [], annotations: {} },
+  spec: {
+    process: released,
+    mounts: [],
+    annotations: {},
+    linux: { namespaces: [{ type: 'network', path: '/run/netns/podns' }] },
+  },
   enter: (_, { env, args }) =>
     `${READY}; exec nsenter --net=/run/netns/podns env -i ${[...env, ...args].map(quote).join(' ')}`,
 })

@@ -1,0 +1,37 @@
+/** The packet filter's rules, which docs/explanation/packet-filter.md explains. Pure. @module */
+
+/** Protocols are numbers, because a guest may lack /etc/protocols. */
+export const IP_VERSIONS = [
+  { program: 'iptables-restore', loopback: '127.0.0.0/8', icmp: 1 },
+  { program: 'ip6tables-restore', loopback: '::1', icmp: 58 },
+] as const
+
+/** @param ports - As `readOpenPorts` returns them. @returns The input of the version's program. */
+export function formatRules(
+  ports: readonly string[],
+  { loopback, icmp }: (typeof IP_VERSIONS)[number],
+): string {
+  const open = (end: 'sport' | 'dport'): string[] =>
+    ports.map((port) => port.split('/')).map(([number, name]) => `-p ${name} --${end} ${number}`)
+  return [
+    // Otherwise a packet to an open port would create an entry whose "reply" has any port.
+    '*raw',
+    ...['-i lo', ...open('dport')].map((match) => `-A PREROUTING ${match} -j CT --notrack`),
+    ...['-o lo', ...open('sport')].map((match) => `-A OUTPUT ${match} -j CT --notrack`),
+    'COMMIT',
+    '*filter',
+    ':INPUT DROP',
+    ':FORWARD DROP',
+    '-A INPUT -i lo -j ACCEPT',
+    `-A INPUT -s ${loopback} -j DROP`,
+    `-A INPUT -d ${loopback} -j DROP`,
+    ...[`-p ${icmp}`, ...open('dport')].map((match) => `-A INPUT ${match} -j ACCEPT`),
+    // conntrack takes a SYN for a reply in a simultaneous open.
+    '-A INPUT -p tcp --tcp-flags SYN,ACK SYN -j DROP',
+    '-A INPUT -m conntrack --ctstate ESTABLISHED --ctdir REPLY -j ACCEPT',
+    `-A OUTPUT ! -o lo -d ${loopback} -j DROP`,
+    // A connection between containers would leave the pod if the host took its address away.
+    '-A OUTPUT -p tcp ! --syn -m conntrack --ctstate NEW -j DROP',
+    'COMMIT\n',
+  ].join('\n')
+}
