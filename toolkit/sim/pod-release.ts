@@ -24,7 +24,12 @@ import { withAppChain } from '../chain/app-chain.ts'
 import { nextAppId } from '../chain/app-id.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
 import { preparePod } from '../release/prepare/prepare.ts'
-import { hasGuardedStart } from '../release/prepare/settings.ts'
+import {
+  hasGuardedStart,
+  parseReleaseSettings,
+  readSettingsText,
+  settingsPath,
+} from '../release/prepare/settings.ts'
 import { type PublishOptions, publishFolder } from '../release/publish/publish.ts'
 import { type NewSecret, setSecrets } from '../secrets/edit.ts'
 import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
@@ -40,6 +45,8 @@ type PodManifest = {
   workload?: string
   /** As `guarded_start = true` in the app's settings. */
   guardedStart?: boolean
+  pinHosts?: boolean
+  declaredPortsOnly?: boolean
 }
 
 export type PodSource = PodManifest & {
@@ -90,7 +97,13 @@ export async function followGuardedStart(io: Io, source: PodSource): Promise<Pod
     if (isMnemonicName(name) && value !== '')
       io.err(`Skipped the given ${name}: the pod has its own wallet.`)
   const secrets = Object.fromEntries(entries.filter(([name]) => !isMnemonicName(name)))
-  return { ...source, secrets, guardedStart: true }
+  const path = settingsPath()
+  const { prepare } = parseReleaseSettings((await readSettingsText(io, path)) ?? '', path)
+  const [pinHosts, declaredPortsOnly] = [
+    prepare.pin_hosts === true,
+    prepare.declared_ports_only === true,
+  ]
+  return { ...source, secrets, guardedStart: true, pinHosts, declaredPortsOnly }
 }
 
 /** Refuses a pod that cannot be released, before a devnet exists. @throws as `prepareOffline` */

@@ -97,3 +97,13 @@ test('an unauthenticated client’s refusal does not hide a pod’s, and prints 
   ])
   expect(describeRefusals(merged).join('')).not.toMatch(/\p{Cc}/u)
 })
+
+test('a wrong initdata is the only finding that its refusal shows', () => {
+  const show = (...codes: string[]) => {
+    const findings = codes.map((code) => ({ code, path: 'p' }))
+    const refusal = { time: day(1), code: 'X', count: 1, reason: 'No', method: 'm', caller: 'c' }
+    return describeRefusals([{ ...refusal, findings, operators: ['a'] }]).at(-1)
+  }
+  expect(show('INITDATA_NOT_PINNED', 'LOG_RECIPIENT')).toBe('  No; INITDATA_NOT_PINNED at p')
+  expect(show('LOG_RECIPIENT')).toBe('  No; LOG_RECIPIENT at p')
+})

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { EigenxError } from '../../../sdk/errors.ts'
 import * as open from '../../../toolkit/network/open.ts'
 import * as neighbours from '../../../toolkit/release/folder/neighbours.ts'
+import { addVariables } from '../../../toolkit/release/prepare/deployment.ts'
 import * as bootstrap from '../../../toolkit/release/publish/bootstrap-probe.ts'
 import { deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
@@ -206,6 +207,28 @@ it('init --wait outlasts a missing key and an outage, and records the key in the
     expect(project.files[file]).toContain(MASTER_PUBLIC_KEY)
 })
 
+it('init --image keeps a manifest, and discloses only when it is told to', async () => {
+  const project = checkout({ 'network.toml': network, 'a/pod.yaml': podOf(7) })
+  const init = async (folder: string, flags: string) => {
+    const { said } = await project.run(`init ${folder} ${flags}`)
+    return { said, ...parseToml(String(project.files[`${folder}/eigenx.release.toml`])) }
+  }
+  expect(await init('a', '--image app --disclose')).toMatchObject({
+    disclose: true,
+    prepare: { guarded_start: true },
+  })
+  expect(project.files['a/pod.yaml']).toBe(podOf(7))
+  expect(project.files['a/eigenx.toml']).toContain('allow_socket_get = false')
+  expect(await init('b', '--image app --no-disclose --name b')).toMatchObject({ disclose: false })
+  expect(project.files['b/pod.yaml']).toContain('name: app-b')
+  const unasked = await init('c', '--image app')
+  expect([unasked.said, 'disclose' in unasked]).toEqual([
+    expect.stringContaining('--disclose'),
+    false,
+  ])
+  expect((await init('d', '')).said).toContain('does not turn on guarded start')
+})
+
 it('init --image, import, prepare and publish release an app, and a failing verdict needs consent', async () => {
   const image = `registry.example.com/app@sha256:${'ab'.repeat(32)}`
   const project = checkout({
@@ -216,15 +239,14 @@ it('init --image, import, prepare and publish release an app, and a failing verd
   const { files } = project
   delete files['eigenx.toml']
   const init = `init --name short --image ${image}`
-  expect((await project.run(init)).said).toContain('pod.yaml exists already')
-  expect(files['pod.yaml']).toBe(podOf(0))
   delete files['pod.yaml']
   const prepare = `release prepare --image-config ${image}=image.json`
   await follow(project, init, 'secrets import .env', prepare)
   expect(parseToml(String(files['eigenx.release.toml'])).prepare).toMatchObject({
     resolve_tags: true,
     guarded_start: true,
-    logs_to: [(await project.run('secrets public-key')).text],
+    declared_ports_only: true,
+    logs_to: ['team'],
   })
   // The network file names the provider.
   vi.stubEnv('EIGENX_RPC_URLS', undefined)
@@ -233,12 +255,13 @@ it('init --image, import, prepare and publish release an app, and a failing verd
   await follow(project, plan)
 
   files['.env'] = 'TOKEN=1\nLD_PRELOAD=/tmp/a.so\n'
+  files['pod.yaml'] = addVariables(String(files['pod.yaml']), ['LD_PRELOAD']).text
   await follow(project, 'secrets import .env', prepare, `${plan} --allow-unverifiable`)
   const missingFlags = async (isTerminal: boolean) =>
     JSON.parse((await runCli(plan.split(' '), files, { isTerminal })).out.join('')).missingFlags
   expect(await missingFlags(false)).toEqual(['--allow-unverifiable'])
   files['eigenx.release.toml'] = String(files['eigenx.release.toml']).replace(
-    'guarded_start = true',
+    /^(?:guarded_start|declared_ports_only|pin_hosts) = true/gm,
     '',
   )
   await follow(project, 'secrets import .env --no-app-only', prepare)

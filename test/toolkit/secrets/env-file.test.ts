@@ -48,8 +48,25 @@ it.each([
   ['A=pass#word', /starts a comment/],
   ['A=1\nA=2', /line 2: A overrides/],
   [`A=\${B}`, /not expanded/],
+  [`A=\${B:-x}`, /not expanded/],
+  ['A=db://app:$B@db', /not expanded/],
+  [String.raw`A="{\"a\":1}"`, /line 1: a backslash/],
+  [String.raw`A="one\\ntwo"`, /a backslash/],
+  [String.raw`A='a\\b'`, /a backslash/],
+  [String.raw`A=one\ntwo`, /a backslash/],
 ])('warns of %j', (text, warning) => {
   const warnings: string[] = []
   parseEnvFile(text, '.env', (message) => warnings.push(message))
   expect(warnings).toEqual([expect.stringMatching(warning)])
+})
+
+it.each([String.raw`A="a\nb"`, String.raw`A='{"a":"$B\n"}'`, 'A=$2b$10$abc'])(
+  'does not warn of %s',
+  (text) => {
+    expect(parseEnvFile(text, '.env', expect.unreachable)).toHaveProperty('A')
+  },
+)
+
+it('says which characters a name may have', () => {
+  expect(() => parseEnvFile('a.b=1', '.env')).toThrow('only letters, digits and _')
 })

@@ -2,11 +2,12 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { shellExports, shellWord } from '../../../sdk/node/shell.ts'
+import { openKeyFolder } from '../../../toolkit/sim/key-folder.ts'
 import { simulatePod } from '../../../toolkit/sim/pod-release.ts'
 import { runCli } from '../../kit/cli.ts'
-import { podOf } from '../release/kit.ts'
+import { podOf, readerOf } from '../release/kit.ts'
 
 it.each(['/a/b', "ann's app", `it's "$HOME" \\ \`x\``, 'a\nb*'])(
   'a shell reads back %j',
@@ -32,4 +33,17 @@ it('does not take a project folder for its state', async () => {
     ['.gitignore'],
   ])
   rmSync(folder, { recursive: true })
+})
+
+it('a state folder in the project that has its own keys keeps them, with a warning', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'state-'))
+  const cwd = vi.spyOn(process, 'cwd').mockReturnValue(tmpdir())
+  onTestFinished(() => {
+    cwd.mockRestore()
+    rmSync(folder, { recursive: true })
+  })
+  writeFileSync(join(folder, 'secrets-key.json'), '')
+  const err = vi.fn()
+  expect(await openKeyFolder({ ...readerOf({}), err }, folder)).toBe(folder)
+  expect(err).toHaveBeenCalledWith(expect.stringContaining('out of images'))
 })

@@ -18,6 +18,11 @@ export function openDisk(file: Disk): Disk {
       'it is an xz archive',
       'Unpack it, or end a tar archive’s name with .tar.xz.',
     )
+  if (header.toString('latin1', 0, 3) === '\x1f\x8b\x08')
+    throw unknownLayout(
+      'it is a gzip archive',
+      'Unpack it, or end a tar archive’s name with .tar.gz.',
+    )
   const disk = header.toString('latin1', 0, 4) === 'QFI\xfb' ? openQcow2(file, header) : file
   if (disk.size > MAX_DISK_BYTES) throw unknownLayout('the disk exceeds 16 GiB')
   return disk

@@ -20,13 +20,14 @@ const scalar = (text: string): string => stringify(text, { version: '1.1', lineW
 
 /**
  * @param variables - The names of the secrets that the container gets.
- * @param app - The app's name, which keeps two apps of one image apart in a cluster.
+ * @param options.ports - Such as `3000/tcp`.
+ * @param options.app - The app's name, which keeps two apps of one image apart in a cluster.
  * @throws UsageError if `image` is not an image reference
  */
 export function formatDeployment(
   image: string,
   variables: readonly string[],
-  app?: string,
+  { app, ports = [] }: { app?: string | undefined; ports?: readonly string[] } = {},
 ): string {
   if (parseImageReference(image) === undefined)
     throw new UsageError('--image: expected a name such as registry.example.com/my-app:1.0')
@@ -50,6 +51,8 @@ spec:
       containers:
         - name: app
           image: ${scalar(image)}
+          # Only declared ports can be reached from outside the pod.
+          ${ports.length > 0 ? `ports: [${ports.map(formatPort).join(', ')}]` : '# ports: [{ containerPort: 3000 }]'}
           # sealed.NAME is the secret NAME, and sealed.${MNEMONIC} is the app's wallet.
           ${SET_AND_RM}
           env:
@@ -57,6 +60,9 @@ spec:
 `
   return addVariables(manifest, variables).text
 }
+
+const formatPort = (port: string): string =>
+  `{ containerPort: ${Number.parseInt(port, 10)}${port.endsWith('/udp') ? ', protocol: UDP' : ''} }`
 
 /** Adds the variables that the marked list does not have yet. A manifest without the mark stays as it is. */
 export function addVariables(
@@ -127,7 +133,7 @@ const toLabel = (text: string, length: number): string =>
     ?.join('-') ?? 'app'
 
 /** Returns the last part of the image's repository as a DNS label: `my-app` for `org/my_app:1.0`. */
-function nameOf(image: string): string {
+export function nameOf(image: string): string {
   const last = image.split('@')[0]?.split('/').at(-1)?.split(':')[0] ?? ''
   return toLabel(last, MAX_NAME)
 }

@@ -57,7 +57,7 @@ const STRICT =
   '# An upgrade that gives the host a new permission needs --allow-host.\nstrict = true\n\n'
 const DISCLOSE_NOTE = '# Whether releases put the pod’s settings on chain, for users to verify.\n'
 const WITHOUT_IMAGE =
-  'note: without --image, init does not turn on guarded start, logs for your team, or allow_socket_get = false. For a new app, use "init --image NAME", which keeps an existing pod.yaml.'
+  'note: without --image, init does not turn on guarded start, the packet filter, a pinned /etc/hosts, logs for your team, or allow_socket_get = false. For a new app, use "init --image NAME", which keeps an existing pod.yaml.'
 const PINS_HEADER = '# Which pods get the app key: docs/reference/release-pins.md.\n'
 
 /** @returns The files that were written. Existing release settings are kept. */
@@ -105,12 +105,15 @@ export async function initApp(
   const logsTo = options.logsTo
     ?.flatMap(splitRecipients)
     .map((one) => (one === TEAM ? one : checkLogRecipient(one)))
-  const reserved = (await findNeighbours(io, folder)).map((other) => other.appId)
+  const others = await findNeighbours(io, folder)
+  const neighbours = others.map((other) => other.folder)
+  const reserved = others.map((other) => other.appId)
   const owner = appId ?? (await readSender(options))
   const account = typeof owner === 'string' ? undefined : owner.sender
   if (options.keyFile !== undefined) await warnOfKeyInProject(io, options.keyFile)
   const hasImage = image !== undefined
-  const manifest = hasImage && (await draftDeployment(io, folder, { image, name, owner: account }))
+  const manifest =
+    hasImage && (await draftDeployment(io, folder, { image, name, owner: account, neighbours }))
   const disclose =
     options.disclose ?? (hasImage ? await askDisclosure(io, options.json === true) : undefined)
   if (!hasImage && !hasSettings) io.err(WITHOUT_IMAGE)

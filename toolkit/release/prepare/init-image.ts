@@ -1,17 +1,25 @@
 /** What `init --image` adds: the Deployment, and the safe settings of a new app. @module */
-import { join } from 'node:path'
+import { basename, join, resolve } from 'node:path'
+import { parseImageReference } from '../../../policy/image.ts'
+import { isPort, MAX_OPEN_PORTS } from '../../../policy/open-ports.ts'
 import { type Io, readIfThere } from '../../io.ts'
 import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
 import { findCredentials, isRuntimeSetting } from '../../secrets/env-rules.ts'
 import { ensureDeveloperKey } from '../../secrets/keys.ts'
 import { TEAM } from '../../secrets/log-readers.ts'
 import { readOwners } from '../../secrets/owners.ts'
-import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, formatDeployment } from './deployment.ts'
+import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, formatDeployment, nameOf } from './deployment.ts'
 import { checkLogRecipient, MANIFEST } from './prepare.ts'
 import type { PrepareTable } from './prepare-options.ts'
 
 export type Draft = { path: string; text: string }
-type NewApp = { image: string; name: string | undefined; owner: string | undefined }
+type NewApp = {
+  image: string
+  name: string | undefined
+  owner: string | undefined
+  /** The folders of the repository's other apps. */
+  neighbours: readonly string[]
+}
 
 /**
  * Drafts the Deployment, with a variable for each secret in the folder's .env.
@@ -21,14 +29,14 @@ type NewApp = { image: string; name: string | undefined; owner: string | undefin
 export async function draftDeployment(
   io: Io,
   folder: string,
-  { image, name, owner }: NewApp,
+  { image, name, owner, neighbours }: NewApp,
 ): Promise<Draft | undefined> {
   const [path, envPath] = [join(folder, DEFAULT_MANIFEST), join(folder, DEFAULT_ENV_FILE)]
   const existing = await readIfThere(io, path, MANIFEST)
   if (existing !== undefined) {
     io.err(
       existing.includes(image)
-        ? `Kept ${path} as it is.`
+        ? `Kept ${path} as it is. Only the ports that it declares can be reached from outside the pod.`
         : `warning: kept ${path}, which does not name the image of --image. The manifest decides what runs.`,
     )
     return undefined
@@ -36,11 +44,42 @@ export async function draftDeployment(
   const env = parseEnvFile((await readIfThere(io, envPath, ENV_FILE)) ?? '', envPath, io.err)
   const credentials = findCredentials(env, await readOwners(io, undefined, owner))
   const isSecret = (one: string): boolean => !credentials.includes(one) && !isRuntimeSetting(one)
-  const text = formatDeployment(image, Object.keys(env).filter(isSecret), name)
+  const ports = await readExposedPorts(io, image)
+  const isTaken = await isNameTaken(io, nameOf(image), neighbours)
+  const app = name ?? (isTaken ? basename(resolve(folder)) : undefined)
+  const text = formatDeployment(image, Object.keys(env).filter(isSecret), {
+    app,
+    ports: ports ?? [],
+  })
   const others = Object.keys(env).filter((one) => !isSecret(one))
   if (others.length > 0)
     io.err(`Left out of ${path}: ${others.join(', ')}. Importing ${envPath} says why.`)
+  io.err(describeOpenPorts(path, ports))
+  if (env.PORT && ports?.length && !ports.includes(`${env.PORT}/tcp`))
+    io.err(`warning: PORT in ${envPath} is not one of those ports. Correct "ports" in ${path}.`)
   return { path, text }
+}
+
+/** @returns `undefined` if the image cannot be read, as before it is pushed. `prepare` says why. */
+async function readExposedPorts(io: Io, image: string): Promise<string[] | undefined> {
+  const reference = parseImageReference(image)
+  const found =
+    reference && (await io.readImage(reference, { layers: false }).catch(() => undefined))
+  return found && (found.config.exposedPorts ?? []).filter(isPort).slice(0, MAX_OPEN_PORTS)
+}
+
+function describeOpenPorts(path: string, ports: readonly string[] | undefined): string {
+  if (ports?.length)
+    return `Open ports, from the image’s EXPOSE: ${ports.join(', ')}. The host can reach them, so delete any private port from ${path}.`
+  return `No port is open, because the image ${ports ? 'exposes none' : 'could not be read'}. If the app accepts connections, add "ports" to the container in ${path}.`
+}
+
+async function isNameTaken(io: Io, name: string, folders: readonly string[]): Promise<boolean> {
+  for (const folder of folders) {
+    const text = await readIfThere(io, join(folder, DEFAULT_MANIFEST), MANIFEST).catch(() => '')
+    if (text?.includes(`\n  name: ${name}\n`)) return true
+  }
+  return false
 }
 
 /**
@@ -53,5 +92,12 @@ export async function safeSettings(
   hasTeam: boolean,
 ): Promise<PrepareTable> {
   const own = logsTo || hasTeam ? [] : [checkLogRecipient((await ensureDeveloperKey(io)).recipient)]
-  return { resolve_tags: true, guarded_start: true, logs_to: logsTo ?? [TEAM, ...own] }
+  return {
+    resolve_tags: true,
+    guarded_start: true,
+    declared_ports_only: true,
+    pin_hosts: true,
+    strip_comments: true,
+    logs_to: logsTo ?? [TEAM, ...own],
+  }
 }

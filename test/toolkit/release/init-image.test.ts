@@ -1,0 +1,72 @@
+import { expect, test } from 'vitest'
+import { parse } from 'yaml'
+import type { Io } from '../../../toolkit/io.ts'
+import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
+import { draftDeployment } from '../../../toolkit/release/prepare/init-image.ts'
+import { askDisclosure, warnOfKeyInProject } from '../../../toolkit/release/prepare/init-prompts.ts'
+import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
+import { checkout, type Files, readerOf } from './kit.ts'
+
+function world(files: Files = {}, answers: string[] = []) {
+  const said: string[] = []
+  const io: Io = {
+    ...readerOf(files),
+    err: (line) => void said.push(line),
+    ask: async () => answers.shift(),
+    readImage: async () => ({
+      digest: '',
+      config: { exposedPorts: ['80/tcp', '53/udp', '1-9/tcp'] },
+    }),
+  }
+  return { io, said }
+}
+
+test('apps of one image get distinct, valid names and labels', () => {
+  const names = [undefined, 'a-b', 'a.b', 'a_b', 'x'.repeat(62), 'x'.repeat(63)].map((app) => {
+    const { metadata, spec } = parse(formatDeployment('my-app', [], { app }))
+    expect([spec.selector.matchLabels.app, metadata.name]).toEqual([
+      metadata.name,
+      expect.stringMatching(/^[a-z][a-z0-9-]{0,50}[a-z0-9]$/),
+    ])
+    return metadata.name
+  })
+  expect([new Set(names).size, names[1]]).toEqual([6, 'my-app-a-b'])
+})
+
+test('the Deployment has the image’s ports, only real secrets, and no neighbour’s name', async () => {
+  const { io, said } = world({
+    'b/.env': `TOKEN=1\nPORT=12345\nPRIVATE_KEY=${devKey(1)}\nPYTHONUNBUFFERED=1\n`,
+    'a/pod.yaml': formatDeployment('app', []),
+  })
+  const app = { image: 'app', name: undefined, owner: devAddress(1), neighbours: ['a'] }
+  const { metadata, spec } = parse((await draftDeployment(io, 'b', app))?.text ?? '')
+  expect([metadata.name, spec.template.spec.containers[0]]).toMatchObject([
+    'app-b',
+    {
+      env: [{ name: 'TOKEN' }, { name: 'PORT' }],
+      ports: [{ containerPort: 80 }, { containerPort: 53, protocol: 'UDP' }],
+    },
+  ])
+  expect(said.join()).toMatch(/PRIVATE_KEY, PYTHONUNBUFFERED.*PORT in b\/.env/)
+})
+
+test('disclosure has no default answer', async () => {
+  expect(await askDisclosure(world({}, ['', 'maybe', ' Yes']).io, false)).toBe(true)
+  expect(await askDisclosure(world({}, ['', 'n']).io, false)).toBe(false)
+  await expect(askDisclosure(world({}, ['']).io, false)).rejects.toThrow('--no-disclose')
+  const { io, said } = world({}, ['yes'])
+  expect([await askDisclosure(io, true), said]).toEqual([
+    undefined,
+    [expect.stringContaining('--disclose')],
+  ])
+})
+
+test('a key in the project gets a warning, unless it is the simulator’s', async () => {
+  const { io, said } = world({ 'sim/developer-key.hex': '', 'sim/operator-1/store.db': '' })
+  for (const file of ['key.hex', 'sim/developer-key.hex']) await warnOfKeyInProject(io, file)
+  expect(said).toEqual([expect.stringContaining('warning: key.hex')])
+})
+
+test('init says where a network file comes from', async () => {
+  expect((await checkout().run('init app')).said).toContain('docs/how-to/production.md')
+})

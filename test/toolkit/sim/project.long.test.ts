@@ -1,0 +1,57 @@
+/** What `sim -- COMMAND` leaves in a project, and gives its command. */
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { locateCli } from '../../../scripts/checkout/programs.ts'
+import { startChild } from '../../kit/child.ts'
+
+const readAll = (folder: string): string =>
+  readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
+    .join('\n')
+
+test('the project gets no key that opens .env, and keeps its wallet when it moves', async () => {
+  const home = mkdtempSync(join(tmpdir(), 'sim-'))
+  onTestFinished(() => rmSync(home, { recursive: true }))
+  const cli = await locateCli()
+  const sim = async (project: string, keys = 'keys') => {
+    const app = 'echo "got $TOKEN/$PYTHONUNBUFFERED/$EIGENX_PRIVATE_KEY/"'
+    const script = `cd '${join(home, project)}'; exec "$@" sim --operators 2 -- sh -c '${app}'`
+    const env = { HOME: home, XDG_STATE_HOME: join(home, keys) }
+    const child = startChild('sh', ['-ec', script, 'sh', process.execPath, cli], { env })
+    onTestFinished(child.remove)
+    return { code: await child.ended, output: child.output() }
+  }
+  mkdirSync(join(home, 'a'))
+  writeFileSync(
+    join(home, 'a/.env'),
+    'TOKEN=production-value\nPYTHONUNBUFFERED=1\nEIGENX_PRIVATE_KEY=x',
+  )
+  writeFileSync(join(home, 'a/.dockerignore'), '.env\n')
+  const { output } = await sim('a')
+  expect(output).toContain('got production-value/1//')
+  expect(readFileSync(join(home, 'a/.dockerignore'), 'utf8')).toBe('.env\n.eigenx-sim\n')
+  // Two keys of each operator, and the secrets key.
+  const keys = readAll(join(home, 'keys')).match(/[0-9a-f]{64}/g) ?? []
+  expect(keys).toHaveLength(5)
+  const state = readAll(join(home, 'a/.eigenx-sim'))
+  expect([...keys, 'production-value'].filter((text) => state.includes(text))).toEqual([])
+
+  renameSync(join(home, 'a'), join(home, 'b'))
+  expect(await sim('b', 'lost')).toEqual({
+    code: 2,
+    output: expect.stringContaining('are missing'),
+  })
+  const wallet = /0x\w{40} has 100 ether/.exec(output)?.[0] ?? expect.unreachable()
+  expect((await sim('b')).output).toContain(wallet)
+}, 300_000)
