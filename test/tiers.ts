@@ -29,6 +29,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
   // Programs that `.ci/install-*` installs.
   system: [
     'boot/',
+    'certs/debian-samples.',
     'cluster/',
     'e2e/inspect.',
     'examples/',

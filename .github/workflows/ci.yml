@@ -27,7 +27,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm ci
-      - run: npm run lint && npm run typecheck
+      - run: npm run lint && npm run typecheck && npm run unused
       - run: npm test
 
   long:

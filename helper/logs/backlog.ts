@@ -1,8 +1,6 @@
 /** The newest output of a container that the host has not read yet. Pure. @module */
 import { MAX_PIECE_BYTES, type Piece } from './line.ts'
 
-export type Backlog = ReturnType<typeof createBacklog>
-
 /** When it is full, the oldest bytes are dropped: the last lines before a crash matter most. */
 export function createBacklog(capacity: number) {
   // A page of it takes memory only once it is written.

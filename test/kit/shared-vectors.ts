@@ -9,7 +9,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 
-const PARTS = ['evidence', 'policy', 'measure', 'nitrotpm', 'gcp-vtpm'] as const
+export const PARTS = ['evidence', 'policy', 'measure', 'nitrotpm', 'gcp-vtpm'] as const
 const BESIDE = new URL('../../../shared/vectors', import.meta.url).pathname
 // biome-ignore lint/style/noProcessEnv: the tests' own configuration
 const CONFIGURED = process.env.EIGENX_TEE_VECTORS
