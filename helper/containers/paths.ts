@@ -21,3 +21,4 @@ export const ROOTS_FOLDER = 'roots'
 export const CDH_SOCKET = '/run/confidential-containers/cdh.sock'
 /** On the helper's Unix socket. The container's name follows. */
 export const SECRETS_ROUTE = '/guard/secrets/'
+export const WALLET_ROUTE = '/guard/wallet'

@@ -9,6 +9,7 @@
  */
 import { spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import { Socket } from 'node:net'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -42,7 +43,7 @@ import { readOutputMode } from './output-mode.ts'
 import { FILES_FOLDER, ROOTS_FOLDER } from './paths.ts'
 import { Refusal, reportFailure } from './refusal.ts'
 import { pullRoot, removeRoots } from './root.ts'
-import { requestSecrets } from './secrets-client.ts'
+import { requestSecrets, requestWalletLine } from './secrets-client.ts'
 import { loadSecrets, saveSecrets } from './started-secrets.ts'
 
 /** Longer than the waits for the helper and the CDH together. */
@@ -75,7 +76,9 @@ export async function runRelay(
   try {
     const data = await readInitdata(options.initdata)
     const target = { folder: options.folder, pid: process.pid }
-    init = startInit(command, await chooseOutput(readOutputMode(data), isContainer, target))
+    const mode = readOutputMode(data)
+    const output = await chooseOutput(mode, isContainer, target)
+    init = startInit(command, output)
     // If the child ends early, the agent waits until the relay closes `reasonFd` too.
     init.pipe.on('close', () => reasonFd !== undefined && agent.destroy())
 
@@ -91,6 +94,11 @@ export async function runRelay(
 
     const unmarked = unmarkProcess(parseBody(OciProcess, await messages.next()), container, secrets)
     if (isContainer) saveSecrets(options.folder, container, secrets)
+    // A plain log would tell the host the address. Without secrets, the helper may have no key yet.
+    if (isContainer && mode.kind === 'encrypt' && secrets.size > 0)
+      await writeFile(output, await requestWalletLine(options.socket), { flag: 'r+' }).catch(
+        () => undefined,
+      )
     // The agent reads a failure of its child to the end of this pipe.
     closeSync(reasonFd)
     reasonFd = undefined

@@ -1,23 +1,27 @@
 /**
- * The route on which `helper serve` gives the container guard a marked container's secrets. Only the
- * Unix socket has the route, and `secrets-client.ts` is its only client.
+ * The routes on which `helper serve` gives the container guard a marked container's secrets and the
+ * wallet's log line. Only the Unix socket has them, and `secrets-client.ts` is their only client.
  * @module
  */
 import { listSecretsOf, readGuardTable } from '../../policy/guard-table.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { memoize } from '../../sdk/memoize.ts'
 import { CDH_WAIT_MS, type IdentityHolder } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import { MNEMONIC_SECRET } from '../identity/mnemonic-secret.ts'
 import { selectMnemonic } from '../keys/keyring.ts'
 import { findSecret, secretNotFound } from '../keys/secrets.ts'
+import { formatWalletLine } from '../logs/wallet-line.ts'
 import { type App, json } from '../socket/http.ts'
-import { SECRETS_ROUTE } from './paths.ts'
+import { SECRETS_ROUTE, WALLET_ROUTE } from './paths.ts'
 
 const INITDATA_PIN = 'EIGENX_TEE_INITDATA_SHA384'
 
-/** Adds the route to the socket's app, if the pod has guarded start. */
+const walletLineOf = memoize(formatWalletLine)
+
+/** Adds the routes to the socket's app, if the pod has guarded start. */
 export function withSecretsRoute(
   app: App,
   initdata: Initdata,
@@ -29,15 +33,16 @@ export function withSecretsRoute(
     ...app,
     handle: async (request) => {
       const { method, path } = request
-      const isRoute =
-        method === 'POST' &&
-        path.startsWith(SECRETS_ROUTE) &&
-        request.header('eigenx-request') === 'true'
-      const container = isRoute ? table.get(path.slice(SECRETS_ROUTE.length)) : undefined
-      if (container === undefined) return await app.handle(request)
+      const isGuard = method === 'POST' && request.header('eigenx-request') === 'true'
+      const container = path.startsWith(SECRETS_ROUTE)
+        ? table.get(path.slice(SECRETS_ROUTE.length))
+        : undefined
+      if (!isGuard || (container === undefined && path !== WALLET_ROUTE))
+        return await app.handle(request)
       try {
         const identity = await holder.get(CDH_WAIT_MS)
         requirePinned(identity, initdata)
+        if (container === undefined) return json(walletLineOf(identity))
         return json(listSecretsOf(container).map((name) => [name, readSecret(identity, name)]))
       } catch (error) {
         return json(isEigenxError(error) ? `${error.code}: ${error.shortMessage}` : 'INTERNAL', 503)

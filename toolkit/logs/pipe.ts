@@ -9,6 +9,7 @@ export type LogOutput = {
   /** Resolves once the reader can take more; with `false` if it has closed the pipe, as `| head` does. */
   write: (lines: readonly string[]) => Promise<boolean>
   notice: (text: string) => void
+  proof?: (hex: string) => Promise<void>
 }
 
 export async function pipeLogs(
@@ -17,6 +18,7 @@ export async function pipeLogs(
   output: LogOutput,
 ): Promise<LogCounts> {
   const batch: string[] = []
+  const proofs: string[] = []
   let characters = 0
   let written = Promise.resolve(true)
   const flush = (): Promise<boolean> => {
@@ -25,6 +27,7 @@ export async function pipeLogs(
     return written
   }
   const reader = createLogReader(identities, {
+    proof: (hex) => void proofs.push(hex),
     line(text) {
       batch.push(text)
       characters += text.length + 1
@@ -38,6 +41,8 @@ export async function pipeLogs(
   const print = async (entries: readonly Entry[]): Promise<boolean> => {
     for (const entry of entries) {
       reader.add(entry)
+      const proof = proofs.pop()
+      if (proof !== undefined) await output.proof?.(proof)
       if (!(await (characters >= BATCH_CHARACTERS ? flush() : written))) return false
     }
     return flush()

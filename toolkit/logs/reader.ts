@@ -3,7 +3,7 @@
  * repeat and reorder lines, and add its own.
  * @module
  */
-import { type Piece, parsePiece } from '../../helper/logs/line.ts'
+import { type Piece, parsePiece, WALLET_MARKER } from '../../helper/logs/line.ts'
 import { createDecrypter } from './decrypt.ts'
 import { type Entry, readText } from './entries.ts'
 import { MAX_LINE_BYTES } from './input.ts'
@@ -14,12 +14,15 @@ const MAX_STREAMS = 2048
 const MAX_RANGES = 128
 /** Of the unfinished lines of all runs together. Above it, a line is split. */
 const MAX_UNFINISHED_BYTES = 16 * 1024 * 1024
+const WALLET_LINE = new RegExp(`^${WALLET_MARKER}([0-9a-f]{296})\\n`)
 const NOTHING = Buffer.alloc(0)
 
 export type LogSink = {
   /** One line of output, without its line feed. */
   line: (text: string) => void
   notice: (text: string) => void
+  /** The unverified proof of the wallet, which is no output of the container. */
+  proof?: (hex: string) => void
 }
 
 export type LogCounts = { decrypted: number; unreadable: number; plain: number }
@@ -77,7 +80,11 @@ export function createLogReader(identities: readonly string[], sink: LogSink): L
       sink.notice(prefix + describeGap(stream.next, offset))
     }
     stream.next = next
-    const text = stream.rest.length > 0 ? Buffer.concat([stream.rest, bytes]) : bytes
+    const [walletLine = '', proof] =
+      (offset === 0 && WALLET_LINE.exec(bytes.toString('latin1'))) || []
+    if (proof !== undefined) sink.proof?.(proof)
+    const own = proof === undefined ? bytes : bytes.subarray(walletLine.length)
+    const text = stream.rest.length > 0 ? Buffer.concat([stream.rest, own]) : own
     const end = text.lastIndexOf('\n')
     if (end >= 0)
       for (const line of text.toString('utf8', 0, end).split('\n')) sink.line(prefix + line)

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { validateMnemonic } from 'bip39'
 import { build } from 'esbuild'
+import { mnemonicToAccount } from 'viem/accounts'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { encodeInitdata } from '../../../policy/initdata/parse.ts'
 import { analysePolicy } from '../../../policy/read/analyse.ts'
@@ -98,10 +99,15 @@ done`)
         'cd /run/eigenx-podvm; LD_LIBRARY_PATH=lib ./node /run/test/pod.mjs "$AGENT"',
       )
       await writeFile(join(team.project, 'pod.log'), log)
-      const [password, response = ''] = (await team.type('eigenx-tee logs pod.log')).split('\n')
+      const [password, response = ''] = (
+        await team.type('eigenx-tee logs pod.log 2>/dev/null')
+      ).split('\n')
       expect(password).toBe(PASSWORD)
       const { mnemonic } = JSON.parse(response)
       expect(validateMnemonic(mnemonic)).toBe(true)
+      expect(await team.type('eigenx-tee logs pod.log --wallet')).toContain(
+        mnemonicToAccount(mnemonic).address,
+      )
       for (const secret of [PASSWORD, mnemonic])
         expect(log + (await guest.console())).not.toContain(secret)
     })

@@ -9,6 +9,7 @@ import { listenOnSocket } from '../../../helper/socket/serve.ts'
 import { markerOf } from '../../../policy/container-guard.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
+import { G2_GENERATOR, hashToG1, serializeG1, serializeG2 } from '../../../sdk/crypto/bls.ts'
 import { type MarkedRequest, startMarkedProcess } from '../../boot/marked-agent.ts'
 import { startTtrpcAgent } from '../../kit/ttrpc-agent.ts'
 import { container, podYaml, prepare } from '../../policy/prepare/kit.ts'
@@ -17,6 +18,8 @@ import { createGuest } from './kit.ts'
 export const TOKEN = 'the token’s value'
 export const IMAGE = String(container().image)
 export const PROXY_IMAGE = `ghcr.io/acme/proxy@sha256:${'cd'.repeat(32)}`
+/** Its master key is 1. */
+export const SIGNER = { appId: `0x${'ab'.repeat(20)}`, masterPublicKey: serializeG2(G2_GENERATOR) }
 const ENV = [{ name: 'API_TOKEN', value: 'sealed.TOKEN' }]
 const POD = podYaml({}, [container({ env: ENV }), container({ name: 'proxy', image: PROXY_IMAGE })])
 /** A ttrpc response without a status or a payload. */
@@ -63,7 +66,12 @@ export async function startMarkedGuest(
     initdataToml,
     `--socket ${socket} --cdh-socket ${cdh.socketPath}`,
   )
-  const get = () => state.beforeKey().then(() => ({ environment }) as unknown as AppIdentity)
+  const identity = {
+    ...SIGNER,
+    appKey: serializeG1(hashToG1(SIGNER.appId)),
+    environment,
+  } as unknown as AppIdentity
+  const get = () => state.beforeKey().then(() => identity)
   const others = { maxBodyBytes: 0, handle: async () => json({}, 404) }
   const initdata = parseInitdata(Buffer.from(initdataToml))
   const helper = createAppServer(withSecretsRoute(others, initdata, { get }))

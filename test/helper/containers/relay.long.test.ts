@@ -15,11 +15,13 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
 import { bundleGuest } from '../../../scripts/bundle.ts'
+import { verifyKeyProof } from '../../../sdk/crypto/key-proof.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
+import { createLogReader } from '../../../toolkit/logs/reader.ts'
 import { encode, type MarkedRequest } from '../../boot/marked-agent.ts'
 import { podYaml } from '../../policy/prepare/kit.ts'
 import { decrypt } from './kit.ts'
-import { IMAGE, specOf, startMarkedGuest, TOKEN } from './marked-kit.ts'
+import { IMAGE, SIGNER, specOf, startMarkedGuest, TOKEN } from './marked-kit.ts'
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), 'relay-')))
 const program = join(folder, 'helper.mjs')
@@ -77,13 +79,24 @@ describe('a marked container', () => {
     await app.guardExited
   })
 
-  it('has encrypted logs, and its probe has none', async () => {
+  it('has encrypted logs that begin with the wallet’s proof, and its probe has none', async () => {
     const identity = await generateIdentity()
     const guest = await guestFor({ logsTo: [await identityToRecipient(identity)] })
     onTestFinished((await guest.startLogUnit()).kill)
     const output = await guest.run()
     expect(output).toMatch(/^(?:eigenx-log-v1:\S+\n)+$/)
     expect((await decrypt(output, identity)).lines).toEqual([FILLED.trimEnd()])
+    let proof = Buffer.alloc(0)
+    const sink = {
+      line() {},
+      notice() {},
+      proof(hex: string) {
+        proof = Buffer.from(hex, 'hex')
+      },
+    }
+    output.split('\n').forEach(createLogReader([identity], sink).read)
+    const [key, signature] = [proof.subarray(0, 52), proof.subarray(52)]
+    expect(verifyKeyProof({ ...SIGNER, kind: 'first-addresses', key, signature })).toBe(true)
     expect(await guest.run(ENV, { exec: ENV.process })).toBe('')
   })
 

@@ -14,15 +14,25 @@ export function addLogsCommand(program: Command, { io, exit }: Context): void {
       '-',
     )
     .option(...SECRETS_KEY_OPTION)
+    .option(
+      '--wallet',
+      'print only the wallet’s verified addresses; exit code 1 without a valid proof',
+    )
+    .option(
+      '--release <folder>',
+      'the release against which the wallet’s proof is verified',
+      'release',
+    )
     .addHelpText(
       'after',
       help(
-        'Each record keeps its time and pod, repeated records are printed once, and lines that are not encrypted pass unchanged. Gaps are reported on standard error. Exit code 1 if a line cannot be decrypted, or if the input has only other lines.',
+        'Each record keeps its time and pod, repeated records are printed once, and lines that are not encrypted pass unchanged. Gaps and the wallet’s verified addresses are reported on standard error. Exit code 1 if a line cannot be decrypted, or if the input has only other lines.',
         '$ kubectl logs wallet --follow | eigenx-tee logs',
+        '$ kubectl logs deployment/wallet | eigenx-tee logs --wallet',
         '$ kubectl logs wallet --previous --timestamps | eigenx-tee logs --key identity.txt',
       ),
     )
-    .action(async (file, { key }) =>
-      exit(await (await import('../logs.ts')).decryptLogs(io, file, key)),
+    .action(async (file, options) =>
+      exit(await (await import('../logs.ts')).decryptLogs(io, file, options)),
     )
 }
