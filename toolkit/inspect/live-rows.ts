@@ -28,6 +28,14 @@ const WellKnown = z.object({
   proofs: z
     .array(z.object({ kind: z.string(), key: z.string(), signature: z.string() }))
     .max(MAX_PROOFS),
+  /** Unsigned, so only a verified connection vouches for them. A URL must fit into a CAA record. */
+  acmeAccounts: z
+    .array(
+      z.object({ generation: z.int(), url: z.string().regex(/^https:\/\/[\w.:/%~=-]{1,240}$/) }),
+    )
+    .max(MAX_PROOFS)
+    .optional()
+    .catch(undefined),
 })
 type WellKnown = z.infer<typeof WellKnown>
 
@@ -210,6 +218,9 @@ function connectionRow({ visit, isAppClaimed }: LiveInput, kindOf: KindOf): Row 
   const { host, spki, certificateProblem, document } = visit
   const toRow = (result: Row['result'], reason: string): Row =>
     required('Connection', result, reason, {
+      details: (result === 'passed' ? (document.acmeAccounts ?? []) : []).map(
+        ({ generation, url }): Detail => ['ACME account', `${url} (key generation ${generation})`],
+      ),
       warnings: certificateProblem
         ? [`Browsers refuse this certificate (${certificateProblem}).`]
         : [],

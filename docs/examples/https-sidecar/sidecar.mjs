@@ -2,6 +2,7 @@
 import { createServer } from 'node:https'
 import { createClient, wellKnown } from 'eigenx-tee-sdk'
 import { getTlsCertificate } from 'eigenx-tee-sdk/tls'
+import { findAccounts } from './accounts.mjs'
 import { createProxy } from './proxy.mjs'
 import { openStore } from './store.mjs'
 
@@ -11,14 +12,18 @@ const domain = eigenx.env('DOMAIN')
 if (!domain) throw new Error('DOMAIN is missing')
 const isLocal = domain === 'localhost'
 const kid = eigenx.env('ACME_EAB_KID')
+const ca = {
+  directoryUrl: eigenx.env('ACME_DIRECTORY'),
+  externalAccountBinding: kid && { kid, hmacKey: await eigenx.getSecret('ACME_EAB_KEY') },
+}
 
 const tls = await getTlsCertificate(eigenx, {
   domain,
   store: isLocal ? undefined : await openStore(eigenx),
   port: Number(eigenx.env('HTTP_PORT') ?? 8880),
-  directoryUrl: eigenx.env('ACME_DIRECTORY'),
-  externalAccountBinding: kid && { kid, hmacKey: await eigenx.getSecret('ACME_EAB_KEY') },
+  ...ca,
 })
+const acmeAccounts = isLocal ? [] : await findAccounts(eigenx, ca)
 const verification = wellKnown(eigenx, { domain })
 
 async function respond(request, response) {
@@ -26,7 +31,8 @@ async function respond(request, response) {
   if (proof === undefined) return proxy.forward(request, response)
   // Otherwise `inspect` would pass an app that has stopped.
   if (!(await proxy.isAppListening())) return response.writeHead(503).end()
-  response.writeHead(proof.status, Object.fromEntries(proof.headers)).end(await proof.text())
+  const body = JSON.stringify({ ...(await proof.json()), acmeAccounts })
+  response.writeHead(proof.status, Object.fromEntries(proof.headers)).end(body)
 }
 
 const server = createServer(tls, (request, response) =>

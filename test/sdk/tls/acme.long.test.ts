@@ -166,6 +166,12 @@ describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
         try {
           const port = await sidecar.waitFor((line) => /Listening on port (\d+)/.exec(line)?.[1])
           const target = { host: '127.0.0.1', port, servername: env.DOMAIN }
+          const url = await getAcmeAccountUrl(helper.client, { directoryUrl })
+          await vi.waitFor(async () => {
+            const path = `/.well-known/eigenx-tee?nonce=${'0'.repeat(64)}`
+            const [proof] = await once(get({ ...target, path, ca: root, agent: false }), 'response')
+            expect(JSON.parse(await text(proof)).acmeAccounts).toEqual([{ generation: 0, url }])
+          }, PATIENCE)
           const [response] = await once(get({ ...target, ca: root, agent: false }), 'response')
           return [response.socket.getPeerCertificate().serialNumber, await text(response)]
         } finally {

@@ -13,7 +13,12 @@ import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { selfSign } from '../../../sdk/node/self-signed.ts'
 import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import { createEvidenceVerifier } from '../../../toolkit/inspect/evidence.ts'
-import { type LiveInput, liveRows, type Visit } from '../../../toolkit/inspect/live-rows.ts'
+import {
+  type LiveInput,
+  liveRows,
+  parseWellKnown,
+  type Visit,
+} from '../../../toolkit/inspect/live-rows.ts'
 import { visitApp } from '../../../toolkit/inspect/visit.ts'
 import { createAmd } from '../../../toolkit/sim/amd.ts'
 import type { Processor } from '../../../toolkit/sim/certificates.ts'
@@ -169,6 +174,17 @@ test('Live does not pass unless the guest enforces the pinned configuration and 
   expect(await liveOf({ releases: [Object(old), renewed], served: [renewed] })).toMatchObject(
     unmet('failed', 'secrets of release 0'),
   )
+})
+
+test('an ACME account is shown only if the connection ends inside the app', async () => {
+  const acmeAccounts = [{ generation: 0, url: 'https://ca.test/acct/1' }]
+  const document =
+    parseWellKnown(Buffer.from(JSON.stringify({ ...visit.document, acmeAccounts }))) ??
+    expect.unreachable()
+  const shown = async (spki: Uint8Array) =>
+    JSON.stringify(await rowsOf({ visit: { ...visit, document, spki } }))
+  expect(await shown(visit.spki)).toContain('https://ca.test/acct/1 (key generation 0)')
+  expect(await shown(new Uint8Array(91))).not.toContain('ca.test')
 })
 
 test('an app that proves no key passes neither Connection nor Wallet', async () => {
