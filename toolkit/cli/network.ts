@@ -27,6 +27,7 @@ import { lastingUrls } from '../network/bootstrap-urls.ts'
 import { type CreateOptions, createNetwork } from '../network/create.ts'
 import { changeMembers, type MemberChanges } from '../network/members.ts'
 import type { NetworkOptions } from '../network/open.ts'
+import { listProblems, summariseReports } from '../network/operator-reports.ts'
 import { type ReplaceOptions, replaceOperator } from '../network/replace.ts'
 import type { SettingOptions } from '../network/settings.ts'
 import { type NetworkStatus, readNetworkStatus } from '../network/status.ts'
@@ -181,12 +182,20 @@ export async function status(
   else {
     for (const summary of describeTolerances(set)) io.out(`tolerance ${summary}`)
     for (const guest of set.guests ?? []) io.out(`guest     ${describeGuest(guest)}`)
-    if (set.memberList) io.out(`members   ${set.memberList.summary}`)
+    for (const [topic, line] of summariseReports(set.reports, set.memberList))
+      io.out(`${topic.padEnd(9)} ${line}`)
     const epochs = set.keys.map(({ key, epoch }) => `${epoch ?? 'none'} (${key})`)
     io.out(`epoch     ${epochs.join(', ')}`)
     io.out(`chain     ${set.chainId}, final block ${set.block}`)
     const notes = Object.entries(set.differences).map(
-      ([operator, lines]) => [operator, lines ?? ['publishes no policy']] as const,
+      ([operator, lines]) =>
+        [
+          operator,
+          [
+            ...(lines ?? ['publishes no policy']),
+            ...listProblems(set.reports[operator], set.memberList !== undefined),
+          ],
+        ] as const,
     )
     io.out(['', ...describeOperators(set, new Map(notes))].join('\n'))
   }

@@ -1,9 +1,13 @@
 /** `network status`: the failure tolerance of a set, for anybody with its network file. @module */
 import { guestName } from '../../kms/config/guests.ts'
+import { hashMemberList } from '../../kms/config/member-list.ts'
 import { describeDifferences } from '../../kms/config/policy-diff.ts'
 import { hashPolicy, publishPolicy } from '../../kms/config/published-policy.ts'
 import { domainOf } from '../../kms/config/to-policy.ts'
 import { compareWithList } from '../../kms/epoch/rules/member-list.ts'
+import { fetchHealth, type Health } from '../../kms/peer/health.ts'
+import { fetchPolicy } from '../../kms/peer/policy.ts'
+import { probePeer } from '../../kms/peer/probe.ts'
 import { activeEpochOf, surveyOnce } from '../../kms/peer/survey.ts'
 import { assessMemberList, assessProviders } from '../../kms/telemetry/dependencies.ts'
 import { type Dependency, tenantName } from '../../kms/telemetry/fields.ts'
@@ -19,6 +23,7 @@ import type { CertifiedOutput, Domain } from '../../sdk/protocol/types.ts'
 import type { Io } from '../io.ts'
 import { selectGuests } from './guests.ts'
 import { type NetworkChain, type NetworkOptions, readNetwork, withNetworkChain } from './open.ts'
+import { type OperatorReports, toReport, whyNoPodIsServed } from './operator-reports.ts'
 
 /** Below the threshold no checkpoint is offered, and replaying years of the log takes too long. */
 const LOG_TIMEOUT_MS = 30_000
@@ -36,6 +41,7 @@ export type NetworkStatus = SetView & {
   memberList?: Dependency | undefined
   /** By reachable operator, how its policy differs from the file's; `null` if it publishes none. */
   differences: Readonly<Record<string, readonly string[] | null>>
+  reports: OperatorReports
   /** The names of the guests that `guest` selects. */
   selected: readonly string[]
 }
@@ -67,8 +73,14 @@ export async function readNetworkStatus(
         )
     requirePinnedKey(pinOf(network), logs[0]?.output)
     const keys = logs.map(({ key, output }) => ({ key, active: output && activeEpochOf(output) }))
+    const healths = new Map<string, Health>()
+    const expected = {
+      appController: config.contracts.appController,
+      nowSeconds: io.now().getTime() / 1000,
+    }
     const { policies, ...set } = await surveyOnce(today.operators, keys, {
       reference: () => reference,
+      probe: createFullProbe(healths, expected),
     })
     const differences = set.operators
       .filter(({ reachable }) => reachable)
@@ -82,6 +94,12 @@ export async function readNetworkStatus(
       ...set,
       memberList: assessMemberList(list && compareWithList(list, registered, today.operators))[0],
       differences: Object.fromEntries(differences),
+      reports: Object.fromEntries(
+        set.operators.map(({ operator }) => [
+          operator,
+          toReport(healths.get(operator), hashMemberList(list)),
+        ]),
+      ),
       selected,
       chainId: config.chain.chainId,
       block: Number(today.block.number),
@@ -89,6 +107,23 @@ export async function readNetworkStatus(
       providers: assessProviders(reader.providers?.() ?? [], config.chain.quorum),
     }
   })
+}
+
+/** A probe that also reads each operator's full report, and puts it into `healths`. */
+function createFullProbe(
+  healths: Map<string, Health>,
+  expected: { appController: string; nowSeconds: number },
+): typeof probePeer {
+  return async (peer, options) => {
+    const result = await probePeer(peer, options)
+    if (result.kind !== 'report') return result
+    const [health, policy] = await Promise.all([fetchHealth(peer), fetchPolicy(peer)])
+    const key = result.report.keys.get(MASTER_KEY)
+    if (health === undefined || key === undefined) return result
+    healths.set(peer.address, health)
+    key.whyNot ??= whyNoPodIsServed(health, policy, expected)
+    return result
+  }
 }
 
 /** The active epoch of a key, as the EpochLog certifies it. */

@@ -99,11 +99,12 @@ export function* listObstacles(
 }
 
 function* listChainObstacles(
-  { appController: own, finality, dependencies = [] }: Health,
+  health: Health,
   { appController, finalBlock = 0n }: Omit<AppFacts, 'publicEnv'>,
 ): Generator<Obstacle> {
-  if (own !== undefined && own !== appController.toLowerCase())
-    yield { code: 'other-registry', message: `reads releases from another contract, ${own}` }
+  const { finality, dependencies = [] } = health
+  const other = findOtherRegistry(health, appController)
+  if (other !== undefined) yield other
   // An operator stays ready for the first 30 seconds of an outage of its providers.
   for (const { kind, platform, state, name, summary } of dependencies)
     if (['chain', 'rpc'].includes(kind) && platform === undefined && state === 'critical')
@@ -113,4 +114,12 @@ function* listChainObstacles(
       code: 'catching-up',
       message: `has the final block ${finality.block}, and your RPC providers have ${finalBlock}`,
     }
+}
+
+export function findOtherRegistry(
+  { appController: own }: Health,
+  expected: string,
+): Obstacle | undefined {
+  if (own === undefined || own === expected.toLowerCase()) return undefined
+  return { code: 'other-registry', message: `reads releases from another contract, ${own}` }
 }
