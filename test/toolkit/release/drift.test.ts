@@ -101,6 +101,7 @@ test.each<[string, unknown, string]>([
     'app.env.KEY.valueFrom',
   ],
   ['app/env/0/value', 'sample-password', 'app.env.MODE'],
+  ['app/env/2', { name: 'KUBERNETES_PORT', value: 'x_SERVICE_PORT=1' }, 'app.env.KUBERNETES_PORT'],
   ['app/env/0', undefined, 'app.env.MODE'],
   ['app/env/1/valueFrom/fieldRef/fieldPath', 'spec.nodeName', 'app.env.IP'],
   ['app/envFrom', undefined, 'app.env.LEVEL'],
@@ -281,3 +282,41 @@ test('a list’s Secret with only a misspelled field is found', () => {
 test('a prepared manifest does not begin with a brace, which kubectl 1.32 reads as JSON', () => {
   expect(files['release/pod.yaml']).toMatch(/^---\n\{ apiVersion/)
 })
+
+test.each([
+  ['Failed', 0],
+  ['Succeeded', 0],
+  ['Running', 1],
+])('a pod of an earlier release in the phase %s gives %i findings', async (phase, count) => {
+  const current = podOf(prepared()[1].spec.template)
+  const old = { ...podOf(patch('metadata/annotations', {}).template, 'web-0'), status: { phase } }
+  expect(await checkLive(yamlOf(old, current))).toHaveLength(count)
+  expect(await checkLive(yamlOf(old))).toEqual([expect.stringMatching(/^refuse/)])
+  expect(await checkLive(yamlOf({ ...current, status: { phase } }))).toEqual([])
+})
+
+test.each([0, 4])('every object of a JSON stream is compared (indent %i)', async (indent) => {
+  const pods = [patch('metadata/labels/x', '"}{\\'), patch('app/workingDir', '/')]
+  const stream = pods
+    .map(({ template }, at) => JSON.stringify(podOf(template, `web-${at}`), null, indent))
+    .join(indent ? '\r\n' : '')
+  expect(await checkLive(stream)).toEqual(['refuse Pod/web-1#app.workingDir'])
+  await expect(checkLive(stream.slice(0, -9))).rejects.toThrow('cannot read live')
+})
+
+test.each(['default', 'max'])(
+  'the %s of a LimitRange in the same file counts for the vCPUs',
+  async (field) => {
+    const limits = [{ type: 'Container', [field]: { cpu: '3' } }]
+    const range = {
+      apiVersion: 'v1',
+      kind: 'LimitRange',
+      metadata: { name: 'cpu' },
+      spec: { limits },
+    }
+    const app = checkout({ ...files, 'pod.yaml': yamlOf(range) + SOURCE })
+    const { text, said } = await app.prepare(`--image-config ${IMAGE}=image.json`)
+    expect(text + said).toMatch(/has 4 vCPUs.*would get no key/)
+    expect(await check(app.files)).toEqual(['refuse Deployment/web#resources.limits.cpu'])
+  },
+)

@@ -337,17 +337,23 @@ it('a rollback of a secret asks for a restart, and the next upgrade names the re
   expect(await said('upgrade --dry-run')).not.toMatch(/brings back|rollout restart/)
 })
 
-it('ending disclosure gets a warning, and needs a flag at a terminal', async () => {
+it('ending disclosure gets a warning, and needs a flag at a terminal or with strict = true', async () => {
   const project = newRepository()
   await follow(project, 'init app --name disclosed')
   await publish(project, 'app', 1, '--disclose --allow-unverifiable')
-  await publish(project, 'app', 2, '--dry-run')
-  for (const isTerminal of [false, true]) {
+  await publish(project, 'app', 2, '--dry-run --allow-unverifiable')
+  const path = 'app/release/release.json'
+  for (const [isTerminal = false, strict] of [
+    [false, true],
+    [false, false],
+    [true, false],
+  ]) {
+    project.files[path] = JSON.stringify({ ...JSON.parse(String(project.files[path])), strict })
     const argv = ['release', 'upgrade', 'app/release', '--dry-run', '--json']
     const { out, err } = await runCli(argv, project.files, { isTerminal })
     expect(err.join()).toContain('ends disclosure')
     expect(JSON.parse(out.join('\n')).missingFlags).toEqual(
-      isTerminal ? ['--allow-unverifiable'] : [],
+      isTerminal || strict ? ['--allow-unverifiable'] : [],
     )
   }
 })

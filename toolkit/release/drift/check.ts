@@ -19,6 +19,7 @@ import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
 import { toBaseline } from '../folder/baseline.ts'
 import { readFolderConfig, readReleaseJson } from '../folder/folder.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
+import { separateJsonObjects } from './json-stream.ts'
 import { collectRefusals, comparePod, hasInitdata, type ReleasedPod } from './pod.ts'
 import { listSecrets } from './secrets.ts'
 
@@ -27,6 +28,8 @@ const Mount = Container.shape.mounts.element.extend({ destination: z.string() })
 const Policy = PolicyData.extend({
   containers: z.array(Container.extend({ cwd: z.string(), mounts: z.array(Mount) })),
 })
+
+const ENDED: readonly unknown[] = ['Failed', 'Succeeded']
 
 export type DriftOptions = {
   /** A path, or `-`. Default: the folder's pod.yaml. */
@@ -67,11 +70,12 @@ export async function findDrift(io: Io, folder: string, options: DriftOptions): 
     requiresPolicy: !isOptional,
     baseline: baseline ?? toBaseline(prepared),
   }
-  const workloads = selectWorkloads(
+  const selected = selectWorkloads(
     file,
     initdata,
     (one) => titleOf(one) === titleOf(source) || (file !== own && isPodOf(one, source)),
   )
+  const workloads = withoutEnded(selected, initdata)
   if (workloads.length === 0) return lacksPod(path)
 
   const findings = createFindings()
@@ -99,7 +103,10 @@ const metadataOf = ({ template }: Workload, key: string) =>
 
 function parseFile(path: string, text: string): ManifestFile {
   const name = path === '-' ? 'standard input' : path
-  return parseManifestFile(text, (cause) => new UsageError(`cannot read ${name}: ${cause}`))
+  return parseManifestFile(
+    separateJsonObjects(text),
+    (cause) => new UsageError(`cannot read ${name}: ${cause}`),
+  )
 }
 
 function lacksPod(path: string): Drift {
@@ -123,6 +130,16 @@ function selectWorkloads(
     (one) =>
       workloads.length === 1 || isOwn(one) || hasInitdata(metadataOf(one, 'annotations'), initdata),
   )
+}
+
+/** `kubectl get` keeps listing evicted pods. If all pods have ended, as a Job's do, those of the release count. */
+function withoutEnded(workloads: readonly Workload[], initdata: Initdata): Workload[] {
+  const live = workloads.filter(
+    ({ kind, object }) => kind !== 'Pod' || !ENDED.includes(asRecord(object.value.status).phase),
+  )
+  return live.length > 0
+    ? live
+    : workloads.filter((one) => hasInitdata(metadataOf(one, 'annotations'), initdata))
 }
 
 /** A controller gives its pods the template's labels, and names that begin with its own. */

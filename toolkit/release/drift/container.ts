@@ -24,8 +24,20 @@ export type Difference = readonly [path: string, message: string]
 /** What a container's entry lacks if the list or table would be empty. */
 const EMPTY = { exec: [], env_shapes: {}, boot_values: {}, mounts: [] }
 /** The rules admit these variables in every container. */
-const SET_BY_NODES = /^(?:TERM=xterm|GOMAXPROCS=\d{1,4}|HOSTNAME=(?!sealed\.)[\w.-]{0,253})$/
-const SERVICE_ADDRESS = /_SERVICE_(?:HOST=[0-9a-f.:]{2,45}|PORT=\d{1,5})$/
+export const SET_BY_NODES = [
+  /^TERM=xterm$/,
+  /^GOMAXPROCS=[0-9]{1,4}$/,
+  /^(?!HOSTNAME=sealed\.)HOSTNAME=[A-Za-z0-9_.-]{0,253}$/,
+]
+/** What follows the name of a Service in the variables that the rules admit. */
+export const SERVICE_LINKS = [
+  /_SERVICE_HOST=[0-9a-f.:]{2,45}$/,
+  /_SERVICE_PORT(_[A-Z0-9_]{1,160})?=[0-9]{1,5}$/,
+  /_PORT(_[0-9]{1,5}_(TCP|UDP|SCTP))?=(tcp|udp|sctp):\/\/[0-9a-f.:[\]]{2,53}$/,
+  /_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PROTO=(tcp|udp|sctp)$/,
+  /_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_PORT=[0-9]{1,5}$/,
+  /_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_ADDR=[0-9a-f.:]{2,45}$/,
+]
 
 const nameOf = (variable: string): string => variable.split('=')[0] ?? ''
 const without = <T>(items: readonly T[], others: readonly T[]): T[] => {
@@ -127,8 +139,8 @@ function* compareVariables(
       yield [`env.${name}`, 'The variable has another value than in the release.']
   for (const [name, variable] of found) {
     const sample = shapes.get(name) === 'number' ? `${name}=1` : variable
-    const isAdmitted =
-      SET_BY_NODES.test(sample) || (isServiceLink(manifest, name) && SERVICE_ADDRESS.test(sample))
+    const isLink = isServiceLink(manifest, name) && sample.lastIndexOf('=') === name.length
+    const isAdmitted = (isLink ? SERVICE_LINKS : SET_BY_NODES).some((form) => form.test(sample))
     if (!expected.has(name) && !isAdmitted)
       yield [`env.${name}`, 'The release has no such variable.']
   }

@@ -28,7 +28,7 @@ export type ReleasedPod = {
 const REMEDY =
   'Turn off the webhook or patch that does this, or make the change in your manifest, then prepare and publish.'
 /** The rules admit containerd's defaults in every pod. */
-const DEFAULT_SYSCTLS: Readonly<Record<string, string>> = {
+export const DEFAULT_SYSCTLS: Readonly<Record<string, string>> = {
   'net.ipv4.ip_unprivileged_port_start': '0',
   'net.ipv4.ping_group_range': '0 2147483647',
 }

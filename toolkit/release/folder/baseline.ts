@@ -5,7 +5,7 @@ import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers, type PodContainer } from '../../../policy/prepare/pod-spec.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { listGuestAnnotations } from './kata-annotations.ts'
-import { podLimit } from './vcpus.ts'
+import { podLimit, withDefaultLimits } from './vcpus.ts'
 
 export const Baseline = z.object({
   runtimeClass: z.string(),
@@ -23,7 +23,10 @@ export function toBaseline(manifest: Manifest, vcpus?: readonly number[]): Basel
   const { pod, annotations } = manifest
   return {
     runtimeClass: String(pod.runtimeClassName ?? ''),
-    cpuMillicores: Math.max(0, Math.min(podLimit(pod), Number.MAX_SAFE_INTEGER)),
+    cpuMillicores: Math.max(
+      0,
+      Math.min(podLimit(withDefaultLimits(manifest)), Number.MAX_SAFE_INTEGER),
+    ),
     ...(vcpus && { vcpus }),
     annotations: Object.fromEntries(
       listGuestAnnotations(manifest)

@@ -9,7 +9,13 @@ import type { Change } from '../../chain/changes.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 
 /** `id` is the code of a policy finding, a colon and a fingerprint. */
-export type HostAccess = { id: string; text: string }
+export type HostAccess = {
+  id: string
+  text: string
+  /** Those of its finding. */
+  path: string
+  message: string
+}
 
 /** Not a finding: the release stops requiring the container guard. */
 export const UNGUARDED = 'SEALED_UNGUARDED'
@@ -111,14 +117,13 @@ export const describeKind = (code: string): string => KINDS.get(code) ?? code
 export const codeOf = (id: string): string => id.replace(/:.*/, '')
 
 /** The ids that this access has in the pod as a whole, and in each place of its containers. */
-export function idsInAnyContainer({ id, text }: HostAccess): string[] {
+export function idsInAnyContainer({ id, message }: HostAccess): string[] {
   const paths = Array.from({ length: MAX_CONTAINERS }, (_, index) => `containers[${index}]`)
-  const message = text.replace(/^Container \d+: /, '')
   return ['', ...paths].map((path) => accessOf(codeOf(id), path, message).id)
 }
 
 function accessOf(code: string, path: string, message = KINDS.get(code) ?? code): HostAccess {
   const container = CONTAINER.exec(path)?.[1]
   const text = container === undefined ? message : `Container ${Number(container) + 1}: ${message}`
-  return { id: `${code}:${fingerprint(text).slice(0, 8)}`, text }
+  return { id: `${code}:${fingerprint(text).slice(0, 8)}`, text, path, message }
 }

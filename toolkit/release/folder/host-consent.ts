@@ -171,11 +171,10 @@ function readPolicy({ data }: Initdata): z.infer<typeof PolicyData> | undefined 
 }
 
 function withoutHelper(accesses: readonly HostAccess[], initdata: Initdata): HostAccess[] {
-  const index = readPolicy(initdata)?.containers.findIndex(({ name }) => name === HELPER_CONTAINER)
-  return accesses.filter(
-    ({ text }) =>
-      !(text.startsWith(`Container ${(index ?? -1) + 1}:`) && text.includes(INITDATA_FOLDER)),
-  )
+  const containers = readPolicy(initdata)?.containers ?? []
+  const index = containers.findIndex(({ name }) => name === HELPER_CONTAINER)
+  const mount = containers[index]?.mounts.findIndex((one) => one.destination === INITDATA_FOLDER)
+  return accesses.filter(({ path }) => !path.endsWith(`containers[${index}].mounts[${mount}]`))
 }
 
 /** Records of 0.3.1 and earlier have only ids of findings, so a changed one may be a narrower one. */

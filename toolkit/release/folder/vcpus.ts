@@ -5,6 +5,7 @@
  */
 import { makeFinding } from '../../../policy/findings.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
+import { mapContainers, type Pod } from '../../../policy/prepare/pod-spec.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { listGuestAnnotations, warnOfAnnotation } from './kata-annotations.ts'
@@ -12,14 +13,16 @@ import { listGuestAnnotations, warnOfAnnotation } from './kata-annotations.ts'
 /** `overhead_vcpus`, as the drop-in of `image extension` sets it. */
 const OVERHEAD_MILLICORES = 400
 
+type PodInFile = Pick<Manifest, 'pod'> & Partial<Pick<Manifest, 'neighbours'>>
+
 /** Says which measurement the pod's guest has, or names the annotations that leave it open. */
 export function checkGuest(
-  manifest: Pick<Manifest, 'pod' | 'annotations'>,
+  manifest: Pick<Manifest, 'annotations'> & PodInFile,
   isPinned: boolean,
   counts?: readonly number[],
 ): Finding[] {
   const warnings = listGuestAnnotations(manifest).map(warnOfAnnotation)
-  const { pod } = manifest
+  const pod = withDefaultLimits(manifest)
   return warnings.length > 0 ? warnings : checkVcpus(pod, pod.runtimeClassName, isPinned, counts)
 }
 
@@ -46,11 +49,25 @@ export function checkVcpus(
   if (counts?.includes(count))
     return [makeFinding('info', 'GUEST_VCPUS', 'spec', `${size} Its measurement is pinned.`)]
   if (counts !== undefined) {
-    const remedy = `The pinned measurements are for ${counts.join(', ')} vCPUs, so the pod would get no key. Change the limits, or have the network list a measurement for ${count} and prepare with --network.`
+    const remedy = `The pinned measurements are for ${counts.join(', ')} vCPUs, so the pod would get no key. Change the limits, including a LimitRange’s default, or have the network list a measurement for ${count} and prepare with --network.`
     return [makeFinding('warn', 'GUEST_VCPUS', 'spec', `${size} ${remedy}`)]
   }
   const message = `${size} ${listers} must list the measurement of "measure snp --vcpus ${count}".`
   return [makeFinding(isPinned && count > 1 ? 'warn' : 'info', 'GUEST_VCPUS', 'spec', message)]
+}
+
+/** The pod as a LimitRange of the same file changes it. Without a default, Kubernetes uses the maximum. */
+export function withDefaultLimits({ pod, neighbours = [] }: PodInFile): Pod {
+  const [cpu] = neighbours
+    .filter(({ value }) => value.kind === 'LimitRange')
+    .flatMap(({ value }) => [asRecord(value.spec).limits].flat().map(asRecord))
+    .filter(({ type }) => type === 'Container')
+    .flatMap((range) => asRecord(range.default).cpu ?? asRecord(range.max).cpu ?? [])
+  if (typeof cpu !== 'string' && typeof cpu !== 'number') return pod
+  return mapContainers(pod, ({ resources, ...container }) => ({
+    ...container,
+    resources: { ...resources, limits: { cpu, ...resources?.limits } },
+  }))
 }
 
 /** The CPU limit of the whole pod, in millicores. */

@@ -47,7 +47,7 @@ export function withDisclosure(
 
 /**
  * The line of the plan, if `content` begins or ends disclosure.
- * @param options.needsConsent - Ending disclosure needs a flag. Scripts get only the warning.
+ * @param options.needsConsent - Ending disclosure needs a flag. Scripts without `strict = true` get only the warning.
  */
 export function describeDisclosure(
   head: ReleaseContent | undefined,
