@@ -101,8 +101,8 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'Checks the chain and the RPC providers, and prints what a year costs. Then deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
-        '$ eigenx-tee network create --rpc-url https://… --key-file key.hex --measurements guest.txt',
-        "$ eigenx-tee network create --key-file key.hex --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.05",
+        '$ eigenx-tee network create --rpc-url https://… --key-file ~/.config/eigenx-tee/owner.key --measurements guest.txt',
+        "$ eigenx-tee network create --key-file ~/.config/eigenx-tee/owner.key --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.05",
       ),
     )
     .action(async (options) => (await handlers()).create(io, options))
@@ -115,7 +115,12 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
   owning('allow', 'let operators register')
     .argument('<address...>', 'as "kms init" printed it', addresses('<address>'))
     .option('--fund <eth>', 'also top up each account to this balance, for gas', parseEther)
-    .addHelpText('after', help('$ eigenx-tee network allow 0x… 0x… --fund 0.05 --key-file key.hex'))
+    .addHelpText(
+      'after',
+      help(
+        '$ eigenx-tee network allow 0x… 0x… --fund 0.05 --key-file ~/.config/eigenx-tee/owner.key',
+      ),
+    )
     .action(async (operators, options) =>
       (await handlers()).administer(io, 'allow', operators, options),
     )
@@ -127,7 +132,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'A removed operator’s share stays valid until the next reshare, which needs four members.',
-        '$ eigenx-tee network remove 0x… --key-file key.hex',
+        '$ eigenx-tee network remove 0x… --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (operators, options) =>
@@ -148,7 +153,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'Changes the registry, the member list of the network file, and team/values.yaml. The ETH of a team’s old operator goes to the owner. The old share stays valid until the reshare: see docs/how-to/replace-an-operator.md. The command can be repeated after an interruption.',
-        '$ eigenx-tee network replace 0x… --fund 0.05 --key-file key.hex',
+        '$ eigenx-tee network replace 0x… --fund 0.05 --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (operator, options) => (await handlers()).replace(io, operator, options))
@@ -159,7 +164,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'The owner runs it to make the offer, then the recipient to accept. Naming the current owner withdraws an offer.',
-        '$ eigenx-tee network transfer --to 0x… --key-file key.hex',
+        '$ eigenx-tee network transfer --to 0x… --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (options) => (await handlers()).administer(io, 'transfer', [options.to], options))
