@@ -360,7 +360,7 @@ export const FINDING_TEXTS = {
   TERMINAL: warn('The container is attached to a terminal.'),
   USER_DATA_TOO_LARGE: warn(
     (cloud: string, size: number, limit: number) =>
-      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Remove variables or containers; secrets set with --app-only take no space.`,
+      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Set strip_comments = true under [prepare], put pinned files into the image, or remove variables or containers; secrets set with --app-only take no space.`,
   ),
   USER_NOT_IN_IMAGE: info(
     'The image does not name the user or its group. CRI-O would mount an /etc/passwd or /etc/group of the host there, which the guest refuses: add both to the image, or use containerd.',
@@ -394,9 +394,21 @@ export const FINDING_TEXTS = {
     (path: string) =>
       `Mounted file by file (subPath), because the guest would unseal whatever the host writes into a folder. The files get no updates, and the image’s own files in ${path} stay visible.`,
   ),
+  'VOLUME_SPLIT:blocked': warn(
+    (path: string, inner: string) =>
+      `Mounted file by file (subPath), because kata-agent cannot mount ${inner} inside a read-only folder. The files get no updates, and the image’s own files in ${path} stay visible.`,
+  ),
   MOUNT_SPELLING: warn(
-    (inner: string, outer: string) =>
-      `The host could mount ${outer} over ${inner}. Spell the common part of both paths in the same way.`,
+    (inner: string, outer: string, remedy: string) =>
+      `The host could mount ${outer} over ${inner}. ${remedy}`,
+  ),
+  IMAGE_VOLUME_LOST: warn(
+    (path: string) =>
+      `The image declares the volume ${path}. Its data ends with the pod, and at each restart of the container. Keep lasting data in object storage or, on bare metal, in a persistent volume. If the data may end with the pod, mount an emptyDir there.`,
+  ),
+  SUB_PATH_UNKNOWN: warn(
+    (path: string) =>
+      `The volume has no file or folder ${path}, so the container gets an empty folder. Correct the subPath.`,
   ),
   'VOLUME_SPLIT:scratch': info(
     'Each subPath becomes an emptyDir of its own, because Kata would copy it from the host.',

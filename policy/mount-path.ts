@@ -1,4 +1,8 @@
-/** Compares the paths at which a container mounts volumes. @module */
+/**
+ * Compares the paths at which a container mounts volumes, by walking each path through the image's
+ * symbolic links. Operators run this on hostile initdata, so no function compares all pairs of paths.
+ * @module
+ */
 import type { PinnedMount } from './guard-table.ts'
 
 /** Longer paths cannot be mounted (PATH_MAX). */
@@ -7,76 +11,112 @@ export const MAX_PATH = 4096
 /** Credentials of the pod in its cluster, not code. */
 export const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount'
 
-/**
- * The components of a path, with `.` and `..` resolved. Nearly every image links /var/run to /run.
- * @param hasLink - Whether that link applies.
- */
-export function resolveSteps(path: string, hasLink = true): string[] {
-  const steps: string[] = []
-  for (const step of path.slice(0, MAX_PATH).split('/')) {
-    if (step === '..') steps.pop()
-    else if (hasLink && step === 'run' && steps.length === 1 && steps[0] === 'var') steps[0] = step
-    else if (step !== '' && step !== '.') steps.push(step)
-  }
-  return steps
-}
+/** Ends the walk in a loop of links. No path can pass /var/run as often. */
+const MAX_LINKS = 1024
+
+/** @returns The target, if the image has a symbolic link at the path with these components. */
+export type Links = (steps: readonly string[]) => string | undefined
+
+/** For an image whose layers are not known: nearly every image links /var/run to /run. */
+export const USUAL_LINKS: Links = (steps) =>
+  steps.length === 2 && steps[0] === 'var' && steps[1] === 'run' ? '/run' : undefined
+
+/** kata-agent refuses `..` anywhere in a destination (`init_rootfs`), even inside a name. */
+export const isUnmountable = (path: string): boolean =>
+  path.length > MAX_PATH || path.includes('..')
 
 /** With a slash at both ends, so that a folder's path is a prefix of the paths inside it. */
-export const resolvePath = (path: string): string => ['', ...resolveSteps(path), ''].join('/')
+const toPrefix = (steps: readonly string[]): string =>
+  steps.length === 0 ? '/' : `/${steps.join('/')}/`
+
+/**
+ * @returns `steps`: where the path ends. `turns`: each link on the way, and each folder that a link
+ * leaves with `..`. The walk visits these places, and the folders above them.
+ */
+function walk(path: string, links: Links): { steps: string[]; turns: string[] } {
+  const steps: string[] = []
+  const turns = new Set<string>()
+  let followed = 0
+  const follow = (text: string, isLink: boolean): void => {
+    if (text.startsWith('/')) steps.length = 0
+    for (const step of text.slice(0, MAX_PATH).split('/')) {
+      if (step === '' || step === '.') continue
+      if (step === '..') {
+        if (isLink) turns.add(toPrefix(steps))
+        steps.pop()
+        continue
+      }
+      steps.push(step)
+      const target = links(steps)
+      if (target === undefined) continue
+      if (++followed > MAX_LINKS) return
+      turns.add(toPrefix(steps))
+      steps.pop()
+      follow(target, true)
+    }
+  }
+  follow(path, false)
+  return { steps, turns: [...turns] }
+}
+
+/** The components of a path, with `.`, `..` and the usual links resolved. */
+export const resolveSteps = (path: string): string[] => walk(path, USUAL_LINKS).steps
+
+/** Like `resolveSteps`, as text with a slash at both ends. */
+export const resolvePath = (path: string): string => toPrefix(resolveSteps(path))
 
 /** Much faster than `startsWith` for long prefixes. */
 const begins = (text: string, prefix: string): boolean => text.slice(0, prefix.length) === prefix
 
-/** A mount at /var hides the image's link, and so contains the paths that begin with /var/run. */
-function hidesLink(prefix: string, path: string): boolean {
-  if (prefix !== '/var/') return false
-  const steps = resolveSteps(path, false)
-  return steps[0] === 'var' && steps.length > 1
-}
-
-/** Whether a path is one of `places`, or is inside one. */
-export function isWithin(places: readonly string[]): (path: string) => boolean {
-  const prefixes = [...new Set(places.map(resolvePath))]
+/** Finds the outermost of `places` that contains a resolved path, by binary search. */
+function indexPlaces(
+  places: readonly string[],
+  links: Links,
+): (path: string) => string | undefined {
+  const roots: string[] = []
+  for (const prefix of places.map((place) => toPrefix(walk(place, links).steps)).sort()) {
+    const last = roots.at(-1)
+    if (last === undefined || !begins(prefix, last)) roots.push(prefix)
+  }
   return (path) => {
-    const resolved = resolvePath(path)
-    return prefixes.some((prefix) => begins(resolved, prefix) || hidesLink(prefix, path))
+    let [low, high] = [0, roots.length]
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if ((roots[middle] ?? '') <= path) low = middle + 1
+      else high = middle
+    }
+    const root = roots[low - 1]
+    return root !== undefined && begins(path, root) ? root : undefined
   }
 }
 
-/** Whether a path is inside one of the folders. Other links of the image are not known here. */
-export function isBelow(folders: readonly string[]): (path: string) => boolean {
-  const prefixes = [...new Set(folders.map(resolvePath))]
+/** Whether the walk of a path visits one of `places`. */
+export function isWithin(
+  places: readonly string[],
+  links = USUAL_LINKS,
+): (path: string) => boolean {
+  const findPlace = indexPlaces(places, links)
   return (path) => {
-    const resolved = resolvePath(path)
-    return prefixes.some(
-      (prefix) => (resolved !== prefix && begins(resolved, prefix)) || hidesLink(prefix, path),
-    )
+    const { steps, turns } = walk(path, links)
+    return [toPrefix(steps), ...turns].some(findPlace)
   }
 }
 
-/**
- * The `paths` in which `..` may follow a symbolic link, so that their text does not say where they
- * lead. The link may be /var/run, or one that the host creates in one of its `folders`:
- * `/config/x/../../app` is `/config/app` if `x` links to `a/b`. A path that is too long to be
- * resolved is ambiguous too.
- */
-export function findAmbiguous(paths: readonly string[], folders: readonly string[]): string[] {
-  // Comparing only the last two steps of each folder keeps the time linear.
-  const tails = [...folders, ...POD_FILES].map((folder) => resolveSteps(folder).slice(-2))
-  const names = new Set(tails.map((tail) => tail.at(-1)))
-  const ends = new Set(tails.map((tail) => tail.join('/')))
-  return paths.filter((path) => {
-    if (path.length > MAX_PATH) return true
-    const steps = path.split('/').filter((step) => step !== '' && step !== '.')
-    const passed = steps.slice(0, steps.lastIndexOf('..') + 1)
-    // After the first `..`, the text no longer gives a step's parent, so the name alone counts.
-    const first = passed.indexOf('..')
-    const isFolder = (step: string, at: number): boolean =>
-      at > first ? names.has(step) : ends.has(at === 0 ? step : `${passed[at - 1]}/${step}`)
-    const entersFolder = passed.some((step, at) => isFolder(step, at) && passed[at + 1] !== '..')
-    const passesRun = passed[1] === 'run' || passed.includes('run', first)
-    return entersFolder || (passed.includes('var') && passesRun)
-  })
+/** Whether the walk of a path enters one of the folders. */
+export function isBelow(
+  folders: readonly string[],
+  links = USUAL_LINKS,
+): (path: string) => boolean {
+  const findFolder = indexPlaces(folders, links)
+  return (path) => {
+    const { steps, turns } = walk(path, links)
+    return [toPrefix(steps), ...turns].some((place) => (findFolder(place) ?? place) !== place)
+  }
+}
+
+function without(paths: readonly string[], others: readonly string[]): string[] {
+  const excluded = new Set(others)
+  return paths.filter((path) => !excluded.has(path))
 }
 
 /**
@@ -84,8 +124,11 @@ export function findAmbiguous(paths: readonly string[], folders: readonly string
  * and Linux then detaches what was mounted on the entry.
  * @param copied - The destinations of all of a container's file mounts, pinned or not.
  */
-export const findReplaceable = (pinned: readonly string[], copied: readonly string[]): string[] =>
-  pinned.filter(isWithin(copied.filter((path) => !pinned.includes(path))))
+export const findReplaceable = (
+  pinned: readonly string[],
+  copied: readonly string[],
+  links = USUAL_LINKS,
+): string[] => pinned.filter(isWithin(without(copied, pinned), links))
 
 /**
  * The rules let the host mount these files in every container. Such a file can also be a folder, if
@@ -103,13 +146,18 @@ export const POD_FILES: readonly string[] = [
  * The pinned files that one of `POD_FILES` or of the host's `copied` mounts would cover. The guard
  * replaces only mounts at a pin's own destination.
  */
-export function findCovered(pins: readonly PinnedMount[], copied: readonly string[]): string[] {
-  const ofHost = [...POD_FILES, ...copied].filter((path) =>
-    pins.every(({ destination }) => destination !== path),
+export function findCovered(
+  pins: readonly PinnedMount[],
+  copied: readonly string[],
+  links = USUAL_LINKS,
+): string[] {
+  const ofHost = without(
+    [...POD_FILES, ...copied],
+    pins.map(({ destination }) => destination),
   )
   return pins
     .flatMap(({ destination, files }) => files.map(({ path }) => `${destination}/${path}`))
-    .filter(isWithin(ofHost))
+    .filter(isWithin(ofHost, links))
 }
 
 /** The kernel file systems that the rules let the host mount in every container. */
@@ -123,25 +171,53 @@ const KERNEL_MOUNTS: readonly string[] = [
   '/sys/fs/cgroup',
 ]
 
+export type Misnesting = {
+  inner: string
+  outer: string
+  /** Of `inner`, so that it begins with `outer` or no longer passes it. */
+  spelling: string
+  /** `outer` would hide a link that `inner` follows. */
+  coversLink: boolean
+}
+
 /**
- * The `paths` that lie in another mount whose path is spelled differently, such as `/run/app/conf` in
- * `/var/run/app`. The rules compare paths as text, so the host could mount the outer volume last.
- * The rules never protect the service account's path, however the outer path is spelled.
+ * The rule for mounts: if the walk of a path visits the place where another mount ends, the path must
+ * begin with that mount's text and a slash. The agent policy orders only such pairs, so the host could
+ * mount `/var/run/app` over `/run/app/conf`. The policy never protects the service account's path.
  * @param mounts - The destinations of all of the container's mounts.
+ * @returns One entry for each of `paths` and each place at which the path breaks the rule.
  */
 export function findMisnested(
   paths: readonly string[],
   mounts: readonly string[],
-): { inner: string; outer: string }[] {
-  const outers = [...mounts, ...KERNEL_MOUNTS].map((path) => ({ path, prefix: resolvePath(path) }))
+  links = USUAL_LINKS,
+): Misnesting[] {
+  const spellings = new Map<string, string[]>()
+  for (const mount of new Set([...mounts, ...KERNEL_MOUNTS])) {
+    const end = toPrefix(walk(mount, links).steps)
+    const known = spellings.get(end) ?? []
+    known.push(mount)
+    spellings.set(end, known)
+  }
+  const lengths = new Set([...spellings.keys()].map(({ length }) => length))
   return paths.flatMap((inner) => {
-    const [written, resolved] = [`${inner}/`, resolvePath(inner)]
-    const isInVar = hidesLink('/var/', inner)
-    const outer = outers.find(
-      ({ path, prefix }) =>
-        (begins(resolved, prefix) || (prefix === '/var/' && isInVar)) &&
-        (!begins(written, `${path}/`) || (inner === SERVICE_ACCOUNT && path !== inner)),
-    )
-    return outer === undefined ? [] : { inner, outer: outer.path }
+    const { steps, turns } = walk(inner, links)
+    const end = toPrefix(steps)
+    const visited = new Set<string>()
+    for (const place of [end, ...turns])
+      for (let at = 0; at >= 0; at = place.indexOf('/', at + 1))
+        if (lengths.has(at + 1)) visited.add(place.slice(0, at + 1))
+    const isOrdered = (outer: string): boolean =>
+      outer === inner ||
+      (inner !== SERVICE_ACCOUNT && inner[outer.length] === '/' && begins(inner, outer))
+    return [...visited].flatMap((place) => {
+      const outer = spellings.get(place)?.find((one) => !isOrdered(one))
+      if (outer === undefined) return []
+      const spelling = (begins(end, place) ? `${outer}/${end.slice(place.length)}` : end).slice(
+        0,
+        -1,
+      )
+      return { inner, outer, spelling, coversLink: turns.some((turn) => begins(turn, place)) }
+    })
   })
 }

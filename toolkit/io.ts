@@ -12,6 +12,16 @@ import { isEigenxError } from '../sdk/errors.ts'
 import type { ReadLimit } from '../sdk/node/files.ts'
 import { decodeText } from '../sdk/node/text.ts'
 
+/** What to read beside an image's configuration. */
+export type ImageDepth = {
+  /** Its users and the files in its volumes. Default: true. */
+  layers?: boolean
+  /** Its symbolic links, which takes every layer. */
+  links?: boolean
+  /** Whether a pull needs a login. */
+  access?: boolean
+}
+
 export type RegistryImage = {
   /** What the reference resolves to now: `sha256:<hex>`. */
   digest: string
@@ -42,10 +52,7 @@ export type Io = {
   /** Runs `work` while no other command holds the lock for `path`. */
   withLock: <T>(path: string, work: () => Promise<T>) => Promise<T>
   /** Reads an image's metadata from its registry. See release/registry/image.ts. */
-  readImage: (
-    reference: ImageReference,
-    options?: { layers: boolean },
-  ) => Promise<RegistryImage | undefined>
+  readImage: (reference: ImageReference, options?: ImageDepth) => Promise<RegistryImage | undefined>
   /** Whether `out` is a terminal that supports colours. */
   color: boolean
   /** Whether a person reads `out`. Only then may a command shorten its output. */

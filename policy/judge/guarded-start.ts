@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import { type GuardTable, readGuardTable } from '../guard-table.ts'
-import { findAmbiguous, findCovered, findMisnested, findReplaceable } from '../mount-path.ts'
+import { findCovered, findMisnested, findReplaceable, isUnmountable } from '../mount-path.ts'
 import { splitPolicyOf } from '../read/rego.ts'
 import { DATA_PATH, MAX_LIST } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
@@ -84,9 +84,10 @@ function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTab
     [args, ...exec].every(([first]) => first === markerOf(name)) &&
     entry.variables.every((variable) => variables.has(`${variable.name}=`)) &&
     pinned.every((destination) => copied.has(destination)) &&
-    findReplaceable(pinned, [...copied]).length === 0 &&
-    (pinned.length === 0 || findAmbiguous(destinations, [...copied]).length === 0) &&
-    findMisnested(pinned, destinations).length === 0 &&
-    findCovered(entry.mounts, [...copied]).length === 0
+    (pinned.length === 0 ||
+      (!destinations.some(isUnmountable) &&
+        findReplaceable(pinned, [...copied]).length === 0 &&
+        findMisnested(pinned, destinations).length === 0 &&
+        findCovered(entry.mounts, [...copied]).length === 0))
   )
 }

@@ -36,6 +36,10 @@ export type ImageConfig = ImageUsers & {
   volumes?: readonly string[]
   /** The `volumes` that contain files in the image; absent if the layers were not read. */
   filledVolumes?: readonly string[]
+  /** The targets of the image's symbolic links, by absolute path; absent if they were not read. */
+  links?: Readonly<Record<string, string>>
+  /** The registry refuses a pull without a login. */
+  isPrivate?: boolean
   /** Has encrypted layers, for which the CDH needs a key. */
   isEncrypted?: boolean
 }

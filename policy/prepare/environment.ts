@@ -17,7 +17,7 @@ import {
 import { expandReferences } from './expansion.ts'
 import { MAX_CONTAINER_TEXT, MAX_POLICY_LINE } from './limits.ts'
 import type { Manifest } from './pod.ts'
-import type { PodContainer } from './pod-spec.ts'
+import { type PodContainer, PROBES } from './pod-spec.ts'
 import { type Refuse, refuseAtOnce } from './refusals.ts'
 import { asRecord, isSealed } from './resources.ts'
 import { isServiceLink } from './service-links.ts'
@@ -191,6 +191,38 @@ function findOverridden(ofImage: readonly [string, string][], later: readonly st
     ([name], at) => lastIndex.get(name) !== at && !REPLACED_IN_PLACE.includes(name),
   )
   return [...new Set(overridden.map(([name, text]) => `${name}=${text}`))]
+}
+
+/**
+ * Writes the variables of ConfigMaps and Secrets into the container. kubelet reads those objects at
+ * every restart, and an old pod's policy would deny the values of the next release.
+ */
+export function inlineVariables(manifest: Manifest, container: PodContainer): PodContainer {
+  const { envFrom: _, env = [], ...rest } = container
+  const inlined: string[] = []
+  const literal = (name: string, text: string): { name: string; value: string } => {
+    inlined.push(name)
+    return { name, value: text.replaceAll('$', () => '$$') }
+  }
+  const own = env.flatMap((variable) => {
+    const { name, valueFrom } = variable
+    if (!valueFrom?.configMapKeyRef && !valueFrom?.secretKeyRef) return variable
+    const found = readKey(manifest, valueFrom, '', () => {})
+    return found === undefined ? [] : literal(name, found.text)
+  })
+  // An overridden value matters only if `$(NAME)` reads it first.
+  const isOverridden = new Map<string, boolean>()
+  for (const { name, value = '' } of own.toReversed()) {
+    isOverridden.set(name, true)
+    for (const [, read = ''] of value.matchAll(REFERENCE)) isOverridden.set(read, false)
+  }
+  const inherited = [...new Map(readEnvFrom(manifest, container, () => {}))]
+    .filter(([name]) => !isOverridden.get(name))
+    .map(([name, text]) => literal(name, text))
+  // kubelet expands only literal values in a probe, so the probe's command would change.
+  const probes = PROBES.flatMap((key) => container[key]?.exec?.command ?? []).join(' ')
+  if (inlined.some((name) => probes.includes(`$(${name})`))) return container
+  return container.env || inherited.length > 0 ? { ...rest, env: [...inherited, ...own] } : rest
 }
 
 /** A Secret counts only if the file holds it and its values are sealed. */

@@ -35,11 +35,15 @@ ${needs.credentials ? `\n[image]\n${CREDENTIALS_SETTING}\n` : ''}`,
   }
 }
 
+/** Where the CDH reads registry logins; empty if cdh.toml does not say. */
+export function credentialsUri(files: Files): string {
+  const { image } = asRecord(tryParseSettings(files['cdh.toml'] ?? ''))
+  return String(asRecord(image).authenticated_registry_credentials_uri ?? '')
+}
+
 /** For a release that has registry credentials. */
 export function checkCredentials(files: Files, hasSidecar: boolean): Finding[] {
-  const { image } = asRecord(tryParseSettings(files['cdh.toml'] ?? ''))
-  const uri = asRecord(image).authenticated_registry_credentials_uri
-  if (!hasSidecar && String(uri).endsWith(`/${REGISTRY_CREDENTIALS}`)) return []
+  if (!hasSidecar && credentialsUri(files).endsWith(`/${REGISTRY_CREDENTIALS}`)) return []
   const remedy = hasSidecar
     ? 'It cannot reach a helper sidecar: use imagePullSecrets, or put the helper into the guest image.'
     : `Add ${CREDENTIALS_SETTING} to [image] of your cdh.toml.`

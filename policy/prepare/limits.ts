@@ -19,10 +19,15 @@ export const MAX_ANNOTATIONS = 256 * 1024
 /** Bytes of user data. Azure limits its base64 form to 64 KiB, and Compute Engine to 256 KiB. */
 export const MAX_USER_DATA = { AWS: 16_384, Azure: 49_152, GCP: 196_608 } as const
 /** What the Cloud API Adaptor adds to the annotation: TLS credentials and the pod's network. */
-export const ADAPTOR_USER_DATA = 2819
+export const ADAPTOR_USER_DATA = 3100
+/** With a short pod name and few routes, the Adaptor adds this much less. */
+const ADAPTOR_MARGIN = 300
+/** Characters of eigenx.toml that a helper reads. */
+export const MAX_HELPER_CONFIG = 64 * 1024
 
 /** Runtime classes of kata-deploy that start the VM on the node, without user data. */
-const LOCAL_VM = /^kata-(?:qemu|clh|cloud-hypervisor)/
+export const isLocalVm = (pod: Manifest['pod']): boolean =>
+  /^kata-(?:qemu|clh|cloud-hypervisor)/.test(String(pod.runtimeClassName))
 const PATH = 'pod.yaml#metadata.annotations'
 
 const sizeOf = (text: string): number => utf8ToBytes(text).length
@@ -48,11 +53,12 @@ export function checkSizes(
   else if (size * (isBarePod ? 2 : 1) + sizeOf(JSON.stringify(pod)) > MAX_ANNOTATIONS)
     findings.push(finding('APPLY_TOO_LARGE', PATH, MAX_ANNOTATIONS))
   const userData = annotation.value.length + ADAPTOR_USER_DATA
-  const isLocal = LOCAL_VM.test(String(pod.runtimeClassName))
+  const isLocal = isLocalVm(pod)
   for (const [cloud, limit] of Object.entries(MAX_USER_DATA)) {
     if (userData <= limit || cloud !== (ownCloud ?? cloud)) continue
     const found = finding('USER_DATA_TOO_LARGE', PATH, cloud, userData, limit)
-    const severity = ownCloud ? 'refuse' : isLocal ? 'info' : found.severity
+    const severity =
+      ownCloud && userData - ADAPTOR_MARGIN > limit ? 'refuse' : isLocal ? 'info' : found.severity
     findings.push({ ...found, severity })
   }
   if (longestLine(policy) > MAX_OLD_POLICY_LINE)

@@ -42,6 +42,7 @@ import {
   reportDeniedLogs,
   requestGuardDevice,
 } from './container-guard.ts'
+import { inlineVariables } from './environment.ts'
 import { planGuardedStart } from './guarded-start.ts'
 import {
   checkCredentials,
@@ -52,7 +53,7 @@ import {
 import { addHelper, HELPER_NEEDS } from './helper.ts'
 import { findHostScripts } from './host-scripts.ts'
 import { describeHosts, reportUnpinnedHosts } from './hosts.ts'
-import { checkSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
+import { checkSizes, longestLine, MAX_HELPER_CONFIG, MAX_POLICY_LINE } from './limits.ts'
 import { formatGuardTable, refuseMarked } from './marker.ts'
 import {
   describeVolume,
@@ -275,6 +276,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
     opensSealed,
     refuse,
     start?.pin,
+    hosts !== '',
   )
   const guarded = start?.tableOf(volumes.pod)
   const ports = planPorts({ ...parsed, pod }, input, configOf, refuse)
@@ -292,7 +294,10 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
         !guarded?.get(name)?.mounts.some((pin) => pin.destination === destination),
     )
   const deployed = new Map(containers.map((item) => [item.name, item.deployed]))
-  const final = mapContainers(volumes.pod, (item) => ({ ...item, ...deployed.get(item.name) }))
+  const final = mapContainers(volumes.pod, (item) => {
+    const container = { ...item, ...deployed.get(item.name) }
+    return isMarked ? inlineVariables(parsed, container) : container
+  })
   const entries = containers.map(({ name, data }) => {
     const mounts = volumes.mounts.get(name) ?? []
     return { ...data, mounts: volume ? markPlaceholders(volume, name, mounts, refuse) : mounts }
@@ -342,6 +347,8 @@ function appendTables(
   if (written.volume !== undefined) refuse('volume-table', WHOLE_FILE)
   if (written[GUARD_TABLE] !== undefined) refuse('guard-table', WHOLE_FILE)
   const config = files['eigenx.toml']
+  if (tables !== '' && `${config}${tables}`.length > MAX_HELPER_CONFIG)
+    refuse('guard-table-size', WHOLE_FILE, tables.length, MAX_HELPER_CONFIG)
   return config === undefined ? files : { ...files, 'eigenx.toml': config + tables }
 }
 

@@ -239,7 +239,10 @@ const REFUSALS = {
     'Kata copies a subPath of an emptyDir from the host, and another mount overlaps this one.',
     'Give the folder an emptyDir of its own, or mount the whole volume.',
   ),
-  'path-at-boot': fixed('The path would be chosen at boot.', 'Use subPath.'),
+  'path-at-boot': fixed(
+    'The path would be chosen at boot.',
+    'For an emptyDir, remove subPathExpr: each pod has its own volume. For a ConfigMap or Secret, use subPath.',
+  ),
   privileged: fixed(
     'A privileged container controls the guest.',
     'Remove the field, and add the capabilities that the container needs.',
@@ -348,21 +351,38 @@ const REFUSALS = {
       `${destination} lies in a folder that the host writes, so the host could replace the pinned files.`,
       'Mount the pinned files elsewhere, or mount each of the host’s files with subPath.',
     ),
-  'ambiguous-mount': (path: string) =>
+  unmountable: (path: string) =>
     text(
-      `In the mount path ${path}, ".." may follow a symbolic link, so the mount could lie in a folder of the host.`,
-      'Write the path without "..".',
+      `kata-agent refuses the mount path ${path}, like every path that contains ".." or begins with "/proc".`,
+      'Write another path. For a VOLUME of the image, rebuild the image.',
+    ),
+  'mount-point-read-only': (path: string) =>
+    text(
+      `kata-agent cannot mount ${path} inside this read-only folder.`,
+      'Combine the files in one projected volume, or mount each file of the folder with subPath.',
+    ),
+  misnested: (inner: string, outer: string, remedy: string) =>
+    text(
+      `The path ${inner} leads through the mount at ${outer}, so the host could choose where it ends.`,
+      remedy,
+    ),
+  'pinned-in-image-volume': (path: string, volume: string) =>
+    text(
+      `The pinned ${path} lies in the image’s volume ${volume}, where the host could hide it.`,
+      `Mount an emptyDir at ${volume.slice(1, -1)}.`,
+    ),
+  'guard-table-size': (size: number, limit: number) =>
+    text(
+      `The list of the pod’s pinned files and sealed variables takes ${size} bytes. Together with eigenx.toml, the limit is ${limit}.`,
+      'Put files into the image, or mount them in fewer containers.',
     ),
   'pinned-file-covered': (path: string) =>
     text(
       `The host could mount its own file over the pinned file ${path}.`,
-      'Give that file a mount of its own, with subPath.',
+      'Remove that file from the pinned volume, or move one of the two mounts.',
     ),
-  'pinned-misnested': (inner: string, outer: string) =>
-    text(
-      `The host could mount ${outer} over the pinned ${inner}.`,
-      'Spell the common part of both paths in the same way, and pin no files at the service account’s path.',
-    ),
+  'pinned-misnested': (inner: string, outer: string, remedy: string) =>
+    text(`The host could mount ${outer} over the pinned ${inner}.`, remedy),
   'pinned-file-size': (key: string, most: number) =>
     text(
       `The ConfigMap’s file ${key} is larger than ${most} bytes.`,

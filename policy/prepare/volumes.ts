@@ -7,23 +7,16 @@
  *   single file (`unseal_file` reads a directory), so such a pod mounts its files one by one.
  * - The host can replace any entry of a copied folder, and Linux then detaches what was mounted
  *   there. So a folder with an emptyDir inside is mounted file by file, too.
+ *   So is a folder in which kata-agent could not open the mount point of another mount.
  * @module
  */
 
 import { createHash } from 'node:crypto'
 import { finding, quote } from '../findings.ts'
-import {
-  findAmbiguous,
-  findCovered,
-  findMisnested,
-  findReplaceable,
-  isBelow,
-  isWithin as isWithinAny,
-  POD_FILES,
-  SERVICE_ACCOUNT,
-} from '../mount-path.ts'
+import { isBelow, type Links, POD_FILES, SERVICE_ACCOUNT, USUAL_LINKS } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { ImageConfig } from './container.ts'
+import { checkLayout, linksOf } from './mount-checks.ts'
 import type { PinMount } from './pinned-files.ts'
 import type { Manifest } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
@@ -70,6 +63,7 @@ export function planVolumes(
   opensSealed: boolean,
   refuse: Refuse,
   pin?: PinMount,
+  pinsHosts = false,
 ): VolumePlan {
   const findings: Finding[] = []
   const files = new Map(
@@ -83,18 +77,29 @@ export function planVolumes(
       )
         refuse('sealed-file', pathOf(container, mount))
   const parted = splitScratch(manifest.pod, findings, refuse)
-  const pod = splitFiles(parted, files, opensSealed, findings, refuse)
+  findings.push(...reportUnknownSubPaths(parted, files))
+  const pod = splitFiles(parted, { files, opensSealed, pin, configOf }, findings, refuse)
   const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
   const own = allContainers(pod).map((container) => ({
     container,
-    mounts: makeMounts(pod, container, volumes, { opensSealed, pin }, refuse),
+    mounts: makeMounts(pod, container, volumes, opensSealed, refuse),
   }))
   const copied = own.flatMap(({ mounts }) => mounts.filter(({ kind }) => kind !== 'scratch'))
   const copies = new Set([...POD_FILES, ...copied.map((one) => one.destination)].map(lastStep))
   const mounts = own.map(({ container, mounts }): [string, PolicyMount[]] => {
-    const all = [...mounts, ...makeImageVolumes(container, configOf(container), copies, refuse)]
-    checkImageVolumes(container, all, pin, refuse)
-    findings.push(...checkNesting(container, all, pin, refuse))
+    const ofImage = makeImageVolumes(container, configOf(container), copies, refuse)
+    const all = [...mounts, ...ofImage]
+    const pins = container.volumeMounts?.flatMap((mount) => pin?.(mount) ?? []) ?? []
+    const links = linksOf(configOf(container))
+    findings.push(
+      ...checkLayout({ container: container.name, mounts: all, pins, pinsHosts, links }, refuse),
+    )
+    // An init container that runs to its end keeps no data.
+    if (pod.containers.includes(container) || container.restartPolicy === 'Always')
+      for (const { destination } of ofImage)
+        findings.push(
+          finding('IMAGE_VOLUME_LOST', `pod.yaml#${container.name}`, quote(destination)),
+        )
     return [container.name, all]
   })
   const isShared = allContainers(pod)
@@ -198,36 +203,95 @@ function listFiles(volume: Volume, resources: Resources): VolumeFile[] {
   })
 }
 
-function splitFiles(
+type VolumeFiles = ReadonlyMap<string, readonly VolumeFile[]>
+
+/** kubelet mounts an empty folder for a subPath that the volume does not have. */
+function reportUnknownSubPaths(pod: Pod, files: VolumeFiles): Finding[] {
+  const names = new Set(pod.volumes?.filter(isFiles).map(({ name }) => name))
+  return allContainers(pod).flatMap((container) =>
+    (container.volumeMounts ?? [])
+      .filter((mount) => names.has(mount.name) && mount.subPath !== undefined)
+      .filter(
+        (mount) =>
+          !files.get(mount.name)?.some((file) => file === UNKNOWN || shows(mount, file.path)),
+      )
+      .map((mount) =>
+        finding(
+          'SUB_PATH_UNKNOWN',
+          `pod.yaml#${pathOf(container, mount)}`,
+          quote(mount.subPath ?? ''),
+        ),
+      ),
+  )
+}
+
+type SplitContext = {
+  files: VolumeFiles
+  opensSealed: boolean
+  pin: PinMount | undefined
+  configOf: (container: PodContainer) => ImageConfig | undefined
+}
+
+/**
+ * Finds a mount that kata-agent cannot make inside this read-only folder. The agent opens a file's
+ * mount point for writing (`mount_from`). The guard creates a folder's mount point only if the paths
+ * nest as text, and Kubernetes spells the token's path.
+ */
+function findBlocked(
   pod: Pod,
-  files: ReadonlyMap<string, readonly VolumeFile[]>,
-  opensSealed: boolean,
-  findings: Finding[],
-  refuse: Refuse,
-): Pod {
+  container: PodContainer,
+  folder: VolumeMount,
+  { files, pin, configOf }: SplitContext,
+): string | undefined {
+  const links = linksOf(configOf(container))
+  const isInside = isBelow([folder.mountPath], links)
+  const file = container.volumeMounts?.find(
+    (mount) =>
+      mount.subPath !== undefined &&
+      isInside(mount.mountPath) &&
+      files.get(mount.name)?.some((one) => one === UNKNOWN || one.path === partOf(mount)),
+  )
+  if (file !== undefined || !pin?.(folder)) return file?.mountPath
+  const hasToken =
+    pod.automountServiceAccountToken !== false && !isWithin(SERVICE_ACCOUNT, folder.mountPath)
+  return [
+    ...POD_FILES.filter((path) => isWithin(path, '/etc')),
+    ...(hasToken ? [SERVICE_ACCOUNT] : []),
+  ].find(isInside)
+}
+
+function splitFiles(pod: Pod, context: SplitContext, findings: Finding[], refuse: Refuse): Pod {
   const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
+  const { files, opensSealed, configOf } = context
   return mapMounts(pod, (container, mount) => {
     const volume = volumes.get(mount.name)
     if (volume === undefined || isInMemory(volume) || isToken(mount, volumes)) return [mount]
     if (opensSealed && isScratch(volume)) refuse('sealed-in-volume', `spec.volumes.${volume.name}`)
     if (!isFiles(volume)) return [mount]
-    if (!opensSealed && scratchBelow([mount.mountPath], container, volumes).length === 0)
-      return [mount]
     const part = partOf(mount)
     const shown = (files.get(mount.name) ?? []).filter(({ path }) => isWithin(path, part))
     if (part !== '/' && shown.every(({ path }) => path === part)) return [mount]
+    const blocked = findBlocked(pod, container, mount, context)
+    const hasScratch = [linksOf(configOf(container)), USUAL_LINKS].some((links) =>
+      holdsScratch(mount.mountPath, container, volumes, links),
+    )
+    if (!opensSealed && !hasScratch && blocked === undefined) return [mount]
     const isListable = shown.every(({ path }) => COPY_NAME.test(lastStep(path)))
     if (!isListable || shown.length > MAX_MOUNTS) {
       if (opensSealed) refuse('sealed-in-folder', `spec.volumes.${volume.name}`)
+      else if (blocked !== undefined)
+        refuse('mount-point-read-only', pathOf(container, mount), quote(blocked))
       return [mount]
     }
     const at = `pod.yaml#${pathOf(container, mount)}`
     findings.push(
-      finding(
-        opensSealed ? 'VOLUME_SPLIT:files' : 'VOLUME_SPLIT:around',
-        at,
-        quote(mount.mountPath),
-      ),
+      blocked !== undefined && !opensSealed && !hasScratch
+        ? finding('VOLUME_SPLIT:blocked', at, quote(mount.mountPath), quote(blocked))
+        : finding(
+            opensSealed ? 'VOLUME_SPLIT:files' : 'VOLUME_SPLIT:around',
+            at,
+            quote(mount.mountPath),
+          ),
     )
     // A mount deeper in the folder hides the files at its place.
     const isDeeper = isBelow([mount.mountPath])
@@ -242,14 +306,14 @@ function splitFiles(
   })
 }
 
-/** The container's emptyDir mounts that lie inside one of the folders. */
-function scratchBelow(
-  folders: readonly string[],
+function holdsScratch(
+  folder: string,
   { volumeMounts = [] }: PodContainer,
   volumes: ReadonlyMap<string, Volume>,
-): VolumeMount[] {
-  const isInside = isBelow(folders)
-  return volumeMounts.filter(({ name, mountPath }) => {
+  links: Links,
+): boolean {
+  const isInside = isBelow([folder], links)
+  return volumeMounts.some(({ name, mountPath }) => {
     const volume = volumes.get(name)
     return volume !== undefined && isScratch(volume) && isInside(mountPath)
   })
@@ -269,7 +333,7 @@ function makeMounts(
   pod: Pod,
   container: PodContainer,
   volumes: ReadonlyMap<string, Volume>,
-  { opensSealed, pin }: { opensSealed: boolean; pin: PinMount | undefined },
+  opensSealed: boolean,
   refuse: Refuse,
 ): PolicyMount[] {
   const mounts = (container.volumeMounts ?? []).flatMap((mount): PolicyMount[] => {
@@ -293,72 +357,7 @@ function makeMounts(
   const hasOwn = mounts.some(({ destination }) => clean(destination) === SERVICE_ACCOUNT)
   if (pod.automountServiceAccountToken !== false && !hasOwn)
     mounts.push({ destination: SERVICE_ACCOUNT, kind: 'files', read_only: true })
-  const ofHost = mounts.filter(({ kind }) => kind !== 'scratch').map((item) => item.destination)
-  for (const mount of scratchBelow([...ofHost, ...POD_FILES], container, volumes))
-    refuse('volume-in-host-folder', pathOf(container, mount))
-  const pins = container.volumeMounts?.flatMap((mount) => pin?.(mount) ?? []) ?? []
-  const pinned = pins.map(({ destination }) => destination)
-  for (const destination of findReplaceable(pinned, ofHost))
-    refuse('pinned-in-host-folder', `${container.name}.volumeMounts`, quote(destination))
-  for (const path of findCovered(pins, ofHost))
-    refuse('pinned-file-covered', `${container.name}.volumeMounts`, quote(path))
   return mounts
-}
-
-/** Refuses an image's VOLUME that lies in a folder of the host, or that hides a pinned file. */
-function checkImageVolumes(
-  container: PodContainer,
-  mounts: readonly PolicyMount[],
-  pin: PinMount | undefined,
-  refuse: Refuse,
-): void {
-  const path = `${container.name}.volumeMounts`
-  const pins = container.volumeMounts?.flatMap((mount) => pin?.(mount) ?? []) ?? []
-  const pinned = pins.map(({ destination }) => destination)
-  const pathsOf = (kind: PolicyMount['kind']): string[] =>
-    mounts.flatMap((mount) => (mount.kind === kind ? mount.destination : []))
-  const isInHostFolder = isBelow(
-    [...pathsOf('files'), ...POD_FILES].filter((one) => !pinned.includes(one)),
-  )
-  for (const volume of pathsOf('image_volume')) {
-    if (isInHostFolder(volume)) refuse('image-volume', path, volume)
-    const isInVolume = isWithinAny([volume])
-    // The rules order mounts by their text, so these pinned mounts come after the VOLUME.
-    const inner = pinned.filter((one) => isWithin(one, volume))
-    const hidden = pins
-      .filter(({ destination }) => isBelow([destination])(volume))
-      .flatMap(({ destination, files }) => files.map((file) => `${destination}/${file.path}`))
-      .filter((file) => isInVolume(file) && !inner.includes(file))
-    for (const file of hidden) refuse('pinned-file-covered', path, quote(file))
-  }
-}
-
-/**
- * Refuses an ambiguous path, and a pinned mount that the host could cover with another volume. Warns
- * of other mounts that the host could cover.
- */
-function checkNesting(
-  container: PodContainer,
-  mounts: readonly PolicyMount[],
-  pin: PinMount | undefined,
-  refuse: Refuse,
-): Finding[] {
-  const byPath = new Map(container.volumeMounts?.map((mount) => [mount.mountPath, mount]))
-  const destinations = mounts.map(({ destination }) => destination)
-  const path = `${container.name}.volumeMounts`
-  const copied = mounts.flatMap(({ kind, destination }) =>
-    kind === 'files' || kind === 'file' ? destination : [],
-  )
-  for (const destination of findAmbiguous(destinations, copied))
-    refuse('ambiguous-mount', path, quote(destination))
-  return findMisnested([...byPath.keys()], destinations).flatMap(({ inner, outer }) => {
-    const mount = byPath.get(inner)
-    if (mount && pin?.(mount)) refuse('pinned-misnested', path, quote(inner), quote(outer))
-    // The host may omit the token in any case.
-    return inner === SERVICE_ACCOUNT
-      ? []
-      : finding('MOUNT_SPELLING', path, quote(inner), quote(outer))
-  })
 }
 
 /**

@@ -19,8 +19,8 @@ import { createFindings, type FindingSink, finding, quote, quoteList } from '../
 import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
 import {
-  findAmbiguous,
   isBelow,
+  isUnmountable,
   MAX_PATH,
   POD_FILES,
   resolvePath,
@@ -251,7 +251,7 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
   })
   const isInFolder = isBelow([...folders, ...POD_FILES])
   const paths = [...folders, ...volumes.map(([, destination]) => destination)]
-  const isAmbiguous = folders.length > 0 && findAmbiguous(paths, folders).length > 0
+  const isAmbiguous = folders.length > 0 && paths.some(isUnmountable)
   for (const [at, destination] of volumes)
     if (isAmbiguous || isInFolder(destination))
       findings.push(finding('VOLUME_IN_HOST_FOLDER', at, quote(destination)))

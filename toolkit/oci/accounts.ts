@@ -65,6 +65,21 @@ export async function findAccount(image: ImagePlace, note: Note): Promise<Accoun
   return undefined
 }
 
+/** By registry host. */
+export type Logins = ReadonlyMap<string, Account>
+
+/** The logins that an auth.json itself holds. A guest has no credential helpers. */
+export function parseLogins(json: string): Logins {
+  const auths = Object.entries(DockerConfig.safeParse(tryJson(json)).data?.auths ?? {})
+  return new Map(
+    auths.flatMap(([server, login]) => {
+      // An identity token would hide the user name, which tells the kind of login.
+      const account = accountOf({ ...login, identitytoken: undefined })
+      return account === undefined ? [] : [[hostOf(server), account]]
+    }),
+  )
+}
+
 function configPaths(): string[] {
   const runtime = readEnvironment('XDG_RUNTIME_DIR')
   const podman =

@@ -49,6 +49,8 @@ export type Registry = {
   save(digest: string, file: string): Promise<void>
   refusal(cause: string): Error
   hasResponded(): boolean
+  hasUsedLogin(): boolean
+  hasDenied(): boolean
 }
 
 type Endpoint = Pick<Registry, 'refusal'> & {
@@ -57,10 +59,14 @@ type Endpoint = Pick<Registry, 'refusal'> & {
   peer: string
   /** Why configured logins could not be used. */
   loginFaults: Set<string>
+  access: { isAnonymous: boolean; hasUsedLogin: boolean; isDenied: boolean }
 }
 type Transfer = Pick<HttpRequest, 'timeoutMs' | 'maxBytes' | 'consume'>
 
-export function openRegistry({ domain, path }: ImageReference): Registry {
+export function openRegistry(
+  { domain, path }: ImageReference,
+  { isAnonymous = false } = {},
+): Registry {
   const host = hostOf(domain ?? DOCKER_REGISTRY)
   const repository = host === DOCKER_REGISTRY && !path.includes('/') ? `library/${path}` : path
   const name = [domain, path].filter(Boolean).join('/')
@@ -69,7 +75,8 @@ export function openRegistry({ domain, path }: ImageReference): Registry {
     configInvalid(name, `cannot read the image ${name} from its registry: ${cause}`, {
       hint: 'Check the reference and `docker login`, or give the configuration with --image-config.',
     })
-  const endpoint = { host, repository, refusal, loginFaults, peer: `the registry ${host}` }
+  const access = { isAnonymous, hasUsedLogin: false, isDenied: false }
+  const endpoint = { access, host, repository, refusal, loginFaults, peer: `the registry ${host}` }
   // As with Docker, a registry on this machine needs no TLS.
   const scheme = /^(?:localhost|127\.[0-9.]+)(?::|$)/.test(host) ? 'http' : 'https'
   let authorization: string | undefined
@@ -94,6 +101,8 @@ export function openRegistry({ domain, path }: ImageReference): Registry {
     name,
     refusal,
     hasResponded: () => hasResponded,
+    hasUsedLogin: () => access.hasUsedLogin,
+    hasDenied: () => access.isDenied,
     json: async (resource) => {
       const bytes = await get(resource, JSON_LIMITS)
       const digest = `sha256:${createHash('sha256').update(bytes).digest('hex')}`
@@ -143,15 +152,22 @@ async function follow(
   throw refusal(`it redirects more than ${MAX_REDIRECTS} times`)
 }
 
-function bodyOf({ refusal, loginFaults }: Endpoint, { status, body }: HttpResponse): Uint8Array {
+function bodyOf(
+  { refusal, loginFaults, access }: Endpoint,
+  { status, body }: HttpResponse,
+): Uint8Array {
   if (status === 200) return body
   const cause = `${CAUSES[status] ?? 'the request failed'} (HTTP ${status})`
-  throw refusal([cause, ...([401, 403, 404].includes(status) ? loginFaults : [])].join('; '))
+  access.isDenied = [401, 403, 404].includes(status)
+  throw refusal([cause, ...(access.isDenied ? loginFaults : [])].join('; '))
 }
 
 /** @param challenge - `Bearer realm="…",service="…",scope="…"`, or `Basic …`. */
 async function authorize(endpoint: Endpoint, challenge: string): Promise<string | undefined> {
-  const account = await findAccount(endpoint, (cause) => endpoint.loginFaults.add(cause))
+  const account = endpoint.access.isAnonymous
+    ? undefined
+    : await findAccount(endpoint, (cause) => endpoint.loginFaults.add(cause))
+  endpoint.access.hasUsedLogin ||= account !== undefined
   const basic =
     account && `Basic ${Buffer.from(`${account.user}:${account.secret}`).toString('base64')}`
   const bearer = /(?:^|,)\s*bearer (.*)/i.exec(challenge)?.[1]

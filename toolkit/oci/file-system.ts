@@ -19,6 +19,8 @@ export type FileSystem = {
   read(path: string): Promise<string>
   /** Whether any layer puts something into the directory. */
   hasFilesIn(path: string): Promise<boolean>
+  /** The targets of all symbolic links, by path. Reads every layer. */
+  listLinks(): Promise<Record<string, string>>
 }
 
 /** @param scans - One for each layer, lowest first. */
@@ -65,6 +67,16 @@ export function openFileSystem(scans: readonly Scan[]): FileSystem {
       const entry =
         'content' in found.entry ? found.entry : (await found.scan([found.path])).get(found.path)
       return (entry?.type === 'file' && entry.content) || ''
+    },
+    listLinks: async () => {
+      const links: Record<string, string> = {}
+      for (const scan of topDown)
+        for (const [path, { type }] of await load(scan)) {
+          if (type !== 'symlink' && type !== 'link') continue
+          const entry = (await lookUp(path))?.entry
+          if (entry?.type === 'symlink') links[path] = entry.target
+        }
+      return links
     },
     hasFilesIn: async (path) => {
       const prefix = `${await resolve(path)}/`

@@ -10,7 +10,7 @@ import * as z from 'zod'
 import type { ImageReference } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
-import type { RegistryImage } from '../io.ts'
+import type { ImageDepth, RegistryImage } from '../io.ts'
 import { openRegistry, type Registry } from './client.ts'
 import { openFileSystem } from './file-system.ts'
 import { parseImageConfig } from './image-config.ts'
@@ -41,7 +41,7 @@ const RootFs = z.looseObject({ rootfs: z.looseObject({ diff_ids: z.array(z.strin
 export async function readImage(
   reference: ImageReference,
   warn: (message: string) => void = () => {},
-  { layers } = { layers: true },
+  { layers = true, links = false, access = false }: ImageDepth = {},
 ): Promise<RegistryImage | undefined> {
   const placeholder = findPlaceholder(reference)
   if (placeholder !== undefined) return placeholder
@@ -61,10 +61,11 @@ export async function readImage(
       : await readFiles(
           registry,
           manifest.layers,
-          volumes,
+          { volumes, withLinks: links },
           RootFs.safeParse(blob.value).data?.rootfs.diff_ids,
         )
-    return { digest, config: { ...config, ...files } }
+    const isPrivate = access && registry.hasUsedLogin() && (await needsLogin(reference, digest))
+    return { digest, config: { ...config, ...files, ...(isPrivate && { isPrivate }) } }
   } catch (error) {
     if (error instanceof LayerError) throw registry.refusal(error.message)
     if (error instanceof z.ZodError) throw registry.refusal('its manifest is malformed')
@@ -91,6 +92,13 @@ export async function saveOnlyLayer(reference: ImageReference, file: string): Pr
   await registry.save(layer.digest, file)
 }
 
+/** Docker Hub and others ask for a token for public images too, so only a request without a login tells. */
+async function needsLogin(reference: ImageReference, digest: string): Promise<boolean> {
+  const registry = openRegistry(reference, { isAnonymous: true })
+  await registry.json(`manifests/${digest}`).catch(() => undefined)
+  return registry.hasDenied()
+}
+
 async function chooseManifest(registry: Registry, top: unknown): Promise<unknown> {
   const manifests = Index.safeParse(top).data?.manifests
   if (manifests === undefined) return top
@@ -106,9 +114,9 @@ async function chooseManifest(registry: Registry, top: unknown): Promise<unknown
 async function readFiles(
   registry: Registry,
   layers: readonly { digest: string }[],
-  volumes: readonly string[],
+  { volumes, withLinks }: { volumes: readonly string[]; withLinks: boolean },
   diffIds: readonly string[] = [],
-): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes'>> {
+): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes' | 'links'>> {
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-layer-'))
   const file = join(folder, 'layer')
   let saved = ''
@@ -123,7 +131,7 @@ async function readFiles(
     const [passwd, group] = [await root.read('/etc/passwd'), await root.read('/etc/group')]
     const filledVolumes: string[] = []
     for (const volume of volumes) if (await root.hasFilesIn(volume)) filledVolumes.push(volume)
-    return { passwd, group, filledVolumes }
+    return { passwd, group, filledVolumes, ...(withLinks && { links: await root.listLinks() }) }
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

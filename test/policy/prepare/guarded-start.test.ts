@@ -12,6 +12,7 @@ import {
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { applyGuardedStart } from '../../../policy/judge/guarded-start.ts'
 import { analyseFiles, judgePolicy } from '../../../policy/judge/judge.ts'
+import { makeEnvironment } from '../../../policy/prepare/environment.ts'
 import { hashFile, UNPINNED_VOLUMES } from '../../../policy/prepare/pinned-files.ts'
 import { parsePod } from '../../../policy/prepare/pod.ts'
 import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
@@ -312,8 +313,10 @@ describe.each(['hosts', 'hostname', 'resolv.conf'])('a pinned /etc/%s', (path) =
       podYaml({ volumes }, [container({ volumeMounts: [{ name: 'v', ...mount }] })]) + OBJECTS,
     )
 
-  it('is refused in a folder, where the host mounts its own file over it', () => {
-    expect(() => mounted({ mountPath: '/etc' })).toThrow('its own file over')
+  it('gets a mount of its own in place of the folder, where the host would cover it', () => {
+    expect(mounted({ mountPath: '/etc' }).entry?.mounts).toMatchObject([
+      { destination: `/etc/${path}` },
+    ])
   })
 
   it('counts as the host’s in a folder of hand-written initdata', () => {
@@ -335,7 +338,11 @@ describe('a pod with several images', () => {
   })
   const yaml = podYaml({ volumes: [{ name: 'v', ...SITE }] }, [app, PROXY]) + OBJECTS
   const imageConfigs = { [IMAGE]: {}, [String(PROXY.image)]: {} }
-  const { prepared, initdata, warnings } = release(yaml, { allowExecProbes: true, imageConfigs })
+  const { prepared, initdata, warnings } = release(yaml, {
+    allowExecProbes: true,
+    pinHosts: true,
+    imageConfigs,
+  })
 
   it('starts on every Kata, and has no finding about a swap', () => {
     expect(dataOf(prepared.policyRego).image_swap).toBe(true)
@@ -459,4 +466,54 @@ describe('the guard’s table', () => {
   ])('is malformed with %s', (_, table) => {
     expect(GuardedContainers.safeParse(table).success).toBe(false)
   })
+})
+
+describe('variables of a ConfigMap', () => {
+  const settings = object('ConfigMap', 'env', {
+    data: { A: '$(B) $$', B: 'b', C: 'c', T: 'sealed.T' },
+  })
+  const from = (key: string) => ({ configMapKeyRef: { name: 'env', key, optional: true } })
+  const fields = {
+    envFrom: [{ configMapRef: { name: 'env' } }],
+    env: [
+      { name: 'B', value: '$(B)2' },
+      { name: 'C', valueFrom: from('none') },
+      { name: 'D', valueFrom: from('A') },
+    ],
+  }
+
+  it('a restart gets the released values, whatever the ConfigMap holds by then', () => {
+    const { prepared, deployed } = release(podYaml({}, [container(fields)]) + settings)
+    const withoutMap = parsePod(podYaml({}, [{ ...deployed }]))
+    const found = deployed && makeEnvironment(withoutMap, deployed, []).fixed
+    expect(Object.fromEntries(found ?? [])).toEqual(appOf(prepared).env)
+    expect(deployed?.env?.map(({ name }) => name).join('')).toBe('ABCBDT')
+  })
+
+  it('the references stay if kubelet would expand a literal value in a probe', () => {
+    const app = container({ ...fields, livenessProbe: { exec: { command: ['/check', '$(D)'] } } })
+    expect(
+      release(podYaml({}, [app]) + settings, { allowExecProbes: true }).deployed,
+    ).toHaveProperty('envFrom')
+  })
+})
+
+it.each([
+  ['a', []],
+  ['typo', ['SUB_PATH_UNKNOWN']],
+])('the subPath %s gets the warnings %j', (subPath, warnings) => {
+  const app = container({ volumeMounts: [{ name: 'v', mountPath: '/conf', subPath }] })
+  expect(release(podYaml({ volumes: [{ name: 'v', ...SITE }] }, [app]) + OBJECTS).warnings).toEqual(
+    warnings,
+  )
+})
+
+it('768 pinned files are refused as too many, and not as a fault of eigenx.toml', () => {
+  const data = Object.fromEntries(Array.from({ length: 256 }, (_, at) => [`f${at}`, '']))
+  const app = container({
+    volumeMounts: ['/a', '/b', '/c'].map((mountPath) => ({ name: 'v', mountPath })),
+  })
+  const yaml =
+    podYaml({ volumes: [{ name: 'v', ...SITE }] }, [app]) + object('ConfigMap', 'site', { data })
+  expect(() => release(yaml)).toThrow('list of the pod’s pinned files')
 })

@@ -45,8 +45,12 @@ it.each([
   ['GUARD_NOT_ENFORCED', OF_HOST, PINNED, '/var/x/../../app'],
   ['VOLUME_IN_HOST_FOLDER', OF_HOST, SCRATCH, '/var/x/../../app'],
 ])('the judge reports %s for %j at /var with %j at %s', (code, outer, inner, path) => {
-  const { data } = parseInitdata(Buffer.from(release(outer, '/moved', inner, path).initdataToml))
-  const edited = JSON.parse(JSON.stringify(data).replaceAll('/moved', '/var'))
+  const { data } = parseInitdata(
+    Buffer.from(release(outer, '/moved', inner, path.replaceAll('..', 'UPWARD')).initdataToml),
+  )
+  const edited = JSON.parse(
+    JSON.stringify(data).replaceAll('/moved', '/var').replaceAll('UPWARD', '..'),
+  )
   expect(codesOf(analyseFiles(edited))).toContain(code)
 })
 

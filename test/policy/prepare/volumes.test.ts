@@ -160,7 +160,12 @@ it.each([
   )
   const images = yaml.match(/\S+@sha256:\w+/g) ?? []
   const imageConfigs = Object.fromEntries(images.map((image) => [image, { cmd: ['/app'] }]))
-  const { initdataToml, findings } = prepare({ podYaml: yaml, guardedStart: true, imageConfigs })
+  const { initdataToml, findings } = prepare({
+    podYaml: yaml,
+    guardedStart: true,
+    pinHosts: true,
+    imageConfigs,
+  })
   expect(parseInitdata(Buffer.from(initdataToml)).data['eigenx.toml']).toContain(entry)
   expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
 })

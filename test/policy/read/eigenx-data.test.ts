@@ -264,7 +264,7 @@ it.each([
   ['/x/../config/a', true],
   ['/etc/hosts/data', true],
   ['/configs/plugins', false],
-  ['/config/../plugins', false],
+  ['/config/x/../../plugins', true],
 ])('a volume at %s lies in the host’s /config: %s', (destination, expected) => {
   const mounts = [
     { destination, kind: 'scratch', volume: 'v', read_only: false },

@@ -205,7 +205,7 @@ export const HOST_CAN: Readonly<Record<string, readonly Choice[]>> = {
         'Engines set sysctls on the pause container, whose creation the host can make fail. containerd adds these two.',
     },
   ],
-  'write the files of unpinned ConfigMap and Secret volumes at any time, and choose their owners and modes':
+  'write the files of unpinned ConfigMap and Secret volumes at any time, and choose their owners and modes, and those of an image’s `VOLUME`':
     [
       {
         of: COPY,
@@ -240,7 +240,7 @@ export const HOST_CAN: Readonly<Record<string, readonly Choice[]>> = {
       reason: 'A service account can turn its token off, and engines differ in the others.',
     },
   ],
-  'cover a mount with an outer volume whose path is spelled differently, such as `/run/app/a` with `/var/run/app`. `release prepare` warns of such paths, and refuses them for pinned files, but knows no symbolic link of the image other than `/var/run`':
+  'cover a mount with an outer volume whose path is spelled differently, such as `/run/app/a` with `/var/run/app`. `release prepare` warns of such paths, and refuses them for pinned files':
     [
       {
         of: CREATE,

@@ -379,3 +379,33 @@ describe('an image configuration', () => {
     expect(() => parseImageConfig(json, 'file')).toThrow(cause)
   })
 })
+
+it('lists the symbolic links that the upper layers leave', async () => {
+  const digest = image([
+    await linkedLayer({
+      lib: '-> usr/lib',
+      gone: '-> a',
+      folder: '-> a',
+      moved: '-> a',
+      twin: '=> lib',
+    }),
+    await linkedLayer({ '.wh.gone': '', 'folder/file': '', moved: '-> b' }),
+  ])
+  const found = await readImage({ domain, path: 'acme/app', digest }, undefined, { links: true })
+  expect(found?.config.links).toEqual({ '/lib': 'usr/lib', '/twin': 'usr/lib', '/moved': 'b' })
+})
+
+it('an image is private only if the registry denies an anonymous pull', async () => {
+  const reference = { domain, path: 'acme/app', digest: image([]) }
+  const isPrivate = async () =>
+    (await readImage(reference, undefined, { access: true }))?.config.isPrivate
+  expect(await isPrivate()).toBe(true)
+  tokens.set('Bearer anybody', 1)
+  for (const status of [200, 400]) {
+    intercept = ({ url, headers }, response) =>
+      url?.startsWith('/token') &&
+      !headers.authorization &&
+      response.writeHead(status).end('{"token":"anybody"}')
+    expect(await isPrivate()).toBeUndefined()
+  }
+})

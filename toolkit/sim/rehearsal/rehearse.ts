@@ -191,8 +191,8 @@ const readOnly = (io: Io): Io => ({
 /** Queries the registry once for each image, and makes one up if the registry is unreachable. */
 function createImageReader(io: Io, pod: string, replaced: Sources['replaced']): Io['readImage'] {
   const images = new Map<string, ReturnType<Io['readImage']>>()
-  const read: Io['readImage'] = async (reference) => {
-    const image = await io.readImage(reference)
+  const read: Io['readImage'] = async (reference, depth) => {
+    const image = await io.readImage(reference, depth)
     if (image !== undefined) return image
     const name = `image ${[reference.domain, reference.path].filter(Boolean).join('/')}`
     const others = (replaced.get(pod) ?? []).filter((one) => one.name !== name)
@@ -201,9 +201,9 @@ function createImageReader(io: Io, pod: string, replaced: Sources['replaced']): 
     const digest = reference.digest ?? `sha256:${createHash('sha256').update(name).digest('hex')}`
     return { digest, config: { entrypoint: ['/of/the/image'] } }
   }
-  return (reference) => {
+  return (reference, depth) => {
     const key = JSON.stringify(reference)
-    const image = images.get(key) ?? read(reference)
+    const image = images.get(key) ?? read(reference, depth)
     images.set(key, image)
     return image
   }
