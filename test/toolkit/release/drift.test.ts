@@ -102,6 +102,7 @@ test.each<[string, unknown, string]>([
   ],
   ['app/env/0/value', 'sample-password', 'app.env.MODE'],
   ['app/env/2', { name: 'KUBERNETES_PORT', value: 'x_SERVICE_PORT=1' }, 'app.env.KUBERNETES_PORT'],
+  ['app/securityContext/procMount', 'Unmasked', 'app.securityContext.procMount'],
   ['app/env/0', undefined, 'app.env.MODE'],
   ['app/env/1/valueFrom/fieldRef/fieldPath', 'spec.nodeName', 'app.env.IP'],
   ['app/envFrom', undefined, 'app.env.LEVEL'],

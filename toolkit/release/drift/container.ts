@@ -72,6 +72,8 @@ export function* compareContainer(
   for (const field of without(fields, listFields(manifest, container)))
     if (!/^(?:command|args|env\.(?!PATH$))/.test(field))
       yield [field, 'The release sets this field, but the container does not.']
+  if ((container.securityContext?.procMount ?? 'Default') !== 'Default')
+    yield ['securityContext.procMount', 'The release needs the default masks of /proc.']
   yield* compareProcess(actual, released)
   yield* compareVariables(manifest, actual, released)
   yield* compareMounts(manifest.pod, container, released)
