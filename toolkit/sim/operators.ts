@@ -34,7 +34,7 @@ const SHARED_ADDRESS_LIMIT = { per_second: 1000, burst: 4000, concurrent: 64 }
 const STORE_KEY_BYTES = 32
 /** The Node flags of kms/deploy. */
 const SMALL = {
-  flags: ['--max-semi-space-size=2', '--v8-pool-size=1'],
+  flags: ['--max-semi-space-size=2', '--v8-pool-size=1', '--no-concurrent-recompilation'],
   env: { MALLOC_TRIM_THRESHOLD_: '131072' },
 }
 /** Profiling flags of the parent process apply to its operators too. */

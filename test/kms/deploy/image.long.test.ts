@@ -23,7 +23,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 const dockerfile = readFileSync(join(ROOT, 'kms/deploy/Dockerfile'), 'utf8')
 const all = (instruction: string) => dockerfile.match(RegExp(`(?<=^${instruction} ).*`, 'gm')) ?? []
-const [command = '', main = ''] = JSON.parse(all('ENTRYPOINT')[0] ?? '')
+const [command = '', flag = '', main = ''] = JSON.parse(all('ENTRYPOINT')[0] ?? '')
 /** Providers that are not there: the operator has to respond all the same. */
 let nextPort = 1
 
@@ -50,7 +50,7 @@ beforeAll(() => {
 
 function runIn(target: string, file: string, ...args: string[]) {
   const path = join(folder, target, dirname(main), file)
-  return spawnSync(command, [path, ...args], { encoding: 'utf8' })
+  return spawnSync(command, [flag, path, ...args], { encoding: 'utf8' })
 }
 
 test('the operator’s image has at most 30 MB, and no package but libsql’s', () => {
