@@ -62,19 +62,44 @@ test('a pod gets the same mnemonic after every disk is destroyed', async () => {
   await all((operator) => vi.waitFor(() => copy(operator), 30_000))
   const copied = (await fetchReport(first.url)).backup?.epoch ?? 0
   const before = await mnemonic()
+  await until(({ backup }) => (backup?.epoch ?? 0) >= copied + 2)
+  // The latest epochs stay readable.
+  await devnet.provider.prune()
   await until(({ backup }) => (backup?.epoch ?? 0) >= copied + 5)
+  await until(({ dependencies = [] }) =>
+    dependencies.some(({ kind, state }) => kind === 'history' && state === 'warning'),
+  )
   await all((operator) => operator.crash())
   const [oldest] = await readdir(offsite(first))
   expect(await readdir(join(first.folder, 'backups'))).not.toContain(oldest)
 
-  // Without share holders there is no checkpoint, so the whole log is replayed.
-  devnet.provider.isArchive = true
   // A restart writes the configuration and the key files again.
   Object.assign(epoch, { reshare_seconds: 0, key_rotation_seconds: 0 })
   await all(async ({ folder }) => {
     for (const name of await readdir(folder))
       if (!/\.(toml|hex)$/.test(name)) await rm(join(folder, name), { recursive: true })
   })
+  // Without share holders there is no checkpoint, so the whole log is replayed.
+  const restoreThird = async (): Promise<string> => {
+    for (const name of await readdir(third.folder))
+      if (name.startsWith('store.db')) await rm(join(third.folder, name), { recursive: true })
+    return restore({ config: configOf(third), from: offsite(third), identityFile })
+  }
+  const willNotServe = /Master key: WILL NOT SERVE: the RPC providers lack the old events.*archive/
+  await expect(restoreThird()).rejects.toThrow(willNotServe)
+  devnet.provider.refuses = 'eth_getLogs'
+  expect(await restoreThird()).toMatch(/^Master key: NOT VERIFIED/)
+  Object.assign(devnet.provider, { refuses: undefined, oldEvents: 'refused' })
+  await devnet.provider.prune()
+  await expect(restoreThird()).rejects.toThrow(willNotServe)
+  await expect(recoverAt(third)).rejects.toThrow(/NOT REQUESTED.*archive/)
+  await third.restart()
+  await expect(doctor(third)).rejects.toMatchObject({
+    hint: expect.stringMatching(/^Put archive providers.*old events/),
+  })
+  await third.stop()
+
+  devnet.provider.isArchive = true
   await expect(
     restore({ config: configOf(first), from: offsite(first), identityFile }),
   ).rejects.toThrow(/NOT available.*kms recover/)

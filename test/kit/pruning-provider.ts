@@ -19,8 +19,10 @@ export type PruningProvider = {
   isArchive: boolean
   /** Nodes either leave out pruned events or refuse the request. Some prune only state. */
   oldEvents: 'omitted' | 'refused' | 'kept'
+  /** A method that fails for every block. */
+  refuses?: string | undefined
   /** Prunes all that is older than the finalized block, as if a long time had passed. */
-  prune(): Promise<void>
+  prune(tag?: 'latest'): Promise<void>
   stop(): void
 }
 
@@ -54,6 +56,7 @@ export async function startPruningProvider(target = ''): Promise<PruningProvider
   const refuse = (message: string): object => ({ error: { code: -32000, message } })
   const handleCall = async (call: Call): Promise<object> => {
     const { method, params } = call
+    if (method === provider.refuses) return refuse('not available on this plan')
     if (READS_STATE.includes(method) && (await isPruned(params[1] ?? 'latest')))
       return refuse('historical state is not available')
     const filter = Object(params?.[0])
@@ -84,8 +87,11 @@ export async function startPruningProvider(target = ''): Promise<PruningProvider
     target,
     isArchive: false,
     oldEvents: 'omitted',
-    prune: async () => {
-      const final = await forward({ method: 'eth_getBlockByNumber', params: ['finalized', false] })
+    prune: async (tag) => {
+      const final = await forward({
+        method: 'eth_getBlockByNumber',
+        params: [tag ?? 'finalized', false],
+      })
       floor = Number(Object(final.result).number)
     },
     stop: () => server.close().closeAllConnections(),

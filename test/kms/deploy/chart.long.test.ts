@@ -16,10 +16,10 @@ const statefulSetOf = (yaml: string) =>
     .map((document) => document.toJSON())
     .find(({ kind }) => kind === 'StatefulSet').spec
 
-function template(values: object): string {
+function template(values: object, ...flags: string[]): string {
   const image = `registry.example.com/eigenx-tee@sha256:${'0'.repeat(64)}`
   const input = JSON.stringify({ image, config: CONFIG, ...values })
-  const args = ['template', 'operator', 'kms/deploy/chart', '--values', '-']
+  const args = ['template', 'operator', 'kms/deploy/chart', '--values', '-', ...flags]
   return execFileSync('helm', args, { cwd: ROOT, input, encoding: 'utf8', stdio: 'pipe' })
 }
 
@@ -149,6 +149,33 @@ describe.runIf(runsWith('helm'))('the operator chart', () => {
   test('restarts no pod for a new member list', () => {
     const config = `${CONFIG}[[epoch.exact_members]]\noperator = "${member(1).address}"\n`
     expect(render({ config, reloadGuests: true })).toEqual(render({ reloadGuests: true }))
+  })
+
+  test('holds back only the named operators, and none in maintenance', () => {
+    const operators = { 1: member(1), 2: member(2), 3: member(3, { maintenance: true }) }
+    const partitions = (held: string | null) =>
+      template({ operators, held }).match(/(?<=partition: )\d/g)
+    expect(partitions('operator-12 operator-2 operator-3 ')).toEqual(['0', '1', '0'])
+    expect(partitions(null)).toEqual(['0', '0', '0'])
+  })
+
+  const GROUP = 'monitoring.coreos.com/v1'
+  const KINDS = ['apps/v1/StatefulSet', GROUP, `${GROUP}/ServiceMonitor`, `${GROUP}/PrometheusRule`]
+
+  test.each([
+    ['both kinds', KINDS, {}, true],
+    ['a renderer that names only their group', [GROUP], {}, true],
+    ['no Prometheus operator', [], {}, false],
+    ['only ServiceMonitors', KINDS.slice(0, 3), {}, false],
+    ['monitoring=false', KINDS, { monitoring: false }, false],
+    ['no metrics', KINDS, { config: CONFIG.replace('[metrics]', '[other]') }, false],
+  ])('installs its alerts if they can work: %s', (_, apis, values, isInstalled) => {
+    const flags = apis.map((api) => `--api-versions=${api}`)
+    const text = template({ ...values, monitoringLabels: { release: 'prometheus' } }, ...flags)
+    const selected = parseAllDocuments(text)
+      .map((one) => one.toJSON())
+      .flatMap(({ kind, metadata }) => (metadata.labels.release === 'prometheus' ? kind : []))
+    expect(selected.sort()).toEqual(isInstalled ? ['PrometheusRule', 'ServiceMonitor'] : [])
   })
 
   const offsite = { to: 'backups:bucket/kms/', config: '[backups]\ntype = s3\n' }

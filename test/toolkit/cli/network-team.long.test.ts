@@ -1,12 +1,13 @@
-/** `network create --team` on a real node. test/cluster/production.long.test.ts runs its operators. */
+/** `network create --team` and `network replace` on a real node. test/cluster/production.long.test.ts runs its operators. */
 import { generateIdentity, identityToRecipient } from 'age-encryption'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { parse } from 'yaml'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { readOperatorSet } from '../../../sdk/chain/operators.ts'
 import { createChainReader } from '../../../sdk/chain/reader.ts'
 import { deployDevnet, devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, callNode, mineBlocks, startAnvil } from '../../kit/anvil.ts'
+import { type PruningProvider, startPruningProvider } from '../../kit/pruning-provider.ts'
 import { type Checkout, checkout, MASTER_PUBLIC_KEY } from '../release/kit.ts'
 
 const TEAM = '--team https://kms-{n}.example --fund 0.05'
@@ -57,6 +58,7 @@ it('registers the four saved operators after an interruption, and prints none of
   expect(new Set(keys).size).toBe(8)
   for (const key of keys) expect(printed).not.toContain(key)
   expect(printed).toMatch(/Your team will hold every share[\s\S]*without --backup-to/)
+  expect(printed).toMatch(/gas .* ETH .*\n.*RPC .* million calls[\s\S]*sent /)
   expect(epoch.genesis).toBe(true)
   expect(founded.files['team/.gitignore']).toMatch(/^\*$/m)
 })
@@ -201,4 +203,88 @@ it.each<[string, string, (text: string) => string | undefined, string, string]>(
   for (const { signingKey } of operatorsOf(founded))
     expect(said).not.toContain(signingKey.slice(0, 16))
   expect([project.files, await sent()]).toEqual([files, before])
+})
+
+async function revertAfterTest(): Promise<void> {
+  const snapshot = await callNode(anvil.url, 'evm_snapshot')
+  onTestFinished(async () => {
+    await callNode(anvil.url, 'evm_revert', [snapshot])
+    await callNode(anvil.url, 'anvil_setChainId', [31337])
+  })
+}
+
+const delayFinality = (hours: number) => async () => {
+  await callNode(anvil.url, 'anvil_setChainId', [4242])
+  await callNode(anvil.url, 'evm_increaseTime', [hours * 3600])
+  await mineBlocks(anvil.url, 1)
+}
+const refuseLogs = (provider: PruningProvider) =>
+  Object.assign(provider, { refuses: 'eth_getLogs' })
+
+it.each<[string, (provider: PruningProvider) => unknown, flags: string, code: number]>([
+  ['finalized block is 8 h old, and no DKG ends', delayFinality(8), TEAM, 1],
+  ['warning: the finalized block is 2 h old', delayFinality(2), TEAM, 0],
+  ['lack the state of the finalized block', (provider) => provider.prune('latest'), TEAM, 1],
+  ['refuse eth_getLogs', refuseLogs, TEAM, 1],
+  ['The operators need other providers', refuseLogs, '--name alone', 0],
+  ['will need archive providers', (provider) => provider.prune(), TEAM, 0],
+])('network create says before it pays: %s', async (message, spoil, flags, expected) => {
+  await revertAfterTest()
+  const provider = await startPruningProvider(anvil.url)
+  onTestFinished(provider.stop)
+  await spoil(provider)
+  const before = await sent()
+  const wallet = expected === 0 ? ` --from ${devAddress(0)}` : ''
+  const { code, said } = await checkout().run(
+    `network create --name new ${flags} --rpc-url ${provider.url}${wallet}`,
+  )
+  expect([code, said, await sent()]).toEqual([expected, expect.stringContaining(message), before])
+})
+
+it.each([
+  [`${devAddress(7)} --with ${devAddress(8)}`, 'is no operator of this network'],
+  [`${devAddress(7)} --fund 1`, 'a --url'],
+  ['FIRST', 'needs --fund'],
+  ['FIRST --with FIRST', 'needs a new address'],
+  ['FIRST --with SECOND', 'has a seat already'],
+  ['FIRST --fund 1 --url https://kms-2.example', 'which no other operator has'],
+  [`FIRST --fund 1 --from ${devAddress(1)}`, "the registry's owner is"],
+])('network replace %s sends and writes nothing', async (flags, message) => {
+  const [first = '', second = ''] = operatorsOf(founded).map(({ address }) => address)
+  const project = checkout(founded.files)
+  const [files, before] = [{ ...project.files }, await sent()]
+  const line = flags.replaceAll('FIRST', first).replace('SECOND', second)
+  const { code, said } = await project.run(`network replace ${line} --force`)
+  expect([code, said]).toEqual([2, expect.stringContaining(message)])
+  expect([project.files, await sent()]).toEqual([files, before])
+})
+
+it('network replace continues with the saved keys, and returns the old operator’s ETH', async () => {
+  await revertAfterTest()
+  const project = checkout(founded.files)
+  await project.run('network members')
+  const [old = expect.fail(), ...others] = operatorsOf(founded)
+  // These operators do not run, so their shares cannot be counted.
+  const replace = (flags: string) => project.run(`network replace ${old.address} --force ${flags}`)
+  const batch = await replace(`--fund 1 --from ${devAddress(0)}`)
+  expect(JSON.parse(batch.text).meta.name).toMatch(/removeOperator.*allowOperator.*transfer/)
+  const successor = operatorsOf(project)[4] ?? expect.fail()
+  expect((await replace('--fund 999')).code).toBe(1)
+  for (const _ of ['finishes', 'changes nothing']) {
+    const { code, text, said } = await replace('--fund 0.05 --json')
+    expect([code, JSON.parse(text).added], said).toEqual([
+      0,
+      { address: successor.address, number: 5 },
+    ])
+    expect(text + said).not.toContain(successor.signingKey)
+    expect(operatorsOf(project)).toEqual([...others, { ...successor, url: old.url }])
+  }
+  const addresses = [...others, successor].map(({ address }) => address).sort()
+  expect(listIn(project, 'network.toml')).toEqual(addresses)
+  const registry = checkout(founded.files)
+  await registry.run('network members')
+  expect(listIn(registry, 'network.toml')).toEqual(addresses)
+  expect(Number(await callNode(anvil.url, 'eth_getBalance', [old.address, 'latest']))).toBeLessThan(
+    1e15,
+  )
 })
