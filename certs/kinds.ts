@@ -55,7 +55,7 @@ export function parseWireEvidence(tee: Platform, attestation: Uint8Array): Evide
       return { tee, ...parseWireTdxEvidence(attestation) }
     case 'az-snp-vtpm':
     case 'az-tdx-vtpm':
-      // Azure's VMs send their agent's response unchanged.
+      // Azure's VMs send their agent's JSON.
       return parseAgentEvidence(tee, readEvidenceText(attestation, MAX_ATTESTATION_BYTES))
     default:
       return formatOf(tee).parse(attestation)

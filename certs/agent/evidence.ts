@@ -23,8 +23,9 @@ import {
   platformOfMembers,
 } from '../kinds.ts'
 import { ANCHORS, type Platform, TEE_NAMES } from '../platforms.ts'
+import { keepKnownMembers } from './known-members.ts'
 
-/** Azure's evidence keeps the agent's JSON, which operators accept as it is. */
+/** Azure's evidence keeps the known members of the agent's JSON, which operators accept as they are. */
 export type Evidence = Exclude<KnownEvidence, AzureEvidence> | (AzureEvidence & { json: string })
 type AzureEvidence = Extract<KnownEvidence, { tee: 'az-snp-vtpm' | 'az-tdx-vtpm' }>
 
@@ -45,7 +46,8 @@ export function parseAgentEvidence(text: string): Evidence {
     throw protocolError('the evidence is not of a kind that operators accept')
   }
   try {
-    const evidence = { ...parsePlatform(kind, text), json: text }
+    const json = keepKnownMembers(kind, text)
+    const evidence = { ...parsePlatform(kind, json), json }
     readSignedFields(evidence)
     return evidence
   } catch (cause) {
