@@ -38,6 +38,7 @@ import {
 } from './binding/launch.ts'
 import { checkReportData, type ReportDataVersion } from './binding/report-data.ts'
 import type { CloudEvidence } from './cloud-tpm/formats.ts'
+import { productsOf } from './cloud-tpm/products.ts'
 import type { CloudAnchors, CloudPolicies } from './cloud-tpm/types.ts'
 import { cloudPolicyOf, cloudTpmOf, verifierOf } from './cloud-tpm/verifiers.ts'
 import { appraise } from './evidence/appraisal.ts'
@@ -228,9 +229,12 @@ function snpPolicyFor(
   platform: CloudTpmPlatform,
   policy: Pick<EvidencePolicy, 'snp'> & CloudPolicies,
 ): SnpPolicy {
-  const { images, products = verifierOf(platform).ownProducts } = cloudPolicyOf(platform, policy)
-  if (images.length === 0) return policy.snp
-  return { ...policy.snp, measurements: [], ...(products && { products }) }
+  if (cloudPolicyOf(platform, policy).images.length === 0) return policy.snp
+  return {
+    ...policy.snp,
+    measurements: [],
+    products: productsOf(platform, policy.snp.products, policy),
+  }
 }
 
 /** @throws INITDATA_MISMATCH when the launch anchored different initdata */

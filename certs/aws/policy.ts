@@ -6,7 +6,7 @@
  * @module
  */
 import type * as z from 'zod'
-import { evaluateImage, imageSchema, impliedPcrs } from '../cloud-tpm/images.ts'
+import { evaluateImage, imageSchema, impliedPcrs, ownProducts } from '../cloud-tpm/images.ts'
 import type { CloudGuest } from '../cloud-tpm/types.ts'
 import { listOf, optionsOf, type PolicyOf, rulesFrom } from '../evidence/appraisal.ts'
 import { isWindow, WINDOW_ORDER } from '../evidence/images.ts'
@@ -24,6 +24,6 @@ export const AWS_RULES = [
   ),
 ] as const
 
-export const awsOptions = optionsOf(AWS_RULES)
+export const awsOptions = { ...optionsOf(AWS_RULES), products: ownProducts }
 /** The options of `[attestation.aws]` in docs/reference/operator-toml.md. */
 export type AwsPolicy = PolicyOf<typeof awsOptions>

@@ -6,8 +6,10 @@
  * additions. PCR 1 differs between instances and cannot be listed.
  * @module
  */
+
 import * as z from 'zod'
 import { bytesToHex, equalBytes } from '../../sdk/bytes.ts'
+import { PRODUCTS } from '../amd/tcb-floor.ts'
 import { type Finding, hexBytes } from '../evidence/appraisal.ts'
 import { imageFields, strongest } from '../evidence/images.ts'
 import type { SnpProduct } from '../evidence/types.ts'
@@ -51,9 +53,16 @@ export type CloudImage = z.output<ReturnType<typeof imageSchema>> & {
   pcr0?: Uint8Array | undefined
 }
 
+export const ownProducts = z
+  .array(z.enum(PRODUCTS))
+  .min(1)
+  .max(PRODUCTS.length)
+  .readonly()
+  .optional()
+
 export type CloudTpmPolicy = {
   readonly images: readonly CloudImage[]
-  /** The processors for this method alone, where its verifier has `ownProducts`. */
+  /** The processors for this method alone. Read them with `productsOf`. */
   readonly products?: readonly SnpProduct[] | undefined
 }
 

@@ -44,8 +44,8 @@ export const RULES = {
     message:
       'the document is not from a NitroTPM: it has no nitrotpm_pcrs, or the pcrs of a Nitro Enclave',
   },
-  'aws.user-data': { source: 'docs/how-to/aws.md' },
-  'initdata.nitrotpm-pcr8': { source: 'docs/how-to/aws.md' },
+  'aws.user-data': { source: 'docs/explanation/protocol.md' },
+  'initdata.nitrotpm-pcr8': { source: 'docs/explanation/protocol.md' },
   'azure.tdreport-hashes': {
     source: 'Intel TDX Module ABI, TDREPORT_STRUCT',
     message: 'the hashes in the TDREPORT do not match its contents',

@@ -1,7 +1,7 @@
 /** The checks of a Compute Engine vTPM's evidence. @module */
 import type { Rule } from '../evidence/checks.ts'
 
-const PAGE = 'docs/how-to/gcp.md'
+const PAGE = 'docs/explanation/protocol.md'
 const QUOTE = 'TCG TPM 2.0 Library, TPM2_Quote'
 
 export const CHECKS = {

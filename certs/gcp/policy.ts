@@ -1,7 +1,11 @@
 /** The appraisal policy for Compute Engine instances. @module */
-import * as z from 'zod'
-import { PRODUCTS } from '../amd/tcb-floor.ts'
-import { evaluateImage, type ImpliedPcrs, imageSchema, impliedPcrs } from '../cloud-tpm/images.ts'
+import {
+  evaluateImage,
+  type ImpliedPcrs,
+  imageSchema,
+  impliedPcrs,
+  ownProducts,
+} from '../cloud-tpm/images.ts'
 import type { CloudGuest } from '../cloud-tpm/types.ts'
 import { hexBytes, listOf, onList, optionsOf, rulesFrom } from '../evidence/appraisal.ts'
 import { isWindow, WINDOW_ORDER } from '../evidence/images.ts'
@@ -38,5 +42,5 @@ export const GCP_RULES = [
 /** The options of `[attestation.gcp_vtpm]` in docs/reference/operator-toml.md. */
 export const gcpOptions = {
   ...optionsOf(GCP_RULES),
-  products: z.array(z.enum(PRODUCTS)).min(1).max(PRODUCTS.length).readonly().optional(),
+  products: ownProducts,
 }

@@ -10,6 +10,7 @@ import { mkdir, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { openSnpCrl } from '../../certs/amd/crl.ts'
 import { SNP_LISTS, type SnpListName, snpListFile, snpListName } from '../../certs/amd/crl-names.ts'
+import { productsOf } from '../../certs/cloud-tpm/products.ts'
 import { COLLATERAL_LIMIT, encodeTdxCollateral } from '../../certs/intel/collateral-bundle.ts'
 import { newestFirst, openCollateral } from '../../certs/intel/collateral-choice.ts'
 import { CRL_LIMIT, parseCrl } from '../../certs/x509/crl.ts'
@@ -82,9 +83,14 @@ export function wantedCrls({
   collateral,
 }: UpdateInput['config']): readonly SnpListName[] {
   const { lists } = collateral
+  const { methods, products: common } = attestation
+  const products = [
+    common,
+    ...methods.map((method) => productsOf(method, common, attestation)),
+  ].flat()
   return SNP_LISTS.filter((list) =>
     lists === undefined
-      ? attestation.products.includes(list.product)
+      ? products.includes(list.product)
       : lists.some((name) => name === snpListName(list)),
   )
 }

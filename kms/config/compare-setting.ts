@@ -22,6 +22,8 @@ export function admitsNoMore(path: string, old: unknown, next: unknown): boolean
       return listOf(old).length === 0 || (listOf(next).length > 0 && isSubset(next, old))
     case 'any-when-absent':
       return old === undefined || (next !== undefined && isSubset(next, old))
+    case 'override':
+      return next !== undefined && isSubset(next, old)
     case 'restrictions':
       return isSubset(old, next)
     case 'bits':

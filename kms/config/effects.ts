@@ -14,6 +14,8 @@ type Kind =
   /** As `choices`, but an empty list means any; or only an absent one does. */
   | 'any-when-empty'
   | 'any-when-absent'
+  /** As `choices`, but without it another setting applies. */
+  | 'override'
   /** A denylist, or a list of requirements. */
   | 'restrictions'
   /** Required bits, `0x…`. */
@@ -88,6 +90,7 @@ const RULES: Readonly<Record<string, Kind>> = {
   'attestation.azure.allow_console': 'on-is-more',
   'attestation.azure.require_fresh_report': 'on-is-less',
   'attestation.*.images': 'any-when-empty',
+  'attestation.aws.products': 'override',
   'attestation.*.products': 'any-when-absent',
   'attestation.*.project_id': 'neutral',
   'attestation.*.audiences': 'choices',

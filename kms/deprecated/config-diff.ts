@@ -59,6 +59,7 @@ function compare(path: string, old: Value, next: Value): ConfigChange[] {
     case 'on-is-more':
     case 'on-is-less':
       return [change(admitsNoMore(path, old, next === true) ? 'less' : 'more', values)]
+    case 'override':
     case 'floor':
     case 'ceiling':
     case 'version':

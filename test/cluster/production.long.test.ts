@@ -205,7 +205,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       await shell(`kill ${pid.trim()}; while [ -S helper.sock ]; do sleep 0.1; done`)
       return {
         report,
-        failed: report.match(/(?<=^FAIL {2}).*/gm),
+        failed: report.match(/(?<=^# FAIL {2}).*/gm),
         hasPassed: report.endsWith('PASSED'),
       }
     }
@@ -213,6 +213,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     const { report, ...verdict } = await preflight()
     expect(verdict, report).toEqual({ failed: null, hasPassed: true })
     expect(report).toMatch(/AMD SEV-SNP \(Milan\), TCB/)
+    expect(report).toContain('\nminimum_tcb.Milan = { snp = 24, microcode = 219 }\n')
     expect(report, 'the chip id').not.toMatch(/[0-9a-f]{128}/)
     expect(
       await preflight({

@@ -8,6 +8,7 @@ import { stringify as stringifyYaml } from 'yaml'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { prepareRelease } from '../../policy/prepare/prepare.ts'
 import { VERSION } from '../../sdk/version.ts'
+import type { Hosts } from './podvm/clouds.ts'
 
 type PodInput = {
   runtimeClass: string
@@ -19,6 +20,7 @@ type PodInput = {
 export type PodVmPreflightInput = PodInput & {
   method: string
   hasParavisor: boolean
+  hosts: Hosts
   /** In hex, by names such as `pcr4`. */
   pcrs: Readonly<Record<string, string>>
 }
@@ -73,17 +75,33 @@ found 'ok binding:'
 check 'the hardware binds the initdata' $?
 `
 
-const SCRIPT = String.raw`${checkEvidence('$VCPUS vCPUs')}
+/** The report can be appended to measurements.toml: all but the settings of a passed check is a comment. */
+const asToml = (checks: string): string => String.raw`
+run() {${checks}return $failed
+}
+output=$(run 2>&1)
+status=$?
+echo "$output" | sed -E '/^(\[attestation|[A-Za-z_.]+ = )/!s/^/# /'
+exit $status
+`
+
+/** Sets $1 to the processor, and $2 and $3 to its levels `snp` and `microcode`. */
+const READ_HOST = String.raw`set -- $(echo "$findings" | sed -n 's/^[a-z]* evidence: .*SNP (\([A-Za-z]*\)), TCB [^ ]*snp\([0-9]*\).uc\([0-9]*\).*/\1 \2 \3/p')`
+const LACKS_ALIAS_CHECK = `found 'warn evidence: advisory CVE-2024-21944'`
+
+const SCRIPT = asToml(String.raw`${checkEvidence('$VCPUS vCPUs')}
 compare 'kernel command line' "$(cat /proc/cmdline)" "$CMDLINE"
 real=$(echo "$findings" | sed -n 's/^[a-z]* evidence: .*, measurement \([0-9a-f]*\)$/\1/p')
 compare measurement "$real" "$MEASUREMENT"
 [ "$real" != "$OTHER_MEASUREMENT" ] || echo "      Build the guest again with --features $OTHER_FEATURES."
-exit $failed
-`
+${READ_HOST}
+if [ $failed = 0 ] && [ $# = 3 ]; then
+  printf '[attestation]\nproducts = ["%s"]\nminimum_tcb.%s = { snp = %s, microcode = %s }\n' $1 $1 $2 $3
+  ${LACKS_ALIAS_CHECK} || echo 'platform_info.required = ["alias_check_complete"]'
+fi
+`)
 
-/** The report can be appended to measurements.toml: all but a passed paravisor's key is a comment. */
-const PODVM_SCRIPT = String.raw`
-run() {${checkEvidence('a podVM')}
+const PODVM_SCRIPT = asToml(String.raw`${checkEvidence('a podVM')}
 registers=$(echo "$findings" | grep '^ok [a-z]*tpm:')
 for pair in $PCRS; do
   index=$(echo "$pair" | sed 's/=.*//')
@@ -92,19 +110,17 @@ for pair in $PCRS; do
   [ -n "$real" ] || [ -z "$registers" ] || real=$ZERO
   compare "value of PCR $index" "$real" "$(echo "$pair" | sed 's/.*=//')"
 done
+${READ_HOST}
+if [ $# = 3 ] && { [ $1 != $PROCESSOR ] || [ $2 -lt $SNP ] || [ $3 -lt $MICROCODE ] || ${LACKS_ALIAS_CHECK}; }; then
+  echo "WARN  a new network refuses this host: measurements.toml requires $PROCESSOR, snp $SNP, microcode $MICROCODE and the alias check"
+fi
 if [ "$PARAVISOR" = true ]; then
   key=$(echo "$findings" | sed -n 's/^ok evidence: .*, id key \([0-9a-f]*\)$/\1/p')
   [ -n "$key" ]
   check 'the evidence names the ID key of the paravisor' $?
   [ $failed = 1 ] || printf '[attestation.azure]\nid_key_digests = ["%s"]\n' "$key"
 fi
-return $failed
-}
-output=$(run 2>&1)
-status=$?
-echo "$output" | sed -E '/^(\[attestation|id_key_digests)/!s/^/# /'
-exit $status
-`
+`)
 
 /** @returns The files of the chart, by relative path. @throws EigenxError CONFIG_INVALID */
 export function preflightChart(input: PreflightInput): Record<string, string> {
@@ -122,6 +138,9 @@ export function podVmPreflightChart(input: PodVmPreflightInput): Record<string, 
   const variables = {
     PCRS: pcrs.map(([name, value]) => `${name.replace('pcr', '')}=${value}`).join(' '),
     ZERO: zero,
+    PROCESSOR: input.hosts.processor,
+    SNP: String(input.hosts.minimumTcb.snp),
+    MICROCODE: String(input.hosts.minimumTcb.microcode),
     PARAVISOR: String(input.hasParavisor),
   }
   const pod = podOf(input, { name: 'eigenx-preflight', script: PODVM_SCRIPT, variables })

@@ -53,7 +53,7 @@ export async function createNetwork(
   const contracts = await chooseContracts(io, founding, { chainId, rpcUrls })
   const existing = await readExisting(io, out, chainId, contracts.operators.address)
   const document = existing?.document ?? describe(chainId, rpcUrls, contracts)
-  const edited = checkNetwork(await applySettings(io, document, options), out)
+  const edited = checkNetwork(await applySettings(io, document, options, !existing), out)
   // Before a contract is deployed.
   formatWithinLimit(edited, out)
   const network = existing === undefined ? requireHardenedBoot(io, edited, out) : edited

@@ -20,6 +20,7 @@ import {
   settingAt,
   withEntries,
 } from './guests.ts'
+import { findSharedHardware, HARDWARE_SETTINGS, hardwareOf } from './hardware.ts'
 
 /** The settings below `[attestation]` that a measurements file can carry. */
 const CARRIED = [
@@ -32,20 +33,23 @@ const BARE_METAL: readonly GuestPlatform[] = PLATFORM_ROWS.flatMap((row) =>
   row.cloud ? [] : row.guests,
 )
 
+/** @param isNew - Only a new network takes the files' hardware policy, which could stop running pods. */
 export async function addMeasurements(
   io: Io,
   document: Table,
   paths: readonly string[],
+  isNew: boolean,
 ): Promise<Table> {
   const files: Table[] = []
   let result = document
   for (const path of paths) {
     const file = await readMeasurements(io, path)
     checkGuestFields(addGuests(addParavisors(addRuntime({}, file), file), file), path)
-    warnAbout(io, file, path)
+    warnAbout(io, file, path, isNew ? HARDWARE_SETTINGS : findSharedHardware(file, document))
     result = addGuests(addParavisors(addRuntime(result, file), file), file)
     files.push(file)
   }
+  if (isNew) result = mergeTables(result, hardwareOf(files))
   const needed = files.flatMap((file) => platformsOf(file, result))
   if (needed.length === 0) return result
   const known = listAt(document, 'methods')
@@ -91,7 +95,7 @@ function platformsOf(file: Table, network: Table): PlatformRow[] {
   })
 }
 
-function warnAbout(io: Io, file: Table, path: string): void {
+function warnAbout(io: Io, file: Table, path: string, applied: readonly string[]): void {
   if (
     BARE_METAL.flatMap((list) => entriesOf(file, list)).some(
       (entry) => entry.enforces_initdata === false,
@@ -103,7 +107,7 @@ function warnAbout(io: Io, file: Table, path: string): void {
   const hasGuest = (method: unknown): boolean =>
     PLATFORM_ROWS.some((row) => row.method === method && entriesOf(file, row.guests).length > 0)
   const ignored = [
-    ...namesIn(file.attestation).filter((name) => !CARRIED.includes(name)),
+    ...namesIn(file.attestation).filter((name) => ![...CARRIED, ...applied].includes(name)),
     ...listAt(file, 'methods').flatMap((method) =>
       hasGuest(method) ? [] : `the method ${JSON.stringify(method)}, for which it has no guest`,
     ),

@@ -3,9 +3,11 @@
 import { date } from '../../certs/evidence/appraisal.ts'
 import { GUEST_PLATFORMS, guestId } from '../../kms/config/guests.ts'
 import { isTable, mergeTables, parseTable, type Table } from '../../kms/network/file.ts'
+import { printable } from '../../sdk/node/printable.ts'
 import { type Io, UsageError } from '../io.ts'
 import { addLastingUrls } from './bootstrap-urls.ts'
 import { entriesOf, idOf, selectGuests, withEntries } from './guests.ts'
+import { describeHardware, findOpenProcessors } from './hardware.ts'
 import { addMeasurements, requireParavisors } from './measurements.ts'
 
 export type SettingOptions = {
@@ -25,11 +27,12 @@ export async function applySettings(
   io: Io,
   document: Table,
   { measurements = [], set = [], bootstrapUrl, runtimeClass, retire, until }: SettingOptions,
+  isNew = false,
 ): Promise<Table> {
   let result = document
   if (bootstrapUrl !== undefined)
     result = mergeTables(result, { network: addLastingUrls(result, bootstrapUrl) })
-  result = await addMeasurements(io, result, measurements)
+  result = await addMeasurements(io, result, measurements, isNew)
   if (retire !== undefined || until !== undefined)
     result = await retireGuests(io, result, retire, until)
   if (runtimeClass !== undefined)
@@ -41,6 +44,11 @@ export async function applySettings(
     result = mergeTables(result, change)
   }
   if (measurements.length > 0) requireParavisors(result)
+  const hardware = isNew ? describeHardware(result) : []
+  if (hardware.length > 0)
+    io.err(printable(`note: the network’s hardware policy is ${hardware.join(', ')}.`))
+  if (measurements.length + set.length > 0)
+    for (const warning of findOpenProcessors(result)) io.err(`warning: ${warning}`)
   return result
 }
 

@@ -1,7 +1,7 @@
 /**
  * A simulated AMD PKI with one processor. Its reports verify only under its own roots.
  *
- * It stands in for AMD (ARK, ASK, ASVK), the chip (VCEK) and the firmware of a Milan host. It uses
+ * It stands in for AMD (ARK, ASK, ASVK), the chip (VCEK) and the firmware of a host. It uses
  * AMD's names, key sizes and algorithms, so that the production verifier accepts its output.
  * @module
  */
@@ -38,12 +38,15 @@ export const PSS = { name: 'RSA-PSS', hash: 'SHA-384', saltLength: 48 } as const
 
 /** The launch digest of the simulated guest image, 48 bytes in hex. */
 export const SIMULATED_MEASUREMENT = bytesToHex(Uint8Array.from(healthy.measurement))
-const TCB = healthy.reported_tcb
-/**
- * AMD VCEK specification (57230): the levels that the extensions 3.1 to 3.8 of OID
- * 1.3.6.1.4.1.3704.1 name.
- */
-const LEVELS = [TCB.bootloader, TCB.tee, TCB.snp, 0, 0, 0, 0, TCB.microcode]
+
+export type AmdHost = {
+  processor: 'Milan' | 'Genoa'
+  minimumTcb?: { snp: number; microcode: number }
+}
+const MODELS = {
+  Milan: { id: 0x01, name: 'Milan-B0' },
+  Genoa: { id: 0x11, name: 'Genoa' },
+} as const
 
 /** AMD 56860, POLICY: bit 19 permits debugging, which lets the host read guest memory. */
 const DEBUG = 1 << 19
@@ -100,7 +103,11 @@ export async function createAmd(
   now: number,
   source: VcekSource = 'evidence',
   cspId?: string,
+  { processor, minimumTcb }: AmdHost = { processor: 'Milan' },
 ): Promise<Amd> {
+  const tcb = { ...healthy.reported_tcb, ...minimumTcb }
+  // AMD 57230: the levels that the extensions 3.1 to 3.8 of OID 1.3.6.1.4.1.3704.1 name.
+  const certified = [tcb.bootloader, tcb.tee, tcb.snp, 0, 0, 0, 0, tcb.microcode]
   const kind = cspId === undefined ? 'VCEK' : 'VLEK'
   const [authority, chip] = await Promise.all([readAuthority(), deriveChipKey()])
   const certify = (
@@ -122,32 +129,40 @@ export async function createAmd(
       extensions,
     })
   const certifyAuthority = (subject: string, serialNumber: string, pathLength?: number) =>
-    certify(subject, 'ARK-Milan', serialNumber, authority.publicKey, [
+    certify(subject, `ARK-${processor}`, serialNumber, authority.publicKey, [
       new BasicConstraintsExtension(true, pathLength, true),
       new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
     ])
   const [ark, ask, asvk, leaf] = await Promise.all([
-    certifyAuthority('ARK-Milan', '010000'),
-    certifyAuthority('SEV-Milan', '010001', 0),
-    certifyAuthority('SEV-VLEK-Milan', '010101', 0),
+    certifyAuthority(`ARK-${processor}`, '010000'),
+    certifyAuthority(`SEV-${processor}`, '010001', 0),
+    certifyAuthority(`SEV-VLEK-${processor}`, '010101', 0),
     // AMD's leaves have the serial 0, which the generator does not write.
-    certify(`SEV-${kind}`, kind === 'VCEK' ? 'SEV-Milan' : 'SEV-VLEK-Milan', '01', chip.publicKey, [
-      amdExtension('1', new Integer({ value: 0 }).toBER()),
-      amdExtension('2', new IA5String({ value: 'Milan-B0' }).toBER()),
-      ...LEVELS.map((value, i) => amdExtension(`3.${i + 1}`, new Integer({ value }).toBER())),
-      cspId === undefined
-        ? amdExtension('4', Uint8Array.from(healthy.chip_id))
-        : amdExtension('5', new IA5String({ value: cspId }).toBER()),
-    ]),
+    certify(
+      `SEV-${kind}`,
+      kind === 'VCEK' ? `SEV-${processor}` : `SEV-VLEK-${processor}`,
+      '01',
+      chip.publicKey,
+      [
+        amdExtension('1', new Integer({ value: 0 }).toBER()),
+        amdExtension('2', new IA5String({ value: MODELS[processor].name }).toBER()),
+        ...certified.map((value, i) => amdExtension(`3.${i + 1}`, new Integer({ value }).toBER())),
+        cspId === undefined
+          ? amdExtension('4', Uint8Array.from(healthy.chip_id))
+          : amdExtension('5', new IA5String({ value: cspId }).toBER()),
+      ],
+    ),
   ])
   const hwid = bytesToHex(Uint8Array.from(healthy.chip_id))
-  const levels = `blSPL=${TCB.bootloader}&teeSPL=${TCB.tee}&snpSPL=${TCB.snp}&ucodeSPL=${TCB.microcode}`
+  const levels = `blSPL=${tcb.bootloader}&teeSPL=${tcb.tee}&snpSPL=${tcb.snp}&ucodeSPL=${tcb.microcode}`
   return {
-    vceks: new Map(kind === 'VCEK' ? [[`/vcek/v1/Milan/${hwid}?${levels}`, leaf]] : []),
-    anchors: new Map([['Milan', [{ ark, ask, asvk }]]]),
+    vceks: new Map(kind === 'VCEK' ? [[`/vcek/v1/${processor}/${hwid}?${levels}`, leaf]] : []),
+    anchors: new Map([[processor, [{ ark, ask, asvk }]]]),
     attest: ({ digest, debug, measurement, idKeyDigest }, reportData) => {
       const report = {
         ...healthy,
+        cpuid_mod_id: MODELS[processor].id,
+        ...{ current_tcb: tcb, reported_tcb: tcb, committed_tcb: tcb, launch_tcb: tcb },
         ...(kind === 'VLEK' && { key_info: SIGNED_BY_VLEK, chip_id: repeat(0, 64) }),
         policy: debug ? healthy.policy | DEBUG : healthy.policy,
         ...(measurement && { measurement: [...measurement] }),

@@ -26,8 +26,9 @@ import {
   type PlatformRow,
   usesCloudTpm,
 } from '../../sdk/wire/platforms.ts'
+import { CLOUDS } from '../image/podvm/clouds.ts'
 import { withEntries } from '../network/guests.ts'
-import { type Amd, createAmd, SIMULATED_MEASUREMENT, type VcekSource } from './amd.ts'
+import { type Amd, type AmdHost, createAmd, SIMULATED_MEASUREMENT, type VcekSource } from './amd.ts'
 import { createNitro, SIMULATED_CSP_ID, SIMULATED_PCR4 } from './aws.ts'
 import { createParavisor, SIMULATED_ID_KEY } from './azure.ts'
 import { SIM_BOOT_RTMRS } from './boot-log.ts'
@@ -80,11 +81,20 @@ export type Vendor = Hardware & {
   processor: string
 }
 
+/** Each cloud's hosts are those of its guide, at exactly their TCB floor. */
+const HOSTS: Partial<Record<SimulatedTee, AmdHost>> = {
+  aws: CLOUDS.aws.hosts[0],
+  azure: CLOUDS.azure.hosts[1],
+  gcp: CLOUDS.gcp.hosts[0],
+}
+
 const HARDWARE: Record<SimulatedTee, (now: number, vcek?: VcekSource) => Promise<Hardware>> = {
   snp: amdHardware,
   tdx: intelHardware,
   azure: async (now) =>
-    underParavisor('snp', await amdHardware(now), { id_key_digests: [SIMULATED_ID_KEY] }),
+    underParavisor('snp', await amdHardware(now, undefined, HOSTS.azure), {
+      id_key_digests: [SIMULATED_ID_KEY],
+    }),
   'azure-tdx': async (now) =>
     underParavisor('tdx', await intelHardware(now), { mrtds: [SIMULATED_IMAGES.tdx.mrtd] }),
   aws: awsHardware,
@@ -102,7 +112,7 @@ export async function createVendor(tee: SimulatedTee, vcek?: VcekSource): Promis
     tee: processor,
     agentTee: carrier === 'vtpm' ? method : processor,
     ...(usesCloudTpm(method) && { method }),
-    processor: processor === 'snp' ? `${name}, Milan` : name,
+    processor: processor === 'snp' ? `${name}, ${HOSTS[tee]?.processor ?? 'Milan'}` : name,
   }
 }
 
@@ -114,8 +124,13 @@ function withSettings(hardware: Hardware, more: (folder: string) => Promise<Tabl
   }
 }
 
-async function amdHardware(now: number, vcek?: VcekSource, cspId?: string): Promise<Hardware> {
-  const { attest, vceks, anchors } = await createAmd(now, vcek, cspId)
+async function amdHardware(
+  now: number,
+  vcek?: VcekSource,
+  host?: AmdHost,
+  cspId?: string,
+): Promise<Hardware> {
+  const { attest, vceks, anchors } = await createAmd(now, vcek, cspId, host)
   return {
     attest,
     vceks,
@@ -167,7 +182,7 @@ function besideCloudTpm(amd: Hardware, id: CloudTpm['id'], { roots }: CloudRoots
 
 async function awsHardware(now: number, vcek?: VcekSource): Promise<Hardware> {
   const [amd, nitro] = await Promise.all([
-    amdHardware(now, vcek, vcek === undefined ? SIMULATED_CSP_ID : undefined),
+    amdHardware(now, vcek, HOSTS.aws, vcek === undefined ? SIMULATED_CSP_ID : undefined),
     createNitro(now),
   ])
   const nitroTpm: Hardware['nitroTpm'] = (launch, userData, instanceId) =>
@@ -187,7 +202,7 @@ async function awsHardware(now: number, vcek?: VcekSource): Promise<Hardware> {
 }
 
 async function gcpHardware(now: number, vcek?: VcekSource): Promise<Hardware> {
-  const [amd, google] = await Promise.all([amdHardware(now, vcek), createGoogle(now)])
+  const [amd, google] = await Promise.all([amdHardware(now, vcek, HOSTS.gcp), createGoogle(now)])
   return {
     ...besideCloudTpm(amd, 'gcp', google.anchors),
     google,

@@ -193,3 +193,15 @@ test('add-helper does not overwrite a generator of the builder', () => {
   closeLauncherInputs(new Rootfs(image))
   expect(openInputs()).toContain('own')
 })
+
+test('a forwarder waits for kata-agent only if a path unit starts it later, and the check accepts both', () => {
+  const conditions = (): string[] =>
+    readUnit(new Rootfs(image), 'agent-protocol-forwarder.service').values(
+      'Unit.ConditionPathExists',
+    )
+  install()
+  expect([conditions(), openInputs()]).toEqual([['/run/kata-containers/agent.sock'], []])
+  writeFiles(image, { [`${UNITS}/agent-protocol-forwarder.path`]: undefined })
+  install()
+  expect([conditions(), openInputs()]).toEqual([[], []])
+})

@@ -26,7 +26,7 @@ test.each(CLOUD_NAMES)(
       config: { env: [], entrypoint: [], cmd: [] },
     })
     await runImagePodVm(
-      { out: () => undefined, readImage } as unknown as Io,
+      { out: () => undefined, err: () => undefined, readImage } as unknown as Io,
       join(out, 'base'),
       {
         cloud,
@@ -40,6 +40,8 @@ test.each(CLOUD_NAMES)(
     )
     const { status, stdout } = await runPreflight(cloud, out)
     expect(status, stdout).toBe(0)
+    // The simulated Azure has Genoa, and the command's default is Milan.
+    expect(stdout.includes('WARN  a new network refuses this host')).toBe(cloud === 'azure')
     for (const id of [SIMULATED_INSTANCE, ...Object.values(SIMULATED_GCE)])
       expect(stdout).not.toContain(id)
     if (cloud === 'gcp')

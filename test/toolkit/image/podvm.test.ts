@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parse } from 'smol-toml'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { parse as parseYaml } from 'yaml'
 import { buildPodVm } from '../../../toolkit/image/podvm/build.ts'
 import { diskInMemory, MIB } from '../../../toolkit/image/podvm/disk.ts'
 import type { Programs } from '../../../toolkit/image/podvm/programs.ts'
@@ -152,9 +153,33 @@ describe('image podvm', () => {
     expect(said.includes('lacks hardened_boot')).toBe(!isHardened)
   })
 
+  test('keeps Azure’s Milan size with a warning, and gives Genoa its sizes and another label', async () => {
+    const values = () => parseYaml(fs.readFileSync(at('a/values.yaml'), 'utf8'))
+    expect((await run()).said).toMatch(/Warning: .*Milan.*--processor Genoa/)
+    expect(values().providerConfigs.azure.AZURE_INSTANCE_SIZE).toBe('Standard_DC2as_v5')
+    expect((await run({ processor: 'Genoa' })).said).not.toContain('Milan')
+    const { pcr4 } = JSON.parse(fs.readFileSync(at('a/recipe.json'), 'utf8')).pcrs
+    expect(values()).toMatchObject({
+      providerConfigs: {
+        azure: {
+          AZURE_INSTANCE_SIZE: 'Standard_DC2as_v6',
+          AZURE_INSTANCE_SIZES: expect.stringContaining(',Standard_DC16as_v6'),
+        },
+      },
+      daemonset: { podLabels: { 'eigenx-podvm': `Genoa-${pcr4.slice(0, 16)}` } },
+      'kata-deploy': {
+        shims: { remote: { containerd: { snapshotter: '', forceGuestPull: true } } },
+      },
+    })
+  })
+
   test('refuses to replace its input, and names a missing option or file', async () => {
     await expect(run({ out: folder })).rejects.toThrow('would replace the base image')
     await expect(run({ cloud: 'aws' })).rejects.toThrow('needs --nitro-tpm-attest')
+    await expect(run({ attestationAgent: undefined })).rejects.toThrow('needs --attestation-agent')
+    await expect(run({ cloud: 'gcp', processor: 'Genoa' })).rejects.toThrow(
+      'only with --processor Milan',
+    )
     await expect(run({}, 'absent')).rejects.toThrow('absent: ENOENT')
     writeFiles(folder, { 'cut.tar.xz': 'not an archive' })
     await expect(run({}, 'cut.tar.xz')).rejects.toThrow('cannot unpack')

@@ -55,7 +55,7 @@ export function addImageCommands(program: Command, { io, exit }: Context): void 
     .description('build a reproducible, hardened podVM for peer pods from the published one')
     .argument(
       '<base>',
-      'the Cloud API Adaptor’s podVM image for amd64, as .tar.xz, qcow2 or raw; it stays unchanged',
+      'the Cloud API Adaptor’s podVM image for amd64, as qcow2 or raw, or a tar archive of it; it stays unchanged',
     )
     .addOption(
       new Option('--cloud <cloud>', 'where the podVM runs')

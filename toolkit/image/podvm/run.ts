@@ -89,6 +89,7 @@ async function build(
     ? podVmPreflightChart({
         ...busybox,
         ...CLOUDS[cloud],
+        hosts,
         runtimeClass: RUNTIME_CLASS,
         pcrs: guest.pcrs,
       })

@@ -1,10 +1,18 @@
 /** Whether any host can satisfy both a release's pins and a threshold of operators. Pure. @module */
+
+import { chooseProducts } from '../../../certs/cloud-tpm/products.ts'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import type { Health } from '../../../kms/peer/health.ts'
 import { CLOUD_NUMBER, PIN_KEYS } from '../../../policy/judge/release.ts'
 import { DAY_SECONDS } from '../../../sdk/time.ts'
-import { PLATFORM_ROWS, type PlatformRow, rowOfMethod } from '../../../sdk/wire/platforms.ts'
+import {
+  GUEST_LISTS,
+  PLATFORM_ROWS,
+  type PlatformRow,
+  rowOfMethod,
+} from '../../../sdk/wire/platforms.ts'
 import { pinItems } from '../../chain/pins.ts'
+import { CLOUDS } from '../../image/podvm/clouds.ts'
 import type { Obstacle } from './operator-state.ts'
 
 type PublicEnv = Readonly<Record<string, string>>
@@ -17,16 +25,18 @@ type Property = {
   values: Values
   /** The operators' allowlist, below `[attestation]`. */
   setting?: string
+  /** Reads the allowlist, where another setting can take its place. */
+  read?: (settings: PublishedPolicy['settings']) => unknown
   pin?: string
 }
 
-type Hosts = { products?: Values; productSetting?: string; signers?: Values }
+type Hosts = { products?: Values; signers?: Values }
 
 /** What is known of each cloud's SEV-SNP hosts. A cloud can add hosts, so a conflict only warns. */
 const CLOUD_HOSTS: Readonly<Record<NonNullable<PlatformRow['cloud']>, Hosts>> = {
-  AWS: { products: ['Milan'] },
+  AWS: { products: CLOUDS.aws.hosts.map(({ processor }) => processor) },
   Azure: { signers: ['VCEK'] },
-  GCP: { products: ['Milan'], productSetting: 'gcp_vtpm.products', signers: ['VCEK'] },
+  GCP: { products: CLOUDS.gcp.hosts.map(({ processor }) => processor), signers: ['VCEK'] },
 }
 const CHIP_ID = /^[0-9a-f]{128}$/
 const PPID = /^[0-9a-f]{32}$/
@@ -95,12 +105,12 @@ export function findMissingCollateral(
 }
 
 function isSatisfiable(
-  { values, setting }: Property,
+  { values, setting, read }: Property,
   policies: readonly PublishedPolicy[],
   needed: number,
 ): boolean {
   const lists = policies.flatMap(({ settings }) => {
-    const list = setting && settings[setting]
+    const list = read ? read(settings) : setting && settings[setting]
     return Array.isArray(list) && list.length > 0 ? [new Set(list)] : []
   })
   const missing = needed - (policies.length - lists.length)
@@ -133,12 +143,14 @@ function snpProperties(row: PlatformRow, env: PublicEnv): Record<'processor' | '
   const hosts: Hosts = row.cloud ? CLOUD_HOSTS[row.cloud] : {}
   const pin = PIN_KEYS.minimumSnpTcb
   const pinned = itemsOf(env[pin])?.map((floor) => floor.replace(/=.*/, ''))
-  const processor = {
+  const setting = row.cloudTpm ? `${GUEST_LISTS[row.guests].path[0]}.products` : 'products'
+  const processor: Property = {
     name: hosts.products
       ? `processor (${row.cloud} has ${hosts.products.join(', ')})`
       : 'processor',
     values: hosts.products?.filter((product) => pinned?.includes(product) ?? true) ?? pinned,
-    setting: hosts.productSetting ?? 'products',
+    setting,
+    read: (settings) => chooseProducts(row.method, settings.products, settings[setting]),
     pin,
   }
   return { processor, signer: { name: 'signing key', values: hosts.signers, setting: 'signers' } }
