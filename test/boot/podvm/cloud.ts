@@ -112,6 +112,29 @@ done`)
         expect(log + (await guest.console())).not.toContain(secret)
     })
 
+    test('starts its units in order, and no unit has failed', async () => {
+      expect(await guest.agent('systemctl is-system-running --wait || systemctl --failed')).toBe(
+        'running',
+      )
+      // A unit that was restarted after a failure is no longer listed as failed.
+      expect(
+        await guest.agent(
+          'journalctl -q -o cat _PID=1 | grep -E "Failed with result|ordering cycle" || true',
+        ),
+      ).toBe('')
+      expect(await guest.agent('ls /run')).not.toContain('asked-before-network')
+      expect(await guest.agent('cat /run/rest-options')).toBe('--features resource')
+    })
+
+    test('shows the forwarder only four paths of /run', async () => {
+      expect((await guest.forwarder('find /run ! -type d | sort')).split('\n')).toEqual([
+        '/run/kata-containers/agent.sock',
+        '/run/netns/podns',
+        '/run/peerpod/apf.json',
+        '/run/systemd/notify',
+      ])
+    })
+
     test('has dm-verity’s panic options, and stops at a block that was changed later', async () => {
       expect(await guest.agent('dmsetup table root')).toMatch(
         / 2 panic_on_corruption panic_on_error$/,

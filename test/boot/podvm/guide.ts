@@ -6,10 +6,12 @@ import { ROOT } from '../../kit/child.ts'
 
 const page = (name: string): string => readFileSync(join(ROOT, `docs/how-to/${name}.md`), 'utf8')
 
-/** The cloud's two steps, and the common steps. */
+/** The cloud's steps, and the step of the production guide to which they refer. */
 export function guideOf(cloud: Cloud): string {
   const common = page('production')
-  return `${page(cloud).split('Continue with')[0]}${common.slice(common.indexOf('## 3. '))}`
+    .split(/^## /m)
+    .find((step) => step.startsWith('3. '))
+  return `${page(cloud).split('## Private images')[0]}${common}`
 }
 
 /** Without the shell's own `export` and `echo`. */

@@ -44,9 +44,12 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
     'attestation-agent': ATTESTATION_AGENT,
     'bin/nitro-tpm-attest': NITRO_TPM_ATTEST,
     'owner.key': devKey(0).slice(2),
+    '../.config/eigenx-tee/owner.key': devKey(0).slice(2),
     '.env': `DB_PASSWORD="${PASSWORD}"\n`,
   })
-  await type('chmod 600 owner.key; tar -cJf attestation-agent.tar.xz attestation-agent')
+  await type(
+    'chmod 600 owner.key ~/.config/eigenx-tee/owner.key; tar -cJf attestation-agent.tar.xz attestation-agent',
+  )
   await copyRootfs(folder, STAND_INS)
   await type(
     fromGuide('image podvm')
@@ -80,8 +83,8 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
 
   await type(fromGuide('init').replace(/--image \S+/, `--image ${image}`))
   await type('eigenx-tee secrets import .env')
-  await type(fromGuide('release prepare'))
-  expect(await type(`${fromGuide('release publish')} 2>&1`)).toContain(
+  await type('eigenx-tee release prepare')
+  expect(await type('eigenx-tee release publish release/ --key-file owner.key 2>&1')).toContain(
     '2 of 2 operators are ready and list this guest; pods need 2.\n',
   )
   const initdata = parseInitdata(await readFile(join(project, 'release/initdata.toml')))

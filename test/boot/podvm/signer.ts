@@ -2,6 +2,8 @@
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { parseAaSnpEvidence } from '../../../certs/amd/agent-json.ts'
+import { parseSnpReport } from '../../../certs/amd/report.ts'
 import type { Launch } from '../../../toolkit/sim/certificates.ts'
 import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
 import type { Vendor } from '../../../toolkit/sim/vendor.ts'
@@ -33,6 +35,15 @@ export async function startSigner(
   }).listen(tpmPath)
   cleanup.add(async () => void tpm.close())
 
+  const reportPath = join(folder, 'report')
+  const processor = createServer((socket) => {
+    const lines = createInterface({ input: socket }).on('error', () => undefined)
+    lines.once('line', (hex) =>
+      socket.end(encodeBlobs(vendor.attest(launch, Buffer.from(hex, 'hex')))),
+    )
+  }).listen(reportPath)
+  cleanup.add(async () => void processor.close())
+
   const attester = await startTtrpcAgent(({ method, payload, streamId }, socket) => {
     const other = method === 'GetTeeType' ? vendor.agentTee : ''
     const text =
@@ -44,6 +55,22 @@ export async function startSigner(
   cleanup.add(attester.stop)
   return [
     [PORT.cloudTpm, `UNIX-CONNECT:${tpmPath}`],
+    [PORT.report, `UNIX-CONNECT:${reportPath}`],
     [PORT.attester, `UNIX-CONNECT:${attester.socketPath}`],
   ]
+}
+
+/** The report, and then the host's certificate table. Source: AMD 56421, MSG_REPORT_REQ. */
+function encodeBlobs(json: string): Buffer {
+  const { report, certificates } = parseAaSnpEvidence(json)
+  const leaf = Buffer.concat(certificates)
+  const table = Buffer.alloc(48)
+  const isVlek = parseSnpReport(report).signingKey === 'VLEK'
+  table.write(
+    isVlek ? 'a8074bc2a25a483eaae639c045a0b8a1' : '63da758de6644564adc5f4b93be8accd',
+    'hex',
+  )
+  table.writeUInt32LE(table.length, 16)
+  table.writeUInt32LE(leaf.length, 20)
+  return Buffer.concat([report, table, leaf])
 }

@@ -4,19 +4,29 @@
  * @module
  */
 import { GCP_VARIABLES } from '../../../certs/agent/gcp-tpm.ts'
+import { REPORT_SIZE } from '../../../certs/amd/report.ts'
 import {
   AA_SOCKET,
   BIN,
   CDH_SOCKET,
+  enable,
   type Files,
   FULL_PODVM,
+  service,
   UNITS,
 } from '../../toolkit/image/kit.ts'
 import { GATEWAY } from '../qemu.ts'
 import { script } from '../stand-ins.ts'
 
 /** Ports of GATEWAY. */
-export const PORT = { attester: 1, agent: 2, forwarder: 3, userData: 4, cloudTpm: 5 } as const
+export const PORT = {
+  attester: 1,
+  agent: 2,
+  forwarder: 3,
+  userData: 4,
+  cloudTpm: 5,
+  report: 6,
+} as const
 /** Below /run: the simulated CAs, which replace Google's root and the helper's download. */
 export const GOOGLE_CHAIN = '/test/google-chain.pem'
 /** Part of a file that no program of the guest reads. */
@@ -39,6 +49,24 @@ exec socat UNIX-LISTEN:${AA_SOCKET},fork "EXEC:$0 connection"`)
 
 export const STAND_INS: Files = {
   ...FULL_PODVM,
+  // As in the published image, these units start without waiting for their path units.
+  ...enable('agent-protocol-forwarder.service'),
+  ...enable('api-server-rest.service'),
+  ...service(
+    'api-server-rest',
+    '',
+    `ExecStart=${BIN}/api-server-rest --features all`,
+    'Restart=always\nRestartSec=1',
+  ),
+  [`${BIN}/api-server-rest`]: script(
+    `[ -S ${CDH_SOCKET} ] || exit 1\necho "$@" > /run/rest-options\nexec sleep infinity`,
+  ),
+  // sev-guest.c runs this.
+  [`${BIN}/make-report`]: script(`\
+cd /run/test
+echo $1 | socat -t 600 - TCP:${GATEWAY}:${PORT.report},shut-none > blobs
+head -c ${REPORT_SIZE} blobs > outblob
+tail -c +${REPORT_SIZE + 1} blobs > auxblob`),
   '/unused': `${' '.repeat(8 << 20)}${UNUSED}${' '.repeat(8 << 20)}`,
   // The emulator can then reuse its translation of each library.
   '/etc/sysctl.d/emulator.conf': 'kernel.randomize_va_space = 0\n',
@@ -51,7 +79,9 @@ export const STAND_INS: Files = {
   [`${UNITS}/multi-user.target.wants/unknown.service`]: { link: '../unknown.service' },
   [`${BIN}/setup-scratch-storage`]: script('touch /run/marker-scratch'),
   [`${BIN}/process-user-data`]: script(`\
-until [ -n "$(ip -4 route)" ]; do sleep 0.5; done
+# The genuine program does not wait. The test's control has no drop-in, and still needs its user data.
+until [ -n "$(ip -4 route)" ]; do : > /run/asked-before-network; sleep 0.5; done
+: > /run/peerpod/apf.json
 cp /run/peerpod/policy.rego /run/default-policy
 socat -u TCP:${GATEWAY}:${PORT.userData} - | tar -xmC /run`),
   // The published agent has no attester for a cloud.
@@ -59,7 +89,9 @@ socat -u TCP:${GATEWAY}:${PORT.userData} - | tar -xmC /run`),
     `mkdir -p "$(dirname ${AA_SOCKET})"\nexec socat UNIX-LISTEN:${AA_SOCKET},fork /dev/null`,
   ),
   [`${BIN}/confidential-data-hub`]: script(`exec socat UNIX-LISTEN:${CDH_SOCKET},fork /dev/null`),
-  [`${BIN}/agent-protocol-forwarder`]: script(openShell(PORT.forwarder)),
+  [`${BIN}/agent-protocol-forwarder`]: script(
+    `until [ -S /run/kata-containers/agent.sock ]; do sleep 1; done\n${openShell(PORT.forwarder)}`,
+  ),
   // A shell keeps its script open as descriptor 10, whose link is what /proc/self/exe is to the agent.
   [`${BIN}/kata-agent`]: script(`\
 # Policy support is recognised by this path: /etc/kata-opa/default-policy.rego
