@@ -8,10 +8,9 @@ import { startMarkedProcess } from '../test/boot/marked-agent.ts'
 import { createGuest } from '../test/helper/containers/kit.ts'
 import { specOf, startMarkedGuest } from '../test/helper/containers/marked-kit.ts'
 import { prepare } from '../test/policy/prepare/kit.ts'
-import type { Row } from './row.ts'
+import { type Row, treeCpuMs } from './row.ts'
 
 const RUNS = 10
-const TICK_MS = 10
 
 export async function guardRows(): Promise<Row[]> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'guard-')))
@@ -62,17 +61,10 @@ export async function guardRows(): Promise<Row[]> {
 async function measureCpuMs(
   start: () => Promise<{ guardExited: Promise<unknown> }>,
 ): Promise<number> {
-  // utime, stime, cutime and cstime of proc_pid_stat(5).
-  const ticks = (): number =>
-    readFileSync('/proc/self/stat', 'utf8')
-      .replace(/^.*\) /, '')
-      .split(' ')
-      .slice(11, 15)
-      .reduce((sum, field) => sum + Number(field), 0)
   await (await start()).guardExited
-  const first = ticks()
+  const first = treeCpuMs()
   for (let run = 0; run < RUNS; run++) await (await start()).guardExited
-  return ((ticks() - first) * TICK_MS) / RUNS
+  return (treeCpuMs() - first) / RUNS
 }
 
 function anonymousMibOf(program: string): number {

@@ -15,6 +15,7 @@ import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
 import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
+import { filterRows } from './filter.ts'
 import { awsRows, fleetRows, gcpRows } from './fleet.ts'
 import { generationRows } from './generations.ts'
 import { guardRows } from './guard.ts'
@@ -51,6 +52,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   boot: bootRows,
   log: logRows,
   guard: guardRows,
+  filter: filterRows,
   start: inDevnet(FOUR, startRows),
   'helper-memory': inDevnet(FOUR, helperMemoryRows),
   herd: inDevnet(FOUR, herdRows),

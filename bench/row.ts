@@ -1,4 +1,5 @@
 import { randomBytes, sign, verify } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { createKeyPair } from '../sdk/node/key-pair.ts'
 
 /** One line of the benchmark table. */
@@ -50,6 +51,14 @@ export function processorSeconds(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1e6
 }
+
+/** Of this process and its ended children: utime, stime, cutime and cstime of proc_pid_stat(5), in ticks of 10 ms. */
+export const treeCpuMs = (): number =>
+  readFileSync('/proc/self/stat', 'utf8')
+    .replace(/^.*\) /, '')
+    .split(' ')
+    .slice(11, 15)
+    .reduce((sum, field) => sum + 10 * Number(field), 0)
 
 function measureBy(clock: () => number, run: () => unknown, repeat: Repeat = {}): number {
   const { runs = 20, warmups = 5 } = repeat

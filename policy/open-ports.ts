@@ -22,5 +22,13 @@ export function readOpenPorts(data: Initdata['data']): string[] | undefined {
   return OpenPorts.optional().parse(Object(readHelperConfig(data)[GUARD_TABLE]).open_ports)
 }
 
-export const describePorts = (ports: readonly string[] | undefined): string =>
-  ports === undefined ? 'all' : ports.join(', ') || 'none'
+/** @param causes - By port, the containers and probes that open it. */
+export function describePorts(
+  ports: readonly string[] | undefined,
+  causes: Readonly<Record<string, string>> = {},
+): string {
+  if (ports === undefined) return 'all'
+  return (
+    ports.map((port) => (causes[port] ? `${port} (${causes[port]})` : port)).join(', ') || 'none'
+  )
+}

@@ -1,5 +1,8 @@
 /** The packet filter's rules, which docs/explanation/packet-filter.md explains. Pure. @module */
 
+/** Where the guard looks for nsenter and the programs below. */
+export const FILTER_FOLDERS: readonly string[] = ['/usr/sbin', '/usr/bin', '/sbin', '/bin']
+
 /** Protocols are numbers, because a guest may lack /etc/protocols. */
 export const IP_VERSIONS = [
   { program: 'iptables-restore', loopback: '127.0.0.0/8', icmp: 1 },

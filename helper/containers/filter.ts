@@ -7,13 +7,13 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
-import { formatRules, IP_VERSIONS } from './filter-rules.ts'
+import { FILTER_FOLDERS, formatRules, IP_VERSIONS } from './filter-rules.ts'
 import type { OciSpec } from './messages.ts'
 import { NETWORK_FILE } from './paths.ts'
 import { Refusal } from './refusal.ts'
 
 const OWN_NETWORK = '/proc/self/ns/net'
-const PATH = '/usr/sbin:/usr/bin:/sbin:/bin'
+const PATH = FILTER_FOLDERS.join(':')
 const Linux = z
   .object({ namespaces: z.array(z.object({ type: z.string(), path: z.string().nullish() })) })
   .default({ namespaces: [] })

@@ -48,7 +48,11 @@ export function planPorts(
   return {
     toml: `open_ports = ${JSON.stringify(open)}\n`,
     findings: [
-      finding('OPEN_PORTS', 'pod.yaml#spec.containers', describePorts(open)),
+      finding(
+        'OPEN_PORTS',
+        'pod.yaml#spec.containers',
+        describePorts(open, listPortCauses(manifest.pod)),
+      ),
       ...uses
         .filter(({ port }) => !declared.includes(port))
         .map(({ port, path }) => finding('PROBE_PORT_OPEN', `pod.yaml#${path}`, port)),
@@ -63,6 +67,16 @@ export function planPorts(
 /** Every port to which the pod expects connections from outside. */
 export const listPortUses = (pod: Pod): PortUse[] =>
   allContainers(pod).flatMap((one) => [...listDeclared(one), ...listProbed(one)])
+
+/** By port, such as `db` for a declared port, and `db.readinessProbe` for a probed one. */
+export function listPortCauses(pod: Pod): Record<string, string> {
+  const causes: Record<string, Set<string>> = {}
+  for (const { port, path } of listPortUses(pod))
+    causes[port] = (causes[port] ?? new Set()).add(path.replace(/\.ports\[\d+]$/, ''))
+  return Object.fromEntries(
+    Object.entries(causes).map(([port, paths]) => [port, [...paths].join(', ')]),
+  )
+}
 
 const recordsOf = (list: unknown): Readonly<Record<string, unknown>>[] =>
   [list ?? []].flat().map(asRecord)

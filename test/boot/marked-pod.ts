@@ -14,6 +14,7 @@ import { CDI_FILE, DATA_FOLDER } from '../../helper/volume/cdi.ts'
 import { readEdits } from './container.ts'
 import { describeSpec, quote, startProcess } from './container-agent.ts'
 import { type Mount, type Process, READY, type Spec, startMarkedProcess } from './marked-agent.ts'
+import { START_SERVICES } from './services.ts'
 
 type Released = Required<Process> & {
   name: string
@@ -74,7 +75,7 @@ let count = 0
 /** @param options.root - The image that the agent finds under the container's id. */
 async function run(
   container: Released,
-  { root = container.image, agent = guard } = {},
+  { root = container.image, agent = guard, become = enter } = {},
 ): Promise<string> {
   const { args, env, user, image } = container
   const bundle = `/run/kata-containers/marked${count++}`
@@ -89,7 +90,7 @@ async function run(
     mounts: [...mounts, ...(await deviceMounts(container))],
     annotations: { 'io.kubernetes.cri.image-name': image },
   }
-  return await startMarkedProcess({ agent, bundle, spec, enter }).then(
+  return await startMarkedProcess({ agent, bundle, spec, enter: become }).then(
     ({ guardExited, output }) => guardExited.then(() => output),
     ({ message }) => message,
   )
@@ -114,6 +115,9 @@ const state = `${DATA_FOLDER}/state`
 report('volume', existsSync(state) && `${readFileSync(state)}, uid ${statSync(state).uid}`)
 execFileSync('sync')
 report('proxy', await run(proxy))
+await run(proxy, {
+  become: () => `${READY}; export PATH=/usr/local/bin:/usr/bin\n${START_SERVICES}`,
+})
 report('unguarded', await run(wallet, { agent: `${GUARD_FOLDER}/kata-agent` }))
 writeFileSync(`${VOLUME}/site.conf`, pod.files['site.conf']?.replace('3000', '3001') ?? '')
 report('changed', await run(proxy))

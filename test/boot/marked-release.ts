@@ -8,6 +8,7 @@ import { splitPolicy } from '../../policy/read/rego.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { ROOT } from '../kit/child.ts'
 import type { Files } from '../toolkit/image/kit.ts'
+import { APP_PORT } from './services.ts'
 
 export const SITE = 'upstream 127.0.0.1:3000'
 /** What the wallet writes to its volume. */
@@ -28,7 +29,12 @@ const POD = {
       env: [{ name: 'MNEMONIC', value: 'sealed.MNEMONIC' }],
       volumeMounts: [{ name: 'data', mountPath: '/data' }],
     },
-    { name: 'proxy', image: PROXY, volumeMounts: [{ name: 'site', mountPath: '/etc/proxy' }] },
+    {
+      name: 'proxy',
+      image: PROXY,
+      ports: [{ containerPort: APP_PORT }],
+      volumeMounts: [{ name: 'site', mountPath: '/etc/proxy' }],
+    },
   ],
   volumes: [
     { name: 'site', configMap: { name: 'site', defaultMode: 0o400 } },
@@ -63,6 +69,7 @@ methods = ["eigenx-snp"]
 min_binding = "launch"
 [prepare]
 guarded_start = true
+declared_ports_only = true
 allow_logs = true
 image_config = "${PROXY}=proxy.json"
 `,

@@ -20,6 +20,7 @@ import { readEnvironment } from '../../sdk/environment.ts'
 import { BOOT_TARGET } from '../../toolkit/image/layout.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { inspectDevnet } from '../../toolkit/sim/inspection.ts'
+import { findFreePorts } from '../../toolkit/sim/operators.ts'
 import { ROOT } from '../kit/child.ts'
 import { install, pack } from '../kit/installed.ts'
 import { container, podYaml, prepare } from '../policy/prepare/kit.ts'
@@ -31,6 +32,7 @@ import { startFirmware } from './firmware.ts'
 import { MARKED_SOURCES, markedPodFiles, SITE, STATE, writeImages } from './marked-release.ts'
 import { BASE, BOOT_MS, bootForResults, GATEWAY, type Machine } from './qemu.ts'
 import { eigenxTee, PASSWORD, releasePod } from './release.ts'
+import { APP_PORT, DATABASE_PORT, ONLY_THE_APP, visitServices } from './services.ts'
 import { FIRMWARE_PORT, script, standIns } from './stand-ins.ts'
 
 const KEY = ['--key', 'secrets-key.json']
@@ -115,12 +117,15 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
       const env = [{ name: 'DB_PASSWORD', value: 'sealed.a.b.c' }]
       const { initdataToml } = prepare({ podYaml: podYaml({}, [container({ env })]) })
       // One boot serves two pods: the second one needs no key. Kata's kernel has the drivers built in.
-      const start = `modprobe -a dm-crypt dm-integrity authenc xts
+      const start = `modprobe -a dm-crypt dm-integrity authenc xts nft_compat xt_CT xt_conntrack xt_tcpudp
 mkdir -p "$(dirname ${INITDATA})"
 base64 -d /launch/initdata | gzip -d > ${INITDATA}
 attestation-agent --initdata-toml ${INITDATA} &
 ${launch.ports.map(listen).join('\n')}
 node /launch/marked.mjs "$(readlink /proc/$$/fd/10)" 2>&1 | cat > /dev/ttyS1
+{
+${visitServices(GATEWAY)}
+} | sed s/^/ports=/ > /dev/ttyS1
 rm -f ${GUARD_FOLDER}/${RELAY_FILE}
 cp /launch/initdata.toml ${INITDATA}`
       const agentScript = script(`${start}\n${serve('released')}`)
@@ -134,11 +139,19 @@ cp /launch/initdata.toml ${INITDATA}`
       })
       await eigenxTee(project, 'image', 'add-helper', rootfs, '--node', process.execPath)
       await writeImages(rootfs)
+      // The guest has the host connect to these ports, through the guest's network device.
+      const [toApp = 0, toDatabase = 0] = await findFreePorts(2)
+      const inbound = new Map([
+        [APP_PORT, toApp],
+        [DATABASE_PORT, toDatabase],
+      ])
+      for (const [port, from] of inbound) forwards.set(port, `TCP:127.0.0.1:${from}`)
       const claim = join(folder, 'claim')
       await writeFile(claim, Buffer.alloc(16 * 1024 * 1024))
       const { log, results } = await boot({
         rootfs,
         folder: join(folder, 'kata'),
+        inbound,
         forwards,
         options: [
           ...['-drive', `file=${claim},format=raw,if=none,id=claim`],
@@ -154,6 +167,7 @@ cp /launch/initdata.toml ${INITDATA}`
         changed: expect.stringMatching(/does not start.* released file "\/etc\/proxy\/site.conf"$/),
         swapped: expect.stringMatching(/does not start, because the CDH did not pull/),
         mounts: '0',
+        ports: ONLY_THE_APP,
         pause: '',
         unopened: expect.stringMatching(REFUSED),
         status: '0',

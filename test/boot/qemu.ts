@@ -30,6 +30,8 @@ export type Machine = {
   target: string
   /** By port of GATEWAY, the socat address of a loopback port or Unix socket on the host. */
   forwards: ReadonlyMap<number, string>
+  /** By port of the guest's network device, the host's loopback port that leads there. */
+  inbound?: ReadonlyMap<number, number>
   /** The control socket of swtpm. */
   tpm?: string | undefined
   /** Read-only virtio disks, by serial number. */
@@ -85,6 +87,8 @@ export async function startQemu(
   const rules = [...forwards].map(
     ([port, to]) => `guestfwd=tcp:${GATEWAY}:${port}-cmd:socat - ${to}`,
   )
+  for (const [port, from] of machine.inbound ?? [])
+    rules.push(`hostfwd=tcp:127.0.0.1:${from}-:${port}`)
   const args = [
     ...'-machine q35 -accel tcg -cpu Nehalem -nodefaults -display none -no-reboot'.split(' '),
     ...['-m', `${memoryMib}`],

@@ -1,62 +1,130 @@
-/** Two private network namespaces, a pod's and its node's, with a link between them and no other. Needs root. @module */
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { existsSync } from 'node:fs'
-import { promisify } from 'node:util'
-import type { Cleanup } from '../../toolkit/sim/cleanup.ts'
+/**
+ * Everything a booting pod talks to, as stand-ins on loopback: an RPC provider with an EpochLog of
+ * any age, operators that hold real shares but check no evidence, and an Attestation Agent.
+ * @module
+ */
+import { buffer } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { stringify } from 'smol-toml'
+import { bytesToHex } from '../../sdk/bytes.ts'
+import { partialSign } from '../../sdk/crypto/bls.ts'
+import { parseRsaPublicKeyPem, wrapPartial } from '../../sdk/wire/rsa-oaep.ts'
+import { encodeSecretsResponse, hashResponse, parseSecretsRequest } from '../../sdk/wire/secrets.ts'
+import { encodeView, type OperatorView } from '../../sdk/wire/view.ts'
+import { startAttestationAgent } from '../../toolkit/sim/aa.ts'
+import { APP_ID, evidenceJson, listen } from '../helper/kit.ts'
+import { AGED_CONTRACTS, startAgedChain } from './aged-chain.ts'
+import { AGED_DOMAIN, type AgedLog, blockAt, blockOfEpoch } from './aged-log.ts'
 
-export const POD = ['192.0.2.2', '2001:db8::2'] as const
-export const NODE = ['192.0.2.1', '2001:db8::1'] as const
-export const canFilter: boolean =
-  process.getuid?.() === 0 && existsSync('/usr/sbin/iptables-restore')
+export type Reply = { status?: number; headers?: Record<string, string>; body: string | Uint8Array }
 
-export type Namespace = {
-  pid: number
-  path: string
-  /** @returns The command's output. */
-  run(...command: string[]): Promise<string>
-  sh(script: string): Promise<string>
-  /** Runs a Node.js script until the cleanup. @returns Once the script has printed. */
-  serve(script: string): Promise<unknown>
+export type PodNetwork = {
+  /** Any path that ends in `/v2/view` is a bootstrap server, and in `/ADDRESS/secrets` an operator. */
+  url: string
+  view: OperatorView
+  /** `paths` are of requests other than RPC calls. */
+  seen: { paths: string[]; rpcMethods: string[]; rpcRoundTrips: number }
+  /** Replaces the responses of operators and bootstrap servers. */
+  tamper: (path: string, honest: Reply) => Reply | Promise<Reply>
+  /** A pinned eigenx.toml: with these bootstrap servers or, without any, with the RPC provider. */
+  toml(bootstrapUrls?: readonly string[]): string
+  reset(): void
+  stop(): Promise<void>
 }
 
-async function start(cleanup: Cleanup, program: string, args: string[]): Promise<number> {
-  const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] })
-  cleanup.add(async () => void child.kill('SIGKILL'))
-  await once(child.stdout, 'readable')
-  if (child.stdout.read() === null) throw new Error(`${program} ended`)
-  return Number(child.pid)
-}
+/** @param delayMs - Latency of every request. */
+export async function startPodNetwork(
+  log: AgedLog,
+  epoch: number,
+  delayMs = 0,
+): Promise<PodNetwork> {
+  const chain = await startAgedChain(log, blockOfEpoch(epoch) + 170)
+  const provider = chain.url
+  const agent = await startAttestationAgent({ getEvidence: evidenceJson })
+  const {
+    body: output,
+    output: { activateAt: version },
+  } = log.winner(epoch)
+  const freshnessBlock = blockAt(chain.final()).hash
+  const partials = new Map(
+    log.members.map(({ address, share }) => [`${address}`, partialSign(share, APP_ID)]),
+  )
 
-export async function createNamespace(cleanup: Cleanup): Promise<Namespace> {
-  const pid = await start(cleanup, 'unshare', [
-    '--net',
-    'sh',
-    '-ec',
-    'ip link set lo up; echo; exec cat',
-  ])
-  const path = `/proc/${pid}/ns/net`
-  const run = async (...command: string[]): Promise<string> =>
-    (await promisify(execFile)('nsenter', [`--net=${path}`, ...command])).stdout.trim()
-  return {
-    pid,
-    path,
-    run,
-    sh: (script) => run('sh', '-ec', script),
-    serve: (script) => start(cleanup, 'nsenter', [`--net=${path}`, process.execPath, '-e', script]),
+  const refuse = (status: number, code: string): Reply => ({
+    status,
+    body: JSON.stringify({ code }),
+  })
+  const reply = (path: string, body: Uint8Array): Reply => {
+    if (path.endsWith('/v2/view')) return { body: encodeView(network.view) }
+    if (path.endsWith('/v2/output')) return { body: output }
+    const partial = partials.get(path.split('/').at(-2) ?? '')
+    if (partial === undefined) return { status: 404, body: '' }
+    const request = parseSecretsRequest(body)
+    if (request.freshnessBlock !== freshnessBlock) return refuse(401, 'EVIDENCE_STALE')
+    if (![0, version].includes(request.attestationTime)) return refuse(404, 'KEY_VERSION_NOT_FOUND')
+    const fields = { encryptedEnv: '', publicEnv: '{"A":"genuine"}', version }
+    const recipient = parseRsaPublicKeyPem(request.rsaPubkeyTmp)
+    const encryptedPartialSig = wrapPartial(recipient, {
+      partial,
+      responseHash: hashResponse('', fields),
+    })
+    return { body: encodeSecretsResponse({ ...fields, encryptedPartialSig }) }
   }
-}
+  const relay = async (body: string): Promise<Reply> => {
+    const { seen } = network
+    // A call that arrives after a response has left may depend on it.
+    const roundTrip = seen.rpcRoundTrips + 1
+    seen.rpcMethods.push(JSON.parse(body).method)
+    const [response] = await Promise.all([
+      fetch(provider, { method: 'POST', body }),
+      sleep(delayMs),
+    ])
+    seen.rpcRoundTrips = Math.max(seen.rpcRoundTrips, roundTrip)
+    return { body: await response.text() }
+  }
+  const serve = async (path: string, body: Buffer): Promise<Reply> => {
+    if (path === '/') return await relay(body.toString())
+    network.seen.paths.push(path)
+    const [, replied] = await Promise.all([sleep(delayMs), network.tamper(path, reply(path, body))])
+    return replied
+  }
+  const { url, stop } = await listen((request, response) => {
+    buffer(request)
+      .then((body) => serve(request.url ?? '/', body))
+      .then(({ status = 200, headers, body }) => response.writeHead(status, headers).end(body))
+      .catch(() => response.destroy())
+  })
+  // The registered sockets follow from it.
+  chain.url = url
 
-export async function createPodNetwork(
-  cleanup: Cleanup,
-): Promise<Record<'pod' | 'node', Namespace>> {
-  const [pod, node] = [await createNamespace(cleanup), await createNamespace(cleanup)]
-  await node.sh(`ip link add eth0 type veth peer name eth0 netns ${pod.pid}`)
-  for (const [side, [v4, v6]] of [
-    [pod, POD],
-    [node, NODE],
-  ] as const)
-    await side.sh(`echo 0 > /proc/sys/net/ipv6/conf/eth0/accept_dad
-ip link set eth0 up; ip address add ${v4}/24 dev eth0; ip address add ${v6}/64 dev eth0 nodad`)
-  return { pod, node }
+  const initial = (): Pick<PodNetwork, 'seen' | 'tamper'> => ({
+    seen: { paths: [], rpcMethods: [], rpcRoundTrips: 0 },
+    tamper: (_, honest) => honest,
+  })
+  const operators = log.members.map(({ address }) => ({ address, url: `${url}/${address}` }))
+  const network: PodNetwork = {
+    ...initial(),
+    url,
+    view: { freshnessBlock, output, operators },
+    toml: (bootstrapUrls) =>
+      stringify({
+        app_id: APP_ID,
+        chain: { chain_id: AGED_DOMAIN.chainId, rpc_urls: bootstrapUrls ? undefined : [url] },
+        operators: {
+          avs_address: AGED_DOMAIN.avs,
+          allocation_manager: AGED_CONTRACTS.allocationManager,
+          key_registrar: AGED_CONTRACTS.keyRegistrar,
+          epoch_log: AGED_DOMAIN.epochLog,
+          master_public_key: bytesToHex(log.mpk),
+          bootstrap_urls: bootstrapUrls,
+        },
+        attestation: { aa_url: agent.url },
+      }),
+    reset: () => void Object.assign(network, initial()),
+    stop: async () => {
+      chain.stop()
+      await Promise.all([stop(), agent.stop()])
+    },
+  }
+  return network
 }

@@ -3,6 +3,8 @@
  * evidence names. Reads files and runs none of them.
  * @module
  */
+
+import { FILTER_FOLDERS, IP_VERSIONS } from '../../helper/containers/filter-rules.ts'
 import { refusal } from '../../policy/findings.ts'
 import { opensEvidenceRoute } from '../../policy/read/evidence-route.ts'
 import type { Finding } from '../../policy/types.ts'
@@ -84,6 +86,7 @@ export function checkRootfs(
     ...checkAnchors(root, anchors, anchor),
   ]
   const warnings = [...checkOutdated(root), ...(extension ? checkCaBundles(extension) : [])]
+  warnings.push(...checkFilterPrograms(root))
   if (layout === 'podvm') {
     const isOnCloud = anchors.pcr8 === undefined || anchors.nitro_tpm === undefined
     findings.push(...checkLauncherInputs(root, isOnCloud), ...checkPodVmCmdline(cmdline))
@@ -96,6 +99,16 @@ export function checkRootfs(
 
 export function checkOutdated(root: Rootfs): string[] {
   return [...checkNodeFixes(root), ...checkCaBundles(root)]
+}
+
+function checkFilterPrograms(root: Rootfs): string[] {
+  const missing = ['nsenter', ...IP_VERSIONS.map(({ program }) => program)].filter(
+    (name) => !FILTER_FOLDERS.some((folder) => root.has(`${folder}/${name}`)),
+  )
+  if (missing.length === 0) return []
+  return [
+    `The image lacks ${missing.join(', ')}, so no pod with declared_ports_only starts. Add the packages iptables and util-linux.`,
+  ]
 }
 
 function* checkAgent(root: Rootfs, agent: string): Generator<Finding> {

@@ -1,10 +1,10 @@
-/** The packet filter in a network namespace of `test/kit/pod-network.ts`, and servers and clients to try it. @module */
+/** The packet filter in a network namespace of `test/kit/namespaces.ts`, and servers and clients to try it. @module */
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { installFilter } from '../../../helper/containers/filter.ts'
 import { NETWORK_FILE } from '../../../helper/containers/paths.ts'
-import type { Namespace } from '../../kit/pod-network.ts'
+import type { Namespace } from '../../kit/namespaces.ts'
 
 export function filterNamespace({ path }: Namespace, ports: readonly string[]): void {
   const folder = mkdtempSync(join(tmpdir(), 'filter-'))

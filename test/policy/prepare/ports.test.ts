@@ -54,7 +54,7 @@ describe('with declared_ports_only', () => {
     expect(release({ ports: [{ containerPort: 53, protocol: 'UDP' }] })).toEqual({
       open: ['53/udp', '3000/tcp'],
       said: [
-        expect.stringMatching(/^info OPEN_PORTS .* 53\/udp, 3000\/tcp\./),
+        expect.stringMatching(/^info OPEN_PORTS .* 53\/udp \(db\), 3000\/tcp \(app\)\./),
         expect.stringMatching(/^info PORT_CLOSED .* 5432\/tcp/),
       ],
     })
@@ -76,6 +76,7 @@ describe('with declared_ports_only', () => {
       },
     })
     expect(open).toEqual(['81/tcp', '82/tcp', '83/tcp', '3000/tcp', '5432/tcp'])
+    expect(said[0]).toContain('81/tcp (db, db.startupProbe), 82/tcp (db.livenessProbe)')
     expect(said.slice(1)).toEqual([
       expect.stringMatching(/^warn PROBE_PORT_OPEN \S+db.livenessProbe .* 82\/tcp/),
       expect.stringMatching(/^warn PROBE_PORT_OPEN \S+db.readinessProbe .* 5432\/tcp/),

@@ -12,6 +12,7 @@ import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import acme from 'acme-client'
 import { afterAll, beforeAll, describe, test, vi } from 'vitest'
+import { readEnvironment } from '../../../sdk/environment.ts'
 import { selfSign } from '../../../sdk/node/self-signed.ts'
 import { openAcme } from '../../../sdk/tls/acme.ts'
 import {
@@ -25,8 +26,10 @@ import { type Program, startProgram } from '../../../toolkit/sim/program.ts'
 import { createTestHelper } from '../../../toolkit/sim/testing.ts'
 import { ROOT } from '../../kit/child.ts'
 import { bundleExample } from '../../kit/examples.ts'
+import { canFilter } from '../../kit/namespaces.ts'
 import { startSeaweed } from '../../kit/seaweedfs.ts'
 import { runsWith } from '../../kit/system-programs.ts'
+import { visitFilteredSidecar } from './filtered-sidecar.ts'
 import { certificateFor, createApp, tlsKeyOf } from './kit.ts'
 
 const PATIENCE = { timeout: 50_000, interval: 100 }
@@ -181,6 +184,11 @@ describe.runIf(runsWith('pebble')).concurrent('with Pebble', async () => {
       const first = await startAndVisit()
       expect(first).toEqual([expect.stringMatching(/^[0-9A-F]+$/), 'from the app'])
       expect(await startAndVisit()).toEqual(first)
+      if (canFilter || readEnvironment('CI'))
+        expect(await visitFilteredSidecar(folder, env, root)).toEqual([
+          'plain, TLS: from the app',
+          'TLS: from the app',
+        ])
     },
   )
 

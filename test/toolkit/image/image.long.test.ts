@@ -17,6 +17,7 @@ import {
   BIN,
   DENY,
   enable,
+  FILTER_PROGRAMS,
   type Files,
   makeElf,
   STOCK_KATA,
@@ -385,7 +386,7 @@ describe('outdated software', () => {
     ['a root in a file of its own', { '/etc/pki/tls/certs/ee64a828.0': aaa }, [/AAA.*ee64a828/]],
   ])('both commands warn of %s, and the image still qualifies', async (_what, files, patterns) => {
     const expected = patterns.map((pattern) => expect.stringMatching(pattern))
-    expect(install({ ...STOCK_KATA, ...files }).warnings).toEqual(expected)
+    expect(install({ ...STOCK_KATA, ...FILTER_PROGRAMS, ...files }).warnings).toEqual(expected)
     expect(await runCli(['image', 'check', image])).toMatchObject({ code: 0, err: expected })
   })
 })

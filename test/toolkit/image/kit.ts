@@ -30,6 +30,13 @@ const onPath = (name: string, path: string): Files => ({
 const ONESHOT = 'Type=oneshot\nRemainAfterExit=yes'
 const PROVISIONED = 'After=process-user-data.service'
 
+/** Not among the stock files, which boot tests write over a real root file system. */
+export const FILTER_PROGRAMS: Files = {
+  '/usr/bin/nsenter': '#!',
+  '/usr/sbin/iptables-restore': '#!',
+  '/usr/sbin/ip6tables-restore': '#!',
+}
+
 export const STOCK_KATA: Files = {
   ...COMPONENTS,
   '/usr/bin/kata-agent': AGENT,

@@ -10,7 +10,17 @@ import { checkLauncherInputs, closeLauncherInputs } from '../../../toolkit/image
 import { Rootfs } from '../../../toolkit/image/rootfs.ts'
 import { readUnit } from '../../../toolkit/image/systemd.ts'
 import { runCli } from '../../kit/cli.ts'
-import { BIN, enable, type Files, FULL_PODVM, makeElf, service, UNITS, writeFiles } from './kit.ts'
+import {
+  BIN,
+  enable,
+  FILTER_PROGRAMS,
+  type Files,
+  FULL_PODVM,
+  makeElf,
+  service,
+  UNITS,
+  writeFiles,
+} from './kit.ts'
 
 const GENERATORS = '/usr/lib/systemd/system-generators'
 const CMDLINE = `console=ttyS0 ${REQUIRED_PARAMETERS.join(' ')}`
@@ -22,6 +32,7 @@ beforeEach(() => {
     ...FULL_PODVM,
     [`${BIN}/kata-agent`]: 'initdata /etc/kata-opa/default-policy.rego',
     '/usr/bin/node': makeElf(),
+    ...FILTER_PROGRAMS,
     '/usr/lib/systemd/systemd': makeElf(),
     '/usr/lib/systemd/system/systemd-repart.service': '[Service]',
     '/usr/lib/sysctl.d/55-magic-sysrq.conf': 'kernel.sysrq = 176',
@@ -57,6 +68,11 @@ test('add-helper closes each input that the check finds, and installs the contai
     findings: [],
     warnings: [],
   })
+})
+
+test('the check names a missing program of the packet filter', async () => {
+  rmSync(join(image, 'usr/sbin/ip6tables-restore'))
+  expect((await checkImage(image)).warnings.join()).toContain('lacks ip6tables-restore, so')
 })
 
 test('a podVM qualifies only with a command line that has every required parameter and no unknown one', async () => {

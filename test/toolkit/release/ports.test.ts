@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import type { Initdata } from '../../../policy/types.ts'
 import { toWorkload } from '../../../toolkit/assessment/workload.ts'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
+import { findDrift } from '../../../toolkit/release/drift/check.ts'
 import { type ReleaseFolder, readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { compareReleases, planUpgrade } from '../../../toolkit/release/plan/plan.ts'
 import { container, podYaml } from '../../policy/prepare/kit.ts'
@@ -41,6 +42,15 @@ it('an upgrade that loses the filter needs a flag, and a rollback names the loss
     action: 'change',
     detail: 'Open ports: all (before: 3000/tcp).',
   })
+})
+
+it('the drift check finds a port that the release does not open', async () => {
+  const { files, prepare } = checkout({ 'pod.yaml': podWith([3000]) })
+  await prepare('--guarded-start --declared-ports-only')
+  files['release/pod.yaml'] = String(files['release/pod.yaml']).replace('Port: 3000', 'Port: 3001')
+  expect((await findDrift(readerOf(files), 'release', {})).findings).toMatchObject([
+    { severity: 'refuse', message: expect.stringContaining('does not open this port') },
+  ])
 })
 
 it('inspect lists ports only if the policy enforces the filter', () => {

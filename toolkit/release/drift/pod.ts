@@ -1,9 +1,11 @@
 /** Compares a pod with its release: what the agent policy denies, and what changes the guest. Pure. @module */
 import { makeFinding, quote, refusal } from '../../../policy/findings.ts'
 import { INITDATA_ANNOTATION, parseInitdata } from '../../../policy/initdata/parse.ts'
+import { readOpenPorts } from '../../../policy/open-ports.ts'
 import { isPeerPod } from '../../../policy/prepare/persistent-volume.ts'
 import { checkPod, type Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers } from '../../../policy/prepare/pod-spec.ts'
+import { listPortUses } from '../../../policy/prepare/ports.ts'
 import { type RefusalKind, type Refuse, textOf } from '../../../policy/prepare/refusals.ts'
 import { normalizeSysctl } from '../../../policy/read/sysctls.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
@@ -60,7 +62,7 @@ export function hasInitdata(annotations: Manifest['annotations'], { sha384 }: In
 }
 
 export function comparePod(manifest: Manifest, released: ReleasedPod): Finding[] {
-  const findings = [...compareGuest(manifest, released)]
+  const findings = [...compareGuest(manifest, released), ...findClosedPorts(manifest, released)]
   const { policy, baseline } = released
   if (policy === undefined) {
     const message =
@@ -75,6 +77,15 @@ export function comparePod(manifest: Manifest, released: ReleasedPod): Finding[]
   for (const [path, message] of differences)
     findings.push(refusal('POD_DIFFERS', path, `${message} ${REMEDY}`))
   return findings
+}
+
+function findClosedPorts({ pod }: Manifest, { initdata }: ReleasedPod): Finding[] {
+  const open = readOpenPorts(initdata.data)
+  return listPortUses(pod)
+    .filter(({ port }) => open?.includes(port) === false)
+    .map(({ path }) =>
+      refusal('POD_DIFFERS', path, `The release does not open this port. ${REMEDY}`),
+    )
 }
 
 function* compareSpec(
