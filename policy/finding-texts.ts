@@ -96,6 +96,10 @@ export const FINDING_TEXTS = {
     (names: string) =>
       `The VM’s creator chose these variables: ${names}; allow them in ContainerPolicy.envOverride.`,
   ),
+  ENV_NAME_PADDED: refuse(
+    (name: string) =>
+      `The guest removes the white space from the name ${name}, so this variable can replace another.`,
+  ),
   ENV_OPEN: refuse((names: string) => `The host chooses the values of these variables: ${names}.`),
   ENV_OPENS_SECRET: refuse(
     (names: string) =>

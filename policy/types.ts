@@ -134,6 +134,8 @@ export const GRANT_MARKS = [
 export const HARDENED_BOOT_FEATURE = 'hardened-boot'
 /** Announced by operators that accept a SHA-256 PCR in EIGENX_TEE_MEASUREMENTS. */
 export const PCR_PINS_FEATURE = 'sha256-pcr-pins'
+/** The operator has `routes.app_sign` on, so it gives partial keys without attestation. */
+export const APP_SIGN_FEATURE = 'app-sign'
 
 /**
  * What the release demands of the pod; `policy/judge/release.ts` makes it from the on-chain

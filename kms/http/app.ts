@@ -129,6 +129,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     domain: settings.domain,
     methods: settings.methods,
     reportDataVersions: settings.acceptReportDataV1 ? [1, 2] : [2],
+    servesAppSign: config.routes.appSign,
     publicUrl: config.listen.publicUrl,
   }
   const allKeys = [v2, ...tenants]

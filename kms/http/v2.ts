@@ -6,7 +6,7 @@
  * @module
  */
 import { performance } from 'node:perf_hooks'
-import { HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE } from '../../policy/types.ts'
+import { APP_SIGN_FEATURE, HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE } from '../../policy/types.ts'
 import { parseHex, toBase64 } from '../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
@@ -36,6 +36,7 @@ export type V2Deps = KeyRoutes & {
   publicUrl: string | undefined
   methods: readonly string[]
   reportDataVersions: readonly number[]
+  servesAppSign: boolean
 }
 
 /** Dispatches to the apps' key, or with `?key=` and a log's name to a tenant's key. */
@@ -66,7 +67,12 @@ export function infoHandler(deps: V2Deps): RouteHandler {
         operatorSetId: deps.domain.operatorSetId,
         methods: deps.methods,
         reportDataVersions: deps.reportDataVersions,
-        features: [GENERATIONS_FEATURE, HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE],
+        features: [
+          GENERATIONS_FEATURE,
+          HARDENED_BOOT_FEATURE,
+          PCR_PINS_FEATURE,
+          ...(deps.servesAppSign ? [APP_SIGN_FEATURE] : []),
+        ],
         key:
           key === undefined
             ? null

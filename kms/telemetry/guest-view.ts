@@ -1,8 +1,9 @@
 /** Failure tolerance for each guest: share holders count only for the guests that they serve. Pure. @module */
+
+import { findStricterOperators, whyGuestIsRefused } from '../config/guest-service.ts'
 import { endOf, guestId, guestName, isCurrent, isEnabled, startOf } from '../config/guests.ts'
 import { POLICY_PATH, type PublishedPolicy } from '../config/published-policy.ts'
 import { toLine } from './fields.ts'
-import { findStricterOperators, whyGuestIsRefused } from './guest-service.ts'
 import {
   describeTolerance,
   type GuestView,

@@ -8,6 +8,7 @@
 
 import { quote } from '../findings.ts'
 import type { BootShape, VariableShape } from '../read/eigenx-data.ts'
+import { isPaddedName } from '../read/eigenx-data.ts'
 import {
   type ClusterValue,
   describeClusterValue,
@@ -106,6 +107,8 @@ export function makeEnvironment(
     }
   for (const [name, text] of fixed)
     if (/^\s+sealed\.\S*\.ey/.test(text)) refuse('sealed-after-blank', `env.${name}`)
+  for (const name of [...fixed.keys(), ...open.keys()].filter(isPaddedName))
+    refuse('variable-name', 'env', quote(name))
   if (!fixed.has('PATH') && !own.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
   for (const [name, shape] of used)
     if (open.get(name)?.asReference !== shape) refuse('boot-value-ambiguous', `env.${name}`, name)

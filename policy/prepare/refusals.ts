@@ -325,6 +325,11 @@ const REFUSALS = {
     'The value would come from the host, which must not know or choose it.',
     `Write the value itself. For a secret: ${USE_SEALED.replace('Run', 'run')}`,
   ),
+  'variable-name': (name: string) =>
+    text(
+      `The variable name ${name} begins or ends with white space, which the guest removes.`,
+      'Remove the white space, in the manifest or in the image.',
+    ),
   'volume-device': fixed(
     'The container would get a raw disk, which the host can read and change.',
     'Name the claim in volumeMounts, and the guest encrypts and mounts it. If this file is the output of "release prepare", prepare its source instead.',

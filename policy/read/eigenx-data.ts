@@ -109,9 +109,25 @@ function readContainer(
     layerRoots: [],
     args,
     argsExact: readBootValues(object.boot_values, args, `${path}.boot_values`, findings),
-    env: readStrings(object.env, `${path}.env`, findings),
+    env: readVariables(object.env, `${path}.env`, findings),
     execCommands: readExec(object.exec, `${path}.exec`, findings),
   }
+}
+
+/** kata-agent trims a variable's name after the rules have compared it, as Rust's `trim` does. */
+export const isPaddedName = (name: string): boolean =>
+  /^\p{White_Space}|\p{White_Space}$/u.test(name)
+
+/** A list of `NAME=value`, or of names. */
+function readVariables(
+  value: JsonValue | undefined,
+  path: string,
+  findings: FindingSink,
+): readonly string[] {
+  const items = readStrings(value, path, findings)
+  const padded = items.flatMap((item) => item.split('=', 1)).find(isPaddedName)
+  if (padded !== undefined) findings.push(finding('ENV_NAME_PADDED', path, quote(padded)))
+  return items
 }
 
 /** @returns Whether the command uses no boot values. */
@@ -149,7 +165,7 @@ function readOverriddenVariables(
   path: string,
   findings: FindingSink,
 ): void {
-  const items = value === undefined ? [] : readStrings(value, path, findings)
+  const items = value === undefined ? [] : readVariables(value, path, findings)
   if (!items.every((item) => /^[^=]+=(?!sealed\.)/.test(item)))
     findings.push(malformed(path, 'a list of NAME=value without sealed values'))
 }
@@ -311,7 +327,7 @@ function readOpenVariables(
   path: string,
   findings: FindingSink,
 ): void {
-  const names = value === undefined ? [] : readStrings(value, path, findings)
+  const names = value === undefined ? [] : readVariables(value, path, findings)
   if (names.length === 0) return
   findings.push(finding('ENV_OPEN', path, quote(names.join(', '))))
 }

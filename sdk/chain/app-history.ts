@@ -30,6 +30,8 @@ export type PublishedRelease = {
   id: bigint
   block: BlockRef
   wasCurrent: boolean
+  /** The block of its confirmation, if it has one. */
+  confirmedIn?: bigint | undefined
   /** `missing`: neither providers nor operators have its event. */
   release: Release | 'missing' | 'malformed'
 }
@@ -67,7 +69,8 @@ async function fromRecords(context: ReleaseContext): Promise<AppHistory> {
     })
     const event = events.find(({ data }) => keccak256(data) === record.hash)
     const release = event === undefined ? 'missing' : parse(event, block)
-    return [{ id, block, wasCurrent: record.confirmedBlock !== 0, release }]
+    const confirmedIn = record.confirmedBlock === 0 ? undefined : BigInt(record.confirmedBlock)
+    return [{ id, block, wasCurrent: confirmedIn !== undefined, confirmedIn, release }]
   })
   return { releases, completeness: BigInt(releases.length) === count ? 'complete' : 'gaps' }
 }
@@ -84,7 +87,7 @@ async function fromEvents({ reader, contracts, app, latest }: ReleaseContext): P
     creation?.blockNumber ?? 0n,
     latest.number,
   )
-  const confirmed = new Set(logs.map(confirmedBlock))
+  const confirmed = new Map(logs.map((log) => [confirmedBlock(log), log.blockNumber]))
   const upgrades = logs.filter(({ topics }) => topics[0] !== UPGRADE_CONFIRMED_TOPIC)
   const releases = await inBatches(upgrades.slice(-MAX_RELEASES), async (event) => {
     const block = await reader.blockByHash(event.blockHash)
@@ -95,7 +98,15 @@ async function fromEvents({ reader, contracts, app, latest }: ReleaseContext): P
       event.topics[0] === APP_UPGRADED_V14_TOPIC ||
       event.transactionHash === creation?.transactionHash
     const id = BigInt(event.data.slice(0, 66).padEnd(3, '0'))
-    return [{ id, block, wasCurrent, release: parse(event, block) }]
+    return [
+      {
+        id,
+        block,
+        wasCurrent,
+        confirmedIn: confirmed.get(block.number),
+        release: parse(event, block),
+      },
+    ]
   })
   if (creation === undefined || !isWhole || releases.length < upgrades.length)
     return { releases, completeness: 'gaps' }

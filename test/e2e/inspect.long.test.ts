@@ -181,9 +181,10 @@ test('a pending upgrade needs a review of its command, and names the release tha
   const { contracts } = devnet
   const reader = createChainReader({ rpcUrls: [contracts.rpcUrl], quorum: 1, chainId: 31337 })
   onTestFinished(reader.close)
-  const { current, latest } = await readAppReleases(reader, contracts, appAddress(app))
+  const { current, latest, since } = await readAppReleases(reader, contracts, appAddress(app))
   const context = { reader, contracts, app: appAddress(app), block: latest, latest }
-  const [first] = (await readAppHistory(context)).releases
+  const [first, second] = (await readAppHistory(context)).releases
+  expect(second?.confirmedIn).toBe(since)
   const window = formatPreviousPin({
     block: first?.block.number ?? 0n,
     until: latest.timestamp + 86_400,
@@ -297,7 +298,7 @@ test.skipIf(chromium === undefined)(
     const expected = {
       passing:
         /Verified .* All 9 checks passed.* What does it run.*BANNER=&lt;img .* acme\/app @ 9fceb02 .* Release 2 pending .* can be confirmed from .* Any 2 of these 2/,
-      review: /Needs review .* To review: Pending.*--debug.* --accept \w{64}/,
+      review: /Needs review .* To review: Pending.*--debug.* its hash, pass --strict/,
       strict: /Needs review .*BANNER=&lt;img .* 3 changes the settings above .*--debug/,
       failing: /Verification failed .* Failed: Release, History, Live\..* Release 1 past .* ecdsa/,
     }

@@ -10,6 +10,8 @@ import {
   pathsIn,
   splitWords,
 } from '../../policy/prepare/host-scripts.ts'
+import { listWalletVariables } from './guarded.ts'
+import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
 import { isCommit, isNameOfData, parseVariable, powerOf, type Variable } from './variables.ts'
 import { type Detail, type Review, reviewOf, uniqueLines } from './verdict.ts'
@@ -43,10 +45,12 @@ export type PodContext = {
   volumePaths: readonly string[]
   /** The paths of each volume that the pod mounts at several paths. */
   sharedPaths?: readonly (readonly string[])[]
+  /** No secret of the owner can replace the app's mnemonic. */
+  isWalletDerived?: boolean
 }
 
 const variablesOf = ({ env }: Container): Variable[] => env.map(parseVariable)
-const lineOf = ({ name, value, isSealed }: Variable): Detail =>
+const lineOf = ({ name, value, isSealed }: Variable): Line =>
   isSealed ? ['sealed', name] : ['variable', `${name}=${value}`]
 const hostMounts = ({ mounts }: Container): Container['mounts'] =>
   mounts.filter(({ kind }) => kind === 'files' || kind === 'file')
@@ -86,7 +90,7 @@ export function listSharedPaths(
     .map((paths) => [...paths].sort())
 }
 
-export function describeMount(mount: Container['mounts'][number]): Detail {
+export function describeMount(mount: Container['mounts'][number]): Line {
   const { kind, destination, volume, medium, read_only: isReadOnly } = mount
   const notes = [volume, medium && 'in memory', isReadOnly && 'read-only']
     .filter(Boolean)
@@ -102,7 +106,10 @@ export function shapeOf(container: Container, name: string, pod: PodContext): st
 export function describeContainer(container: Container, pod: PodContext): Detail[] {
   const { name, stage, image, args, cwd, user, capabilities, mounts } = container
   const variables = variablesOf(container)
-  const sealed = variables.flatMap((one) => (one.isSealed ? one.name : []))
+  const derived = new Set(pod.isWalletDerived ? listWalletVariables(container) : [])
+  const sealed = variables.flatMap((one) =>
+    one.isSealed && !derived.has(one.name) ? one.name : [],
+  )
   const limits = [
     `${user.uid}:${[...new Set([user.gid, ...user.additional_gids])].join()}`,
     container.readonly_root && 'read-only root',
@@ -113,13 +120,13 @@ export function describeContainer(container: Container, pod: PodContext): Detail
     ['image', image],
     ['command', JSON.stringify(args)],
     ['directory', cwd],
-    ...container.exec.map((command): Detail => ['host may run', JSON.stringify(command)]),
+    ...container.exec.map((command): Line => ['host may run', JSON.stringify(command)]),
     ...variables.filter(({ isSealed }) => !isSealed).map(lineOf),
     ...(sealed.length === 0
       ? []
       : [['sealed', `${sealed.join(', ')} (the owner chooses these values)`] as const]),
     ...container.open_env.map(
-      (one): Detail => ['host sets', `${one} (${shapeOf(container, one, pod) ?? 'any word'})`],
+      (one): Line => ['host sets', `${one} (${shapeOf(container, one, pod) ?? 'any word'})`],
     ),
     ...mounts.map(describeMount),
     ...(container.guarded?.lines ?? []),
@@ -155,7 +162,7 @@ export function reviewAccess(container: Container, pod: PodContext): Review | un
 }
 
 /** The settings that need a review whatever the image holds. */
-export function listAccess(container: Container, pod: PodContext): Detail[] {
+export function listAccess(container: Container, pod: PodContext): Line[] {
   const { args, exec, cwd, mounts, capabilities } = container
   const variables = variablesOf(container)
   const isOfHost = isWithin(hostPaths(container))
@@ -168,11 +175,11 @@ export function listAccess(container: Container, pod: PodContext): Detail[] {
   const isDefault = (destination: string): boolean => ALWAYS_OF_HOST.includes(destination)
   const mounted = new Set(volumes.map(resolvePath))
   return [
-    ...exec.map((command): Detail => ['host may run', JSON.stringify(command)]),
+    ...exec.map((command): Line => ['host may run', JSON.stringify(command)]),
     ...hostMounts(container)
       .filter(({ destination }) => !isDefault(destination))
-      .map(({ kind, destination }): Detail => [MOUNT_LABELS[kind], destination]),
-    ...args.filter(namesHostFile).map((word): Detail => ['names a file of the host', word]),
+      .map(({ kind, destination }): Line => [MOUNT_LABELS[kind], destination]),
+    ...args.filter(namesHostFile).map((word): Line => ['names a file of the host', word]),
     ...variables
       .filter(({ name, value, isSealed }) =>
         isSealed ? !isNameOfData(name) : namesHostFile(value),
@@ -180,16 +187,16 @@ export function listAccess(container: Container, pod: PodContext): Detail[] {
       .map(lineOf),
     ...container.open_env
       .filter((name) => powerOf(name) !== 'none' || shapeOf(container, name, pod) === undefined)
-      .map((name): Detail => ['host sets', name]),
+      .map((name): Line => ['host sets', name]),
     ...[...new Set(volumes)]
       .filter(coversCode(container))
-      .map((path): Detail => ['volume over code', path]),
+      .map((path): Line => ['volume over code', path]),
     ...(pod.sharedPaths ?? [])
       .filter((paths) => paths.some((path) => mounted.has(path)))
-      .map((paths): Detail => ['one volume at', JSON.stringify(paths)]),
+      .map((paths): Line => ['one volume at', JSON.stringify(paths)]),
     ...capabilities
       .filter((name) => !PLAIN_CAPABILITIES.includes(name))
-      .map((name): Detail => ['capability', name]),
+      .map((name): Line => ['capability', name]),
     ...(container.guarded?.lines ?? []),
   ]
 }
@@ -244,9 +251,9 @@ export function reviewOverrides(
       : 'These settings differ from the image’s own. Do they run only code that you trust?'
   return reviewWith(container, question, [
     ...changed.map(lineOf),
-    ...removed.map((name): Detail => ['variable removed', name]),
-    ...emptied.map(({ destination }): Detail => ['empty volume', destination]),
-    ...Object.keys(container.boot_values).map((name): Detail => ['host fills in', `$(${name})`]),
+    ...removed.map((name): Line => ['variable removed', name]),
+    ...emptied.map(({ destination }): Line => ['empty volume', destination]),
+    ...Object.keys(container.boot_values).map((name): Line => ['host fills in', `$(${name})`]),
   ])
 }
 
@@ -254,11 +261,11 @@ export function reviewOverrides(
  * Adds the command, and every variable that a line names, since its value decides what that line does.
  * It omits the digest: a review holds for every image that the named source builds under that name.
  */
-function reviewWith(container: Container, question: string, own: readonly Detail[]): Review {
+function reviewWith(container: Container, question: string, own: readonly Line[]): Review {
   const { image, args, cwd, exec, open_env: open } = container
   const texts = [...args, ...exec.flat(), ...own.map(([, value]) => value)]
   const words = new Set(texts.flatMap((text) => text.match(/\w+/g) ?? []))
-  const lines: Detail[] = [
+  const lines: Line[] = [
     ['image', repositoryOf(image)],
     ['command', JSON.stringify(args)],
     ['directory', cwd],
@@ -266,7 +273,7 @@ function reviewWith(container: Container, question: string, own: readonly Detail
     ...variablesOf(container)
       .filter(({ name }) => words.has(name))
       .map(lineOf),
-    ...open.filter((name) => words.has(name)).map((name): Detail => ['host sets', name]),
+    ...open.filter((name) => words.has(name)).map((name): Line => ['host sets', name]),
   ]
   return reviewOf(question, uniqueLines(lines))
 }

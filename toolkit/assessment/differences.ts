@@ -2,6 +2,7 @@
  * Every setting of a release that is not its attested images' own. No name exempts a setting. Pure.
  * @module
  */
+import { VARIABLES } from '../../helper/broker/resources.ts'
 import { repositoryOf } from '../../policy/image.ts'
 import { resolvePath, resolveSteps } from '../../policy/mount-path.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
@@ -20,22 +21,37 @@ import {
   shapeOf,
   usesBootValue,
 } from './container.ts'
+import { findWallets } from './guarded.ts'
+import { type Label, type Line, PHRASES } from './labels.ts'
 import type { Container } from './policy-data.ts'
 import { type Assessed, SECRETS_LINE } from './release.ts'
 import { isCommit, parseVariable, type Variable } from './variables.ts'
-import { type Detail, uniqueLines } from './verdict.ts'
+import { uniqueLines, withoutLines } from './verdict.ts'
 import type { Workload } from './workload.ts'
 
-export const SOURCE_UNKNOWN = 'source unknown; can obtain the app key'
+/** What `listAccess` says under these labels, the comparison says in more detail. */
+const COMPARED: readonly Label[] = ['sealed', 'file of the host', 'files of the host']
 
 /** An image with verified provenance. `config` is absent if its registry did not return it. */
 export type AttestedImage = { repository: string; commit: string; config: ImageConfig | undefined }
 export type AttestedImages = ReadonlyMap<string, AttestedImage>
 
 /** The settings of one container or, without `container`, of the whole pod. */
-export type Section = { container?: Container; heading: Detail; image: Detail[]; lines: Detail[] }
+export type Section = {
+  container?: Container
+  heading: Line
+  image: Line[]
+  lines: Line[]
+  /** Those of `lines` that only repeat another line. The hash covers them, and the reader is spared them. */
+  repeats: Line[]
+}
 
-/** @returns Nothing for one attested image that runs exactly as it was built. */
+export const linesOf = ({ heading, image, lines }: Section): Line[] => [heading, ...image, ...lines]
+
+/** Whether the pod is one attested image that runs exactly as it was built. */
+export const runsAsBuilt = (sections: readonly Section[]): boolean =>
+  sections.length === 1 && sections[0]?.lines.length === 0
+
 export function listDifferences(
   { release, reviews }: Assessed,
   { containers, pod, settings }: Workload,
@@ -43,7 +59,7 @@ export function listDifferences(
 ): Section[] {
   const values = Object.entries(release ? declaredEnv(release) : {})
     .filter(([name]) => !isPin(name))
-    .map(([name, value]): Detail => {
+    .map(([name, value]): Line => {
       const shown = name.includes('=') ? JSON.stringify(name) : name
       const commits = containers.map(({ image }) => images.get(image)?.commit)
       return commits.some((commit) => isCommit(value, commit))
@@ -52,16 +68,14 @@ export function listDifferences(
     })
   const lines = uniqueLines([
     ...settings,
-    ...reviews.identity.flatMap((review): Detail[] => [
-      ['wallet', review.question],
-      ...review.lines,
-    ]),
+    ...reviews.identity.flatMap((review): Line[] => [['wallet', review.question], ...review.lines]),
     ...values.sort(),
     ...(release?.encryptedEnv ? [SECRETS_LINE] : []),
   ])
   const sections = containers.map((one) => compareContainer(one, pod, images.get(one.image)))
-  if (lines.length > 0) sections.push({ heading: ['pod', 'all containers'], image: [], lines })
-  return sections.length === 1 && sections[0]?.lines.length === 0 ? [] : sections
+  if (lines.length > 0)
+    sections.push({ heading: ['pod', PHRASES.wholePod], image: [], lines, repeats: [] })
+  return sections
 }
 
 /** Without `attested`, no setting counts as the image's own, and the image's digest is a setting too. */
@@ -73,27 +87,31 @@ export function compareContainer(
   const { name, stage, image, args, cwd } = container
   const config = attested?.config
   const { guarded, ...unguarded } = container
-  const lines: (Detail | false)[] = [
+  const candidates: (Line | false)[] = [
     !hasOwnCommand(container, config) && ['command', JSON.stringify(args)],
     !hasOwnDirectory(container, config) && ['directory', normalise(cwd)],
     ...compareVariables(container, pod, attested).sort(),
     ...compareMounts(container, config).sort(),
     ...comparePrivileges(container, config),
-    // The strict review replaces the default one, so it must not show less.
-    ...listAccess(unguarded, pod)
-      .filter(([label]) => label !== 'host sets')
-      .sort(),
-    // Unsorted, so that a file's lines keep their order.
-    ...(guarded?.lines ?? []),
   ]
+  const compared = candidates.filter((line) => line !== false)
+  // The strict review replaces the default one, so it must not show less.
+  const access = listAccess(unguarded, pod)
+    .filter(([label]) => label !== 'host sets')
+    .sort()
   const origin = attested
     ? `${repositoryOf(image)} (built from ${attested.repository.toLowerCase()})`
-    : `${image} (${SOURCE_UNKNOWN})`
+    : `${image} (${PHRASES.sourceUnknown})`
   return {
     container,
     heading: ['container', stage === 'main' ? name : `${name} (${stage})`],
     image: [['image', origin]],
-    lines: uniqueLines(lines.filter((line) => line !== false)),
+    // The guard's lines are unsorted, so that a file's lines keep their order.
+    lines: uniqueLines([...compared, ...access, ...(guarded?.lines ?? [])]),
+    repeats: [
+      ...withoutLines(access, compared).filter(([label]) => COMPARED.includes(label)),
+      ...findWallets(container).map((wallet): Line => ['sealed', describeSealed(wallet)]),
+    ],
   }
 }
 
@@ -102,7 +120,7 @@ const normalise = (path: string): string => `/${resolveSteps(path).join('/')}`
 /** The value changes with every release, but provenance covers it. */
 const describeCommit = (name: string, value: string): string => `${name} (${value.length} digits)`
 
-function compareVariables(container: Container, pod: PodContext, image?: AttestedImage): Detail[] {
+function compareVariables(container: Container, pod: PodContext, image?: AttestedImage): Line[] {
   const own = ownVariables(image?.config)
   const variables = container.env.map(parseVariable)
   const counts = new Map<string, number>()
@@ -114,7 +132,7 @@ function compareVariables(container: Container, pod: PodContext, image?: Atteste
     counts.get(name) === 1 &&
     !usesBootValue(container, value)
   return [
-    ...variables.flatMap((variable): Detail[] => {
+    ...variables.flatMap((variable): Line[] => {
       const { name, value, isSealed } = variable
       if (isSealed) return [['sealed', describeSealed(variable)]]
       if (isOwn(variable)) return []
@@ -124,25 +142,28 @@ function compareVariables(container: Container, pod: PodContext, image?: Atteste
     }),
     ...[...own.keys()]
       .filter((name) => !counts.has(name))
-      .map((name): Detail => ['variable removed', name]),
+      .map((name): Line => ['variable removed', name]),
     ...container.open_env.map(
-      (name): Detail => ['host sets', `${name} (${shapeOf(container, name, pod) ?? 'any word'})`],
+      (name): Line => ['host sets', `${name} (${shapeOf(container, name, pod) ?? 'any word'})`],
     ),
-    ...Object.keys(container.boot_values).map((name): Detail => ['host fills in', `$(${name})`]),
+    ...Object.keys(container.boot_values).map((name): Line => ['host fills in', `$(${name})`]),
   ]
 }
 
-/** Names the secret too, if the variable has another name. The reference's signature does not count. */
+/** Names the secret too, unless it is the variable's own. The reference's signature does not count. */
 function describeSealed({ name, value }: Variable): string {
   const [, placeholder, payload = ''] = value.split('.')
-  const { name: secret = payload === '' ? placeholder : undefined } = Object(
+  const { name: secret = payload === '' ? placeholder : undefined, provider } = Object(
     tryJson(Buffer.from(payload, 'base64url')),
   )
-  const isOther = typeof secret === 'string' && secret.split('/').at(-1) !== name
-  return isOther ? `${name} (the secret ${secret})` : name
+  if (typeof secret !== 'string') return name
+  if (typeof provider === 'string' && !['kbs', 'eigenx'].includes(provider))
+    return `${name} (the secret ${secret} of the provider ${provider})`
+  const own = [name, `kbs:///${VARIABLES}${name}`, `kbs+eigenx:///${name}`]
+  return own.includes(secret) ? name : `${name} (the secret ${secret})`
 }
 
-function compareMounts({ mounts }: Container, image?: ImageConfig): Detail[] {
+function compareMounts({ mounts }: Container, image?: ImageConfig): Line[] {
   const declared = image?.volumes?.map(resolvePath) ?? []
   return mounts
     .filter(({ kind, destination, volume, read_only: isReadOnly }) =>
@@ -154,7 +175,7 @@ function compareMounts({ mounts }: Container, image?: ImageConfig): Detail[] {
 }
 
 /** A user that the image gives by name is always listed, because only its layers have the ids. */
-function comparePrivileges(container: Container, image?: ImageConfig): (Detail | false)[] {
+function comparePrivileges(container: Container, image?: ImageConfig): (Line | false)[] {
   const { user, capabilities } = container
   const ids = `${user.uid}:${[...new Set([user.gid, ...user.additional_gids])].join()}`
   const own = image && (['', '0', 'root'].includes(image.user ?? '') ? '0:0' : image.user)
@@ -169,7 +190,7 @@ function comparePrivileges(container: Container, image?: ImageConfig): (Detail |
   ].filter(Boolean)
   return [
     ids !== own && ['user', ids],
-    ...added.toSorted().map((name): Detail => ['capability', name]),
+    ...added.toSorted().map((name): Line => ['capability', name]),
     limits.length > 0 && ['restrictions', limits.join(', ')],
   ]
 }

@@ -4,8 +4,9 @@ import { isTable } from '../../policy/initdata/toml-structure.ts'
 import { tryParseSettings } from '../../policy/judge/guest-settings.ts'
 import { guestFiles } from '../../policy/prepare/guest-config.ts'
 import type { Initdata } from '../../policy/types.ts'
-import type { Detail } from './verdict.ts'
+import type { Line } from './labels.ts'
 
+const FILES = ['eigenx.toml', 'aa.toml', 'cdh.toml'] as const
 /** Keys of eigenx.toml that need no review. Every other key does, also one of a later version. */
 const EXEMPT_KEYS: readonly string[] = [
   // identity.ts verifies these.
@@ -38,8 +39,6 @@ const DEFAULTS: readonly string[] = [
   'attestation.report_data = "v2"',
   'attestation.source = "agent"',
   'container_guard.logs_to = []',
-  // Only keeps the host from redirecting localhost.
-  'container_guard.hosts = []',
   // Only turns deprecated requests off.
   'allow_socket_get = false',
 ]
@@ -48,7 +47,7 @@ const STANDARD: readonly string[] = [false, true].flatMap((isUsed) =>
   Object.values(guestFiles({ broker: isUsed, credentials: isUsed })).flatMap(listAssignments),
 )
 
-export function listFileSettings(data: Initdata['data'], config?: EigenxConfig): Detail[] {
+export function listFileSettings(data: Initdata['data'], config?: EigenxConfig): Line[] {
   const keys = [...EXEMPT_KEYS, ...(config?.chain?.rpcUrls.length ? [] : CONTRACT_KEYS)]
   const isExempt = (name: string, line: string): boolean =>
     name === 'eigenx.toml'
@@ -56,11 +55,27 @@ export function listFileSettings(data: Initdata['data'], config?: EigenxConfig):
         line.startsWith(GUARD_ENTRIES) ||
         keys.some((key) => line.startsWith(`${key} = `))
       : STANDARD.includes(line)
-  return ['eigenx.toml', 'aa.toml', 'cdh.toml'].flatMap((name) =>
+  return FILES.flatMap((name) =>
     listAssignments(data[name] ?? '')
       .filter((line) => !isExempt(name, line))
-      .map((line): Detail => [name, line]),
+      .map((line): Line => [name, line]),
   )
+}
+
+/**
+ * Spells out the default of `allow_socket_get`, for an app that has set this key before. Otherwise,
+ * deleting the key would turn the deprecated requests on without a review.
+ */
+export function withSocketDefault(
+  settings: readonly Line[],
+  config?: EigenxConfig,
+): readonly Line[] {
+  if (config === undefined || config.allowSocketGet !== undefined) return settings
+  const at = settings.findIndex(([label]) => FILES.some((name) => name === label))
+  return settings.toSpliced(at === -1 ? settings.length : at, 0, [
+    'eigenx.toml',
+    'allow_socket_get = true',
+  ])
 }
 
 /** Sorted lines such as `chain.quorum = 2`, so that comments, order and quoting do not count. */

@@ -8,14 +8,24 @@ import {
 } from '../../policy/guard-table.ts'
 import type { FileContents } from '../chain/disclosed-files.ts'
 import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
+import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
-import type { Detail } from './verdict.ts'
+import { parseVariable, type Variable } from './variables.ts'
 
 /** Of one pod, which can mount one file many times. Further files count as not disclosed. */
 export const MAX_SHOWN_LINES = 10_000
 const MAX_SHOWN_BYTES = 512 * 1024
 
-export const WALLET_IN_VARIABLE = 'wallet in variable'
+export const listWalletVariables = ({ guarded }: Container): string[] =>
+  (guarded?.lines ?? []).flatMap(([label, name]) => (label === 'wallet in variable' ? name : []))
+
+/** The variables in which the guard puts the app's wallet. */
+export function findWallets(container: Container): Variable[] {
+  const entries = new Set(
+    listWalletVariables(container).map((name) => `${name}=sealed.${MNEMONIC}`),
+  )
+  return container.env.filter((entry) => entries.has(entry)).map(parseVariable)
+}
 
 /** @returns The file's lines, or `undefined` if the reader does not get to see them. */
 type Show = (sha256: string) => string[] | undefined
@@ -66,9 +76,9 @@ function unmark(
       lines: [
         // Only MNEMONIC is the app's wallet. The guard reads MNEMONIC_1 from the owner's secrets.
         ...wallets.map(
-          ({ name, secret }): Detail =>
+          ({ name, secret }): Line =>
             secret === MNEMONIC
-              ? [WALLET_IN_VARIABLE, name]
+              ? ['wallet in variable', name]
               : ['sealed', `${name} (the secret ${secret})`],
         ),
         ...described.flatMap(({ lines }) => lines),
@@ -79,7 +89,7 @@ function unmark(
 }
 
 function describePinned(mount: PinnedMount, show: Show): NonNullable<Container['guarded']> {
-  const lines: Detail[] = [['pinned mount', `${mount.destination} (group ${mount.group})`]]
+  const lines: Line[] = [['pinned mount', `${mount.destination} (group ${mount.group})`]]
   const hiddenFiles: string[] = []
   for (const file of mount.files) {
     const path = pathInContainer(mount, file)

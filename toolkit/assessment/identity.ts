@@ -1,5 +1,6 @@
 /** Whether a pod's eigenx.toml gives it this app's key, from this network. Pure. @module */
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
+import { PHRASES } from './labels.ts'
 import { failed, type Review, reviewOf, type Verdict } from './verdict.ts'
 
 /** What the user trusts. */
@@ -38,20 +39,10 @@ export function reviewIdentity(
   const log = ['EpochLog', operators.epochLog ?? 'none'] as const
   return [
     mnemonic === 'imported' &&
-      reviewOf(
-        'The wallet and TLS key come from a mnemonic that its author knows. Is that acceptable?',
-        [['eigenx.toml', 'mnemonic = "imported"']],
-      ),
+      reviewOf(PHRASES.importedMnemonic, [['eigenx.toml', 'mnemonic = "imported"']]),
     mnemonic === undefined &&
       hasSecrets &&
-      reviewOf(
-        'The secrets may hold a mnemonic that its author knows, for the wallet and TLS key. Is that acceptable?',
-        [['eigenx.toml', 'lacks mnemonic = "derived"']],
-      ),
-    operators.masterPublicKey === undefined &&
-      reviewOf('No master public key is pinned, so these sources choose it. Do you trust them?', [
-        ...providers,
-        log,
-      ]),
+      reviewOf(PHRASES.possibleMnemonic, [['eigenx.toml', 'lacks mnemonic = "derived"']]),
+    operators.masterPublicKey === undefined && reviewOf(PHRASES.noMasterKey, [...providers, log]),
   ].filter((review) => review !== false)
 }

@@ -5,7 +5,7 @@
  */
 import * as z from 'zod'
 import { EIGENX_POLICY_FORMAT, ENV_PATTERNS, STAGES } from '../../policy/read/eigenx-data.ts'
-import type { Detail } from './verdict.ts'
+import type { Line } from './labels.ts'
 
 /** These limits bound the work that one release can cause. */
 export const MAX_POLICY_DATA = 256 * 1024
@@ -53,7 +53,7 @@ export type Container = z.infer<typeof Container> & {
   /** What the container guard adds: see `guarded.ts`. */
   guarded?: {
     /** The pinned files with their contents, and where the wallet goes. All need a review. */
-    lines: readonly Detail[]
+    lines: readonly Line[]
     /** Sealed and undisclosed files, whose contents only the owner knows. */
     hiddenFiles: readonly string[]
   }

@@ -17,6 +17,7 @@ import { generationsOf } from '../chain/generations.ts'
 import { isPin, pinItems } from '../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../chain/release-info.ts'
 import { type ExpectedIdentity, findOtherIdentity, reviewIdentity } from './identity.ts'
+import { type Line, PHRASES } from './labels.ts'
 import {
   type Detail,
   failed,
@@ -29,10 +30,7 @@ import {
 } from './verdict.ts'
 import { toWorkload, type Workload } from './workload.ts'
 
-export const SECRETS_LINE: Detail = [
-  'secrets',
-  'encrypted to the app; the owner chooses them, and they override public values',
-]
+export const SECRETS_LINE: Line = ['secrets', PHRASES.secrets]
 const PASSED = {
   code: passed('runs only its images, with the settings that are shown'),
   custody: passed('admits only its pinned code'),

@@ -1,5 +1,6 @@
 /** The results of an assessment. Pure. @module */
 import { createHash } from 'node:crypto'
+import type { Line } from './labels.ts'
 
 export type Result = 'passed' | 'failed' | 'unknown'
 export type Detail = readonly [label: string, value: string]
@@ -18,7 +19,7 @@ export type Review = {
   hash: string
   /** What the reader has to decide. */
   question: string
-  lines: readonly Detail[]
+  lines: readonly Line[]
 }
 
 export const passed = (reason: string): Verdict => ({ result: 'passed', reason })
@@ -36,14 +37,22 @@ const rankOf = ({ result, needsReview }: Verdict): number =>
 export const worstVerdict = (first: Verdict, ...others: (Verdict | undefined)[]): Verdict =>
   others.reduce<Verdict>((worst, one) => (one && rankOf(one) > rankOf(worst) ? one : worst), first)
 
-export function reviewOf(question: string, lines: readonly Detail[]): Review {
+export function reviewOf(question: string, lines: readonly Line[]): Review {
   const hash = createHash('sha256').update(JSON.stringify(lines)).digest('hex')
   return { hash, question, lines }
 }
 
-export const uniqueLines = (lines: readonly Detail[]): Detail[] => [
+export const uniqueLines = <T extends Detail>(lines: readonly T[]): T[] => [
   ...new Map(lines.map((line) => [String(line), line])).values(),
 ]
+
+export function withoutLines<T extends Detail>(
+  lines: readonly T[],
+  others: readonly Detail[],
+): T[] {
+  const known = new Set(others.map(String))
+  return lines.filter((line) => !known.has(String(line)))
+}
 
 export const escapeCharacter = (character: string): string =>
   `\\u{${character.codePointAt(0)?.toString(16)}}`

@@ -24,6 +24,7 @@ import {
 } from './container.ts'
 import { listFileSettings } from './file-settings.ts'
 import { applyGuard } from './guarded.ts'
+import { type Label, type Line, PHRASES } from './labels.ts'
 import { type Container, MAX_POLICY_DATA, PolicyData } from './policy-data.ts'
 import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
@@ -38,7 +39,7 @@ export type Workload = {
   containers: readonly Container[]
   pod: PodContext
   /** The settings of the whole pod that `--strict` puts up for review. */
-  settings: readonly Detail[]
+  settings: readonly Line[]
   config: EigenxConfig | undefined
   logRecipients: readonly string[]
   /** Everything that decides what its pods run. */
@@ -98,6 +99,7 @@ export function toWorkload(
     enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
     volumePaths,
     sharedPaths: listSharedPaths(containers, volumePaths),
+    isWalletDerived: config?.mnemonic === 'derived',
   }
   const listed = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
   const open = findings.filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
@@ -110,6 +112,7 @@ export function toWorkload(
     containers,
     pod,
     settings: [
+      ...listOlderRules(analysis, findings),
       ...listPolicySettings(analysis, policy),
       ...listUnguarded(containers, config),
       ...listFileSettings(data, config),
@@ -126,6 +129,7 @@ export function toWorkload(
           ])),
       ...describePolicy(analysis, policy),
       ['open ports', describePorts(isFilterKept ? config?.containerGuard?.openPorts : undefined)],
+      ...describeSocket(config),
       ...linesOf('eigenx.toml', data),
       ...settings,
       ...open.flatMap(({ severity, code, path, message }): Detail[] =>
@@ -167,6 +171,9 @@ function findProblem(
   const way = refusals.find(({ code }) => WAYS_IN.has(code))
   if (way !== undefined)
     return failed(`leaves the host a way in: ${way.message.replace(/\.$/, '')}`)
+  const padded = refusals.find(({ code }) => code === 'ENV_NAME_PADDED')
+  if (padded !== undefined)
+    return failed(`disguises a variable: ${padded.message.replace(/\.$/, '')}`)
   const hidden = containers?.map(findHiddenCode).find(Boolean)
   if (hidden !== undefined) return failed(hidden)
   if (containers === undefined || refusals.length > 0)
@@ -184,28 +191,41 @@ function describePolicy(analysis?: PolicyAnalysis, policy?: PolicyData): Detail[
   ]
 }
 
-function listUnguarded(containers: readonly Container[], config?: EigenxConfig): Detail[] {
+const listOlderRules = (
+  analysis: PolicyAnalysis | undefined,
+  findings: readonly Finding[],
+): Line[] =>
+  analysis?.rules && findings.some(({ code }) => code === 'RULES_SUPERSEDED')
+    ? [['rule set', analysis.rules.version]]
+    : []
+
+const describeSocket = (config?: EigenxConfig): Detail[] =>
+  config === undefined || config.allowSocketGet === false
+    ? []
+    : [['helper socket', 'also serves keys to deprecated GET requests']]
+
+function listUnguarded(containers: readonly Container[], config?: EigenxConfig): Line[] {
   const hasSealed = containers.some(({ env }) => env.some((item) => parseVariable(item).isSealed))
   return hasSealed && config?.containerGuard === undefined
-    ? [['container guard', 'not required, so the host may be able to leave variables sealed']]
+    ? [['container guard', PHRASES.noGuard]]
     : []
 }
 
-function listPolicySettings(analysis?: PolicyAnalysis, policy?: PolicyData): Detail[] {
+function listPolicySettings(analysis?: PolicyAnalysis, policy?: PolicyData): Line[] {
   return [
     ...Object.entries(policy?.sysctls ?? {})
       .sort()
-      .map((entry): Detail => ['sysctl', entry.join('=')]),
-    ...(analysis?.logsReadable ? [['logs', 'the host can read them'] as const] : []),
+      .map((entry): Line => ['sysctl', entry.join('=')]),
+    ...(analysis?.logsReadable ? [['logs', PHRASES.readableLogs] as const] : []),
   ]
 }
 
 /** The whole of `aa.toml` or `cdh.toml`, if it has a setting that only the developer may choose. */
-function listGuestSettings(data: Initdata['data'], findings: readonly Finding[]): Detail[] {
+function listGuestSettings(data: Initdata['data'], findings: readonly Finding[]): Line[] {
   const isCustom = findings.some(({ code }) => code === 'GUEST_SETTING_NOT_PINNED')
-  return isCustom ? ['aa.toml', 'cdh.toml'].flatMap((name) => linesOf(name, data)) : []
+  return isCustom ? (['aa.toml', 'cdh.toml'] as const).flatMap((name) => linesOf(name, data)) : []
 }
 
 /** A line that begins with `#` may lie inside a string of several lines, so none is left out. */
-const linesOf = (name: string, data: Initdata['data']): Detail[] =>
+const linesOf = (name: Label, data: Initdata['data']): Line[] =>
   (data[name] ?? '').split(/\r?\n/).flatMap((line) => (line.trim() === '' ? [] : [[name, line]]))

@@ -23,6 +23,8 @@ export type SetFacts = {
   registrar: string | undefined
   /** The network file lists a guest without `hardened_boot`, and does not refuse it. */
   servesUnhardened?: boolean
+  /** The attestation methods that the network file or any member enables. */
+  methods?: readonly string[]
   findUnlistedGuests?: GuestCheck | undefined
   /** How each member's published policy differs from the network file; no lines if it is unknown. */
   differences?: readonly { address: string; lines: readonly string[] | undefined }[]
@@ -52,6 +54,11 @@ export function operatorsRow(set: SetFacts): Row {
   if (differing > 0)
     warnings.push(
       `The attestation policy of ${count(differing, 'operator')} is not that of the network file.`,
+    )
+  const open = members.filter(({ servesAppSign }) => servesAppSign).length
+  if (open > 0)
+    warnings.push(
+      `/app/sign is open at ${count(open, 'operator')}. That route gives any caller a partial key, without attestation.`,
     )
   for (const { address, lines = ['publishes none, or is unreachable'] } of differences)
     details.push(...lines.map((line): Detail => ['policy', `${address}: ${line}`]))
@@ -93,6 +100,8 @@ export function releaseRow(app: AppFacts): Row {
     one === app.current ? one.runs : [['also served', `release ${one.id}`], ...one.runs],
   )
   const warnings = running.flatMap(({ workloads }) => workloads.flatMap((one) => one.warnings))
+  for (const { id } of running.slice(1))
+    warnings.push(`Operators still serve release ${id}, so a pod can start with its settings.`)
   const verdict = evaluateAll(running, ({ code, identity }) => worstVerdict(code, identity))
   return rowOf('Release', verdict, { details, warnings: [...new Set(warnings)] })
 }

@@ -1,6 +1,6 @@
 /** The Source row for every holder of the key, and the reviews that an inspection requires. @module */
 
-import { SOURCE_UNKNOWN } from '../assessment/differences.ts'
+import { PHRASES } from '../assessment/labels.ts'
 import { type ReadImageConfig, readImageConfigs } from '../assessment/overrides.ts'
 import { withoutReviews } from '../assessment/release.ts'
 import {
@@ -52,6 +52,7 @@ export async function checkCoverage(
     strict ? reviewStrictly : reviewKnownRisks
   )({
     holders,
+    releases: app.releases,
     ahead: [...runningOf(app), ...comingOf(app)],
     attested: new Map(
       sources.map((one) => [one.image, { ...one, config: configs.get(one.image) }]),
@@ -65,7 +66,7 @@ export async function checkCoverage(
   )
   const warnings = [
     ...(openSettings.size === 0 ? [] : ['Provenance does not cover the settings under review.']),
-    ...(hasOpenImages ? [] : unattested.map((image) => `${image}: ${SOURCE_UNKNOWN}.`)),
+    ...(hasOpenImages ? [] : unattested.map((image) => `${image}: ${PHRASES.sourceUnknown}.`)),
   ]
   const verdict =
     row.result === 'passed'

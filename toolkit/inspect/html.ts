@@ -119,13 +119,14 @@ const table = (details: readonly Detail[]): Html =>
       html`<tr class="${LINE_CLASSES.get(label) ?? ''}"><th>${label}</th><td><code>${value}</code></td></tr>`,
   )}</table>`
 
-function reviews({ reviews = [] }: Report): Html | '' {
+function reviews({ reviews = [], isStrict }: Report): Html | '' {
   if (reviews.length === 0) return ''
   const card = (review: ReviewEntry): Html => {
     const { hash, question, lines, isAccepted } = review
+    const acceptance = html`${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code>`
     return html`<section class="card padded review ${isAccepted ? 'passed' : 'unknown'}">
   <p><b>${question}</b> <small>${nameReleases(review)}</small></p>${table(lines)}
-  <p class="finding">${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code></p></section>`
+  <p class="finding">${isStrict ? acceptance : html`${isAccepted && 'Accepted. '}For the whole review and its hash, pass <code>--strict</code>`}</p></section>`
   }
   return html`<h2>${reviews.every(({ isAccepted }) => isAccepted) ? 'Accepted reviews' : 'To review'}</h2>${reviews.map(card)}`
 }
@@ -245,8 +246,8 @@ ${older.length > 0 && html`<details><summary>${count(older.length, 'earlier rele
 function operators({ operators, threshold }: Report): Html | '' {
   if (operators.length === 0) return ''
   const rows = operators.map(
-    ({ address, url, isNewcomer, enforcesPins }) =>
-      html`<tr><td><code>${address}</code> ${isNewcomer && html`<span class="tag">newcomer</span>`}</td><td><code>${url}</code></td><td>${enforcesPins ? 'announced' : 'not confirmed'}</td></tr>`,
+    ({ address, url, isNewcomer, enforcesPins, servesAppSign }) =>
+      html`<tr><td><code>${address}</code> ${isNewcomer && html`<span class="tag">newcomer</span>`}</td><td><code>${url}</code></td><td>${enforcesPins ? 'announced' : servesAppSign ? 'no: /app/sign is open' : 'not confirmed'}</td></tr>`,
   )
   return html`<h2>Operators</h2>
 <div class="card padded">

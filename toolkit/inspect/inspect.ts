@@ -25,6 +25,7 @@ import {
   releaseRow,
   type SetFacts,
 } from './chain-rows.ts'
+import { listTrustedClouds } from './clouds.ts'
 import { type CoverageOptions, checkCoverage } from './coverage.ts'
 import { createEvidenceVerifier } from './evidence.ts'
 import { type LiveResult, liveRows, unverifiedRows, type Visit } from './live-rows.ts'
@@ -114,7 +115,8 @@ export async function evaluateApp(
   const active = facts.current?.release ? activeOf(facts.current.release) : 0
   const generations = [...new Set([active, ...keysOf(facts.served), live.generation ?? active])]
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
-  const source = await checkCoverage(facts, allHoldersOf(facts, generations), options)
+  const holders = allHoldersOf(facts, generations)
+  const source = await checkCoverage(facts, holders, options)
   const { app } = source
   const state = stateOf(app, set)
   // With --repo, exit code 0 says that nothing but that source ran, so no review may be open.
@@ -139,6 +141,7 @@ export async function evaluateApp(
     isStrict: input.strict === true,
     unreviewed: source.unreviewed,
     unattested: source.unattested,
+    trustedClouds: listTrustedClouds(holders, set.methods ?? []),
     isOwnerRegistrar: [app.owner, ...(app.admins ?? [])].some(
       (account) => account.toLowerCase() === set.registrar?.toLowerCase(),
     ),

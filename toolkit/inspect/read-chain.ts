@@ -5,6 +5,7 @@ import { publishPolicy } from '../../kms/config/published-policy.ts'
 import { domainOf } from '../../kms/config/to-policy.ts'
 import { findUnhardenedImages } from '../../kms/config/unhardened-images.ts'
 import { fetchPolicy } from '../../kms/peer/policy.ts'
+import { APP_SIGN_FEATURE } from '../../policy/types.ts'
 import { bytesToHex, lowerHex } from '../../sdk/bytes.ts'
 import { operatorRegistryAbi } from '../../sdk/chain/abi/registries.ts'
 import { isOwnRegistry, readAppHistory } from '../../sdk/chain/app-history.ts'
@@ -17,6 +18,7 @@ import {
 } from '../../sdk/chain/previous-release.ts'
 import { type ReleaseContext, readReleaseOf } from '../../sdk/chain/release.ts'
 import type { Release } from '../../sdk/chain/types.ts'
+import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { establishedMembers } from '../../sdk/protocol/removals.ts'
@@ -24,7 +26,7 @@ import type { Trust } from '../assessment/release.ts'
 import { type AppPlace, readView } from '../chain/status.ts'
 import type { NetworkChain } from '../network/open.ts'
 import { readActive } from '../network/status.ts'
-import { announces } from '../release/publish/operator-features.ts'
+import { readFeatures } from '../release/publish/operator-features.ts'
 import { readUpgraders } from './admins.ts'
 import type { SetFacts } from './chain-rows.ts'
 import { type AppFacts, assessReleases, type Workload } from './releases.ts'
@@ -39,11 +41,11 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
   const pinnedKey = network.masterPublicKey ?? config.epoch.masterPublicKey
   const { avs, allocationManager } = config.contracts
   const registry = { contract: 'operator registry', address: avs, abi: operatorRegistryAbi }
-  const [{ output: winner, failure }, enforcing, policies, registrar] = await Promise.all([
+  const [{ output: winner, failure }, features, policies, registrar] = await Promise.all([
     readActive(chain, domainOf(config), today),
     Promise.all(
-      today.operators.map(
-        async ({ address, socket: url }) => url !== '' && announces({ address, url }, false),
+      today.operators.map(async ({ address, socket: url }) =>
+        url === '' ? undefined : readFeatures({ address, url }, false),
       ),
     ),
     Promise.all(
@@ -61,11 +63,14 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
   const established = winner && establishedMembers(winner, today.block.timestamp)
   const members = (winner?.output.members ?? today.operators).map(({ address }) => {
     const index = today.operators.findIndex((one) => one.address === address)
+    const announced = features[index] ?? []
+    const servesAppSign = announced.includes(APP_SIGN_FEATURE)
     return {
       address,
       url: today.operators[index]?.socket ?? '',
       isNewcomer: established?.includes(address) === false,
-      enforcesPins: enforcing[index] === true,
+      enforcesPins: announced.includes(GENERATIONS_FEATURE) && !servesAppSign,
+      servesAppSign,
     }
   })
   const shared = publishPolicy(config)
@@ -79,8 +84,16 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
   return {
     members,
     differences,
+    methods: [shared, ...published].flatMap((policy) => policy?.methods ?? []),
     findUnlistedGuests:
-      winner && createGuestCheck(shared, published, winner.output.threshold, nowSeconds),
+      winner &&
+      createGuestCheck(
+        shared,
+        published,
+        winner.output.threshold,
+        nowSeconds,
+        members.map(({ servesAppSign }) => servesAppSign),
+      ),
     epoch: winner && {
       number: winner.output.epoch,
       threshold: winner.output.threshold,
@@ -124,7 +137,7 @@ export async function readApp(
     const at = published.findIndex(isAt(release))
     const wasCurrent = release !== pending
     const entry = { id: release.rmsReleaseId, block: release.block, release, wasCurrent }
-    published[at === -1 ? published.length : at] = entry
+    published[at === -1 ? published.length : at] = { ...published[at], ...entry }
   }
   const releases = assessReleases(
     published.toSorted((a, b) => Number(a.block.number - b.block.number)),

@@ -1,6 +1,6 @@
 /** The result of an inspection, as `--json` prints it, and its verdict. Pure. @module */
 import { printable } from '../../sdk/node/printable.ts'
-import { SOURCE_UNKNOWN } from '../assessment/differences.ts'
+import { PHRASES } from '../assessment/labels.ts'
 import {
   type Detail,
   escapeCharacter,
@@ -57,14 +57,20 @@ export type ReleaseEntry = {
   changes?: readonly Detail[]
 }
 
-export type ReviewEntry = Review & { releases: readonly string[]; isAccepted: boolean }
+export type ReviewEntry = Omit<Review, 'lines'> & {
+  lines: readonly Detail[]
+  releases: readonly string[]
+  isAccepted: boolean
+}
 
 export type OperatorEntry = {
   address: string
   url: string
   isNewcomer: boolean
-  /** It announces the features of an operator that enforces release pins. */
+  /** It announces the features of an operator that enforces release pins, and not `/app/sign`. */
   enforcesPins: boolean
+  /** It announces `/app/sign`, which gives any caller a partial key of any app. */
+  servesAppSign?: boolean
 }
 
 export type ImageSource = {
@@ -130,6 +136,8 @@ export type Findings = Subject & {
   unreviewed?: readonly Detail[]
   /** The images without provenance, which a review names by their digests. */
   unattested?: readonly string[]
+  /** The companies whose attestation method a holder admits, such as `Google`. */
+  trustedClouds?: readonly string[]
   /** The app's owner, or one of its admins, also admits and removes the operators. */
   isOwnerRegistrar?: boolean
   /** The release whose pod served the URL, if that was verified. */
@@ -232,19 +240,30 @@ export function summarise({ rows, verdict, reviews = [] }: Report): {
 
 /** What a reader must know beside the verdict, even if that is "Verified". */
 export function listCaveats(report: Report): string[] {
-  const { isOwnerRegistrar, unattested = [], unreviewed = [] } = report
+  const { isOwnerRegistrar, unattested = [], unreviewed = [], trustedClouds = [] } = report
   return [
+    ...trustedClouds.map(
+      (cloud) =>
+        `${cloud} can obtain the app key, because a release admits guests that ${cloud} attests.`,
+    ),
     isOwnerRegistrar === true &&
       'The app’s owner is also the registrar, who chooses the operators. With operators of its own, the owner can obtain the app key.',
     unattested.length > 0 &&
-      `${count(unattested.length, 'image')} without provenance: ${SOURCE_UNKNOWN}.`,
+      `${count(unattested.length, 'image')} without provenance: ${PHRASES.sourceUnknown}.`,
     unreviewed.length > 0 &&
-      `Nobody reviewed ${count(unreviewed.length, 'setting')} that no provenance covers. Pass --strict to review every setting.`,
+      `Nobody reviewed ${count(unreviewed.length, 'setting')} that no provenance covers.`,
+    !report.isStrict && 'Pass --strict to review every setting, with one hash to accept.',
   ].filter((caveat) => caveat !== false)
 }
 
-export const nameReleases = ({ releases }: ReviewEntry): string =>
-  `${releases.length === 1 ? 'release' : 'releases'} ${releases.join(', ')}`
+/** Three or more consecutive ids are named as a range. */
+export function nameReleases({ releases }: ReviewEntry): string {
+  const [first] = releases
+  const isRange =
+    releases.length > 2 && releases.every((id, at) => Number(id) === Number(first) + at)
+  if (isRange) return `releases ${first} to ${releases.at(-1)}`
+  return `${releases.length === 1 ? 'release' : 'releases'} ${releases.join(', ')}`
+}
 
 export function describeRoots({ replacedRoots }: Report): string | undefined {
   if (replacedRoots.length === 0) return undefined

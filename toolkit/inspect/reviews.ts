@@ -1,25 +1,26 @@
 /** The reviews that an inspection requires, by default and with `--strict`. Pure. @module */
 import { createHash } from 'node:crypto'
 import { reviewAccess, reviewOverrides } from '../assessment/container.ts'
-import {
-  type AttestedImages,
-  compareContainer,
-  listDifferences,
-  type Section,
-} from '../assessment/differences.ts'
-import { WALLET_IN_VARIABLE } from '../assessment/guarded.ts'
+import { compareContainer, linesOf, runsAsBuilt } from '../assessment/differences.ts'
+import { listWalletVariables } from '../assessment/guarded.ts'
+import type { Line } from '../assessment/labels.ts'
 import type { Container } from '../assessment/policy-data.ts'
 import { parseVariable } from '../assessment/variables.ts'
-import { type Detail, type Review, reviewOf, uniqueLines } from '../assessment/verdict.ts'
+import {
+  type Detail,
+  type Review,
+  reviewOf,
+  uniqueLines,
+  withoutLines,
+} from '../assessment/verdict.ts'
+import { type History, type Step, walkHistory } from './history.ts'
 import type { Assessed } from './releases.ts'
 import type { ReviewEntry } from './report.ts'
+import { type Choices, describeStep, explain } from './review-text.ts'
 
-export type ReviewInput = {
-  /** Every release that had, has or will get the key, oldest first. */
-  holders: readonly Assessed[]
+export type ReviewInput = History & {
   /** Those that are served now, or after the pending upgrade. */
   ahead: readonly Assessed[]
-  attested: AttestedImages
   /** The images without provenance that the user may accept. */
   unattested: ReadonlySet<string>
   accepted: readonly string[]
@@ -35,32 +36,29 @@ export type Reviews = {
   unreviewed: Detail[]
 }
 
-const linesOf = ({ heading, image, lines }: Section): Detail[] => [heading, ...image, ...lines]
-
 /**
- * One review for all holders: the oldest configuration in full, then the changes of each further one.
- * The hash from before a configuration was added still accepts the earlier configurations.
+ * One review for all holders: the oldest settings in full, then what each step changes. The hash from
+ * before a change still accepts the releases up to that change.
  */
-export function reviewStrictly({ holders, attested, unattested, accepted }: ReviewInput): Reviews {
+export function reviewStrictly(input: ReviewInput): Reviews {
+  const { unattested, accepted } = input
   const digest = createHash('sha256').update('eigenx-tee/strict-review/1')
-  const positions = new Map<string, number>()
   const needed = new Map<Assessed, number>()
   const hashes: string[] = []
   const parts: Detail[][] = []
-  let previous: Section[] | undefined
-  for (const release of holders)
-    for (const workload of release.workloads) {
-      const sections = listDifferences(release, workload, attested)
-      if (sections.length === 0) continue
-      const text = JSON.stringify(sections.map(linesOf))
-      if (!positions.has(text)) {
-        positions.set(text, hashes.length)
+  let previous: Settings = { choices: [], text: '' }
+  for (const step of walkHistory(input)) {
+    const { choices, text } = settingsOf(step)
+    if (choices.length === 0) continue
+    if (text !== previous.text) {
+      // An app needs no review until it has its first setting.
+      if (hashes.length > 0 || !choices.every(runsAsBuilt))
         hashes.push(digest.update(text).copy().digest('hex'))
-        parts.push(previous ? listChanges(previous, sections, release) : sections.flatMap(linesOf))
-        previous = sections
-      }
-      needed.set(release, Math.max(needed.get(release) ?? 0, positions.get(text) ?? 0))
+      parts.push(describeStep(step, previous.choices, choices))
+      previous = { choices, text }
     }
+    needed.set(step.cause, hashes.length - 1)
+  }
   const covered = hashes.findLastIndex((hash) => accepted.includes(hash))
   const open = [...needed].flatMap(([release, position]) => (position > covered ? release : []))
   return {
@@ -78,27 +76,16 @@ export function reviewStrictly({ holders, attested, unattested, accepted }: Revi
   }
 }
 
-/** A configuration with other containers, or with another order of them, is listed in full. */
-function listChanges(before: Section[], after: Section[], { id }: Assessed): Detail[] {
-  const outline = (sections: Section[]): string =>
-    JSON.stringify(sections.map(({ heading }) => heading))
-  const isAmbiguous = uniqueLines(after.map(({ heading }) => heading)).length < after.length
-  if (isAmbiguous || outline(before) !== outline(after))
-    return [['release', `${id} has these settings instead`], ...after.flatMap(linesOf)]
-  const changes = after.flatMap((section, at): Detail[] => {
-    const [old, next] = [linesOf(before[at] ?? section), linesOf(section)]
-    const lines = [
-      ...without(old, next).map((line): Detail => ['-', line.join(': ')]),
-      ...without(next, old).map((line): Detail => ['+', line.join(': ')]),
-    ]
-    return lines.length === 0 ? [] : [section.heading, ...lines]
-  })
-  return [['release', `${id} changes the settings above`], ...changes]
-}
+/** `text` is what the hash covers. */
+type Settings = { choices: Choices; text: string }
 
-function without(lines: readonly Detail[], others: readonly Detail[]): Detail[] {
-  const known = new Set(others.map(String))
-  return lines.filter((line) => !known.has(String(line)))
+function settingsOf({ pods }: Step): Settings {
+  const known = pods.filter(({ sections }) => sections.length > 0)
+  const distinct = new Map(
+    known.map(({ sections }) => [JSON.stringify(sections.map(linesOf)), sections]),
+  )
+  // The separator tells settings that are valid together from settings that follow each other.
+  return { choices: [...distinct.values()], text: [...distinct.keys()].sort().join('|') }
 }
 
 /** Separate reviews, and only of the settings that are known to be able to load code. */
@@ -110,7 +97,8 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   let hasOpenImages = false
   const wallets = new Set<string>()
   const allWallets = new Set(holders.flatMap(containersOf).flatMap(listWalletVariables))
-  for (const release of holders) {
+  const steps = walkHistory(input)
+  for (const { release, cause } of steps) {
     const containers = containersOf(release)
     for (const name of containers.flatMap(listWalletVariables)) wallets.add(name)
     // A served release must not pass on the review of a later one, which may never run.
@@ -119,7 +107,7 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
       .flatMap((one) => [findOverrides(one, input), reviewReplacedWallet(one, expected, wallets)])
       .filter((review) => review !== undefined)
     const images = reviewUnattested(release, input)
-    if (overrides.some(isOpen)) openSettings.add(release)
+    if (overrides.some(isOpen)) openSettings.add(cause)
     hasOpenImages ||= images.some(isOpen)
     const identity = ahead.includes(release) ? release.reviews.identity : []
     for (const review of [...release.reviews.code, ...identity, ...overrides, ...images]) {
@@ -127,15 +115,12 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
       entries.set(review.hash, { ...review, releases: [...ids], isAccepted: !isOpen(review) })
     }
   }
-  const unreviewed = uniqueLines(holders.toReversed().flatMap((one) => listUnreviewed(one, input)))
+  const unreviewed = uniqueLines(steps.toReversed().flatMap((one) => listUnreviewed(one, input)))
   return { entries: [...entries.values()], openSettings, hasOpenImages, unreviewed }
 }
 
 const containersOf = ({ workloads }: Assessed): Container[] =>
   workloads.flatMap(({ containers }) => containers)
-
-const listWalletVariables = ({ guarded }: Container): string[] =>
-  (guarded?.lines ?? []).flatMap(([label, name]) => (label === WALLET_IN_VARIABLE ? name : []))
 
 /**
  * @param wallets - The variables in which the reader expects the app's wallet.
@@ -151,7 +136,7 @@ function reviewReplacedWallet(
   const lines = [...container.env.map((one) => parseVariable(one).name), ...container.open_env]
     .filter((name) => wallets.has(name) && !kept.has(name))
     .map(
-      (name): Detail => [
+      (name): Line => [
         earlier.has(name) ? 'wallet replaced in' : 'wallet not yet in',
         `${container.name}: ${name}`,
       ],
@@ -164,7 +149,7 @@ function reviewReplacedWallet(
 function findOverrides(container: Container, input: ReviewInput): Review | undefined {
   const image = input.attested.get(container.image)
   if (image === undefined) return undefined
-  // `release prepare` and version 0.4.0 print the hash of a review that spells out the commit.
+  // Earlier versions printed the hash of a review that spells out the commit.
   const literal = reviewOverrides(container, image.config)
   return literal === undefined || input.accepted.includes(literal.hash)
     ? literal
@@ -181,18 +166,19 @@ function reviewUnattested({ workloads }: Assessed, { unattested }: ReviewInput):
   return lines.length === 0 ? [] : [reviewOf(question, lines)]
 }
 
-function listUnreviewed(release: Assessed, input: ReviewInput): Detail[] {
+function listUnreviewed({ release, pods }: Step, input: ReviewInput): Detail[] {
   const { code, identity } = release.reviews
-  return release.workloads.flatMap((workload) =>
-    listDifferences(release, workload, input.attested).flatMap(({ container, lines }) => {
+  return pods.flatMap(({ workload, sections }) =>
+    sections.flatMap(({ container, lines }) => {
       if (container && !input.attested.has(container.image)) return []
       const reviews = container
         ? [reviewAccess(container, workload.pod), findOverrides(container, input)]
         : [...code, ...identity]
       const shown = reviews.flatMap((review) => review?.lines ?? [])
       const place = container && workload.containers.length > 1 ? `${container.name}: ` : ''
-      return without(lines, shown)
+      return withoutLines(lines, shown)
         .filter(([label]) => label !== 'wallet')
+        .map(explain)
         .map(([label, value]): Detail => [label, place + value])
     }),
   )

@@ -1,5 +1,6 @@
 /** A report for a terminal. Pure. @module */
 import { layoutColumns } from '../../sdk/node/terminal.ts'
+import { uniqueLines } from '../assessment/verdict.ts'
 import { formatTime } from '../chain/status.ts'
 import type { Paint } from '../terminal.ts'
 import {
@@ -10,6 +11,7 @@ import {
   nameReleases,
   type Report,
   type ReviewEntry,
+  type Row,
   summarise,
 } from './report.ts'
 
@@ -19,7 +21,15 @@ const INDENT = ' '.repeat(21)
 const LISTED_RELEASES = 10
 const LISTED_SETTINGS = 50
 
-/** @param isBrief - Leaves out the details of the checks that passed. Reviews stay whole. */
+/** The rows whose details repeat the settings of the strict review. */
+const ROWS_WITH_SETTINGS: readonly Row['name'][] = ['Release', 'History', 'Pending']
+/** No review has these details: the ports that are really open, and the findings by their codes. */
+const ALWAYS_SHOWN = /^(?:open ports|[A-Z_]+)$/
+
+/**
+ * @param isBrief - For a person: leaves out the details of the checks that passed, an accepted strict
+ *   review, and the hashes that `--strict` does not accept. An open review stays whole.
+ */
 export function formatReport(report: Report, paint: Paint, isBrief = false): string[] {
   const { app, url, chainId, block, changes } = report
   const claim = report.isAppClaimed ? ' (the URL’s own claim; pin it with --app)' : ''
@@ -28,18 +38,17 @@ export function formatReport(report: Report, paint: Paint, isBrief = false): str
     `${url === null ? 'On' : `At ${url}, on`} chain ${chainId}${block === null ? '' : `, block ${block}`}`,
     '',
   ]
-  for (const { name, result, needsReview, reason, warnings, details } of report.rows) {
-    const all =
-      isBrief && result === 'passed' && name !== 'Wallet'
-        ? []
-        : [...details, ...listsOf(report, name)]
+  for (const row of report.rows) {
+    const { name, result, needsReview, reason, warnings } = row
+    const all = listDetails(report, row, isBrief)
     lines.push(
       `${paint(STYLES[result], (needsReview ? 'review' : result).padEnd(7))}  ${paint('bold', name.padEnd(10))}  ${reason}`,
       ...warnings.map((warning) => `${INDENT}${paint('yellow', `warning: ${warning}`)}`),
       ...layoutColumns(all).map((line) => `${INDENT}${paint('dim', line)}`),
     )
   }
-  for (const review of report.reviews ?? []) lines.push('', ...formatReview(review, paint))
+  for (const review of report.reviews ?? [])
+    lines.push('', ...formatReview(review, paint, isBrief, report.isStrict))
   lines.push(...formatUnreviewed(report, paint))
   if (changes?.length === 0) lines.push('', 'Nothing has changed since the earlier report.')
   else if (changes)
@@ -62,13 +71,29 @@ export function formatReport(report: Report, paint: Paint, isBrief = false): str
   ]
 }
 
-function formatReview(review: ReviewEntry, paint: Paint): string[] {
+function listDetails(report: Report, { name, result, details }: Row, isBrief: boolean): Detail[] {
+  const all = [...details, ...listsOf(report, name)]
+  if (!isBrief || name === 'Wallet') return all
+  const isRepeated = report.isStrict && report.reviews?.length && ROWS_WITH_SETTINGS.includes(name)
+  return isRepeated || result === 'passed'
+    ? uniqueLines(all.filter(([label]) => ALWAYS_SHOWN.test(label)))
+    : all
+}
+
+function formatReview(
+  review: ReviewEntry,
+  paint: Paint,
+  isBrief: boolean,
+  isStrict = false,
+): string[] {
   const { hash, question, lines, isAccepted } = review
   const title = `${isAccepted ? 'Accepted' : 'Review'} for ${nameReleases(review)}.`
+  if (isBrief && isStrict && isAccepted)
+    return [paint('green', `You accepted the settings of ${nameReleases(review)}.`)]
   return [
     `${paint(isAccepted ? 'green' : 'yellow', title)} ${question}`,
     ...layoutColumns(lines).map((line) => `  ${line}`),
-    ...(isAccepted ? [] : [`  Once you have read it: --accept ${hash}`]),
+    ...(isAccepted || (isBrief && !isStrict) ? [] : [`  Once you have read it: --accept ${hash}`]),
   ]
 }
 

@@ -1,8 +1,9 @@
 /** Whether operators may give a release's key to a guest that the user's network file lacks. Pure. @module */
+
+import { whyGuestIsRefused } from '../../kms/config/guest-service.ts'
 import { type Guest, guestName, pinOf } from '../../kms/config/guests.ts'
 import { isNoWider } from '../../kms/config/policy-diff.ts'
 import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
-import { whyGuestIsRefused } from '../../kms/telemetry/guest-service.ts'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
 import { PLATFORM_ROWS, type PlatformRow } from '../../sdk/wire/platforms.ts'
 import { pinItems, refusesUnhardenedBoot } from '../chain/pins.ts'
@@ -24,14 +25,16 @@ export type GuestCheck = (publicEnv: Readonly<Record<string, string>>) => Unlist
  * A partial key does not depend on the guest that obtained it, so the operators of a threshold need not
  * serve the same guest.
  * @param policies - One for each member. A member whose policy is unknown may serve any guest.
+ * @param servesAnybody - For each member, whether it gives partial keys without attestation.
  */
 export function createGuestCheck(
   file: PublishedPolicy,
   policies: readonly (PublishedPolicy | undefined)[],
   threshold: number,
   nowSeconds: number,
+  servesAnybody: readonly boolean[] = [],
 ): GuestCheck {
-  const known = policies.filter((policy) => policy !== undefined)
+  const known = policies.flatMap((policy, at) => (policy && !servesAnybody[at] ? policy : []))
   const extra = (hardenedBoot: boolean): ServedGuest[][] =>
     known.map((policy) => listExtraGuests(file, policy, hardenedBoot, nowSeconds))
   const [hardened, all] = [extra(true), extra(false)]
@@ -54,7 +57,7 @@ export function createGuestCheck(
     const operators = `${served.length + silent} of ${policies.length} operators`
     const reason =
       name === undefined
-        ? `pins no guest, and ${operators} do not publish which guests they serve`
+        ? `pins no guest, and ${operators} do not publish which guests they serve, or serve any caller`
         : `admits the guest ${name}, which your network file does not allow, and ${operators} may give such a guest the key`
     return { reason, isNamed: name !== undefined }
   }

@@ -37,6 +37,12 @@ describe('the environment of a container', () => {
     expect(open).toEqual([])
   })
 
+  it('refuses a name that the guest would trim', () => {
+    for (const variable of [{ name: 'A ', value: 'b' }, from(' A', field('metadata.name'))])
+      expect(() => make({ env: [variable] })).toThrow('begins or ends with white space')
+    expect(() => make({}, {}, ['A\t=b'])).toThrow('begins or ends with white space')
+  })
+
   it('adds to what a variable had before, as kubelet does', () => {
     const env = [
       { name: 'A', value: '$(A):own' },

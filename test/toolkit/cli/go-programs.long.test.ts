@@ -4,8 +4,10 @@ import { mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promi
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { bytesToHex } from '../../../sdk/bytes.ts'
+import { appAddress } from '../../../sdk/chain/release.ts'
 import { devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { callAnvil, type Devnet, startDevnet } from '../../../toolkit/sim/devnet.ts'
+import { inspectDevnet } from '../../../toolkit/sim/inspection.ts'
 import { startProgram } from '../../../toolkit/sim/program.ts'
 
 const SECRET = 'pässword\n$HOME "x"'
@@ -30,6 +32,12 @@ function client(line: string, ...more: string[]) {
     ),
   )
 }
+
+test('inspect counts no operator with /app/sign as enforcing pins', async () => {
+  const { operators, rows } = await inspectDevnet(devnet, { app: appAddress(devnet.app.appId) })
+  expect(operators).toMatchObject(Array(4).fill({ enforcesPins: false, servesAppSign: true }))
+  expect(rows[0]?.warnings.join()).toContain('/app/sign is open at 4 operators')
+})
 
 test('encrypts to a file and decrypts it through /app/sign', async () => {
   const file = join(devnet.folder, 'encrypted.hex')

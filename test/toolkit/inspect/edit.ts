@@ -1,9 +1,10 @@
-/** Initdata that a publisher has written by hand. @module */
+/** Releases that a publisher has written by hand. @module */
 import { readFileSync } from 'node:fs'
 import { brotliDecompressSync } from 'node:zlib'
 import { parse, stringify } from 'smol-toml'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { joinPolicy, splitPolicy } from '../../../policy/read/rego.ts'
+import { formatPreviousPin, PREVIOUS_RELEASE } from '../../../sdk/chain/previous-release.ts'
 import type { Container, PolicyData } from '../../../toolkit/assessment/policy-data.ts'
 import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import { type Env, envOf } from './kit.ts'
@@ -25,6 +26,11 @@ export const editPolicy = (env: Env, change: (policy: Policy) => unknown): Env =
     change(policy)
     files['policy.rego'] = joinPolicy(policy.rules, Object(policy.data))
   })
+
+/** The pin of a rollout window for that release of `appOf`. */
+export const keeping = (id: number, until = 1_800_003_600): Env => ({
+  [PREVIOUS_RELEASE]: formatPreviousPin({ block: BigInt(id + 1), until }),
+})
 
 const RELEASE_OF_RULE_SET = { 2: '30861f9', 3: 'e124e422', 4: '445e1523' }
 

@@ -64,7 +64,11 @@ test('a review is shown whole in every output, with its invisible characters', (
   const command = `${'x'.repeat(5000)}\u202e\nend`
   const review = { ...reviewOf('Is it safe?', [['command', command]]), releases: ['0'] }
   const rows = [rowOf('Source', toReview(''), { required: true })]
-  const report = conclude({ ...reportOf(rows), reviews: [{ ...review, isAccepted: false }] })
+  const report = conclude({
+    ...reportOf(rows),
+    isStrict: true,
+    reviews: [{ ...review, isAccepted: false }],
+  })
   for (const form of [renderReport(report), formatReport(report, createPaint(false)).join('\n')])
     for (const part of [`${'x'.repeat(5000)}\\u{202e}\\u{a}end`, review.hash, 'Needs review'])
       expect(form).toContain(part)

@@ -3,6 +3,7 @@ import { DEFAULT_CAPABILITIES } from '../../../toolkit/assessment/container.ts'
 import { compareContainer, listDifferences } from '../../../toolkit/assessment/differences.ts'
 import { listFileSettings } from '../../../toolkit/assessment/file-settings.ts'
 import { applyGuard } from '../../../toolkit/assessment/guarded.ts'
+import { LABELS } from '../../../toolkit/assessment/labels.ts'
 import { Container } from '../../../toolkit/assessment/policy-data.ts'
 import { SECRETS_LINE } from '../../../toolkit/assessment/release.ts'
 import { reviewOf } from '../../../toolkit/assessment/verdict.ts'
@@ -26,9 +27,34 @@ const formsOf = (report: Report): string[] => [
 const withPort = (PORT: string, version = 1) =>
   releaseOf([{ image: imageOf(version), ...variables({ PORT }) }])
 
-test.each(readAnswers('2531a494'))('the hashes of 0.5.0 stay for %s', async (_, input, known) => {
-  expect((await inspectInput(input, true)).hashes).toEqual(known.strict)
-  expect((await inspectInput(input, false)).hashes).toEqual(known.default)
+/** The strict hash of 0.5.0 hid something in these histories. */
+const CORRECTED: Record<string, string[]> = {
+  'a rollback across a change': [
+    'bd8aa8ce4559036d71fed5f41170f2dd41c23de371186e0d298bf4853f802d1a',
+  ],
+  'the removal of every setting': [
+    '4ba6e181fbe3532de2ce0ddce388f581f715135b069a0f159bd744672e57607d',
+  ],
+  'an older rule set': [],
+  'deprecated requests that are turned on again': [
+    '788eef61243ffed22bb65105ae8e14684f24a77ec45a956cfaea6f679a175eb0',
+  ],
+}
+
+test('the hashes of 0.5.0 stay unless they hid something, and cover every label', async () => {
+  const unseen = new Set<string>(LABELS)
+  for (const [name, input, known] of readAnswers('2531a494'))
+    for (const mode of ['strict', 'default'] as const) {
+      const { title, hashes, report } = await inspectInput(input, mode === 'strict', known[mode])
+      const corrected = mode === 'strict' ? CORRECTED[name] : undefined
+      expect.soft({ title, hashes }, `${name}, ${mode}`).toEqual({
+        title: corrected ? 'Needs review' : 'Verified',
+        hashes: corrected ?? known[mode],
+      })
+      for (const [label] of report.reviews?.flatMap(({ lines }) => lines) ?? [])
+        unseen.delete(label)
+    }
+  expect([...unseen]).toEqual([])
 })
 
 describe('--strict', () => {

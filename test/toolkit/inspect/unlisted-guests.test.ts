@@ -145,3 +145,8 @@ test('with silent operators, only a pin names an unlisted guest', () => {
   const check = createGuestCheck(A, three(), 3, NOW)
   expect([check(pins('ab')), check({})]).toMatchObject([{ isNamed: true }, { isNamed: false }])
 })
+
+test('an operator with /app/sign completes the threshold for an unlisted guest', () => {
+  const check = (...open: boolean[]) => createGuestCheck(A, [A, B, B, A], 3, NOW, open)({})?.isNamed
+  expect([check(), check(true), check(false, true)]).toEqual([undefined, true, undefined])
+})

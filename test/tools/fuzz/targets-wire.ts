@@ -1,7 +1,7 @@
+import { findStricterOperators } from '../../../kms/config/guest-service.ts'
 import { describeDifferences } from '../../../kms/config/policy-diff.ts'
 import { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import { parseExportedShare } from '../../../kms/epoch/import/go-export.ts'
-import { findStricterOperators } from '../../../kms/telemetry/guest-service.ts'
 import {
   equalBytes,
   parseAnyBase64,

@@ -1,6 +1,12 @@
 /** Why an operator would refuse the pods of a release, by the policy that it publishes. Pure. @module */
 import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import {
+  type GuestRefusal,
+  impliedRegisters,
+  refusesGuest,
+  whyGuestIsRefused,
+} from '../../../kms/config/guest-service.ts'
+import {
   type Guest,
   type GuestIdentity,
   guestId,
@@ -8,12 +14,6 @@ import {
   pinOf,
 } from '../../../kms/config/guests.ts'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
-import {
-  type GuestRefusal,
-  impliedRegisters,
-  refusesGuest,
-  whyGuestIsRefused,
-} from '../../../kms/telemetry/guest-service.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { GUEST_LISTS, type PlatformRow, rowOfMethod } from '../../../sdk/wire/platforms.ts'
 import { pinItems, refusesUnhardenedBoot } from '../../chain/pins.ts'

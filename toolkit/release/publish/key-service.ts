@@ -4,9 +4,9 @@
  * @module
  */
 
+import { findStricterOperators } from '../../../kms/config/guest-service.ts'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import { toLine } from '../../../kms/telemetry/fields.ts'
-import { findStricterOperators } from '../../../kms/telemetry/guest-service.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
 import { type PlatformRow, rowOfMethod } from '../../../sdk/wire/platforms.ts'

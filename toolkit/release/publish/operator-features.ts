@@ -125,7 +125,7 @@ async function requireFeature(config: EigenxConfig, view: QuorumView): Promise<v
 
 type Endpoint = Pick<OperatorEndpoint, 'address' | 'url'>
 
-export async function announces(operator: Endpoint, isTest: boolean): Promise<boolean> {
+async function announces(operator: Endpoint, isTest: boolean): Promise<boolean> {
   return (await readFeatures(operator, isTest))?.includes(GENERATIONS_FEATURE) === true
 }
 

@@ -13,9 +13,9 @@ import {
   type GuestPlatform,
   isCurrent,
   isEnabled,
-} from '../config/guests.ts'
-import { isNoWider } from '../config/policy-diff.ts'
-import type { PublishedPolicy, Setting } from '../config/published-policy.ts'
+} from './guests.ts'
+import { isNoWider } from './policy-diff.ts'
+import type { PublishedPolicy, Setting } from './published-policy.ts'
 
 /** A guest, and the flags with which its pods need it to be listed. */
 export type WantedGuest = GuestIdentity &
