@@ -35,7 +35,7 @@ const CORRECTED: Record<string, string[]> = {
   'the removal of every setting': [
     '4ba6e181fbe3532de2ce0ddce388f581f715135b069a0f159bd744672e57607d',
   ],
-  'an older rule set': [],
+  'an older rule set': ['e25322d563c0bb40e1cbf3e71a3b8a838ab977070a7a6ab0cce986dabd36d0dc'],
   'deprecated requests that are turned on again': [
     '788eef61243ffed22bb65105ae8e14684f24a77ec45a956cfaea6f679a175eb0',
   ],
