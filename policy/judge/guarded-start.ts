@@ -1,32 +1,15 @@
 /** Whether a pod's policy enforces its guarded start, and which findings the guard then resolves. @module */
-import * as z from 'zod'
 import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
 import { finding } from '../findings.ts'
 import { type GuardTable, readGuardTable } from '../guard-table.ts'
 import { findCovered, findMisnested, findReplaceable, isUnmountable } from '../mount-path.ts'
-import { splitPolicyOf } from '../read/rego.ts'
-import { DATA_PATH, MAX_LIST } from '../read/shape.ts'
+import { type PodPolicyContainer as Container, readPodPolicy } from '../read/policy-data.ts'
+import { DATA_PATH } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
 
 const PATH = `eigenx.toml#${GUARD_TABLE}.containers`
 /** The first of our rule sets that pins the whole image annotation, which the guard pulls. */
 const FIRST_RULE_SET = 5
-
-const texts = z.array(z.string())
-const Container = z.object({
-  name: z.string(),
-  args: texts,
-  exec: z.array(texts).default([]),
-  env: texts,
-  mounts: z.array(z.object({ destination: z.string(), kind: z.string() })).max(MAX_LIST),
-})
-type Container = z.infer<typeof Container>
-/** Distinct names bound an operator's work: each repetition would check the same pinned files again. */
-const PolicyData = z.object({
-  containers: z
-    .array(Container)
-    .refine((all) => new Set(all.map(({ name }) => name)).size === all.length),
-})
 
 /**
  * The findings of an initdata, without IMAGE_SWAP and those about pinned mounts if known rules pin
@@ -65,8 +48,9 @@ function readContainers(
 ): Container[] | undefined {
   const { name, version } = analysis?.rules ?? {}
   if (name !== 'eigenx-tee' || !(Number(version) >= FIRST_RULE_SET)) return undefined
-  const policy = splitPolicyOf(data)?.data
-  return PolicyData.safeParse(policy?.ok === true && policy.value).data?.containers
+  const all = readPodPolicy(data)?.containers
+  // Distinct names bound an operator's work: each repetition would check the same pinned files again.
+  return new Set(all?.map((one) => one.name)).size === all?.length ? all : undefined
 }
 
 function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTable): boolean {

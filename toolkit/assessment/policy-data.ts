@@ -70,3 +70,8 @@ export const PolicyData = z.strictObject({
   image_swap: z.literal(true).optional(),
 })
 export type PolicyData = z.infer<typeof PolicyData>
+
+export const BoundedPolicyData = z
+  .unknown()
+  .refine((json) => JSON.stringify(json).length <= MAX_POLICY_DATA)
+  .pipe(PolicyData)

@@ -9,7 +9,7 @@ import { listLogRecipients } from '../../policy/judge/container-guard.ts'
 import { analyseFiles } from '../../policy/judge/judge.ts'
 import { describePorts } from '../../policy/open-ports.ts'
 import { canRemoveFilter } from '../../policy/prepare/ports.ts'
-import { splitPolicy } from '../../policy/read/rego.ts'
+import { readPolicyData } from '../../policy/read/policy-data.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../../policy/types.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { unlessRefused } from '../../sdk/errors.ts'
@@ -25,7 +25,7 @@ import {
 import { listFileSettings } from './file-settings.ts'
 import { applyGuard } from './guarded.ts'
 import { type Label, type Line, PHRASES } from './labels.ts'
-import { type Container, MAX_POLICY_DATA, PolicyData } from './policy-data.ts'
+import { BoundedPolicyData, type Container, type PolicyData } from './policy-data.ts'
 import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
 
@@ -86,7 +86,7 @@ export function toWorkload(
   files: FileContents = new Map(),
 ): Workload {
   const { analysis, findings } = analyseFiles(data)
-  const policy = readPolicy(data['policy.rego'], analysis)
+  const policy = readPolicy(data, analysis)
   const config = unlessRefused(() => parseStoredEigenxToml(data['eigenx.toml'] ?? ''))
   const table = findings.some(({ code }) => code === 'GUARDED_START')
     ? readGuardTable(data)
@@ -150,12 +150,10 @@ export function toWorkload(
   }
 }
 
-function readPolicy(rego = '', analysis?: PolicyAnalysis): PolicyData | undefined {
+function readPolicy(data: Initdata['data'], analysis?: PolicyAnalysis): PolicyData | undefined {
   const { name, version = '' } = analysis?.rules ?? {}
   if (name !== 'eigenx-tee' || !RULE_SET_VERSIONS.has(version)) return undefined
-  const data = splitPolicy(rego)?.data
-  const isReadable = data?.ok && JSON.stringify(data.value).length <= MAX_POLICY_DATA
-  return isReadable ? PolicyData.safeParse(data.value).data : undefined
+  return readPolicyData(data, BoundedPolicyData)
 }
 
 function findProblem(

@@ -2,10 +2,9 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
-import * as z from 'zod'
 import { trimVariable } from '../../helper/containers/marked.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
-import { splitPolicy } from '../../policy/read/rego.ts'
+import { readPodPolicy } from '../../policy/read/policy-data.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { systemReason, UsageError } from '../io.ts'
 import { callSimulator, type EnvironmentRoute } from './control.ts'
@@ -13,10 +12,6 @@ import { openReference, type RunningPod, readGuardSecrets } from './pod-secrets.
 
 /** A container's values of these would be wrong on this machine. */
 export const LOCAL: readonly string[] = ['PATH', 'HOME']
-
-const PolicyData = z.object({
-  containers: z.array(z.object({ name: z.string(), env: z.array(z.string()) })),
-})
 
 /**
  * The variables that the agent policy fixes, with sealed values opened as a guest opens them.
@@ -28,8 +23,9 @@ export async function containerEnvironment(
   container: string,
   pod: RunningPod | undefined,
 ): Promise<Record<string, string>> {
-  const data = splitPolicy(initdata.data['policy.rego'] ?? '')?.data
-  const { containers } = PolicyData.parse(data?.ok === true && data.value)
+  const { containers } = readPodPolicy(initdata.data) ?? {}
+  if (containers === undefined)
+    throw new UsageError('the pod’s agent policy is not one that "release prepare" wrote')
   const found = containers.find(({ name }) => container === '' || name === container)
   if (found === undefined)
     throw new UsageError(

@@ -12,8 +12,8 @@ import {
 } from '../../../policy/prepare/pod.ts'
 import { mapContainers } from '../../../policy/prepare/pod-spec.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
-import { splitPolicy } from '../../../policy/read/rego.ts'
-import type { Finding, Initdata } from '../../../policy/types.ts'
+import { readPolicyData } from '../../../policy/read/policy-data.ts'
+import type { Finding } from '../../../policy/types.ts'
 import { Container, PolicyData } from '../../assessment/policy-data.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
 import { toBaseline } from '../folder/baseline.ts'
@@ -66,7 +66,7 @@ export async function findDrift(io: Io, folder: string, options: DriftOptions): 
   // Versions before 0.5.0 recorded no baseline.
   const released = {
     initdata,
-    policy: readPolicy(initdata),
+    policy: readPolicyData(initdata.data, Policy),
     requiresPolicy: !isOptional,
     baseline: baseline ?? toBaseline(prepared),
   }
@@ -113,11 +113,6 @@ function lacksPod(path: string): Drift {
   const message =
     'The manifest has no pod of this release. Check the command that wrote the manifest.'
   return { compared: [], findings: [refusal('RELEASE_DIFFERS', path, message)] }
-}
-
-function readPolicy({ data }: Initdata): PolicyData | undefined {
-  const parsed = splitPolicy(data['policy.rego'] ?? '')?.data
-  return parsed?.ok ? Policy.safeParse(parsed.value).data : undefined
 }
 
 /** A chart or a namespace may also have workloads that are not confidential, or of another app. */

@@ -9,12 +9,15 @@
  * `release prepare` refuses a volume in a host's folder.
  * @module
  */
-import * as z from 'zod'
 import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import { readGuardTable } from '../../../policy/guard-table.ts'
 import { HELPER_CONTAINER, INITDATA_FOLDER } from '../../../policy/prepare/helper.ts'
 import { STRONG_CAPABILITIES } from '../../../policy/read/eigenx-data.ts'
-import { splitPolicy } from '../../../policy/read/rego.ts'
+import {
+  type PodPolicy,
+  type PodPolicyContainer,
+  readPodPolicy,
+} from '../../../policy/read/policy-data.ts'
 import type { Initdata } from '../../../policy/types.ts'
 import { fingerprint, type ReleaseInfo } from '../../chain/release-info.ts'
 import { findReferences } from '../../secrets/references.ts'
@@ -50,21 +53,6 @@ type Candidate = {
   strict: boolean
 }
 
-const Names = z.array(z.string()).default([])
-const PolicyData = z.object({
-  env_patterns: Names,
-  image_swap: z.boolean().optional(),
-  containers: z.array(
-    z.object({
-      name: z.string(),
-      open_env: Names,
-      capabilities: Names,
-      boot_values: z.record(z.string(), z.unknown()).default({}),
-      mounts: z.array(z.object({ destination: z.string(), kind: z.string() })).default([]),
-    }),
-  ),
-})
-
 /** What the manifest grants. `undefined` for a policy with other rules than ours. */
 export function listPermissions(initdata: Initdata): Permission[] | undefined {
   const policy = readPolicy(initdata)
@@ -86,13 +74,7 @@ export function listPermissions(initdata: Initdata): Permission[] | undefined {
 
 /** @param scope - Precedes each name. */
 function permissionsOf(
-  {
-    name,
-    open_env,
-    boot_values,
-    capabilities,
-    mounts,
-  }: z.infer<typeof PolicyData>['containers'][number],
+  { name, open_env, boot_values, capabilities, mounts }: PodPolicyContainer,
   scope: string,
 ): Permission[] {
   const all = (code: string, names: readonly string[]): Permission[] =>
@@ -158,9 +140,8 @@ export function findUnasked(before: ReleaseInfo, candidate: Candidate): Map<stri
   return unasked
 }
 
-function readPolicy({ data }: Initdata): z.infer<typeof PolicyData> | undefined {
-  const read = splitPolicy(data['policy.rego'] ?? '')?.data
-  const policy = PolicyData.safeParse(read?.ok === true && read.value).data
+function readPolicy({ data }: Initdata): PodPolicy | undefined {
+  const policy = readPodPolicy(data)
   const table = readGuardTable(data)
   // The host cannot change the files of a pinned mount.
   const containers = (policy?.containers ?? []).map((one) => {

@@ -1,12 +1,11 @@
 /** Compares the secrets that a prepared pod uses with those that its folder has. Pure. @module */
 
-import * as z from 'zod'
 import { makeFinding } from '../../../policy/findings.ts'
 import { listSecretsOf, pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { PLACEHOLDER } from '../../../policy/prepare/marker.ts'
 import { isSealed } from '../../../policy/prepare/resources.ts'
-import { splitPolicy } from '../../../policy/read/rego.ts'
+import { type PodPolicy, readPodPolicy } from '../../../policy/read/policy-data.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
 import type { FileContents } from '../../chain/disclosed-files.ts'
 import { entryOf, isMnemonicName, MNEMONIC } from '../../secrets/entries.ts'
@@ -21,20 +20,8 @@ const AZURE_SECONDS_EACH = 6
 /** Compose's `${NAME}` and `${NAME:-default}` anywhere in a value, or `$NAME` as the whole value. */
 const SHELL_PLACEHOLDER = /\$\{([A-Za-z_]\w{0,127})[-:?+}]|^\$([A-Z_][A-Z\d_]*)$/
 
-const PolicyData = z.object({
-  containers: z.array(
-    z.object({
-      name: z.string(),
-      args: z.array(z.string()),
-      env: z.array(z.string()),
-      open_env: z.array(z.string()).default([]),
-      exec: z.array(z.array(z.string())).default([]),
-    }),
-  ),
-})
-
 type Data = Initdata['data']
-type Containers = z.infer<typeof PolicyData>['containers']
+type Containers = PodPolicy['containers']
 type Variable = { container: string; name: string; value: string }
 
 export type SecretUse = {
@@ -98,8 +85,9 @@ export function explainUnopened(value: string, folder: string): string {
 }
 
 function readContainers(data: Data): Containers {
-  const policy = splitPolicy(data['policy.rego'] ?? '')?.data
-  return PolicyData.parse(policy?.ok === true && policy.value).containers
+  const policy = readPodPolicy(data)
+  if (policy === undefined) throw new Error('a prepared release has no readable policy_data')
+  return policy.containers
 }
 
 function listVariables(containers: Containers): Variable[] {
