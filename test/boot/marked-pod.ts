@@ -114,13 +114,15 @@ report('wallet', printed)
 const state = `${DATA_FOLDER}/state`
 report('volume', existsSync(state) && `${readFileSync(state)}, uid ${statSync(state).uid}`)
 execFileSync('sync')
+// Before the first start, because a restart reuses the verified copy.
+writeFileSync(`${VOLUME}/site.conf`, pod.files['site.conf']?.replace('3000', '3001') ?? '')
+report('changed', await run(proxy))
+writeFileSync(`${VOLUME}/site.conf`, pod.files['site.conf'] ?? '')
 report('proxy', await run(proxy))
 await run(proxy, {
   become: () => `${READY}; export PATH=/usr/local/bin:/usr/bin\n${START_SERVICES}`,
 })
 report('unguarded', await run(wallet, { agent: `${GUARD_FOLDER}/kata-agent` }))
-writeFileSync(`${VOLUME}/site.conf`, pod.files['site.conf']?.replace('3000', '3001') ?? '')
-report('changed', await run(proxy))
 isRegistryUp = false
 report('swapped', await run(wallet, { root: proxy.image }))
 report('mounts', spawnSync('grep', ['-c', `${GUARD_FOLDER}/roots`, '/proc/mounts']).stdout)

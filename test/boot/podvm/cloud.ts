@@ -18,9 +18,10 @@ import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
 import { createCleanup } from '../../../toolkit/sim/cleanup.ts'
 import { ROOT } from '../../kit/child.ts'
 import type { Files } from '../../toolkit/image/kit.ts'
-import { INIT_COMMAND } from '../container-agent.ts'
+import { INIT_COMMAND, quote } from '../container-agent.ts'
 import { GATEWAY } from '../qemu.ts'
 import { PASSWORD } from '../release.ts'
+import { ONLY_THE_APP, START_SERVICES, visitServices } from '../services.ts'
 import { script } from '../stand-ins.ts'
 import { lacksParts, shell } from './base.ts'
 import { bootPodVm, PODVM_MS, type RunningPodVm } from './machine.ts'
@@ -135,6 +136,21 @@ done`)
       ])
     })
 
+    test('lets the host reach the app through a tunnel, but not the app’s database', async () => {
+      const inPod = 'nsenter --net=/run/netns/podns'
+      // A further namespace stands in for the node.
+      await guest.agent(`ip netns add node
+ip link add uplink type veth peer name uplink netns node
+ip address add 203.0.113.2/24 dev uplink; ip link set uplink up
+ip link add tunnel type vxlan id 1 remote 203.0.113.1 dstport 4789; ip link set tunnel netns podns
+${inPod} sh -ec 'ip address add 198.51.100.2/24 dev tunnel; ip link set tunnel up'
+nsenter --net=/run/netns/node sh -ec 'ip address add 203.0.113.1/24 dev uplink; ip link set uplink up
+ip link add tunnel type vxlan id 1 remote 203.0.113.2 dstport 4789
+ip address add 198.51.100.1/24 dev tunnel; ip link set tunnel up'`)
+      const visit = quote(visitServices('198.51.100.2', inPod))
+      expect(await guest.agent(`nsenter --net=/run/netns/node sh -ec ${visit}`)).toBe(ONLY_THE_APP)
+    })
+
     test('has dm-verity’s panic options, and stops at a block that was changed later', async () => {
       expect(await guest.agent('dmsetup table root')).toMatch(
         / 2 panic_on_corruption panic_on_error$/,
@@ -171,6 +187,6 @@ async function userDataOf({ toml, digest, data }: Initdata): Promise<Files> {
     '/test/pod.mjs': outputFiles[0]?.text,
     '/test/process.json': JSON.stringify({ args, env }),
     '/test/bin/get-mnemonic': script(GET_MNEMONIC),
-    '/test/bin/app': script(`echo "$DB_PASSWORD"\n${GET_MNEMONIC}`),
+    '/test/bin/app': script(`${START_SERVICES}\necho "$DB_PASSWORD"\n${GET_MNEMONIC}`),
   }
 }

@@ -16,6 +16,7 @@ import { writeFiles } from '../../toolkit/image/kit.ts'
 import { runPreflight } from '../../toolkit/image/podvm-preflight.ts'
 import { startReferrersRegistry } from '../../toolkit/inspect/sigstore-kit.ts'
 import { PASSWORD } from '../release.ts'
+import { APP_PORT } from '../services.ts'
 import { assembleBase, copyRootfs, LIBRARIES, shell } from './base.ts'
 import { commandsOf } from './guide.ts'
 import { ATTESTATION_AGENT, NITRO_TPM_ATTEST, STAND_INS } from './stand-ins.ts'
@@ -37,7 +38,11 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
 
   const registry = await startReferrersRegistry()
   cleanup.add(registry.stop)
-  const config = { architecture: 'amd64', os: 'linux', config: { Cmd: ['/run/test/bin/app'] } }
+  const config = {
+    architecture: 'amd64',
+    os: 'linux',
+    config: { Cmd: ['/run/test/bin/app'], ExposedPorts: { [APP_PORT]: {} } },
+  }
   const manifest = { config: { digest: registry.store('blobs', config) }, layers: [] }
   const image = `${registry.name}@${registry.store('manifests', manifest)}`
   writeFiles(project, {
