@@ -59,6 +59,21 @@ function walk(path: string, links: Links): { steps: string[]; turns: string[] } 
   return { steps, turns: [...turns] }
 }
 
+/**
+ * `walk`, with the end as text. The usual links concern only a path's first two components, so
+ * operators need not walk the two million components that a policy can hold.
+ */
+function locate(path: string, links: Links): { end: string; turns: string[] } {
+  if (links !== USUAL_LINKS || isUnmountable(path)) {
+    const { steps, turns } = walk(path, links)
+    return { end: toPrefix(steps), turns }
+  }
+  const plain = `/${path}/`.replace(/\/(?:\.?\/)+/g, '/')
+  const [head = ''] = /^\/(?:[^/]+\/){0,2}/.exec(plain) ?? []
+  const { steps, turns } = walk(head.slice(1, -1), links)
+  return { end: toPrefix(steps) + plain.slice(head.length), turns }
+}
+
 /** The components of a path, with `.`, `..` and the usual links resolved. */
 export const resolveSteps = (path: string): string[] => walk(path, USUAL_LINKS).steps
 
@@ -74,7 +89,7 @@ function indexPlaces(
   links: Links,
 ): (path: string) => string | undefined {
   const roots: string[] = []
-  for (const prefix of places.map((place) => toPrefix(walk(place, links).steps)).sort()) {
+  for (const prefix of places.map((place) => locate(place, links).end).sort()) {
     const last = roots.at(-1)
     if (last === undefined || !begins(prefix, last)) roots.push(prefix)
   }
@@ -97,8 +112,8 @@ export function isWithin(
 ): (path: string) => boolean {
   const findPlace = indexPlaces(places, links)
   return (path) => {
-    const { steps, turns } = walk(path, links)
-    return [toPrefix(steps), ...turns].some(findPlace)
+    const { end, turns } = locate(path, links)
+    return [end, ...turns].some(findPlace)
   }
 }
 
@@ -109,8 +124,8 @@ export function isBelow(
 ): (path: string) => boolean {
   const findFolder = indexPlaces(folders, links)
   return (path) => {
-    const { steps, turns } = walk(path, links)
-    return [toPrefix(steps), ...turns].some((place) => (findFolder(place) ?? place) !== place)
+    const { end, turns } = locate(path, links)
+    return [end, ...turns].some((place) => (findFolder(place) ?? place) !== place)
   }
 }
 
@@ -194,15 +209,14 @@ export function findMisnested(
 ): Misnesting[] {
   const spellings = new Map<string, string[]>()
   for (const mount of new Set([...mounts, ...KERNEL_MOUNTS])) {
-    const end = toPrefix(walk(mount, links).steps)
+    const end = locate(mount, links).end
     const known = spellings.get(end) ?? []
     known.push(mount)
     spellings.set(end, known)
   }
   const lengths = new Set([...spellings.keys()].map(({ length }) => length))
   return paths.flatMap((inner) => {
-    const { steps, turns } = walk(inner, links)
-    const end = toPrefix(steps)
+    const { end, turns } = locate(inner, links)
     const visited = new Set<string>()
     for (const place of [end, ...turns])
       for (let at = 0; at >= 0; at = place.indexOf('/', at + 1))
