@@ -41,7 +41,7 @@ const TOOLKIT = [
   ['cli'],
 ]
 
-const RELEASE = [['folder'], ['plan'], ['publish'], ['prepare'], ['drift']]
+const RELEASE = [['folder', 'grants'], ['plan'], ['publish'], ['prepare'], ['drift'], ['deploy']]
 
 const anyOf = (parent, entries) => `^${parent}(${entries.join('|').replaceAll('.', '\\.')})(/|$)`
 

@@ -9,19 +9,13 @@
 
 import * as z from 'zod'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
-import { explainFailure, explainRefusal, protocolRefusal } from '../../helper/quorum/refusals.ts'
-import type { OperatorEndpoint } from '../../helper/quorum/types.ts'
-import { parseAnyBase64, toHex, tryJson } from '../../sdk/bytes.ts'
+import { protocolRefusal } from '../../helper/quorum/refusals.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
-import { requestBytes } from '../../sdk/http/node-http.ts'
 import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { printable } from '../../sdk/node/printable.ts'
-import { type AuditRecord, readReceipt } from '../../sdk/node/receipt.ts'
 import { layoutColumns } from '../../sdk/node/terminal.ts'
-import { grantsStatement } from '../../sdk/protocol/audit.ts'
 import { epochSetId } from '../../sdk/protocol/digest.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
-import { GrantsResponse } from '../../sdk/wire/grants.ts'
 import {
   type ChainOptions,
   readChainConfig,
@@ -42,13 +36,14 @@ import {
   countOperators,
   describeCoverage,
   describeRefusals,
+  mergeGrants,
   mergeRefusals,
   type OperatorHistory,
-} from './grant-history.ts'
+  type PodStart,
+} from '../release/grants/history.ts'
+import { queryGrants, type SignRequest, signWith } from '../release/grants/query.ts'
 import form from './grants-request.json' with { type: 'json' }
 
-const TIMEOUT_MS = 15_000
-const MAX_RESPONSE_BYTES = 4 * 1024 * 1024
 const SIGNED = { field: 'a request and its signature', maxBytes: 8192 }
 const SavedRequest = z.object({ message: z.object({ askedAt: z.number() }) })
 
@@ -73,47 +68,16 @@ export async function showGrants(
   const { questions } = options
   const key = questions === undefined ? await readKey(options) : undefined
   if (questions !== undefined) await makeOutputFolder(io, questions)
-  const now = Math.floor(io.now().getTime() / 1000)
-  const query = async (operator: OperatorEndpoint) => {
-    const { address, url } = operator
-    const message = { app, operator: address, askedAt: now }
-    const signed =
-      key === undefined
-        ? await readSigned(io, `${questions}/${address}`, domain, message)
-        : {
-            askedAt: now,
-            signature: toHex(await key.signStatement(grantsStatement(domain, message))),
-          }
-    if (signed === undefined)
-      return protocolRefusal(address, `${questions}/${address}.json waits for its signature`)
-    const response = await requestBytes({
-      method: 'POST',
-      url: `${url}/v2/grants?details=1`,
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ app, ...signed }),
-      timeoutMs: TIMEOUT_MS,
-      maxBytes: MAX_RESPONSE_BYTES,
-      peer: `operator ${address}`,
-    })
-    if (response.status !== 200) return explainRefusal(address, response)
-    const { receipts, ...details } = GrantsResponse.parse(tryJson(response.body))
-    const grants = receipts.flatMap(({ record, proof }) => {
-      const receipt = { record, proof: parseAnyBase64(proof) ?? new Uint8Array() }
-      const grant = readReceipt(domain, operator, receipt)
-      return grant?.app === app ? [grant] : []
-    })
-    return { operator: address, grants, ...details }
+  const signOffline: SignRequest = async (_, message) => {
+    const path = `${questions}/${message.operator}`
+    const signed = await readSigned(io, path, domain, message)
+    return signed ?? protocolRefusal(message.operator, `${path}.json waits for its signature`)
   }
-  const responses = await Promise.all(
-    operators.map((operator) =>
-      query(operator).catch((error) => explainFailure(operator.address, error)),
-    ),
-  )
-  const histories = responses.filter((response) => 'grants' in response)
+  const sign = key === undefined ? signOffline : signWith(key)
+  const { histories, failures } = await queryGrants({ domain, operators, app, sign, now: io.now() })
   const needed = operators.length - threshold + 1
   printHistory(io, histories, needed, options)
-  for (const response of responses)
-    if (!('grants' in response)) io.err(`${response.operator}: ${response.message}`)
+  for (const { operator, message } of failures) io.err(`${operator}: ${message}`)
   for (const line of describeCoverage(histories, needed, operators.length)) io.err(line)
   // Operators of 0.2.0 do not report since when their list is complete. Their response counts too.
   return histories.length < needed ? 1 : 0
@@ -163,34 +127,6 @@ async function readSigned(io: Io, path: string, domain: Domain, message: object)
   const typed = { ...form, domain: place, message }
   if (saved === undefined) await writeOutput(io, `${path}.json`, JSON.stringify(typed, null, 2))
   return undefined
-}
-
-/**
- * The grants of one pod start. `news` says whether its machine or release is seen for the first
- * time.
- */
-type PodStart = AuditRecord & { operators: readonly string[]; news: readonly string[] }
-
-/**
- * Oldest first. Operators share a row only if their records of a start agree, so that a Byzantine
- * operator cannot hide what the others recorded.
- */
-export function mergeGrants(grants: readonly AuditRecord[]): readonly PodStart[] {
-  const starts = new Map<string, PodStart>()
-  const seen = new Set<string | undefined>()
-  for (const grant of grants.toSorted((a, b) => a.time.localeCompare(b.time))) {
-    const { operator, machine = grant.method, release, recipient = grant.time } = grant
-    const recordKey = [recipient, machine, release?.block, grant.caller, ...grant.marks].join()
-    const known = starts.get(recordKey)
-    const news = [
-      ...(seen.has(machine) ? [] : ['new machine']),
-      ...(seen.has(release?.block) ? [] : ['new release']),
-    ]
-    seen.add(machine).add(release?.block)
-    const operators = [...(known?.operators ?? []), operator]
-    starts.set(recordKey, { ...(known ?? { ...grant, news }), operators })
-  }
-  return [...starts.values()]
 }
 
 function describeStart(start: PodStart): readonly string[] {

@@ -3,9 +3,9 @@ import {
   completeSinceOfSet,
   describeCoverage,
   describeRefusals,
+  mergeGrants,
   mergeRefusals,
-} from '../../../toolkit/cli/grant-history.ts'
-import { mergeGrants } from '../../../toolkit/cli/grants.ts'
+} from '../../../toolkit/release/grants/history.ts'
 
 const release = { image: 'sha256:11', block: '5' }
 const grant = {

@@ -5,7 +5,7 @@ import { help } from '../../../sdk/node/commands.ts'
 import { addServeCommand, TENANT } from '../../manager/command.ts'
 import { addressArgument } from './address.ts'
 import type { Context } from './context.ts'
-import { RPC_URL } from './release.ts'
+import { RPC_URL } from './release-options.ts'
 import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
 
 const RPC = [

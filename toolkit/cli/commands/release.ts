@@ -1,28 +1,23 @@
 /** `release`. @module */
 import type { Command } from '@commander-js/extra-typings'
-import { MAX_WINDOW_SECONDS } from '../../../sdk/chain/previous-release.ts'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import { addressArgument } from './address.ts'
-import { between, type Context, collect, delayArgument } from './context.ts'
-import { addPrepareCommand, addRehearseCommand, CHANGE_WALLET } from './release-prepare.ts'
+import type { Context } from './context.ts'
+import {
+  APP_CONTROLLER,
+  chosenWindow,
+  NO_PROBE,
+  RPC_URL,
+  timeoutArgument,
+  withPlanning,
+  withPublishing,
+  withSending,
+  withSigner,
+} from './release-options.ts'
+import { addPrepareCommand, addRehearseCommand } from './release-prepare.ts'
 import { addRotateCommand } from './release-rotate.ts'
-import { FROM, KEY_FILE, WEB3SIGNER, WEB3SIGNER_KEY } from './signer-options.ts'
 
 const FOLDER = ['[folder]', 'output of "release prepare"', 'release'] as const
-const APP_CONTROLLER = [
-  '--app-controller <address>',
-  'contract that holds the releases (default: operators.app_controller in eigenx.toml)',
-] as const
-
-export const RPC_URL = [
-  '--rpc-url <url>',
-  'RPC provider of the app’s chain; repeatable, a majority must agree (default: $EIGENX_RPC_URLS, else chain.rpc_urls)',
-  collect,
-] as const
-const NO_PROBE = [
-  '--no-probe',
-  'do not test the folder’s bootstrap_urls and the operators’ guests, if this machine cannot reach them',
-] as const
 const NETWORK = [
   '--network <file>',
   'network file (default: network.toml, unless --app-controller is given)',
@@ -48,14 +43,16 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
   addPrepareCommand(release, { io, exit })
   addRehearseCommand(release, { io, exit })
   addRotateCommand(release, { io, exit }, { appController: APP_CONTROLLER, rpcUrl: RPC_URL })
+  addConfigCommands(release, { io, exit })
+  addPublishingCommands(release, { io, exit })
+  addOwnerCommands(release, { io, exit })
+  addReadingCommands(release, { io, exit })
+}
 
-  release
-    .command('app-id')
+function addConfigCommands(release: Command, { io, exit }: Context): void {
+  withSigner(release.command('app-id'))
     .description('print the id that your next app will have, for eigenx.toml')
     .option(...APP_CONTROLLER)
-    .option(...KEY_FILE)
-    .option(...WEB3SIGNER)
-    .option(...WEB3SIGNER_KEY)
     .option('--from <address>', 'the Safe or other wallet that will register the app')
     .option('--name <name>', 'derive the id from this name, such as staging')
     .option(...DRAFT_CONFIG)
@@ -65,7 +62,7 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'Without --name, register the app with "release publish" before you request the next id.',
-        '$ eigenx-tee release app-id --app-controller 0x… --key-file key.hex',
+        '$ eigenx-tee release app-id --app-controller 0x… --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (options) => exit(await (await publishing()).printAppId(io, options)))
@@ -78,107 +75,51 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     .option(...JSON_OPTION)
     .addHelpText('after', help('$ eigenx-tee release master-key --rpc-url https://…'))
     .action(async (options) => exit(await (await publishing()).printMasterKey(io, options)))
+}
 
+function addPublishingCommands(release: Command, { io, exit }: Context): void {
   const transacting = (name: string, description: string, text: string) =>
-    release
-      .command(name)
+    withSending(release.command(name))
       .description(description)
       .argument(...FOLDER)
-      .option(...APP_CONTROLLER)
-      .option(...RPC_URL)
-      .option(...KEY_FILE)
-      .option(...WEB3SIGNER)
-      .option(...WEB3SIGNER_KEY)
-      .option(...FROM)
       .option(
         '--timeout <seconds>',
         'after sending, wait at most this long, then exit with code 1 (default: no limit)',
-        between('--timeout', 'seconds,', 0, 30 * 86_400),
+        timeoutArgument,
       )
-      .option(...JSON_OPTION)
       .addHelpText(
         'after',
-        help(text, `$ eigenx-tee release ${name} release/ --app-controller 0x… --key-file key.hex`),
+        help(
+          text,
+          `$ eigenx-tee release ${name} release/ --key-file ~/.config/eigenx-tee/owner.key`,
+        ),
       )
-  const planning = (...declaration: Parameters<typeof transacting>) =>
-    transacting(...declaration)
-      .option(
-        '--keep-previous <hours>',
-        'how long pods of the previous release may still start, 0 to 168; a new key generation makes the default 0',
-        between('--keep-previous', 'hours,', 0, MAX_WINDOW_SECONDS / 3600),
-        24,
-      )
-      .option('--dry-run', 'print the plan and send nothing; needs no key')
-      .option(
-        '--remove-secret <name>',
-        'accept the loss of a secret that "secrets rm" did not remove; repeatable',
-        collect,
-      )
-      .option('--remove-volume <name>', 'accept that pods lose the data of this persistent volume')
-      .option(
-        '--weaken-pin <name>',
-        'accept that this pin is removed or weakened; repeatable',
-        collect,
-      )
-      .option('--replace-secrets', 'accept secrets that cannot be compared with those on chain')
-      .option(...CHANGE_WALLET)
-      .option(
-        '--allow-unverifiable',
-        'accept that "inspect" will fail this release, or that disclosure ends',
-      )
-  // The default must not shorten the window of a release that is already published.
-  const chosenWindow = (command: Pick<Command, 'getOptionValueSource'>, hours: number) => ({
-    keepPrevious: command.getOptionValueSource('keepPrevious') === 'default' ? undefined : hours,
-  })
 
   for (const [name, description] of [
     ['publish', 'publish the prepared release on chain, creating the app if needed'],
     ['upgrade', 'publish a new release of an existing app'],
   ] as const)
-    planning(
-      name,
-      description,
-      'Prints what changes on chain, sends the missing transactions and waits until operators serve the release. The first release is active once final; later ones may need confirmation. If the app has a delay, an upgrade exits with code 1 while it is timelocked, and the same command confirms it afterwards; with a --timeout longer than the delay, one run does both. Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
-    )
-      .option(
-        '--delay <duration>',
-        'timelock for all later releases, such as 48h or 5d, at most 30d; it can never be lowered',
-        delayArgument('--delay'),
-      )
-      .option('--disclose', 'publish the initdata too, for ever, so that users can see what runs')
-      .option(...NO_PROBE)
-      .option(
-        '--replace-app',
-        'accept that another app’s folder or another workload replaces this app',
-      )
-      .option(
-        '--allow-host <permission>',
-        'accept a new permission for the host, as the plan names it; repeatable',
-        collect,
-      )
-      .option(
-        '--trust <recipient>',
-        'accept a recipient of the secrets whom the team on chain did not add; repeatable',
-        collect,
-      )
-      .option('--allow-stale', 'accept a folder that is older than the release on chain')
-      .option(
-        '--confirm-app-id <id>',
-        'the spelling in use, if the release on chain does not record it',
-      )
-      .action(async (folder, options, command) => {
-        const chosen = {
-          ...options,
-          ...chosenWindow(command, options.keepPrevious),
-          mayBeNew: name === 'publish',
-        }
-        exit(await (await publishing()).changeApp(io, 'publish', folder, chosen))
-      })
+    withPublishing(
+      transacting(
+        name,
+        description,
+        'Prints what changes on chain, sends the missing transactions and waits until operators serve the release. The first release is active once final; later ones may need confirmation. If the app has a delay, an upgrade exits with code 1 while it is timelocked, and the same command confirms it afterwards; with a --timeout longer than the delay, one run does both. Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
+      ),
+    ).action(async (folder, options, command) => {
+      const chosen = {
+        ...options,
+        ...chosenWindow(command, options.keepPrevious),
+        mayBeNew: name === 'publish',
+      }
+      exit(await (await publishing()).changeApp(io, 'publish', folder, chosen))
+    })
 
-  planning(
-    'rollback',
-    'withdraw a pending upgrade, or make the previous release current again',
-    'Republishes that release, with its secrets, as an upgrade. The folder only identifies the app.',
+  withPlanning(
+    transacting(
+      'rollback',
+      'withdraw a pending upgrade, or make the previous release current again',
+      'Republishes that release, with its secrets, as an upgrade. The folder only identifies the app.',
+    ),
   )
     .option('--to <id>', 'the release to return to; required if it was left without a window')
     .action(async (folder, options, command) => {
@@ -201,52 +142,40 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
     transacting(name, description, text).action(async (folder, options) =>
       exit(await (await publishing()).changeApp(io, name, folder, options)),
     )
+}
 
-  release
-    .command('transfer')
+function addOwnerCommands(release: Command, { io, exit }: Context): void {
+  withSending(release.command('transfer'))
     .description('hand the app to another account; it keeps its id, keys and delay')
     .argument(...FOLDER)
     .requiredOption('--to <address>', 'the new owner, such as a Safe', addressArgument('--to'))
-    .option(...APP_CONTROLLER)
-    .option(...RPC_URL)
-    .option(...KEY_FILE)
-    .option(...WEB3SIGNER)
-    .option(...WEB3SIGNER_KEY)
-    .option(...FROM)
-    .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
         'The owner runs it to make the offer, then the recipient to accept, once the app’s delay has passed. Naming the current owner withdraws an offer. Needs the registry of "network create".',
-        '$ eigenx-tee release transfer release/ --to 0x… --key-file key.hex',
+        '$ eigenx-tee release transfer release/ --to 0x… --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (folder, options) =>
       exit(await (await publishing()).handOver(io, folder, options)),
     )
 
-  release
-    .command('cancel')
+  withSending(release.command('cancel'))
     .description('cancel the app’s pending upgrade and pending transfer')
     .argument(...FOLDER)
     .option('--upgrade', 'cancel only the upgrade')
     .option('--transfer', 'cancel only the transfer')
-    .option(...APP_CONTROLLER)
-    .option(...RPC_URL)
-    .option(...KEY_FILE)
-    .option(...WEB3SIGNER)
-    .option(...WEB3SIGNER_KEY)
-    .option(...FROM)
-    .option(...JSON_OPTION)
     .addHelpText(
       'after',
       help(
         'The owner runs it before the app’s delay has passed. The current release stays current. Cancelling an upgrade needs version 2 of the app registry.',
-        '$ eigenx-tee release cancel release/ --key-file key.hex',
+        '$ eigenx-tee release cancel release/ --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (folder, options) => exit(await (await publishing()).cancel(io, folder, options)))
+}
 
+function addReadingCommands(release: Command, { io, exit }: Context): void {
   release
     .command('status')
     .description('show the releases, owner and delay, and whether pods get their key')
@@ -300,14 +229,10 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       exit(await (await publishing()).showApps(io, account, options)),
     )
 
-  release
-    .command('grants')
+  withSigner(release.command('grants'))
     .description('list who received your app’s key, and why recent requests were refused')
     .argument(...FOLDER)
     .option(...RPC_URL)
-    .option(...KEY_FILE)
-    .option(...WEB3SIGNER)
-    .option(...WEB3SIGNER_KEY)
     .option(
       '--questions <folder>',
       'if a contract is the app’s admin: folder for the requests that its owners must sign',
@@ -318,7 +243,7 @@ export function addReleaseCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'A current admin of the app must sign. Prints one line per pod start: look for any that are not yours. Also prints since when the list is complete; exit code 1 if too few operators respond.',
-        '$ eigenx-tee release grants release/ --key-file key.hex',
+        '$ eigenx-tee release grants release/ --key-file ~/.config/eigenx-tee/owner.key',
         '$ eigenx-tee release grants release/ --questions questions/    repeat with OPERATOR.sig beside OPERATOR.json',
       ),
     )
