@@ -87,6 +87,11 @@ async function putCli(): Promise<Contents> {
   mkdirSync(cli, { recursive: true })
   const draft = mkdtempSync(join(dist, '.cli-'))
   const contents = await bundleCli(draft)
+  // Unless `--` comes first, Node reads the file of `deploy --env-file`, and obeys its NODE_OPTIONS.
+  // BusyBox has no `env -S`, so the second line is both shell and JavaScript.
+  const start = `#!/usr/bin/env sh\n':' //; exec node -- "$0" "$@"\n;`
+  const main = join(draft, 'main.js')
+  writeFileSync(main, start + readFileSync(main, 'utf8').replace(/^#!.*/, ''))
   const programs = Object.keys(PROGRAMS).map((name) => `${name}.js`)
   for (const name of programs) chmodSync(join(draft, name), 0o755)
   const chunks = readdirSync(draft).filter((name) => !programs.includes(name))

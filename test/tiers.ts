@@ -40,6 +40,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'kms/telemetry/console.',
     'kms/telemetry/faults.',
     'package.',
+    'readme.',
     'sdk/runtimes/',
     'sdk/storage/s3.',
     'sdk/tls/acme.',

@@ -114,6 +114,8 @@ export type PrepareInput = {
   /** Of the helper, with its digest, where it runs as a container of the pod. */
   helperImage?: string
   algorithm?: InitdataAlgorithm
+  /** Further annotations of the pod. They are not part of the initdata. */
+  annotations?: Readonly<Record<string, string>>
   /** Changes the pod before anything is derived from it. Refusals keep the manifest's lines. */
   editPod?: (pod: Pod) => Pod
 }
@@ -179,8 +181,14 @@ export function prepareWithManifest(input: PrepareInput): PreparedRelease & { ma
   // Parse the output again, so that the pin covers the initdata as an operator reads it.
   const { initdata, pins, verdict } = describeInitdata(utf8ToBytes(annotation.value))
   const same = containers.filter(({ imageDigest }) => imageDigest === app?.imageDigest)
+  const { document, path } = manifest.template
+  const annotations = Object.entries(input.annotations ?? {}).map(([name, value]) => ({
+    document,
+    path: [...path, 'metadata', 'annotations', name],
+    value,
+  }))
   return {
-    podYaml: manifest.write(manifest.pod, annotation, draft.edits),
+    podYaml: manifest.write(manifest.pod, annotation, [...draft.edits, ...annotations]),
     manifest,
     policyRego,
     initdataToml,

@@ -1,12 +1,12 @@
 /**
- * From `release prepare` to the mnemonic, under a real kubelet and containerd. runc stands in for Kata,
+ * From `release prepare` or `deploy` to the mnemonic, under a real kubelet and containerd. runc stands in for Kata,
  * so the test puts containerd's specs to the agent policy itself, and simulates the guest's attestation.
  */
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { validateMnemonic } from 'bip39'
 import { build } from 'esbuild'
-import { afterAll, expect, onTestFailed, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { bundleGuest } from '../../scripts/bundle.ts'
 import { HELPER_PROGRAM } from '../../toolkit/image/helper-units.ts'
 import { startAttestationAgent } from '../../toolkit/sim/aa.ts'
@@ -16,8 +16,10 @@ import { devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { type Devnet, startDevnet } from '../../toolkit/sim/devnet.ts'
 import { ROOT } from '../kit/child.ts'
 import { run } from '../kit/installed.ts'
+import { selectedTiers } from '../tiers.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
 import { onNode, readContainers } from './containerd.ts'
+import { createApp, IMAGE } from './deployed-app.ts'
 import { nodeImage, PATH } from './images.ts'
 import { runsCluster } from './namespaces.ts'
 import { enterNetwork } from './network.ts'
@@ -32,6 +34,14 @@ import {
 } from './released.ts'
 
 const AGENT_PORT = 8006
+/** Events of kill-at.mjs: in prepare, after the plan, before finality, before the apply, and in the rollout. */
+const LATER_STEPS = [
+  'wrote initdata.toml',
+  'Plan:',
+  'sent  ',
+  'kubectl apply -f',
+  'kubectl rollout',
+]
 
 const APP = `
 import { createClient } from './sdk/index.ts'
@@ -132,22 +142,27 @@ async function servePod(cluster: Cluster, { vendor, chain, operators }: Devnet, 
   return { name, printed }
 }
 
-test.runIf(runsCluster)(
-  'a Deployment that overrides a variable of its image gets its mnemonic, and the same in its next pod',
-  async () => {
+describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () => {
+  let cluster: Cluster
+  let devnet: Devnet
+  let app: Awaited<ReturnType<typeof createApp>>
+  const isExtended = selectedTiers().includes('extended')
+  beforeAll(async () => {
     const kept = <T extends { stop: () => Promise<void> }>(started: T): T => {
       cleanup.add(started.stop)
       return started
     }
-    const [cluster, devnet] = await settleAll(
+    ;[cluster, devnet] = await settleAll(
       [
         startCluster({ runtimes: RUNC_AS_KATA }).then(kept),
-        startDevnet({ operators: 3 }).then(kept),
+        startDevnet({ operators: 3, ownContracts: true }).then(kept),
       ],
       cleanup.run,
     )
-    onTestFailed(() => cluster.report())
+  }, 600_000)
+  beforeEach(({ onTestFailed }) => onTestFailed(cluster.report))
 
+  test('a Deployment that overrides a variable of its image gets its mnemonic, and the same in its next pod', async () => {
     await cluster.apply(await release(cluster, devnet))
     const first = await servePod(cluster, devnet)
     expect(first.printed.port).toBe('9090')
@@ -156,6 +171,104 @@ test.runIf(runsCluster)(
     await cluster.kubectl('delete', 'pod', first.name, '--wait=false')
     const second = await servePod(cluster, devnet, first.name)
     expect(second.printed).toEqual(first.printed)
-  },
-  600_000,
-)
+  })
+
+  async function deploy(flags: string, expected = 0) {
+    const { code, out, err } = await app.run(`deploy --json ${flags}`.trim())
+    expect(code, err).toBe(expected)
+    expect(err).toMatch(/^Deploying to the kubectl context \w+/)
+    return JSON.parse(out)
+  }
+
+  /** Each run continues the work of the one before, and is killed one step later. */
+  async function killAtEach(flags: string, events: readonly string[]): Promise<void> {
+    for (const event of events) {
+      const { code, err } = await app.run(`deploy ${flags}`, event)
+      expect(code, `${event}: ${err}`).toBe(128 + 9)
+      // The next command would wait 30 s for the lock to expire.
+      if (!isExtended)
+        await rm(join(app.folder, 'release/.eigenx.lock'), { recursive: true, force: true })
+    }
+  }
+
+  /** Expects one command to make the change, with one release and one new pod. */
+  async function change(flags: string, expected: object, events: readonly string[] = []) {
+    const before = await app.listGuests()
+    await killAtEach(flags, events)
+    const wallet = before[0]?.wallet
+    expect(await deploy(flags)).toMatchObject({
+      status: 'deployed',
+      release: String(before.length),
+      wallet,
+    })
+    expect((await app.listGuests()).slice(before.length)).toMatchObject([{ ...expected, wallet }])
+  }
+  const pushWithProof = async (text: string) =>
+    app.push(`${(await app.listGuests())[0]?.proof}${text}\n`)
+
+  test('deploy spends no gas on a manifest that the cluster refuses, then starts the app', async () => {
+    app = await createApp(cluster, devnet, cleanup)
+    const image = await app.push(`Wallet: 0x${'ba'.repeat(20)}\n`)
+    expect(await app.run(`init --image ${IMAGE} --disclose`)).toMatchObject({ code: 0 })
+    const sent = await app.countTransactions()
+    for (const [file, from, to, reason] of [
+      ['pod.yaml', 'replicas: 1', 'replicas: -1', 'spec.replicas'],
+      ['eigenx.release.toml', 'kata-remote', 'kata-qemu-snp', 'no RuntimeClass'],
+    ] as const) {
+      const text = await readFile(join(app.folder, file), 'utf8')
+      await app.write(file, text.replace(from, to))
+      expect(await deploy('--env-file .env', 1)).toMatchObject({
+        status: 'refused',
+        reasons: [expect.stringContaining(reason)],
+      })
+      await app.write(file, text)
+    }
+    expect(await app.countTransactions()).toBe(sent)
+    expect(await deploy('--env-file .env')).toMatchObject({ status: 'deployed', wallet: null })
+    expect(await app.listGuests()).toMatchObject([{ image, secret: 'first' }])
+  })
+
+  test('deploy rolls out a new image after it was killed at each step', async () => {
+    const image = await pushWithProof('second')
+    await change(`--image ${IMAGE}`, { image, secret: 'first' }, ['wrote pod.yaml', ...LATER_STEPS])
+  })
+
+  test('deploy restarts the pod for a changed secret after it was killed, and ignores a moved tag', async () => {
+    const image = (await app.listGuests()).at(-1)?.image
+    await pushWithProof('pushed by somebody else')
+    await app.write('.env', 'API_TOKEN=second\n')
+    await change('--env-file .env', { image, secret: 'second' }, [
+      'wrote secrets.jwe',
+      ...(isExtended ? LATER_STEPS : ['kubectl apply -f']),
+    ])
+  })
+
+  test('deploy without a change sends nothing, and keeps the pod', async () => {
+    const state = async () => [await app.countTransactions(), await app.listGuests()]
+    const before = await state()
+    expect(await deploy('--env-file .env')).toMatchObject({ status: 'deployed', changes: [] })
+    expect(await state()).toEqual(before)
+  })
+
+  test.runIf(isExtended)(
+    'an uninterrupted deploy changes the image, and another the secret',
+    async () => {
+      const image = await pushWithProof('third')
+      await change(`--image ${IMAGE}`, { image, secret: 'second' })
+      await app.write('.env', 'API_TOKEN=third\n')
+      await change('--env-file .env', { image, secret: 'third' })
+    },
+  )
+
+  test('deploy exits 1 with the operators’ reason if a ready pod has no key', async () => {
+    const { length } = await app.listGuests()
+    app.host.debug = true
+    await cluster.kubectl('delete', 'pods', '--all')
+    await waitFor('the refusal', async () => (await app.listGuests()).length > length)
+    expect(await deploy('--timeout 0', 1)).toMatchObject({
+      status: 'no-key',
+      wallet: null,
+      reasons: expect.arrayContaining([expect.stringMatching(/operators refused .*debug/i)]),
+    })
+  })
+})

@@ -11,6 +11,8 @@ export type Change = {
     | 'pin'
     | 'host'
     | 'variable'
+    | 'command'
+    | 'file'
     | 'secret'
     | 'recipient'
     | 'volume'

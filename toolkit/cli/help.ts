@@ -4,7 +4,7 @@ import { type Groups, groupHelp } from '../../sdk/node/help-groups.ts'
 
 const COMMANDS: Readonly<Record<string, Groups>> = {
   'eigenx-tee': {
-    'Commands for app developers': 'sim init secrets release logs sdk encrypt',
+    'Commands for app developers': 'sim init deploy secrets release logs sdk encrypt',
     'Commands for verifiers': 'inspect verify policy',
     'Commands for operators': 'image network kms measure delegation',
     'Commands for other tasks': 'demo helper completion help',

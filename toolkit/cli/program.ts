@@ -6,6 +6,7 @@ import { createCommandLine, reportFailure } from '../../sdk/node/command-line.ts
 import { help } from '../../sdk/node/commands.ts'
 import type { ExitCode, Io } from '../io.ts'
 import { addDelegationCommands } from './commands/delegation.ts'
+import { addDeployCommand } from './commands/deploy.ts'
 import { addEncryptCommand } from './commands/encrypt.ts'
 import { addImageCommands } from './commands/image.ts'
 import { addInspectCommand } from './commands/inspect.ts'
@@ -23,11 +24,9 @@ import { layOutHelp, shortenHelp } from './help.ts'
 
 const START = [
   'Start here:',
-  '  $ eigenx-tee sim -- npm start     run your app beside a simulated pod',
-  '  $ eigenx-tee init --image NAME    write the app’s configuration and Deployment',
-  '  $ eigenx-tee secrets import .env  encrypt its secrets',
-  '  $ eigenx-tee release prepare      write the release to release/',
-  '  $ eigenx-tee release publish      put the release on chain',
+  '  $ eigenx-tee sim -- npm start        run your app beside a simulated pod',
+  '  $ eigenx-tee init --image NAME       write the app’s configuration and Deployment',
+  '  $ eigenx-tee deploy --env-file .env  seal its secrets, publish it and start its pod',
 ]
 
 /** @returns The exit code; never throws. */
@@ -63,6 +62,7 @@ export function createProgram(io: Io, keepCode: (code: ExitCode) => void): Comma
   addMeasureCommands(program, context)
   addImageCommands(program, context)
   addPolicyCommands(program, context)
+  addDeployCommand(program, context)
   addReleaseCommands(program, context)
   addNetworkCommands(program, context)
   addDelegationCommands(program, context)

@@ -47,6 +47,8 @@ export async function prepareReleaseFiles(
   }
   const { prepared, release, findings, isRefused } = await preparePod(io, options, text)
   const { podYaml } = prepared
+  if (!isRefused && input.pod !== '-' && (input.out ?? input.check) === undefined)
+    io.err('note: no release folder was written. To write one, add --out release')
   if (input.json) {
     const first = findings.find(({ severity }) => severity === 'refuse')
     const error = first && { code: first.code, message: `${first.path}: ${first.message}` }

@@ -3,17 +3,20 @@
  * app has an image. No pod can pull one, because no manifest has their digest.
  * @module
  */
+import { createHash } from 'node:crypto'
 import type { ImageReference } from '../../policy/image.ts'
 import type { RegistryImage } from '../io.ts'
 
 export const PLACEHOLDER_REGISTRY = 'simulator.invalid'
-export const PLACEHOLDER_DIGEST: string = `sha256:${'51'.repeat(32)}`
+/** The rest of a digest comes from the tag, so that another tag is another image. */
+export const PLACEHOLDER_PREFIX: string = `sha256:${'51'.repeat(24)}`
 
 /** @returns `undefined` for any other registry or digest. */
 export function findPlaceholder({
   domain,
-  digest = PLACEHOLDER_DIGEST,
+  tag = 'latest',
+  digest = PLACEHOLDER_PREFIX + createHash('sha256').update(tag).digest('hex').slice(0, 16),
 }: ImageReference): RegistryImage | undefined {
-  if (domain !== PLACEHOLDER_REGISTRY || digest !== PLACEHOLDER_DIGEST) return undefined
+  if (domain !== PLACEHOLDER_REGISTRY || !digest.startsWith(PLACEHOLDER_PREFIX)) return undefined
   return { digest, config: { entrypoint: ['/placeholder'] } }
 }

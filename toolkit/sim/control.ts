@@ -16,7 +16,7 @@ import { isEigenxError } from '../../sdk/errors.ts'
 import { requestBytes } from '../../sdk/http/node-http.ts'
 import { type ExitCode, type Io, UsageError } from '../io.ts'
 
-const SOCKET = 'sim.sock'
+export const SOCKET = 'sim.sock'
 const MAX_RESPONSE_BYTES = 1024 * 1024
 /** An upgrade waits for the chain, on a busy machine for minutes. */
 const TIMEOUT_MS = 3_600_000

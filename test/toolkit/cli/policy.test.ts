@@ -49,6 +49,7 @@ test('release prepare writes the initdata, the policy, the pod and the pins', ()
     'release/pod.yaml',
     'release/policy.rego',
     'release/release.json',
+    'release/sources.json',
   ])
   expect(JSON.parse(written['release/release.json'] ?? '')).toMatchObject({
     imageDigest: digest,

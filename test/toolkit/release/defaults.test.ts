@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { parseImageReference } from '../../../policy/image.ts'
-import { findPlaceholder, PLACEHOLDER_DIGEST } from '../../../toolkit/oci/placeholder.ts'
+import { findPlaceholder } from '../../../toolkit/oci/placeholder.ts'
 import { addVariables, formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { runCli } from '../../kit/cli.ts'
 import { APP, checkout, configOf, podOf } from './kit.ts'
@@ -60,7 +60,10 @@ test('prepare points to the porting guide for a Compose file', async () => {
 })
 
 test('a placeholder image is refused outside a devnet, and stands for no real digest', async () => {
-  const pod = podOf(0).replace(/image: .*/, `image: simulator.invalid/app@${PLACEHOLDER_DIGEST}`)
+  const pod = podOf(0).replace(
+    /image: .*/,
+    `image: simulator.invalid/app@sha256:${'51'.repeat(32)}`,
+  )
   const config = configOf(APP).replace('31337', '1')
   const { code, text } = await checkout({ 'pod.yaml': pod, 'eigenx.toml': config }).prepare()
   expect([code, text]).toEqual([1, expect.stringContaining('IMAGE_PLACEHOLDER')])

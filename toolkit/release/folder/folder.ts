@@ -34,6 +34,7 @@ import { type HostAccess, listHostAccess } from './host-access.ts'
 import { listPermissions, type Permission } from './host-consent.ts'
 import { imageNameOf } from './plan-workload.ts'
 import { findMissingSecrets } from './secret-use.ts'
+import { readSources, type Sources } from './sources.ts'
 
 export const POD_FILE = { field: 'the release’s pod.yaml', maxBytes: 2 * MAX_YAML_CHARACTERS }
 export const RELEASE_FILE = { field: 'a file of the release', maxBytes: MAX_INITDATA_ENCODED }
@@ -77,6 +78,7 @@ export type ReleaseFolder = {
   images: readonly string[]
   /** `imageNameOf` each. */
   imageNames: readonly string[]
+  tags?: Sources['tags'] | undefined
   /** `Kind/name`, unless an earlier version prepared the folder. */
   workload: string | undefined
   hostAccess: readonly HostAccess[]
@@ -145,6 +147,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     images: [...new Set(analysis?.containers.flatMap(({ image }) => image?.digest ?? []))],
     imageNames:
       analysis?.containers.flatMap(({ image }) => imageNameOf(image?.reference ?? '') ?? []) ?? [],
+    tags: (await readSources(io, folder, initdata))?.tags,
     workload: json.workload,
     hostAccess: listHostAccess(verdict),
     permissions: listPermissions(initdata),

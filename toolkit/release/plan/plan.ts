@@ -207,6 +207,6 @@ function checkSpelling(head: ReleaseContent, folder: ReleaseFolder): Change[] {
 const pinsInitdataOf = ({ publicEnv }: ReleaseContent, { sameAppIdAs }: ReleaseFolder): boolean =>
   pinItems(publicEnv[PIN_KEYS.initdata]).some((hash) => sameAppIdAs.includes(hash))
 
-const imagesOf = (release: ReleaseContent): string[] => [
+export const imagesOf = (release: ReleaseContent): string[] => [
   ...new Set([release.imageDigest, ...(parseReleaseInfo(release)?.images ?? [])]),
 ]

@@ -8,6 +8,7 @@ import { configInvalid } from '../../../sdk/errors.ts'
 import { describeInvalidJson } from '../../../sdk/node/documents.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { parseImageConfig } from '../../oci/image-config.ts'
+import { tagOf } from './tags.ts'
 
 export const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 1024 * 1024 }
 
@@ -48,12 +49,15 @@ export async function readImages(
       throw new UsageError('--with-helper: expected an image with its digest, name@sha256:…')
     containers.push({ name: 'eigenx-helper', image: options.withHelper })
   }
+  const givenNames = Object.keys(imageConfigs)
   const seen = new Set<string>()
   for (const { image } of containers) {
     const reference = parseImageReference(image)
     if (reference === undefined || seen.has(image)) continue
     seen.add(image)
-    const given = Object.hasOwn(imageConfigs, image) ? imageConfigs[image] : undefined
+    // `deploy` appends a digest to the name under which a configuration was given.
+    const key = [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
+    const given = key === undefined ? undefined : imageConfigs[key]
     const tagged = reference.digest === undefined ? await io.readImage(reference) : undefined
     const digest = reference.digest ?? tagged?.digest
     if (digest === undefined) continue

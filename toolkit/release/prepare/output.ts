@@ -5,7 +5,7 @@ import { makeFinding } from '../../../policy/findings.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import type { PreparedRelease } from '../../../policy/prepare/prepare.ts'
-import type { Finding } from '../../../policy/types.ts'
+import type { Finding, Initdata } from '../../../policy/types.ts'
 import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import { pinItems } from '../../chain/pins.ts'
@@ -13,6 +13,7 @@ import { describeKeyChange, keySourceOf } from '../../chain/release-info.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { type StoredSecrets, settleSecrets, withFolderLock } from '../../secrets/store.ts'
 import { RELEASE_FILE, type ReleaseJson, readReleaseJson } from '../folder/folder.ts'
+import { readSources, SOURCES_FILE, type Sources } from '../folder/sources.ts'
 
 const MAX_SAME_APP_ID = 16
 
@@ -20,11 +21,15 @@ const MAX_SAME_APP_ID = 16
 export type EarlierOutput = {
   json?: ReleaseJson | undefined
   config?: EigenxConfig | undefined
+  tags?: Sources['tags'] | undefined
+  initdata?: Initdata | undefined
   initdataSha384?: string | undefined
 }
 
 export async function readEarlierOutput(io: Io, folder: string): Promise<EarlierOutput> {
-  return { ...(await readEarlierInitdata(io, folder)), json: await readReleaseJson(io, folder) }
+  const earlier = await readEarlierInitdata(io, folder)
+  const sources = await readSources(io, folder, earlier.initdata)
+  return { ...earlier, tags: sources?.tags, json: await readReleaseJson(io, folder) }
 }
 
 export async function readEarlierInitdata(
@@ -35,6 +40,7 @@ export async function readEarlierInitdata(
   const initdata = unlessRefused(() => parseInitdata(utf8ToBytes(text ?? '')))
   return {
     config: unlessRefused(() => parseStoredEigenxToml(initdata?.data['eigenx.toml'] ?? '')),
+    initdata,
     initdataSha384: initdata && bytesToHex(initdata.sha384),
   }
 }
@@ -118,8 +124,11 @@ export function composeRelease(
 export function writeRelease(
   io: Io,
   folder: string,
-  prepared: PreparedRelease,
-  release: ReleaseJson,
+  {
+    prepared,
+    release,
+    sources,
+  }: { prepared: PreparedRelease; release: ReleaseJson; sources: Sources },
   keyFile?: string,
 ): Promise<void> {
   return withFolderLock(io, folder, async () => {
@@ -127,6 +136,7 @@ export function writeRelease(
     await writeOutput(io, join(folder, 'initdata.toml'), prepared.initdataToml)
     await writeOutput(io, join(folder, 'policy.rego'), prepared.policyRego)
     await writeOutput(io, join(folder, 'pod.yaml'), prepared.podYaml)
+    await writeOutput(io, join(folder, SOURCES_FILE), `${JSON.stringify(sources, null, 2)}\n`)
     await writeOutput(io, join(folder, 'release.json'), `${JSON.stringify(release, null, 2)}\n`)
   })
 }

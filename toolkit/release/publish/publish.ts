@@ -36,8 +36,10 @@ import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { readFolderConfig, readPublishableFolder } from '../folder/folder.ts'
 import { checkNeighbours } from '../folder/neighbours.ts'
+import { checkSources } from '../folder/sources.ts'
 import type { Plan } from '../plan/plan.ts'
 import { listHostWarnings, planPublication, planRollback } from '../plan/plan-app.ts'
+import { explainPod, type KnownPod } from '../plan/plan-pod.ts'
 import {
   describeProbe,
   isUnreachable,
@@ -77,6 +79,8 @@ export type PublishOptions = SendOptions &
     disclose?: boolean
     /** `publish`, not `upgrade`: the user may believe that the app does not exist yet. */
     mayBeNew?: boolean
+    /** What the folder held before it was prepared again. */
+    earlier?: KnownPod
     onWait?: OnWait
     /** Called before anything is sent. */
     onPlan?: (changes: readonly Change[]) => void
@@ -108,6 +112,8 @@ export async function publishFolder(
   options: PublishOptions,
 ): Promise<Outcome> {
   const folder = await readPublishableFolder(io, path)
+  const sources = await checkSources(io, path, folder)
+  if (sources.warning !== undefined) io.err(printableLines(`warning: ${sources.warning}`))
   return withAppChain(folder.config, options, async (chain) => {
     const releases = await readLiveApp(chain)
     if (options.replaceSecrets !== true) requireReadable(releases)
@@ -145,7 +151,9 @@ export async function publishFolder(
     if (isNew) await checkGenerationsServed(folder.config, options)
     if (isNew) await checkPinsKnown(folder.config, content.publicEnv, options)
     const named = { ...chain, name: folder.label.name }
-    const plan = { content, changes }
+    const plan = explainPod({ content, changes }, current, [folder, options.earlier ?? {}])
+    if (needsRestart(current, content) && !sources.restartsPods)
+      io.err(`warning: ${RESTART_WARNING}`)
     const pod = await readReleasedPod(io, path, folder)
     const query = { publicEnv: content.publicEnv, pod, isCutOff: isUnreachable(bootstrap) }
     const measure = createMeter(io, chain, folder.config, query, options)
@@ -197,7 +205,7 @@ export async function rollBack(
   path: string,
   options: PublishOptions & { to?: string },
 ): Promise<Outcome> {
-  const { config } = await readFolderConfig(io, path)
+  const { config, initdata } = await readFolderConfig(io, path)
   // The folder's secrets only add detail to the plan: damaged ones must not block a rollback.
   const secrets = await readSecrets(io, path).catch(() => undefined)
   return withAppChain(config, options, async (chain) => {
@@ -219,13 +227,9 @@ export async function rollBack(
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
     const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
     await measure({ delaySeconds: secondsUntilEffect(releases, content) })
-    return apply(
-      io,
-      chain,
-      releases,
-      planRollback(releases, content, secrets?.index?.base),
-      options,
-    )
+    if (needsRestart(releases.current, content)) io.err(`warning: ${RESTART_WARNING}`)
+    const plan = planRollback(releases, content, secrets?.index?.base)
+    return apply(io, chain, releases, explainPod(plan, releases.current, [{ initdata }]), options)
   })
 }
 
@@ -327,7 +331,6 @@ async function apply(
   const warnings = checkDelay(releases, content, { delay, keepPrevious: windowFor(releases) })
   if (options.keepPrevious === undefined && pendingWindow(releases, content) === 0)
     warnings.push('As with the pending release, the current one gets no window.')
-  if (needsRestart(releases.current, content)) warnings.push(RESTART_WARNING)
   options.onPlan?.(changes)
   for (const warning of warnings) io.err(`warning: ${warning}`)
   const planned = { app: chain.app, changes, missingFlags: missingFlags(changes, options) }

@@ -9,7 +9,7 @@ import { nameOfEntry } from '../../secrets/entries.ts'
 import { readPredecessors } from './predecessors.ts'
 
 export const RESTART_WARNING =
-  'The encrypted secrets change but the pod does not, so "kubectl apply" restarts nothing, and containers keep their old values. Once the release is in effect, run "kubectl rollout restart deployment NAME".'
+  'The encrypted secrets change but the pod does not, and running containers keep their old values. If "kubectl apply" replaces no pod once the release is in effect, delete the pods, or run "kubectl rollout restart deployment NAME".'
 
 const hasSamePod = (a: ReleaseContent, b: ReleaseContent): boolean =>
   a.imageDigest === b.imageDigest &&

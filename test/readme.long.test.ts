@@ -1,0 +1,96 @@
+/** Types the commands of the README's "Use it", from the installation of the packed package to "Verified". */
+import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { ROOT } from './kit/child.ts'
+import { pack } from './kit/installed.ts'
+import { openTerminal, readSteps, type Terminal } from './kit/walkthrough.ts'
+import { selectedTiers } from './tiers.ts'
+
+const TIMEOUT_MS = 900_000
+let home = ''
+let terminal: Terminal
+
+beforeAll(async () => {
+  home = await mkdtemp(join(tmpdir(), 'eigenx-tee-readme-'))
+  const tarball = await pack(home)
+  await copyFile(tarball, join(home, basename(tarball)))
+  await mkdir(join(home, 'bin'))
+  await writeFile(join(home, 'bin/kubectl'), '#!/bin/sh\nexit 1\n', { mode: 0o755 })
+  terminal = openTerminal({
+    npm_config_prefix: home,
+    npm_config_prefer_offline: 'true',
+    npm_config_audit: 'false',
+  })
+  // Other tests use the checkout's build, so `npm pack` must not replace it. npm keeps its cache and settings.
+  await terminal.run(`own=$HOME
+    npm() { if [ $1 = pack ]; then echo ${basename(tarball)}; else env HOME=$own npm "$@"; fi; }
+    unset XDG_CONFIG_HOME XDG_STATE_HOME; export HOME=${home} PATH=${home}/bin:$PATH; cd`)
+}, TIMEOUT_MS)
+
+afterAll(async () => {
+  terminal.interrupt()
+  await terminal.ended
+  terminal.remove()
+  await rm(home, { recursive: true, force: true })
+}, TIMEOUT_MS)
+
+/** @returns The output, which ends with the last command's exit code. */
+const run = (commands: string) => terminal.run(`${commands.trim()}\necho "exit code $?"`)
+
+test(
+  'the README’s commands give a verified app, with one wallet and no warning of prepare',
+  async () => {
+    const page = await readFile(join(ROOT, 'README.md'), 'utf8')
+    const steps = readSteps(page.split(/^## /m).find((one) => one.startsWith('Use it')) ?? '')
+    let said = ''
+    for (const [index, { kind, text }] of steps.entries()) {
+      if (kind !== 'type') continue
+      const expected = steps[index + 1]?.kind === 'read' ? (steps[index + 1]?.text ?? '') : ''
+      if (text.includes('sim -- bash')) await terminal.run(text, expected)
+      else said = await terminal.run(`${text}echo "exit code $?"`, `${expected}exit code 0`)
+    }
+    expect(said).toMatch(/Verified.*All \d checks passed/s)
+    const wallets = terminal.output().match(/^Wallet: 0x\w{40}/gm) ?? []
+    expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])
+    expect(terminal.output()).toMatch(/\+ image .*my-app:1\.1.*Release 1 of app/s)
+    expect(terminal.output()).not.toMatch(/^warn /m)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'a dry run shows a new image and secret, changes no file, and keeps .env from Node',
+  async () => {
+    const hash = async () =>
+      (await run('cat pod.yaml *.toml release/* | sha256sum')).match(/\w{64}/)?.[0]
+    const before = await hash()
+    const said = await run(
+      'eigenx-tee deploy --image simulator.invalid/my-app:2 --env-file <(echo NEW_TOKEN=new; echo NODE_OPTIONS=--require=/absent) --dry-run',
+    )
+    expect(said).toMatch(/\+ image .*my-app:2\n.*\+ secret +NEW_TOKEN\n.*exit code 0/s)
+    expect(await hash()).toBe(before ?? 'a hash')
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'publish warns of a folder that is older than pod.yaml',
+  async () => {
+    expect(
+      await run('echo "# edited" >> pod.yaml; eigenx-tee release publish --dry-run'),
+    ).toContain('older than its sources: pod.yaml changed')
+  },
+  TIMEOUT_MS,
+)
+
+test.runIf(selectedTiers().includes('extended'))(
+  'a return to the earlier image needs --allow-stale',
+  async () => {
+    const back = 'eigenx-tee deploy --image simulator.invalid/my-app:1.0 --key-file $KEY'
+    expect(await run(back)).toMatch(/confirm these changes with: --allow-stale.*exit code 1/s)
+    expect(await run(`${back} --allow-stale`)).toMatch(/Release 2 of app .*exit code 0/s)
+  },
+  TIMEOUT_MS,
+)

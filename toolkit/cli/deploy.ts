@@ -1,0 +1,89 @@
+/** Output and exit code of `deploy`. @module */
+
+import { printable, printableLines } from '../../sdk/node/printable.ts'
+import { describeTimelock } from '../chain/status.ts'
+import type { ExitCode, Io } from '../io.ts'
+import { describeWallet } from '../logs/wallet.ts'
+import { openCluster } from '../release/deploy/cluster.ts'
+import {
+  type Deployment,
+  type DeployOptions,
+  deploy,
+  FOLDER,
+  readAppConfig,
+} from '../release/deploy/deploy.ts'
+import { openKubectl } from '../release/deploy/kubectl.ts'
+import { describePlan, ENDINGS } from '../release/publish/outcome-text.ts'
+import { findSimulator } from '../sim/deploy-target.ts'
+import { readDefaultProviders } from './default-providers.ts'
+import { createPaint, describeFindings, needsAttention } from './terminal.ts'
+
+type Flags = DeployOptions & { context?: string; state?: string; json: boolean; verbose?: boolean }
+
+const SUCCESSES: readonly Deployment['status'][] = ['deployed', 'applied', 'planned']
+const SENTENCES: Readonly<Partial<Record<Deployment['status'], string>>> = {
+  planned: 'Dry run: no file was changed, and nothing was sent.',
+  refused: 'The release is refused. Nothing was sent or applied.',
+  unsigned: 'Not deployed yet. Send these transactions with your wallet, then run this again.',
+  timelocked: 'Not deployed yet. Run this command again after the delay.',
+  timeout: 'Timed out. Run this command again to continue.',
+  interrupted: 'Interrupted. Run this command again to continue.',
+  'not-served': 'The release is on chain, but its manifest was not applied.',
+  'no-key': 'The manifest is applied, but the pod has no key.',
+  'not-ready': 'The release is on chain, but its pods are not ready.',
+}
+
+export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
+  const config = await readAppConfig(io)
+  const simulator =
+    flags.context === undefined ? await findSimulator(io, config, FOLDER, flags.state) : undefined
+  const options: DeployOptions = {
+    ...flags,
+    defaultProviders: simulator?.rpcUrls ?? (await readDefaultProviders(io)),
+    onPlan: (changes) => (flags.dryRun && !flags.json ? io.out : io.err)(describePlan(changes)),
+    onFindings: (findings) => {
+      const shown = flags.verbose ? findings : findings.filter(needsAttention)
+      for (const line of describeFindings(shown, createPaint(io.color))) io.err(line)
+    },
+  }
+  const target =
+    simulator?.target ?? (await openCluster(io, await openKubectl(flags.context), FOLDER, options))
+  const { name } = target
+  io.err(
+    printable(
+      `Deploying to the ${name.kind === 'simulator' ? name.kind : `kubectl context ${name.context}`}.`,
+    ),
+  )
+
+  const result = await deploy(io, config, target, options)
+  const { status, findings, reasons, wallet, publication } = result
+  const { changes = [], missingFlags = [], batch, view } = publication ?? {}
+  const app = config.appId.toLowerCase()
+  const release = (
+    view?.releases.pending && status === 'timelocked'
+      ? view.releases.pending
+      : view?.releases.current
+  )?.rmsReleaseId.toString()
+  const lock = status === 'timelocked' ? view?.releases.timelock?.pending : undefined
+  const isSuccess = SUCCESSES.includes(status)
+  const say = isSuccess && !flags.json ? io.out : io.err
+  const done = `Release ${release} of app ${app} is ${status === 'deployed' ? 'deployed, and its pod has its key' : status}.`
+  say(
+    missingFlags.length > 0
+      ? printable([ENDINGS.refused[1], ...missingFlags].join(' '))
+      : (SENTENCES[status] ?? done),
+  )
+  for (const reason of lock ? [describeTimelock(lock)] : reasons)
+    say(printableLines(reason.replace(/^/gm, '  ')))
+  if (wallet !== undefined) say(describeWallet(wallet))
+  if (flags.envFile === undefined && findings.some(({ code }) => code === 'SEALED_VALUE_UNKNOWN'))
+    io.err('To seal the secrets of a .env file, pass --env-file .env')
+  const json = {
+    ...{ status, app, target: name, findings, changes, missingFlags, reasons, batch },
+    release: release ?? null,
+    readyAt: lock?.readyAt ?? null,
+    wallet: wallet?.kind === 'verified' ? wallet.evm : null,
+  }
+  if (flags.json || batch !== undefined) io.out(JSON.stringify(flags.json ? json : batch, null, 2))
+  return isSuccess ? 0 : 1
+}

@@ -1,0 +1,143 @@
+/**
+ * `deploy`: imports, prepares, publishes and applies. Each step compares what exists with what the
+ * sources say, so a repeated command continues, and needs no state of its own.
+ * @module
+ */
+import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import type { Finding } from '../../../policy/types.ts'
+import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
+import { readSender, withAppChain } from '../../chain/app-chain.ts'
+import { finalBlockOf, type ReleaseView } from '../../chain/status.ts'
+import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
+import { importEnvFile } from '../../secrets/import.ts'
+import { imagesOf } from '../plan/plan.ts'
+import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
+import { openSettings } from '../prepare/open-settings.ts'
+import { type EarlierOutput, readEarlierOutput } from '../prepare/output.ts'
+import { GUEST_FILE, MANIFEST, type Preparation, preparePod } from '../prepare/prepare.ts'
+import { settingsPath } from '../prepare/settings.ts'
+import { describeOutcome } from '../publish/outcome-text.ts'
+import { type Outcome, type PublishOptions, publishFolder } from '../publish/publish.ts'
+import { pinImages } from './pin-images.ts'
+import { createProgress } from './progress.ts'
+import type { PodOutcome, Target } from './target.ts'
+import { withUnsavedFiles } from './unsaved.ts'
+
+const CONFIG = 'eigenx.toml'
+export const FOLDER = 'release'
+
+export type DeployOptions = PublishOptions & {
+  image?: readonly string[]
+  envFile?: string
+  /** The secrets key. */
+  key?: string
+  onFindings?: (findings: readonly Finding[]) => void
+}
+
+export type Deployment = Omit<PodOutcome, 'status'> & {
+  status: PodOutcome['status'] | Outcome['status']
+  findings: readonly Finding[]
+  /** Absent if the command ended before the plan. */
+  publication?: Outcome
+}
+
+/** @throws UsageError; EigenxError CONFIG_INVALID */
+export async function readAppConfig(io: Io): Promise<EigenxConfig> {
+  const toml = await readIfThere(io, CONFIG, GUEST_FILE)
+  if (toml !== undefined) return parseEigenxToml(toml)
+  throw new UsageError(`${CONFIG} does not exist: run "eigenx-tee init --image NAME" first`)
+}
+
+/** Prints only to standard error. @throws UsageError, EigenxError */
+export async function deploy(
+  given: Io,
+  config: EigenxConfig,
+  target: Target,
+  options: DeployOptions,
+): Promise<Deployment> {
+  const interruption = new AbortController()
+  const io: Io = {
+    ...(options.dryRun ? withUnsavedFiles(given) : given),
+    out: given.err,
+    // A Ctrl-C that arrives between two waits must still prevent the next step.
+    interrupted: () => given.interrupted().then(() => interruption.abort()),
+  }
+  const earlier = await readEarlierOutput(io, FOLDER)
+  const release = await prepareSources(io, config, earlier, options)
+  const { findings } = release
+  options.onFindings?.(findings)
+  if (release.isRefused) return { status: 'refused', findings, reasons: [] }
+  const reasons = await target.check(release)
+  if (reasons.length > 0) return { status: 'refused', findings, reasons }
+
+  const showProgress = createProgress(io)
+  // No older script runs `deploy`, so it always needs the consent that `publish` needs at a terminal.
+  const publication = await publishFolder({ ...io, isTerminal: true }, FOLDER, {
+    ...options,
+    mayBeNew: true,
+    earlier,
+    onWait: (view, seconds) => showProgress(seconds, describeFinality(view)),
+  })
+  const outcome =
+    findObstacle(publication, options) ?? (await target.start(release, interruption.signal))
+  return { ...outcome, findings, publication }
+}
+
+async function prepareSources(
+  io: Io,
+  config: EigenxConfig,
+  earlier: EarlierOutput,
+  options: DeployOptions,
+): Promise<Preparation> {
+  const { key, envFile, image = [], changeWallet = false } = options
+  // A missing account key is reported before any file changes.
+  const owner = options.dryRun ? undefined : (await readSender(options)).sender
+  const { prepare } = await openSettings(io, settingsPath(CONFIG), config, undefined)
+  const readReleased = (): Promise<string[] | undefined> =>
+    withAppChain(config, options, async (chain) => {
+      const { status, current, pending } = await readAppReleases(chain.reader, chain, chain.app)
+      if (status === 'NONE' || status === 'CREATED') return undefined
+      return [current, pending].flatMap((one) => (one ? imagesOf(one) : []))
+    })
+  const path = DEFAULT_MANIFEST
+  await pinImages(io, { path, workload: prepare.workload, requested: image, earlier, readReleased })
+  const files = { config: CONFIG, ...(key !== undefined && { key }) }
+  const { trust } = options
+  if (envFile !== undefined)
+    await importEnvFile(io, envFile, {
+      ...files,
+      release: FOLDER,
+      owner,
+      requireVariables: true,
+      ...(trust && { trust }),
+    })
+  const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose: options.disclose }
+  return preparePod(io, flags, await readTextInput(io, path, MANIFEST))
+}
+
+/** Running pods keep their key, so they are replaced only once new pods are known to get one. */
+export function findObstacle(
+  publication: Outcome,
+  { probe }: Pick<DeployOptions, 'probe'>,
+): Pick<Deployment, 'status' | 'reasons'> | undefined {
+  const { status, service } = publication
+  const reasons = describeOutcome(publication)
+  if (status !== 'served') return { status, reasons }
+  if (service?.verdict === 'refused') return { status: 'not-served', reasons }
+  if (service?.verdict === 'served' || probe === false) return undefined
+  return {
+    status: 'not-served',
+    reasons: [...reasons, 'To deploy without the operators’ confirmation, pass --no-probe.'],
+  }
+}
+
+function describeFinality(view: ReleaseView | undefined): string {
+  if (view === undefined) return 'waiting for the RPC providers'
+  const { current, pending, latest } = view.releases
+  if (pending !== undefined || current === undefined)
+    return `waiting for the release’s confirmation, at block ${latest.number}`
+  const final = finalBlockOf(view)
+  const reached =
+    final === undefined ? `the newest block is ${latest.number}` : `block ${final} is final`
+  return `waiting for finality: the release is in block ${current.block.number}, and ${reached}`
+}

@@ -1,0 +1,18 @@
+/** Where `deploy` starts the pod: a Kubernetes cluster, or the simulator. @module */
+import type { WalletResult } from '../../logs/wallet.ts'
+import type { Preparation } from '../prepare/prepare.ts'
+
+export type PodOutcome = {
+  /** `applied`: there is no pod start that could be checked. */
+  status: 'deployed' | 'applied' | 'no-key' | 'not-ready' | 'interrupted'
+  reasons: readonly string[]
+  wallet?: WalletResult
+}
+
+export type Target = {
+  name: { kind: 'kubernetes'; context: string } | { kind: 'simulator' }
+  /** Changes nothing. @returns Why the target would not run the manifest. */
+  check: (release: Preparation) => Promise<readonly string[]>
+  /** Applies the manifest of a release that operators serve, and waits for its pods. */
+  start: (release: Preparation, signal: AbortSignal) => Promise<PodOutcome>
+}

@@ -1,0 +1,107 @@
+/** Records what a release folder was prepared from, and finds what has changed since. @module */
+import { dirname, join, relative } from 'node:path'
+import * as z from 'zod'
+import { MAX_YAML_CHARACTERS } from '../../../policy/prepare/pod-yaml.ts'
+import type { Initdata } from '../../../policy/types.ts'
+import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
+import { fingerprint } from '../../chain/release-info.ts'
+import { type Io, readIfThere } from '../../io.ts'
+import type { StoredSecrets } from '../../secrets/store.ts'
+
+const SOURCE = { field: 'a source of the release', maxBytes: MAX_YAML_CHARACTERS }
+
+/** Not part of release.json, which is the same for all sources that give the same release. */
+export const SOURCES_FILE = 'sources.json'
+const Sources = z.object({
+  initdataSha384: z.string(),
+  /** The digest of each `name:tag` in the manifest. The prepared manifest has no tags. */
+  tags: z.record(z.string(), z.string()),
+  /** A fingerprint of each source file, by its path from the folder. */
+  files: z.record(z.string(), z.string()),
+  /** `secretsVersionOf` the folder when it was prepared, if a new version replaces the pods. */
+  secretsVersion: z.string().optional(),
+  /** `teamOf` the folder when it was prepared, if the team reads the logs. */
+  team: z.string().optional(),
+})
+export type Sources = z.infer<typeof Sources>
+
+/** @returns `undefined` unless the record is of this initdata: an older tool may have prepared the folder since. */
+export async function readSources(
+  io: Io,
+  folder: string,
+  initdata: Initdata | undefined,
+): Promise<Sources | undefined> {
+  const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE)
+  const { data } = Sources.safeParse(tryJson(text ?? ''))
+  return initdata && data?.initdataSha384 === bytesToHex(initdata.sha384) ? data : undefined
+}
+
+/** Changes the pod template whenever a secret changes, so that `kubectl apply` replaces the pods. */
+export const SECRETS_ANNOTATION = 'eigenx-tee/secrets-version'
+/** These replace their pods when the template changes. A Job's template is immutable. */
+export const ROLLING_KINDS: readonly string[] = [
+  'Deployment',
+  'StatefulSet',
+  'DaemonSet',
+  'Rollout',
+]
+
+/** Derived from the secrets' public version ids, never from a value. Empty without secrets. */
+export function secretsVersionOf({ index, encryptedEnv }: StoredSecrets): string {
+  if (index === undefined) return encryptedEnv && fingerprint(encryptedEnv)
+  const versions = Object.entries(index.summary.entries).sort()
+  return versions.length === 0 ? '' : fingerprint(JSON.stringify(versions))
+}
+
+export const teamOf = ({ team }: StoredSecrets): string =>
+  fingerprint((team?.members ?? []).toSorted().join())
+
+/** A path outside the project differs between checkouts, or is a pipe such as /dev/stdin. */
+const isInProject = (folder: string, path: string): boolean =>
+  path !== '-' &&
+  !/^(dev|proc)\//.test(relative('/', path)) &&
+  ['.', dirname(folder)].some((root) => !relative(root, path).startsWith('../'))
+
+async function readFingerprint(io: Io, folder: string, path: string): Promise<string | undefined> {
+  if (!isInProject(folder, path)) return undefined
+  const text = await readIfThere(io, path, SOURCE).catch(() => undefined)
+  return text === undefined ? undefined : fingerprint(text.trimEnd())
+}
+
+/** @returns The record's `files`. A file that does not exist yet has an empty fingerprint. */
+export async function fingerprintFiles(
+  io: Io,
+  folder: string,
+  paths: readonly (string | undefined)[],
+): Promise<Record<string, string>> {
+  const sources: Record<string, string> = {}
+  for (const path of paths)
+    if (path !== undefined && isInProject(folder, path) && relative(folder, path) !== 'pod.yaml')
+      sources[relative(folder, path)] = (await readFingerprint(io, folder, path)) ?? ''
+  return sources
+}
+
+export type SourceCheck = {
+  warning: string | undefined
+  /** The folder's manifest names its current secrets, so applying it replaces pods that have others. */
+  restartsPods: boolean
+}
+
+/** A missing source is no change: a CI job may get the folder alone. */
+export async function checkSources(
+  io: Io,
+  folder: string,
+  { secrets, initdata }: { secrets: StoredSecrets; initdata: Initdata },
+): Promise<SourceCheck> {
+  const { files = {}, secretsVersion, team } = (await readSources(io, folder, initdata)) ?? {}
+  const changed: string[] = []
+  for (const [name, recorded] of Object.entries(files)) {
+    const path = join(folder, name)
+    if (((await readFingerprint(io, folder, path)) ?? recorded) !== recorded) changed.push(path)
+  }
+  const restartsPods = secretsVersion === secretsVersionOf(secrets)
+  if (secretsVersion !== undefined && !restartsPods) changed.push('the secrets')
+  if (team !== undefined && team !== teamOf(secrets)) changed.push('the recipients')
+  const warning = `The folder ${folder} is older than its sources: ${changed.join(', ')} changed since it was prepared. Run "release prepare" again.`
+  return { warning: changed.length > 0 ? warning : undefined, restartsPods }
+}

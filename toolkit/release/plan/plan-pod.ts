@@ -1,0 +1,112 @@
+/** Says in a plan what the hashes stand for: image names, changed values, and what becomes public. Pure. @module */
+import { readGuardTable } from '../../../policy/guard-table.ts'
+import { repositoryOf } from '../../../policy/image.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import type { Initdata } from '../../../policy/types.ts'
+import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import { unlessRefused } from '../../../sdk/errors.ts'
+import { toWorkload } from '../../assessment/workload.ts'
+import type { Change } from '../../chain/changes.ts'
+import { pinItems } from '../../chain/pins.ts'
+import { DISCLOSURE } from '../../chain/release-info.ts'
+import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
+import type { Plan } from './plan.ts'
+
+const MAX_SHOWN = 200
+
+/** A release folder on this machine, which may describe a release that is not disclosed. */
+export type KnownPod = {
+  initdata?: Initdata | undefined
+  tags?: Readonly<Record<string, string>> | undefined
+}
+
+/** @param current - The release that the plan replaces. */
+export function explainPod(
+  { content, changes }: Plan,
+  current: ReleaseContent | undefined,
+  known: readonly KnownPod[],
+): Plan {
+  if (changes.length === 0) return { content, changes }
+  const [before, after] = [current, content].map((one) => one && findInitdata(one, known))
+  const images = [
+    ...known.flatMap(({ tags = {} }) => Object.entries(tags)),
+    ...[after, before]
+      .flatMap((one) => (one ? toWorkload(one).images : []))
+      .map((image) => [repositoryOf(image), image.split('@')[1]]),
+    ...[content, current].map((one) => [one?.registry, one?.imageDigest]),
+  ]
+  const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
+  const named = changes.map((change): Change => {
+    const { detail, ...rest } = change
+    // With guarded start, containers get these secrets too.
+    if (isGuarded && change.subject === 'secret' && detail === 'app-only') return rest
+    const name =
+      change.subject === 'image' && images.find(([, digest]) => digest === change.name)?.[0]
+    return name ? { ...rest, detail: name } : change
+  })
+  if (after === undefined) return { content, changes: named }
+  const [wasPublic, isPublic] = [current, content].map(
+    (one) => one?.publicEnv[DISCLOSURE] !== undefined,
+  )
+  const [old, next] = [before ? listPlainValues(before) : [], listPlainValues(after)]
+  const values =
+    before !== undefined || isPublic
+      ? compareValues(old, next, { isPublic, becomesPublic: isPublic && !wasPublic })
+      : current === undefined
+        ? []
+        : describeIncomparable(next)
+  return { content, changes: [...named, ...values] }
+}
+
+function findInitdata(
+  { publicEnv }: ReleaseContent,
+  known: readonly KnownPod[],
+): Initdata | undefined {
+  const disclosed = unlessRefused(() => parseInitdata(utf8ToBytes(publicEnv[DISCLOSURE] ?? '')))
+  const pins = pinItems(publicEnv[PIN_KEYS.initdata])
+  return [disclosed, ...known.map(({ initdata }) => initdata)].find(
+    (one) => one && pins.includes(bytesToHex(one.sha384)),
+  )
+}
+
+function compareValues(
+  before: readonly PlainValue[],
+  after: readonly PlainValue[],
+  { isPublic, becomesPublic }: Record<'isPublic' | 'becomesPublic', boolean | undefined>,
+): Change[] {
+  const earlier = new Map(before.map((one) => [one.name, one]))
+  const kept = new Set(after.map(({ name }) => name))
+  const changes = after.flatMap((next): Change[] => {
+    const { subject, name, value, isSealed } = next
+    const old = earlier.get(name)
+    const isSame = old?.value === value
+    // Secrets have their own lines, so a first release need not repeat them.
+    if (isSealed ? isSame || before.length === 0 : isSame && !becomesPublic) return []
+    const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
+    const detail = isPublic && !isSealed ? `${values}  (public)` : values
+    return [{ subject, action: old ? 'change' : 'add', name, detail }]
+  })
+  const removed = before.filter(({ name }) => !kept.has(name))
+  return [
+    ...changes,
+    ...removed.map(({ subject, name }): Change => ({ subject, action: 'remove', name })),
+  ]
+}
+
+function show({ value, isSensitive }: PlainValue): string {
+  if (isSensitive) return '[looks like a credential]'
+  return value.length > MAX_SHOWN ? `${value.slice(0, MAX_SHOWN)}…` : value || '""'
+}
+
+function describeIncomparable(values: readonly PlainValue[]): Change[] {
+  const names = values
+    .filter(
+      ({ subject, name, isSealed }) =>
+        subject === 'variable' && !isSealed && !name.endsWith('.env.PATH'),
+    )
+    .map(({ name }) => name)
+  const detail = `the current release is not disclosed, so only "release diff" with its folder can compare ${names.join(', ')}`
+  return names.length === 0 ? [] : [{ subject: 'variable', action: 'unknown', detail }]
+}

@@ -1,0 +1,54 @@
+/** The simulator as the target of `deploy`. @module */
+import { dirname, join, resolve } from 'node:path'
+import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
+import { requestWalletLine } from '../../helper/containers/secrets-client.ts'
+import { isListening } from '../../helper/socket/serve.ts'
+import { readEnvironment } from '../../sdk/environment.ts'
+import { printableLines } from '../../sdk/node/printable.ts'
+import { type Io, UsageError } from '../io.ts'
+import { readWallet, type WalletResult } from '../logs/wallet.ts'
+import { readNetwork } from '../network/open.ts'
+import type { Target } from '../release/deploy/target.ts'
+import { callSimulator, SOCKET } from './control.ts'
+import { readEnvironment as readPodEnvironment } from './run.ts'
+
+const ENDPOINT = 'EIGENX_SIMULATOR_ENDPOINT'
+
+/**
+ * @param given - The value of `--state`.
+ * @returns `undefined` unless the app belongs to the simulator's network.
+ * @throws UsageError
+ */
+export async function findSimulator(
+  io: Io,
+  config: EigenxConfig,
+  folder: string,
+  given: string | undefined,
+): Promise<{ target: Target; rpcUrls: readonly string[] } | undefined> {
+  const state = given ?? dirname(readEnvironment(ENDPOINT) || '.eigenx-sim/eigenx.sock')
+  const network = await readNetwork(io, join(state, 'network.toml')).catch(() => undefined)
+  if (!network?.masterPublicKey || network.masterPublicKey !== config.operators.masterPublicKey) {
+    if (given === undefined) return undefined
+    throw new UsageError(`--state: this app does not belong to the simulator in ${state}`)
+  }
+  if (!(await isListening(resolve(state, SOCKET))))
+    throw new UsageError(
+      `this app belongs to the simulator in ${state}, which does not run: start it with "eigenx-tee sim -- bash"`,
+    )
+  const start: Target['start'] = async (_, signal) => {
+    if (signal.aborted) return { status: 'interrupted', reasons: [] }
+    const { isOk, text } = await callSimulator(state, 'apply', resolve(folder))
+    if (!isOk) return { status: 'no-key', reasons: text.split('\n') }
+    io.err(printableLines(text))
+    return { status: 'deployed', reasons: [], wallet: await proveWallet(io, state, folder) }
+  }
+  return {
+    target: { name: { kind: 'simulator' }, check: async () => [], start },
+    rpcUrls: network.rpcUrls,
+  }
+}
+
+async function proveWallet(io: Io, state: string, folder: string): Promise<WalletResult> {
+  const endpoint = (await readPodEnvironment(state, 'container-environment', ''))[ENDPOINT]
+  return readWallet(io, folder, await requestWalletLine(endpoint ?? ''))
+}
