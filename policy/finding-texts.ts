@@ -322,6 +322,10 @@ export const FINDING_TEXTS = {
   OPEN_PORTS: info(
     (ports: string) => `Open ports: ${ports}. No other port can be reached from outside the pod.`,
   ),
+  PORT_WITHOUT_TLS: warn(
+    (port: string) =>
+      `This opens ${port}, the APP_PORT of the HTTPS sidecar, so the host reaches the app without TLS. Remove this port or probe.`,
+  ),
   PORT_CLOSED: info(
     (ports: string) =>
       `The image exposes ${ports}, which only the pod’s containers can reach. To open a port, declare it under ports.`,

@@ -56,6 +56,7 @@ export function planPorts(
       ...uses
         .filter(({ port }) => !declared.includes(port))
         .map(({ port, path }) => finding('PROBE_PORT_OPEN', `pod.yaml#${path}`, port)),
+      ...containers.flatMap((one) => reportBypasses(one, uses)),
       ...reportExposed('PORT_CLOSED', containers, open, configOf),
       ...listServiceTargets(manifest)
         .filter(({ port }) => isPort(port) && !open.includes(port))
@@ -123,6 +124,17 @@ function listServiceTargets({ neighbours, template }: Manifest): PortUse[] {
       path: `Service.spec.ports[${index}]`,
     }))
   })
+}
+
+/** The HTTPS sidecar is known by its two required variables. */
+function reportBypasses({ name, env = [] }: PodContainer, uses: readonly PortUse[]): Finding[] {
+  const values = new Map(env.map((variable) => [variable.name, variable.value]))
+  if (!values.has('DOMAIN')) return []
+  return uses
+    .filter(
+      ({ port, path }) => port === `${values.get('APP_PORT')}/tcp` && !path.startsWith(`${name}.`),
+    )
+    .map(({ port, path }) => finding('PORT_WITHOUT_TLS', `pod.yaml#${path}`, port))
 }
 
 function reportExposed(

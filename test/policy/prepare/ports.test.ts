@@ -99,6 +99,18 @@ describe('with declared_ports_only', () => {
     ])
   })
 
+  it('prepare warns if the app’s port is open beside the HTTPS sidecar', () => {
+    const warnings = (value: string): string[] => {
+      const env = [
+        { name: 'DOMAIN', value: 'app.test' },
+        { name: 'APP_PORT', value },
+      ]
+      return release({ env, ports: [{ containerPort: 8443 }] }, ON, []).said.slice(1)
+    }
+    expect(warnings('3000')).toEqual([expect.stringMatching(/^warn PORT_WITHOUT_TLS \S+app.ports/)])
+    expect([...warnings('8000'), ...warnings('8443')]).toEqual([])
+  })
+
   const many = Array.from({ length: MAX_OPEN_PORTS }, (_, index) => ({ containerPort: index + 1 }))
   it.each<[Manifest, Partial<PrepareInput>, string]>([
     [{}, { guardedStart: false }, 'needs guarded start'],
