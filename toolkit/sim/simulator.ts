@@ -247,7 +247,11 @@ export async function createSimulator(
   }
   const report = async () =>
     renderReport(
-      await inspectDevnet(devnet, { app: app.appId, initdata: [toWorkload(app.initdata)] }),
+      await inspectDevnet(devnet, {
+        app: app.appId,
+        strict: true,
+        initdata: [toWorkload(app.initdata)],
+      }),
     )
   return { commands, view, report, environment, socketPath, started: [...started, ...funded] }
 }

@@ -52,8 +52,8 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
       help(
         'Each check is passed, failed or unknown. Exit code 0 means that none failed, that the chain was read whole, and that the URL and everything you required passed. Without --strict, other checks may still be unknown.',
         '$ eigenx-tee inspect https://app.example.com --strict --app 0x… --repo https://github.com/acme/app --min-delay 48h',
-        '$ eigenx-tee inspect 0x… --json > seen.json',
-        '$ eigenx-tee inspect 0x… --since seen.json      from cron',
+        '$ eigenx-tee inspect 0x… --strict --accept HASH --json > seen.json',
+        '$ eigenx-tee inspect 0x… --strict --accept HASH --since seen.json   from cron',
       ),
     )
     .action(async (target, options) =>
