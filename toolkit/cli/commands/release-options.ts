@@ -23,26 +23,34 @@ export const NO_PROBE = [
 
 export const timeoutArgument = between('--timeout', 'seconds,', 0, 30 * 86_400)
 
-export const withSigner = <A extends unknown[], O extends OptionValues, G extends OptionValues>(
-  command: Command<A, O, G>,
-) =>
+type AddOptions<Added> = <Args extends unknown[], Own extends OptionValues>(
+  command: Command<Args, Own>,
+) => Command<Args, Own & Added>
+
+/**
+ * Infers the options' types once, for a command without options. For a generic command, the inferred
+ * type grows exponentially with the number of options.
+ */
+const shared = <Added extends OptionValues>(
+  add: (command: Command) => Command<[], Added>,
+): AddOptions<Added> => add as unknown as AddOptions<Added>
+
+export const withSigner = shared((command) =>
   command
     .option(...KEY_FILE)
     .option(...WEB3SIGNER)
-    .option(...WEB3SIGNER_KEY)
+    .option(...WEB3SIGNER_KEY),
+)
 
 /** For a command that sends transactions. */
-export const withSending = <A extends unknown[], O extends OptionValues, G extends OptionValues>(
-  command: Command<A, O, G>,
-) =>
+export const withSending = shared((command) =>
   withSigner(command.option(...APP_CONTROLLER).option(...RPC_URL))
     .option(...FROM)
-    .option(...JSON_OPTION)
+    .option(...JSON_OPTION),
+)
 
 /** For a command that replaces the current release. */
-export const withPlanning = <A extends unknown[], O extends OptionValues, G extends OptionValues>(
-  command: Command<A, O, G>,
-) =>
+export const withPlanning = shared((command) =>
   command
     .option(
       '--keep-previous <hours>',
@@ -67,12 +75,11 @@ export const withPlanning = <A extends unknown[], O extends OptionValues, G exte
     .option(
       '--allow-unverifiable',
       'accept that "inspect" will fail this release, or that disclosure ends',
-    )
+    ),
+)
 
 /** For a command that publishes a release folder. */
-export const withPublishing = <A extends unknown[], O extends OptionValues, G extends OptionValues>(
-  command: Command<A, O, G>,
-) =>
+export const withPublishing = shared((command) =>
   withPlanning(command)
     .option(
       '--delay <duration>',
@@ -99,7 +106,8 @@ export const withPublishing = <A extends unknown[], O extends OptionValues, G ex
     .option(
       '--confirm-app-id <id>',
       'the spelling in use, if the release on chain does not record it',
-    )
+    ),
+)
 
 /** The default must not shorten the window of a release that is already published. */
 export const chosenWindow = (
