@@ -34,7 +34,10 @@ import {
 } from './released.ts'
 
 const AGENT_PORT = 8006
-/** Events of kill-at.mjs: in prepare, after the plan, before finality, before the apply, and in the rollout. */
+/**
+ * Events of kill-at.mjs: in prepare, after the plan, before finality, before the apply, and in the rollout.
+ * Only the extended tier tries all of them.
+ */
 const LATER_STEPS = [
   'wrote initdata.toml',
   'Plan:',
@@ -228,9 +231,12 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
     expect(await app.listGuests()).toMatchObject([{ image, secret: 'first' }])
   })
 
-  test('deploy rolls out a new image after it was killed at each step', async () => {
+  test('deploy rolls out a new image after it was killed', async () => {
     const image = await pushWithProof('second')
-    await change(`--image ${IMAGE}`, { image, secret: 'first' }, ['wrote pod.yaml', ...LATER_STEPS])
+    await change(`--image ${IMAGE}`, { image, secret: 'first' }, [
+      'wrote pod.yaml',
+      ...(isExtended ? LATER_STEPS : ['sent  ']),
+    ])
   })
 
   test('deploy restarts the pod for a changed secret after it was killed, and ignores a moved tag', async () => {

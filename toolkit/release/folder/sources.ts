@@ -1,14 +1,13 @@
 /** Records what a release folder was prepared from, and finds what has changed since. @module */
 import { dirname, join, relative } from 'node:path'
 import * as z from 'zod'
-import { MAX_YAML_CHARACTERS } from '../../../policy/prepare/pod-yaml.ts'
 import type { Initdata } from '../../../policy/types.ts'
 import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { type Io, readIfThere } from '../../io.ts'
 import type { StoredSecrets } from '../../secrets/store.ts'
 
-const SOURCE = { field: 'a source of the release', maxBytes: MAX_YAML_CHARACTERS }
+const SOURCE = { field: 'a source of the release', maxBytes: 8 * 1024 * 1024 }
 
 /** Not part of release.json, which is the same for all sources that give the same release. */
 export const SOURCES_FILE = 'sources.json'
