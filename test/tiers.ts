@@ -41,6 +41,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'kms/telemetry/faults.',
     'package.',
     'readme.',
+    'policy/prepare/real-mounts.',
     'sdk/runtimes/',
     'sdk/storage/s3.',
     'sdk/tls/acme.',

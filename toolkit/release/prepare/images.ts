@@ -66,10 +66,12 @@ export async function readImages(
     else if (pinned !== image) tagDigests[image] = digest
     // A tag that stays is refused, and its layers are not worth a download.
     const isRefused = Object.hasOwn(tagDigests, image)
+    const links = containers.some((one) => one.image === image && one.volumeMounts?.length)
     const config =
       given ??
       imageConfigs[pinned] ??
-      (isRefused ? tagged : await io.readImage({ ...reference, digest }))?.config
+      (isRefused ? tagged : await io.readImage({ ...reference, digest }, { links, access: true }))
+        ?.config
     if (config !== undefined) imageConfigs[isRefused ? image : pinned] = config
   }
   return { manifest, imageConfigs, resolved, tagDigests }

@@ -33,6 +33,7 @@ import { DISCLOSURE } from '../../chain/release-info.ts'
 import { readEigenxToml, withoutComments } from '../../eigenx-toml.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { PLACEHOLDER_PREFIX, PLACEHOLDER_REGISTRY } from '../../oci/placeholder.ts'
+import { checkPulls } from '../../oci/pull-checks.ts'
 import { readDeveloperKey } from '../../secrets/keys.ts'
 import { isDevnet, isKnownFingerprint } from '../../secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from '../../secrets/listing.ts'
@@ -60,6 +61,7 @@ import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { checkUnsavedFlags, type SourceOptions, withSettings } from './prepare-options.ts'
 import { checkPodRuntimeClass } from './runtime-class.ts'
+import { readSealedLogin } from './sealed-login.ts'
 import { settingsPath } from './settings.ts'
 import { checkMovedTags, recordTags } from './tags.ts'
 
@@ -197,6 +199,13 @@ export async function preparePod(
     }),
     ...composed.findings,
     ...(config ? forecastInspection(prepared, release, secrets, { ...images, pinnedFiles }) : []),
+    ...checkPulls({
+      ...images,
+      manifest: deployed,
+      data,
+      annotation: prepared.annotation.value,
+      sealed: await readSealedLogin(io, secrets, options.key),
+    }),
     ...checkVolumeApp(earlier.config, config),
     ...checkPlaceholders(prepared, config),
     ...checkMnemonic(secrets, config),
