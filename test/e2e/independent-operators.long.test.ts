@@ -1,6 +1,6 @@
 /**
  * Follows "Start with independent operators" and "Rehearse on one machine" on an empty chain, with the
- * release steps of the production guide. test/cluster/production.long.test.ts hands over a seat.
+ * timelock of the production guide. test/cluster/production.long.test.ts hands over a seat.
  */
 import { createHash } from 'node:crypto'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -22,8 +22,8 @@ import { writeFiles } from '../toolkit/image/kit.ts'
 const read = (page: string) => readFileSync(join(ROOT, 'docs/how-to', page), 'utf8')
 const PAGE = read('independent-operators.md').replace(/## Hand over[\s\S]*?(?=\n## )/, '')
 const RELEASE = read('production.md')
-  .replace(/^[\s\S]*?\n## 4\./, '')
-  .replace(/```sh\nkubectl.*\n```/, '')
+  .replace(/^[\s\S]*?\n## 5\./, '')
+  .replaceAll('~/.config/eigenx-tee/', '')
 const CHAIN_ID = 4242
 const METRICS_OFFSET = 1464
 

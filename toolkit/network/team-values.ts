@@ -25,10 +25,9 @@ const Values = z.object({ network: z.string(), operators: z.record(z.enum(NUMBER
 const number = z.string().regex(/^[1-9]\d{0,3}$/)
 const Seats = z.object({
   network: z.string(),
-  lastNumber: number.optional(),
   operators: z.record(
     number,
-    z.union([Saved.extend({ replaces: z.string().optional() }), z.enum(['', 'null'])]),
+    z.union([Saved.extend({ replaces: z.string().optional() }), z.enum(['', 'null']), z.object({ retired: z.literal('true') })]),
   ),
 })
 
@@ -90,7 +89,7 @@ export function parseTeamValues(
 /** `replaces` lets an interrupted replacement continue with the same keys. */
 export type Seat = TeamOperator & { number: number; replaces?: string | undefined }
 
-/** A number names a volume and a folder of backups, so `lastNumber` keeps it from being used again. */
+/** A number names a volume and a folder of backups, so `lastNumber` includes retired seats. */
 export type TeamSeats = { seats: readonly Seat[]; lastNumber: number }
 
 /** Every scalar stays text: `helm get values` prints addresses and keys without quotes. */
@@ -108,9 +107,9 @@ export function parseSeats(text: string, path: string, network: string): TeamSea
   if (data.network !== network)
     throw new UsageError(`${path} belongs to another network; nothing was overwritten`)
   const seats = Object.entries(data.operators).flatMap(([n, one]) =>
-    typeof one === 'string' ? [] : { ...one, ...teamOperator(one.url, one), number: Number(n) },
+    typeof one === 'string' || 'retired' in one ? [] : { ...one, ...teamOperator(one.url, one), number: Number(n) },
   )
-  const numbers = [...NUMBERS, ...Object.keys(data.operators), data.lastNumber ?? 0]
+  const numbers = [...NUMBERS, ...Object.keys(data.operators)]
   return { seats, lastNumber: Math.max(...numbers.map(Number)) }
 }
 
@@ -118,12 +117,13 @@ export function parseSeats(text: string, path: string, network: string): TeamSea
 export function withSeat(text: string, { number, ...seat }: Seat): string {
   const document = documentOf(text)
   document.setIn(['operators', String(number)], document.createNode(seat))
-  document.set('lastNumber', String(number))
   return HEADER + document.toString(STYLE)
 }
 
+/** `helm upgrade --reuse-values` would keep an entry or a key that is only absent. */
 export function withoutSeat(text: string, { number }: Seat): string {
   const document = documentOf(text)
-  document.deleteIn(['operators', String(number)])
+  const retired = { retired: 'true', signingKey: '', storeKey: '' }
+  document.setIn(['operators', String(number)], document.createNode(retired))
   return HEADER + document.toString(STYLE)
 }

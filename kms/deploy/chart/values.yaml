@@ -19,7 +19,7 @@ keysSecret: eigenx-tee-keys
 
 # Several operators of one team, as `eigenx-tee network create --team` writes them: by number, each with
 # address, url, signingKey and storeKey, and optionally maintenance. They share `config`, and keysSecret
-# is then optional. One Ingress has the hosts of all their URLs.
+# is then optional. One Ingress has the hosts of all their URLs. `network replace` marks an entry as retired.
 operators: {}
 
 # A team's StatefulSets that keep their current pod, separated by spaces. ../upgrade-team.sh sets this.

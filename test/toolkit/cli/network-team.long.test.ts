@@ -19,7 +19,7 @@ const sent = () => callNode(anvil.url, 'eth_getTransactionCount', [devAddress(0)
 const operatorsOf = ({ files }: Checkout) =>
   Object.values<Record<'address' | 'url' | 'signingKey' | 'storeKey', string>>(
     parse(String(files['team/values.yaml'])).operators,
-  )
+  ).filter(({ signingKey }) => signingKey !== '')
 
 beforeAll(async () => {
   anvil = await startAnvil()

@@ -47,7 +47,8 @@ it.each([
   expect(parse(added).seats).toEqual([seatOf(1), seatOf(5)])
   expect(added).toContain(`signingKey: "${seatOf(5).signingKey}"`)
   const removed = withoutSeat(added, seatOf(5))
-  expect(removed).toContain(FROM_HELM)
+  expect(removed.replace(/ {2}"?5"?:\n( {4}.*\n)+/, '')).toContain(FROM_HELM)
+  expect(removed).not.toContain(seatOf(5).signingKey)
   expect(parse(removed)).toEqual({ seats: [seatOf(1)], lastNumber: 5 })
 })
 

@@ -5,7 +5,7 @@ The operators of this release, as YAML: one, or those of .Values.operators with 
 {{- $config := required "give your operator.toml: --set-file config=operator.toml" .Values.config }}
 {{- $list := list }}
 {{- range $number, $operator := .Values.operators }}
-{{- if $operator }}
+{{- if and $operator (not ($operator | default dict).retired) }}
 {{- $name := printf "%s-%s" $.Release.Name (toString $number) }}
 {{- $own := $config }}
 {{- range $key, $value := dict "address" $operator.address "public_url" $operator.url }}
