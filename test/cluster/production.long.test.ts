@@ -52,7 +52,7 @@ const TEAM = [1, 2, 3, 4]
 const portOf = (n: number): number => 8440 + n
 const CA_FLAGS = `--set-json 'extraEnv=[{"name":"NODE_EXTRA_CA_CERTS","value":"/etc/eigenx-tee/ca.crt"}]'`
 
-test('the page has nine distinct commands and no file, and marks what is not run', () => {
+test('the page has eight distinct commands and no file, and marks what is not run', () => {
   const blocks = [...PAGE.matchAll(/([\s\S]*?)```(\w*)\n([\s\S]*?)```/g)]
   const inLanguages = (...names: string[]) =>
     blocks.filter(([, , name = '']) => names.includes(name))
@@ -60,7 +60,7 @@ test('the page has nine distinct commands and no file, and marks what is not run
     .flatMap(([, , , text = '']) => text.replaceAll('\\\n', ' ').trim().split('\n'))
     .filter((line) => !line.startsWith('export '))
     .map((line) => /^\S+( [a-z][a-z-]*){0,2}/.exec(line)?.[0])
-  expect(new Set(commands).size).toBe(9)
+  expect(new Set(commands).size).toBe(8)
   expect(inLanguages('yaml', 'toml')).toEqual([])
   for (const [, before] of inLanguages('bash')) expect(before).toContain('(**untested**)')
 })
@@ -265,7 +265,10 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     await follow('eigenx-tee init', (text) =>
       text.replace(/registry.example.com\S+/, `${REGISTRY}/wallet:latest`),
     )
-    await follow('kubectl apply')
+    // A pod under runc gets no key. mnemonic.long.test.ts deploys one that does.
+    await expect(follow('eigenx-tee deploy', (text) => `${text} --timeout 20`)).rejects.toThrow(
+      'The release is on chain, but its pods are not ready.',
+    )
     const wallets = async () =>
       JSON.parse(await cluster.kubectl('get', 'pods', '-A', '-l', 'app=wallet', '-o', 'json')).items
     // runc has no container guard, so the pod starts only once this test removes the marker.

@@ -27,7 +27,11 @@ const Seats = z.object({
   network: z.string(),
   operators: z.record(
     number,
-    z.union([Saved.extend({ replaces: z.string().optional() }), z.enum(['', 'null']), z.object({ retired: z.literal('true') })]),
+    z.union([
+      Saved.extend({ replaces: z.string().optional() }),
+      z.enum(['', 'null']),
+      z.object({ retired: z.literal('true') }),
+    ]),
   ),
 })
 
@@ -107,7 +111,9 @@ export function parseSeats(text: string, path: string, network: string): TeamSea
   if (data.network !== network)
     throw new UsageError(`${path} belongs to another network; nothing was overwritten`)
   const seats = Object.entries(data.operators).flatMap(([n, one]) =>
-    typeof one === 'string' || 'retired' in one ? [] : { ...one, ...teamOperator(one.url, one), number: Number(n) },
+    typeof one === 'string' || 'retired' in one
+      ? []
+      : { ...one, ...teamOperator(one.url, one), number: Number(n) },
   )
   const numbers = [...NUMBERS, ...Object.keys(data.operators)]
   return { seats, lastNumber: Math.max(...numbers.map(Number)) }

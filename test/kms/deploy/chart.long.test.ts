@@ -96,7 +96,12 @@ describe.runIf(runsWith('helm'))('the operator chart', () => {
   })
 
   test('gives each operator of a team its own identity, behind one Ingress and one disruption budget', () => {
-    const operators = { 1: member(1), 2: member(2, { maintenance: true }), 3: null, 4: member(4, { retired: 'true' }) }
+    const operators = {
+      1: member(1),
+      2: member(2, { maintenance: true }),
+      3: null,
+      4: member(4, { retired: 'true' }),
+    }
     const objects = parseAllDocuments(template({ operators })).map((one) => one.toJSON())
     const all = (kind: string) => objects.filter((one) => one.kind === kind)
     expect(all('Secret').map(({ metadata, stringData }) => [metadata.name, stringData])).toEqual(
