@@ -27,9 +27,9 @@ const all = await folderOf([3000])
 const first = planUpgrade(undefined, one)
 
 it('the plan lists the open ports of a first release, and each change', () => {
-  expect(first.changes.map(({ detail }) => detail)).toContain('Open ports: 3000/tcp.')
+  expect(first.changes.map(({ detail }) => detail)).toContain('Open ports: 3000/tcp (app).')
   expect(planUpgrade(first.content, two).changes.map(({ detail }) => detail)).toContain(
-    'Open ports: 3000/tcp, 5432/tcp (before: 3000/tcp).',
+    'Open ports: 3000/tcp (app), 5432/tcp (app) (before: 3000/tcp).',
   )
 })
 

@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { makeEnvironment } from '../../../policy/prepare/environment.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers, type PodContainer } from '../../../policy/prepare/pod-spec.ts'
+import { listPortCauses } from '../../../policy/prepare/ports.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { listGuestAnnotations } from './kata-annotations.ts'
 import { podLimit, withDefaultLimits } from './vcpus.ts'
@@ -16,11 +17,14 @@ export const Baseline = z.object({
   annotations: z.record(z.string(), z.string()),
   /** By container, the fields that the manifest sets. The policy's other values are the image's. */
   fields: z.record(z.string(), z.array(z.string())),
+  /** By port, the containers that declare it and the probes that use it. */
+  portCauses: z.record(z.string(), z.string()).optional(),
 })
 export type Baseline = z.infer<typeof Baseline>
 
 export function toBaseline(manifest: Manifest, vcpus?: readonly number[]): Baseline {
   const { pod, annotations } = manifest
+  const portCauses = listPortCauses(pod)
   return {
     runtimeClass: String(pod.runtimeClassName ?? ''),
     cpuMillicores: Math.max(
@@ -28,6 +32,7 @@ export function toBaseline(manifest: Manifest, vcpus?: readonly number[]): Basel
       Math.min(podLimit(withDefaultLimits(manifest)), Number.MAX_SAFE_INTEGER),
     ),
     ...(vcpus && { vcpus }),
+    ...(Object.keys(portCauses).length > 0 && { portCauses }),
     annotations: Object.fromEntries(
       listGuestAnnotations(manifest)
         .sort()

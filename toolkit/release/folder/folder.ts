@@ -81,6 +81,7 @@ export type ReleaseFolder = {
   tags?: Sources['tags'] | undefined
   /** `Kind/name`, unless an earlier version prepared the folder. */
   workload: string | undefined
+  portCauses?: Baseline['portCauses']
   hostAccess: readonly HostAccess[]
   permissions: readonly Permission[] | undefined
   allowHost: readonly string[]
@@ -149,6 +150,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
       analysis?.containers.flatMap(({ image }) => imageNameOf(image?.reference ?? '') ?? []) ?? [],
     tags: (await readSources(io, folder, initdata))?.tags,
     workload: json.workload,
+    portCauses: json.baseline?.portCauses,
     hostAccess: listHostAccess(verdict),
     permissions: listPermissions(initdata),
     allowHost: json.allowHost ?? [],

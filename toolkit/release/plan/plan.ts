@@ -125,12 +125,13 @@ function withRecord(head: ReleaseContent | undefined, folder: ReleaseFolder): Re
   return { ...prepared, publicEnv }
 }
 
-function describeFirst(content: ReleaseContent, { hostAccess, secrets }: ReleaseFolder): Change[] {
+function describeFirst(content: ReleaseContent, folder: ReleaseFolder): Change[] {
+  const { hostAccess, secrets } = folder
   return [
     ...imagesOf(content).map((name): Change => ({ subject: 'image', action: 'add', name })),
     ...compareEnv({}, declaredEnv(content)),
     ...compareHostAccess([], parseReleaseInfo(content)?.host, hostAccess),
-    ...comparePorts(undefined, content),
+    ...comparePorts(undefined, content, folder),
     ...describeFirstSecrets(content, secrets),
     ...compareVolumes(undefined, content),
   ].map(withoutFlag)
@@ -166,7 +167,7 @@ function compareContents(
     changes.push({ subject: 'pin', action: 'change', name: 'container policy' })
   changes.push(...compareEnv(declaredEnv(before), declaredEnv(after)))
   if (before.publicEnv[PIN_KEYS.initdata] === after.publicEnv[PIN_KEYS.initdata]) return changes
-  changes.push(...comparePorts(before, after, consents !== undefined))
+  changes.push(...comparePorts(before, after, folder))
   const [had, has] = [before, after].map((release) => parseReleaseInfo(release)?.host)
   return [...changes, ...compareHostAccess(had, has, folder?.hostAccess, consents)]
 }
