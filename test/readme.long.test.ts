@@ -30,9 +30,9 @@ beforeAll(async () => {
 }, TIMEOUT_MS)
 
 afterAll(async () => {
-  terminal.interrupt()
-  await terminal.ended
-  terminal.remove()
+  terminal?.interrupt()
+  await terminal?.ended
+  terminal?.remove()
   await rm(home, { recursive: true, force: true })
 }, TIMEOUT_MS)
 

@@ -13,7 +13,7 @@ import {
 import { mapContainers } from '../../../policy/prepare/pod-spec.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { readPolicyData } from '../../../policy/read/policy-data.ts'
-import type { Finding } from '../../../policy/types.ts'
+import type { Finding, Initdata } from '../../../policy/types.ts'
 import { Container, PolicyData } from '../../assessment/policy-data.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
 import { toBaseline } from '../folder/baseline.ts'
