@@ -21,9 +21,12 @@ const noColor = process.env.NO_COLOR !== undefined && process.env.NO_COLOR !== '
 async function ask(question: string): Promise<string | undefined> {
   const { createInterface } = await import('node:readline')
   const lines = createInterface({ input: process.stdin, output: process.stdout })
-  return new Promise<string | undefined>((resolve) => {
+  const answer = await new Promise<string | undefined>((resolve) => {
     lines.once('close', () => resolve(undefined)).question(question, resolve)
-  }).finally(() => lines.close())
+  })
+  lines.close()
+  if (answer === undefined) process.stdout.write('\n')
+  return answer
 }
 
 const io: Io = {

@@ -229,6 +229,24 @@ it('init --image keeps a manifest, and discloses only when it is told to', async
   expect((await init('d', '')).said).toContain('does not turn on guarded start')
 })
 
+it('a correct new app gets no warning', async () => {
+  const project = checkout({
+    'network.toml': network,
+    '.env': 'API_KEY=1\nPORT=3000\nEMPTY=\nMNEMONIC=\n',
+    'image.json': '{"config":{"Cmd":["/app"]}}',
+  })
+  for (const file of ['eigenx.toml', 'pod.yaml']) delete project.files[file]
+  for (const line of [
+    'init --name quiet --image registry.example.com/app:1 --disclose --method aws-snp-nitrotpm',
+    'secrets import .env',
+    'release prepare --image-config registry.example.com/app:1=image.json',
+    'release publish --dry-run --no-probe',
+  ]) {
+    const { code, text, said } = await project.run(line)
+    expect([code, `${text}\n${said}`.match(/^warn.*/gm)], said).toEqual([0, null])
+  }
+})
+
 it('init --image, import, prepare and publish release an app, and a failing verdict needs consent', async () => {
   const image = `registry.example.com/app@sha256:${'ab'.repeat(32)}`
   const project = checkout({
@@ -327,7 +345,7 @@ it('a rollback of a secret asks for a restart, and the next upgrade names the re
   expect(again).toContain('Already rolled back')
   expect(again).not.toContain('rollout restart')
   expect((await project.run('release status app/release --no-probe')).text).toMatch(
-    /get the current secrets.*which "release status" checks/s,
+    /get the current secrets.*run "release status" on its folder/s,
   )
   await set('OTHER', 'new')
   expect(await said('upgrade --dry-run')).toMatch(/brings back values of release 1.*: TOKEN\./)

@@ -135,7 +135,7 @@ export async function publishFolder(
     })
     const changes = [...copied, ...planned, ...disclosure]
     for (const warning of listHostWarnings(head, folder, options)) io.err(`warning: ${warning}`)
-    if (isDisclosed(content) && !isDisclosed(head)) io.err(`warning: ${DISCLOSURE_WARNING}`)
+    if (isDisclosed(content) && !isDisclosed(head)) io.err(`note: ${DISCLOSURE_WARNING}`)
     if (disclosure[0]?.action === 'remove') io.err(`warning: ${END_OF_DISCLOSURE_WARNING}`)
     for (const warning of await listReturningSecrets(chain, current, content))
       io.err(printableLines(`warning: ${warning}`))
