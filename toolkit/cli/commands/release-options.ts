@@ -18,7 +18,7 @@ export const RPC_URL = [
 ] as const
 export const NO_PROBE = [
   '--no-probe',
-  'do not test the folder’s bootstrap_urls and the operators’ guests, if this machine cannot reach them',
+  'do not test the folder’s bootstrap_urls and the operators, if this machine cannot reach them',
 ] as const
 
 export const timeoutArgument = between('--timeout', 'seconds,', 0, 30 * 86_400)
