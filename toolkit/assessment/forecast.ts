@@ -6,7 +6,6 @@ import type { AppReleases, ReleaseContent } from '../../sdk/chain/app-releases.t
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import type { Change } from '../chain/changes.ts'
 import type { AppPlace } from '../chain/status.ts'
-import type { Io } from '../io.ts'
 import { type Assessment, assessRelease, assessReleases, findHolders, keysOf } from './release.ts'
 import { worstVerdict } from './verdict.ts'
 import type { Workload } from './workload.ts'
@@ -47,7 +46,7 @@ export function forecastFindings(
 
 /** For the plan of a disclosed release. It also names an earlier release that exposed the key. */
 export async function forecastChanges(
-  io: Pick<Io, 'isTerminal'>,
+  { isTerminal, strict }: Partial<Record<'isTerminal' | 'strict', boolean | undefined>>,
   { reader, appController, app }: AppPlace,
   { latest, current }: AppReleases,
   content: ReleaseContent,
@@ -75,7 +74,8 @@ export async function forecastChanges(
   const obstacles = own ? [own, ...others] : others
   // No script of an earlier version publishes an app with guarded start.
   const needsConsent =
-    io.isTerminal === true ||
+    isTerminal === true ||
+    strict === true ||
     assessment.workloads.some(({ config }) => config?.containerGuard?.isMarked)
   return obstacles.length === 0
     ? [{ subject: 'inspect', action: 'add', detail: PASSES }]

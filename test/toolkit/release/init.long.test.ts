@@ -283,6 +283,11 @@ it('init --image, import, prepare and publish release an app, and a failing verd
     '',
   )
   await follow(project, 'secrets import .env --no-app-only', prepare)
+  expect(await missingFlags(false)).toEqual(['--allow-unverifiable'])
+  files['release/release.json'] = String(files['release/release.json']).replace(
+    '"strict": true',
+    '"strict": false',
+  )
   expect([await missingFlags(false), await missingFlags(true)]).toEqual([
     [],
     ['--allow-unverifiable'],

@@ -34,7 +34,7 @@ import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
-import { readFolderConfig, readPublishableFolder } from '../folder/folder.ts'
+import { readFolderConfig, readPublishableFolder, readReleaseJson } from '../folder/folder.ts'
 import { checkNeighbours } from '../folder/neighbours.ts'
 import { checkSources } from '../folder/sources.ts'
 import type { Plan } from '../plan/plan.ts'
@@ -162,7 +162,14 @@ export async function publishFolder(
       service = await measure({ delaySeconds: secondsUntilEffect(now, content) })
       if (service.refusal !== undefined) throw service.refusal
     }
-    const outcome = await apply(io, named, releases, plan, options, check)
+    const outcome = await apply(
+      io,
+      named,
+      releases,
+      { ...plan, strict: folder.strict },
+      options,
+      check,
+    )
     // The wait for finality can take a quarter of an hour.
     if (outcome.status === 'served' && outcome.view !== undefined)
       service = await measure({ finalBlock: finalBlockOf(outcome.view) })
@@ -229,7 +236,14 @@ export async function rollBack(
     await measure({ delaySeconds: secondsUntilEffect(releases, content) })
     if (needsRestart(releases.current, content)) io.err(`warning: ${RESTART_WARNING}`)
     const plan = planRollback(releases, content, secrets?.index?.base)
-    return apply(io, chain, releases, explainPod(plan, releases.current, [{ initdata }]), options)
+    const strict = (await readReleaseJson(io, path).catch(() => undefined))?.strict === true
+    return apply(
+      io,
+      chain,
+      releases,
+      { ...explainPod(plan, releases.current, [{ initdata }]), strict },
+      options,
+    )
   })
 }
 
@@ -314,16 +328,24 @@ async function apply(
   io: Io,
   chain: AppChain,
   releases: AppReleases,
-  plan: Plan,
+  plan: Plan & { strict: boolean },
   options: PublishOptions,
   check?: (releases: AppReleases) => Promise<void>,
 ): Promise<Outcome> {
-  const { content } = plan
+  const { content, strict } = plan
   checkFits(content)
   checkPublicEnv(content.publicEnv)
   const changes =
     isDisclosed(content) && plan.changes.length > 0
-      ? [...plan.changes, ...(await forecastChanges(io, chain, releases, content))]
+      ? [
+          ...plan.changes,
+          ...(await forecastChanges(
+            { isTerminal: io.isTerminal, strict },
+            chain,
+            releases,
+            content,
+          )),
+        ]
       : plan.changes
   const { delay, timeout } = options
   const windowFor = (now: AppReleases): number | undefined =>
