@@ -378,8 +378,8 @@ const REFUSALS = {
     ),
   'guard-table-size': (size: number, limit: number) =>
     text(
-      `The list of the pod’s pinned files and sealed variables takes ${size} bytes. Together with eigenx.toml, the limit is ${limit}.`,
-      'Put files into the image, or mount them in fewer containers.',
+      `The list of the pod’s pinned files, sealed variables and settings takes ${size} bytes. Together with eigenx.toml, the limit is ${limit} bytes.`,
+      'Put files into the image, mount them in fewer containers, or shorten eigenx.toml.',
     ),
   'pinned-file-covered': (path: string) =>
     text(
