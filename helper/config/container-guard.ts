@@ -20,3 +20,7 @@ export const ContainerGuardSchema = z
     (table) => table.open_ports === undefined || table.containers !== undefined,
     'has open_ports without guarded start',
   )
+  .refine(
+    (table) => table.hosts === undefined || table.containers !== undefined,
+    'has hosts without guarded start',
+  )

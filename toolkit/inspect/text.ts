@@ -22,9 +22,11 @@ const LISTED_RELEASES = 10
 const LISTED_SETTINGS = 50
 
 /** The rows whose details repeat the settings of the strict review. */
-const ROWS_WITH_SETTINGS: readonly Row['name'][] = ['Release', 'History', 'Pending']
+const ROWS_WITH_SETTINGS: readonly Row['name'][] = ['Release', 'Source', 'History', 'Pending']
 /** No review has these details: the ports that are really open, and the findings by their codes. */
 const ALWAYS_SHOWN = /^(?:open ports|[A-Z_]+)$/
+/** The findings that are also lines of the strict review. */
+const REVIEWED_FINDING = /^(?:LOG_RECIPIENT|RULES_SUPERSEDED|CONTAINER_PRIVILEGED|SYSCTL): /
 
 /**
  * @param isBrief - For a person: leaves out the details of the checks that passed, an accepted strict
@@ -38,8 +40,10 @@ export function formatReport(report: Report, paint: Paint, isBrief = false): str
     `${url === null ? 'On' : `At ${url}, on`} chain ${chainId}${block === null ? '' : `, block ${block}`}`,
     '',
   ]
+  const isInReview = isBrief && report.isStrict && report.reviews?.some((one) => !one.isAccepted)
   for (const row of report.rows) {
-    const { name, result, needsReview, reason, warnings } = row
+    const { name, result, needsReview, reason } = row
+    const warnings = row.warnings.filter((one) => !(isInReview && REVIEWED_FINDING.test(one)))
     const all = listDetails(report, row, isBrief)
     lines.push(
       `${paint(STYLES[result], (needsReview ? 'review' : result).padEnd(7))}  ${paint('bold', name.padEnd(10))}  ${reason}`,

@@ -54,7 +54,7 @@ describe('an earlier acceptance does not cover', () => {
     ],
     [
       'an /etc/hosts that is no longer pinned',
-      [withConfig(`${CONFIG}[container_guard]\nhosts = []`)],
+      [releaseOf([{}], {}, { guardedStart: true, pinHosts: true })],
       [PLAIN],
       /hosts = \[\].*\nrelease 1 /,
     ],
@@ -63,6 +63,21 @@ describe('an earlier acceptance does not cover', () => {
     const { title, shown } = await inspect([...before, ...after], { strict, accepted })
     expect([title, shown]).toEqual(['Needs review', expect.stringMatching(shows)])
   })
+})
+
+test('pinned hosts do not pass without guarded start, which enforces them', () => {
+  const { current } = appOf([withConfig(`${CONFIG}[container_guard]\nhosts = []`)])
+  expect(current?.custody).toEqual({
+    result: 'unknown',
+    reason: expect.stringContaining('eigenx.toml'),
+  })
+})
+
+test('a warning does not repeat a line of the open review', async () => {
+  const history = [withRuleSet(PLAIN, 4)]
+  const { report, hashes: accepted } = await inspect(history, { strict })
+  for (const one of [report, (await inspect(history, { strict, accepted })).report])
+    expect(textOf(one).match(/capabilities of root/g)).toHaveLength(1)
 })
 
 test('a window names a release by its confirmation, and a closed window revives nothing', () => {
