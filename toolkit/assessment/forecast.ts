@@ -32,7 +32,7 @@ function findObstacle({ custody, identity }: Assessment): Obstacle | undefined {
 /** For `release prepare`. A release that is not disclosed gets only notes. */
 export function forecastFindings(
   content: ReleaseContent,
-  { workload, isDisclosed }: { workload: Workload; isDisclosed: boolean; configs?: unknown },
+  { workload, isDisclosed }: { workload: Workload; isDisclosed: boolean },
 ): Finding[] {
   const obstacle = findObstacle(assessRelease(content, [workload]))
   const finding = (severity: Finding['severity'], message: string): Finding => ({

@@ -56,7 +56,7 @@ import { checkMethod } from '../publish/method.ts'
 import { checkFits } from '../publish/transactions.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod } from './fill-pod.ts'
-import { type PodImages, readImages } from './images.ts'
+import { readImages } from './images.ts'
 import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { checkUnsavedFlags, type SourceOptions, withSettings } from './prepare-options.ts'
@@ -198,7 +198,7 @@ export async function preparePod(
       settingsPath: path,
     }),
     ...composed.findings,
-    ...(config ? forecastInspection(prepared, release, secrets, { ...images, pinnedFiles }) : []),
+    ...(config ? forecastInspection(prepared, release, secrets, pinnedFiles) : []),
     ...checkPulls({
       ...images,
       manifest: deployed,
@@ -244,23 +244,14 @@ function forecastInspection(
   { initdataToml }: PreparedRelease,
   release: ReleaseJson,
   { encryptedEnv }: StoredSecrets,
-  {
-    imageConfigs,
-    pinnedFiles,
-  }: Pick<PodImages, 'imageConfigs'> & { pinnedFiles: FileContents | undefined },
+  pinnedFiles: FileContents | undefined,
 ): Finding[] {
   const isDisclosed = release.disclose === true
   if (!isDisclosed && Object.values(findBypasses(release)).includes(true)) return []
   const initdata = parseInitdata(utf8ToBytes(initdataToml))
   const workload = toWorkload(initdata, pinnedFiles)
-  const configs = new Map(
-    workload.images.map((image) => {
-      const digest = image.slice(image.indexOf('@'))
-      return [image, Object.entries(imageConfigs).find(([name]) => name.endsWith(digest))?.[1]]
-    }),
-  )
   const content = { ...release, encryptedEnv, containerPolicy: EMPTY_POLICY }
-  return forecastFindings(content, { workload, configs, isDisclosed })
+  return forecastFindings(content, { workload, isDisclosed })
 }
 
 /** @throws UsageError, which never quotes the text: it may be a private key. */
