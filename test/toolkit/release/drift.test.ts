@@ -321,3 +321,17 @@ test.each(['default', 'max'])(
     expect(await check(app.files)).toEqual(['refuse Deployment/web#resources.limits.cpu'])
   },
 )
+
+test('a guarded pod with pinned hosts and variables of a ConfigMap matches its release', async () => {
+  const app = checkout({
+    'pod.yaml': `${SOURCE}      hostAliases: [{ ip: 127.0.0.1, hostnames: [db] }]\n`,
+    'image.json': JSON.stringify({ config: { Entrypoint: ['/app'] } }),
+  })
+  await app.prepare(
+    `--guarded-start --pin-hosts --strip-comments --image-config ${IMAGE}=image.json`,
+  )
+  expect(await findDrift(readerOf(app.files), 'release', {})).toEqual({
+    compared: ['Deployment/web'],
+    findings: [],
+  })
+})
