@@ -455,7 +455,7 @@ describe.each(RELEASES)('data of %s', (release) => {
       const recipe = parsePodVmRecipe(`${fixture.read(`podvm/${cloud}/recipe.json`)}`, 'recipe')
       const files = { 'guest.toml': fixture.read(`podvm/${cloud}/measurements.toml`) }
       const io = { ...readerOf(files), err: (_line: string): void => undefined } as Io
-      const network = JSON.stringify(await addMeasurements(io, {}, ['guest.toml']))
+      const network = JSON.stringify(await addMeasurements(io, {}, ['guest.toml'], true))
       expect(recipe.cloud).toBe(cloud)
       expect(network).toContain(`"pcr4":"${recipe.pcrs.pcr4}"`)
     },

@@ -38,6 +38,10 @@ const MAX_KEPT_BYTES = 100_000
 /** An app of `init --image`, whose guard table has variables, a pinned file and a sealed file. */
 export async function recordGuardedApp({ devnet, write, cli }: Recording): Promise<void> {
   const rpc = `--rpc-url ${devnet.chain.url}`
+  // With an existing manifest, `init` does not query the image's registry. 0.5.0 refuses one.
+  mkdirSync(join(devnet.folder, 'marked'))
+  const isFirst = (await cli('--version')).includes('0.5.0')
+  if (!isFirst) write('marked/pod.yaml', MANIFEST)
   await cli(`init marked --image ${IMAGE} --name marked ${rpc} --key-file owner.key`)
   write('marked/pod.yaml', MANIFEST)
   write('marked/image.json', '{"config":{"Cmd":["/app"]}}')
