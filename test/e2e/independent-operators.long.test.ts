@@ -149,7 +149,7 @@ eigenx-tee kms init late --network exported.toml`)
   await callNode(chain.url, 'evm_increaseTime', [48 * 3600])
   await callNode(chain.url, 'evm_mine')
   expect(await open(home).run('eigenx-tee release publish release/ --key-file owner.key')).toMatch(
-    /sent {2}release confirmed[\s\S]*Pods of release 1 .* get their key/,
+    /sent {2}release confirmed[\s\S]*Release 1 .* is in effect.\n4 of 4 operators are ready/,
   )
   for (const { terminal } of operators) terminal.interrupt()
   await follow(open(home), 'release rehearse')

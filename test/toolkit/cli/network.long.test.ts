@@ -524,7 +524,7 @@ describe.each([1, 2] as const)('an app with a delay in version %i of the registr
     await bySafe('upgrade')
     await pass(HOUR)
     const { said } = await run(project, `release upgrade --from ${safe.address}`)
-    expect(said).toMatch(/~ release +1 of .* its confirmation makes[\s\S]*\+ image +sha256:0+1\n/)
+    expect(said).toMatch(/~ release +1 of .* its confirmation makes[\s\S]*\+ image +sha256:0+1 /)
     await bySafe('upgrade')
     await bySafe(`transfer --to ${devAddress(0)}`)
     await mineBlocks(anvil.url, 3)
