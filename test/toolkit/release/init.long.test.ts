@@ -239,7 +239,7 @@ it('a correct new app gets no warning', async () => {
   for (const line of [
     'init --name quiet --image registry.example.com/app:1 --disclose --method aws-snp-nitrotpm',
     'secrets import .env',
-    'release prepare --image-config registry.example.com/app:1=image.json',
+    'release prepare --runtime-class kata-remote --image-config registry.example.com/app:1=image.json',
     'release publish --dry-run --no-probe',
   ]) {
     const { code, text, said } = await project.run(line)
