@@ -13,6 +13,7 @@ import { GUARD_CDI_KIND, GUARD_CDI_NAME } from '../../policy/container-guard.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
 import { readOpenPorts } from '../../policy/open-ports.ts'
 import type { Initdata } from '../../policy/types.ts'
+import { nameOf } from '../../policy/variable.ts'
 import { findInitdata, INITDATA_PATHS } from '../config/find-initdata.ts'
 import { parseFound } from '../config/initdata-file.ts'
 import type { RelayRequest } from '../logs/unit.ts'
@@ -78,8 +79,6 @@ export function requireUnsealed({ process: { env }, mounts }: OciSpec, policy: s
   const binary = env.filter((one) => one.includes('\0'))
   if (binary.length > 0) throw new Refusal('there is a NUL byte in', binary.map(nameOf))
 }
-
-const nameOf = (variable: string): string => variable.replace(/=.*/s, '')
 
 type OutputTarget = Pick<GuardOptions, 'folder' | 'pid'>
 

@@ -9,6 +9,7 @@
 import { quote } from '../findings.ts'
 import type { BootShape, VariableShape } from '../read/eigenx-data.ts'
 import { isPaddedName } from '../read/eigenx-data.ts'
+import { splitVariable } from '../variable.ts'
 import {
   type ClusterValue,
   describeClusterValue,
@@ -176,10 +177,7 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
 
 /** In order, with repeated names. containerd drops an entry without `=`. */
 function readImageEnv(items: readonly string[]): [name: string, text: string][] {
-  return items.flatMap((item): [string, string][] => {
-    const at = item.indexOf('=')
-    return at > 0 ? [[item.slice(0, at), item.slice(at + 1)]] : []
-  })
+  return items.filter((item) => item.indexOf('=') > 0).map(splitVariable)
 }
 
 /** containerd replaces these two in place, and appends every other variable. */

@@ -27,6 +27,7 @@ import {
   SERVICE_ACCOUNT,
 } from '../mount-path.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
+import { nameOf } from '../variable.ts'
 import {
   DATA_PATH,
   type DataReading,
@@ -125,7 +126,7 @@ function readVariables(
   findings: FindingSink,
 ): readonly string[] {
   const items = readStrings(value, path, findings)
-  const padded = items.flatMap((item) => item.split('=', 1)).find(isPaddedName)
+  const padded = items.map(nameOf).find(isPaddedName)
   if (padded !== undefined) findings.push(finding('ENV_NAME_PADDED', path, quote(padded)))
   return items
 }

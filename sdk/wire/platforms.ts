@@ -178,3 +178,6 @@ export function byCloudTpm<K extends string, V>(
 ): Record<K, V> {
   return Object.fromEntries(CLOUD_TPMS.map(toEntry)) as Record<K, V>
 }
+
+/** The RuntimeClass of the Cloud API Adaptor. */
+export const PEER_POD_CLASS = 'kata-remote'

@@ -5,6 +5,7 @@
  * @module
  */
 import { CODE_VARIABLES } from '../../policy/judge/container.ts'
+import { splitVariable } from '../../policy/variable.ts'
 
 export type Variable = { name: string; value: string; isSealed: boolean }
 
@@ -53,7 +54,6 @@ export const isCommit = (value: string, commit: string | undefined): boolean =>
 
 /** The guest trims a value before it looks for `sealed.`. */
 export function parseVariable(item: string): Variable {
-  const at = item.includes('=') ? item.indexOf('=') : item.length
-  const value = item.slice(at + 1)
-  return { name: item.slice(0, at), value, isSealed: /^\p{White_Space}*sealed\./u.test(value) }
+  const [name, value] = splitVariable(item)
+  return { name, value, isSealed: /^\p{White_Space}*sealed\./u.test(value) }
 }

@@ -111,4 +111,3 @@ export const CLOUDS = {
 
 export type Cloud = keyof typeof CLOUDS
 export const CLOUD_NAMES = Object.keys(CLOUDS) as Cloud[]
-export const RUNTIME_CLASS = 'kata-remote'

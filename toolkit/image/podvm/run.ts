@@ -7,6 +7,7 @@ import { configInvalid, isEigenxError } from '../../../sdk/errors.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { runtimeWarning } from '../../../sdk/node/runtime.ts'
 import { VERSION } from '../../../sdk/version.ts'
+import { PEER_POD_CLASS } from '../../../sdk/wire/platforms.ts'
 import type { ExitCode, Io } from '../../io.ts'
 import { readPreflightImage, removeMeasurements } from '../extension/measurements.ts'
 import { sha256 } from '../extension/tree.ts'
@@ -14,7 +15,7 @@ import { readBytes, readProgram, readText } from '../input.ts'
 import { versionIn } from '../node-runtime.ts'
 import { podVmPreflightChart } from '../preflight.ts'
 import { buildPodVm, type PodVm } from './build.ts'
-import { CLOUDS, type Cloud, RUNTIME_CLASS } from './clouds.ts'
+import { CLOUDS, type Cloud } from './clouds.ts'
 import { boundedDisk, type Disk, damaged, MIB, piecesOf } from './disk.ts'
 import type { Programs } from './programs.ts'
 import { openDisk } from './qcow2.ts'
@@ -90,7 +91,7 @@ async function build(
         ...busybox,
         ...CLOUDS[cloud],
         hosts,
-        runtimeClass: RUNTIME_CLASS,
+        runtimeClass: PEER_POD_CLASS,
         pcrs: guest.pcrs,
       })
     : {}

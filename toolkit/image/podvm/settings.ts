@@ -2,8 +2,9 @@
 import { stringify as stringifyToml } from 'smol-toml'
 import { stringify as stringifyYaml } from 'yaml'
 import { configInvalid } from '../../../sdk/errors.ts'
+import { PEER_POD_CLASS } from '../../../sdk/wire/platforms.ts'
 import type { PodVm } from './build.ts'
-import { CLOUDS, type Cloud, type Hosts, RUNTIME_CLASS } from './clouds.ts'
+import { CLOUDS, type Cloud, type Hosts } from './clouds.ts'
 
 type Measured = Pick<PodVm, 'pcrs' | 'isHardened'>
 
@@ -38,7 +39,7 @@ export function formatMeasurements(
     [table]: { ...(!hasParavisor && { products }), images: [image] },
   }
   return `# For --measurements of "network create" and "network update". Only a new network takes the hardware policy.
-${stringifyToml({ network: { runtime_class: RUNTIME_CLASS }, attestation })}`
+${stringifyToml({ network: { runtime_class: PEER_POD_CLASS }, attestation })}`
 }
 
 export function formatValues(cloud: Cloud, hosts: Hosts, { pcrs }: Measured): string {

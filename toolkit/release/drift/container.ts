@@ -14,6 +14,7 @@ import type { Refuse } from '../../../policy/prepare/refusals.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { isServiceLink } from '../../../policy/prepare/service-links.ts'
 import { isFiles, isInMemory, isScratch } from '../../../policy/prepare/volumes.ts'
+import { nameOf } from '../../../policy/variable.ts'
 import { VOLUME_DEVICE_PATH } from '../../../policy/volume-device.ts'
 import type { Container } from '../../assessment/policy-data.ts'
 import { listFields } from '../folder/baseline.ts'
@@ -39,7 +40,6 @@ export const SERVICE_LINKS = [
   /_PORT_[0-9]{1,5}_(TCP|UDP|SCTP)_ADDR=[0-9a-f.:]{2,45}$/,
 ]
 
-const nameOf = (variable: string): string => variable.split('=')[0] ?? ''
 const without = <T>(items: readonly T[], others: readonly T[]): T[] => {
   const excluded = new Set(others)
   return items.filter((item) => !excluded.has(item))

@@ -2,6 +2,7 @@
 import { basename } from 'node:path'
 import { makeFinding } from '../../../policy/findings.ts'
 import type { Finding } from '../../../policy/types.ts'
+import { nameOf } from '../../../policy/variable.ts'
 
 type Container = {
   name: string
@@ -24,7 +25,7 @@ export function checkCommandPlaceholders(
   { name: container, args, exec, env, open_env: open }: Container,
   ofImages: readonly string[],
 ): Finding[] {
-  const variables = new Set([...env, ...open].map((entry) => entry.replace(/=.*/s, '')))
+  const variables = new Set([...env, ...open].map(nameOf))
   return [args, ...exec].flatMap((words) => {
     const subject = words === args ? 'The command' : 'A probe or hook'
     const script = findScript(words)

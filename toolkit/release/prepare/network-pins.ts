@@ -6,13 +6,11 @@ import { type Network, parseTable } from '../../../kms/network/file.ts'
 import { makeFinding } from '../../../policy/findings.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import type { Finding } from '../../../policy/types.ts'
-import { rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
+import { PEER_POD_CLASS, rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { pinItems, pinName } from '../../chain/pins.ts'
 import { UsageError } from '../../io.ts'
 import { setTomlValue, type TomlValue } from '../../toml-edit.ts'
 import { parseSettings } from './settings.ts'
-
-const PEER_POD_CLASS = 'kata-remote'
 
 type Sources = {
   network: Network
