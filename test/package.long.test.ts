@@ -313,10 +313,11 @@ describe('the tutorial', () => {
     const [port = 0] = await findFreePorts(1)
     const page = await readFile(join(ROOT, 'docs/tutorial.md'), 'utf8')
     const steps = readSteps(page.replaceAll('8443', String(port)))
-    // The first block makes the tarball, which exists already.
-    expect(steps.shift()?.text).toMatch(/^npm ci\n.*\nnpm pack /)
+    // The first block installs the tool globally. The copy in the app's folder stands in for it.
+    expect(steps.shift()?.text).toMatch(/^npm ci\nnpm install --global /)
     expect(page).not.toContain('```yaml')
     const terminal = open()
+    await terminal.run(`export PATH=${app}/node_modules/.bin:$PATH`)
     for (const [index, step] of steps.slice(0, -1).entries()) {
       if (step.kind === 'file') saveFile(app, step)
       if (step.kind !== 'type') continue
@@ -329,10 +330,9 @@ describe('the tutorial', () => {
     const greetings = [...terminal.output().matchAll(GREETING)]
     expect(greetings.map(([, time]) => time)).toEqual(['morning', 'morning', 'evening'])
     expect(greetings[1]?.[2]).toBe(greetings[2]?.[2])
-    // The page explains this one warning.
-    expect(new Set(terminal.output().match(/(?<=^warn {3})\w+/gm))).toEqual(
-      new Set(['LOG_RECIPIENT']),
-    )
+    expect(terminal.output()).not.toMatch(/^warn /m)
+    expect(terminal.output()).toMatch(/Verified.*All \d checks passed/s)
+    expect(terminal.output()).not.toMatch(/\bCDH\b|app-only|require-guard/)
     greeting = greetings[0] ?? []
     visit = `https://localhost:${port}`
   }, 600_000)
@@ -404,7 +404,9 @@ describe('the tutorial', () => {
     await terminal.run(`cd ${app}; ${inspect} --wallet ${greeting[2]} --json > seen.json`)
     const seen = JSON.parse(await readFile(join(app, 'seen.json'), 'utf8'))
     expect(seen.rows.at(-1)).toMatchObject({ name: 'Wallet', result: 'passed' })
-    await terminal.run('sed -i.old s/my-app:1.0/next-app:2.0/ pod.yaml; npx eigenx-tee sim upgrade')
+    await terminal.run(
+      "sed -i.old 's/my-app:1.0.*/next-app:2.0/' pod.yaml; npx eigenx-tee sim upgrade",
+    )
     const since = `npx eigenx-tee inspect ${seen.app} ${trust} --since seen.json || echo "exit $?"`
     const said = await terminal.run(since, 'exit 1')
     expect(said).toMatch(/- image \S+\/my-app@.*\n.*\+ image \S+\/next-app@/)
