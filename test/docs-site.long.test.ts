@@ -57,7 +57,7 @@ function redirectOf(address: string): string {
 }
 
 it('redirects the old address of each moved page, and keeps the fragment', () => {
-  const moved = [...read('docs/reference/moved-pages.md').matchAll(/^\| `(.+)\.md`/gm)]
+  const moved = [...read('docs/how-to/earlier-versions.md').matchAll(/^\| `(.+)\.md`/gm)]
   expect(moved.length).toBeGreaterThan(20)
   for (const [, path] of moved) {
     expect(existsSync(join(ROOT, `docs/${path}.md`))).toBe(false)

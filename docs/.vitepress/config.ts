@@ -81,12 +81,12 @@ function writeLinkedTests(out: string): void {
     cpSync(join(ROOT, path), join(out, `${path}.txt`))
 }
 
-/** Keeps the old addresses in docs/reference/moved-pages.md working, as HTML and as text. */
+/** Keeps the old addresses in docs/how-to/earlier-versions.md working, as HTML and as text. */
 function writeRedirects(out: string): void {
-  const table = readFileSync(join(ROOT, 'docs/reference/moved-pages.md'), 'utf8')
-  const rows = table.matchAll(/^\| `(.+)` \| \[.+\]\(([^#)]+)(#.+)?\) \|$/gm)
+  const table = readFileSync(join(ROOT, 'docs/how-to/earlier-versions.md'), 'utf8')
+  const rows = table.matchAll(/^\| `(.+\.md)` \| \[.+\]\(([^#)]+)(#.+)?\) \|$/gm)
   for (const [, oldPath = '', link = '', section = ''] of rows) {
-    const [from, to] = [join('docs', oldPath), join('docs/reference', link)]
+    const [from, to] = [join('docs', oldPath), join('docs/how-to', link)]
     const page = relative(dirname(from), to).replace(/md$/, 'html')
     // The script keeps the fragment, with which an alert names its entry in the runbook.
     const html = `<!doctype html><meta charset="utf-8"><title>Moved</title>

@@ -16,7 +16,10 @@ const page = readFileSync(
   'utf8',
 )
 const section = page.split(/^## /m).find((part) => part.startsWith('An app key')) ?? ''
-const commands = [...section.matchAll(/^ +eigenx-tee (.+)$/gm)].map(([, line = '']) => line)
+// The test boots the pods itself, so it runs the steps of `deploy` that need no cluster.
+const commands = [...section.matchAll(/^ +eigenx-tee (.+)$/gm)].flatMap(([, line = '']) =>
+  line.startsWith('deploy') ? ['release prepare', line.replace('deploy', 'release publish')] : line,
+)
 
 const folder = mkdtempSync(join(tmpdir(), 'eigenx-rotation-'))
 const keyFile = join(folder, 'key.hex')
@@ -43,7 +46,7 @@ async function readLedger(client: Client): Promise<string> {
 
 async function follow(app: Checkout, lines: readonly string[]): Promise<void> {
   for (const line of lines) {
-    const { code, said } = await app.run(line.replace('key.hex', keyFile))
+    const { code, said } = await app.run(line.replace('~/.config/eigenx-tee/owner.key', keyFile))
     expect(code, `${line}: ${said}`).toBe(0)
   }
 }

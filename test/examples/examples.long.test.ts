@@ -37,13 +37,13 @@ test.runIf(runsWith('actionlint'))('the workflow passes actionlint', async () =>
 test('the workflow names only commands and options that exist', () => {
   const scripts = Object.values(jobs).flatMap(({ steps }) => steps.map(({ run = '' }) => run))
   const calls = scripts.flatMap((script) => script.match(/(?<=^eigenx-tee ).*/gm) ?? [])
-  expect(calls).toHaveLength(5)
+  expect(calls).toHaveLength(4)
   for (const call of calls) {
     let command: Command = createProgram({} as Io, () => undefined)
     const words = call.split(' ')
     for (const word of words)
       command = command.commands.find((one) => one.name() === word) ?? command
-    expect(command.name(), call).toMatch(/^(sim|run|prepare|upgrade)$/)
+    expect(command.name(), call).toMatch(/^(sim|prepare|publish|deploy)$/)
     expect(command.parseOptions(words).unknown, call).toEqual([])
   }
 })
@@ -79,8 +79,9 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
       .replace('http://127.0.0.1:8333', s3?.config.endpoint ?? 'unused')
       .replace('"8080"', '"0"')
     await writeFile(join(folder, 'pod.yaml'), pod)
-    const after = `trap 'kill $!; wait' INT; echo started; wait`
-    await start(`${step('Start the simulator')}${after}`).waitFor(/^started$/m, PATIENCE_MS)
+    // Without its command, the workflow's simulator keeps running.
+    const simulator = step('Test the app').replace(' -- npm test', '')
+    await start(`exec ${simulator}`).waitFor(/Ctrl-C/, PATIENCE_MS)
   }, 2 * PATIENCE_MS)
   afterAll(async () => {
     for (const child of children) child.interrupt()

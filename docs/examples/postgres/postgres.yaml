@@ -1,4 +1,5 @@
-# Unmodified PostgreSQL on an encrypted persistent volume.
+# Unmodified PostgreSQL on an encrypted persistent volume. Create the app with "init --image":
+# without guarded start, the host could make the password a public text.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -19,11 +20,6 @@ spec:
       containers:
         - name: postgres
           image: docker.io/library/postgres:17
-          # The image's own command, after a check for guests without the container guard.
-          command:
-            - sh
-            - -c
-            - 'case "$POSTGRES_PASSWORD" in sealed.*) exit 1 ;; esac; exec docker-entrypoint.sh postgres'
           env:
             - { name: PGDATA, value: /var/lib/postgresql/data }
             - { name: POSTGRES_PASSWORD, value: sealed.DB_PASSWORD }

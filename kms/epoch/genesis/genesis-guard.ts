@@ -75,7 +75,7 @@ export function createGenesisGuard(
 }
 
 const RESHARE_HINT =
-  'The set reshares that key once a threshold of operators runs with migrated stores or backups: see docs/how-to/upgrade-from-the-first-release.md.'
+  'The set reshares that key once a threshold of operators runs with migrated stores or backups: see docs/how-to/earlier-versions.md.'
 
 /** Names no key, so no epoch can follow it. */
 const UNREADABLE_ROOT: Hash32 = `0x${'ff'.repeat(32)}`

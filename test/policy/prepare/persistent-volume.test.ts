@@ -155,7 +155,10 @@ it('the PostgreSQL example is released as it is, with the VOLUME of its image', 
     volumes: [path],
     stopSignal: 'SIGINT',
   }
-  const { volume, warnings } = release(yaml, { imageConfigs: { [APP_IMAGE]: config } })
+  const { volume, warnings } = release(yaml, {
+    imageConfigs: { [APP_IMAGE]: config },
+    guardedStart: true,
+  })
   expect(volume).toMatchObject({ name: 'data', uid: 999, gid: 999, mounts: [{ path }] })
   expect(warnings).toEqual([])
 })

@@ -150,10 +150,11 @@ describe('a Secret with a sealed value', () => {
 })
 
 it.each([
-  ['seal-secrets', 'path = "tls.key", mode = 0o440, secret = "TLS_KEY"'],
-  ['run-an-existing-image', 'path = "site.conf", mode = 0o644, sha256'],
-])('the pod in %s.md is released with its file and without a warning', (name, entry) => {
-  const page = readFileSync(new URL(`../../../docs/how-to/${name}.md`, import.meta.url), 'utf8')
+  ['Sealed files', 'path = "tls.key", mode = 0o440, secret = "TLS_KEY"'],
+  ['Guarded start', 'path = "site.conf", mode = 0o644, sha256'],
+])('the manual’s pod under "%s" is released with its file and without a warning', (name, entry) => {
+  const path = new URL('../../../docs/how-to/seal-secrets.md', import.meta.url)
+  const page = readFileSync(path, 'utf8').split(`\n## ${name}\n`)[1] ?? ''
   const yaml = (/```yaml\n(apiVersion.+?)```/s.exec(page)?.[1] ?? '').replaceAll(
     'sha256:…',
     APP_DIGEST,

@@ -73,7 +73,7 @@ test.skipIf(version === '' && !outer.CI)(
       EIGENX_TEE_HELM_LOG: join(cwd, 'log'),
     }
     const sh = (line: string) => promisify(execFile)('sh', ['-ec', line], { cwd, env })
-    const options = ['--config=eigenx.toml', '--runtime-class=kata-qemu-snp']
+    const options = ['--runtime-class=kata-qemu-snp']
     await sh('printf hunter2 | eigenx-tee secrets set TOKEN')
     await sh(
       `helm template web chart | eigenx-tee release prepare - ${options.join(' ')} --out release`,
