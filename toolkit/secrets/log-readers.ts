@@ -19,16 +19,16 @@ export type LogReaders = {
   review: (findings: readonly Finding[]) => Finding[]
 }
 
-/** Only a signed secrets file has a team: anybody can add a recipient to an unsigned file. */
+/** Only a signed file's team counts: anybody can write unsigned versions, which have a team once merged. */
 export function resolveLogReaders(
   logsTo: readonly string[] | undefined,
-  { team }: Pick<StoredSecrets, 'team'>,
+  { team, isUnverified }: Pick<StoredSecrets, 'team' | 'isUnverified'>,
 ): LogReaders {
   const listed = (logsTo ?? []).flatMap(splitRecipients)
   const keys = listed.filter((one) => one !== TEAM)
   const hasTeam = listed.includes(TEAM)
   // Until an app has secrets, the key that `init` wrote is its team.
-  const members = team?.members ?? (hasTeam ? keys.slice(0, 1) : [])
+  const members = (isUnverified ? undefined : team?.members) ?? (hasTeam ? keys.slice(0, 1) : [])
   const wanted = hasTeam ? members : []
   const problems = wanted
     .filter((member) => !isX25519Recipient(member))

@@ -4,6 +4,7 @@ import { resolveLogReaders } from '../../../toolkit/secrets/log-readers.ts'
 import type { StoredSecrets } from '../../../toolkit/secrets/store.ts'
 import { scopeOf, startTeam } from '../../../toolkit/secrets/team.ts'
 import { APP, checkout, MASTER_PUBLIC_KEY } from '../release/kit.ts'
+import { makeUnsigned, VAULT } from '../release/unsigned.ts'
 
 const SETTINGS = 'eigenx.release.toml'
 const newRecipient = async () => identityToRecipient(await generateX25519Identity())
@@ -46,4 +47,17 @@ test.each<[string, StoredSecrets]>([
 ])('%s gets no logs, with a warning', (_, secrets) => {
   const { recipients, review } = resolveLogReaders(['team'], secrets)
   expect([recipients, review([])]).toMatchObject([[], [{ code: 'LOGS_UNREADABLE' }]])
+})
+
+test('unsigned versions that merge with each other choose no reader', async () => {
+  const project = checkout({ [SETTINGS]: '[prepare]\nlogs_to = ["team"]\n' })
+  const { files, run, prepare } = project
+  await run('secrets set A --app-only', '1')
+  const recipients = [(await run('secrets public-key')).text, mate]
+  const twin = checkout({ ...files })
+  for (const one of [project, twin]) await makeUnsigned(one, { recipients })
+  files[VAULT] = `${files[VAULT]}${twin.files[VAULT]}`
+  const { text } = await prepare()
+  expect(files['release/initdata.toml']?.toString().includes(mate)).toBe(false)
+  expect(text).toContain('LOGS_UNREADABLE')
 })
