@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import type { Io } from '../../../toolkit/io.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
-import { draftDeployment } from '../../../toolkit/release/prepare/init-image.ts'
+import { draftDeployment, safeSettings } from '../../../toolkit/release/prepare/init-image.ts'
 import { askDisclosure, warnOfKeyInProject } from '../../../toolkit/release/prepare/init-prompts.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { checkout, type Files, readerOf } from './kit.ts'
@@ -69,4 +69,10 @@ test('a key in the project gets a warning, unless it is the simulator’s', asyn
 
 test('init says where a network file comes from', async () => {
   expect((await checkout().run('init app')).said).toContain('docs/how-to/production.md')
+})
+
+test('init says that its settings close ports and need a newer guest', async () => {
+  const { io, said } = world()
+  await safeSettings(io, ['team'], true)
+  expect(said.join()).toMatch(/closes every port.*0\.6\.0.*declared_ports_only and pin_hosts/)
 })

@@ -92,6 +92,9 @@ export async function safeSettings(
   hasTeam: boolean,
 ): Promise<PrepareTable> {
   const own = logsTo || hasTeam ? [] : [checkLogRecipient((await ensureDeveloperKey(io)).recipient)]
+  io.err(
+    'note: the pod closes every port that it does not declare, and needs a guest of 0.6.0 or later. For an older guest, delete declared_ports_only and pin_hosts from eigenx.release.toml.',
+  )
   return {
     resolve_tags: true,
     guarded_start: true,
