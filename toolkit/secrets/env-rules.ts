@@ -2,7 +2,11 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { toHex } from '../../sdk/bytes.ts'
+import { isMnemonic } from '../../sdk/crypto/mnemonic.ts'
+import { evmAccount } from '../../sdk/crypto/wallets.ts'
 import { powerOf } from '../assessment/variables.ts'
+import { isMnemonicName } from './entries.ts'
+import { isKnownMnemonic } from './known-mnemonics.ts'
 
 type Variables = Readonly<Record<string, string>>
 
@@ -23,6 +27,20 @@ export function accountsIn(value = ''): string[] {
     .map((key) => toHex(keccak_256(secp256k1.getPublicKey(key, false).subarray(1)).subarray(12)))
 }
 
+const PHRASE_ACCOUNTS = 10
+
+/**
+ * The first addresses, in lower case, of a value that is a seed phrase. The app's wallet and publicly
+ * known phrases have rules of their own.
+ */
+function accountsOfPhrase(name: string, value = ''): string[] {
+  const phrase = (value.toLowerCase().match(/[a-z]+/g) ?? []).join(' ')
+  if (isMnemonicName(name) || isKnownMnemonic(phrase) || !isMnemonic(phrase)) return []
+  return Array.from({ length: PHRASE_ACCOUNTS }, (_, at) =>
+    evmAccount(phrase, at).address.toLowerCase(),
+  )
+}
+
 /**
  * The variables with this tool's own credentials. The owner's key counts under any name, because
  * deployment scripts often keep that key in PRIVATE_KEY.
@@ -36,7 +54,10 @@ export function findCredentials(values: Variables, owners: readonly string[]): s
   return Object.keys(values).filter(
     (name) =>
       CREDENTIALS.includes(name) ||
-      (accounts.size > 0 && accountsIn(values[name]).some((one) => accounts.has(one))),
+      (accounts.size > 0 &&
+        [...accountsIn(values[name]), ...accountsOfPhrase(name, values[name])].some((one) =>
+          accounts.has(one),
+        )),
   )
 }
 

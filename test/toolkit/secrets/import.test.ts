@@ -1,5 +1,8 @@
 /** `.env` files as people have them, in an app of `init --image`. */
+import { entropyToMnemonic } from 'bip39'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { toHex } from '../../../sdk/bytes.ts'
+import { evmAccount } from '../../../sdk/crypto/wallets.ts'
 import { formatDeployment, listSealedNames } from '../../../toolkit/release/prepare/deployment.ts'
 import { formatOwnerLine } from '../../../toolkit/secrets/owners.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
@@ -70,4 +73,16 @@ test('set and rm edit only a manifest that says so', async () => {
   await app.run('secrets set C', '1')
   expect((await app.run('secrets rm B')).said).toContain('still names sealed.B')
   expect(app.variables()).toEqual(['B'])
+})
+
+test('import skips the owner’s seed phrase, and the container keeps its own wallet', async () => {
+  const [own = '', other] = [1, 2].map((index) => entropyToMnemonic(devKey(index).slice(2, 34)))
+  const app = newApp()
+  const { said } = await app.load(`EIGENX_PRIVATE_KEY=${toHex(evmAccount(own, 2).privateKey)}
+SEED_PHRASE="${own}"
+LISTED=${own.toUpperCase().replaceAll(' ', ', ')}
+MNEMONIC=${own}
+HOT_SEED=${other}`)
+  expect([app.secrets(), app.variables()]).toEqual([{ HOT_SEED: other }, ['MNEMONIC', 'HOT_SEED']])
+  expect(said).toContain('Skipped: SEED_PHRASE')
 })
