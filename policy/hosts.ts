@@ -26,6 +26,12 @@ export const HostAliases = z
   .array(z.string().refine(isHostsLine, 'expected an IP address and a host name'))
   .max(MAX_HOST_ALIASES)
 
+/** The line's address, in one spelling. */
+function addressOf(line: string): string {
+  const [address = ''] = line.split(' ')
+  return address.includes(':') ? new URL(`http://[${address}]`).hostname : address
+}
+
 /**
  * Only the host knows the pod's name and address, on which servers such as Next.js listen. So the
  * host's lines for other names than the release's stay. The host resolves those through DNS anyway.
@@ -37,5 +43,8 @@ export function formatHosts(aliases: readonly string[], ofHost: string): string 
     const [address, ...names] = line.trim().split(/\s+/)
     return [address, ...names.filter((name) => !taken.has(name))].join(' ')
   })
-  return [...released, ...others.filter(isHostsLine), ''].join('\n')
+  // c-ares merges lines that share an address or a name, so the host's lines may share neither.
+  const addresses = new Set(released.map(addressOf))
+  const kept = others.filter((line) => isHostsLine(line) && !addresses.has(addressOf(line)))
+  return [...released, ...kept, ''].join('\n')
 }

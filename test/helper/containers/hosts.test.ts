@@ -52,3 +52,13 @@ it('the guard’s /etc/hosts replaces each of the host’s, comes last, and is a
   expect(pin(true, '/elsewhere')[1]?.options).toContain('ro')
   expect(readFileSync(copy, 'utf8')).toBe(RELEASED)
 })
+
+it.each(['127.0.0.1', '::1', '0:0::0001', 'FD00::A'])(
+  'the host cannot add a name to %s, by which c-ares would merge the next line',
+  (address) => {
+    const aliases = [...ALIASES, 'fd00:0::a cache']
+    expect(formatHosts(aliases, `${address} pod\n192.0.2.1 pod\n`)).toBe(
+      `${formatHosts(aliases, '')}192.0.2.1 pod\n`,
+    )
+  },
+)
