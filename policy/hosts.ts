@@ -9,7 +9,7 @@ const MAX_HOST_LINES = 1024
 
 const LOOPBACK: readonly string[] = [
   '127.0.0.1 localhost localhost.localdomain',
-  '::1 localhost ip6-localhost ip6-loopback',
+  '::1 localhost ip6-localhost ip6-loopback localhost.localdomain',
 ]
 
 const isAddress = (word: string): boolean => z.regexes.ipv4.test(word) || z.regexes.ipv6.test(word)
@@ -37,7 +37,9 @@ function addressOf(line: string): string {
  * host's lines for other names than the release's stay. The host resolves those through DNS anyway.
  */
 export function formatHosts(aliases: readonly string[], ofHost: string): string {
-  const released = [...LOOPBACK, ...aliases]
+  // If the host gives the pod only an IPv6 address, glibc skips IPv4 lines (AI_ADDRCONFIG) and asks DNS.
+  const mapped = aliases.filter((line) => line.startsWith('127.')).map((line) => `::ffff:${line}`)
+  const released = [...LOOPBACK, ...aliases, ...mapped]
   const taken = new Set(released.flatMap((line) => line.split(' ').slice(1)))
   const others = ofHost.split('\n', MAX_HOST_LINES).map((line) => {
     const [address, ...names] = line.trim().split(/\s+/)

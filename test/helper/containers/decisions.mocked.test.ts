@@ -335,7 +335,9 @@ describe('the relay', () => {
     const toml = prepare({ podYaml: yaml, guardedStart: true, pinHosts: true }).initdataToml
     const [{ destination, source }] = (await relay({ toml })).sent[0].mounts
     expect(destination).toBe('/etc/hosts')
-    expect(readFileSync(source, 'utf8')).toMatch(/^127.0.0.1 localhost .*\n127.0.0.1 db\n$/s)
+    expect(readFileSync(source, 'utf8')).toMatch(
+      /^127.0.0.1 localhost .*\n127.0.0.1 db\n::ffff:127.0.0.1 db\n$/s,
+    )
   })
 
   it('does not give the container the agent’s output pipes if the release denies logs', async () => {

@@ -7,7 +7,7 @@ import { formatHosts } from '../../../policy/hosts.ts'
 
 const ALIASES = ['127.0.0.1 db']
 const RELEASED =
-  '127.0.0.1 localhost localhost.localdomain\n::1 localhost ip6-localhost ip6-loopback\n127.0.0.1 db\n'
+  '127.0.0.1 localhost localhost.localdomain\n::1 localhost ip6-localhost ip6-loopback localhost.localdomain\n127.0.0.1 db\n::ffff:127.0.0.1 db\n'
 
 it('the pod’s own name keeps the addresses that kubelet gave it', () => {
   const ofKubelet =
@@ -53,7 +53,7 @@ it('the guard’s /etc/hosts replaces each of the host’s, comes last, and is a
   expect(readFileSync(copy, 'utf8')).toBe(RELEASED)
 })
 
-it.each(['127.0.0.1', '::1', '0:0::0001', 'FD00::A'])(
+it.each(['127.0.0.1', '::1', '0:0::0001', '::ffff:7f00:1', 'FD00::A'])(
   'the host cannot add a name to %s, by which c-ares would merge the next line',
   (address) => {
     const aliases = [...ALIASES, 'fd00:0::a cache']
@@ -62,3 +62,8 @@ it.each(['127.0.0.1', '::1', '0:0::0001', 'FD00::A'])(
     )
   },
 )
+
+it('a loopback alias has an IPv6 line, so a pod without an IPv4 address does not ask DNS', () => {
+  const lines = formatHosts(['127.0.0.2 db', '192.0.2.1 far'], '').split('\n')
+  expect(lines.slice(2)).toEqual(['127.0.0.2 db', '192.0.2.1 far', '::ffff:127.0.0.2 db', ''])
+})
