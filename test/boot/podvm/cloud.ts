@@ -106,9 +106,7 @@ done`)
       expect(password).toBe(PASSWORD)
       const { mnemonic } = JSON.parse(response)
       expect(validateMnemonic(mnemonic)).toBe(true)
-      expect(await team.type('eigenx-tee logs pod.log --wallet')).toContain(
-        mnemonicToAccount(mnemonic).address,
-      )
+      expect(await team.deploy()).toContain(mnemonicToAccount(mnemonic).address)
       for (const secret of [PASSWORD, mnemonic])
         expect(log + (await guest.console())).not.toContain(secret)
     })

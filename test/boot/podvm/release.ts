@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
+import { parse } from 'yaml'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { readEnvironment } from '../../../sdk/environment.ts'
 import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
@@ -17,16 +18,27 @@ import { runPreflight } from '../../toolkit/image/podvm-preflight.ts'
 import { startReferrersRegistry } from '../../toolkit/inspect/sigstore-kit.ts'
 import { PASSWORD } from '../release.ts'
 import { APP_PORT } from '../services.ts'
+import { script } from '../stand-ins.ts'
 import { assembleBase, copyRootfs, LIBRARIES, shell } from './base.ts'
 import { commandsOf } from './guide.ts'
 import { ATTESTATION_AGENT, NITRO_TPM_ATTEST, STAND_INS } from './stand-ins.ts'
+
+const NO_POD = 'the test has not booted the podVM yet'
+/** A cluster whose one pod is the test's podVM. */
+const KUBECTL = script(`\
+case "$1 $2" in
+  'config current-context') echo test ;;
+  'apply -f') cat > applied.yaml; [ -e pods.json ] || { echo '${NO_POD}' >&2; exit 1; } ;;
+  'get pods') cat pods.json ;;
+  logs*) cat pod.log ;;
+esac`)
 
 export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup) {
   const project = join(folder, 'project')
   await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
   const variables = [
     `HOME=${folder}`,
-    `PATH=${project}/node_modules/.bin:$PATH`,
+    `PATH=${project}/bin:${project}/node_modules/.bin:$PATH`,
     `METHOD=${CLOUDS[cloud].method}`,
     `PIN_PROJECT=${cloud === 'gcp' ? SIMULATED_GCE.project : ''}`,
   ]
@@ -47,6 +59,7 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   const image = `${registry.name}@${registry.store('manifests', manifest)}`
   writeFiles(project, {
     'attestation-agent': ATTESTATION_AGENT,
+    '/bin/kubectl': KUBECTL,
     'bin/nitro-tpm-attest': NITRO_TPM_ATTEST,
     'owner.key': devKey(0).slice(2),
     '../.config/eigenx-tee/owner.key': devKey(0).slice(2),
@@ -87,11 +100,19 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   await apply()
 
   await type(fromGuide('init').replace(/--image \S+/, `--image ${image}`))
-  await type('eigenx-tee secrets import .env')
-  await type('eigenx-tee release prepare')
-  expect(await type('eigenx-tee release publish release/ --key-file owner.key 2>&1')).toContain(
-    '2 of 2 operators are ready and list this guest; pods need 2.\n',
-  )
+  expect(await type(`${fromGuide('deploy')} 2>&1 || true`)).toContain(NO_POD)
+  /** Repeats the guide's `deploy`, once the podVM runs the pod. */
+  const deploy = async (): Promise<string> => {
+    const { metadata, spec } = parse(await readFile(join(project, 'applied.yaml'), 'utf8')).spec
+      .template
+    const pod = {
+      metadata: { ...metadata, name: 'app', creationTimestamp: new Date(0) },
+      spec,
+      status: { conditions: [{ type: 'Ready', status: 'True' }] },
+    }
+    writeFiles(project, { 'pods.json': JSON.stringify({ items: [pod] }) })
+    return await type(fromGuide('deploy'))
+  }
   const initdata = parseInitdata(await readFile(join(project, 'release/initdata.toml')))
-  return { project, devnet, initdata, type, apply }
+  return { project, devnet, initdata, type, apply, deploy }
 }
