@@ -17,16 +17,17 @@ export type Step = {
   release: Assessed
   /** The release itself, or the later release that makes it valid again. */
   cause: Assessed
+  /** The holder that needs this step's review: `cause`, unless `cause` has another key generation. */
+  holder: Assessed
   /** One for each known initdata that the release pins. */
   pods: readonly { workload: Workload; sections: Section[] }[]
 }
 
 /** No step is left out because its settings were seen before: a return to them is a change too. */
 export function walkHistory({ holders, releases = holders, attested }: History): Step[] {
-  const firstToSetSocket = releases.find(
-    (one) =>
-      (one.wasCurrent || holders.includes(one)) &&
-      one.workloads.some(({ config }) => config?.allowSocketGet !== undefined),
+  const effective = releases.filter((one) => one.wasCurrent || holders.includes(one))
+  const firstToSetSocket = effective.find((one) =>
+    one.workloads.some(({ config }) => config?.allowSocketGet !== undefined),
   )
   const toStep = (release: Assessed, cause: Assessed): Step => {
     const showsDefault = firstToSetSocket !== undefined && cause.id >= firstToSetSocket.id
@@ -35,16 +36,18 @@ export function walkHistory({ holders, releases = holders, attested }: History):
       const settings = showsDefault ? withSocketDefault(own, config) : own
       return { workload, sections: listDifferences(release, { ...workload, settings }, attested) }
     })
-    return { release, cause, pods }
+    return { release, cause, holder: holders.includes(cause) ? cause : release, pods }
   }
-  return holders.flatMap((release, at) => {
+  const steps: Step[] = []
+  for (const release of effective) {
     const kept = findKept(release, holders)
-    const isRevived = kept !== undefined && kept !== holders[at - 1]
-    return [...(isRevived ? [toStep(kept, release)] : []), toStep(release, release)]
-  })
+    if (kept !== undefined && kept !== steps.at(-1)?.release) steps.push(toStep(kept, release))
+    if (holders.includes(release)) steps.push(toStep(release, release))
+  }
+  return steps
 }
 
-/** The rollout window of a release can name any release that was ever current. */
+/** The rollout window of a release can name any release that was ever current, with any key. */
 function findKept(
   { release, block }: Assessed,
   holders: readonly Assessed[],

@@ -57,7 +57,7 @@ export function reviewStrictly(input: ReviewInput): Reviews {
       parts.push(describeStep(step, previous.choices, choices))
       previous = { choices, text }
     }
-    needed.set(step.cause, hashes.length - 1)
+    needed.set(step.holder, hashes.length - 1)
   }
   const covered = hashes.findLastIndex((hash) => accepted.includes(hash))
   const open = [...needed].flatMap(([release, position]) => (position > covered ? release : []))
@@ -98,7 +98,7 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   const wallets = new Set<string>()
   const allWallets = new Set(holders.flatMap(containersOf).flatMap(listWalletVariables))
   const steps = walkHistory(input)
-  for (const { release, cause } of steps) {
+  for (const { release, holder } of steps) {
     const containers = containersOf(release)
     for (const name of containers.flatMap(listWalletVariables)) wallets.add(name)
     // A served release must not pass on the review of a later one, which may never run.
@@ -107,7 +107,7 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
       .flatMap((one) => [findOverrides(one, input), reviewReplacedWallet(one, expected, wallets)])
       .filter((review) => review !== undefined)
     const images = reviewUnattested(release, input)
-    if (overrides.some(isOpen)) openSettings.add(cause)
+    if (overrides.some(isOpen)) openSettings.add(holder)
     hasOpenImages ||= images.some(isOpen)
     const identity = ahead.includes(release) ? release.reviews.identity : []
     for (const review of [...release.reviews.code, ...identity, ...overrides, ...images]) {

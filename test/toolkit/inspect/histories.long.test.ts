@@ -80,8 +80,8 @@ function listPeriods({ events, isPending }: Story): { id: number; kind: string }
   const holders = events.flatMap((event, id) =>
     generations.includes(event.generation) ? { ...event, id } : [],
   )
-  return holders
-    .flatMap((one) => [...holders.filter(({ id }) => id === one.keeps && id < one.id), one])
+  return events
+    .flatMap(({ keeps }, at) => holders.filter(({ id }) => id === at || (id === keeps && id < at)))
     .filter(({ kind }, at, all) => kind !== all[at - 1]?.kind)
 }
 

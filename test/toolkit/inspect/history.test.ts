@@ -163,3 +163,16 @@ test('without --strict, only a script sees a hash', async () => {
     expect(form).toContain('Pass --strict')
   }
 })
+
+test.each([true, false])(
+  'a release of another key revives a holder (strict: %s)',
+  async (strict) => {
+    const { hashes: accepted } = await inspect([OWN, WALLET], { strict })
+    const titleWith = async (window: Env): Promise<string> => {
+      const rotated = { ...WALLET, [PIN_KEYS.keyGenerations]: '1', ...window }
+      return (await inspect([OWN, WALLET, rotated, WALLET], { strict, accepted })).title
+    }
+    expect(await titleWith(keeping(1))).toBe('Verified')
+    expect(await titleWith(keeping(0))).toBe('Needs review')
+  },
+)
