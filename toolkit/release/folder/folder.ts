@@ -11,6 +11,7 @@ import {
   parseEigenxToml,
   parseStoredEigenxToml,
 } from '../../../helper/config/eigenx-toml.ts'
+import { repositoryOf } from '../../../policy/image.ts'
 import { MAX_INITDATA_ENCODED, parseInitdata } from '../../../policy/initdata/parse.ts'
 import { brokerPort } from '../../../policy/judge/guest-settings.ts'
 import { judgePolicy } from '../../../policy/judge/judge.ts'
@@ -138,6 +139,15 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     const cause = (await explainLineEnds(io, folder)) ?? refusal.message
     throw new UsageError(`${folder}: no pod of it would get a key. ${cause}`)
   }
+  // As `enforceRegistry` of the operators.
+  const hasOtherRepository = analysis?.containers.some(
+    ({ image }) =>
+      image?.digest === imageDigest && !['', registry].includes(repositoryOf(image.reference)),
+  )
+  if (registry !== '' && hasOtherRepository)
+    throw new UsageError(
+      `${folder}: no pod of it would get a key. "registry" in release.json is not the repository of the pod’s image: run "release prepare" again.`,
+    )
   return {
     config,
     label: parseAppLabel(initdata.data['eigenx.toml'] ?? ''),
