@@ -25,7 +25,7 @@ export const HARDWARE_SETTINGS: readonly string[] = [
   'platform_info.required',
 ]
 
-/** @returns The change of a document that admits the hosts of all files. */
+/** @returns The change of a document that admits the processors and TCBs of all files. */
 export function hardwareOf(files: readonly Table[]): Table {
   return HARDWARE_SETTINGS.reduce((result: Table, name) => {
     // A floor that leaves out a component admits any level of it.
@@ -47,12 +47,34 @@ function widen(name: string, a: unknown, b: unknown): unknown {
   return name.endsWith('products') ? [...new Set([...a, ...b])] : a.filter((one) => b.includes(one))
 }
 
+/** The settings of `hardware` that restrict the file's guests, although the file does not have them. */
+export function findImposedHardware(
+  file: Table,
+  rows: readonly PlatformRow[],
+  hardware: Table,
+): string[] {
+  const names = rows
+    .filter((row) => row.processor === 'snp')
+    .flatMap((row) => {
+      const own = productsSetting(row)
+      const products = chooseProducts(row.method, 'products', valueAt(hardware, own) && own)
+      return [products, 'platform_info.required']
+    })
+  const imposed = HARDWARE_SETTINGS.filter(
+    (name) => names.includes(name) && valueAt(file, name) === undefined,
+  )
+  return describeHardware(hardware, imposed)
+}
+
 /** The file's hardware settings that the network has already. */
 export const findSharedHardware = (file: Table, network: Table): string[] =>
   HARDWARE_SETTINGS.filter((name) => isDeepStrictEqual(valueAt(file, name), valueAt(network, name)))
 
-export const describeHardware = (network: Table): string[] =>
-  HARDWARE_SETTINGS.flatMap((name) => {
+export const describeHardware = (
+  network: Table,
+  names: readonly string[] = HARDWARE_SETTINGS,
+): string[] =>
+  names.flatMap((name) => {
     const value = valueAt(network, name)
     return value === undefined ? [] : `${name}=${JSON.stringify(value)}`
   })

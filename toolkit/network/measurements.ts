@@ -20,7 +20,12 @@ import {
   settingAt,
   withEntries,
 } from './guests.ts'
-import { findSharedHardware, HARDWARE_SETTINGS, hardwareOf } from './hardware.ts'
+import {
+  findImposedHardware,
+  findSharedHardware,
+  HARDWARE_SETTINGS,
+  hardwareOf,
+} from './hardware.ts'
 
 /** The settings below `[attestation]` that a measurements file can carry. */
 const CARRIED = [
@@ -49,7 +54,10 @@ export async function addMeasurements(
     result = addGuests(addParavisors(addRuntime(result, file), file), file)
     files.push(file)
   }
-  if (isNew) result = mergeTables(result, hardwareOf(files))
+  if (isNew) {
+    result = mergeTables(result, hardwareOf(files))
+    warnOfImposedHardware(io, files, paths, result)
+  }
   const needed = files.flatMap((file) => platformsOf(file, result))
   if (needed.length === 0) return result
   const known = listAt(document, 'methods')
@@ -118,6 +126,24 @@ function warnAbout(io: Io, file: Table, path: string, applied: readonly string[]
         `warning: these settings of ${path} were not applied, and need --set: ${ignored.slice(0, 16).join('; ')}`,
       ),
     )
+}
+
+function warnOfImposedHardware(
+  io: Io,
+  files: readonly Table[],
+  paths: readonly string[],
+  network: Table,
+): void {
+  const hardware = hardwareOf(files)
+  for (const [index, file] of files.entries()) {
+    const imposed = findImposedHardware(file, platformsOf(file, network), hardware)
+    if (imposed.length > 0)
+      io.err(
+        printable(
+          `warning: the guests of ${paths[index]} get another file’s hardware policy: ${imposed.join(', ')}. If their hosts do not meet that policy, change it with --set.`,
+        ),
+      )
+  }
 }
 
 const namesIn = (table: unknown): string[] =>

@@ -133,6 +133,16 @@ test('several files give the lowest floor, and --set wins', async () => {
   })
 })
 
+test('a new network names the guests that get another file’s hardware policy', async () => {
+  const guest = `[[attestation.measurements]]\nvalue = "${'a'.repeat(96)}"\n`
+  const host = '[attestation]\nproducts = ["Turin"]\nminimum_tcb.Turin.snp = 1\n'
+  const warningsOf = async (...files: string[]) => (await networkOf(files)).warnings
+  const azure = fileOf('azure', 'Genoa')
+  expect(await warningsOf(guest, azure)).toMatch(/guests of 0 .* products=\["Genoa"\]/)
+  expect(await warningsOf(guest + host, azure)).toMatch(/guests of 0 .*: platform_info.required=/)
+  expect(await warningsOf(guest + host)).toBe('')
+})
+
 test('an existing network keeps its hardware policy, and is told only what differs', async () => {
   const files = [fileOf('aws')]
   const old = await networkOf(files, [], EMPTY)
