@@ -8,7 +8,11 @@ import { findMissingCollateral } from '../release/publish/served-hosts.ts'
 
 /** Of one operator. */
 const MAX_PROBLEMS = 16
-const TOPICS = { gas: ['gas'], backups: ['backup', 'offsite'], providers: ['rpc', 'chain', 'history'] }
+const TOPICS = {
+  gas: ['gas'],
+  backups: ['backup', 'offsite'],
+  providers: ['rpc', 'chain', 'history'],
+}
 
 export type OperatorReport = {
   dependencies: readonly Dependency[]

@@ -24,7 +24,7 @@ test('add-helper installs a self-contained program, and check then passes for it
   expect(await check()).toMatchObject({ code: 1 })
   expect(await image('add-helper')).toMatchObject({
     code: 0,
-    err: [expect.stringContaining('tpm2_pcrextend')],
+    err: [expect.stringContaining('tpm2_pcrextend'), expect.stringContaining('iptables-restore')],
   })
   const { code, out } = await check()
   expect(code).toBe(0)
