@@ -70,6 +70,7 @@ export function listAnonymousRequests(model: SecretsRequest): CostlyRequest[] {
     'invalid base64': `{"attestation":"${'A'.repeat(2 * MIB - 99)}!"}`,
     'padded initdata': edited({ ccInitData: utf8ToBytes(`H4sI${'A\n'.repeat(MIB / 2 - 2)}`) }),
     'upper-case key': `{"${'A'.repeat(2 * MIB - 99)}":1}`,
+    'non-ASCII key': `{"${'\u017f'.repeat(MIB - 99)}":1}`,
     'many keys': `{${times(32_000, (index) => `"${'K'.repeat(50)}${index}":1`)}}`,
     'repeated field': `{${times(32_000, () => `"attestation":"${toBase64(randomBytes(33))}"`)}}`,
     'long number': `{"attestation_time":${'9'.repeat(2 * MIB - 99)}}`,

@@ -77,6 +77,8 @@ export function parseGoJson<const S extends GoStruct>(
   /** Fast path: nearly all clients send the exact names. */
   const nameOf = (key: string) => {
     if (Object.hasOwn(fields, key)) return key
+    // Folding is slow for a long key, and a key that matches keeps its length.
+    if (!Object.keys(fields).some((name) => name.length === key.length)) return undefined
     names ??= new Map(Object.keys(fields).map((name) => [foldKey(name), name]))
     return names.get(foldKey(key))
   }
