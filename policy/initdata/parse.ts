@@ -207,6 +207,8 @@ function parseDocument(toml: Uint8Array): Document {
  * @returns `undefined` unless writing the result gives exactly this text.
  */
 function parseOwnForm(text: string): Document | undefined {
+  // JSON allows a raw DEL and TOML does not. The writer would expand each one to six characters.
+  if (text.includes('\x7f')) return undefined
   const [, declared, , , ...lines] = text.split('\n', MAX_FILES + 4)
   const algorithm = ALGORITHMS.find((name) => declared === `algorithm = "${name}"`)
   const data: Record<string, string> = Object.create(null)

@@ -1,6 +1,6 @@
 /** The form that `release prepare` writes has its own reader, which must agree with the TOML parser. */
 import { fc, test } from '@fast-check/vitest'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { encodeInitdata, parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 
@@ -40,4 +40,15 @@ test('the limit on escapes does not apply to the form that `release prepare` wri
   const text = '"'.repeat(200_001)
   expect(read(write(text))).toEqual({ 'a.toml': text })
   expect(read(`${write(text)}# comment\n`)).toContain('more than 200000 escapes')
+})
+
+test('a raw DEL is refused before the text is written again, at six times its size', () => {
+  const text = '\x7f'.repeat(9)
+  const toml = write('TEXT').replace('TEXT', text)
+  const stringify = vi.spyOn(JSON, 'stringify')
+  const result = read(toml)
+  const written = stringify.mock.calls.flat()
+  stringify.mockRestore()
+  expect(result).toContain('not one TOML document')
+  expect(written).not.toContain(text)
 })
