@@ -37,6 +37,7 @@ export const ALGORITHMS = ['sha256', 'sha384', 'sha512'] as const
 /** A policy has thousands of lines, but the TOML around it has only a few keys. */
 const MAX_LINES = 200_000
 const MAX_SEPARATORS = 8192
+const MAX_BARE = 200_000
 /** Of a document in another form than that of `stringifyInitdata`. Each costs the parser a string. */
 const MAX_ESCAPES = 200_000
 
@@ -185,11 +186,12 @@ function parseDocument(toml: Uint8Array): Document {
   if (text.includes('\0')) throw invalid('contains NUL')
   const own = parseOwnForm(text)
   if (own !== undefined) return own
-  const { lines, separators, escapes, isNewer } = measureToml(
+  const { lines, separators, bare, escapes, isNewer } = measureToml(
     text,
     Math.max(MAX_LINES, MAX_ESCAPES),
   )
   if (lines > MAX_LINES || separators > MAX_SEPARATORS) throw invalid('too many lines or keys')
+  if (bare > MAX_BARE) throw invalid(`more than ${MAX_BARE} characters outside strings`)
   if (escapes > MAX_ESCAPES) throw invalid(`more than ${MAX_ESCAPES} escapes`)
   if (isNewer) throw invalid('an inline table, or an escape that TOML 1.0 does not have')
   const table = parseTable(text)

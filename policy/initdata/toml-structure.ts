@@ -14,6 +14,8 @@ export type TomlStructure = {
   lines: number
   /** Characters outside strings and comments that separate keys, values and tables. */
   separators: number
+  /** The other characters outside strings and comments: bare keys, numbers and spaces. */
+  bare: number
   /** Escapes in strings. */
   escapes: number
   /**
@@ -30,7 +32,7 @@ const LITERAL = /'[^'\n]*'?/y
 
 /** @param limit - Counting stops once a count exceeds this limit. */
 export function measureToml(text: string, limit: number = Number.POSITIVE_INFINITY): TomlStructure {
-  const found: TomlStructure = { lines: 0, separators: 0, escapes: 0, isNewer: false }
+  const found: TomlStructure = { lines: 0, separators: 0, bare: 0, escapes: 0, isNewer: false }
   for (
     let at = text.indexOf('\n');
     at >= 0 && found.lines <= limit;
@@ -38,7 +40,12 @@ export function measureToml(text: string, limit: number = Number.POSITIVE_INFINI
   )
     found.lines++
   let parts = 0
-  for (let at = skip(PLAIN, text, 0); at < text.length; at = skip(PLAIN, text, at)) {
+  const skipBare = (from: number): number => {
+    const end = skip(PLAIN, text, from)
+    found.bare += end - from
+    return end
+  }
+  for (let at = skipBare(0); at < text.length; at = skipBare(at)) {
     // Valid TOML has a separator after each string and comment. Other text counts as if it had.
     found.separators = Math.max(found.separators, parts++ >> 2)
     if (found.separators > limit || found.escapes > limit) break

@@ -52,3 +52,8 @@ test('a raw DEL is refused before the text is written again, at six times its si
   expect(result).toContain('not one TOML document')
   expect(written).not.toContain(text)
 })
+
+test('a long number is refused before the TOML parser reads it', () => {
+  expect(read(`${write('')}a = ${'1_'.repeat(100_000)}1\n`)).toContain('outside strings')
+  expect(read(`${write('')}# ${'1_'.repeat(100_000)}1\n`)).toEqual({ 'a.toml': '' })
+})
