@@ -21,8 +21,9 @@ for option; do
 done
 [ -r network.toml ] || fail "network.toml is not in this folder"
 
+# Not --config: a held pod already mounts the new file, which its version may not be able to read.
 serves() {
-  kubectl exec "$1-0" -- node /app/dist/helper/cli/main.js kms status --config /etc/eigenx-tee/operator.toml
+  kubectl exec "$1-0" -- node /app/dist/helper/cli/main.js kms status --url http://127.0.0.1:8000
 }
 
 await() {
