@@ -55,6 +55,7 @@ export function listCostlyInitdata(model: Initdata): Record<string, string> {
     'policy escapes': pod(4, { env: times(16, (index) => `V${index}=${'"'.repeat(32_000)}`) }),
     'many variables': pod(64, { env: times(1500, (index) => `V${index}=sealed.x`) }),
     'many mounts': pod(5, mounts(4096)),
+    'invalid mounts': pod(23, { mounts: times(4096, () => ({})) }),
     'deep mounts': pod(4, mounts(256, '/a'.repeat(2000))),
   }
 }

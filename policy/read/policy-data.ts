@@ -29,7 +29,8 @@ export type PodPolicyContainer = PodPolicy['containers'][number]
 /** @returns `undefined` for a policy of another form, such as genpolicy's. */
 export function readPolicyData<T>(data: Initdata['data'], schema: z.ZodType<T>): T | undefined {
   const json = splitPolicyOf(data)?.data
-  return json?.ok ? schema.safeParse(json.value).data : undefined
+  // `validate` stops at the first error. `safeParse` would describe each of 400,000.
+  return json?.ok && z.validate(schema, json.value) ? schema.parse(json.value) : undefined
 }
 
 export const readPodPolicy = (data: Initdata['data']): PodPolicy | undefined =>
