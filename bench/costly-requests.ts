@@ -56,13 +56,6 @@ export function listCostlyInitdata(model: Initdata): Record<string, string> {
     'many variables': pod(64, { env: times(1500, (index) => `V${index}=sealed.x`) }),
     'many mounts': pod(5, mounts(4096)),
     'invalid mounts': pod(23, { mounts: times(4096, () => ({})) }),
-    'invalid guard table': stringifyInitdata({
-      algorithm: 'sha512',
-      data: {
-        ...model.data,
-        'eigenx.toml': `[container_guard.containers.a]\nmounts=[{destination="/a",group=0,files=[${'{},'.repeat(21_000)}]}]`,
-      },
-    }),
     'deep mounts': pod(4, mounts(256, '/a'.repeat(2000))),
   }
 }

@@ -77,9 +77,7 @@ export type GuardTable = ReadonlyMap<string, GuardedContainer>
 export function readGuardTable(data: Initdata['data']): GuardTable | undefined {
   const { containers } = Object(readHelperConfig(data)[GUARD_TABLE])
   if (containers === undefined) return undefined
-  // Unlike `safeParse`, this stops at the first error.
-  if (!z.validate(GuardedContainers, containers)) return new Map()
-  return new Map(Object.entries(GuardedContainers.parse(containers)))
+  return new Map(Object.entries(GuardedContainers.safeParse(containers).data ?? {}))
 }
 
 /** The names of the secrets that a container gets, as variables or as files. */
