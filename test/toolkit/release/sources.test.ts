@@ -118,6 +118,16 @@ test('without a record of its tags, deploy accepts only digests that are on chai
   expect(await pin(['redis:7'], [A, B])).toEqual(['acme/app:1@sha256:a', 'redis:7@sha256:c'])
 })
 
+test('deploy does not release the digest to which prepare has followed a moved tag', async () => {
+  const { prepare, tags, pin, text } = openProject()
+  await prepare()
+  tags[7] = C
+  await prepare()
+  await expect(pin([], [A, B])).rejects.toThrow('--image queue=redis:7')
+  expect(text()).toBe(manifestOf())
+  expect(await pin([], [A, C])).toEqual(['acme/app:1@sha256:a', 'redis:7@sha256:c'])
+})
+
 test('deploy refuses a new tag in front of the old digest', async () => {
   const { prepare, pin, edit } = openProject()
   await pin()

@@ -110,14 +110,14 @@ async function keep(
       `${path} has the new tag ${tag}, but still the previous image’s digest, which decides what runs. ${remedy}`,
     )
   }
-  if (recorded !== undefined) {
-    io.err(`note: ${tag} keeps its digest. ${remedy}`)
-    return `${image}@${recorded}`
+  const pinned = recorded === undefined ? await resolve(io, image) : `${image}@${recorded}`
+  // Only a tag that the record lacks is known to be the developer's edit: `prepare` records moved tags too.
+  const isEdited = tags !== undefined && recorded === undefined
+  const released = isEdited ? undefined : await readReleased()
+  if (released === undefined || released.includes(digestOf(pinned) ?? '')) {
+    if (recorded !== undefined) io.err(`note: ${tag} keeps its digest. ${remedy}`)
+    return pinned
   }
-  const pinned = await resolve(io, image)
-  // Without a record, a tag that the developer changed looks like one that its publisher moved.
-  const released = tags === undefined ? await readReleased() : undefined
-  if (released === undefined || released.includes(digestOf(pinned) ?? '')) return pinned
   const old = listEarlierDigests(image, earlier).find((one) => released.includes(one)) ?? 'sha256:…'
   throw new UsageError(
     `${tag} is not the image that the app runs now. To keep that image, write ${image}@${old} in ${path}. ${remedy}`,
