@@ -37,6 +37,7 @@ export type Approvals = {
   replaceSecrets?: boolean
   replaceApp?: boolean
   allowStale?: boolean
+  allowPlainCredentials?: boolean
   allowUnverifiable?: boolean
 }
 
@@ -59,6 +60,7 @@ export function missingFlags(changes: readonly Change[], approvals: Approvals): 
     approvals.replaceSecrets && '--replace-secrets',
     approvals.replaceApp && '--replace-app',
     approvals.allowStale && '--allow-stale',
+    approvals.allowPlainCredentials && '--allow-plain-credentials',
     approvals.allowUnverifiable && '--allow-unverifiable',
   ]
   const required = new Set(changes.flatMap(({ requires }) => requires ?? []))

@@ -29,6 +29,7 @@ const OPTIONS: Groups = {
     '--allow-exec-probes --allow-image-swap --allow-logs --allow-acpi --allow-host --allow-stale',
     '--allow-unverifiable --remove-secret --remove-volume --weaken-pin --replace-secrets',
     '--replace-app --change-wallet --confirm-app-id --trust --no-probe --force',
+    '--allow-plain-credentials',
   ].join(' '),
 }
 /** A shorter list of options is easier to read without headings. */

@@ -1,6 +1,7 @@
 /** The files say what runs: digests, the secrets' version, plain values, and a folder's age. */
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
+import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { pinImages } from '../../../toolkit/release/deploy/pin-images.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
@@ -223,4 +224,24 @@ test('the plan names images, changed variables, and the values that become publi
   const opening = print(disclosed, head, [second, first])
   expect(opening).toContain('app.env.NPM_TOKEN  [looks like a credential]  (public)')
   expect(opening).toContain('queue  ["/run"]  (public)')
+})
+
+test('deploy needs a flag to make a likely credential public, but not to keep it public', async () => {
+  const { prepare, io } = openProject(manifestOf('{ name: DB_PASSWORD, value: horse }'))
+  await prepare()
+  const folder = await readReleaseFolder(io, 'release')
+  const plan = planUpgrade(undefined, folder)
+  const disclosed = { ...plan, content: withDisclosure(plan.content, folder) }
+  const strict = { guardsCredentials: true }
+  for (const current of [undefined, plan.content]) {
+    const { changes } = explainPod(disclosed, current, [folder], strict)
+    expect(missingFlags(changes, {})).toEqual(['--allow-plain-credentials'])
+    expect(missingFlags(changes, { allowPlainCredentials: true })).toEqual([])
+  }
+  for (const { changes } of [
+    explainPod(disclosed, disclosed.content, [folder], strict),
+    explainPod(plan, undefined, [folder], strict),
+    explainPod(disclosed, undefined, [folder]),
+  ])
+    expect(missingFlags(changes, {})).toEqual([])
 })

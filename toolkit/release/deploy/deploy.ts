@@ -75,6 +75,7 @@ export async function deploy(
   const publication = await publishFolder({ ...io, isTerminal: true }, FOLDER, {
     ...options,
     mayBeNew: true,
+    guardsCredentials: true,
     earlier,
     onWait: (view, seconds) => showProgress(seconds, describeFinality(view)),
   })

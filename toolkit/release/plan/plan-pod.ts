@@ -27,6 +27,7 @@ export function explainPod(
   { content, changes }: Plan,
   current: ReleaseContent | undefined,
   known: readonly KnownPod[],
+  { guardsCredentials }: { guardsCredentials?: boolean } = {},
 ): Plan {
   if (changes.length === 0) return { content, changes }
   const [before, after] = [current, content].map((one) => one && findInitdata(one, known))
@@ -53,7 +54,11 @@ export function explainPod(
   const [old, next] = [before ? listPlainValues(before) : [], listPlainValues(after)]
   const values =
     before !== undefined || isPublic
-      ? compareValues(old, next, { isPublic, becomesPublic: isPublic && !wasPublic })
+      ? compareValues(old, next, {
+          isPublic,
+          becomesPublic: isPublic && !wasPublic,
+          guardsCredentials,
+        })
       : current === undefined
         ? []
         : describeIncomparable(next)
@@ -74,7 +79,11 @@ function findInitdata(
 function compareValues(
   before: readonly PlainValue[],
   after: readonly PlainValue[],
-  { isPublic, becomesPublic }: Record<'isPublic' | 'becomesPublic', boolean | undefined>,
+  {
+    isPublic,
+    becomesPublic,
+    guardsCredentials,
+  }: Record<'isPublic' | 'becomesPublic' | 'guardsCredentials', boolean | undefined>,
 ): Change[] {
   const earlier = new Map(before.map((one) => [one.name, one]))
   const kept = new Set(after.map(({ name }) => name))
@@ -86,7 +95,9 @@ function compareValues(
     if (isSealed ? isSame || before.length === 0 : isSame && !becomesPublic) return []
     const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
     const detail = isPublic && !isSealed ? `${values}  (public)` : values
-    return [{ subject, action: old ? 'change' : 'add', name, detail }]
+    const change: Change = { subject, action: old ? 'change' : 'add', name, detail }
+    const needsFlag = guardsCredentials && isPublic && next.isSensitive
+    return [needsFlag ? { ...change, requires: '--allow-plain-credentials' } : change]
   })
   const removed = before.filter(({ name }) => !kept.has(name))
   return [

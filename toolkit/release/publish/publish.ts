@@ -81,6 +81,8 @@ export type PublishOptions = SendOptions &
     mayBeNew?: boolean
     /** What the folder held before it was prepared again. */
     earlier?: KnownPod
+    /** A value that looks like a credential becomes public only with a flag. */
+    guardsCredentials?: boolean
     onWait?: OnWait
     /** Called before anything is sent. */
     onPlan?: (changes: readonly Change[]) => void
@@ -151,7 +153,7 @@ export async function publishFolder(
     if (isNew) await checkGenerationsServed(folder.config, options)
     if (isNew) await checkPinsKnown(folder.config, content.publicEnv, options)
     const named = { ...chain, name: folder.label.name }
-    const plan = explainPod({ content, changes }, current, [folder, options.earlier ?? {}])
+    const plan = explainPod({ content, changes }, current, [folder, options.earlier ?? {}], options)
     if (needsRestart(current, content) && !sources.restartsPods)
       io.err(`warning: ${RESTART_WARNING}`)
     const pod = await readReleasedPod(io, path, folder)
