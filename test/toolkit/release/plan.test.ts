@@ -115,6 +115,7 @@ it('a manifest stays stale after several later releases, and the plan shows both
     flags: ['--allow-stale'],
     text: expect.stringMatching(/SHA384 \w{96} -> \w{96}/),
   })
+  expect((await plan(empty, later)).text).toMatch(/"secrets rm".*otherwise pull/)
 })
 
 describe('secrets', () => {
