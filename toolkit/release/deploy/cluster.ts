@@ -26,6 +26,13 @@ const LONGEST_PAUSE_MS = 10_000
 /** The wallet's proof is at the start of a container's log. */
 const LOG_BYTES = 65_536
 const HAS_ROLLOUT_STATUS: readonly string[] = ['Deployment', 'StatefulSet', 'DaemonSet']
+/** These can stop with only some pods replaced, as in a canary step or with a `partition`. */
+const MAY_STOP_HALFWAY: readonly string[] = [
+  'StatefulSet',
+  'Rollout',
+  'ReplicaSet',
+  'ReplicationController',
+]
 const NO_REQUEST =
   'Too few operators have seen a key request of the pod. Check that its RuntimeClass boots the network’s guest, and that the guest can reach the operators.'
 
@@ -144,11 +151,30 @@ async function readRollout(
     'json',
   ])
   const state = rollout?.isOk === false ? rollout.out.trim().split('\n').at(-1) || rollout.err : ''
+  const pods = parsePods(listed.out, manifest)
+  const shortfall = await describeShortfall(run, manifest, pods.length)
   return {
-    isRolledOut: rollout?.isOk ?? true,
-    pods: parsePods(listed.out, manifest),
-    summary: listed.isOk ? state : listed.err,
+    isRolledOut: (rollout?.isOk ?? true) && shortfall === undefined,
+    pods,
+    summary: listed.isOk ? state || (shortfall ?? '') : listed.err,
   }
+}
+
+async function describeShortfall(
+  run: Run,
+  { kind, name }: Manifest,
+  count: number,
+): Promise<string | undefined> {
+  if (!MAY_STOP_HALFWAY.includes(kind)) return undefined
+  // Not the manifest's number, which an autoscaler overrides.
+  const { isOk, out, err } = await run([
+    'get',
+    `${kind}/${name}`,
+    '-o',
+    'jsonpath={.spec.replicas}',
+  ])
+  if (!isOk) return err
+  return count < Number(out) ? `${count} of ${Number(out)} pods run this release.` : undefined
 }
 
 async function waitForPods(
