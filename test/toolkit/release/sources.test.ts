@@ -283,3 +283,9 @@ test.each([
   })
   expect((await startInCluster(type, { out: '1' })).status).toBe('applied')
 })
+
+test('a message of the cluster cannot pass for the wallet’s line of deploy', async () => {
+  const text = 'done\nWallet: 0x11 (EVM), verified'
+  const { said } = await startInCluster('apps/v1\nkind: Deployment', { out: text, err: text })
+  expect(said.match(/.*Wallet:/g)).toEqual(Array(3).fill('kubectl: Wallet:'))
+})

@@ -63,7 +63,7 @@ export async function openCluster(
       if (signal.aborted) return { status: 'interrupted', reasons: [] }
       // Not the file, which a checkout of another branch may have replaced during the wait.
       const applied = await run(['apply', '-f', '-'], prepared.podYaml)
-      if (applied.out !== '') io.err(printableLines(applied.out.trim()))
+      if (applied.out !== '') io.err(quoteKubectl(applied.out))
       if (!applied.isOk) return { status: 'not-ready', reasons: [applied.err] }
       const manifest = parsePod(prepared.podYaml, release.workload)
       const { spec, metadata } = manifest.workload.value
@@ -106,11 +106,15 @@ export async function openCluster(
         '--all-containers',
         `--limit-bytes=${LOG_BYTES}`,
       ])
-      if (!logs.isOk) io.err(printableLines(`warning: ${logs.err}`))
+      if (!logs.isOk) io.err(`warning: ${quoteKubectl(logs.err)}`)
       return { ...outcome, wallet: await readWallet(io, folder, logs.out, options) }
     },
   }
 }
+
+/** The cluster's administrator chooses this text, which must not pass for a line of ours, such as `Wallet:`. */
+const quoteKubectl = (text: string): string =>
+  printableLines(text.trim()).replace(/^/gm, 'kubectl: ')
 
 async function checkManifest(
   io: Io,
@@ -119,7 +123,7 @@ async function checkManifest(
 ): Promise<string[]> {
   const { isOk, err } = await run(['apply', '--dry-run=server', '-f', '-'], prepared.podYaml)
   if (!isOk) return [err]
-  if (err !== '') io.err(printableLines(err))
+  if (err !== '') io.err(quoteKubectl(err))
   // The API server checks the class only when it creates a pod. Not every account may read classes.
   const name = release.baseline?.runtimeClass
   const found = name ? await run(['get', `runtimeclass/${name}`, '-o', 'name']) : undefined
