@@ -1,5 +1,7 @@
 /** The requests that cost an operator most, for `costly.ts`. Each is as large as its limit allows. @module */
 import { randomBytes } from 'node:crypto'
+import { constants, deflateRawSync, gzipSync } from 'node:zlib'
+import { MAX_COMPRESSED_INITDATA } from '../kms/authorize/initdata.ts'
 import { markerOf } from '../policy/container-guard.ts'
 import { stringifyInitdata } from '../policy/initdata/parse.ts'
 import type { JsonObject } from '../policy/json.ts'
@@ -60,7 +62,15 @@ export function listCostlyInitdata(model: Initdata): Record<string, string> {
   }
 }
 
-/** Requests that need no evidence at all, to every route with a body. */
+/** Each block has its own Huffman tables, which the decoder must build. */
+function makeTinyBlocks(): Uint8Array {
+  const options = { strategy: constants.Z_HUFFMAN_ONLY, finishFlush: constants.Z_SYNC_FLUSH }
+  const block = deflateRawSync('a'.repeat(20), options)
+  const blocks = Buffer.alloc(0.75 * MAX_COMPRESSED_INITDATA - 12, block)
+  return utf8ToBytes(toBase64(Buffer.concat([gzipSync('').subarray(0, 10), blocks])))
+}
+
+/** Malformed requests, some with the copied evidence of `model`, to every route with a body. */
 export function listAnonymousRequests(model: SecretsRequest): CostlyRequest[] {
   const edited = (changes: Partial<SecretsRequest>): string =>
     encodeSecretsRequest({ ...model, ...changes })
@@ -72,7 +82,10 @@ export function listAnonymousRequests(model: SecretsRequest): CostlyRequest[] {
   }
   const secrets = {
     'invalid base64': `{"attestation":"${'A'.repeat(2 * MIB - 99)}!"}`,
-    'padded initdata': edited({ ccInitData: utf8ToBytes(`H4sI${'A\n'.repeat(MIB / 2 - 2)}`) }),
+    'padded initdata': edited({
+      ccInitData: utf8ToBytes(`H4sI${'A\n'.repeat(MAX_COMPRESSED_INITDATA / 2 - 2)}`),
+    }),
+    'tiny gzip blocks': edited({ ccInitData: makeTinyBlocks() }),
     'upper-case key': `{"${'A'.repeat(2 * MIB - 99)}":1}`,
     'non-ASCII key': `{"${'\u017f'.repeat(MIB - 99)}":1}`,
     'many keys': `{${times(32_000, (index) => `"${'K'.repeat(50)}${index}":1`)}}`,

@@ -107,7 +107,7 @@ async function listSenders(devnet: Devnet, recorded: SecretsRequest): Promise<Se
     })
   const unlisted = { units: 100, mebibytes: 32 }
   return [
-    { name: 'no evidence', ...unlisted, requests: listAnonymousRequests(recorded) },
+    { name: 'malformed request', ...unlisted, requests: listAnonymousRequests(recorded) },
     { name: 'copied evidence', ...unlisted, requests: requestsFor() },
     { name: 'listed guest, another’s release', units: 300, requests: requestsFor(app.appId) },
     { name: 'listed guest, release without a pin', units: 300, requests: requestsFor(unpinned) },

@@ -9,9 +9,11 @@ import {
   ALGORITHMS,
   type DecodedInitdata,
   digestBy,
+  looksEncoded,
   parseDecoded,
 } from '../../policy/initdata/parse.ts'
 import type { Initdata, InitdataAlgorithm } from '../../policy/types.ts'
+import { inputTooLarge } from '../../sdk/errors.ts'
 import { memoize } from '../../sdk/memoize.ts'
 import { createInitdataCache } from './initdata-cache.ts'
 import type { DecisionTrail } from './trail.ts'
@@ -19,6 +21,8 @@ import type { AttestedInitdata, EvidenceDeps } from './types.ts'
 
 /** This much initdata that is not in the cache counts as one more request of its sender. */
 const INITDATA_BYTES_PER_REQUEST = 64 * 1024
+/** Half again what a pod's annotations can hold. Crafted gzip costs time without giving any output. */
+export const MAX_COMPRESSED_INITDATA = 384 * 1024
 const HEADER_BYTES = 1024
 
 /** @throws EigenxError INITDATA_MISMATCH */
@@ -38,6 +42,10 @@ export function readInitdata(
   { caller = '', charge }: Pick<EvidenceDeps, 'caller' | 'charge'>,
   received: Uint8Array,
 ): DecodedInitdata {
+  if (received.length > MAX_COMPRESSED_INITDATA && looksEncoded(received)) {
+    const message = `the compressed initdata is larger than ${MAX_COMPRESSED_INITDATA} bytes`
+    throw inputTooLarge('initdata', 'initdata', MAX_COMPRESSED_INITDATA, message)
+  }
   return decodeOnce(received, (bytes) => {
     const requests = Math.floor(bytes / INITDATA_BYTES_PER_REQUEST)
     if (requests > 0) charge?.(caller, requests)

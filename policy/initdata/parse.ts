@@ -96,7 +96,7 @@ export function encodeInitdata(toml: Uint8Array): string {
 /**
  * Detects the base64 of gzip's magic and method, in either alphabet. Raw TOML cannot start with it.
  */
-function looksEncoded(bytes: Uint8Array): boolean {
+export function looksEncoded(bytes: Uint8Array): boolean {
   return String.fromCharCode(...bytes.subarray(0, 4)) === 'H4sI'
 }
 

@@ -84,3 +84,11 @@ it('a request with more than 1,024 members is refused', async () => {
   const body = await makeBody(authority, { rsa })
   expect(await codeOf({ ...body, ...members })).toBe('INPUT_TOO_LARGE')
 })
+
+it('compressed initdata may fill a pod’s annotations, and not twice that room', async () => {
+  const body = await makeBody(authority, { rsa })
+  const padded = (length: number) =>
+    toBase64(Buffer.from(`${Buffer.from(annotated(makeInitdata()))}`.padEnd(length, '\n')))
+  expect(await codeOf({ ...body, cc_init_data: padded(256 * 1024) })).toBe('granted')
+  expect(await codeOf({ ...body, cc_init_data: padded(512 * 1024) })).toBe('INPUT_TOO_LARGE')
+})
