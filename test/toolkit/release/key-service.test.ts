@@ -148,3 +148,12 @@ test('network status counts the operators’ own member lists and problems', () 
   expect(listProblems(reports.b, true).join()).toMatch(/add ETH.*not the file’s/)
   expect(listProblems(reports.c, true)).toEqual(['runs NO exact member list'])
 })
+
+test.each(['Genoa vcek', 'Milan vlek'])('CRLs for Milan vcek and for %s do not add up', (name) => {
+  const [milan, other] = [loaded('amd-crl', 'Milan vcek'), loaded('amd-crl', name)]
+  expect(decide([milan, milan, milan, other], 'snp', CRL).verdict).toBe('served')
+  expect(decide([milan, milan, other, other], 'snp', CRL)).toMatchObject({
+    verdict: 'unconfirmed',
+    warnings: [expect.stringContaining('AMD CRL')],
+  })
+})

@@ -27,7 +27,7 @@ import {
   type Obstacle,
   type OperatorFacts,
 } from './operator-state.ts'
-import { findHostConflict, findMissingCollateral } from './served-hosts.ts'
+import { findCrlConflict, findHostConflict, findMissingCollateral } from './served-hosts.ts'
 
 export const ONLY_WITH_SECURE_BOOT =
   'The operators serve the Azure image only with Secure Boot, which a peer pod lacks by default. Build the image with "image podvm": docs/how-to/azure.md.'
@@ -158,7 +158,7 @@ function createCounter(facts: ServiceFacts): Counter {
 }
 
 function findDoubt(
-  { operators, threshold, publicEnv, pod }: ServiceFacts,
+  { operators, threshold, publicEnv, pod, nowSeconds }: ServiceFacts,
   guest: Candidate,
   count: Counter,
 ): string | undefined {
@@ -173,7 +173,11 @@ function findDoubt(
     count({ ...guest, requireSecureBoot: false }).serving.size < threshold
   )
     return ONLY_WITH_SECURE_BOOT
-  return findHostConflict([...serving.values()], threshold, guest.method, publicEnv)
+  const counted = operators.filter(({ operator }) => serving.has(operator))
+  return (
+    findHostConflict([...serving.values()], threshold, guest.method, publicEnv) ??
+    findCrlConflict(counted, guest.method, { publicEnv, nowSeconds, threshold })
+  )
 }
 
 function bestFirst(threshold: number): (a: Tally, b: Tally) => number {

@@ -1,5 +1,6 @@
 /** Whether any host can satisfy both a release's pins and a threshold of operators. Pure. @module */
 
+import { SNP_LISTS } from '../../../certs/amd/crl-names.ts'
 import { chooseProducts } from '../../../certs/cloud-tpm/products.ts'
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import type { Health } from '../../../kms/peer/health.ts'
@@ -13,7 +14,7 @@ import {
 } from '../../../sdk/wire/platforms.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { CLOUDS } from '../../image/podvm/clouds.ts'
-import type { Obstacle } from './operator-state.ts'
+import type { Obstacle, OperatorFacts } from './operator-state.ts'
 
 type PublicEnv = Readonly<Record<string, string>>
 /** `undefined` stands for any value. */
@@ -87,22 +88,54 @@ export function findMissingCollateral(
       : { code: 'no-collateral', message: 'has no unexpired DCAP collateral' }
   const oldest = nowSeconds - DAY_SECONDS * Number(policy.settings.crl_grace_days ?? 0)
   const { processor, signer } = snpProperties(row, publicEnv)
-  const admits = (property: Property, value: string): boolean =>
-    (property.values?.includes(value) ?? true) &&
-    isSatisfiable({ ...property, values: [value] }, [policy], 1)
   const hasCrl = collateral.some(({ kind, name, expiresAt }) => {
     const [product = '', key = ''] = name.split(' ')
     return (
       kind === 'amd-crl' &&
       expiresAt >= oldest &&
-      admits(processor, product) &&
-      admits(signer, key.toUpperCase())
+      admits(policy, processor, product) &&
+      admits(policy, signer, key.toUpperCase())
     )
   })
   return hasCrl
     ? undefined
     : { code: 'no-crl', message: 'requires an AMD CRL, and has no unexpired one for this platform' }
 }
+
+/**
+ * A host has one processor and one kind of signing key, so enough operators need the same CRL.
+ * @param serving - The operators that serve the guest.
+ */
+export function findCrlConflict(
+  serving: readonly OperatorFacts[],
+  method: string,
+  facts: { publicEnv: PublicEnv; nowSeconds: number; threshold: number },
+): string | undefined {
+  const row = rowOfMethod(method)
+  if (row?.processor !== 'snp' || !serving.some(({ policy }) => policy?.settings.require_crl))
+    return undefined
+  const { processor, signer } = snpProperties(row, facts.publicEnv)
+  const isShared = SNP_LISTS.some(({ product, kind }) => {
+    const crl = `${product} ${kind}`.toLowerCase()
+    const able = serving.filter(({ policy, health }) => {
+      if (policy === undefined || health === undefined) return false
+      const collateral = health.collateral?.filter(({ name }) => name.toLowerCase() === crl)
+      return (
+        admits(policy, processor, product) &&
+        admits(policy, signer, kind) &&
+        findMissingCollateral(policy, { ...health, collateral }, method, facts) === undefined
+      )
+    })
+    return able.length >= facts.threshold
+  })
+  return isShared
+    ? undefined
+    : `With ${method}, no ${facts.threshold} operators have an unexpired AMD CRL for the same processor and signing key.`
+}
+
+const admits = (policy: PublishedPolicy, property: Property, value: string): boolean =>
+  (property.values?.includes(value) ?? true) &&
+  isSatisfiable({ ...property, values: [value] }, [policy], 1)
 
 function isSatisfiable(
   { values, setting, read }: Property,
