@@ -6,7 +6,7 @@
 import { sleep as realSleep } from '../../sdk/http/retry.ts'
 import type { CertifiedOutput } from '../../sdk/protocol/types.ts'
 import type { PublishedPolicy } from '../config/published-policy.ts'
-import { withGuests } from '../telemetry/guest-view.ts'
+import { type GuestFacts, withGuests } from '../telemetry/guest-view.ts'
 import {
   type ActiveEpoch,
   assessSet,
@@ -39,6 +39,7 @@ export type SurveyDeps = {
   probe?: (peer: Peer, options: { withRoutes: boolean }) => Promise<ProbeResult>
   /** The policy whose guests are counted, with its hash. Without it, only shares are. */
   reference?: () => { policy: PublishedPolicy; hash: string; isNetworkFile: boolean }
+  whyNoGuestIsServed?: GuestFacts['whyNoGuestIsServed']
   readPolicy?: (peer: Peer) => Promise<PublishedPolicy | undefined>
   sleep?: (ms: number) => Promise<void>
   /** Monotonic milliseconds. */
@@ -181,6 +182,7 @@ export function createSurvey(deps: SurveyDeps = {}): Survey {
           reference: known.policy,
           isNetworkFile: known.isNetworkFile,
           policies: policies(),
+          whyNoGuestIsServed: deps.whyNoGuestIsServed,
           hidden: [...probed].flatMap(([address, { contact }]) =>
             contact?.report.policyHash && !contact.policy ? address : [],
           ),

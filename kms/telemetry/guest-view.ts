@@ -1,7 +1,15 @@
 /** Failure tolerance for each guest: share holders count only for the guests that they serve. Pure. @module */
 
 import { findStricterOperators, whyGuestIsRefused } from '../config/guest-service.ts'
-import { endOf, guestId, guestName, isCurrent, isEnabled, startOf } from '../config/guests.ts'
+import {
+  endOf,
+  type GuestPlatform,
+  guestId,
+  guestName,
+  isCurrent,
+  isEnabled,
+  startOf,
+} from '../config/guests.ts'
 import { POLICY_PATH, type PublishedPolicy } from '../config/published-policy.ts'
 import { toLine } from './fields.ts'
 import {
@@ -23,6 +31,10 @@ export type GuestFacts = {
   /** Operators that announce another policy than the reference, which cannot be read. */
   hidden: readonly string[]
   nowSeconds: number
+  /** Why an operator refuses all guests of a platform, although its policy admits them. */
+  whyNoGuestIsServed?:
+    | ((operator: string, policy: PublishedPolicy, platform: GuestPlatform) => string | undefined)
+    | undefined
 }
 
 /**
@@ -69,7 +81,9 @@ function assessGuests(
     const wanted = { ...guest, hardenedBoot: reference.settings.require_hardened_boot === true }
     const at = Math.max(nowSeconds, startOf(guest))
     const refusing = [...policies].flatMap(([operator, policy]) => {
-      const reason = whyGuestIsRefused(policy, wanted, at)?.message
+      const reason =
+        whyGuestIsRefused(policy, wanted, at)?.message ??
+        facts.whyNoGuestIsServed?.(operator, policy, guest.platform)
       return reason === undefined ? [] : { operator, reason }
     })
     const doubtful = [

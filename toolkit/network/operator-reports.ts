@@ -1,4 +1,5 @@
 /** What the operators report about themselves, for `network status`. Pure. @module */
+import { type GuestPlatform, isEnabled } from '../../kms/config/guests.ts'
 import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
 import type { Health } from '../../kms/peer/health.ts'
 import { isProblem } from '../../kms/telemetry/dependencies.ts'
@@ -36,14 +37,15 @@ export function toReport(
   }
 }
 
-/** Why an operator refuses every pod of the network, although it says that it is ready. */
+/** Why an operator refuses every pod of the network or of one platform, although it says that it is ready. */
 export function whyNoPodIsServed(
   health: Health,
   policy: PublishedPolicy | undefined,
   { appController, nowSeconds }: { appController: string; nowSeconds: number },
+  platform?: GuestPlatform,
 ): string | undefined {
   const missing = policy?.methods
-    .filter((method) => method !== 'ecdsa')
+    .filter((method) => (platform ? isEnabled(platform, [method]) : method !== 'ecdsa'))
     .map((method) => findMissingCollateral(policy, health, method, { publicEnv: {}, nowSeconds }))
   const ofAll = missing?.every((one) => one && IS_CERTAIN[one.code]) ? missing[0] : undefined
   return (findOtherRegistry(health, appController) ?? ofAll)?.message

@@ -81,6 +81,10 @@ export async function readNetworkStatus(
     const { policies, ...set } = await surveyOnce(today.operators, keys, {
       reference: () => reference,
       probe: createFullProbe(healths, expected),
+      whyNoGuestIsServed: (operator, own, platform) => {
+        const health = healths.get(operator)
+        return health && whyNoPodIsServed(health, own, expected, platform)
+      },
     })
     const differences = set.operators
       .filter(({ reachable }) => reachable)

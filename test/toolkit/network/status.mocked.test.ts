@@ -1,0 +1,53 @@
+/** `network status` on four operators that run the file's policy, without a chain or sockets. */
+import { expect, test, vi } from 'vitest'
+import { hashPolicy, publishPolicy } from '../../../kms/config/published-policy.ts'
+import { parseTable } from '../../../kms/network/file.ts'
+import { fetchHealth, type Health } from '../../../kms/peer/health.ts'
+import { fetchPolicy } from '../../../kms/peer/policy.ts'
+import { probePeer } from '../../../kms/peer/probe.ts'
+import { followLog } from '../../../sdk/chain/follow-log.ts'
+import { readOperatorSet } from '../../../sdk/chain/operators.ts'
+import { status } from '../../../toolkit/cli/network.ts'
+import { readNetwork, withNetworkChain } from '../../../toolkit/network/open.ts'
+import { A, configOf, ENTRIES, NOW } from '../../kms/config/policy-kit.ts'
+import { probeOf } from '../release/service-kit.ts'
+
+vi.mock('../../../kms/peer/health.ts')
+vi.mock('../../../kms/peer/policy.ts')
+vi.mock('../../../kms/peer/probe.ts')
+vi.mock('../../../sdk/chain/follow-log.ts')
+vi.mock('../../../sdk/chain/operators.ts')
+vi.mock('../../../toolkit/network/open.ts')
+
+const MIXED = `[attestation]\nmethods = ["eigenx-snp", "eigenx-tdx"]\nrequire_crl = true\ncrl_dir = "crls"\n${A}${ENTRIES.tdx('b')}`
+const [SNP, TDX] = ['aaaa', 'bbbb']
+const URLS = ['https://a.example', 'http://127.0.0.1:1', 'http://c.example', '']
+
+async function run(guest: string, collateral: Health['collateral']) {
+  const config = configOf(MIXED)
+  const policy = publishPolicy(config)
+  const operators = URLS.map((socket, at) => ({ address: `0x${String(at).repeat(40)}`, socket }))
+  vi.mocked(readNetwork).mockResolvedValue({ config, document: parseTable(MIXED, '') } as never)
+  vi.mocked(withNetworkChain).mockImplementation((network, _, work) =>
+    work({ network, config, reader: {} } as never),
+  )
+  vi.mocked(readOperatorSet).mockResolvedValue({ operators, block: { number: 1n } } as never)
+  vi.mocked(followLog).mockResolvedValue({ log: { winners: [] } } as never)
+  vi.mocked(fetchPolicy).mockResolvedValue(policy)
+  vi.mocked(fetchHealth).mockResolvedValue({ operator: '', finality: null, collateral })
+  const probe = probeOf()
+  if (probe.kind !== 'report') throw new Error('expected a report')
+  probe.report.policyHash = hashPolicy(policy)
+  vi.mocked(probePeer).mockResolvedValue(probe)
+  const lines: string[] = []
+  const print = (line: string): void => void lines.push(line)
+  const io = { out: print, err: print, now: () => new Date(1000 * NOW) }
+  const code = await status(io as never, { guest: [guest], minTolerance: 0, json: true } as never)
+  return { code, text: lines.join('\n') }
+}
+
+test('without an AMD CRL, a mixed network serves only its TDX guest', async () => {
+  expect((await run(SNP, [{ kind: 'amd-crl', name: 'Genoa vcek', expiresAt: NOW }])).code).toBe(0)
+  expect((await run(TDX, [])).code).toBe(0)
+  expect(await run(SNP, [])).toEqual({ code: 1, text: expect.stringContaining('AMD CRL') })
+})
