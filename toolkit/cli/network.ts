@@ -13,6 +13,7 @@ import type { Network } from '../../kms/network/file.ts'
 import { RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { isProblem } from '../../kms/telemetry/dependencies.ts'
 import type { Address } from '../../sdk/chain/types.ts'
+import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import type { Unsigned } from '../chain/send.ts'
@@ -178,6 +179,11 @@ export async function status(
     keys.every(({ tolerance }) => tolerance !== null && tolerance >= minTolerance)
   for (const { name, summary } of set.providers.filter(isProblem))
     io.err(`warning: ${name}: ${summary}`)
+  for (const { operator, url } of set.operators)
+    if (url?.startsWith('http:') && !isLoopbackUrl(url))
+      io.err(
+        `warning: ${operator} has a URL without TLS. Production pods do not contact it, so their tolerance may be lower than shown.`,
+      )
   if (options.json) printJson(io, { ok, ...set })
   else {
     for (const summary of describeTolerances(set)) io.out(`tolerance ${summary}`)

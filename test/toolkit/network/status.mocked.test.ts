@@ -51,3 +51,8 @@ test('without an AMD CRL, a mixed network serves only its TDX guest', async () =
   expect((await run(TDX, [])).code).toBe(0)
   expect(await run(SNP, [])).toEqual({ code: 1, text: expect.stringContaining('AMD CRL') })
 })
+
+test('an operator whose URL has no TLS gets a warning', async () => {
+  const { text } = await run(TDX, [])
+  expect(text.match(/^warning: .*TLS/gm)).toEqual([expect.stringContaining('0x2222')])
+})
