@@ -20,6 +20,7 @@ import { describeOutcome } from '../publish/outcome-text.ts'
 import { type Outcome, type PublishOptions, publishFolder } from '../publish/publish.ts'
 import { pinImages } from './pin-images.ts'
 import { createProgress } from './progress.ts'
+import { refuseSealedOwner } from './sealed-owner.ts'
 import type { PodOutcome, Target } from './target.ts'
 import { withUnsavedFiles } from './unsaved.ts'
 
@@ -112,6 +113,7 @@ async function prepareSources(
       requireVariables: true,
       ...(trust && { trust }),
     })
+  await refuseSealedOwner(io, { ...files, release: FOLDER, ...(trust && { trust }) }, config, owner)
   const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose: options.disclose }
   return preparePod(io, flags, await readTextInput(io, path, MANIFEST))
 }
