@@ -86,3 +86,12 @@ HOT_SEED=${other}`)
   expect([app.secrets(), app.variables()]).toEqual([{ HOT_SEED: other }, ['MNEMONIC', 'HOT_SEED']])
   expect(said).toContain('Skipped: SEED_PHRASE')
 })
+
+test.each([
+  ['', 'the value in pod.yaml counts'],
+  ['# ', 'Dockerfile'],
+])('a setting counts in the manifest unless it is a comment (%j)', async (mark, advice) => {
+  const line = `            ${mark}- { name: NODE_OPTIONS, value: x }\n`
+  const app = newApp(formatDeployment('app', []) + line)
+  expect((await app.load('NODE_OPTIONS=y')).said).toContain(advice)
+})

@@ -72,7 +72,7 @@ export function addVariables(
   const lines = manifest.split('\n')
   const end = lines.findIndex((line) => line.trim() === END_OF_VARIABLES)
   if (end < 0) return { text: manifest, added: [] }
-  const named = listNames(lines.slice(...listAround(lines, end)).join('\n'))
+  const named = listAllNames(lines.slice(...listAround(lines, end)).join('\n'))
   const added = variables.filter(
     (name) =>
       /^\w+$/.test(name) && !named.has(name) && (name === MNEMONIC || !isMnemonicName(name)),
@@ -99,12 +99,17 @@ const formatVariable = (name: string): string =>
   `- { name: ${scalar(name)}, value: sealed.${name} }`
 
 /** The values of all `name` fields, including those in comments. */
-export const listNames = (yaml: string): Set<string> =>
+const listAllNames = (yaml: string): Set<string> =>
   new Set(yaml.match(/(?<=\bname: ["']?)[\w.-]+/g))
+
+const dropComments = (yaml: string): string => yaml.replace(/^[ \t]*#.*/gm, '')
+
+/** The values of the `name` fields in lines other than comments. */
+export const listNames = (yaml: string): Set<string> => listAllNames(dropComments(yaml))
 
 /** The secrets that lines other than comments name as `sealed.NAME`. */
 export const listSealedNames = (yaml: string): Set<string> =>
-  new Set(yaml.replace(/^[ \t]*#.*/gm, '').match(/(?<=\bsealed\.)\w+/g))
+  new Set(dropComments(yaml).match(/(?<=\bsealed\.)\w+/g))
 
 /** The lines of the YAML list that contains the line `at`, whose items are indented as that line is. */
 function listAround(lines: readonly string[], at: number): [start: number, end: number] {
