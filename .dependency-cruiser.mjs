@@ -30,9 +30,10 @@ const KMS = [
 
 const TOOLKIT = [
   ['built', 'io.ts'],
-  ['lock.ts', 'terminal.ts', 'toml-edit.ts'],
-  ['eigenx-toml.ts', 'image', 'logs', 'manager', 'oci'],
-  ['chain'],
+  ['app-label.ts', 'ignore-files.ts', 'lock.ts', 'terminal.ts', 'toml-edit.ts'],
+  ['eigenx-toml.ts', 'logs', 'manager', 'oci'],
+  ['chain', 'image'],
+  ['settings'],
   ['network', 'secrets'],
   ['assessment'],
   ['release'],

@@ -3,7 +3,7 @@
 import { parse, stringify } from 'smol-toml'
 import { parseStoredEigenxToml } from '../helper/config/eigenx-toml.ts'
 import { configInvalid } from '../sdk/errors.ts'
-import { formatAppLabel, parseAppLabel } from './chain/app-label.ts'
+import { formatAppLabel, parseAppLabel } from './app-label.ts'
 import { type Io, readIfThere, readInput, readTextInput, rewriteInput, UsageError } from './io.ts'
 import { setTomlValue } from './toml-edit.ts'
 

@@ -6,9 +6,9 @@ import { appControllerAbi } from '../../sdk/chain/abi/app-controller.ts'
 import { contractAt } from '../../sdk/chain/contract.ts'
 import { readState } from '../../sdk/chain/release.ts'
 import type { Address } from '../../sdk/chain/types.ts'
+import { checkAppName } from '../app-label.ts'
 import { UsageError } from '../io.ts'
 import type { AppChain } from './app-chain.ts'
-import { checkAppName } from './app-label.ts'
 
 /** Unnamed apps that one account can register from here: the salt of each is its number. */
 const MAX_APPS = 64

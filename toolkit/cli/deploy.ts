@@ -3,7 +3,6 @@
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { describeTimelock } from '../chain/status.ts'
 import type { ExitCode, Io } from '../io.ts'
-import { describeWallet } from '../logs/wallet.ts'
 import { openCluster } from '../release/deploy/cluster.ts'
 import {
   type Deployment,
@@ -13,6 +12,7 @@ import {
   readAppConfig,
 } from '../release/deploy/deploy.ts'
 import { openKubectl } from '../release/deploy/kubectl.ts'
+import { describeWallet } from '../release/folder/wallet.ts'
 import { describePlan, ENDINGS } from '../release/publish/outcome-text.ts'
 import { findSimulator } from '../sim/deploy-target.ts'
 import { readDefaultProviders } from './default-providers.ts'

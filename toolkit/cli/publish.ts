@@ -5,6 +5,7 @@ import { appAddress } from '../../sdk/chain/release.ts'
 import type { Address, Release } from '../../sdk/chain/types.ts'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
+import { formatAppLabel } from '../app-label.ts'
 import {
   type ChainOptions,
   readSender,
@@ -12,7 +13,6 @@ import {
   withAppChain,
 } from '../chain/app-chain.ts'
 import { namedAppId, nextAppId, parseDraftConfig } from '../chain/app-id.ts'
-import { formatAppLabel } from '../chain/app-label.ts'
 import type { Change } from '../chain/changes.ts'
 import { formatDuration } from '../chain/delay.ts'
 import { readMasterKey } from '../chain/master-key.ts'

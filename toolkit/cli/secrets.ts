@@ -2,8 +2,8 @@
 import { stringify } from 'yaml'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
-import { hasGuardedStart } from '../release/prepare/settings.ts'
-import { setByName } from '../secrets/by-name.ts'
+import { setByName } from '../release/prepare/env/by-name.ts'
+import { importEnvFile } from '../release/prepare/env/import.ts'
 import { mergeSecrets, type NewSecret, resealSecrets, type SecretsFiles } from '../secrets/edit.ts'
 import {
   checkName,
@@ -12,13 +12,13 @@ import {
   MNEMONIC,
   type Provider,
 } from '../secrets/entries.ts'
-import { importEnvFile } from '../secrets/import.ts'
 import { ensureDeveloperKey } from '../secrets/keys.ts'
 import { describeConflicts, type ListedSecret, listStored } from '../secrets/listing.ts'
 import { explainUnlisted, readSecrets } from '../secrets/store.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
+import { hasGuardedStart } from '../settings/settings.ts'
 
-export { removeByName as removeSecret } from '../secrets/by-name.ts'
+export { removeByName as removeSecret } from '../release/prepare/env/by-name.ts'
 export { addRecipient, removeRecipient } from '../secrets/edit.ts'
 
 const VALUE = { field: 'a secret', maxBytes: MAX_SECRETS_BYTES }

@@ -4,8 +4,8 @@ import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
 import type { Health } from '../../kms/peer/health.ts'
 import { isProblem } from '../../kms/telemetry/dependencies.ts'
 import type { Dependency } from '../../kms/telemetry/fields.ts'
-import { findOtherRegistry, IS_CERTAIN } from '../release/publish/operator-state.ts'
-import { findMissingCollateral } from '../release/publish/served-hosts.ts'
+import { findOtherRegistry, IS_CERTAIN } from './operator-state.ts'
+import { findMissingCollateral } from './served-hosts.ts'
 
 /** Of one operator. */
 const MAX_PROBLEMS = 16

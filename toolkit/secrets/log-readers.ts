@@ -3,11 +3,7 @@ import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import type { Finding } from '../../policy/types.ts'
 import { isX25519Recipient, splitRecipients } from '../../sdk/node/age-recipient.ts'
 import { type Io, rewriteText } from '../io.ts'
-import {
-  parseReleaseSettings,
-  readSettingsText,
-  settingsPath,
-} from '../release/prepare/settings.ts'
+import { parseReleaseSettings, readSettingsText, settingsPath } from '../settings/settings.ts'
 import { setTomlValue } from '../toml-edit.ts'
 import type { StoredSecrets } from './store.ts'
 

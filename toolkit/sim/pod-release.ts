@@ -24,17 +24,17 @@ import { withAppChain } from '../chain/app-chain.ts'
 import { nextAppId } from '../chain/app-id.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
 import { preparePod } from '../release/prepare/prepare.ts'
-import {
-  hasGuardedStart,
-  parseReleaseSettings,
-  readSettingsText,
-  settingsPath,
-} from '../release/prepare/settings.ts'
 import { type PublishOptions, publishFolder } from '../release/publish/publish.ts'
 import { type NewSecret, setSecrets } from '../secrets/edit.ts'
 import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
 import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
 import { secretNamedBy } from '../secrets/references.ts'
+import {
+  hasGuardedStart,
+  parseReleaseSettings,
+  readSettingsText,
+  settingsPath,
+} from '../settings/settings.ts'
 import { describeConfig, type PublishedApp, type PublishInput } from './app.ts'
 import { appCall, contracts as compiled, devAddress, devKey, send } from './contracts/deploy.ts'
 import { SIM_SECRETS_KEY } from './key-folder.ts'

@@ -10,15 +10,15 @@ import {
   listNames,
   listSealedNames,
 } from '../release/prepare/deployment.ts'
-import { MANIFEST } from '../release/prepare/prepare.ts'
-import { ENV_FILE, parseEnvFile } from '../secrets/env-file.ts'
 import {
   explainCredential,
   explainSettings,
   findCredentials,
   isRuntimeSetting,
-} from '../secrets/env-rules.ts'
-import { readOwners } from '../secrets/owners.ts'
+} from '../release/prepare/env/env-rules.ts'
+import { readOwners } from '../release/prepare/env/owners.ts'
+import { MANIFEST } from '../release/prepare/prepare.ts'
+import { ENV_FILE, parseEnvFile } from '../secrets/env-file.ts'
 import { DEMO_POD, DEMO_SECRET } from './app.ts'
 import { checkSource, followGuardedStart, type PodSource } from './pod-release.ts'
 import { LOCAL } from './run.ts'

@@ -12,7 +12,7 @@ import { checkNetwork, parseTable } from '../../../kms/network/file.ts'
 import { APP_REGISTRY_V2_ADDRESS } from '../../../sdk/chain/abi/registries.ts'
 import { createChainReader } from '../../../sdk/chain/reader.ts'
 import { appAddress, readAppDecision } from '../../../sdk/chain/release.ts'
-import * as operatorFeatures from '../../../toolkit/release/publish/operator-features.ts'
+import * as operatorFeatures from '../../../toolkit/network/operator-features.ts'
 import {
   type Devnet,
   deployDevnet,

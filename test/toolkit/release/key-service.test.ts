@@ -14,9 +14,9 @@ import {
   summariseReports,
   toReport,
 } from '../../../toolkit/network/operator-reports.ts'
+import type { OperatorFacts } from '../../../toolkit/network/operator-state.ts'
 import { describeProbe } from '../../../toolkit/release/publish/bootstrap-probe.ts'
 import { decideKeyService } from '../../../toolkit/release/publish/key-service.ts'
-import type { OperatorFacts } from '../../../toolkit/release/publish/operator-state.ts'
 import { probeOf, REGISTRY, readyOperator } from './service-kit.ts'
 
 type Fault = Partial<OperatorFacts>

@@ -4,7 +4,7 @@ import { encodeView } from '../../../sdk/wire/view.ts'
 import {
   checkGenerationsServed,
   checkPinsKnown,
-} from '../../../toolkit/release/publish/operator-features.ts'
+} from '../../../toolkit/network/operator-features.ts'
 import { createAgedLog } from '../../kit/aged-log.ts'
 import { startPodNetwork } from '../../kit/pod-network.ts'
 

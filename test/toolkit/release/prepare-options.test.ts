@@ -7,7 +7,7 @@ import { parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { checkNetwork, parseTable } from '../../../kms/network/file.ts'
 import { addPrepareCommand } from '../../../toolkit/cli/commands/release-prepare.ts'
 import { findForeignSettings } from '../../../toolkit/release/prepare/network-pins.ts'
-import { PrepareTable } from '../../../toolkit/release/prepare/prepare-options.ts'
+import { PrepareTable } from '../../../toolkit/settings/prepare-options.ts'
 import { setTomlValue } from '../../../toolkit/toml-edit.ts'
 import { APP, checkout, configOf, MASTER_PUBLIC_KEY, podOf, readerOf } from './kit.ts'
 

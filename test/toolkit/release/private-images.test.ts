@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
-import { parseAppLabel } from '../../../toolkit/chain/app-label.ts'
+import { parseAppLabel } from '../../../toolkit/app-label.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { readImages } from '../../../toolkit/release/prepare/images.ts'
 import { container, podYaml } from '../../policy/prepare/kit.ts'

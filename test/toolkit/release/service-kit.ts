@@ -2,9 +2,9 @@
 import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
 import { MASTER_KEY, type PeerKey } from '../../../kms/telemetry/set-view.ts'
 import { HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE } from '../../../policy/types.ts'
+import type { OperatorFacts } from '../../../toolkit/network/operator-state.ts'
 import type { ReleasedPod } from '../../../toolkit/release/publish/guest-refusals.ts'
 import { decideKeyService, type KeyService } from '../../../toolkit/release/publish/key-service.ts'
-import type { OperatorFacts } from '../../../toolkit/release/publish/operator-state.ts'
 
 export const REGISTRY = `0x${'a'.repeat(40)}`
 const KEY = {

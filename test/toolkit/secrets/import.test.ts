@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { toHex } from '../../../sdk/bytes.ts'
 import { evmAccount } from '../../../sdk/crypto/wallets.ts'
 import { formatDeployment, listSealedNames } from '../../../toolkit/release/prepare/deployment.ts'
-import { formatOwnerLine } from '../../../toolkit/secrets/owners.ts'
+import { formatOwnerLine } from '../../../toolkit/release/prepare/env/owners.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { checkout } from '../release/kit.ts'
 

@@ -8,11 +8,11 @@ import { fingerprint, parseReleaseInfo, RELEASE_INFO } from '../../../toolkit/ch
 import { createDecrypter } from '../../../toolkit/logs/decrypt.ts'
 import { createEntryParser } from '../../../toolkit/logs/entries.ts'
 import { parseImageConfig } from '../../../toolkit/oci/image-config.ts'
-import { parseSettings } from '../../../toolkit/release/prepare/settings.ts'
 import { parseEnvFile } from '../../../toolkit/secrets/env-file.ts'
 import { parseSecretsFile } from '../../../toolkit/secrets/file.ts'
 import { signText } from '../../../toolkit/secrets/signature.ts'
 import { changeTeam, scopeOf, startTeam } from '../../../toolkit/secrets/team.ts'
+import { parseSettings } from '../../../toolkit/settings/settings.ts'
 import { JSON_TOKENS, json, ofText, type Target, total } from './kit.ts'
 
 const target = (name: string, seed: string | object, parse: (text: string) => unknown): Target => ({

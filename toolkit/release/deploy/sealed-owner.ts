@@ -5,9 +5,9 @@ import { printable } from '../../../sdk/node/printable.ts'
 import { type Io, UsageError } from '../../io.ts'
 import type { SecretsFiles } from '../../secrets/edit.ts'
 import { isMnemonicName, nameOfEntry } from '../../secrets/entries.ts'
-import { findCredentials } from '../../secrets/env-rules.ts'
-import { readOwners } from '../../secrets/owners.ts'
 import { unlockSecrets } from '../../secrets/store.ts'
+import { findCredentials } from '../prepare/env/env-rules.ts'
+import { readOwners } from '../prepare/env/owners.ts'
 
 /**
  * Checks nothing if the user cannot open the secrets, as in a CI job without a secrets key.

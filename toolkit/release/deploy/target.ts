@@ -1,5 +1,5 @@
 /** Where `deploy` starts the pod: a Kubernetes cluster, or the simulator. @module */
-import type { WalletResult } from '../../logs/wallet.ts'
+import type { WalletResult } from '../folder/wallet.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 
 export type PodOutcome = {

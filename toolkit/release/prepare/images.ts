@@ -8,19 +8,10 @@ import { configInvalid } from '../../../sdk/errors.ts'
 import { describeInvalidJson } from '../../../sdk/node/documents.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { parseImageConfig } from '../../oci/image-config.ts'
+import type { ImageOptions } from '../../settings/prepare-options.ts'
 import { tagOf } from './tags.ts'
 
 export const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 1024 * 1024 }
-
-export type ImageOptions = {
-  /** `image=file` pairs. */
-  imageConfig?: readonly string[]
-  workload?: string
-  /** Resolves a tag to its digest at the registry, instead of refusing the tag. */
-  resolveTags?: boolean
-  /** Image of the helper sidecar. */
-  withHelper?: string
-}
 
 export type PodImages = {
   manifest: Manifest

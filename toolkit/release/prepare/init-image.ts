@@ -4,13 +4,13 @@ import { parseImageReference } from '../../../policy/image.ts'
 import { isPort, MAX_OPEN_PORTS } from '../../../policy/open-ports.ts'
 import { type Io, readIfThere } from '../../io.ts'
 import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
-import { findCredentials, isRuntimeSetting } from '../../secrets/env-rules.ts'
 import { ensureDeveloperKey } from '../../secrets/keys.ts'
 import { TEAM } from '../../secrets/log-readers.ts'
-import { readOwners } from '../../secrets/owners.ts'
+import type { PrepareTable } from '../../settings/prepare-options.ts'
 import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, formatDeployment, nameOf } from './deployment.ts'
+import { findCredentials, isRuntimeSetting } from './env/env-rules.ts'
+import { readOwners } from './env/owners.ts'
 import { checkLogRecipient, MANIFEST } from './prepare.ts'
-import type { PrepareTable } from './prepare-options.ts'
 
 export type Draft = { path: string; text: string }
 type NewApp = {

@@ -9,8 +9,8 @@ import type { Finding } from '../../../policy/types.ts'
 import { PEER_POD_CLASS, rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { pinItems, pinName } from '../../chain/pins.ts'
 import { UsageError } from '../../io.ts'
+import { parseSettings } from '../../settings/settings.ts'
 import { setTomlValue, type TomlValue } from '../../toml-edit.ts'
-import { parseSettings } from './settings.ts'
 
 type Sources = {
   network: Network

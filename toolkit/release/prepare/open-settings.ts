@@ -3,8 +3,12 @@ import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { type Io, rewriteInput, UsageError, writeOutput } from '../../io.ts'
 import { readNetwork } from '../../network/open.ts'
+import {
+  parseReleaseSettings,
+  type ReleaseSettings,
+  readSettingsText,
+} from '../../settings/settings.ts'
 import { followNetwork } from './network-pins.ts'
-import { parseReleaseSettings, type ReleaseSettings, readSettingsText } from './settings.ts'
 
 type OpenSettings = ReleaseSettings & {
   path: string

@@ -39,6 +39,12 @@ import { isDevnet, isKnownFingerprint } from '../../secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from '../../secrets/listing.ts'
 import { resolveLogReaders, TEAM } from '../../secrets/log-readers.ts'
 import { readSecrets, type StoredSecrets } from '../../secrets/store.ts'
+import {
+  checkUnsavedFlags,
+  type SourceOptions,
+  withSettings,
+} from '../../settings/prepare-options.ts'
+import { settingsPath } from '../../settings/settings.ts'
 import { toBaseline } from '../folder/baseline.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
 import { NO_IMAGE_SWAP, UNGUARDED } from '../folder/host-access.ts'
@@ -59,10 +65,8 @@ import { fillPod } from './fill-pod.ts'
 import { readImages } from './images.ts'
 import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
-import { checkUnsavedFlags, type SourceOptions, withSettings } from './prepare-options.ts'
 import { checkPodRuntimeClass } from './runtime-class.ts'
 import { readSealedLogin } from './sealed-login.ts'
-import { settingsPath } from './settings.ts'
 import { checkMovedTags, recordTags } from './tags.ts'
 
 const DEFAULT_FOLDER = 'release'

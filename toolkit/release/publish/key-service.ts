@@ -12,6 +12,19 @@ import { EigenxError } from '../../../sdk/errors.ts'
 import { type PlatformRow, rowOfMethod } from '../../../sdk/wire/platforms.ts'
 import { pinItems } from '../../chain/pins.ts'
 import {
+  type AppFacts,
+  findCommonEpoch,
+  IS_CERTAIN,
+  listObstacles,
+  type Obstacle,
+  type OperatorFacts,
+} from '../../network/operator-state.ts'
+import {
+  findCrlConflict,
+  findHostConflict,
+  findMissingCollateral,
+} from '../../network/served-hosts.ts'
+import {
   type Candidate,
   listCandidates,
   NO_METHOD,
@@ -19,15 +32,6 @@ import {
   whyPodIsRefused,
 } from './guest-refusals.ts'
 import { usablePlatforms } from './method.ts'
-import {
-  type AppFacts,
-  findCommonEpoch,
-  IS_CERTAIN,
-  listObstacles,
-  type Obstacle,
-  type OperatorFacts,
-} from './operator-state.ts'
-import { findCrlConflict, findHostConflict, findMissingCollateral } from './served-hosts.ts'
 
 export const ONLY_WITH_SECURE_BOOT =
   'The operators serve the Azure image only with Secure Boot, which a peer pod lacks by default. Build the image with "image podvm": docs/how-to/azure.md.'

@@ -13,6 +13,8 @@ import { isEigenxError } from '../../../sdk/errors.ts'
 import { isSecureUrl } from '../../../sdk/loopback.ts'
 import type { ChainOptions } from '../../chain/app-chain.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
+import { readFeatures, withView } from '../../network/operator-features.ts'
+import { findCommonEpoch, listObstacles, type OperatorFacts } from '../../network/operator-state.ts'
 import { POD_FILE, type ReleaseFolder } from '../folder/folder.ts'
 import type { ProbeOptions } from './bootstrap-probe.ts'
 import type { ReleasedPod } from './guest-refusals.ts'
@@ -22,8 +24,6 @@ import {
   notConfirmed,
   type ServiceFacts,
 } from './key-service.ts'
-import { readFeatures, withView } from './operator-features.ts'
-import { findCommonEpoch, listObstacles, type OperatorFacts } from './operator-state.ts'
 
 /** Operators see a final block, and switch epochs, at slightly different moments. */
 const CATCH_UP_MS = { served: 8_000, unconfirmed: 20_000, refused: 20_000 }

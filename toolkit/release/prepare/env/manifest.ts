@@ -1,14 +1,14 @@
 /** Keeps the variables of the pod.yaml that `init --image` wrote in step with the secrets. @module */
 import { dirname, join } from 'node:path'
-import { type Io, readIfThere, rewriteText } from '../io.ts'
+import { type Io, readIfThere, rewriteText } from '../../../io.ts'
+import { isMnemonicName } from '../../../secrets/entries.ts'
 import {
   addVariables,
   DEFAULT_MANIFEST,
   followsSetAndRm,
   listSealedNames,
   removeVariable,
-} from '../release/prepare/deployment.ts'
-import { isMnemonicName } from './entries.ts'
+} from '../deployment.ts'
 import { explainSettings, isRuntimeSetting } from './env-rules.ts'
 
 const MANIFEST = { field: 'a manifest', maxBytes: 8 * 1024 * 1024 }

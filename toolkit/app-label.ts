@@ -3,7 +3,7 @@
  * because the file goes into the initdata, where helpers refuse unknown keys. Pure.
  * @module
  */
-import { UsageError } from '../io.ts'
+import { UsageError } from './io.ts'
 
 export type AppLabel = {
   /** The app's id follows from its creator and this name. */

@@ -1,8 +1,8 @@
 /** Why an operator would not serve an app, whatever guest its pods boot. Pure. @module */
-import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
-import type { Health } from '../../../kms/peer/health.ts'
-import type { AppProbe, ProbeResult } from '../../../kms/peer/probe.ts'
-import { MASTER_KEY, type PeerKey } from '../../../kms/telemetry/set-view.ts'
+import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
+import type { Health } from '../../kms/peer/health.ts'
+import type { AppProbe, ProbeResult } from '../../kms/peer/probe.ts'
+import { MASTER_KEY, type PeerKey } from '../../kms/telemetry/set-view.ts'
 import { findNewerPin } from './operator-features.ts'
 
 /** The final block of an older poll does not show whether the operator's providers lag. */

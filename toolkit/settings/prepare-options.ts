@@ -6,10 +6,19 @@
 import { dirname, isAbsolute, join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
-import { makeFinding } from '../../../policy/findings.ts'
-import type { Finding } from '../../../policy/types.ts'
-import { splitRecipients } from '../../../sdk/node/age-recipient.ts'
-import type { ImageOptions } from './images.ts'
+import { makeFinding } from '../../policy/findings.ts'
+import type { Finding } from '../../policy/types.ts'
+import { splitRecipients } from '../../sdk/node/age-recipient.ts'
+
+export type ImageOptions = {
+  /** `image=file` pairs. */
+  imageConfig?: readonly string[]
+  workload?: string
+  /** Resolves a tag to its digest at the registry, instead of refusing the tag. */
+  resolveTags?: boolean
+  /** Image of the helper sidecar. */
+  withHelper?: string
+}
 
 export type SourceOptions = ImageOptions & {
   runtimeClass?: string

@@ -5,11 +5,11 @@
  */
 import { parse as parseToml, TomlError } from 'smol-toml'
 import * as z from 'zod'
-import { PIN_KEYS } from '../../../policy/judge/release.ts'
-import { configInvalid } from '../../../sdk/errors.ts'
-import { isPin, pinName } from '../../chain/pins.ts'
-import { DISCLOSED_FILES, DISCLOSURE, RELEASE_INFO } from '../../chain/release-info.ts'
-import { type Io, readIfThere } from '../../io.ts'
+import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { configInvalid } from '../../sdk/errors.ts'
+import { isPin, pinName } from '../chain/pins.ts'
+import { DISCLOSED_FILES, DISCLOSURE, RELEASE_INFO } from '../chain/release-info.ts'
+import { type Io, readIfThere } from '../io.ts'
 import { PrepareTable } from './prepare-options.ts'
 
 const FILE = { field: 'release settings', maxBytes: 64 * 1024 }

@@ -1,19 +1,19 @@
 /** Whether any host can satisfy both a release's pins and a threshold of operators. Pure. @module */
 
-import { SNP_LISTS } from '../../../certs/amd/crl-names.ts'
-import { chooseProducts } from '../../../certs/cloud-tpm/products.ts'
-import type { PublishedPolicy } from '../../../kms/config/published-policy.ts'
-import type { Health } from '../../../kms/peer/health.ts'
-import { CLOUD_NUMBER, PIN_KEYS } from '../../../policy/judge/release.ts'
-import { DAY_SECONDS } from '../../../sdk/time.ts'
+import { SNP_LISTS } from '../../certs/amd/crl-names.ts'
+import { chooseProducts } from '../../certs/cloud-tpm/products.ts'
+import type { PublishedPolicy } from '../../kms/config/published-policy.ts'
+import type { Health } from '../../kms/peer/health.ts'
+import { CLOUD_NUMBER, PIN_KEYS } from '../../policy/judge/release.ts'
+import { DAY_SECONDS } from '../../sdk/time.ts'
 import {
   GUEST_LISTS,
   PLATFORM_ROWS,
   type PlatformRow,
   rowOfMethod,
-} from '../../../sdk/wire/platforms.ts'
-import { pinItems } from '../../chain/pins.ts'
-import { CLOUDS } from '../../image/podvm/clouds.ts'
+} from '../../sdk/wire/platforms.ts'
+import { pinItems } from '../chain/pins.ts'
+import { CLOUDS } from '../image/podvm/clouds.ts'
 import type { Obstacle, OperatorFacts } from './operator-state.ts'
 
 type PublicEnv = Readonly<Record<string, string>>

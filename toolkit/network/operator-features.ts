@@ -1,19 +1,19 @@
 /** Checks that the operators can serve a release, before it is published. @module */
 
 import * as z from 'zod'
-import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
-import { withBootstrapViews } from '../../../helper/quorum/bootstrap.ts'
-import { createQuorumViewer } from '../../../helper/quorum/read-chain.ts'
-import type { OperatorEndpoint, QuorumView } from '../../../helper/quorum/types.ts'
-import { PIN_KEYS } from '../../../policy/judge/release.ts'
-import { HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE } from '../../../policy/types.ts'
-import { tryJson } from '../../../sdk/bytes.ts'
-import { GENERATIONS_FEATURE } from '../../../sdk/crypto/generation.ts'
-import { EigenxError, refusalAsNothing } from '../../../sdk/errors.ts'
-import { requestBytes } from '../../../sdk/http/node-http.ts'
-import { isSecureUrl } from '../../../sdk/loopback.ts'
-import { type ChainOptions, withProviders } from '../../chain/app-chain.ts'
-import { pinItems, refusesUnhardenedBoot } from '../../chain/pins.ts'
+import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
+import { withBootstrapViews } from '../../helper/quorum/bootstrap.ts'
+import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
+import type { OperatorEndpoint, QuorumView } from '../../helper/quorum/types.ts'
+import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { HARDENED_BOOT_FEATURE, PCR_PINS_FEATURE } from '../../policy/types.ts'
+import { tryJson } from '../../sdk/bytes.ts'
+import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
+import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
+import { requestBytes } from '../../sdk/http/node-http.ts'
+import { isSecureUrl } from '../../sdk/loopback.ts'
+import { type ChainOptions, withProviders } from '../chain/app-chain.ts'
+import { pinItems, refusesUnhardenedBoot } from '../chain/pins.ts'
 
 const TIMEOUT_MS = 10_000
 const MAX_INFO_BYTES = 64 * 1024

@@ -1,22 +1,22 @@
 /** `secrets import`: seals a `.env` file, and names each line that it treats otherwise. @module */
-import { utf8ToBytes } from '../../sdk/bytes.ts'
-import { printable } from '../../sdk/node/printable.ts'
-import { type Io, readTextInput, UsageError } from '../io.ts'
-import { listNames, listSealedNames } from '../release/prepare/deployment.ts'
-import { hasGuardedStart } from '../release/prepare/settings.ts'
-import { type NewSecret, type SecretsFiles, setSecrets } from './edit.ts'
-import { isMnemonicName, isVariableName, MNEMONIC } from './entries.ts'
-import { ENV_FILE, parseEnvFile } from './env-file.ts'
+import { utf8ToBytes } from '../../../../sdk/bytes.ts'
+import { printable } from '../../../../sdk/node/printable.ts'
+import { type Io, readTextInput, UsageError } from '../../../io.ts'
+import { type NewSecret, type SecretsFiles, setSecrets } from '../../../secrets/edit.ts'
+import { isMnemonicName, isVariableName, MNEMONIC } from '../../../secrets/entries.ts'
+import { ENV_FILE, parseEnvFile } from '../../../secrets/env-file.ts'
+import { type ListedSecret, listStored } from '../../../secrets/listing.ts'
+import { readSecrets } from '../../../secrets/store.ts'
+import { hasGuardedStart } from '../../../settings/settings.ts'
+import { listNames, listSealedNames } from '../deployment.ts'
 import {
   explainCredential,
   explainSettings,
   findCredentials,
   isRuntimeSetting,
 } from './env-rules.ts'
-import { type ListedSecret, listStored } from './listing.ts'
 import { type AppManifest, addToContainer, readAppManifest } from './manifest.ts'
 import { readOwners } from './owners.ts'
-import { readSecrets } from './store.ts'
 
 export type ImportOptions = SecretsFiles & {
   /** The address of the account that publishes the app. */

@@ -1,12 +1,12 @@
 /** The lines of a `.env` file that a pod must not get as secrets. Pure. @module */
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
-import { toHex } from '../../sdk/bytes.ts'
-import { isMnemonic } from '../../sdk/crypto/mnemonic.ts'
-import { evmAccount } from '../../sdk/crypto/wallets.ts'
-import { powerOf } from '../assessment/variables.ts'
-import { isMnemonicName } from './entries.ts'
-import { isKnownMnemonic } from './known-mnemonics.ts'
+import { toHex } from '../../../../sdk/bytes.ts'
+import { isMnemonic } from '../../../../sdk/crypto/mnemonic.ts'
+import { evmAccount } from '../../../../sdk/crypto/wallets.ts'
+import { powerOf } from '../../../assessment/variables.ts'
+import { isMnemonicName } from '../../../secrets/entries.ts'
+import { isKnownMnemonic } from '../../../secrets/known-mnemonics.ts'
 
 type Variables = Readonly<Record<string, string>>
 
