@@ -74,7 +74,10 @@ export function delegateHandler(deps: DelegateDeps): RouteHandler<RequestContext
         `The body must name a contract and 1 to ${MAX_DELEGATIONS} requests.`,
       )
     const { response, audited, manager, isGranted } = await delegations.respond(request, body)
-    const unauthorized = audited.filter(({ code }) => code === 'DELEGATION_REFUSED')
+    // Without a session, no tenant pays for an item that fails, even if its gateway signed it.
+    const unauthorized = audited.filter(({ code }) =>
+      manager === undefined ? code !== undefined : code === 'DELEGATION_REFUSED',
+    )
     limiter.take(caller, unauthorized.length * UNAUTHORIZED_LIMIT.eachMs, arrivedMs)
     const decision: AuditedDecision = {
       requestId: c.get('requestId'),

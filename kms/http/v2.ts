@@ -11,6 +11,7 @@ import { parseHex, toBase64 } from '../../sdk/bytes.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
+import { messageKind } from '../../sdk/protocol/codec.ts'
 import { encodeCertifiedBody } from '../../sdk/protocol/output.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import { hashPolicy, type PublishedPolicy } from '../config/published-policy.ts'
@@ -156,8 +157,12 @@ export function messageHandler(
   callers: number,
   busyMs: () => number = () => performance.eventLoopUtilization().active,
 ): RouteHandler {
-  const limiter = createRateLimiter(REJECTED_LIMIT.burstMs, callers)
+  const rejected = createRateLimiter(REJECTED_LIMIT.burstMs, callers)
+  // Gossip of encryption keys is "accepted" even with a wrong signature, so all of it is charged.
+  const gossip = createRateLimiter(REJECTED_LIMIT.burstMs, callers)
   return async (c, { body, caller, arrivedMs }) => {
+    const isGossip = messageKind(body) === 'encryptionKey'
+    const limiter = isGossip ? gossip : rejected
     const waitMs = limiter.wait(caller, arrivedMs)
     if (waitMs > 0) throw rateLimited(waitMs)
     const peers = deps.peers()
@@ -165,7 +170,8 @@ export function messageHandler(
     const begun = spentMs()
     const result = peers === undefined ? 'later' : await peers.receive(body)
     const tookMs = Math.min(spentMs() - begun, MAX_CHARGED_MS)
-    if (result !== 'accepted') limiter.take(caller, REJECTED_LIMIT.times * tookMs, arrivedMs)
+    if (isGossip || result !== 'accepted')
+      limiter.take(caller, REJECTED_LIMIT.times * tookMs, arrivedMs)
     return json(c, JSON.stringify({ result }))
   }
 }

@@ -63,9 +63,9 @@ function tenant(contract: Address, secretsPerMinute: number, { address } = gatew
   } satisfies NonNullable<KmsAppDeps['tenants']>[number]
 }
 
-async function requests(count: number, signer = gateway) {
+async function requests(count: number, signer = gateway, targetPubKey = reader) {
   const { ephemeralPubKey } = encryptForKey({ publicKey: toHex(publicKey), data: 'x' })
-  const message = { ephemeralPubKey, targetPubKey: reader }
+  const message = { ephemeralPubKey, targetPubKey }
   const authorization = await signer.signTypedData({
     domain: delegateDomain(5),
     types: DELEGATE_TYPES,
@@ -120,6 +120,14 @@ describe('POST /v2/delegate', () => {
     expect(await looked()).toBe(6)
     clock.ms += 3000
     expect(await looked()).toBe(1)
+  })
+
+  it('stops verifying a batch of signed but unusable items, and charges its sender', async () => {
+    const { ask } = await setUp()
+    const batch = await requests(64, gateway, '0x00')
+    const codes = [...Array(12).fill('RSA_KEY_INVALID'), ...Array(52).fill('RATE_LIMITED')]
+    for (let times = 0; times < 6; times++) expect(await ask(ONE, batch)).toEqual(codes)
+    expect(await ask(ONE, batch)).toBe(429)
   })
 
   it('marks a replayed request, however its signature is encoded', async () => {
