@@ -17,7 +17,8 @@ const KNOWN: Partial<Record<Platform, Members>> = {
   snp: { attestation_report: true, cert_chain: true },
   tdx: { quote: true },
   'az-snp-vtpm': { ...VTPM, vcek: true },
-  'az-tdx-vtpm': { ...VTPM, td_quote: true },
+  // `vcek` stays, so that the parser refuses evidence that claims both processors.
+  'az-tdx-vtpm': { ...VTPM, td_quote: true, vcek: true },
 }
 const MAX_DEPTH = 64
 /** A report has 64-bit integers. No known member has any other number. */

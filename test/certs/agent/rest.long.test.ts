@@ -255,10 +255,18 @@ describe('the agent of an Azure confidential VM', () => {
     ['no quote', async (nonce) => (await snp({})(nonce)).replace('tpm_quote', 'tpm')],
     ['a quote of something else', async () => '{"hcl_report":"","td_quote":"","tpm_quote":{}}'],
     ['both kinds', async (nonce) => (await snp({})(nonce)).replace('{', '{"td_quote":"",')],
-    ['more members', async (nonce) => (await tdx({})(nonce)).replace('{', '{"more":1,')],
   ])('is refused with %s', async (_, make) => {
     const source = await vtpm(make)
     await expect(source.collect(RAW, 'vtpm')).rejects.toMatchObject({ code: 'AGENT_PROTOCOL' })
+  })
+
+  test('drops a member that a newer agent has added', async () => {
+    let known = ''
+    const source = await vtpm(async (nonce) => {
+      known = await tdx({})(nonce)
+      return known.replace('{', '{"more":1,')
+    })
+    expect(new TextDecoder().decode(encodeEvidence(await source.collect(RAW, 'vtpm')))).toBe(known)
   })
 
   test('refuses vTPM evidence when a report was requested', async () => {
