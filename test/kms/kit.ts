@@ -9,7 +9,12 @@ import { stringify as stringifyToml } from 'smol-toml'
 import { reportDataV1, reportDataV2 } from '../../certs/binding/report-data.ts'
 import { ecdsaMessage } from '../../kms/authorize/owner-signature.ts'
 import { createKeyService, type KeyService, type KeyVersion } from '../../kms/epoch/key-versions.ts'
-import { encodeInitdata, parseInitdata } from '../../policy/initdata/parse.ts'
+import {
+  decodeInitdata,
+  digestBy,
+  encodeInitdata,
+  parseInitdata,
+} from '../../policy/initdata/parse.ts'
 import { GUEST_FILES } from '../../policy/prepare/prepare.ts'
 import { joinPolicy } from '../../policy/read/rego.ts'
 import { EIGENX_RULES } from '../../policy/rule-sets/eigenx/rules.ts'
@@ -217,6 +222,8 @@ export type PodOptions = {
   extraData?: Uint8Array
   /** Bytes as sent in cc_init_data. */
   initdata?: Uint8Array
+  /** The initdata declares no algorithm that could be read. */
+  isMalformed?: boolean
   /** Anchor the initdata in HOST_DATA, as a launch with initdata does. */
   anchored?: boolean
   report?: Partial<SnpReportFields>
@@ -232,7 +239,8 @@ export async function makeBody(authority: SnpAuthority, pod: PodOptions): Promis
   const version = pod.reportDataVersion ?? 2
   const appId = pod.appId ?? APP
   const freshnessBlock = pod.freshnessBlock ?? FRESH_BLOCK
-  const initdata = parseInitdata(received)
+  const initdata = decodeInitdata(received)
+  const digest = pod.isMalformed ? digestBy('sha256', initdata) : parseInitdata(received).digest
   const domain = { ...DOMAIN, ...pod.domain }
   const reportData =
     version === 1
@@ -249,7 +257,7 @@ export async function makeBody(authority: SnpAuthority, pod: PodOptions): Promis
           extraData,
           initdataSha384: initdata.sha384,
         })
-  const hostData = pod.anchored === false ? new Uint8Array(32) : initdata.digest.slice(0, 32)
+  const hostData = pod.anchored === false ? new Uint8Array(32) : digest.slice(0, 32)
   const evidence = await authority.issue({ reportData, hostData, ...pod.report }, pod.issue)
   return {
     app_id: appId,

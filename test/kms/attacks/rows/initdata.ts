@@ -148,23 +148,28 @@ const broken = (name: string, bytes: Uint8Array, code: ErrorCode = 'INITDATA_INV
   status: 401,
   code,
 })
+/** Text that the evidence and the launch bind, so that it reaches the parser. */
+const malformed = (name: string, initdata: Uint8Array): Attack => ({
+  ...broken(name, initdata),
+  send: body({ initdata, isMalformed: true }),
+})
 const packed = (...parts: Uint8Array[]) =>
   utf8ToBytes(toBase64(Uint8Array.from(parts.flatMap((part) => [...part]))))
 
 const documents: readonly Attack[] = [
-  broken('nothing', new Uint8Array()),
-  broken('no TOML', utf8ToBytes('= = =')),
-  broken('a JSON document', utf8ToBytes('{"version":"0.1.0"}')),
-  broken('bytes that are no text', new Uint8Array(100).fill(0xff)),
-  broken('no version', utf8ToBytes(TOML.replace(/^version.*\n/m, ''))),
-  broken('no algorithm', utf8ToBytes(TOML.replace(/^algorithm.*\n/m, ''))),
-  broken('an unknown algorithm', utf8ToBytes(TOML.replace('"sha256"', '"md5"'))),
-  broken('no data', utf8ToBytes('version = "0.1.0"\nalgorithm = "sha256"\n')),
-  broken(
+  malformed('nothing', new Uint8Array()),
+  malformed('no TOML', utf8ToBytes('= = =')),
+  malformed('a JSON document', utf8ToBytes('{"version":"0.1.0"}')),
+  malformed('bytes that are no text', new Uint8Array(100).fill(0xff)),
+  malformed('no version', utf8ToBytes(TOML.replace(/^version.*\n/m, ''))),
+  malformed('no algorithm', utf8ToBytes(TOML.replace(/^algorithm.*\n/m, ''))),
+  malformed('an unknown algorithm', utf8ToBytes(TOML.replace('"sha256"', '"md5"'))),
+  malformed('no data', utf8ToBytes('version = "0.1.0"\nalgorithm = "sha256"\n')),
+  malformed(
     'a file that is no text',
     utf8ToBytes('version = "0.1.0"\nalgorithm = "sha256"\n[data]\nx = 7\n'),
   ),
-  broken('a key given twice', utf8ToBytes(`version = "0.1.0"\n${TOML}`)),
+  malformed('a key given twice', utf8ToBytes(`version = "0.1.0"\n${TOML}`)),
   broken('base64 that is none', utf8ToBytes('H4sI****')),
   broken('gzip cut short', packed(gzipSync(utf8ToBytes(TOML)).subarray(0, 40))),
   broken('gzip with a wrong checksum', packed(flipLast(gzipSync(utf8ToBytes(TOML))))),

@@ -66,7 +66,7 @@ const missing: readonly Attack[] = [
   bad('no method', field('attestation_method', '')),
   bad('no RSA key', field('rsa_pubkey_tmp', '')),
   bad('evidence null', field('attestation', null), 401, 'EVIDENCE_MALFORMED'),
-  bad('initdata null', field('cc_init_data', null), 401, 'INITDATA_INVALID'),
+  bad('initdata null', field('cc_init_data', null), 401, 'REPORT_DATA_MISMATCH'),
 ]
 
 const large = (bytes: number) => toBase64(new Uint8Array(bytes))
