@@ -75,7 +75,8 @@ describe.each(RELEASES)('the secrets of %s', (release) => {
       'upgrade',
     )
     const own = pull(old, upgraded)
-    expect([out.length, (await own.run('secrets recipients')).out]).toEqual([2, out.sort()])
+    // A signed file lists its recipients in the order in which they were added.
+    expect([out.length, (await own.run('secrets recipients')).out.sort()]).toEqual([2, out.sort()])
     expect(await valuesOf(own)).toEqual({ 'eigenx/env/TOKEN': ENCODED, APP_ONLY: VALUE })
     expect((await vaultIn(own.files)).index.target.generation).toBe(1)
   })

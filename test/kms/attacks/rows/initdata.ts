@@ -151,7 +151,7 @@ const broken = (name: string, bytes: Uint8Array, code: ErrorCode = 'INITDATA_INV
 /** Text that the evidence and the launch bind, so that it reaches the parser. */
 const malformed = (name: string, initdata: Uint8Array): Attack => ({
   ...broken(name, initdata),
-  send: body({ initdata, isMalformed: true }),
+  send: (world) => world.body({ initdata, isMalformed: true }),
 })
 const packed = (...parts: Uint8Array[]) =>
   utf8ToBytes(toBase64(Uint8Array.from(parts.flatMap((part) => [...part]))))
