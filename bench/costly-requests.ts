@@ -56,6 +56,11 @@ export function listCostlyInitdata(model: Initdata): Record<string, string> {
     'policy defaults': rego('default ExecProcessRequest := true\n'.repeat(119_000)),
     'policy escapes': pod(4, { env: times(16, (index) => `V${index}=${'"'.repeat(32_000)}`) }),
     'many variables': pod(64, { env: times(1500, (index) => `V${index}=sealed.x`) }),
+    'unknown keys': pod(1, {
+      mounts: times(4096, (mount) =>
+        Object.fromEntries(times(23, (key) => [`k${mount}.${key}`, 0])),
+      ),
+    }),
     'many mounts': pod(5, mounts(4096)),
     'invalid mounts': pod(23, { mounts: times(4096, () => ({})) }),
     'deep mounts': pod(4, mounts(256, '/a'.repeat(2000))),

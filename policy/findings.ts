@@ -47,9 +47,14 @@ export type FindingSink = { push(finding: Finding): unknown }
 export function createFindings(): FindingSink & { list(): readonly Finding[] } {
   const kept: Finding[] = []
   const alike = new Map<string, { count: number; firstLeftOut?: Finding }>()
+  let last: Finding | undefined
+  let kind = ''
   return {
     push: (finding) => {
-      const kind = `${finding.severity} ${finding.code}`
+      // A hostile policy repeats one finding 100,000 times, and each new key would be hashed.
+      if (finding.code !== last?.code || finding.severity !== last.severity)
+        kind = `${finding.severity} ${finding.code}`
+      last = finding
       const seen = alike.get(kind) ?? { count: 0 }
       alike.set(kind, seen)
       seen.count++

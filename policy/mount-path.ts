@@ -69,9 +69,11 @@ function locate(path: string, links: Links): { end: string; turns: string[] } {
     return { end: toPrefix(steps), turns }
   }
   const plain = `/${path}/`.replace(/\/(?:\.?\/)+/g, '/')
-  const [head = ''] = /^\/(?:[^/]+\/){0,2}/.exec(plain) ?? []
-  const { steps, turns } = walk(head.slice(1, -1), links)
-  return { end: toPrefix(steps) + plain.slice(head.length), turns }
+  const [, first = '', second = ''] = plain.split('/', 3)
+  const target = links([first, second])
+  if (target === undefined) return { end: plain, turns: [] }
+  const link = toPrefix([first, second])
+  return { end: `${target}/${plain.slice(link.length)}`, turns: [link] }
 }
 
 /** The components of a path, with `.`, `..` and the usual links resolved. */

@@ -224,10 +224,10 @@ function take(cursor: Cursor, char: string): boolean {
 }
 
 function match(cursor: Cursor, pattern: RegExp): string {
-  pattern.lastIndex = cursor.at
-  const found = pattern.exec(cursor.text)?.[0] ?? ''
-  cursor.at += found.length
-  return found
+  const { text, at } = cursor
+  pattern.lastIndex = at
+  if (pattern.test(text)) cursor.at = pattern.lastIndex
+  return text.slice(at, cursor.at)
 }
 
 function unexpected({ text, at }: Cursor, where: string): JsonFault {

@@ -19,8 +19,9 @@ import { createInitdataCache } from './initdata-cache.ts'
 import type { DecisionTrail } from './trail.ts'
 import type { AttestedInitdata, EvidenceDeps } from './types.ts'
 
-/** This much initdata that is not in the cache counts as one more request of its sender. */
-const INITDATA_BYTES_PER_REQUEST = 64 * 1024
+/** Initdata that is not in the cache counts as further requests of its sender, beyond an ordinary size. */
+const ORDINARY_INITDATA_BYTES = 64 * 1024
+const INITDATA_BYTES_PER_REQUEST = 4 * 1024
 /** Half again what a pod's annotations can hold. Crafted gzip costs time without giving any output. */
 export const MAX_COMPRESSED_INITDATA = 384 * 1024
 const HEADER_BYTES = 1024
@@ -47,7 +48,7 @@ export function readInitdata(
     throw inputTooLarge('initdata', 'initdata', MAX_COMPRESSED_INITDATA, message)
   }
   return decodeOnce(received, (bytes) => {
-    const requests = Math.floor(bytes / INITDATA_BYTES_PER_REQUEST)
+    const requests = Math.floor((bytes - ORDINARY_INITDATA_BYTES) / INITDATA_BYTES_PER_REQUEST)
     if (requests > 0) charge?.(caller, requests)
   })
 }

@@ -30,6 +30,9 @@ export const INITDATA_ANNOTATION = 'io.katacontainers.config.hypervisor.cc_init_
 
 export const MAX_INITDATA_ENCODED = 1024 * 1024
 const MAX_FILES = 64
+/** Four lines of header, and an empty one at the end. */
+const MAX_OWN_LINES = MAX_FILES + 5
+const [SLASH, BACKSLASH, LETTER_U] = [0x2f, 0x5c, 0x75]
 const MAX_FILE_NAME = 128
 /** The only version that the guest's readers know (kata-agent, `src/agent/src/initdata.rs`). */
 const INITDATA_VERSION = '0.1.0'
@@ -206,23 +209,40 @@ function parseDocument(toml: Uint8Array): Document {
 /**
  * Reads the form that `stringifyInitdata` writes, in which each file is a JSON string on one line.
  * `JSON.parse` decodes escapes twenty times faster than the TOML parser.
- * @returns `undefined` unless writing the result gives exactly this text.
+ * @returns `undefined` unless the text around the strings is exactly that of `stringifyInitdata`.
  */
 function parseOwnForm(text: string): Document | undefined {
-  // JSON allows a raw DEL and TOML does not. The writer would expand each one to six characters.
-  if (text.includes('\x7f')) return undefined
-  const [, declared, , , ...lines] = text.split('\n', MAX_FILES + 4)
-  const algorithm = ALGORITHMS.find((name) => declared === `algorithm = "${name}"`)
-  const data: Record<string, string> = Object.create(null)
-  for (const line of lines.filter((one) => one !== '')) {
+  const lines = text.split('\n', MAX_OWN_LINES + 1)
+  const algorithm = ALGORITHMS.find((name) => lines[1] === `algorithm = "${name}"`)
+  if (algorithm === undefined || lines.length > MAX_OWN_LINES) return undefined
+  const literals = new Map<string, string>()
+  const emptied = lines.map((line) => {
     const [start = '', name] = /^"([\w.-]{1,128})" = (?=")/.exec(line) ?? []
-    const content = name && tryJson(line.slice(start.length))
-    if (name === undefined || typeof content !== 'string') return undefined
+    if (name === undefined) return line
+    literals.set(name, line.slice(start.length))
+    return `${start}""`
+  })
+  const data: Record<string, string> = Object.create(null)
+  for (const name of literals.keys()) data[name] = ''
+  if (emptied.join('\n') !== stringifyInitdata({ algorithm, data })) return undefined
+  for (const [name, literal] of literals) {
+    const content = meansSameInToml(literal) ? tryJson(literal) : undefined
+    if (typeof content !== 'string') return undefined
     data[name] = content
   }
-  return algorithm && stringifyInitdata({ algorithm, data }) === text
-    ? { algorithm, data }
-    : undefined
+  return { algorithm, data }
+}
+
+/** Of what a JSON string may contain, TOML lacks a raw DEL, `\/`, and escaped surrogates. */
+function meansSameInToml(literal: string): boolean {
+  if (!literal.endsWith('"') || literal.includes('\x7f')) return false
+  for (let at = 0; at < literal.length; at++) {
+    if (literal.charCodeAt(at) !== BACKSLASH) continue
+    const escaped = literal.charCodeAt(++at)
+    // `stringifyInitdata` needs \u only for control characters.
+    if (escaped === SLASH || (escaped === LETTER_U && literal[at + 1] !== '0')) return false
+  }
+  return true
 }
 
 function parseTable(text: string): TomlTable {

@@ -16,7 +16,7 @@ import { findRuleSet } from '../rule-sets/known.ts'
 import type { Finding, Initdata, KnownRuleSet, PolicyAnalysis, RuleSet } from '../types.ts'
 import { readEigenxData } from './eigenx-data.ts'
 import { readKataData } from './kata-data.ts'
-import { MAX_POLICY, readDefaults, splitPolicyOf } from './rego.ts'
+import { iterateDefaults, MAX_POLICY, splitPolicyOf } from './rego.ts'
 import { DATA_PATH, type DataReading, HOST_POWERS } from './shape.ts'
 
 const POLICY_PATH = 'policy.rego'
@@ -92,7 +92,7 @@ export function reportRules(row: KnownRuleSet): readonly Finding[] {
 /** Reports what each `default X := true` line allows the host, in any rule set. */
 function readPowers(rules: string): readonly Finding[] {
   const findings = createFindings()
-  for (const { name, value, line } of readDefaults(rules)) {
+  for (const { name, value, line } of iterateDefaults(rules)) {
     const severity = value ? HOST_POWERS.get(name)?.severity : undefined
     const kind = severity === 'warn' ? 'HOST_POWER:weak-default' : 'HOST_POWER:default'
     if (severity !== undefined) findings.push(finding(kind, `${POLICY_PATH}#line ${line}`, name))

@@ -75,11 +75,14 @@ export type DefaultRule = { name: string; value: boolean; line: number }
  * other lines can say the opposite.
  */
 export function readDefaults(rules: string): readonly DefaultRule[] {
-  const out: DefaultRule[] = []
+  return [...iterateDefaults(rules)]
+}
+
+/** `readDefaults` without the list, which can have 200,000 entries. */
+export function* iterateDefaults(rules: string): Generator<DefaultRule> {
   let [at, line] = [0, 1]
   for (const { 1: name = '', 2: value, index } of rules.matchAll(DEFAULT_LINE)) {
     for (; at < index; at++) if (rules.charCodeAt(at) === 0x0a) line++
-    out.push({ name, value: value === 'true', line })
+    yield { name, value: value === 'true', line }
   }
-  return out
 }

@@ -14,6 +14,10 @@ function read(toml: string) {
 }
 const PIECES = [
   '\\/',
+  '/',
+  '\\uD800',
+  '\\u0e01',
+  '\r',
   '\\ud800',
   '\\ud83d\\ude00',
   '\x7f',
@@ -28,7 +32,7 @@ const PIECES = [
   '"\n"b.toml" = "',
 ]
 
-test.prop([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 300 })(
+test.prop([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 500 })(
   'a trailing comment, which only the TOML parser reads, changes no result',
   (pieces) => {
     const toml = write('TEXT').replace('TEXT', pieces.join(''))
