@@ -59,8 +59,6 @@ const MINUTE_MS = 60_000
 const MAX_SESSIONS = 64
 /** Per tenant. */
 const MAX_SEEN = 16_384
-/** Without a session, the rest of a batch is not verified once this many of its items have failed. */
-const MAX_FAILED_ITEMS = 12
 
 /** A delegation tenant, with this operator's share of its key. */
 export type DelegationTenant = {
@@ -185,11 +183,6 @@ export function createDelegations({ operator, tenants, decision, now }: Delegati
       await requireOwnGateway(tenant, view.gateway)
       const authorized: (AuthorizedRequest | ErrorCode)[] = []
       for (const signed of request.requests) {
-        const failed = authorized.filter((one) => typeof one === 'string')
-        if (session === undefined && failed.length >= MAX_FAILED_ITEMS) {
-          authorized.push('RATE_LIMITED')
-          continue
-        }
         const item = await verifyAuthorization(signed, request.chainId, view.gateway).catch(codeOf)
         // A tenant is also charged for invalid requests that its managers forward.
         const costs = session !== undefined || typeof item !== 'string'

@@ -199,7 +199,7 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     guardRoute(
       peer,
       ownPost(MAX_MESSAGE_BYTES),
-      routeByKey(allKeys, (key) => messageHandler(key, config.limits.callers)),
+      routeByKey(allKeys, (key) => messageHandler(key, config.limits.callers, now)),
     ),
   )
   // A separate limit: a peer that copies many releases must still get dealings and checkpoints.

@@ -65,7 +65,7 @@ export function delegateHandler(deps: DelegateDeps): RouteHandler<RequestContext
   const { delegations, audit, now, metrics } = deps
   const limiter = createRateLimiter(UNAUTHORIZED_LIMIT.burstMs, deps.callers)
   return async (c, { body, caller, arrivedMs }) => {
-    const waitMs = limiter.wait(caller, arrivedMs)
+    const waitMs = limiter.wait(caller, now())
     if (waitMs > 0) throw rateLimited(waitMs)
     const request = DelegateRequestSchema.safeParse(tryJson(body)).data
     if (request === undefined)
@@ -76,9 +76,11 @@ export function delegateHandler(deps: DelegateDeps): RouteHandler<RequestContext
     const { response, audited, manager, isGranted } = await delegations.respond(request, body)
     // Without a session, no tenant pays for an item that fails, even if its gateway signed it.
     const unauthorized = audited.filter(({ code }) =>
-      manager === undefined ? code !== undefined : code === 'DELEGATION_REFUSED',
+      manager === undefined
+        ? code !== undefined && code !== 'RATE_LIMITED'
+        : code === 'DELEGATION_REFUSED',
     )
-    limiter.take(caller, unauthorized.length * UNAUTHORIZED_LIMIT.eachMs, arrivedMs)
+    limiter.take(caller, unauthorized.length * UNAUTHORIZED_LIMIT.eachMs, now())
     const decision: AuditedDecision = {
       requestId: c.get('requestId'),
       caller,

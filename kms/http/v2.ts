@@ -150,20 +150,22 @@ const MAX_CHARGED_MS = 250
 
 /**
  * Receives one signed protocol message.
+ * @param now - Not a request's arrival: after a slow request, that would look like a clock set back.
  * @param busyMs - The time that the event loop has been busy so far.
  */
 export function messageHandler(
   deps: Pick<KeyRoutes, 'peers'>,
   callers: number,
+  now: () => number,
   busyMs: () => number = () => performance.eventLoopUtilization().active,
 ): RouteHandler {
   const rejected = createRateLimiter(REJECTED_LIMIT.burstMs, callers)
   // Gossip of encryption keys is "accepted" even with a wrong signature, so all of it is charged.
   const gossip = createRateLimiter(REJECTED_LIMIT.burstMs, callers)
-  return async (c, { body, caller, arrivedMs }) => {
+  return async (c, { body, caller }) => {
     const isGossip = messageKind(body) === 'encryptionKey'
     const limiter = isGossip ? gossip : rejected
-    const waitMs = limiter.wait(caller, arrivedMs)
+    const waitMs = limiter.wait(caller, now())
     if (waitMs > 0) throw rateLimited(waitMs)
     const peers = deps.peers()
     const spentMs = () => busyMs() + (peers?.leaderBusyMs?.() ?? 0)
@@ -171,7 +173,7 @@ export function messageHandler(
     const result = peers === undefined ? 'later' : await peers.receive(body)
     const tookMs = Math.min(spentMs() - begun, MAX_CHARGED_MS)
     if (isGossip || result !== 'accepted')
-      limiter.take(caller, REJECTED_LIMIT.times * tookMs, arrivedMs)
+      limiter.take(caller, REJECTED_LIMIT.times * tookMs, now())
     return json(c, JSON.stringify({ result }))
   }
 }

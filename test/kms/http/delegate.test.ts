@@ -122,12 +122,18 @@ describe('POST /v2/delegate', () => {
     expect(await looked()).toBe(1)
   })
 
-  it('stops verifying a batch of signed but unusable items, and charges its sender', async () => {
+  it('charges the sender of signed but unusable items', async () => {
     const { ask } = await setUp()
     const batch = await requests(64, gateway, '0x00')
-    const codes = [...Array(12).fill('RSA_KEY_INVALID'), ...Array(52).fill('RATE_LIMITED')]
+    const codes = Array(64).fill('RSA_KEY_INVALID')
     for (let times = 0; times < 6; times++) expect(await ask(ONE, batch)).toEqual(codes)
     expect(await ask(ONE, batch)).toBe(429)
+  })
+
+  it('serves a valid item after any number of invalid ones, which a manager may forward', async () => {
+    const { ask } = await setUp()
+    const batch = [...(await requests(63, otherGateway)), ...(await requests(1))]
+    expect(await ask(ONE, batch)).toContain('sealed')
   })
 
   it('marks a replayed request, however its signature is encoded', async () => {

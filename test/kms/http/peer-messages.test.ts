@@ -11,10 +11,16 @@ it('limits the CPU time of one address’s key records, and still takes its othe
     return 'accepted' as const
   }
   const peers = { receive, blob: async () => undefined, encryptionKey: async () => KEY_RECORD }
-  const handle = messageHandler({ peers: () => peers }, 10, () => busyMs)
-  const send = (body: Uint8Array) =>
-    handle({ get: () => 'id' } as never, { body, caller: 'one', arrivedMs: 1, isGone: () => false })
+  const handle = messageHandler(
+    { peers: () => peers },
+    10,
+    () => 60_000,
+    () => busyMs,
+  )
+  const send = (body: Uint8Array, arrivedMs = 60_000) =>
+    handle({ get: () => 'id' } as never, { body, caller: 'one', arrivedMs, isGone: () => false })
   for (let count = 0; count < 11; count++) await send(KEY_RECORD)
-  await expect(send(KEY_RECORD)).rejects.toMatchObject({ code: 'RATE_LIMITED' })
+  // A request that began a minute ago does not reset the limit.
+  await expect(send(KEY_RECORD, 1)).rejects.toMatchObject({ code: 'RATE_LIMITED' })
   for (let count = 0; count < 20; count++) expect((await send(SIGNATURE)).status).toBe(200)
 })
