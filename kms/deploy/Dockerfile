@@ -17,7 +17,7 @@ ENV NODE_OPTIONS="--max-semi-space-size=2 --v8-pool-size=1"
 # The C library gives back what only the start needed: some 4 MiB, and 8 MiB after load.
 ENV MALLOC_TRIM_THRESHOLD_=131072
 USER 65532:65532
-# Compiling on the main thread saves some 20 MiB under load. NODE_OPTIONS does not take this flag.
+# Compiling on the main thread saves some 15 MiB under load. NODE_OPTIONS does not take this flag.
 ENTRYPOINT ["node", "--no-concurrent-recompilation", "/app/dist/helper/cli/main.js"]
 CMD ["kms", "serve", "--config", "/etc/eigenx-tee/operator.toml"]
 
