@@ -26,6 +26,15 @@ serves() {
   kubectl exec "$1-0" -- node /app/dist/helper/cli/main.js kms status --url http://127.0.0.1:8000
 }
 
+# A failure of kubectl itself, such as a missing permission, says nothing about a running operator.
+is_down() {
+  output=$(serves "$1" 2>&1) && return 1
+  case $output in *'command terminated with exit code'*) return 0 ;; esac
+  ready=$(kubectl get "statefulset/$1" -o 'jsonpath={.status.readyReplicas}') && [ "${ready:-0}" = 0 ] ||
+    fail "kubectl cannot check whether $1 serves, so no operator was restarted.
+$output"
+}
+
 await() {
   deadline=$(($(date +%s) + timeout))
   until output=$("$@" 2>&1); do
@@ -38,7 +47,7 @@ $output"
 # Operators that are down go first: their restart costs nothing, and may repair them.
 down='' up=''
 for name in $(kubectl get statefulsets -l "app.kubernetes.io/part-of=$release" -o 'jsonpath={.items[*].metadata.name}'); do
-  if serves "$name" >/dev/null 2>&1; then up="$up$name "; else down="$down$name "; fi
+  if is_down "$name"; then down="$down$name "; else up="$up$name "; fi
 done
 held=$down$up
 [ -n "$held" ] || fail "this namespace has no team with the release name $release"

@@ -1,31 +1,53 @@
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 
 const SCRIPT = join(import.meta.dirname, '../../../kms/deploy/upgrade-team.sh')
-/** Until Helm runs, kms-2 is down, and no pod can parse the mounted configuration. */
-const FILES = {
-  kubectl: `case "$*" in
-    get*) echo kms-1 kms-2 ;;
-    'exec kms-2-0'* | exec*--config*) [ -e upgraded ] ;;
-  esac`,
-  helm: ': > upgraded',
-  'eigenx-tee': '',
-  'network.toml': '',
-}
 
-test('after a failed upgrade, a serving operator is restarted only when the set can spare it', () => {
+/** Until Helm runs, `kubectl exec` fails for kms-2, and no pod can parse the mounted configuration. */
+function upgrade(execError: string, getReady: string) {
+  const files = {
+    kubectl: `case "$*" in
+      'get statefulsets'*) echo kms-1 kms-2 ;;
+      get*) ${getReady} ;;
+      'exec kms-2-0'* | exec*--config*) [ -e upgraded ] || { echo '${execError}' >&2; exit 1; } ;;
+    esac`,
+    helm: ': > upgraded',
+    'eigenx-tee': '',
+    'network.toml': '',
+  }
   const cwd = mkdtempSync(join(tmpdir(), 'upgrade-team-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
-  for (const [name, text] of Object.entries(FILES))
+  for (const [name, text] of Object.entries(files))
     writeFileSync(join(cwd, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
   const env = { PATH: `${cwd}:/usr/bin:/bin`, TIMEOUT: '0' }
-  const output = execFileSync('sh', [SCRIPT, 'kms'], { cwd, env, encoding: 'utf8' })
-  expect(output.trim().split('\n')).toEqual([
-    'kms-2 is upgraded, and serves',
-    'Waiting until the set can spare kms-1',
-    'kms-1 is upgraded, and serves',
-  ])
-})
+  const result = spawnSync('sh', [SCRIPT, 'kms'], { cwd, env, encoding: 'utf8' })
+  return { ...result, ranHelm: existsSync(join(cwd, 'upgraded')) }
+}
+
+test.each([
+  ['does not serve', 'command terminated with exit code 1', 'echo 1'],
+  ['does not run', 'error: container not found', 'true'],
+])(
+  'an operator that %s goes first, and the others when the set can spare them',
+  (_, error, ready) => {
+    const { status, stdout } = upgrade(error, ready)
+    expect(status).toBe(0)
+    expect(stdout.trim().split('\n')).toEqual([
+      'kms-2 is upgraded, and serves',
+      'Waiting until the set can spare kms-1',
+      'kms-1 is upgraded, and serves',
+    ])
+  },
+)
+
+test.each(['echo 1', 'false'])(
+  'nothing is restarted if kubectl cannot check an operator (%s)',
+  (ready) => {
+    const result = upgrade('Error from server (Forbidden)', ready)
+    expect(result).toMatchObject({ status: 1, ranHelm: false })
+    expect(result.stderr).toContain('Forbidden')
+  },
+)
