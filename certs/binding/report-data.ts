@@ -30,7 +30,8 @@
  * framed as above. Operators give no key for it.
  * @module
  */
-import { sha256, sha384, sha512 } from '@noble/hashes/sha2.js'
+import { createHash } from 'node:crypto'
+import { sha256, sha512 } from '@noble/hashes/sha2.js'
 import {
   bytesToHex,
   concatBytes,
@@ -72,8 +73,8 @@ export type ReportDataV2 = {
 }
 
 export function reportDataV1(input: ReportDataV1): Uint8Array {
-  const key = sha256(concatBytes(input.rsaPem, input.extraData))
-  const initdata = sha384(input.initdataReceived)
+  const key = createHash('sha256').update(input.rsaPem).update(input.extraData).digest()
+  const initdata = createHash('sha384').update(input.initdataReceived).digest()
   return utf8ToBytes(bytesToHex(key.subarray(0, 16)) + bytesToHex(initdata.subarray(0, 16)))
 }
 

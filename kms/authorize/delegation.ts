@@ -15,12 +15,12 @@
  * another.
  * @module
  */
+import { createHash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import { gcm } from '@noble/ciphers/aes.js'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { randomBytes } from '@noble/hashes/utils.js'
-import { recoverTypedDataAddress } from 'viem'
 import { concatBytes, lowerHex, parseHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { TenantSettings } from '../../sdk/chain/nox-compute.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
@@ -29,10 +29,8 @@ import { EigenxError, type ErrorCode, isEigenxError, requestInvalid } from '../.
 import { LruMap } from '../../sdk/lru.ts'
 import { publicSharesOf } from '../../sdk/protocol/output.ts'
 import {
-  DELEGATE_TYPES,
   type DelegateRequest,
   type DelegateResponse,
-  delegateDomain,
   publicShareOf,
   SEALED_PREFIX,
   type SignedDelegation,
@@ -48,6 +46,7 @@ import type { KeyService } from '../epoch/key-versions.ts'
 import { asEigenxError } from '../errors.ts'
 import { createRateLimiter, type RateLimiter, rateLimited } from '../rate-limiter.ts'
 import { authorizePod } from './decide.ts'
+import { createSignerRecovery } from './delegation-signer.ts'
 import { createOwnGatewayCheck } from './shared-gateway.ts'
 import type { DecisionDeps } from './types.ts'
 
@@ -181,9 +180,10 @@ export function createDelegations({ operator, tenants, decision, now }: Delegati
       if (view.publicKey !== toHex(key.output.mpk.subarray(0, POINT_BYTES)))
         throw refused('key', 'The contract names another key, or is changing it.')
       await requireOwnGateway(tenant, view.gateway)
+      const signerOf = createSignerRecovery(request.chainId)
       const authorized: (AuthorizedRequest | ErrorCode)[] = []
       for (const signed of request.requests) {
-        const item = await verifyAuthorization(signed, request.chainId, view.gateway).catch(codeOf)
+        const item = await verifyAuthorization(signed, signerOf(signed), view.gateway).catch(codeOf)
         // A tenant is also charged for invalid requests that its managers forward.
         const costs = session !== undefined || typeof item !== 'string'
         const isSpent = costs && limiter.wait(payer, now()) > 0
@@ -242,19 +242,12 @@ export function createDelegations({ operator, tenants, decision, now }: Delegati
 }
 
 async function verifyAuthorization(
-  { ephemeralPubKey, targetPubKey, authorization }: SignedDelegation,
-  chainId: number,
+  { ephemeralPubKey, targetPubKey }: SignedDelegation,
+  signer: Address | undefined,
   gateway: Address | undefined,
 ): Promise<AuthorizedRequest> {
-  const signer = await recoverTypedDataAddress({
-    domain: delegateDomain(chainId),
-    types: DELEGATE_TYPES,
-    primaryType: 'DelegateAuthorization',
-    message: { ephemeralPubKey, targetPubKey },
-    signature: authorization,
-  }).catch(() => undefined)
   if (signer === undefined) throw refused('signature', 'The request is not signed.')
-  if (gateway === undefined || lowerHex(signer) !== gateway)
+  if (signer !== gateway)
     throw refused('gateway', 'The signer is not the gateway that the contract names.')
   const point = parseHex(ephemeralPubKey) ?? new Uint8Array()
   parseDelegationPoint(point)
@@ -282,7 +275,7 @@ function cacheBriefly<K, T>(now: () => number, load: (key: K) => Promise<T>) {
   }
 }
 
-const hashOf = (text: string): Hash32 => toHex(sha256(utf8ToBytes(text)))
+const hashOf = (text: string): Hash32 => toHex(createHash('sha256').update(text).digest())
 
 function codeOf(thrown: unknown): ErrorCode {
   const error = asEigenxError(thrown)

@@ -48,7 +48,7 @@ export const DelegateRequestSchema = z.strictObject({
     .max(MAX_DELEGATIONS),
 }) satisfies z.ZodType<DelegateRequest>
 
-/** Invalid authorizations from one address may take a tenth of the CPU time, at 3 ms each. */
+/** Invalid authorizations from one address may take a tenth of the CPU time, at up to 3 ms each. */
 const UNAUTHORIZED_LIMIT = { burstMs: 10_000, eachMs: 30 }
 
 export type DelegateDeps = {

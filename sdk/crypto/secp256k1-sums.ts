@@ -20,7 +20,7 @@ const COMPRESSED_BYTES = 33
 const { randomScalar } = scalarsOver(Point.Fn)
 
 let engine: EngineGroup | undefined
-let verifier: Pick<typeof secp256k1, 'verify'> = secp256k1
+let verifier: Pick<typeof secp256k1, 'verify' | 'Signature'> = secp256k1
 
 /** From here on `next` computes in this process; without one @noble/curves does. */
 export function setSecp256k1Engine(next: EngineGroup | undefined): void {
@@ -82,5 +82,23 @@ export function isEcdsaSignature(
     return verifier.verify(signature, hash, publicKey, { prehash: false, lowS: true })
   } catch {
     return false
+  }
+}
+
+/**
+ * @param signature - r || s || v, with any s, and v of 0, 1, 27 or 28.
+ * @returns The signer's uncompressed key; `undefined` for any other bytes.
+ */
+export function recoverEcdsaKey(signature: Uint8Array, hash: Uint8Array): Uint8Array | undefined {
+  const v = signature[64] ?? -1
+  if (signature.length !== 65 || ![0, 1, 27, 28].includes(v)) return undefined
+  try {
+    const parsed = verifier.Signature.fromBytes(signature.subarray(0, 64), 'compact')
+    return parsed
+      .addRecoveryBit(v % 27)
+      .recoverPublicKey(hash)
+      .toBytes(false)
+  } catch {
+    return undefined
   }
 }
