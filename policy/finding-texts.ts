@@ -234,6 +234,9 @@ export const FINDING_TEXTS = {
   GUARD_NOT_ENFORCED: refuse(
     'The agent policy does not match the container guard’s table, so a container may start without the guard, or with other files than the pinned ones.',
   ),
+  'GUARD_NOT_ENFORCED:large': refuse(
+    'Operators do not compare a policy of this size with the container guard’s table; "policy explain" does. Guarded start needs a release that pins the initdata.',
+  ),
   'LOGS_DENIED:guarded': info(
     '"kubectl logs" will show nothing. Pass --logs-to for logs that only your team can read, or --allow-logs for logs that the host reads too.',
   ),
@@ -286,6 +289,10 @@ export const FINDING_TEXTS = {
     'There is no policy.rego, and without one a guest allows every request of the host.',
   ),
   POLICY_TOO_LARGE: refuse('The policy is too large to be read.'),
+  'POLICY_TOO_LARGE:unpinned': refuse(
+    (limit: number) =>
+      `Initdata of more than ${limit} bytes needs a release that pins it: set EIGENX_TEE_INITDATA_SHA384.`,
+  ),
   REGISTRY_CREDENTIALS_UNUSED: warn(
     (name: string, remedy: string) => `The CDH will not use the secret ${name}. ${remedy}`,
   ),

@@ -79,7 +79,7 @@ export function quote(text: string): string {
 
 /** A command as a JSON list, shortened and free of control characters. */
 export function quoteList(items: readonly string[]): string {
-  return clean(shorten(JSON.stringify(items)))
+  return clean(shorten(JSON.stringify(items.map(shorten))))
 }
 
 function shorten(text: string): string {

@@ -32,7 +32,7 @@ const STRICT: JsonBuilder<JsonValue> = {
 }
 
 function requireValidText(text: string, at: number): string {
-  if (/\p{Cs}/u.test(text)) throw new JsonFault('syntax', at, 'string with a lone surrogate')
+  if (!text.isWellFormed()) throw new JsonFault('syntax', at, 'string with a lone surrogate')
   if (text.includes('\0')) throw new JsonFault('syntax', at, 'string with a NUL')
   return text
 }

@@ -78,7 +78,8 @@ export function bindUnparsed(
     return parsed
   }
   let known: Initdata | undefined
-  return { bound, initdata: { sha384: decoded.sha384, parse: () => (known ??= parse()) } }
+  const { sha384, toml } = decoded
+  return { bound, initdata: { sha384, toml, parse: () => (known ??= parse()) } }
 }
 
 function bindByAnyAlgorithm(

@@ -95,9 +95,12 @@ export type ReleaseVerdict = {
   findings: readonly Finding[]
 }
 
+/** Comparing a policy with the guard's table takes a third of the analysis, and only adds detail. */
+const MAX_GUARDED_POLICY = 256 * 1024
+
 /** Pods of one release send the same initdata, so its policy is evaluated only once. */
 const verdicts = memoize((initdata: Initdata) => {
-  const observed = analyseFiles(initdata.data)
+  const observed = analyseFiles(initdata.data, undefined, MAX_GUARDED_POLICY)
   const evaluate = (allowDigestOnly: boolean) =>
     memoize((requirements: ReleaseDemand) =>
       judgeAnalysed({ initdata, demand: requirements, allowDigestOnly }, observed),
@@ -112,7 +115,7 @@ export function evaluatePolicy(
   allowDigestOnly: boolean,
 ): PolicyVerdict {
   return (
-    judgePin(requirements, initdata.sha384) ??
+    judgePin(requirements, initdata) ??
     verdicts(initdata.parse())[allowDigestOnly ? 'lax' : 'strict'](requirements)
   )
 }

@@ -96,8 +96,7 @@ export type PlatformFacts = {
 }
 
 /** Initdata whose hash the evidence binds. Parsing is costly, so it waits for the release's pins. */
-export type AttestedInitdata = {
-  sha384: Uint8Array
+export type AttestedInitdata = Pick<Initdata, 'sha384' | 'toml'> & {
   /** @throws EigenxError INITDATA_INVALID, INITDATA_MISMATCH */
   parse: () => Initdata
 }

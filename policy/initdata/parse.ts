@@ -20,9 +20,11 @@ import {
   type TomlTable,
   type TomlValue,
 } from 'smol-toml'
-import { parseUtf8, toBase64, tryJson } from '../../sdk/bytes.ts'
+import { parseUtf8, toBase64 } from '../../sdk/bytes.ts'
 import { EigenxError, inputTooLarge } from '../../sdk/errors.ts'
+import { memoize } from '../../sdk/memoize.ts'
 import { type Initdata, type InitdataAlgorithm, MAX_INITDATA_DECODED } from '../types.ts'
+import { decodeBasicString } from './basic-string.ts'
 import { isTable, measureToml } from './toml-structure.ts'
 
 /** The annotation under which a pod carries its initdata. */
@@ -30,9 +32,8 @@ export const INITDATA_ANNOTATION = 'io.katacontainers.config.hypervisor.cc_init_
 
 export const MAX_INITDATA_ENCODED = 1024 * 1024
 const MAX_FILES = 64
-/** Four lines of header, and an empty one at the end. */
-const MAX_OWN_LINES = MAX_FILES + 5
-const [SLASH, BACKSLASH, LETTER_U] = [0x2f, 0x5c, 0x75]
+/** Four lines of header, and one for each file. */
+const MAX_OWN_LINES = MAX_FILES + 4
 const MAX_FILE_NAME = 128
 /** The only version that the guest's readers know (kata-agent, `src/agent/src/initdata.rs`). */
 const INITDATA_VERSION = '0.1.0'
@@ -69,8 +70,14 @@ export function parseDecoded(decoded: DecodedInitdata): Initdata {
 }
 
 export function digestBy(algorithm: InitdataAlgorithm, decoded: DecodedInitdata): Uint8Array {
-  return algorithm === 'sha384' ? decoded.sha384.slice() : digestOf(algorithm, decoded.toml)
+  const known = digestsOf(decoded)
+  known[algorithm] ??= digestOf(algorithm, decoded.toml)
+  return known[algorithm].slice()
 }
+
+const digestsOf = memoize(
+  ({ sha384 }: DecodedInitdata): { [name in InitdataAlgorithm]?: Uint8Array } => ({ sha384 }),
+)
 
 /** Serialises initdata, with its files sorted by name. */
 export function stringifyInitdata(document: {
@@ -183,12 +190,12 @@ function inflateBounded(body: Uint8Array): { bytes: Uint8Array; consumed: number
 type Document = Pick<Initdata, 'algorithm' | 'data'>
 
 function parseDocument(toml: Uint8Array): Document {
+  const own = parseOwnForm(toml)
+  if (own !== undefined) return own
   const text = parseUtf8(toml)
   if (text === undefined) throw invalid('not UTF-8')
   if (text.startsWith('\ufeff')) throw invalid('begins with a byte order mark')
   if (text.includes('\0')) throw invalid('contains NUL')
-  const own = parseOwnForm(text)
-  if (own !== undefined) return own
   const { lines, separators, bare, escapes, isNewer } = measureToml(
     text,
     Math.max(MAX_LINES, MAX_ESCAPES),
@@ -207,42 +214,34 @@ function parseDocument(toml: Uint8Array): Document {
 }
 
 /**
- * Reads the form that `stringifyInitdata` writes, in which each file is a JSON string on one line.
- * `JSON.parse` decodes escapes twenty times faster than the TOML parser.
+ * Reads the form that `stringifyInitdata` writes, in which each file is a basic string on one line.
  * @returns `undefined` unless the text around the strings is exactly that of `stringifyInitdata`.
  */
-function parseOwnForm(text: string): Document | undefined {
-  const lines = text.split('\n', MAX_OWN_LINES + 1)
-  const algorithm = ALGORITHMS.find((name) => lines[1] === `algorithm = "${name}"`)
-  if (algorithm === undefined || lines.length > MAX_OWN_LINES) return undefined
-  const literals = new Map<string, string>()
-  const emptied = lines.map((line) => {
-    const [start = '', name] = /^"([\w.-]{1,128})" = (?=")/.exec(line) ?? []
-    if (name === undefined) return line
-    literals.set(name, line.slice(start.length))
-    return `${start}""`
-  })
+function parseOwnForm(toml: Uint8Array): Document | undefined {
+  const bytes = Buffer.from(toml.buffer, toml.byteOffset, toml.length)
+  const literals = new Map<string, Uint8Array>()
+  const emptied: string[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const end = bytes.indexOf('\n', at)
+    if (end < 0 || emptied.length === MAX_OWN_LINES) return undefined
+    // A line without a file is short in this form, so cutting a line cannot make it match.
+    const head = bytes.toString('latin1', at, Math.min(end, at + 2 * MAX_FILE_NAME))
+    const [start = '', name] = /^"([\w.-]{1,128})" = /.exec(head) ?? []
+    if (name !== undefined) literals.set(name, toml.subarray(at + start.length, end))
+    emptied.push(name === undefined ? `${head}\n` : `${start}""\n`)
+    at = end + 1
+  }
+  const algorithm = ALGORITHMS.find((name) => emptied[1] === `algorithm = "${name}"\n`)
   const data: Record<string, string> = Object.create(null)
   for (const name of literals.keys()) data[name] = ''
-  if (emptied.join('\n') !== stringifyInitdata({ algorithm, data })) return undefined
+  if (algorithm === undefined || emptied.join('') !== stringifyInitdata({ algorithm, data }))
+    return undefined
   for (const [name, literal] of literals) {
-    const content = meansSameInToml(literal) ? tryJson(literal) : undefined
-    if (typeof content !== 'string') return undefined
+    const content = decodeBasicString(literal)
+    if (content === undefined) return undefined
     data[name] = content
   }
   return { algorithm, data }
-}
-
-/** Of what a JSON string may contain, TOML lacks a raw DEL, `\/`, and escaped surrogates. */
-function meansSameInToml(literal: string): boolean {
-  if (!literal.endsWith('"') || literal.includes('\x7f')) return false
-  for (let at = 0; at < literal.length; at++) {
-    if (literal.charCodeAt(at) !== BACKSLASH) continue
-    const escaped = literal.charCodeAt(++at)
-    // `stringifyInitdata` needs \u only for control characters.
-    if (escaped === SLASH || (escaped === LETTER_U && literal[at + 1] !== '0')) return false
-  }
-  return true
 }
 
 function parseTable(text: string): TomlTable {

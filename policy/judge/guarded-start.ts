@@ -14,15 +14,19 @@ const FIRST_RULE_SET = 5
 /**
  * The findings of an initdata, without IMAGE_SWAP and those about pinned mounts if known rules pin
  * each container's own marker in every command. Anything less resolves nothing.
+ * @param maxPolicy - A policy with more characters is not compared with the guard's table.
  */
 export function applyGuardedStart(
   data: Initdata['data'],
   analysis: PolicyAnalysis | undefined,
   findings: readonly Finding[],
+  maxPolicy: number = Number.POSITIVE_INFINITY,
 ): readonly Finding[] {
   const table = readGuardTable(data)
   const hasMarker = analysis?.containers.some(({ args }) => args[0]?.startsWith(MARKER_ROOT))
   if (table === undefined && hasMarker !== true) return findings
+  if ((data['policy.rego'] ?? '').length > maxPolicy)
+    return [...findings, finding('GUARD_NOT_ENFORCED:large', PATH)]
   const containers = readContainers(data, analysis)
   if (table === undefined || !containers?.every((one) => isGuarded(one, table)))
     return [...findings, finding('GUARD_NOT_ENFORCED', PATH)]

@@ -58,16 +58,27 @@ export type JudgeInput = {
   allowDigestOnly: boolean
 }
 
+type Unparsed = Pick<Initdata, 'sha384' | 'toml'>
+
+/**
+ * Without a pin, any host chooses the initdata that operators analyse. genpolicy writes about
+ * 100 KiB for a large pod, and `release prepare` always pins.
+ */
+export const MAX_UNPINNED_INITDATA = 512 * 1024
+
 const INITDATA_PATH = 'initdata'
 const POLICY_FILE = 'policy.rego'
 
 /**
  * The findings about an initdata's files that do not depend on a release.
  * @param find As in `analysePolicy`.
+ * @param maxGuardedPolicy Limits `applyGuardedStart`, which changes findings but no verdict: guarded
+ *   start is refused without a pin whatever its result, and none of its findings is `UNPINNABLE`.
  */
 export function analyseFiles(
   files: Initdata['data'],
   find = findRuleSet,
+  maxGuardedPolicy?: number,
 ): Pick<PolicyVerdict, 'analysis' | 'findings'> {
   // The checks share parsed files through this copy, so an operator's cache does not retain them.
   const data = { ...files }
@@ -89,7 +100,7 @@ export function analyseFiles(
   )
   if (opened !== undefined && opensSecrets(data))
     findings.push(finding('HOST_OPENS_SECRETS', opened.path))
-  return { analysis, findings: applyGuardedStart(data, analysis, findings) }
+  return { analysis, findings: applyGuardedStart(data, analysis, findings, maxGuardedPolicy) }
 }
 
 /** @param find As in `analysePolicy`. */
@@ -97,10 +108,10 @@ export function judgePolicy(input: JudgeInput, find = findRuleSet): PolicyVerdic
   return judgeAnalysed(input, analyseFiles(input.initdata.data, find))
 }
 
-/** The refusal of initdata that differs from the release's pins. It needs only the hash. */
-export function judgePin(demand: ReleaseDemand, sha384: Uint8Array): PolicyVerdict | undefined {
-  const hash = bytesToHex(sha384)
-  const findings = demand.initdataSha384.includes(hash) ? [] : checkInitdataPin(demand, hash)
+/** The refusal of initdata that lacks a required pin. It needs only the hash and the size. */
+export function judgePin(demand: ReleaseDemand, initdata: Unparsed): PolicyVerdict | undefined {
+  const isPinned = demand.initdataSha384.includes(bytesToHex(initdata.sha384))
+  const findings = isPinned ? [] : checkInitdataPin(demand, initdata)
   return findings.length === 0 ? undefined : verdict(findings, undefined, undefined)
 }
 
@@ -113,7 +124,7 @@ export function judgeAnalysed(
   const sha384 = bytesToHex(input.initdata.sha384)
   if (input.demand.initdataSha384.includes(sha384)) return evaluatePinned(input.demand, observed)
   const findings: Finding[] = [
-    ...checkInitdataPin(input.demand, sha384),
+    ...checkInitdataPin(input.demand, input.initdata),
     ...observed.findings.map((found) => refuseUnlessPinned(found)),
   ]
   // Under unknown rules, or rules that let the host choose images, policy_data proves nothing about
@@ -212,14 +223,17 @@ function refuseUnlessPinned(found: Finding): Finding {
 }
 
 /** If a release pins initdata, any other document is refused, however strict its policy. */
-function checkInitdataPin(required: ReleaseDemand, sha384: string): readonly Finding[] {
-  if (required.initdataSha384.length === 0) return []
+function checkInitdataPin(required: ReleaseDemand, { sha384, toml }: Unparsed): readonly Finding[] {
+  if (required.initdataSha384.length === 0)
+    return toml.length > MAX_UNPINNED_INITDATA
+      ? [finding('POLICY_TOO_LARGE:unpinned', INITDATA_PATH, MAX_UNPINNED_INITDATA)]
+      : []
   return [
     finding(
       'INITDATA_NOT_PINNED',
       INITDATA_PATH,
       required.initdataSha384.length,
-      sha384.slice(0, 16),
+      bytesToHex(sha384).slice(0, 16),
     ),
   ]
 }

@@ -32,10 +32,9 @@ export type PolicyParts = {
 
 /** @returns The two halves, or `undefined` when no line begins with `policy_data := `. */
 export function splitPolicy(rego: string): PolicyParts | undefined {
-  const text = `\n${rego}`
-  const at = text.lastIndexOf(`\n${MARKER}`)
-  if (at < 0) return undefined
-  const rules = text.slice(1, at)
+  const at = rego.lastIndexOf(`\n${MARKER}`) + 1
+  if (!rego.startsWith(MARKER, at)) return undefined
+  const rules = rego.slice(0, Math.max(0, at - 1))
   const start = at + MARKER.length
   return {
     rules,

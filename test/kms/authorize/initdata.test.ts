@@ -2,6 +2,9 @@
 import { createHash } from 'node:crypto'
 import { expect, it } from 'vitest'
 import { reportDataV1 } from '../../../certs/binding/report-data.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { judgePolicy } from '../../../policy/judge/judge.ts'
+import { releaseDemand } from '../../../policy/judge/release.ts'
 import { toBase64, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { authorityOf } from '../../kit/snp-authority.ts'
@@ -51,6 +54,20 @@ it('the pins of the current and the previous release are compared before parsing
   expect(await codeOf(body, other, other)).toBe('RELEASE_MISMATCH')
   expect(await codeOf(body, pinning(NO_TOML))).toBe('INITDATA_INVALID')
   expect(await codeOf(body)).toBe('INITDATA_INVALID')
+})
+
+it('initdata above 512 KiB is parsed and served only if the release pins it', async () => {
+  const padded = (length: number) =>
+    Buffer.alloc(length, '#').fill(makeInitdata(), 0, makeInitdata().length)
+  const [fits, large] = [padded(512 * 1024), padded(512 * 1024 + 1)]
+  expect(await codeOf(await bodyOf(fits))).toBe('granted')
+  expect(await codeOf(await bodyOf(large))).toBe('POLICY_TOO_PERMISSIVE')
+  expect(await codeOf(await bodyOf(large), pinning(large))).toBe('granted')
+  expect(await codeOf(await bodyOf(large), makeRelease(), pinning(large))).toBe('granted')
+  expect(await codeOf(await bodyOf(Buffer.alloc(large.length, '=')))).toBe('POLICY_TOO_PERMISSIVE')
+  const demand = releaseDemand(makeRelease())
+  const verdict = judgePolicy({ initdata: parseInitdata(large), demand, allowDigestOnly: true })
+  expect(verdict).toMatchObject({ allowed: false })
 })
 
 it('the launch must hold the digest by the declared algorithm, wherever that is declared', async () => {

@@ -1,6 +1,6 @@
 /** The form that `release prepare` writes has its own reader, which must agree with the TOML parser. */
 import { fc, test } from '@fast-check/vitest'
-import { expect, vi } from 'vitest'
+import { expect } from 'vitest'
 import { encodeInitdata, parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 
@@ -18,6 +18,17 @@ const PIECES = [
   '\\uD800',
   '\\u0e01',
   '\r',
+  '\\',
+  '\\u00',
+  '\\u0080',
+  '\\u00c3\\u00a9',
+  '\\u0141',
+  '\\u004A',
+  '\\u000g',
+  '\\b\\f\\n\\r\\t',
+  '\\e',
+  '\0',
+  '\ufeff',
   '\\ud800',
   '\\ud83d\\ude00',
   '\x7f',
@@ -32,7 +43,7 @@ const PIECES = [
   '"\n"b.toml" = "',
 ]
 
-test.prop([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 500 })(
+test.prop([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 1500 })(
   'a trailing comment, which only the TOML parser reads, changes no result',
   (pieces) => {
     const toml = write('TEXT').replace('TEXT', pieces.join(''))
@@ -46,15 +57,16 @@ test('the limit on escapes does not apply to the form that `release prepare` wri
   expect(read(`${write(text)}# comment\n`)).toContain('more than 200000 escapes')
 })
 
-test('a raw DEL is refused before the text is written again, at six times its size', () => {
-  const text = '\x7f'.repeat(9)
-  const toml = write('TEXT').replace('TEXT', text)
-  const stringify = vi.spyOn(JSON, 'stringify')
-  const result = read(toml)
-  const written = stringify.mock.calls.flat()
-  stringify.mockRestore()
-  expect(result).toContain('not one TOML document')
-  expect(written).not.toContain(text)
+test('every character that `stringifyInitdata` escapes is read without the TOML parser', () => {
+  const ascii = String.fromCharCode(...Array(128).keys())
+  const text = `\ufeff${ascii}\u0080\u2028é😀${'"'.repeat(200_001)}`
+  expect(read(write(text))).toEqual({ 'a.toml': text })
+})
+
+test('a raw DEL and invalid UTF-8 are refused', () => {
+  const withByte = (byte: string) => Buffer.from(write('TEXT').replace('TEXT', byte), 'latin1')
+  expect(() => parseInitdata(withByte('\x7f'))).toThrow('not one TOML document')
+  expect(() => parseInitdata(withByte('\xc3'))).toThrow('not UTF-8')
 })
 
 test('a long number is refused before the TOML parser reads it', () => {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { evaluatePolicy } from '../../../kms/authorize/release.ts'
 import { markerOf } from '../../../policy/container-guard.ts'
 import { finding } from '../../../policy/findings.ts'
 import {
@@ -409,6 +410,16 @@ describe('a pod with several images', () => {
     const analysis = { containers: [], rules: { name, version } } as never
     const findings = applyGuardedStart(initdata.data, analysis, [finding('IMAGE_SWAP', '')])
     expect(findings.map(({ code }) => code)).toEqual(codes)
+  })
+
+  it('gets the same verdicts from an operator that skips the guard’s table of a large policy', () => {
+    const policy = prepared.policyRego.padEnd(256 * 1024 + 1)
+    const large = { ...initdata, data: { ...initdata.data, 'policy.rego': policy } }
+    const evaluate = (initdataSha384: string[]) =>
+      evaluatePolicy({ ...large, parse: () => large }, { ...demandOf(), initdataSha384 }, true)
+    expect(evaluate([prepared.initdataSha384]).allowed).toBe(true)
+    expect(refusals(evaluate([]))).toContain('GUARD_NOT_ENFORCED')
+    expect(analyseFiles(large.data).findings.map(({ code }) => code)).toContain('GUARDED_START')
   })
 
   it('gets no key from a release that does not pin its initdata', () => {
