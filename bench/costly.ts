@@ -17,8 +17,10 @@ import { chooseApp, waitForFinality } from '../toolkit/sim/app.ts'
 import { createApp } from '../toolkit/sim/contracts/deploy.ts'
 import type { Devnet, DevnetOptions } from '../toolkit/sim/devnet.ts'
 import type { Operator } from '../toolkit/sim/operators.ts'
+import { openPlatform } from '../toolkit/sim/platform.ts'
 import { podBodies } from './answers.ts'
-import { type CostlyRequest, listAnonymousRequests, listCostlyInitdata } from './costly-requests.ts'
+import { listCostlyInitdata } from './costly-initdata.ts'
+import { type CostlyRequest, forgeDelegations, listAnonymousRequests } from './costly-requests.ts'
 import { cpuSecondsOf, median, memoryOf, ONE } from './devnet.ts'
 import { measureUnit, type Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
@@ -26,6 +28,7 @@ import { recordRequest } from './secrets.ts'
 /** The benchmark names its senders' addresses as a proxy does. */
 export const LIMITED: DevnetOptions = {
   ...ONE,
+  platform: true,
   config: { ...ONE.config, listen: { trusted_proxies: ['127.0.0.1'] }, limits: { threads: 0 } },
 }
 
@@ -105,9 +108,11 @@ async function listSenders(devnet: Devnet, recorded: SecretsRequest): Promise<Se
           : podBodies({ ...devnet, app: { ...app, initdata } }, { ...request, appId })()
       return { name, path: '/secrets', body }
     })
+  const forged = await forgeDelegations(await openPlatform(devnet))
   const unlisted = { units: 100, mebibytes: 32 }
   return [
     { name: 'malformed request', ...unlisted, requests: listAnonymousRequests(recorded) },
+    { name: 'forged delegations', ...unlisted, requests: [forged] },
     { name: 'copied evidence', ...unlisted, requests: requestsFor() },
     { name: 'listed guest, another’s release', units: 300, requests: requestsFor(app.appId) },
     { name: 'listed guest, release without a pin', units: 300, requests: requestsFor(unpinned) },
