@@ -20,7 +20,7 @@ import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
 import { joinPolicy, splitPolicy } from '../../../policy/read/rego.ts'
 import { MAX_LIST } from '../../../policy/read/shape.ts'
 import { listPermissions } from '../../../toolkit/release/folder/host-consent.ts'
-import { demandOf, refusals } from '../samples.ts'
+import { demandOf, noPolicy, refusals } from '../samples.ts'
 import { appOf, container, dataOf, type Manifest, podYaml, prepare } from './kit.ts'
 import { CONFIG, claim, DATA, VOLUMES } from './volume-kit.ts'
 
@@ -415,8 +415,9 @@ describe('a pod with several images', () => {
   it('gets the same verdicts from an operator that skips the guard’s table of a large policy', () => {
     const policy = prepared.policyRego.padEnd(256 * 1024 + 1)
     const large = { ...initdata, data: { ...initdata.data, 'policy.rego': policy } }
+    const demand = demandOf({ containerPolicy: noPolicy() })
     const evaluate = (initdataSha384: string[]) =>
-      evaluatePolicy({ ...large, parse: () => large }, { ...demandOf(), initdataSha384 }, true)
+      evaluatePolicy({ ...large, parse: () => large }, { ...demand, initdataSha384 }, true)
     expect(evaluate([prepared.initdataSha384]).allowed).toBe(true)
     expect(refusals(evaluate([]))).toContain('GUARD_NOT_ENFORCED')
     expect(analyseFiles(large.data).findings.map(({ code }) => code)).toContain('GUARDED_START')
