@@ -1,6 +1,9 @@
+import { parse as parseToml } from 'smol-toml'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
+import { formatHosts } from '../../../policy/hosts.ts'
 import { parseImageReference } from '../../../policy/image.ts'
+import { decodeBasicString } from '../../../policy/initdata/basic-string.ts'
 import { encodeInitdata, parseInitdata } from '../../../policy/initdata/parse.ts'
 import { readStrictJson } from '../../../policy/json.ts'
 import { PIN_KEYS, releaseDemand } from '../../../policy/judge/release.ts'
@@ -54,6 +57,7 @@ function readPins(value: unknown) {
   return { required, publicEnv }
 }
 
+const ALIASES = ['127.0.0.1 db']
 const APP = `0x${'12'.repeat(20)}`
 const ADDRESS = `0x${'ab'.repeat(20)}`
 const POD = JSON.stringify({
@@ -268,5 +272,22 @@ export const POLICY_TARGETS: readonly Target[] = [
       '[development]\n',
     ],
     4,
+  ),
+  textual(
+    'toml-basic-string',
+    ['"a\\n\\"b\\" \\\\ \\u007f é"'],
+    (text) => decodeBasicString(utf8ToBytes(text)),
+    (value, bytes) => same(parseToml(`a = ${textOf(bytes)}`), { a: value }),
+    TOML_TOKENS,
+  ),
+  textual(
+    'hosts-file',
+    ['127.0.0.1\tlocalhost\nfe00::1\tip6-allnodes\n10.0.0.5\tpod db # comment\n'],
+    (text) => {
+      const fromHost = formatHosts(ALIASES, text).replace(formatHosts(ALIASES, ''), '')
+      return fromHost === '' ? undefined : fromHost
+    },
+    (fromHost) => !/\s(?:db|localhost)\.?[\s#]|^127\.0\.0\.1\s/im.test(fromHost),
+    [' db', ' DB', ' localhost.', '127.0.0.1 ', '::', '::ffff:', '%eth0', '\r', '\n', '\0', '#'],
   ),
 ]
