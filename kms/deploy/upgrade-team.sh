@@ -29,9 +29,12 @@ serves() {
 # A failure of kubectl itself, such as a missing permission, says nothing about a running operator.
 is_down() {
   output=$(serves "$1" 2>&1) && return 1
-  case $output in *'command terminated with exit code'*) return 0 ;; esac
+  case $output in
+    *'command terminated with exit code '1[0-9][0-9]*) ;; # The check was killed, or did not start.
+    *'command terminated with exit code'*) return 0 ;;
+  esac
   ready=$(kubectl get "statefulset/$1" -o 'jsonpath={.status.readyReplicas}') && [ "${ready:-0}" = 0 ] ||
-    fail "kubectl cannot check whether $1 serves, so no operator was restarted.
+    fail "kubectl cannot check whether $1 serves, so no further operator was restarted.
 $output"
 }
 
@@ -53,6 +56,8 @@ held=$down$up
 [ -n "$held" ] || fail "this namespace has no team with the release name $release"
 
 for name in $held; do
+  # It may have recovered while others restarted.
+  case " $down" in *" $name "*) is_down "$name" || up="$up$name " ;; esac
   case " $up" in *" $name "*)
     echo "Waiting until the set can spare $name"
     await eigenx-tee network status --min-tolerance 1

@@ -6,13 +6,13 @@ import { expect, onTestFinished, test } from 'vitest'
 
 const SCRIPT = join(import.meta.dirname, '../../../kms/deploy/upgrade-team.sh')
 
-/** Until Helm runs, `kubectl exec` fails for kms-2, and no pod can parse the mounted configuration. */
-function upgrade(execError: string, getReady: string) {
+/** Until Helm runs, `kubectl exec` fails for `down`, and no pod can parse the mounted configuration. */
+function upgrade(execError: string, getReady: string, down = 'kms-2-0') {
   const files = {
     kubectl: `case "$*" in
       'get statefulsets'*) echo kms-1 kms-2 ;;
       get*) ${getReady} ;;
-      'exec kms-2-0'* | exec*--config*) [ -e upgraded ] || { echo '${execError}' >&2; exit 1; } ;;
+      'exec ${down}'* | exec*--config*) [ -e upgraded ] || { echo '${execError}' >&2; exit 1; } ;;
     esac`,
     helm: ': > upgraded',
     'eigenx-tee': '',
@@ -51,3 +51,13 @@ test.each(['echo 1', 'false'])(
     expect(result.stderr).toContain('Forbidden')
   },
 )
+
+test('an operator that has recovered before its turn is restarted only if the set can spare it', () => {
+  const { stdout } = upgrade('command terminated with exit code 1', 'echo 1', 'kms-')
+  expect(stdout).toContain('Waiting until the set can spare kms-2')
+})
+
+test('a check that was killed does not show that its operator is down', () => {
+  const result = upgrade('command terminated with exit code 137', 'echo 1')
+  expect(result).toMatchObject({ status: 1, ranHelm: false })
+})
