@@ -77,7 +77,9 @@ export type GuardTable = ReadonlyMap<string, GuardedContainer>
 export function readGuardTable(data: Initdata['data']): GuardTable | undefined {
   const { containers } = Object(readHelperConfig(data)[GUARD_TABLE])
   if (containers === undefined) return undefined
-  return new Map(Object.entries(GuardedContainers.safeParse(containers).data ?? {}))
+  // `validate` stops at the first error. `safeParse` would describe each of 100,000.
+  if (!z.validate(GuardedContainers, containers)) return new Map()
+  return new Map(Object.entries(GuardedContainers.parse(containers)))
 }
 
 /** The names of the secrets that a container gets, as variables or as files. */

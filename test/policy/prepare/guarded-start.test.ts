@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { stringify } from 'yaml'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { evaluatePolicy } from '../../../kms/authorize/release.ts'
@@ -528,4 +528,13 @@ it('768 pinned files are refused as too many, and not as a fault of eigenx.toml'
   const yaml =
     podYaml({ volumes: [{ name: 'v', ...SITE }] }, [app]) + object('ConfigMap', 'site', { data })
   expect(() => release(yaml)).toThrow('list of the pod’s pinned files')
+})
+
+it('stops reading a malformed guard table at its first error', () => {
+  const mounts = Array(70).fill(`{destination="/",group=0,files=[${Array(256).fill('{}')}]}`)
+  const text = `[container_guard.containers.a]\nmounts=[${mounts}]`
+  const describeErrors = vi.spyOn(GuardedContainers, 'safeParse')
+  expect(readGuardTable({ 'eigenx.toml': text })).toEqual(new Map())
+  expect(describeErrors.mock.calls.length).toBe(0)
+  describeErrors.mockRestore()
 })
