@@ -49,7 +49,7 @@ const fromBroker = byDeveloper(
   (value) => isText(value) && /^kbs:\/\/\/[A-Za-z0-9._/-]+$/.test(String(value)),
 )
 /** `debug` prints the configuration to the console, which the host reads. */
-const logLevel = byDeveloper((value) => ['error', 'warn', 'info'].includes(String(value)))
+const logLevel = byDeveloper((value) => ['error', 'warn', 'info'].some((level) => level === value))
 
 const AA_SETTINGS: Readonly<Record<string, Setting>> = {
   'token_configs.kbs.url': broker,
@@ -162,7 +162,8 @@ function checkSettings(
  */
 function leavesOf(table: TomlTable, prefix = ''): readonly [string, TomlValue][] {
   return Object.entries(table).flatMap(([key, value]): readonly [string, TomlValue][] => {
-    const path = prefix + (/^[a-z0-9_]+$/.test(key) ? key : quote(key))
+    // Each finding repeats its table's path. No listed path is nearly this long.
+    const path = (prefix + (/^[a-z0-9_]+$/.test(key) ? key : quote(key))).slice(0, 256)
     return isTable(value) && Object.keys(value).length > 0
       ? leavesOf(value, `${path}.`)
       : [[path, value]]

@@ -117,7 +117,7 @@ function indexOfLayer(storage: JsonObject, options: readonly string[]): string |
 }
 
 function isScratch({ driver, fstype, mount_point }: JsonObject): boolean {
-  const point = String(mount_point)
+  const point = typeof mount_point === 'string' ? mount_point : ''
   if (driver === 'local') return fstype === 'local' && LOCAL_POINT.test(point)
   return driver === 'ephemeral' && fstype === 'tmpfs' && MEMORY_POINT.test(point)
 }

@@ -334,3 +334,14 @@ test.each([
   expect(brokerPort({ 'cdh.toml': text })).toBe(port)
   expect(opensSecrets({ 'cdh.toml': text })).toBe(opens)
 })
+
+test('findings, which operators cache, do not repeat a long table name for each key', () => {
+  const keys = Array.from({ length: 40 }, (_, index) => `k${index} = 1\n`).join('')
+  const { pinned } = judge({ 'aa.toml': `[${'a'.repeat(60_000)}]\n${keys}` })
+  expect(pinned.allowed).toBe(false)
+  expect(JSON.stringify(pinned.findings).length).toBeLessThan(30_000)
+})
+
+test.each(['{ toString = 1 }', '["info"]'])('the log level %s needs a pin', (level) => {
+  expect(judge(cdh(`log.level = [${level}]`)).open.allowed).toBe(false)
+})

@@ -169,6 +169,7 @@ describe('storages of a container', () => {
     ],
     ['a storage that is none', [...LAYERS, null as never], 'POLICY_DATA_MALFORMED'],
     ['scratch that is nowhere', [...LAYERS, { ...LOCAL, mount_point: null }], 'STORAGE_UNCHECKED'],
+    ['scratch at an object', [...LAYERS, { ...LOCAL, mount_point: {} }], 'STORAGE_UNCHECKED'],
     ['memory of another driver', [...LAYERS, { ...MEMORY, driver: 'x' }], 'STORAGE_UNCHECKED'],
     [
       'a root of a place that is fixed',
