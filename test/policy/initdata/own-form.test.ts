@@ -73,3 +73,12 @@ test('a long number is refused before the TOML parser reads it', () => {
   expect(read(`${write('')}a = ${'1_'.repeat(100_000)}1\n`)).toContain('outside strings')
   expect(read(`${write('')}# ${'1_'.repeat(100_000)}1\n`)).toEqual({ 'a.toml': '' })
 })
+
+test.each(['"', 'a"', '"a'])('the value %s lacks a quote, and is refused', (value) => {
+  expect(read(write('TEXT').replace('"TEXT"', value))).toContain('not one TOML document')
+})
+
+test('this form has at most 64 files, too', () => {
+  const data = Object.fromEntries(Array.from({ length: 65 }, (_, index) => [`${index}.toml`, '']))
+  expect(read(stringifyInitdata({ algorithm: 'sha384', data }))).toContain('more than 64')
+})
