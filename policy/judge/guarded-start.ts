@@ -1,8 +1,9 @@
 /** Whether a pod's policy enforces its guarded start, and which findings the guard then resolves. @module */
 import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
-import { finding } from '../findings.ts'
+import { createFindings, finding, quote } from '../findings.ts'
 import { type GuardTable, readGuardTable } from '../guard-table.ts'
 import { findCovered, findMisnested, findReplaceable, isUnmountable } from '../mount-path.ts'
+import { hostFiles } from '../read/eigenx-data.ts'
 import { type PodPolicyContainer as Container, readPodPolicy } from '../read/policy-data.ts'
 import { DATA_PATH } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
@@ -30,18 +31,27 @@ export function applyGuardedStart(
   const containers = readContainers(data, analysis)
   if (table === undefined || !containers?.every((one) => isGuarded(one, table)))
     return [...findings, finding('GUARD_NOT_ENFORCED', PATH)]
-  const pinned = new Set(
-    containers.flatMap(({ name, mounts }, index) =>
-      mounts.flatMap(({ destination }, at) =>
-        table.get(name)?.mounts.some((pin) => pin.destination === destination)
-          ? `${DATA_PATH}.containers[${index}].mounts[${at}]`
-          : [],
-      ),
-    ),
-  )
+  const pinned = new Set<string>()
+  // A long list of findings is cut, and pinned mounts may have filled it.
+  const listed = new Set(findings.flatMap(({ code, path }) => (isHostMount(code) ? path : [])))
+  const cutOff = createFindings()
+  containers.forEach(({ name, mounts }, index) => {
+    const pins = new Set(table.get(name)?.mounts.map(({ destination }) => destination))
+    for (const [at, { kind, destination }] of mounts.entries()) {
+      const path = `${DATA_PATH}.containers[${index}].mounts[${at}]`
+      if (pins.has(destination)) pinned.add(path)
+      else if (pinned.size === 0 || listed.has(path)) continue
+      else if (kind === 'files') cutOff.push(hostFiles(path, destination))
+      else if (kind === 'file') cutOff.push(finding('HOST_FILE', path, quote(destination)))
+    }
+  })
   const isResolved = ({ code, path }: Finding): boolean =>
     code === 'IMAGE_SWAP' || code === 'GUARD_REQUIRED' || (isHostMount(code) && pinned.has(path))
-  return [...findings.filter((one) => !isResolved(one)), finding('GUARDED_START', PATH)]
+  return [
+    ...findings.filter((one) => !isResolved(one)),
+    ...cutOff.list(),
+    finding('GUARDED_START', PATH),
+  ]
 }
 
 const isHostMount = (code: string): boolean => code === 'HOST_FILE' || code === 'HOST_FILES'

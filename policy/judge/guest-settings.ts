@@ -25,7 +25,7 @@ export function opensSecrets(data: Initdata['data']): boolean {
 /** @returns The loopback port of the CDH's key broker, if it has one. */
 export function brokerPort(data: Initdata['data']): number | undefined {
   const kbc = tryParseSettings(data['cdh.toml'] ?? '')?.kbc
-  const url = isTable(kbc) ? String(kbc.url) : ''
+  const url = isTable(kbc) && typeof kbc.url === 'string' ? kbc.url : ''
   const port = Number(/^http:\/\/127\.0\.0\.1:([0-9]{1,5})$/.exec(url)?.[1])
   return port > 0 && port < 65_536 ? port : undefined
 }

@@ -252,6 +252,29 @@ describe('the files of a volume', () => {
   })
 })
 
+it.each([
+  ['HOST_FILES', 'files'],
+  ['HOST_FILE', 'file'],
+])('reports %s after more pinned mounts than a list of findings holds', (code, kind) => {
+  const volumes = [
+    { name: 'v', ...SITE },
+    { name: 'host', configMap: { name: 'unlisted' } },
+  ]
+  const pinned = Array.from({ length: 40 }, (_, index) => ({ name: 'v', mountPath: `/m${index}` }))
+  const count = (volumeMounts: Manifest[]) => {
+    const { initdata, prepared } = release(
+      podYaml({ volumes }, [container({ volumeMounts })]) + OBJECTS,
+    )
+    const policy = prepared.policyRego.replaceAll('"kind": "files"', `"kind": "${kind}"`)
+    const { findings } = analyseFiles({ ...initdata.data, 'policy.rego': policy })
+    return findings.filter((one) => one.code === code && one.severity === 'refuse').length
+  }
+  const ofHost = { name: 'host', mountPath: '/z' }
+  expect(count(pinned)).toBe(0)
+  expect(count([...pinned.slice(0, 1), ofHost])).toBe(1)
+  expect(count([...pinned, ofHost])).toBe(1)
+})
+
 describe('a pinned mount inside another volume', () => {
   const nested = (outerMap: string, mountPath: string): string => {
     const volumes = [
