@@ -59,9 +59,9 @@ export function listCostlyInitdata(model: Initdata): Record<string, string> {
     return rego(policy.replace(WIDE, WIDE + filler.repeat(Math.min(room, 2_000_000))))
   }
   /** At the limit for a release without a pin. */
-  const small = (policy: string): string => {
-    const room = MAX_UNPINNED_INITDATA - Buffer.byteLength(rego(policy, { 'a.txt': '' }))
-    return rego(policy, { 'a.txt': 'a'.repeat(room) })
+  const small = (policy: string, more: Initdata['data'] = {}): string => {
+    const room = MAX_UNPINNED_INITDATA - Buffer.byteLength(rego(policy, { ...more, 'a.txt': '' }))
+    return rego(policy, { ...more, 'a.txt': 'a'.repeat(room) })
   }
   const invalidMounts = pod(23, { mounts: times(4096, () => ({})) })
   return {
@@ -83,6 +83,9 @@ export function listCostlyInitdata(model: Initdata): Record<string, string> {
     'small, unknown keys': small(pod(1, unknownKeys(1800))),
     'small, invalid mounts': small(invalidMounts),
     'small, many mounts': small(pod(1, mounts(3300))),
+    'small, invalid guard table': small(pod(1, {}), {
+      'eigenx.toml': `[container_guard.containers.c0]\nmounts=[${times(80, () => `{files=[${'{},'.repeat(256)}]}`)}]`,
+    }),
     'written by prepare': prepareLargePod(model, String(first?.image)),
   }
 }

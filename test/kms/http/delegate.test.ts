@@ -130,6 +130,14 @@ describe('POST /v2/delegate', () => {
     expect(await ask(ONE, batch)).toBe(429)
   })
 
+  it('does not charge an address for the items that exceed a tenant’s quota', async () => {
+    const { ask } = await setUp()
+    const [forged, good] = [await requests(64, otherGateway), await requests(64)]
+    for (let times = 0; times < 5; times++) await ask(ONE, forged)
+    expect(await ask(ONE, good)).toContain('RATE_LIMITED')
+    expect(await ask(TWO, forged.slice(0, 1))).toEqual(['sealed'])
+  })
+
   it('serves a valid item after any number of invalid ones, which a manager may forward', async () => {
     const { ask } = await setUp()
     const batch = [...(await requests(63, otherGateway)), ...(await requests(1))]
