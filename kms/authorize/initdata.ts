@@ -13,7 +13,7 @@ import {
   parseDecoded,
 } from '../../policy/initdata/parse.ts'
 import type { Initdata, InitdataAlgorithm } from '../../policy/types.ts'
-import { inputTooLarge } from '../../sdk/errors.ts'
+import { EigenxError, inputTooLarge, isEigenxError } from '../../sdk/errors.ts'
 import { memoize } from '../../sdk/memoize.ts'
 import { createInitdataCache } from './initdata-cache.ts'
 import type { DecisionTrail } from './trail.ts'
@@ -30,11 +30,14 @@ const HEADER_BYTES = 1024
 type Bind = (initdata: NamedInitdata, checks: Check[]) => BoundInitdata
 
 const decodeOnce = createInitdataCache()
-const parseOnce = memoize((decoded: DecodedInitdata): Initdata | { error: unknown } => {
+type Refusal = { refusal: string; details: EigenxError<'INITDATA_INVALID'>['details'] }
+const parseOnce = memoize((decoded: DecodedInitdata): Initdata | Refusal => {
   try {
     return parseDecoded(decoded)
   } catch (error) {
-    return { error }
+    if (!isEigenxError(error, 'INITDATA_INVALID')) throw error
+    // Not the error itself: its stack holds the callers' closures, and so the whole request.
+    return { refusal: error.shortMessage, details: error.details }
   }
 })
 
@@ -66,9 +69,9 @@ export function bindUnparsed(
   const { algorithm, bound } = bindByAnyAlgorithm(decoded, trail, bind)
   const parse = (): Initdata => {
     const parsed = parseOnce(decoded)
-    if ('error' in parsed) {
+    if ('refusal' in parsed) {
       trail.enter('initdata')
-      throw parsed.error
+      throw new EigenxError('INITDATA_INVALID', parsed.refusal, parsed.details)
     }
     if (parsed.algorithm === algorithm) return parsed
     const { step } = trail

@@ -1,5 +1,12 @@
+import { throws } from 'node:assert/strict'
+import { setImmediate } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
+import type { BoundInitdata } from '../../../certs/binding/launch.ts'
+import { bindUnparsed, readInitdata } from '../../../kms/authorize/initdata.ts'
 import { createInitdataCache } from '../../../kms/authorize/initdata-cache.ts'
+import { startTrail } from '../../../kms/authorize/trail.ts'
 import { makeInitdata } from '../kit.ts'
 
 it('the initdata cache holds 40 apps whose requests alternate', () => {
@@ -18,4 +25,19 @@ it('the initdata cache evicts the least recently used entry, and skips oversized
   }
   expect(read('idle')).not.toBe(idle)
   expect(read('x'.repeat(9000))).not.toBe(read('x'.repeat(9000)))
+})
+
+it('cached initdata that does not parse retains nothing of its request', async () => {
+  const refuse = () => {
+    const trail = startTrail()
+    const decoded = readInitdata({}, Buffer.from('not TOML'))
+    const { initdata } = bindUnparsed(decoded, trail, () => ({}) as BoundInitdata)
+    throws(initdata.parse, { code: 'INITDATA_INVALID' })
+    return new WeakRef(trail)
+  }
+  const [first] = [refuse(), refuse()]
+  await setImmediate()
+  setFlagsFromString('--expose-gc')
+  runInNewContext('gc')()
+  expect(first.deref()).toBeUndefined()
 })
