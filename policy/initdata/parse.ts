@@ -263,7 +263,8 @@ function parseData(value: TomlValue | undefined): Readonly<Record<string, string
     if (name === '' || name.length > MAX_FILE_NAME)
       throw invalid('[data] has an unusable file name')
     if (typeof content !== 'string') throw invalid(`[data] ${quoteKey(name)} is not a string`)
-    data[name] = content
+    // The parser joins a piece for each escape. Unless copied, they take 20 times the memory.
+    data[name] = structuredClone(content)
   }
   return data
 }

@@ -7,6 +7,7 @@ import type { BoundInitdata } from '../../../certs/binding/launch.ts'
 import { bindUnparsed, readInitdata } from '../../../kms/authorize/initdata.ts'
 import { createInitdataCache } from '../../../kms/authorize/initdata-cache.ts'
 import { startTrail } from '../../../kms/authorize/trail.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { makeInitdata } from '../kit.ts'
 
 it('the initdata cache holds 40 apps whose requests alternate', () => {
@@ -40,4 +41,16 @@ it('cached initdata that does not parse retains nothing of its request', async (
   setFlagsFromString('--expose-gc')
   runInNewContext('gc')()
   expect(first.deref()).toBeUndefined()
+})
+
+it('a parsed file with many escapes takes little more memory than its text', () => {
+  const text = `version="0.1.0"\nalgorithm="sha384"\n[data]\na="${'a\\n'.repeat(100_000)}"\n`
+  setFlagsFromString('--expose-gc')
+  const measure = () => {
+    runInNewContext('gc')()
+    return process.memoryUsage().heapUsed
+  }
+  const before = measure()
+  const parsed = Array.from({ length: 8 }, () => parseInitdata(Buffer.from(text)))
+  expect((measure() - before) / parsed.length).toBeLessThan(5 * text.length)
 })
