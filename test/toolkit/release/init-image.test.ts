@@ -76,3 +76,12 @@ test('init says that its settings close ports and need a newer guest', async () 
   await safeSettings(io, ['team'], true)
   expect(said.join()).toMatch(/closes every port.*0\.6\.0.*declared_ports_only and pin_hosts/)
 })
+
+test('the Deployment names deploy, and init says once that files end with the pod', async () => {
+  const { io, said } = world()
+  const app = { image: 'app', name: undefined, owner: undefined, neighbours: [] }
+  expect((await draftDeployment(io, '.', app))?.text).toMatch(
+    /^# Edit this file.*"eigenx-tee deploy"/,
+  )
+  expect(said.filter((line) => line.includes('end with the pod'))).toHaveLength(1)
+})

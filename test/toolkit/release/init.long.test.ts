@@ -305,6 +305,7 @@ it.each([
     const project = newRepository()
     await follow(project, `init app --name strict-${strict}`)
     const settings = 'app/eigenx.release.toml'
+    expect(String(project.files[settings])).toContain('Declaring a port needs no flag')
     project.files[settings] = String(project.files[settings]).replace(
       'strict = true',
       `strict = ${strict}`,

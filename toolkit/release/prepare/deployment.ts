@@ -32,7 +32,7 @@ export function formatDeployment(
   if (parseImageReference(image) === undefined)
     throw new UsageError('--image: expected a name such as registry.example.com/my-app:1.0')
   const name = scalar(withAppName(nameOf(image), app))
-  const manifest = `# Edit this file, and deploy the copy that "eigenx-tee release prepare" writes to release/.
+  const manifest = `# Edit this file, then run "eigenx-tee deploy", which applies a prepared copy from release/.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -54,7 +54,7 @@ const CONFIG_HEADER = `# Goes into the pod's initdata, so it is public, and a ch
 const LABEL_NOTE =
   '# Keep the next line: "release publish" reads it to tell this app from your others.\n'
 const STRICT =
-  '# An upgrade that gives the host a new permission needs --allow-host.\nstrict = true\n\n'
+  '# An upgrade needs --allow-host if the host could supply a new file or variable, or a container gets\n# a capability that reaches into the guest. Declaring a port needs no flag.\nstrict = true\n\n'
 const DISCLOSE_NOTE = '# Whether releases put the pod’s settings on chain, for users to verify.\n'
 const WITHOUT_IMAGE =
   'note: without --image, init does not turn on guarded start, the packet filter, a pinned /etc/hosts, logs for your team, or allow_socket_get = false. For a new app, use "init --image NAME", which keeps an existing pod.yaml.'

@@ -57,6 +57,9 @@ export async function draftDeployment(
   io.err(describeOpenPorts(path, ports))
   if (env.PORT && ports?.length && !ports.includes(`${env.PORT}/tcp`))
     io.err(`warning: PORT in ${envPath} is not one of those ports. Correct "ports" in ${path}.`)
+  io.err(
+    'note: the pod’s files end with the pod, including a database in an emptyDir. For data that must last, see docs/how-to/port-an-app.md#what-does-not-last',
+  )
   return { path, text }
 }
 
