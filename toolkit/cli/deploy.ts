@@ -40,7 +40,8 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   const options: DeployOptions = {
     ...flags,
     defaultProviders: simulator?.rpcUrls ?? (await readDefaultProviders(io)),
-    onPlan: (changes) => (flags.dryRun && !flags.json ? io.out : io.err)(describePlan(changes)),
+    onPlan: (changes) =>
+      (flags.dryRun && !flags.json ? io.out : io.err)(describePlan(changes, flags)),
     onFindings: (findings) => {
       const shown = flags.verbose ? findings : findings.filter(needsAttention)
       for (const line of describeFindings(shown, createPaint(io.color))) io.err(line)

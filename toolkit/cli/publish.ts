@@ -69,7 +69,7 @@ export async function changeApp(
 ): Promise<ExitCode> {
   const text = options.json ? { ...io, out: io.err } : io
   const onPlan = (changes: readonly Change[]): void =>
-    (options.dryRun === true ? text.out : io.err)(describePlan(changes))
+    (options.dryRun === true ? text.out : io.err)(describePlan(changes, options))
   const outcome = await (command === 'start' || command === 'stop'
     ? setAppStatus(text, folder, command === 'start' ? 'STARTED' : 'STOPPED', options)
     : (command === 'publish' ? publishFolder : rollBack)(text, folder, { ...options, onPlan }))
@@ -148,7 +148,7 @@ function describeFolder(folder: string, found: FolderStatus): string[] {
   const { app, name, view, description, isServed, service } = found
   const title = name === undefined ? app : `${app} (${name})`
   return [
-    `App ${title} is ${view.releases.status}. The release in ${folder} is ${description}.`,
+    `App ${title} is ${view.releases.status}. The release in ${join(folder, '/')} is ${description}.`,
     ...describeControl(view, found.waitsFor),
     ...describeView(view, isServed ? service.summary : undefined),
     ...describeProbe(found.bootstrap),

@@ -220,6 +220,7 @@ describe('a new permission for the host', () => {
     const { flags, changes } = await plan(VOLUME, closed)
     expect(flags).toEqual(['--allow-stale'])
     expect(JSON.stringify(changes)).toContain('volume_create = false')
+    expect(JSON.stringify(changes)).toContain('That is expected after a rollback')
     const pending = (await plan(open('A'), plain)).release
     expect((await plan(open('A'), plain, pending)).flags).toEqual([])
     expect((await plan(open('A', 'B'), plain, pending)).flags).toEqual(['--allow-host env-open'])

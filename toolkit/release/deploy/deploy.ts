@@ -11,7 +11,7 @@ import { finalBlockOf, type ReleaseView } from '../../chain/status.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
 import { settingsPath } from '../../settings/settings.ts'
 import { imagesOf } from '../plan/plan.ts'
-import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
+import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../prepare/deployment.ts'
 import { importEnvFile } from '../prepare/env/import.ts'
 import { openSettings } from '../prepare/open-settings.ts'
 import { type EarlierOutput, readEarlierOutput } from '../prepare/output.ts'
@@ -113,6 +113,10 @@ async function prepareSources(
       requireVariables: true,
       ...(trust && { trust }),
     })
+  else if ((await io.listFolder('.'))?.includes(DEFAULT_ENV_FILE))
+    io.err(
+      `note: ${DEFAULT_ENV_FILE} was not read. To deploy its values as secrets, pass --env-file ${DEFAULT_ENV_FILE}`,
+    )
   await refuseSealedOwner(io, { ...files, release: FOLDER, ...(trust && { trust }) }, config, owner)
   const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose: options.disclose }
   return preparePod(io, flags, await readTextInput(io, path, MANIFEST))

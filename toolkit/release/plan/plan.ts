@@ -80,7 +80,7 @@ export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFol
   if (isStale)
     changes.push(
       stale(
-        'a later release has replaced this manifest and these pins. Pass the flag if you undid a change on purpose, as with "secrets rm"; otherwise pull, and run "release prepare" or "deploy"',
+        'a later release has replaced this manifest and these pins. That is expected after a rollback or "secrets rm"; otherwise pull, and run "release prepare" or "deploy"',
       ),
     )
   return { content, changes }

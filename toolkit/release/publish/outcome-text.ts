@@ -1,6 +1,6 @@
 /** The text and exit code of a publication, for the `release` commands and `deploy`. Pure. @module */
 import { printable } from '../../../sdk/node/printable.ts'
-import type { Change } from '../../chain/changes.ts'
+import { type Approvals, type Change, missingFlags } from '../../chain/changes.ts'
 import { describeView } from '../../chain/status.ts'
 import type { ExitCode } from '../../io.ts'
 import type { KeyService } from './key-service.ts'
@@ -30,10 +30,13 @@ export const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, str
   interrupted: [1, `Interrupted. ${REPEAT}`],
 }
 
-export function describePlan(changes: readonly Change[]): string {
+export function describePlan(changes: readonly Change[], approvals: Approvals = {}): string {
+  const missing = missingFlags(changes, approvals)
   const lines = changes.map(({ action, subject, name, detail, requires }) => {
     const short = detail?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
-    const parts = [name, short, requires && `(needs ${requires})`].filter(Boolean)
+    const flag =
+      requires && `(${missing.includes(requires) ? 'needs' : 'confirmed with'} ${requires})`
+    const parts = [name, short, flag].filter(Boolean)
     return printable(`  ${SIGNS[action]} ${subject.padEnd(8)} ${parts.join('  ')}`)
   })
   return lines.length === 0 ? 'Plan: no changes.' : ['Plan:', ...lines].join('\n')
