@@ -61,6 +61,16 @@ test(
 )
 
 test(
+  'inspect names a hash that is not the review’s',
+  async () => {
+    expect(await run(`eigenx-tee inspect $APP --strict --accept ${'ab'.repeat(32)} 2>&1`)).toMatch(
+      /not the current review’s: abab.*exit code 1/s,
+    )
+  },
+  TIMEOUT_MS,
+)
+
+test(
   'a dry run shows a new image and secret, changes no file, and keeps .env from Node',
   async () => {
     const hash = async () =>

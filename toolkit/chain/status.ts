@@ -19,6 +19,7 @@ import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
 import type { Timelock, TimelockWindow } from '../../sdk/chain/timelock.ts'
 import type { AppDecision, Release } from '../../sdk/chain/types.ts'
 import { type EigenxError, isEigenxError } from '../../sdk/errors.ts'
+import { shortenDigest } from '../oci/placeholder.ts'
 import type { AppChain } from './app-chain.ts'
 
 export const AWAITS_FINALITY =
@@ -128,7 +129,7 @@ export function publishable(release: ReleaseContent, abi: Release['abi']): Relea
 }
 
 export function nameOf({ rmsReleaseId, block, imageDigest }: Release): string {
-  return `${rmsReleaseId} of ${formatTime(block.timestamp)} (${imageDigest.slice(0, 19)}…)`
+  return `${rmsReleaseId} of ${formatTime(block.timestamp)} (${shortenDigest(imageDigest)})`
 }
 
 export const formatTime = (seconds: number): string =>

@@ -10,6 +10,7 @@ import { renderReport } from '../inspect/html.ts'
 import { inspectApp } from '../inspect/inspect.ts'
 import { parseWallet } from '../inspect/live-rows.ts'
 import { toWorkload, type Workload } from '../inspect/releases.ts'
+import { describeUnmatched } from '../inspect/report.ts'
 import { parseEarlier } from '../inspect/since.ts'
 import { parseRepository } from '../inspect/source.ts'
 import { formatReport } from '../inspect/text.ts'
@@ -85,6 +86,8 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
   const isBrief = io.isTerminal === true && options.verbose !== true
   if (options.json) io.out(JSON.stringify(report, null, 2))
   else for (const line of formatReport(report, createPaint(io.color), isBrief)) io.out(line)
+  const unmatched = describeUnmatched(report, accepted)
+  if (unmatched !== undefined) io.err(unmatched)
   if (options.html !== undefined) await writeOutput(io, options.html, renderReport(report))
   return report.exitCode
 }

@@ -1,5 +1,6 @@
 /** The result of an inspection, as `--json` prints it, and its verdict. Pure. @module */
 import { printable } from '../../sdk/node/printable.ts'
+import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import { PHRASES } from '../assessment/labels.ts'
 import {
   type Detail,
@@ -242,6 +243,7 @@ export function summarise({ rows, verdict, reviews = [] }: Report): {
 export function listCaveats(report: Report): string[] {
   const { isOwnerRegistrar, unattested = [], unreviewed = [], trustedClouds = [] } = report
   return [
+    report.chainId === DEVNET_CHAIN_ID && 'This is a test network: send no real funds.',
     ...trustedClouds.map(
       (cloud) =>
         `${cloud} can obtain the app key, because a release admits guests that ${cloud} attests.`,
@@ -254,6 +256,16 @@ export function listCaveats(report: Report): string[] {
       `Nobody reviewed ${count(unreviewed.length, 'setting')} that no provenance covers.`,
     !report.isStrict && 'Pass --strict to review every setting, with one hash to accept.',
   ].filter((caveat) => caveat !== false)
+}
+
+/** Says why a review is still open despite `--accept`. */
+export function describeUnmatched(
+  { reviews = [] }: Report,
+  accepted: readonly string[],
+): string | undefined {
+  const unmatched = accepted.filter((hash) => !reviews.some((review) => review.hash === hash))
+  if (unmatched.length === 0 || reviews.every(({ isAccepted }) => isAccepted)) return undefined
+  return `The hash of --accept is not the current review’s: ${unmatched.join(', ')}. A hash changes with the app’s settings, and with --strict. Read the review again before you accept it.`
 }
 
 /** Three or more consecutive ids are named as a range. */

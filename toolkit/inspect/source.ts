@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { parseImageReference } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { RESERVED_HOST } from '../assessment/overrides.ts'
+import { shortenDigest } from '../oci/placeholder.ts'
 import { type Attached, createProvenanceReader, SLSA_PROVENANCE } from '../oci/referrers.ts'
 import { count, type Detail, type ImageSource, type Row, row } from './report.ts'
 import type { Build, Refusal, VerifyBundle } from './sigstore.ts'
@@ -101,7 +102,7 @@ function describe(problems: readonly Problem[]): string {
     .toSorted((a, b) => Number(b.kind === 'failed') - Number(a.kind === 'failed'))
     .slice(0, MAX_NAMED)
     .map(({ image, reason }) => {
-      const name = image.replace(/(sha256:[0-9a-f]{12})[0-9a-f]{52}$/, '$1')
+      const name = image.replace(/sha256:[0-9a-f]{64}$/, (digest) => shortenDigest(digest, ''))
       return `${name}: ${reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason}.`
     })
   const more = problems.length - named.length

@@ -20,3 +20,9 @@ export function findPlaceholder({
   if (domain !== PLACEHOLDER_REGISTRY || !digest.startsWith(PLACEHOLDER_PREFIX)) return undefined
   return { digest, config: { entrypoint: ['/placeholder'] } }
 }
+
+/** Twelve digits of a digest. Placeholders differ only in their last digits. */
+export const shortenDigest = (digest: string, ending = '…'): string =>
+  digest.startsWith(PLACEHOLDER_PREFIX)
+    ? `sha256:…${digest.slice(-12)}`
+    : digest.slice(0, 19) + ending

@@ -3,7 +3,14 @@ import { expect, test } from 'vitest'
 import '../../../toolkit/cli/inspect.ts'
 import { reviewOf, toReview } from '../../../toolkit/assessment/verdict.ts'
 import { renderReport } from '../../../toolkit/inspect/html.ts'
-import { type AppState, conclude, type Row, row, rowOf } from '../../../toolkit/inspect/report.ts'
+import {
+  type AppState,
+  conclude,
+  describeUnmatched,
+  type Row,
+  row,
+  rowOf,
+} from '../../../toolkit/inspect/report.ts'
 import { changesSince } from '../../../toolkit/inspect/since.ts'
 import { formatReport } from '../../../toolkit/inspect/text.ts'
 import { createPaint } from '../../../toolkit/terminal.ts'
@@ -73,6 +80,25 @@ test('a review is shown whole in every output, with its invisible characters', (
     for (const part of [`${'x'.repeat(5000)}\\u{202e}\\u{a}end`, review.hash, 'Needs review'])
       expect(form).toContain(part)
   expect(report).toMatchObject({ verdict: 'unknown', exitCode: 1 })
+})
+
+test.each([1, 31337])(
+  'both reports of chain %i agree on whether it is a test network',
+  (chainId) => {
+    const report = { ...reportOf([]), chainId }
+    for (const form of [renderReport(report), formatReport(report, createPaint(false)).join('\n')])
+      expect(form.includes('test network')).toBe(chainId === 31337)
+  },
+)
+
+test('a hash that matches no review is named while a review is open', () => {
+  const review = { ...reviewOf('Is it safe?', [['command', 'x']]), releases: ['0'] }
+  const old = 'ab'.repeat(32)
+  const noteOf = (isAccepted: boolean, accepted: string[]) =>
+    describeUnmatched({ ...reportOf([]), reviews: [{ ...review, isAccepted }] }, accepted)
+  expect(noteOf(false, [old])).toContain(`not the current review’s: ${old}`)
+  expect(noteOf(false, [])).toBeUndefined()
+  expect(noteOf(true, [old, review.hash])).toBeUndefined()
 })
 
 const state: AppState = {

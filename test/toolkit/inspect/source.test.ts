@@ -1,6 +1,9 @@
 import { afterAll, expect, test } from 'vitest'
+import type { Release } from '../../../sdk/chain/types.ts'
+import { nameOf } from '../../../toolkit/chain/status.ts'
 import { createBundleVerifier } from '../../../toolkit/inspect/sigstore.ts'
 import { parseRepository, sourceRow } from '../../../toolkit/inspect/source.ts'
+import { PLACEHOLDER_PREFIX } from '../../../toolkit/oci/placeholder.ts'
 import { digestOf, says } from './kit.ts'
 import { COMMIT, createSigstore, REPOSITORY, startReferrersRegistry } from './sigstore-kit.ts'
 
@@ -34,6 +37,13 @@ test('without a bundle the source is unknown, and fails if a repository is requi
   expect(await check({ repositories })).toMatchObject(says('failed', 'no build provenance'))
   const bundles = [await attest(digestOf(1), {}, 'https://spdx.dev/Document')]
   expect(await check({ bundles })).toMatchObject(says('unknown', 'no build provenance'))
+})
+
+test('a simulated digest is shortened to the digits that differ', async () => {
+  const imageDigest = `${PLACEHOLDER_PREFIX}0123456789abcdef`
+  const { reason } = await check({ bundles: [] }, [`simulator.invalid/app@${imageDigest}`])
+  const release = { rmsReleaseId: 0n, block: { timestamp: 0 }, imageDigest } as Release
+  for (const text of [reason, nameOf(release)]) expect(text).toContain('sha256:…456789abcdef')
 })
 
 test('given bundles are used offline, and every image needs one', async () => {
