@@ -6,6 +6,12 @@ import { checkout } from './toolkit/release/kit.ts'
 
 const page = readFileSync(new URL('../docs/tutorial.md', import.meta.url), 'utf8')
 
+test('no pipe hides the exit code of inspect', () => {
+  const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8')
+  const commands = `${readme}${page}`.match(/^eigenx-tee inspect .*/gm)
+  expect(commands?.filter((line) => line.includes('|'))).toEqual([])
+})
+
 test('the database fits the Deployment of init, and is prepared without a warning', async () => {
   const [, database] = /<<'END'\n(.+?)^END$/ms.exec(page) ?? []
   const manifest = formatDeployment('simulator.invalid/my-app:1.0', []) + database

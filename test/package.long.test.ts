@@ -328,11 +328,12 @@ describe('the tutorial', () => {
     // The last block leaves the simulator's shell.
     await terminal.run(steps.at(-1)?.text ?? '')
     const greetings = [...terminal.output().matchAll(GREETING)]
-    expect(greetings.map(([, time]) => time)).toEqual(['morning', 'morning', 'evening'])
+    expect(greetings.map(([, time]) => time)).toEqual(['morning', 'morning', 'evening', 'morning'])
     expect(greetings[1]?.[2]).toBe(greetings[2]?.[2])
     expect(terminal.output()).not.toMatch(/^warn /m)
     expect(terminal.output()).toMatch(/Verified.*All \d checks passed/s)
     expect(terminal.output()).not.toMatch(/\bCDH\b|app-only|require-guard/)
+    expect(terminal.output()).toContain('(confirmed with --allow-stale)')
     greeting = greetings[0] ?? []
     visit = `https://localhost:${port}`
   }, 600_000)
@@ -340,6 +341,8 @@ describe('the tutorial', () => {
   test('sim commands kill and start operators, fund an account and read data, and report the result', async () => {
     const terminal = open()
     const sim = `cd ${app}; npx eigenx-tee sim`
+    // The changed secret makes release 1 of the simulator's own app.
+    await terminal.run(`echo 'GREETING_SECRET=Good evening' > ${app}/.env`)
     await open().run(sim, READY)
     await terminal.run(`${sim} kill-operator`, 'Operator 3 is gone')
     await terminal.run(`${sim} read-data || true`, 'start operator 3 again first')
