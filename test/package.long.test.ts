@@ -342,7 +342,7 @@ describe('the tutorial', () => {
     const terminal = open()
     const sim = `cd ${app}; npx eigenx-tee sim`
     // The changed secret makes release 1 of the simulator's own app.
-    await terminal.run(`echo 'GREETING_SECRET=Good evening' > ${app}/.env`)
+    await terminal.run(`sed -i.old 's/Good morning/Good evening/' ${app}/.env`)
     await open().run(sim, READY)
     await terminal.run(`${sim} kill-operator`, 'Operator 3 is gone')
     await terminal.run(`${sim} read-data || true`, 'start operator 3 again first')
