@@ -137,10 +137,7 @@ describe('a release', () => {
     expect((await back).code).toBe(0)
     expect(await served(app)).toEqual(['a', 'b'])
     const again = await run(['release', 'rollback'], b)
-    expect([again.code, again.out[0]]).toEqual([
-      0,
-      `done  release already on chain for app ${appOf(app)}`,
-    ])
+    expect([again.code, again.out[0]]).toEqual([0, `done  release published for app ${appOf(app)}`])
 
     // Nobody has to confirm it for the window to end.
     const ending = run(['release', 'upgrade', '--keep-previous', '0'], a)

@@ -113,7 +113,7 @@ async function prepareSources(
       requireVariables: true,
       ...(trust && { trust }),
     })
-  else if ((await io.listFolder('.'))?.includes(DEFAULT_ENV_FILE))
+  else if ((await io.listFolder('.').catch(() => undefined))?.includes(DEFAULT_ENV_FILE))
     io.err(
       `note: ${DEFAULT_ENV_FILE} was not read. To deploy its values as secrets, pass --env-file ${DEFAULT_ENV_FILE}`,
     )

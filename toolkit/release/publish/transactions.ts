@@ -91,7 +91,7 @@ export async function releaseSteps(
   const data = encode(abi, 'upgradeApp', chain.app, { ...content, publicEnv })
   const upgrade: ChainStep = {
     name: 'release',
-    text: `release ${isThere ? 'already on chain' : 'published'} for app ${chain.app}`,
+    text: `release published for app ${chain.app}`,
     ...(!isThere && { transaction: { to, data, call: 'AppController.upgradeApp' } }),
   }
   return [
