@@ -3,38 +3,62 @@ import { createHash } from 'node:crypto'
 import { type DecodedInitdata, decodeInitdata } from '../../policy/initdata/parse.ts'
 import { MAX_INITDATA_DECODED } from '../../policy/types.ts'
 
-/** Of source text: some 400 ordinary releases. The parsed form takes a few times as much. */
+/** Of source text and results: some 300 ordinary releases. The parsed files add up to twice their text. */
 const MAX_BYTES = 16 * 1024 * 1024
 /** Charged for each entry, so that tiny ones are bounded too. */
 const OVERHEAD_BYTES = 4096
-/** No entry may take more than this fraction of the cache. */
+/** No entry's text may take more than this fraction of the cache. */
 const LARGEST_FRACTION = 1 / 32
 
 /** DEFLATE's largest ratio. */
 const MAX_EXPANSION = 1032
 
-/**
- * @returns `decodeInitdata` behind an LRU cache. After a miss, `onDecoded` gets the decoded size, or
- *   an upper bound if decoding failed.
- */
-export function createInitdataCache(
-  maxBytes: number = MAX_BYTES,
-): (received: Uint8Array, onDecoded?: (bytes: number) => void) => DecodedInitdata {
-  const entries = new Map<string, DecodedInitdata>()
-  let bytes = 0
-  return (received, onDecoded) => {
-    const digest = createHash('sha256').update(received).digest('hex')
-    const initdata = entries.get(digest) ?? decode(received, onDecoded)
-    if (sizeOf(initdata) > LARGEST_FRACTION * maxBytes) return initdata
-    if (!entries.delete(digest)) bytes += sizeOf(initdata)
-    entries.set(digest, initdata)
+export type InitdataCache = {
+  /**
+   * `decodeInitdata` behind an LRU cache. After a miss, `onDecoded` gets the decoded size, or an
+   * upper bound if decoding failed.
+   */
+  read: (received: Uint8Array, onDecoded?: (bytes: number) => void) => DecodedInitdata
+  /** Counts a result that lives as long as this initdata. An analysis can be 17 times its text. */
+  addResult: (initdata: Pick<DecodedInitdata, 'received'>, result: unknown) => void
+}
+
+export function createInitdataCache(maxBytes: number = MAX_BYTES): InitdataCache {
+  const entries = new Map<string, { initdata: DecodedInitdata; bytes: number }>()
+  let total = 0
+  const grow = (entry: { bytes: number }, bytes: number): void => {
+    entry.bytes += bytes
+    total += bytes
     for (const [oldest, evicted] of entries) {
-      if (bytes <= maxBytes) break
+      if (total <= maxBytes) break
       entries.delete(oldest)
-      bytes -= sizeOf(evicted)
+      total -= evicted.bytes
     }
-    return initdata
   }
+  return {
+    read: (received, onDecoded) => {
+      const key = keyOf(received)
+      const entry = entries.get(key) ?? { initdata: decode(received, onDecoded), bytes: 0 }
+      const bytes = sizeOf(entry.initdata)
+      if (bytes > LARGEST_FRACTION * maxBytes) return entry.initdata
+      const wasCached = entries.delete(key)
+      entries.set(key, entry)
+      if (!wasCached) grow(entry, bytes)
+      return entry.initdata
+    },
+    addResult: ({ received }, result) => {
+      const entry = entries.get(keyOf(received))
+      if (entry !== undefined) grow(entry, estimateBytes(result))
+    },
+  }
+}
+
+const keyOf = (received: Uint8Array): string => createHash('sha256').update(received).digest('hex')
+
+/** Of plain data, with 32 bytes for each value's header and reference. */
+function estimateBytes(value: unknown): number {
+  if (typeof value === 'string') return 32 + value.length
+  return Object.values(value ?? {}).reduce<number>((sum, item) => sum + estimateBytes(item), 32)
 }
 
 function decode(received: Uint8Array, onDecoded?: (bytes: number) => void): DecodedInitdata {

@@ -29,7 +29,7 @@ const HEADER_BYTES = 1024
 /** @throws EigenxError INITDATA_MISMATCH */
 type Bind = (initdata: NamedInitdata, checks: Check[]) => BoundInitdata
 
-const decodeOnce = createInitdataCache()
+export const initdataCache = createInitdataCache()
 type Refusal = { refusal: string; details: EigenxError<'INITDATA_INVALID'>['details'] }
 const parseOnce = memoize((decoded: DecodedInitdata): Initdata | Refusal => {
   try {
@@ -50,7 +50,7 @@ export function readInitdata(
     const message = `the compressed initdata is larger than ${MAX_COMPRESSED_INITDATA} bytes`
     throw inputTooLarge('initdata', 'initdata', MAX_COMPRESSED_INITDATA, message)
   }
-  return decodeOnce(received, (bytes) => {
+  return initdataCache.read(received, (bytes) => {
     const requests = Math.floor((bytes - ORDINARY_INITDATA_BYTES) / INITDATA_BYTES_PER_REQUEST)
     if (requests > 0) charge?.(caller, requests)
   })

@@ -12,6 +12,7 @@ import type { Finding, Initdata, PolicyVerdict, ReleaseDemand } from '../../poli
 import type { AppDecision } from '../../sdk/chain/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { memoize } from '../../sdk/memoize.ts'
+import { initdataCache } from './initdata.ts'
 import type { DecisionTrail } from './trail.ts'
 import type { AttestedInitdata } from './types.ts'
 
@@ -101,10 +102,13 @@ const MAX_GUARDED_POLICY = 256 * 1024
 /** Pods of one release send the same initdata, so its policy is evaluated only once. */
 const verdicts = memoize((initdata: Initdata) => {
   const observed = analyseFiles(initdata.data, undefined, MAX_GUARDED_POLICY)
+  initdataCache.addResult(initdata, observed)
   const evaluate = (allowDigestOnly: boolean) =>
-    memoize((requirements: ReleaseDemand) =>
-      judgeAnalysed({ initdata, demand: requirements, allowDigestOnly }, observed),
-    )
+    memoize((requirements: ReleaseDemand) => {
+      const verdict = judgeAnalysed({ initdata, demand: requirements, allowDigestOnly }, observed)
+      initdataCache.addResult(initdata, verdict.findings)
+      return verdict
+    })
   return { strict: evaluate(false), lax: evaluate(true) }
 })
 
