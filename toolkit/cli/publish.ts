@@ -148,7 +148,7 @@ function describeFolder(folder: string, found: FolderStatus): string[] {
   const { app, name, view, description, isServed, service } = found
   const title = name === undefined ? app : `${app} (${name})`
   return [
-    `App ${title} is ${view.releases.status}. The release in ${join(folder, '/')} is ${description}.`,
+    `App ${title} is ${view.releases.status}. The release in ${folder} is ${description}.`,
     ...describeControl(view, found.waitsFor),
     ...describeView(view, isServed ? service.summary : undefined),
     ...describeProbe(found.bootstrap),

@@ -115,7 +115,7 @@ describe('a release', () => {
     const upgrading = run(['release', 'upgrade'], b)
     await vi.waitUntil(async () => {
       const { out } = await runCli(['release', 'status'], b)
-      return out[0]?.endsWith('The release in release/ is pending.')
+      return out[0]?.endsWith('The release in release is pending.')
     }, PATIENCE)
     const { out, code } = await runCli(['release', 'status'], b)
     expect(code).toBe(0)
