@@ -67,6 +67,7 @@ export function listCostlyInitdata(model: Initdata): Record<string, string> {
   return {
     'TOML escapes': `${HEAD}file = "${'a\\n'.repeat(2_790_000)}"\n`,
     'TOML quotes': `${HEAD}file = """${'a"'.repeat(4_190_000)}a"""\n`,
+    'TOML quotes, unknown keys': `${HEAD}"policy.rego" = '''${pod(1, unknownKeys(4096))}'''\nfile = """${'a"'.repeat(3_600_000)}a"""\n`,
     'TOML number': `${HEAD}file = ${'1_'.repeat(4_000_000)}1\n`,
     'raw DEL': rego('<DEL>').replace('<DEL>', '\x7f'.repeat(8_000_000)),
     'escaped DEL': rego('\x7f'.repeat(1_380_000)),

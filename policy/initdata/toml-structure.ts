@@ -27,7 +27,8 @@ export type TomlStructure = {
 
 const PLAIN = /[^"'#\n.=[{,]*/y
 const COMMENT = /#[^\n]*/y
-const [LINE_FEED, QUOTE, BACKSLASH] = [0x0a, 0x22, 0x5c]
+/** What starts an escape or ends a basic string, by the string's quotes. */
+const BASIC_STOPS = { '"': /[\\"\n]/g, '"""': /\\|"""/g }
 const LITERAL = /'[^'\n]*'?/y
 
 /** @param limit - Counting stops once a count exceeds this limit. */
@@ -80,16 +81,15 @@ function endOfBasic(
   found: TomlStructure,
   limit: number,
 ): number {
-  for (let at = from; at < text.length && found.escapes <= limit; at++) {
-    const code = text.charCodeAt(at)
-    if (code === BACKSLASH) {
-      found.escapes++
-      at++
-      if (text[at] === 'e' || text[at] === 'x') found.isNewer = true
-    } else if (code === QUOTE) {
-      if (quotes === '"' || (text.charCodeAt(at + 1) === QUOTE && text[at + 2] === '"'))
-        return at + quotes.length
-    } else if (code === LINE_FEED && quotes === '"') return at
+  const stop = BASIC_STOPS[quotes]
+  stop.lastIndex = from
+  while (found.escapes <= limit && stop.test(text)) {
+    const after = stop.lastIndex
+    if (text[after - 1] === '\n') return after - 1
+    if (text[after - 1] === '"') return after
+    found.escapes++
+    if (text[after] === 'e' || text[after] === 'x') found.isNewer = true
+    stop.lastIndex++
   }
   return text.length
 }
