@@ -327,6 +327,7 @@ test.each([
   ['[kbc]\nurl = "http://127.0.0.1:8009/x"', undefined, true],
   ['[kbc]\nurl = "http://127.0.0.1:65536"', undefined, true],
   ['[kbc]\nurl = "http://127.0.0.1:0"', undefined, true],
+  ['[kbc]\nurl = ["http://127.0.0.1:8009"]', undefined, true],
   ['kbc = 1', undefined, false],
   ['', undefined, false],
   ['no toml', undefined, false],
