@@ -47,6 +47,8 @@ export async function costlyRows(devnet: Devnet): Promise<Row[]> {
   const recorded = parseSecretsRequest(await recordRequest(devnet))
   const honest = podBodies(devnet, recorded)
   const senders = await listSenders(devnet, recorded)
+  // A cold process is slower, which would flatter every flood.
+  await measureGrants(operator, honest)
   const idleMs = await measureGrants(operator, honest)
   const rows: Row[] = []
   for (const { name, requests, units, mebibytes } of senders) {

@@ -43,8 +43,12 @@ import {
 
 /** Per route class. It bounds the memory of bodies that are still arriving. */
 const MAX_BODIES_IN_FLIGHT = 64
-/** This much of a body counts as one more request of its sender. */
-const BODY_BYTES_PER_REQUEST = 256 * 1024
+/**
+ * Beyond an ordinary size, each such part of a body counts as one more request of its sender. A
+ * cluster's burst of 1,000 requests then holds 18 of the largest bodies, or a second of CPU time.
+ */
+const BODY_BYTES_PER_REQUEST = 32 * 1024
+const ORDINARY_BODY_BYTES = 256 * 1024
 
 export type GuardDeps = {
   limits: KmsConfig['limits']
@@ -157,8 +161,8 @@ async function respond(
     if (isGone()) return clientClosed(c)
     const leave = start()
     if (typeof leave !== 'function') return refuseShed(guard, options, c, leave)
-    if (body.length >= BODY_BYTES_PER_REQUEST)
-      guard.admission.charge(caller, Math.floor(body.length / BODY_BYTES_PER_REQUEST))
+    const requests = Math.ceil((body.length - ORDINARY_BODY_BYTES) / BODY_BYTES_PER_REQUEST)
+    if (requests > 0) guard.admission.charge(caller, requests)
     // Work that has timed out keeps its slot until it ends, so it cannot pile up.
     const work = handle(c, { body, caller, arrivedMs, isGone }).finally(leave)
     return await within(work, {

@@ -96,6 +96,20 @@ it.each([
   expect((await post(world, '/secrets', body)).status).toBe(next)
 })
 
+it.each([
+  ['the largest bodies', 2 * 1024 * 1024, 18],
+  ['ordinary bodies', 256 * 1024, 30],
+])(
+  'the default burst of one address, with %s (%i bytes), admits %i of 30',
+  async (_, size, count) => {
+    const world = await makeWorld({ toml: '' })
+    const statuses: number[] = []
+    for (let sent = 0; sent < 30; sent++)
+      statuses.push((await post(world, '/secrets', '!'.repeat(size))).status)
+    expect(statuses).toEqual([...Array(count).fill(400), ...Array(30 - count).fill(429)])
+  },
+)
+
 it('a request with more than 1,024 members is refused', async () => {
   const members = Object.fromEntries(Array.from({ length: 1024 }, (_, index) => [`m${index}`, 0]))
   const body = await makeBody(authority, { rsa })
