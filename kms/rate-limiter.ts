@@ -15,8 +15,13 @@ export type RateLimiter = {
  * budget is full again.
  * @param burstMs - An idle client may spend this much at once, plus one more request.
  * @param callers - How many clients are tracked. All further ones share one budget.
+ * @param maxDebtMs - What a client spends beyond this is forgiven.
  */
-export function createRateLimiter(burstMs: number, callers: number): RateLimiter {
+export function createRateLimiter(
+  burstMs: number,
+  callers: number,
+  maxDebtMs: number = 2 * burstMs,
+): RateLimiter {
   const fullAtMs = new Map<string, number>()
   let sweptMs = 0
   const keyOf = (caller: string, nowMs: number): string => {
@@ -29,14 +34,14 @@ export function createRateLimiter(burstMs: number, callers: number): RateLimiter
   }
   const debtOf = (name: string, nowMs: number): number => {
     const debtMs = (fullAtMs.get(name) ?? 0) - nowMs
-    // No debt can be that large, so the clock was set back.
-    return debtMs > 2 * burstMs ? 0 : Math.max(0, debtMs)
+    // No debt can be that large, even with rounding errors, so the clock was set back.
+    return debtMs > maxDebtMs + 1 ? 0 : Math.max(0, debtMs)
   }
   return {
     wait: (caller, nowMs) => Math.max(0, debtOf(keyOf(caller, nowMs), nowMs) - burstMs),
     take: (caller, costMs, nowMs) => {
       const name = keyOf(caller, nowMs)
-      fullAtMs.set(name, nowMs + Math.min(2 * burstMs, debtOf(name, nowMs) + costMs))
+      fullAtMs.set(name, nowMs + Math.min(maxDebtMs, debtOf(name, nowMs) + costMs))
     },
   }
 }

@@ -29,7 +29,10 @@ export type Start = () => Refusal | (() => void)
 
 export type Admission = Pick<Gate, 'backpressureMs'> & {
   admit: (caller: string, ticket: string) => Refusal | Start
-  /** Counts a costly request as this many further ones. */
+  /**
+   * Counts a costly request as this many further ones. For the requests that may queue, one charge
+   * counts at most `queuedBurst`, so that pods of the largest release are still served.
+   */
   charge: (caller: string, requests: number) => void
 }
 
@@ -49,7 +52,9 @@ export function createAdmission(
   clock: () => number,
 ): Admission {
   const costMs = 1000 / perSecond
-  const queued = createRateLimiter(queuedBurst * costMs, callers)
+  // Requests that run at once are all charged, each for its body and for its initdata.
+  const maxDebtMs = (burst + 2 * concurrent * queuedBurst) * costMs
+  const queued = createRateLimiter(queuedBurst * costMs, callers, maxDebtMs)
   const total = queuedBurst < burst ? createRateLimiter(burst * costMs, callers) : undefined
   const gate = createGate(concurrent, clock)
   let running = 0
@@ -63,9 +68,11 @@ export function createAdmission(
   }
   const admitBestEffort = (caller: string, waitMs: number): Refusal | Start => {
     const hasRoom = (): boolean => running < concurrent / 2 && total?.wait(caller, clock()) === 0
-    if (!hasRoom()) return rateLimited(waitMs).details
+    const refuse = (): Refusal =>
+      rateLimited(Math.min(waitMs, total?.wait(caller, clock()) ?? waitMs)).details
+    if (!hasRoom()) return refuse()
     return () => {
-      if (!hasRoom()) return rateLimited(waitMs).details
+      if (!hasRoom()) return refuse()
       total?.take(caller, costMs, clock())
       return run()
     }
@@ -73,7 +80,8 @@ export function createAdmission(
   return {
     backpressureMs: gate.backpressureMs,
     charge: (caller, requests) => {
-      for (const limiter of [queued, total]) limiter?.take(caller, requests * costMs, clock())
+      queued.take(caller, Math.min(requests, queuedBurst) * costMs, clock())
+      total?.take(caller, requests * costMs, clock())
     },
     admit: (caller, ticket) => {
       const position = gate.positionOf(caller, ticket)
@@ -85,7 +93,15 @@ export function createAdmission(
         queued.take(caller, costMs, nowMs)
         total?.take(caller, costMs, nowMs)
       }
-      const start: Start = () => gate.shed(caller, position) ?? run(gate.enter(caller, position))
+      const start: Start = () => {
+        // Admission leaves a wait of at most one request. More was charged since these headers
+        // arrived, or since the ticket was issued.
+        const waitMs = queued.wait(caller, clock())
+        if (waitMs <= 2 * costMs)
+          return gate.shed(caller, position) ?? run(gate.enter(caller, position))
+        const bestEffort = admitBestEffort(caller, waitMs)
+        return typeof bestEffort === 'function' ? bestEffort() : bestEffort
+      }
       return gate.shed(caller, position) ?? start
     },
   }

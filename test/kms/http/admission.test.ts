@@ -2,13 +2,22 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ConfigSchema } from '../../../kms/config/schema.ts'
-import { createAdmission, type Refusal, withBestEffort } from '../../../kms/http/admission.ts'
+import {
+  createAdmission,
+  type Refusal,
+  type Start,
+  withBestEffort,
+} from '../../../kms/http/admission.ts'
 
 const LIMIT = ConfigSchema.shape.limits.parse({}).secrets
 
 function operator(burst = LIMIT.burst) {
   const clock = { ms: 0 }
-  const { admit } = createAdmission(withBestEffort({ ...LIMIT, burst }), 100, () => clock.ms)
+  const { admit, charge } = createAdmission(
+    withBestEffort({ ...LIMIT, burst }),
+    100,
+    () => clock.ms,
+  )
   const request = (caller: string): Refusal | (() => void) => {
     const start = admit(caller, '')
     return typeof start === 'function' ? start() : start
@@ -20,7 +29,7 @@ function operator(burst = LIMIT.burst) {
       if (typeof leave === 'function') leave()
       return typeof leave === 'function'
     }).length
-  return { clock, admit, request, serve }
+  return { clock, admit, charge, request, serve }
 }
 
 test('one address gets a burst of a thousand, and then ten requests a second', () => {
@@ -72,4 +81,54 @@ test('a request beyond the burst is refused before its body is read', () => {
   const { admit, serve } = operator(30)
   serve(31)
   expect(admit('nat', '')).toEqual({ retryAfterSeconds: 1 })
+})
+
+/** Sends the headers of `count` requests, then their bodies. Each request that runs is charged. */
+function sendCostly({ admit, charge }: ReturnType<typeof operator>, count: number, atOnce = 1) {
+  const starts = Array.from({ length: count }, () => admit('nat', ''))
+  let served = 0
+  while (starts.length > 0) {
+    const results = starts.splice(0, atOnce).map((one) => (typeof one === 'function' ? one() : one))
+    for (const leave of results.filter((one) => typeof one === 'function')) {
+      charge('nat', 2000)
+      leave()
+      served++
+    }
+  }
+  return served
+}
+
+test.each([
+  ['one by one', 1, 1],
+  ['all headers first', 21, 1],
+  ['all at once', 21, 21],
+])('one address gets a costly request every two seconds, sent %s', (_, count, atOnce) => {
+  const own = operator()
+  let served = 0
+  for (; own.clock.ms < 400_000; own.clock.ms += 500) served += sendCostly(own, count, atOnce)
+  expect(served).toBeLessThanOrEqual(200 + LIMIT.concurrent)
+  expect(served).toBeGreaterThan(count === 1 ? 150 : 50)
+})
+
+test('a ticket does not exempt its holder from later charges', () => {
+  const { admit, charge, request } = operator()
+  const results = Array.from({ length: 9 }, () => request('nat'))
+  const { ticket = '' } = results.pop() as Refusal
+  for (const leave of results as (() => void)[]) {
+    charge('nat', 2000)
+    leave()
+  }
+  expect((admit('nat', ticket) as Start)()).toEqual({ retryAfterSeconds: 15 })
+})
+
+test('the first pods of forty releases leave most of a cluster’s burst', () => {
+  const { charge, request, serve } = operator()
+  for (let release = 0; release < 40; release++) {
+    expect(serve(1)).toBe(1)
+    charge('nat', 9)
+  }
+  const others = [...'abcde'].map((caller) => request(caller) as () => void)
+  expect(request('nat')).toEqual({ retryAfterSeconds: 1 })
+  for (const leave of others) leave()
+  expect(serve(1000)).toBe(1001 - 400)
 })

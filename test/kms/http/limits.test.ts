@@ -42,6 +42,14 @@ describe('the rate limiter', () => {
     expect(ask(allowance, 'a', 3_600_000)).toBe(1000)
     expect(ask(allowance, 'a', 0)).toBe(0)
   })
+
+  it('does not take a rounding error for a clock that was set back', () => {
+    for (let perSecond = 1; perSecond <= 100; perSecond++) {
+      const allowance = createRateLimiter(20_000 / perSecond, 10)
+      allowance.take('a', 1e6, 1_800_000_000_000)
+      expect(allowance.wait('a', 1_800_000_000_000)).toBeGreaterThan(0)
+    }
+  })
 })
 
 describe('concurrently read bodies', () => {
