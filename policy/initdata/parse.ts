@@ -8,7 +8,9 @@
  * Rust. It does not apply initdata that they reject, and if they read it differently, it enforces
  * another policy than operators verify. So `version` and `algorithm` must match exactly, and these
  * are rejected: duplicate keys, extra top-level keys (Go matches `Data` for `data`), syntax newer
- * than TOML 1.0, a byte order mark, NUL, a second gzip member, and trailing bytes.
+ * than TOML 1.0, a byte order mark, NUL, a second gzip member, and trailing bytes. One difference
+ * remains: in a multi-line string, Rust reads CRLF as LF. Rules with CRLF match no known hash, and in
+ * JSON and TOML both end a line.
  * @module
  */
 
@@ -44,6 +46,8 @@ const MAX_SEPARATORS = 8192
 const MAX_BARE = 200_000
 /** Of a document in another form than that of `stringifyInitdata`. Each costs the parser a string. */
 const MAX_ESCAPES = 200_000
+/** smol-toml drops a string's own last quotes after a line-ending backslash. The guest keeps them. */
+const QUOTES_AFTER_BACKSLASH = /\\[ \t]*\r?\n[ \t\r\n]*"{4}/
 
 /** Initdata that is decompressed and hashed, but not parsed. */
 export type DecodedInitdata = Pick<Initdata, 'encoding' | 'received' | 'toml' | 'sha384'>
@@ -204,6 +208,7 @@ function parseDocument(toml: Uint8Array): Document {
   if (bare > MAX_BARE) throw invalid(`more than ${MAX_BARE} characters outside strings`)
   if (escapes > MAX_ESCAPES) throw invalid(`more than ${MAX_ESCAPES} escapes`)
   if (isNewer) throw invalid('an inline table, or an escape that TOML 1.0 does not have')
+  if (QUOTES_AFTER_BACKSLASH.test(text)) throw invalid('four quotes after a line-ending backslash')
   const table = parseTable(text)
   const extra = Object.keys(table).find((key) => !['version', 'algorithm', 'data'].includes(key))
   if (extra !== undefined) throw invalid(`unknown top-level key ${quoteKey(extra)}`)

@@ -240,6 +240,8 @@ data = { "policy.rego" = "package agent_policy", }
     ],
     ['an escape of TOML 1.1', `${TOML}"eigenx.toml" = "\\x41"\n`],
     ['an escape of TOML 1.1 in a block', `${TOML}"eigenx.toml" = """\n\\\\\\e\n"""\n`],
+    ['a last quote after a line-ending backslash', `${TOML}x = """a\\\n""""\n`],
+    ['two last quotes after such a backslash', `${TOML}x = """a\\ \r\n\n\t"""""\n`],
     ['an algorithm that only begins well', TOML.replace('sha384', 'sha384x')],
     ['JSON', '{"version":"0.1.0"}'],
     ['base64 of TOML', base64(utf8.encode(TOML))],
