@@ -2,12 +2,19 @@
 import { randomBytes } from 'node:crypto'
 import { constants, deflateRawSync, gzipSync } from 'node:zlib'
 import { MAX_COMPRESSED_INITDATA } from '../kms/authorize/initdata.ts'
+import { MAX_BODY_CHUNKS } from '../kms/http/limits.ts'
 import { toBase64, utf8ToBytes } from '../sdk/bytes.ts'
 import { DELEGATE_PATH, MAX_DELEGATIONS } from '../sdk/wire/delegation.ts'
 import { encodeSecretsRequest, type SecretsRequest } from '../sdk/wire/secrets.ts'
 import type { Platform } from '../toolkit/sim/platform.ts'
 
-export type CostlyRequest = { name: string; path: string; body: string }
+export type CostlyRequest = {
+  name: string
+  path: string
+  body: string
+  /** The body repeats one byte, and each is sent as a chunk of its own. */
+  isChunked?: boolean
+}
 
 const MIB = 1024 * 1024
 
@@ -62,6 +69,12 @@ export function listAnonymousRequests(model: SecretsRequest): CostlyRequest[] {
   }
   return [
     ...Object.entries(secrets).map(([name, body]) => ({ name, path: '/secrets', body })),
+    ...[MAX_BODY_CHUNKS, 2 * MIB].map((count) => ({
+      name: `${count} chunks`,
+      path: '/secrets',
+      body: '!'.repeat(count),
+      isChunked: true,
+    })),
     ...Object.entries(others).map(([path, body]) => ({ name: path, path, body })),
   ]
 }

@@ -4,6 +4,7 @@
  * @module
  */
 import { readFileSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { decodeInitdata, digestBy, encodeInitdata } from '../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../policy/judge/release.ts'
@@ -169,12 +170,33 @@ async function duringFlood<T>(
 /** @returns The error code, or else the HTTP status. */
 async function send(
   { url }: Operator,
-  { path, body }: Omit<CostlyRequest, 'name'>,
+  { path, body, isChunked }: Omit<CostlyRequest, 'name'>,
   address: string,
 ): Promise<string> {
+  if (isChunked) return await sendChunks(new URL(path, url), body, address)
   const headers = { 'x-forwarded-for': address, accept: 'application/problem+json' }
   const response = await fetch(`${url}${path}`, { method: 'POST', headers, body })
   return /"code":"(\w+)"/.exec(await response.text())?.[1] ?? String(response.status)
+}
+
+/** @returns The HTTP status, or `reset` if the operator's close lost the response. */
+function sendChunks(
+  { hostname, port, pathname }: URL,
+  body: string,
+  address: string,
+): Promise<string> {
+  const headers = `Host: operator\r\nX-Forwarded-For: ${address}\r\nTransfer-Encoding: chunked`
+  const chunks = `1\r\n${body[0]}\r\n`.repeat(body.length)
+  return new Promise((resolve) => {
+    let status = 'reset'
+    connect(Number(port), hostname)
+      .once('data', (response) => {
+        status = String(response).slice(9, 12)
+      })
+      .on('error', () => undefined)
+      .on('close', () => resolve(status))
+      .end(`POST ${pathname} HTTP/1.1\r\n${headers}\r\n\r\n${chunks}0\r\n\r\n`)
+  })
 }
 
 let addresses = 0

@@ -8,6 +8,7 @@
  * @module
  */
 import { createConnection } from 'node:net'
+import { createByteCollector } from '../../sdk/byte-collector.ts'
 import { concatBytes, uintBE } from '../../sdk/bytes.ts'
 import { EigenxError, inputTooLarge } from '../../sdk/errors.ts'
 import { AGENT_LOG, protocolError } from './evidence.ts'
@@ -87,17 +88,15 @@ function encodeCall({ service, method, payload, timeoutMs }: TtrpcCall): Uint8Ar
 
 /** Collects chunks until the response is complete. A wrong header ends the call at once. */
 function createFrameReader({ maxBytes }: TtrpcCall) {
-  let held = new Uint8Array()
-  const chunks: Uint8Array[] = []
+  const received = createByteCollector()
   let size = 0
   let length: number | undefined
   return (chunk: Uint8Array): { frame: Uint8Array } | { error: EigenxError } | undefined => {
-    chunks.push(Uint8Array.from(chunk))
+    received.append(chunk)
     size += chunk.length
     if (size < HEADER_SIZE) return undefined
     if (length === undefined) {
-      held = concatBytes(...chunks.splice(0))
-      const view = new DataView(held.buffer)
+      const view = new DataView(received.bytes().buffer)
       length = view.getUint32(0)
       if (length > maxBytes) return { error: tooLarge(maxBytes) }
       if (view.getUint32(4) !== STREAM || view.getUint8(8) !== RESPONSE)
@@ -105,9 +104,7 @@ function createFrameReader({ maxBytes }: TtrpcCall) {
     }
     if (size < HEADER_SIZE + length) return undefined
     // Bytes after the frame are ignored.
-    return {
-      frame: concatBytes(held, ...chunks).subarray(HEADER_SIZE, HEADER_SIZE + length),
-    }
+    return { frame: received.bytes().subarray(HEADER_SIZE, HEADER_SIZE + length) }
   }
 }
 

@@ -27,6 +27,7 @@ import {
   createBodyReader,
   createSlotPool,
   isTrusted,
+  MAX_BODY_CHUNKS,
   overloaded,
   type Proxies,
   type SlotPool,
@@ -43,12 +44,13 @@ import {
 
 /** Per route class. It bounds the memory of bodies that are still arriving. */
 const MAX_BODIES_IN_FLIGHT = 64
+/** Holds the evidence of a pod whose initdata fills its annotations. */
+const ORDINARY_BODY_BYTES = 384 * 1024
 /**
- * Beyond an ordinary size, each such part of a body counts as one more request of its sender. A
- * cluster's burst of 1,000 requests then holds 18 of the largest bodies, or a second of CPU time.
+ * Beyond the ordinary size, each such part of a body counts as one more request of its sender. A
+ * cluster's burst of 1,000 requests then holds 19 of the largest bodies, or a second of CPU time.
  */
 const BODY_BYTES_PER_REQUEST = 32 * 1024
-const ORDINARY_BODY_BYTES = 256 * 1024
 
 export type GuardDeps = {
   limits: KmsConfig['limits']
@@ -215,7 +217,11 @@ async function discard(incoming: IncomingMessage, { discarding }: Guard, caller:
   if (incoming.complete || expectsContinue(incoming)) return
   const { socket } = incoming
   discarding.enter(socket, caller, () => socket.destroy())
-  await new Promise((resolve) => incoming.once('close', resolve).resume())
+  let chunks = 0
+  incoming.on('data', () => {
+    if (++chunks > MAX_BODY_CHUNKS) socket.destroy()
+  })
+  await new Promise((resolve) => incoming.once('close', resolve))
   discarding.leave(socket)
 }
 

@@ -1,7 +1,6 @@
 /** Client identification, bounded slot pools and the body reader. @module */
 import { BlockList, isIP } from 'node:net'
 import type { Readable } from 'node:stream'
-import { concatBytes } from '../../sdk/bytes.ts'
 import { configInvalid, EigenxError, inputTooLarge } from '../../sdk/errors.ts'
 
 export function overloaded(limit: number, retryAfterSeconds = 1): EigenxError<'OVERLOADED'> {
@@ -47,7 +46,13 @@ export function createSlotPool<Holder>(limit: number): SlotPool<Holder> {
 }
 
 /**
- * Reads a body of at most `maxBytes`.
+ * Each chunk costs a callback, and a chunked body can have one for every byte. The largest body
+ * arrives in 4,000 of the smallest TCP segments.
+ */
+export const MAX_BODY_CHUNKS = 8192
+
+/**
+ * Reads a body of at most `maxBytes`, in at most `MAX_BODY_CHUNKS` chunks.
  * @throws EigenxError INPUT_TOO_LARGE, or OVERLOADED if a newer request evicted this one
  */
 export type BodyReader = (caller: string, body: Readable, maxBytes: number) => Promise<Uint8Array>
@@ -63,6 +68,7 @@ export function createBodyReader(limit: number): BodyReader {
         size += chunk.length
         chunks.push(chunk)
         if (size > maxBytes) fail(bodyTooLarge(maxBytes))
+        else if (chunks.length > MAX_BODY_CHUNKS) fail(tooManyChunks())
       }
       // The stream keeps flowing, so that the client can finish sending and read the refusal.
       const stop = () => {
@@ -76,7 +82,7 @@ export function createBodyReader(limit: number): BodyReader {
       }
       slots.enter(body, caller, () => fail(overloaded(limit)))
       body.on('data', take).once('error', fail)
-      body.once('end', () => resolve(concatBytes(...stop())))
+      body.once('end', () => resolve(new Uint8Array(Buffer.concat(stop()))))
       body.once('close', () => fail(new Error('the client closed the connection')))
     })
 }
@@ -153,4 +159,9 @@ function subnetOf(address: string): string {
 /** With the message of Go's `http.MaxBytesReader`. */
 export function bodyTooLarge(limit: number): EigenxError<'INPUT_TOO_LARGE'> {
   return inputTooLarge('request', 'body', limit, 'http: request body too large')
+}
+
+function tooManyChunks(): EigenxError<'INPUT_TOO_LARGE'> {
+  const message = `the body has more than ${MAX_BODY_CHUNKS} chunks`
+  return inputTooLarge('request', 'body', MAX_BODY_CHUNKS, message)
 }

@@ -66,6 +66,7 @@ export async function listen(
   server.on('checkContinue', (...exchange) => server.emit('request', ...exchange))
   server.maxConnections = limits.connections
   evictIdleConnections(server, limits.connections)
+  closeAfterUnreadChunks(server)
   server.maxRequestsPerSocket = 1000
   // A client that does not read its response holds a socket no longer than this.
   server.timeout = limits.requestTimeoutMs + limits.bodyTimeoutMs
@@ -111,6 +112,16 @@ function evictIdleConnections(server: Server, connections: number): void {
     slots.leave(socket)
     response.once('close', () => {
       if (!socket.destroyed) wait(socket)
+    })
+  })
+}
+
+/** Node reads the rest of a body after the response, at the cost of a callback for each chunk. */
+function closeAfterUnreadChunks(server: Server): void {
+  server.on('request', (request, response) => {
+    if (request.headers['transfer-encoding'] === undefined) return
+    response.once('finish', () => {
+      if (!request.complete) request.socket.destroy()
     })
   })
 }

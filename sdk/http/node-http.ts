@@ -7,7 +7,7 @@
  * @module
  */
 
-import { concatBytes } from '../bytes.ts'
+import { createByteCollector } from '../byte-collector.ts'
 import { findProcess } from '../environment.ts'
 import { errorCode } from '../error-code.ts'
 import { EigenxError, inputTooLarge, isEigenxError } from '../errors.ts'
@@ -193,12 +193,12 @@ async function exchange(
     const outgoing = open({ ...request, url: new URL(request.url) })
     outgoing.on('response', (incoming) => {
       const isDiverted = divert?.(incoming)
-      const chunks: Uint8Array[] = []
+      const body = createByteCollector()
       let size = 0
       incoming.on('data', (chunk: Uint8Array) => {
         size += chunk.length
         if (size > request.maxBytes) settle(tooLarge(request))
-        else if (!isDiverted) chunks.push(chunk)
+        else if (!isDiverted) body.append(chunk)
       })
       incoming.on('error', settle)
       incoming.on('end', () => {
@@ -206,7 +206,7 @@ async function exchange(
         resolve({
           status: incoming.statusCode ?? 0,
           headers: incoming.headers,
-          body: concatBytes(...chunks),
+          body: body.bytes(),
         })
       })
     })

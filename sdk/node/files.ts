@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { constants, createReadStream } from 'node:fs'
 import { type FileHandle, open, realpath, rename, stat, unlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { concatBytes } from '../bytes.ts'
+import { createByteCollector } from '../byte-collector.ts'
 import { errorCode } from '../error-code.ts'
 import { inputTooLarge } from '../errors.ts'
 import { decodeText } from './text.ts'
@@ -41,15 +41,15 @@ export async function collectBounded(
   stream: AsyncIterable<Uint8Array>,
   limit: ReadLimit,
 ): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
+  const content = createByteCollector()
   let size = 0
   for await (const chunk of stream) {
     size += chunk.length
     if (size > limit.maxBytes)
       throw inputTooLarge('request', limit.field, limit.maxBytes, limit.message)
-    chunks.push(chunk)
+    content.append(chunk)
   }
-  return concatBytes(...chunks)
+  return content.bytes()
 }
 
 type FileContent = string | Uint8Array | AsyncIterable<Uint8Array>

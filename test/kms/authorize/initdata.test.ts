@@ -97,8 +97,8 @@ it.each([
 })
 
 it.each([
-  ['the largest bodies', 2 * 1024 * 1024, 18],
-  ['ordinary bodies', 256 * 1024, 30],
+  ['the largest bodies', 2 * 1024 * 1024, 19],
+  ['ordinary bodies', 384 * 1024, 30],
 ])(
   'the default burst of one address, with %s (%i bytes), admits %i of 30',
   async (_, size, count) => {

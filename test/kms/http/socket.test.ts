@@ -270,6 +270,36 @@ describe('the socket of an operator', () => {
     expect(await healthy(listener)).toBe(200)
   })
 
+  const chunked = (start: string, count: number) =>
+    `${start} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\n!\r\n'.repeat(count)}`
+
+  it.each([
+    [8192, "invalid character '!'"],
+    [8193, 'the body has more than 8192 chunks'],
+    [200_000, undefined],
+  ])('survives a body of %i one-byte chunks', async (count, reason) => {
+    const { world, listener, port } = await serve({ toml: NO_TIMEOUTS })
+    const { socket, closed } = open(port)
+    socket.end(`${chunked('POST /secrets', count)}0\r\n\r\n`)
+    // A client that is still sending can lose the response.
+    expect((await closed) + world.log()).toContain(reason ?? 'INPUT_TOO_LARGE')
+    expect(await healthy(listener)).toBe(200)
+  })
+
+  it.each([
+    ['that takes no body', 'GET /v2/info', 0],
+    ['that is rate limited', 'POST /secrets', 3],
+  ])('stops reading the chunks of a request %s', async (_name, start, earlier) => {
+    const { listener, port } = await serve({
+      toml: `${NO_TIMEOUTS}secrets = { per_second = 1, burst = 1 }\n`,
+    })
+    for (let sent = 0; sent < earlier; sent++) await fetch(`${listener.url}/secrets`)
+    const { socket, closed } = open(port)
+    socket.write(chunked(start, 20_000))
+    await closed
+    expect(await healthy(listener)).toBe(200)
+  })
+
   it.each([
     [
       'two lengths',

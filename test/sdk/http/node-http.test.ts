@@ -1,6 +1,6 @@
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { expect, test } from 'vitest'
+import { type AddressInfo, createServer as createTcpServer } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
 import { requestBytes } from '../../../sdk/http/node-http.ts'
 
 test('a Retry-After counts only as a date or whole seconds of a sane length, a ticket only as a short word', async () => {
@@ -24,4 +24,19 @@ test('a Retry-After counts only as a date or whole seconds of a sane length, a t
   } finally {
     server.close()
   }
+})
+
+test('a response of 200,000 one-byte chunks arrives whole', async () => {
+  const chunks = `${'1\r\na\r\n1\r\nb\r\n'.repeat(100_000)}0\r\n\r\n`
+  const server = createTcpServer((socket) =>
+    socket.once('data', () =>
+      socket.end(`HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}`),
+    ),
+  )
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  onTestFinished(() => void server.close())
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+  const limits = { timeoutMs: 100_000, maxBytes: 256 * 1024, peer: 'operator' }
+  const { body } = await requestBytes({ method: 'GET', url, headers: {}, ...limits })
+  expect(Buffer.from(body).toString()).toBe('ab'.repeat(100_000))
 })
