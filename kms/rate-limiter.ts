@@ -11,8 +11,8 @@ export type RateLimiter = {
 }
 
 /**
- * The generic cell rate algorithm (GCRA). It stores one timestamp per client: when that client's
- * budget is full again.
+ * The generic cell rate algorithm (GCRA). For each client, it stores when that client's budget is
+ * full again.
  * @param burstMs - An idle client may spend this much at once, plus one more request.
  * @param callers - How many clients are tracked. All further ones share one budget.
  * @param maxDebtMs - What a client spends beyond this is forgiven.
@@ -22,26 +22,27 @@ export function createRateLimiter(
   callers: number,
   maxDebtMs: number = 2 * burstMs,
 ): RateLimiter {
-  const fullAtMs = new Map<string, number>()
+  const clients = new Map<string, { chargedAtMs: number; fullAtMs: number }>()
   let sweptMs = 0
+  const debtOf = (name: string, nowMs: number): number => {
+    const { chargedAtMs = 0, fullAtMs = 0 } = clients.get(name) ?? {}
+    const wasClockSetBack = nowMs < chargedAtMs - burstMs
+    return wasClockSetBack ? 0 : Math.max(0, fullAtMs - nowMs)
+  }
   const keyOf = (caller: string, nowMs: number): string => {
-    if (fullAtMs.has(caller) || fullAtMs.size < callers) return caller
+    if (clients.has(caller) || clients.size < callers) return caller
     if (Math.abs(nowMs - sweptMs) >= burstMs) {
-      for (const [name, atMs] of fullAtMs) if (atMs <= nowMs) fullAtMs.delete(name)
+      for (const name of clients.keys()) if (debtOf(name, nowMs) === 0) clients.delete(name)
       sweptMs = nowMs
     }
-    return fullAtMs.size < callers ? caller : OVERFLOW_KEY
-  }
-  const debtOf = (name: string, nowMs: number): number => {
-    const debtMs = (fullAtMs.get(name) ?? 0) - nowMs
-    // No debt can be that large, even with rounding errors, so the clock was set back.
-    return debtMs > maxDebtMs + 1 ? 0 : Math.max(0, debtMs)
+    return clients.size < callers ? caller : OVERFLOW_KEY
   }
   return {
     wait: (caller, nowMs) => Math.max(0, debtOf(keyOf(caller, nowMs), nowMs) - burstMs),
     take: (caller, costMs, nowMs) => {
       const name = keyOf(caller, nowMs)
-      fullAtMs.set(name, nowMs + Math.min(maxDebtMs, debtOf(name, nowMs) + costMs))
+      const debtMs = Math.min(maxDebtMs, debtOf(name, nowMs) + costMs)
+      clients.set(name, { chargedAtMs: nowMs, fullAtMs: nowMs + debtMs })
     },
   }
 }

@@ -52,9 +52,8 @@ export function createAdmission(
   clock: () => number,
 ): Admission {
   const costMs = 1000 / perSecond
-  // Requests that run at once are all charged, each for its body and for its initdata.
-  const maxDebtMs = (burst + 2 * concurrent * queuedBurst) * costMs
-  const queued = createRateLimiter(queuedBurst * costMs, callers, maxDebtMs)
+  // No debt is forgiven, because requests that run at once are all charged afterwards.
+  const queued = createRateLimiter(queuedBurst * costMs, callers, Number.POSITIVE_INFINITY)
   const total = queuedBurst < burst ? createRateLimiter(burst * costMs, callers) : undefined
   const gate = createGate(concurrent, clock)
   let running = 0

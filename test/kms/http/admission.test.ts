@@ -132,3 +132,11 @@ test('the first pods of forty releases leave most of a cluster’s burst', () =>
   for (const leave of others) leave()
   expect(serve(1000)).toBe(1001 - 400)
 })
+
+test.each([1, 3, 60, 600])('a clock that is set back by %i s locks no client out', (seconds) => {
+  const { clock, serve } = operator(20)
+  clock.ms = 1e6
+  expect(serve(1)).toBe(1)
+  clock.ms -= 1000 * seconds
+  expect(serve(1)).toBe(1)
+})
