@@ -75,6 +75,7 @@ export function listAnonymousRequests(model: SecretsRequest): CostlyRequest[] {
       body: '!'.repeat(count),
       isChunked: true,
     })),
+    { name: 'unread chunks', path: '/unknown', body: '!'.repeat(2 * MIB), isChunked: true },
     ...Object.entries(others).map(([path, body]) => ({ name: path, path, body })),
   ]
 }

@@ -27,7 +27,6 @@ import {
   createBodyReader,
   createSlotPool,
   isTrusted,
-  MAX_BODY_CHUNKS,
   overloaded,
   type Proxies,
   type SlotPool,
@@ -217,11 +216,7 @@ async function discard(incoming: IncomingMessage, { discarding }: Guard, caller:
   if (incoming.complete || expectsContinue(incoming)) return
   const { socket } = incoming
   discarding.enter(socket, caller, () => socket.destroy())
-  let chunks = 0
-  incoming.on('data', () => {
-    if (++chunks > MAX_BODY_CHUNKS) socket.destroy()
-  })
-  await new Promise((resolve) => incoming.once('close', resolve))
+  await new Promise((resolve) => incoming.once('close', resolve).resume())
   discarding.leave(socket)
 }
 

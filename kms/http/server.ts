@@ -9,6 +9,7 @@ import { getRequestListener } from '@hono/node-server'
 import type { Hono } from 'hono'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
+import { BoundedRequest } from './bounded-request.ts'
 import { callerKey, createProxies, createSlotPool } from './limits.ts'
 import type { Env } from './responses.ts'
 
@@ -50,6 +51,7 @@ export async function listen(
   })
   const server = createServer(
     {
+      IncomingMessage: BoundedRequest,
       headersTimeout: limits.headerTimeoutMs,
       // From the first byte to the last one of the body: a sender that trickles is cut off.
       requestTimeout: limits.bodyTimeoutMs,
@@ -66,7 +68,6 @@ export async function listen(
   server.on('checkContinue', (...exchange) => server.emit('request', ...exchange))
   server.maxConnections = limits.connections
   evictIdleConnections(server, limits.connections)
-  closeAfterUnreadChunks(server)
   server.maxRequestsPerSocket = 1000
   // A client that does not read its response holds a socket no longer than this.
   server.timeout = limits.requestTimeoutMs + limits.bodyTimeoutMs
@@ -112,16 +113,6 @@ function evictIdleConnections(server: Server, connections: number): void {
     slots.leave(socket)
     response.once('close', () => {
       if (!socket.destroyed) wait(socket)
-    })
-  })
-}
-
-/** Node reads the rest of a body after the response, at the cost of a callback for each chunk. */
-function closeAfterUnreadChunks(server: Server): void {
-  server.on('request', (request, response) => {
-    if (request.headers['transfer-encoding'] === undefined) return
-    response.once('finish', () => {
-      if (!request.complete) request.socket.destroy()
     })
   })
 }

@@ -1,5 +1,7 @@
+import { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
+import { BoundedRequest } from '../../../kms/http/bounded-request.ts'
 import { callerKey, createBodyReader, createProxies } from '../../../kms/http/limits.ts'
 import { createRateLimiter, type RateLimiter } from '../../../kms/rate-limiter.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
@@ -112,3 +114,23 @@ it.each(['10.0.0.1/33', 'proxy.example', '10.0.0.0/8/8', '10.0.0.0/', ''])(
     )
   },
 )
+
+// Not on a socket, because newer versions of Node join the chunks that arrive together.
+describe('very many chunks', () => {
+  const read = (count: number) =>
+    createBodyReader(1)('a', Readable.from(Array(count).fill(Uint8Array.of(1))), 1_000_000)
+
+  it('are refused by the body reader', async () => {
+    expect(await read(8192)).toHaveLength(8192)
+    await expect(read(8193)).rejects.toThrow('the body has more than 8192 chunks')
+  })
+
+  it('close the connection of a request that nobody reads', () => {
+    const socket = new Socket()
+    const request = new BoundedRequest(socket)
+    for (let count = 0; count < 16_384; count++) request.push(Uint8Array.of(1))
+    expect(socket.destroyed).toBe(false)
+    request.push(Uint8Array.of(1))
+    expect(socket.destroyed).toBe(true)
+  })
+})

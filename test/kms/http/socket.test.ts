@@ -270,34 +270,44 @@ describe('the socket of an operator', () => {
     expect(await healthy(listener)).toBe(200)
   })
 
-  const chunked = (start: string, count: number) =>
-    `${start} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\n!\r\n'.repeat(count)}`
+  const chunked = (start: string, count: number, header = '') =>
+    `${start} HTTP/1.1\r\nHost: x\r\n${header}Transfer-Encoding: chunked\r\n\r\n${'1\r\n!\r\n'.repeat(count)}`
 
-  it.each([
-    [8192, "invalid character '!'"],
-    [8193, 'the body has more than 8192 chunks'],
-    [200_000, undefined],
-  ])('survives a body of %i one-byte chunks', async (count, reason) => {
-    const { world, listener, port } = await serve({ toml: NO_TIMEOUTS })
+  it('reads a body of 8,192 one-byte chunks', async () => {
+    const { port } = await serve({ toml: NO_TIMEOUTS })
     const { socket, closed } = open(port)
-    socket.end(`${chunked('POST /secrets', count)}0\r\n\r\n`)
-    // A client that is still sending can lose the response.
-    expect((await closed) + world.log()).toContain(reason ?? 'INPUT_TOO_LARGE')
-    expect(await healthy(listener)).toBe(200)
+    socket.end(`${chunked('POST /secrets', 8192)}0\r\n\r\n`)
+    expect(await closed).toContain("invalid character '!'")
   })
 
+  const LAST_REQUEST = 'GET /health/live HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'
+  const extensions = `1;${'a'.repeat(16_000)}\r\n!\r\n`.repeat(400)
+  const large = 'a'.repeat(6_000_000)
   it.each([
-    ['that takes no body', 'GET /v2/info', 0],
-    ['that is rate limited', 'POST /secrets', 3],
-  ])('stops reading the chunks of a request %s', async (_name, start, earlier) => {
+    ['chunks', `${chunked('POST /secrets', 1_000_000)}0\r\n\r\n`, 0],
+    ['chunks, when it is rate limited', `${chunked('POST /secrets', 1_000_000)}0\r\n\r\n`, 3],
+    ['chunks that no route reads', `${chunked('GET /v2/info', 1_000_000)}0\r\n\r\n`, 0],
+    ['chunks after Node’s 417', `${chunked('GET /', 1_000_000, 'Expect: x\r\n')}0\r\n\r\n`, 0],
+    ['chunk extensions', `${chunked('POST /secrets', 0)}${extensions}0\r\n\r\n`, 0],
+    ['bytes', `GET / HTTP/1.1\r\nHost: x\r\nContent-Length: ${large.length}\r\n\r\n${large}`, 0],
+  ])('closes the connection of a request with too many %s', async (_name, text, earlier) => {
     const { listener, port } = await serve({
       toml: `${NO_TIMEOUTS}secrets = { per_second = 1, burst = 1 }\n`,
     })
     for (let sent = 0; sent < earlier; sent++) await fetch(`${listener.url}/secrets`)
     const { socket, closed } = open(port)
-    socket.write(chunked(start, 20_000))
-    await closed
+    socket.write(text + LAST_REQUEST)
+    expect(await closed).not.toContain('\r\n\r\nlive')
     expect(await healthy(listener)).toBe(200)
+  })
+
+  it('keeps the connection of an ordinary body that ends after its response', async () => {
+    const { port } = await serve({ toml: NO_TIMEOUTS })
+    const { socket, closed } = open(port)
+    socket.write(chunked('GET /v2/info', 2))
+    await once(socket, 'data')
+    socket.write(`10000\r\n${'a'.repeat(65_536)}\r\n0\r\n\r\n${LAST_REQUEST}`)
+    expect(await closed).toContain('\r\n\r\nlive')
   })
 
   it.each([
