@@ -301,13 +301,16 @@ describe('the socket of an operator', () => {
     expect(await healthy(listener)).toBe(200)
   })
 
-  it('keeps the connection of an ordinary body that ends after its response', async () => {
+  it.each([
+    ['keeps the connection of an ordinary body', `1\r\na\r\n0\r\n\r\n${LAST_REQUEST}`, true],
+    ['closes the connection of an endless body', `ffffffff\r\n${large}`, false],
+  ])('%s that follows the response', async (_name, body, isKept) => {
     const { port } = await serve({ toml: NO_TIMEOUTS })
     const { socket, closed } = open(port)
-    socket.write(chunked('GET /v2/info', 2))
+    socket.write(chunked('GET /v2/info', 0))
     await once(socket, 'data')
-    socket.write(`10000\r\n${'a'.repeat(65_536)}\r\n0\r\n\r\n${LAST_REQUEST}`)
-    expect(await closed).toContain('\r\n\r\nlive')
+    socket.write(body)
+    expect((await closed).includes('\r\n\r\nlive')).toBe(isKept)
   })
 
   it.each([
