@@ -70,13 +70,15 @@ const MAX_FEE = 100_000_000_000n
 const TIP = 1_000_000_000n
 const RECEIPT_TIMEOUT_MS = 30_000
 
+let accounts: HDKey | undefined
+
 /**
  * Key of anvil's i-th development account. 0 deploys and coordinates, 1 develops apps; operators
  * may use the rest.
  */
 export function devKey(index: number): Hex {
-  const root = HDKey.fromMasterSeed(mnemonicToSeed(DEVELOPMENT_MNEMONIC))
-  const { privateKey } = root.derive(`m/44'/60'/0'/0/${index}`)
+  accounts ??= HDKey.fromMasterSeed(mnemonicToSeed(DEVELOPMENT_MNEMONIC)).derive("m/44'/60'/0'/0")
+  const { privateKey } = accounts.derive(`m/${index}`)
   if (privateKey === null) throw new Error('a derived account has a private key')
   return toHex(privateKey)
 }
