@@ -27,6 +27,8 @@ export default defineConfig({
     expect: { poll: { timeout: 30_000 }, requireAssertions: true },
     // Many tests wait for blocks and processes: on two cores one worker would leave a core idle.
     maxWorkers: Math.max(2, availableParallelism() - 1),
+    // BigInt arithmetic makes much short-lived garbage.
+    execArgv: ['--max-semi-space-size=64'],
     sequence: { sequencer: SlowestFirst },
     typecheck: { enabled: false },
     // A worker loads and compiles the modules once for all its files: half of the simulations' time.

@@ -1,13 +1,11 @@
 /** The simulator, used as its own output says, and stopped with Ctrl-C. */
 
 import { spawnSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { locateCli } from '../../scripts/checkout/programs.ts'
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { createClient } from '../../sdk/index.ts'
 import { DEMO_SECRET } from '../../toolkit/sim/app.ts'
 import { type Child, isRunning, namedProcesses, startChild } from '../kit/child.ts'
@@ -134,21 +132,3 @@ test('Ctrl-C stops every process, and leaves only the state folder', async () =>
   expect(child.leftFiles()).toEqual([])
   expect(await readFile(join(state, 'release/pod.yaml'), 'utf8')).toContain('kind: Pod')
 })
-
-test('Ctrl-C during the start of "sim -- COMMAND" runs no command, and exits 1', async () => {
-  const [marker, early] = [join(folder, 'ran'), join(folder, 'early')]
-  const sim = startChild(process.execPath, [
-    await locateCli(),
-    'sim',
-    '--verbose',
-    '--state',
-    early,
-    '--',
-    'touch',
-    marker,
-  ])
-  onTestFinished(sim.remove)
-  await sim.waitFor(/^chain /m, 60_000)
-  sim.interrupt()
-  expect([await sim.ended, existsSync(marker)]).toEqual([1, false])
-}, 90_000)

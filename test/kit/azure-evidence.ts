@@ -100,8 +100,11 @@ export function createAzureTdxMachine(authority: TdxAuthority): AzureTdxMachine 
   }
 }
 
+/** No verifier reads the endorsement key, so all machines share one. */
+let endorsement: KeyObject | undefined
+
 function createVtpm(): Vtpm {
-  const endorsement = createKeyPair('rsa', { modulusLength: 2048 }).publicKey
+  endorsement ??= createKeyPair('rsa', { modulusLength: 2048 }).publicKey
   return { ...createKeyPair('rsa', { modulusLength: 2048 }), endorsement }
 }
 

@@ -72,6 +72,7 @@ export type World = {
 
 const NOBODY: SnpTrustAnchors = new Map()
 let rsa: RsaPair | undefined
+let sharing: Sharing | undefined
 
 export function operatorToml(domain = DOMAIN, extra = ''): string {
   return `
@@ -118,7 +119,7 @@ export async function makeWorld(options: WorldOptions = {}): Promise<World> {
   const attestation = sections.includes('[attestation]') ? '' : KNOWN_IMAGE
   const config = parseKmsConfig(operatorToml(options.domain, `${sections}\n${attestation}`))
   const authority = options.anchors === undefined ? await authorityOf() : undefined
-  const sharing = makeSharing()
+  sharing ??= makeSharing()
   const operator = config.operator.address
   const keys = options.keys ?? keyServiceOf(keyVersionOf(sharing, operator))
   const lines: string[] = []

@@ -39,7 +39,7 @@ describe('readFileBounded', () => {
     const path = join(folder, 'letter')
     for (const size of [0, 1, 199_999, 200_000]) {
       await writeFile(path, new Uint8Array(size).fill(7))
-      expect(await readFileBounded(path, limit)).toEqual(new Uint8Array(size).fill(7))
+      expect(Buffer.alloc(size, 7).equals(await readFileBounded(path, limit))).toBe(true)
     }
     await writeFile(path, new Uint8Array(200_001))
     await expect(readFileBounded(path, limit)).rejects.toMatchObject(tooLarge)
