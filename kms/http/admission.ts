@@ -30,8 +30,8 @@ export type Start = () => Refusal | (() => void)
 export type Admission = Pick<Gate, 'backpressureMs'> & {
   admit: (caller: string, ticket: string) => Refusal | Start
   /**
-   * Counts a costly request as this many further ones. For the requests that may queue, one charge
-   * counts at most `queuedBurst`, so that pods of the largest release are still served.
+   * Counts a costly request as this many further ones. Once the burst is spent, the charge also delays
+   * the requests that may queue, by at most `queuedBurst`, so pods of the largest release still start.
    */
   charge: (caller: string, requests: number) => void
 }
@@ -76,11 +76,20 @@ export function createAdmission(
       return run()
     }
   }
+  /**
+   * Admission leaves a wait of at most one request. A longer wait was charged after the client's
+   * headers arrived, or after its ticket was issued. @returns `undefined` without such a debt.
+   */
+  const admitInDebt = (caller: string): Refusal | Start | undefined => {
+    const waitMs = queued.wait(caller, clock())
+    return waitMs > 2 * costMs ? admitBestEffort(caller, waitMs) : undefined
+  }
   return {
     backpressureMs: gate.backpressureMs,
     charge: (caller, requests) => {
-      queued.take(caller, Math.min(requests, queuedBurst) * costMs, clock())
       total?.take(caller, requests * costMs, clock())
+      if (total?.wait(caller, clock()) === 0) return
+      queued.take(caller, Math.min(requests, queuedBurst) * costMs, clock())
     },
     admit: (caller, ticket) => {
       const position = gate.positionOf(caller, ticket)
@@ -93,15 +102,11 @@ export function createAdmission(
         total?.take(caller, costMs, nowMs)
       }
       const start: Start = () => {
-        // Admission leaves a wait of at most one request. More was charged since these headers
-        // arrived, or since the ticket was issued.
-        const waitMs = queued.wait(caller, clock())
-        if (waitMs <= 2 * costMs)
-          return gate.shed(caller, position) ?? run(gate.enter(caller, position))
-        const bestEffort = admitBestEffort(caller, waitMs)
-        return typeof bestEffort === 'function' ? bestEffort() : bestEffort
+        const inDebt = admitInDebt(caller)
+        if (inDebt !== undefined) return typeof inDebt === 'function' ? inDebt() : inDebt
+        return gate.shed(caller, position) ?? run(gate.enter(caller, position))
       }
-      return gate.shed(caller, position) ?? start
+      return admitInDebt(caller) ?? gate.shed(caller, position) ?? start
     },
   }
 }

@@ -118,7 +118,25 @@ test('a ticket does not exempt its holder from later charges', () => {
     charge('nat', 2000)
     leave()
   }
-  expect((admit('nat', ticket) as Start)()).toEqual({ retryAfterSeconds: 15 })
+  expect(admit('nat', ticket)).toEqual({ retryAfterSeconds: 15 })
+})
+
+test('a request does not start if its sender was charged while its body arrived', () => {
+  const { admit, charge } = operator()
+  const start = admit('nat', '') as Start
+  for (let count = 0; count < 2; count++) charge('nat', 2000)
+  expect(start()).toEqual({ retryAfterSeconds: 3 })
+})
+
+test('charges that the burst pays for do not cost an address its place in the queue', () => {
+  const { charge, clock, request, serve } = operator()
+  for (let release = 0; release < 40; release++) {
+    expect(serve(1)).toBe(1)
+    charge('nat', 19)
+  }
+  for (const caller of 'abcde') request(caller)
+  clock.ms += 1000
+  expect(serve(5)).toBe(5)
 })
 
 test('the first pods of forty releases leave most of a cluster’s burst', () => {
