@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import manifest from '../package.json' with { type: 'json' }
 import { LONG_TESTS, listTestFiles, selectedTiers, tierOf } from './tiers.ts'
 
 const long = listTestFiles().filter((path) => tierOf(path) !== 'unit')
@@ -18,4 +19,9 @@ test('a long test that needs a system program is in a tier that installs it', ()
 
 test('a misspelled tier is an error, not an empty run', () => {
   expect(() => selectedTiers('unit,devnett')).toThrow('no tier "devnett"')
+})
+
+test('npm run test:long selects every file that npm test leaves out', () => {
+  const filters = manifest.scripts['test:long'].split(' ').filter((word) => word.startsWith('.'))
+  expect(long.filter((path) => !filters.some((filter) => path.includes(filter)))).toEqual([])
 })

@@ -11,7 +11,8 @@ export type Tier = (typeof TIERS)[number]
 
 /**
  * Long tests, by the start of their path below test/. The first tier that matches is the file's.
- * All other long tests need only CPU time, and are in the tier `simulation`.
+ * All other long tests need only CPU time, and are in the tier `simulation`, as are the simulations of
+ * the frozen epoch protocol (`*.twin.test.ts`).
  */
 export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', readonly string[]>> = {
   // Further boots of a kind of guest, and further variants of what another tier covers.
@@ -80,7 +81,7 @@ export function listTestFiles(): string[] {
 }
 
 export function tierOf(path: string): Tier {
-  if (!path.includes('.long.')) return 'unit'
+  if (!path.includes('.long.')) return path.includes('.twin.') ? 'simulation' : 'unit'
   const listed = (['extended', 'system', 'devnet'] as const).find((tier) =>
     LONG_TESTS[tier].some((start) => path.startsWith(start)),
   )
