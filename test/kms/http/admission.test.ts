@@ -139,6 +139,13 @@ test('charges that the burst pays for do not cost an address its place in the qu
   expect(serve(5)).toBe(5)
 })
 
+test('a client is told to retry when its burst has room again, even if its debt lasts longer', () => {
+  const { charge, request, serve } = operator()
+  serve(21)
+  for (const requests of [960, 20]) charge('nat', requests)
+  expect(request('nat')).toEqual({ retryAfterSeconds: 1 })
+})
+
 test('the first pods of forty releases leave most of a cluster’s burst', () => {
   const { charge, request, serve } = operator()
   for (let release = 0; release < 40; release++) {
