@@ -10,7 +10,7 @@ import { readEnvironment } from '../../../sdk/environment.ts'
 import { run } from '../../kit/installed.ts'
 import { type Files, writeFiles } from '../../toolkit/image/kit.ts'
 
-export const PARTS = '/var/cache/eigenx-tee/podvm-2-trixie'
+export const PARTS = '/var/cache/eigenx-tee/podvm-3-trixie'
 export const lacksParts: boolean = !existsSync(PARTS) && !readEnvironment('CI')
 export const LIBRARIES = ['libstdc++.so.6', 'libatomic.so.1'].map((name) => join(PARTS, name))
 
