@@ -13,7 +13,7 @@ import {
 } from '../release/deploy/deploy.ts'
 import { openKubectl } from '../release/deploy/kubectl.ts'
 import { describeWallet } from '../release/folder/wallet.ts'
-import { describePlan, ENDINGS } from '../release/publish/outcome-text.ts'
+import { describePlan, ENDINGS, jsonNameOf } from '../release/publish/outcome-text.ts'
 import { findSimulator } from '../sim/deploy-target.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { createPaint, describeFindings, needsAttention } from './terminal.ts'
@@ -21,6 +21,7 @@ import { createPaint, describeFindings, needsAttention } from './terminal.ts'
 type Flags = DeployOptions & { context?: string; state?: string; json: boolean; verbose?: boolean }
 
 const SUCCESSES: readonly Deployment['status'][] = ['deployed', 'applied', 'planned']
+const NOT_APPLIED = 'The release is on chain, but its manifest was not applied.'
 const SENTENCES: Readonly<Partial<Record<Deployment['status'], string>>> = {
   planned: 'Dry run: no file was changed, and nothing was sent.',
   refused: 'The release is refused. Nothing was sent or applied.',
@@ -28,7 +29,8 @@ const SENTENCES: Readonly<Partial<Record<Deployment['status'], string>>> = {
   timelocked: 'Not deployed yet. Run this command again after the delay.',
   timeout: 'Timed out. Run this command again to continue.',
   interrupted: 'Interrupted. Run this command again to continue.',
-  'not-served': 'The release is on chain, but its manifest was not applied.',
+  inactive: NOT_APPLIED,
+  'operators-unready': NOT_APPLIED,
   'no-key': 'The manifest is applied, but the pod has no key.',
   'not-ready': 'The release is on chain, but its pods are not ready.',
 }
@@ -80,7 +82,16 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   if (flags.envFile === undefined && findings.some(({ code }) => code === 'SEALED_VALUE_UNKNOWN'))
     io.err('To seal the secrets of a .env file, pass --env-file .env')
   const json = {
-    ...{ status, app, target: name, findings, changes, missingFlags, reasons, batch },
+    ...{
+      status: jsonNameOf(status),
+      app,
+      target: name,
+      findings,
+      changes,
+      missingFlags,
+      reasons,
+      batch,
+    },
     release: release ?? null,
     readyAt: lock?.readyAt ?? null,
     wallet: wallet?.kind === 'verified' ? wallet.evm : null,

@@ -45,6 +45,7 @@ import {
   describeRefusal,
   ENDINGS,
   exitCodeOf,
+  jsonNameOf,
 } from '../release/publish/outcome-text.ts'
 import type { CancelChoice } from '../release/publish/ownership.ts'
 import {
@@ -74,7 +75,7 @@ export async function changeApp(
     ? setAppStatus(text, folder, command === 'start' ? 'STARTED' : 'STOPPED', options)
     : (command === 'publish' ? publishFolder : rollBack)(text, folder, { ...options, onPlan }))
   const code = report(io, outcome, options)
-  if (io.isTerminal && command === 'publish' && outcome.status === 'served' && code === 0)
+  if (io.isTerminal && command === 'publish' && outcome.status === 'final' && code === 0)
     io.err(
       `Next: kubectl apply -f ${shellWord(join(folder, 'pod.yaml'))}    # on the simulator: eigenx-tee sim apply`,
     )
@@ -107,7 +108,12 @@ function report(io: Io, whole: Outcome, { json }: Json): ExitCode {
   if (lock) io.err(`The release is pending. ${describeTimelock(lock)}`)
   if (ending !== undefined) io.err(printable([ending, ...(outcome.missingFlags ?? [])].join(' ')))
   const result = json
-    ? { ...outcome, service: service && serviceJson(service), ...(view && viewJson(view)) }
+    ? {
+        ...outcome,
+        status: jsonNameOf(outcome.status),
+        service: service && serviceJson(service),
+        ...(view && viewJson(view)),
+      }
     : outcome.batch
   if (result !== undefined) io.out(JSON.stringify(result, null, 2))
   return exitCodeOf(whole)
@@ -165,7 +171,7 @@ function describeDrift(drift: Drift): string[] {
 }
 
 const serviceJson = ({ verdict, summary, obstacles }: KeyService): object => ({
-  verdict,
+  verdict: jsonNameOf(verdict),
   summary,
   obstacles,
 })

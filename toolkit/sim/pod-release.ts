@@ -231,7 +231,7 @@ async function publishAnyway(
     first.status === 'refused'
       ? await publishFolder(io, folder, { ...options, ...approvals })
       : first
-  if (status !== 'served') throw new UsageError('the release is not served')
+  if (status !== 'final') throw new UsageError('the release is not served')
   return first.missingFlags ?? []
 }
 

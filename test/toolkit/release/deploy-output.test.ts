@@ -3,7 +3,7 @@ import { stale, walletChange } from '../../../toolkit/chain/changes.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { deploy, readAppConfig } from '../../../toolkit/release/deploy/deploy.ts'
 import type { Target } from '../../../toolkit/release/deploy/target.ts'
-import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
+import { describePlan, jsonNameOf } from '../../../toolkit/release/publish/outcome-text.ts'
 import { checkout, readerOf } from './kit.ts'
 
 test.each([
@@ -23,6 +23,11 @@ test.each([
   const target = { check: async () => ['stop here'] } as Partial<Target> as Target
   await deploy(io, await readAppConfig(io), target, { dryRun: true, ...flags })
   expect(said.join().includes('.env was not read')).toBe(isNoted)
+})
+
+test('JSON keeps the names that scripts compare', () => {
+  const internal = ['final', 'ready', 'inactive', 'operators-unready', 'refused']
+  expect(internal.map(jsonNameOf).join()).toBe('served,served,not-served,not-served,refused')
 })
 
 test('the plan asks only for the flags that are missing', () => {

@@ -88,7 +88,7 @@ describe('a release that pins guests', () => {
     const env = { EIGENX_TEE_REFUSE_MARKS: 'unhardened-boot' }
     expect(assess([HARDENED, HARDENED, HARDENED, other], env)).toMatchObject({
       summary: '3 of 4 operators are ready and list this guest; pods need 3.',
-      verdict: 'served',
+      verdict: 'ready',
     })
     const { refusal, warnings } = assess([HARDENED, undefined, other, other], env)
     expect(refusal?.details).toMatchObject({ needed: 3, got: 2 })
@@ -116,7 +116,7 @@ describe('a release that pins guests', () => {
   ])('a release that pins guests gets only a warning for %s', (_, texts, env, warning) => {
     expect(assess(texts, env)).toMatchObject({
       warnings: [expect.stringMatching(warning)],
-      verdict: texts.every(Boolean) ? 'served' : 'unconfirmed',
+      verdict: texts.every(Boolean) ? 'ready' : 'unconfirmed',
     })
   })
 })

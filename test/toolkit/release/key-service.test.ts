@@ -75,7 +75,7 @@ test.each<[string, string, Fault]>([
   ['catching-up', 'unconfirmed', finality(9)],
 ])('%s is tolerated at one of four operators, and gives %s at two (%#)', (code, verdict, fault) => {
   expect(decide([fault])).toMatchObject({
-    verdict: 'served',
+    verdict: 'ready',
     summary: expect.stringMatching(/^3 of 4/),
     obstacles: [{ operator: 'op0', code }],
   })
@@ -107,10 +107,10 @@ test('an outage gets no advice to publish a release', () => {
 const CRL = { require_crl: true }
 const NEED = { kind: 'amd-crl', what: '', setting: '', done: false, optional: false } as const
 test.each<[Platform, string, PublishedPolicy['settings'], Fault]>([
-  ['snp', 'served', {}, health({ collateral: [] })],
-  ['snp', 'served', CRL, loaded('amd-crl', 'Genoa vcek')],
+  ['snp', 'ready', {}, health({ collateral: [] })],
+  ['snp', 'ready', CRL, loaded('amd-crl', 'Genoa vcek')],
   ['snp', 'refused', CRL, loaded('amd-crl', 'Genoa vcek', NOW - 1)],
-  ['snp', 'served', { ...CRL, crl_grace_days: 1 }, loaded('amd-crl', 'Genoa vcek', NOW - 1)],
+  ['snp', 'ready', { ...CRL, crl_grace_days: 1 }, loaded('amd-crl', 'Genoa vcek', NOW - 1)],
   ['snp', 'refused', { ...CRL, products: ['Turin'] }, loaded('amd-crl', 'Genoa vcek')],
   [
     'snp',
@@ -118,10 +118,10 @@ test.each<[Platform, string, PublishedPolicy['settings'], Fault]>([
     CRL,
     health({ dependencies: [assessCollateral({ needs: [NEED], expiries: [], warnDays: 1 }, NOW)] }),
   ],
-  ['gcp-snp-vtpm', 'served', CRL, loaded('amd-crl', 'Milan vcek')],
+  ['gcp-snp-vtpm', 'ready', CRL, loaded('amd-crl', 'Milan vcek')],
   ['gcp-snp-vtpm', 'refused', CRL, loaded('amd-crl', 'Genoa vcek')],
   ['gcp-snp-vtpm', 'refused', CRL, loaded('amd-crl', 'Milan vlek')],
-  ['tdx', 'served', CRL, loaded('tdx-collateral', '')],
+  ['tdx', 'ready', CRL, loaded('tdx-collateral', '')],
   ['tdx', 'unconfirmed', {}, loaded('tdx-collateral', '', NOW - 1)],
 ])('collateral: a release for %s is %s (%#)', (platform, verdict, settings, fault) => {
   expect(decide([fault, fault], platform, settings).verdict).toBe(verdict)
@@ -151,7 +151,7 @@ test('network status counts the operators’ own member lists and problems', () 
 
 test.each(['Genoa vcek', 'Milan vlek'])('CRLs for Milan vcek and for %s do not add up', (name) => {
   const [milan, other] = [loaded('amd-crl', 'Milan vcek'), loaded('amd-crl', name)]
-  expect(decide([milan, milan, milan, other], 'snp', CRL).verdict).toBe('served')
+  expect(decide([milan, milan, milan, other], 'snp', CRL).verdict).toBe('ready')
   expect(decide([milan, milan, other, other], 'snp', CRL)).toMatchObject({
     verdict: 'unconfirmed',
     warnings: [expect.stringContaining('AMD CRL')],

@@ -80,7 +80,7 @@ describe.each(PLATFORM_ROWS)('$method', (row) => {
   it.each([{}, { EIGENX_TEE_MEASUREMENTS: measurementOf(row, 'a') }])(
     'a release is confirmed only if the operators serve one common guest (%#)',
     async (env) => {
-      expect(await assess(row, [a, a], env)).toMatchObject({ warnings: [], verdict: 'served' })
+      expect(await assess(row, [a, a], env)).toMatchObject({ warnings: [], verdict: 'ready' })
       const foreign = PLATFORM_ROWS.filter((one) => one !== row).map((one) =>
         measurementsFile(one, 'a'),
       )
@@ -143,7 +143,7 @@ it('a served bare-metal guest does not confirm a peer pod whose cloud image is r
     })
     return assess(AZURE, [both], { EIGENX_TEE_METHODS: 'eigenx-snp,az-snp-vtpm' }, pod)
   }
-  expect(await withClass('kata-qemu-snp')).toMatchObject({ warnings: [], verdict: 'served' })
+  expect(await withClass('kata-qemu-snp')).toMatchObject({ warnings: [], verdict: 'ready' })
   expect(await withClass('kata-remote')).toMatchObject({
     verdict: 'unconfirmed',
     warnings: [expect.stringContaining('only on bare-metal')],

@@ -136,12 +136,13 @@ test('only live pods with the release’s initdata and secrets count', () => {
 })
 
 test.each([
-  ['served', 'served', true, undefined],
-  ['served', 'unconfirmed', true, 'not-served'],
-  ['served', 'unconfirmed', false, undefined],
-  ['served', 'refused', false, 'not-served'],
-  ['timelocked', 'served', true, 'timelocked'],
-  ['unsigned', 'served', true, 'unsigned'],
+  ['final', 'ready', true, undefined],
+  ['final', 'unconfirmed', true, 'operators-unready'],
+  ['final', 'unconfirmed', false, undefined],
+  ['final', 'refused', false, 'operators-unready'],
+  ['inactive', 'ready', true, 'inactive'],
+  ['timelocked', 'ready', true, 'timelocked'],
+  ['unsigned', 'ready', true, 'unsigned'],
 ] as const)(
   'a %s release, service %s, probe %s: the obstacle is %s',
   (status, verdict, probe, expected) => {

@@ -60,7 +60,7 @@ test.each<[Platform, Settings[], object]>([
 ])(
   '%s is confirmed if one kind of host satisfies the pins and every operator',
   (platform, operators, env) => {
-    expect(assess(platform, operators, env).verdict).toBe('served')
+    expect(assess(platform, operators, env).verdict).toBe('ready')
   },
 )
 

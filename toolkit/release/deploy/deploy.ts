@@ -36,7 +36,8 @@ export type DeployOptions = PublishOptions & {
 }
 
 export type Deployment = Omit<PodOutcome, 'status'> & {
-  status: PodOutcome['status'] | Outcome['status']
+  /** `operators-unready`: the release is final, but too few operators confirm that they serve it. */
+  status: PodOutcome['status'] | Outcome['status'] | 'operators-unready'
   findings: readonly Finding[]
   /** Absent if the command ended before the plan. */
   publication?: Outcome
@@ -129,11 +130,11 @@ export function findObstacle(
 ): Pick<Deployment, 'status' | 'reasons'> | undefined {
   const { status, service } = publication
   const reasons = describeOutcome(publication)
-  if (status !== 'served') return { status, reasons }
-  if (service?.verdict === 'refused') return { status: 'not-served', reasons }
-  if (service?.verdict === 'served' || probe === false) return undefined
+  if (status !== 'final') return { status, reasons }
+  if (service?.verdict === 'refused') return { status: 'operators-unready', reasons }
+  if (service?.verdict === 'ready' || probe === false) return undefined
   return {
-    status: 'not-served',
+    status: 'operators-unready',
     reasons: [...reasons, 'To deploy without the operators’ confirmation, pass --no-probe.'],
   }
 }

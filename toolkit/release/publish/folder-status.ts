@@ -100,7 +100,7 @@ export function findFailure(
   if (!isServed) return 'other-release'
   if (check.hasDrift) return 'drift'
   if (isUnreachable(bootstrap)) return 'cut-off'
-  return service.verdict !== 'served' && strict && check.probe !== false ? 'unconfirmed' : undefined
+  return service.verdict !== 'ready' && strict && check.probe !== false ? 'unconfirmed' : undefined
 }
 
 /** The folder's release is valid on chain, and the operators are not known to refuse it. */

@@ -57,7 +57,7 @@ export type ServiceFacts = AppFacts & {
 
 export type KeyService = {
   /** `refused`: so many operators are known to refuse that the others are below the threshold. */
-  verdict: 'served' | 'unconfirmed' | 'refused'
+  verdict: 'ready' | 'unconfirmed' | 'refused'
   /** What was measured. */
   summary: string
   warnings: string[]
@@ -126,7 +126,7 @@ export function decideKeyService(facts: ServiceFacts): KeyService {
   if (atMost < threshold)
     return { verdict: 'refused', summary, warnings, obstacles, refusal: toRefusal(threshold, best) }
   return serving.size >= threshold && doubt === undefined && !facts.isCutOff
-    ? { verdict: 'served', summary, warnings, obstacles }
+    ? { verdict: 'ready', summary, warnings, obstacles }
     : { ...notConfirmed(summary, warnings), obstacles }
 }
 

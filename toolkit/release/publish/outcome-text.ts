@@ -9,7 +9,7 @@ import type { Outcome } from './publish.ts'
 const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' } as const
 const REPEAT = 'The transactions stay on chain; run the command again to keep waiting.'
 export const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, string?]>> = {
-  served: [0],
+  final: [0],
   stopped: [0],
   transferred: [0],
   cancelled: [0],
@@ -24,11 +24,21 @@ export const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, str
     'Nothing was sent. Run this again after your wallet has: it then waits for the effect.',
   ],
   refused: [1, 'Nothing was sent. Update your sources, or confirm these changes with:'],
-  'not-served': [1],
+  inactive: [1],
   timelocked: [1, 'Do not deploy it yet. Run this command again after the delay to confirm it.'],
   timeout: [1, `Timed out. ${REPEAT}`],
   interrupted: [1, `Interrupted. ${REPEAT}`],
 }
+
+const JSON_NAMES: Readonly<Record<string, string>> = {
+  final: 'served',
+  ready: 'served',
+  inactive: 'not-served',
+  'operators-unready': 'not-served',
+}
+
+/** What `--json` calls a status or the operators' verdict. Scripts rely on these names. */
+export const jsonNameOf = (status: string): string => JSON_NAMES[status] ?? status
 
 export function describePlan(changes: readonly Change[], approvals: Approvals = {}): string {
   const missing = missingFlags(changes, approvals)
@@ -48,7 +58,7 @@ export const exitCodeOf = ({ status, service }: Outcome): ExitCode =>
 export function describeOutcome({ view, status, service }: Outcome): string[] {
   if (view === undefined) return []
   // Otherwise another release is in effect than the one for which the operators were queried.
-  const measured = status === 'served' ? service : undefined
+  const measured = status === 'final' ? service : undefined
   return [...describeView(view, measured?.summary), ...describeRefusal(measured)]
 }
 

@@ -62,7 +62,7 @@ import { readKeyService, readReleasedPod, type ServiceQuery } from './read-servi
 import { chooseRollback } from './rollback.ts'
 import { listReturningSecrets, needsRestart, RESTART_WARNING } from './secret-warnings.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
-import { type OnWait, releaseServed, statusReached, type WaitResult, waitFor } from './wait.ts'
+import { type OnWait, releaseFinal, statusReached, type WaitResult, waitFor } from './wait.ts'
 
 export type SendOptions = ChainOptions &
   SignerOptions & {
@@ -173,7 +173,7 @@ export async function publishFolder(
       check,
     )
     // The wait for finality can take a quarter of an hour.
-    if (outcome.status === 'served' && outcome.view !== undefined)
+    if (outcome.status === 'final' && outcome.view !== undefined)
       service = await measure({ finalBlock: finalBlockOf(outcome.view) })
     return { ...outcome, bootstrap, service }
   })
@@ -374,7 +374,7 @@ async function apply(
   const result = await waitFor(
     io,
     chain,
-    releaseServed(chain, content, timeout ?? 0),
+    releaseFinal(chain, content, timeout ?? 0),
     timeout,
     options.onWait,
   )
@@ -385,7 +385,7 @@ async function apply(
   const left = timeout && timeout - (performance.now() - sentAt) / 1000
   const confirmed =
     (await send(io, chain, seen, options, async (now) => confirmSteps(chain, now, content))) ??
-    (await waitFor(io, chain, releaseServed(chain, content), left, options.onWait))
+    (await waitFor(io, chain, releaseFinal(chain, content), left, options.onWait))
   return { ...confirmed, ...planned }
 }
 

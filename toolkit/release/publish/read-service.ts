@@ -26,7 +26,7 @@ import {
 } from './key-service.ts'
 
 /** Operators see a final block, and switch epochs, at slightly different moments. */
-const CATCH_UP_MS = { served: 8_000, unconfirmed: 20_000, refused: 20_000 }
+const CATCH_UP_MS = { ready: 8_000, unconfirmed: 20_000, refused: 20_000 }
 const PAUSE_MS = 500
 
 export type ServiceQuery = Omit<ServiceFacts, 'operators' | 'threshold'>

@@ -1,4 +1,4 @@
-/** Waits until operators serve a release. @module */
+/** Waits until a change of the app is final on chain. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
@@ -20,7 +20,11 @@ const LONGEST_PAUSE_MS = 12_000
 const CATCH_UP_MS = 12_000
 
 export type WaitResult = {
-  status: 'served' | 'not-served' | 'stopped' | 'timelocked' | 'timeout' | 'interrupted'
+  /**
+   * `final`: the release is current in a final block, which says nothing about the operators.
+   * `inactive`: the app is not started, or has no release, so no pod gets a key.
+   */
+  status: 'final' | 'inactive' | 'stopped' | 'timelocked' | 'timeout' | 'interrupted'
   view?: ReleaseView
 }
 
@@ -67,7 +71,7 @@ export async function waitFor(
 }
 
 /** @param patienceSeconds - If given, returns at the end of a timelock, or at once if it has longer to run. */
-export function releaseServed(
+export function releaseFinal(
   chain: AppChain,
   release: ReleaseContent,
   patienceSeconds?: number,
@@ -85,7 +89,7 @@ export function releaseServed(
     // A copy of the current release has done its work once it is pending: it withdraws or closes.
     const isSettled = pending === undefined || (lock !== undefined && isSame(current, content))
     if (isSettled && (isServed || status !== 'STARTED'))
-      return { status: isServed ? 'served' : 'not-served', view }
+      return { status: isServed ? 'final' : 'inactive', view }
     if (isSettled) return AWAITS_FINALITY
     if (lock !== undefined && patienceSeconds !== undefined) {
       const isNear = lock.state === 'waiting' && lock.readyAt - latest.timestamp <= patienceSeconds
@@ -102,8 +106,8 @@ export function statusReached(chain: AppChain, wanted: 'STARTED' | 'STOPPED'): C
     const { status, current, pending } = view.releases
     if (status !== wanted) return `The app is still ${status}.`
     if (wanted === 'STOPPED') return { status: 'stopped', view }
-    if ('release' in view.served) return { status: 'served', view }
+    if ('release' in view.served) return { status: 'final', view }
     if (current !== undefined) return AWAITS_FINALITY
-    return pending ? describeWait(chain, view.releases) : { status: 'not-served', view }
+    return pending ? describeWait(chain, view.releases) : { status: 'inactive', view }
   }
 }
