@@ -9,6 +9,7 @@ import type { Refuse } from './refusals.ts'
 import { asRecord } from './resources.ts'
 
 const PATH = 'spec.hostAliases'
+const MAX_DNS_NAME = 253
 
 /** One line for each name, such as `127.0.0.1 db`. */
 export const listHostAliases = ({ hostAliases }: Pod): string[] =>
@@ -16,6 +17,17 @@ export const listHostAliases = ({ hostAliases }: Pod): string[] =>
     .flat()
     .map(asRecord)
     .flatMap(({ ip, hostnames = [] }) => [hostnames].flat().map((name) => `${ip} ${name}`))
+
+/** Kubernetes takes only DNS names here, while Compose also admits a service such as `db_postgres`. */
+export function checkHostAliases(pod: Pod, refuse: Refuse): void {
+  for (const line of listHostAliases(pod)) {
+    const name = line.slice(line.indexOf(' ') + 1)
+    if (name.length > MAX_DNS_NAME || !name.split('.').every(isDnsLabel))
+      refuse('host-alias-name', PATH, quote(name))
+  }
+}
+
+const isDnsLabel = (text: string): boolean => /^[-a-z0-9]+$/.test(text) && !/^-|-$/.test(text)
 
 /** @returns The line for the `[container_guard]` table. */
 export function describeHosts(pod: Pod, refuse: Refuse): string {

@@ -52,7 +52,7 @@ import {
 } from './guest-config.ts'
 import { addHelper, HELPER_NEEDS } from './helper.ts'
 import { findHostScripts } from './host-scripts.ts'
-import { describeHosts, reportUnpinnedHosts } from './hosts.ts'
+import { checkHostAliases, describeHosts, reportUnpinnedHosts } from './hosts.ts'
 import { checkSizes, longestLine, MAX_HELPER_CONFIG, MAX_POLICY_LINE } from './limits.ts'
 import { formatGuardTable, refuseMarked } from './marker.ts'
 import {
@@ -222,6 +222,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   const hasSidecar = helperImage !== undefined
   const edited = input.editPod?.(parsed.pod) ?? parsed.pod
   checkPod(edited, refuse, input.allowExecProbes === true)
+  checkHostAliases(edited, refuse)
   const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
   const convert = input.convertVolumes === true
   const volume = planPersistentVolume(

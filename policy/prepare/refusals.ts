@@ -159,6 +159,11 @@ const REFUSALS = {
       `${line} is not an IP address and a host name in lower case.`,
       'Write each entry as { ip: 127.0.0.1, hostnames: [db] }.',
     ),
+  'host-alias-name': (name: string) =>
+    text(
+      `Kubernetes refuses the host name ${name}.`,
+      'Use lower-case letters, digits, and inner dots and hyphens, here and where the app names that host: db-postgres for db_postgres.',
+    ),
   'host-aliases-many': (limit: number) =>
     text(
       `The pod has more than ${limit} host aliases.`,

@@ -29,6 +29,15 @@ it('a malformed alias, or too many, are refused', () => {
   expect(() => release(aliased('127.0.0.1', ...Array(257).fill('a')))).toThrow('more than 256')
 })
 
+it.each(['db_postgres', 'DB', '-db', 'db-.local', 'db.', 'a'.repeat(254)])(
+  'the alias %s, which Kubernetes refuses, is refused with and without pin_hosts',
+  (name) => {
+    for (const pinHosts of [true, false])
+      expect(() => release(aliased('127.0.0.1', name), pinHosts)).toThrow('Kubernetes refuses')
+    expect(release(aliased('127.0.0.1', 'db-postgres.local', '1a')).podYaml).toContain('1a')
+  },
+)
+
 it('inspect finds no fault in pinned hosts, and --strict shows the aliases', () => {
   const { initdataToml } = release(aliased('192.0.2.1', 'db'))
   const workload = toWorkload(parseInitdata(Buffer.from(initdataToml)))
