@@ -6,8 +6,16 @@ export const FILTER_FOLDERS: readonly string[] = ['/usr/sbin', '/usr/bin', '/sbi
 /** Protocols are numbers, because a guest may lack /etc/protocols. */
 export const IP_VERSIONS = [
   { program: 'iptables-restore', loopback: '127.0.0.0/8', icmp: 1 },
-  { program: 'ip6tables-restore', loopback: '::1', icmp: 58 },
+  // A dual-stack socket shows a sender in the IPv4-mapped range as an IPv4 address, such as 127.0.0.1.
+  { program: 'ip6tables-restore', loopback: '::1,::ffff:0:0/96', icmp: 58 },
 ] as const
+
+/**
+ * A shell script. conntrack forgets an idle TCP connection after five days, but a half-closed one after
+ * a minute, and the rules would then drop the rest of it. A full table still evicts half-closed entries.
+ */
+export const KEEP_HALF_CLOSED = `cd /proc/sys/net/netfilter
+for state in fin_wait close_wait; do echo 432000 > nf_conntrack_tcp_timeout_$state; done`
 
 /** @param ports - As `readOpenPorts` returns them. @returns The input of the version's program. */
 export function formatRules(
@@ -34,7 +42,8 @@ export function formatRules(
     '-A INPUT -m conntrack --ctstate ESTABLISHED --ctdir REPLY -j ACCEPT',
     `-A OUTPUT ! -o lo -d ${loopback} -j DROP`,
     // A connection between containers would leave the pod if the host took its address away.
-    '-A OUTPUT -p tcp ! --syn -m conntrack --ctstate NEW -j DROP',
+    // Its segments are NEW, or INVALID if they have FIN or RST.
+    '-A OUTPUT -p tcp ! --syn -m conntrack --ctstate NEW,INVALID -j DROP',
     'COMMIT\n',
   ].join('\n')
 }

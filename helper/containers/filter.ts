@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import * as z from 'zod'
-import { FILTER_FOLDERS, formatRules, IP_VERSIONS } from './filter-rules.ts'
+import { FILTER_FOLDERS, formatRules, IP_VERSIONS, KEEP_HALF_CLOSED } from './filter-rules.ts'
 import type { OciSpec } from './messages.ts'
 import { NETWORK_FILE } from './paths.ts'
 import { Refusal } from './refusal.ts'
@@ -20,16 +20,20 @@ const Linux = z
 
 /** @throws Refusal */
 export function installFilter(folder: string, ports: readonly string[]): void {
-  for (const version of IP_VERSIONS) {
-    const args = [`--net=${join(folder, NETWORK_FILE)}`, version.program]
-    const options = { input: formatRules(ports, version), env: { PATH } }
-    const { status, stderr, error } = spawnSync('nsenter', args, options)
-    // The programs get no secret, so the host may read their message.
-    if (status !== 0)
-      throw new Refusal('the guest cannot install its packet filter:', [
-        String(stderr ?? error).trim(),
-      ])
-  }
+  for (const version of IP_VERSIONS)
+    runInPodNetwork(folder, [version.program], formatRules(ports, version))
+  // The sysctls exist only after the rules have loaded conntrack's module.
+  runInPodNetwork(folder, ['sh', '-ec', KEEP_HALF_CLOSED], '')
+}
+
+function runInPodNetwork(folder: string, command: readonly string[], input: string): void {
+  const args = [`--net=${join(folder, NETWORK_FILE)}`, ...command]
+  const { status, stderr, error } = spawnSync('nsenter', args, { input, env: { PATH } })
+  // The programs get no secret, so the host may read their message.
+  if (status !== 0)
+    throw new Refusal('the guest cannot install its packet filter:', [
+      String(stderr ?? error).trim(),
+    ])
 }
 
 /** A container that names no network namespace inherits the guard's. @throws Refusal */

@@ -83,6 +83,39 @@ describe.skipIf(!canFilter && !readEnvironment('CI'))(
         await expect(start('')).rejects.toThrow('cannot install its packet filter')
     })
 
+    it('a half-closed connection outlives the kernel’s own timeout', async () => {
+      const { pod, node } = await createPodNetwork(cleanup)
+      // One second stands for the kernel's minute.
+      await pod.sh(`iptables -A INPUT -m conntrack --ctstate NEW
+echo 1 | tee /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_fin_wait /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait`)
+      filterNamespace(pod, [])
+      // On port 80 the pod closes first, and waits. On port 81 the node closes first, and the pod writes later.
+      await node.serve(`const later = (socket) => socket.resume().on('end', () => setTimeout(() => socket.end('reply'), 2500))
+net.createServer({ allowHalfOpen: true }, later).listen(80)
+let written
+net.createServer({ allowHalfOpen: true }, (socket) => (written = events.once(socket.end(), 'data'))).listen(81)
+net.createServer(async (socket) => socket.end((await written)[0])).listen(82, console.log)`)
+      const client = `const connect = (port) => net.connect({ port, host: '${NODE[0]}', allowHalfOpen: true })
+const reply = events.once(connect(80).end('job'), 'data')
+const logger = connect(81).resume().on('end', () => setTimeout(async () => {
+  logger.write('line')
+  console.log(String(await Promise.all([reply, events.once(connect(82), 'data')])))
+  process.exit()
+}, 2500))`
+      expect(await pod.run('timeout', '60', process.execPath, '-e', client)).toBe('reply,line')
+    })
+
+    /** The host takes the client's address away, and then the server sends. */
+    const loseAddress = (method: 'write' | 'end') => async (pod: Namespace, node: Namespace) => {
+      await pod.sh('ip address add 192.0.2.3/32 dev eth0')
+      await node.sh('ip address add 192.0.2.3/32 dev lo')
+      await pod.serve(`net.createServer((socket) => {
+  child_process.execSync('ip address del 192.0.2.3/32 dev eth0')
+  socket.on('error', () => {}).${method}('a row', () => console.log())
+}).listen(5432, () => net.connect({ port: 5432, host: '${POD[0]}', localAddress: '192.0.2.3' }))`)
+      return await count(node, 'Tcp', 'InSegs')
+    }
+
     /** Each returns how many packets arrived where none may. No server runs. */
     const CHANGES: Record<string, (pod: Namespace, node: Namespace) => Promise<number>> = {
       async 'another IP protocol'(pod, node) {
@@ -97,6 +130,17 @@ describe.skipIf(!canFilter && !readEnvironment('CI'))(
         await pod.sh(`ip route add 127.0.0.2 via ${NODE[0]}`)
         await sendUdp(node, '127.0.0.2', `${POD[0]}:4000`)
         return await count(pod, 'Udp', 'NoPorts')
+      },
+      async 'an IPv4 loopback address in an IPv6 packet'(pod, node) {
+        // An IPv6 header and an empty datagram for port 4000, with its checksum.
+        const source = '00000000000000000000ffff7f000001'
+        const target = '20010db8000000000000000000000002'
+        const packet = `6000000000081140${source}${target}0fa00fa0000833e2`
+        await node.sh(`${process.execPath} -e 'fs.writeSync(1, Buffer.from("${packet}", "hex"))' |
+socat -u - 'IP6-SENDTO:[${POD[1]}]:255'`)
+        // A later packet on the same path, so that neighbour discovery has ended.
+        await node.sh(`socat -u /dev/null 'TCP6:[${POD[1]}]:3000' 2> /dev/null || true`)
+        return Number(await pod.sh("sed -n 's/^Udp6NoPorts//p' /proc/net/snmp6"))
       },
       async 'a route to a loopback address'(pod, node) {
         await node.sh('echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet')
@@ -132,15 +176,8 @@ describe.skipIf(!canFilter && !readEnvironment('CI'))(
         await node.sh(connect('198.51.100.1:80', `${POD[0]}:5432`))
         return await count(pod, 'Tcp', 'InSegs')
       },
-      async 'a connection between containers that loses its address'(pod, node) {
-        await pod.sh('ip address add 192.0.2.3/32 dev eth0')
-        await node.sh('ip address add 192.0.2.3/32 dev lo')
-        await pod.serve(`net.createServer((socket) => {
-  child_process.execSync('ip address del 192.0.2.3/32 dev eth0')
-  socket.on('error', () => {}).write('a row', () => console.log())
-}).listen(5432, () => net.connect({ port: 5432, host: '${POD[0]}', localAddress: '192.0.2.3' }))`)
-        return await count(node, 'Tcp', 'InSegs')
-      },
+      'a connection between containers that loses its address': loseAddress('write'),
+      'the last segment of such a connection': loseAddress('end'),
     }
 
     it.each(Object.entries(CHANGES))('holds with %s', async (_, change) => {
