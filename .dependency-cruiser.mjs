@@ -9,6 +9,19 @@ const FOLDERS = [
   ['bench', 'scripts', 'test'],
 ]
 
+const HELPER = [
+  ['http.ts', 'logs', 'schemas.ts'],
+  ['config'],
+  ['containers', 'quorum'],
+  ['identity'],
+  ['broker'],
+  ['keys'],
+  ['doctor', 'unseal', 'volume'],
+  ['socket'],
+  ['commands.ts'],
+  ['main.ts'],
+]
+
 const KMS = [
   ['errors.ts', 'rate-limiter.ts', 'decision.ts'],
   ['config', 'contracts', 'store'],
@@ -65,6 +78,7 @@ export default {
   forbidden: [
     // The highest folders are not part of the package, and may import anything.
     ...downwardOnly('', FOLDERS.slice(0, -1)),
+    ...downwardOnly('helper/', HELPER),
     ...downwardOnly('kms/', KMS),
     ...downwardOnly('toolkit/', TOOLKIT),
     ...downwardOnly('toolkit/release/', RELEASE),

@@ -84,6 +84,22 @@ const KMS_LAYERS: readonly (readonly string[])[] = [
   ['main.ts'],
 ]
 
+const HELPER_LAYERS: readonly (readonly string[])[] = [
+  ['http.ts', 'logs', 'schemas.ts'],
+  ['config'],
+  ['containers', 'quorum'],
+  ['identity'],
+  ['broker'],
+  ['keys'],
+  ['doctor', 'unseal', 'volume'],
+  ['socket'],
+  ['commands.ts'],
+  ['main.ts'],
+]
+
+const LAYERS = { helper: HELPER_LAYERS, kms: KMS_LAYERS }
+const PROGRAMS = ['helper', 'kms'] as const
+
 const GLOBALS = ["Buffer.from('')", 'process.pid']
 
 const folder = mkdtempSync(join(tmpdir(), 'eigenx-tee-lint-'))
@@ -136,19 +152,30 @@ const forbidden = [
   ].map((layer, i) => ({ layer, places: putImport(`helper/c${i}.ts`, '../kms/c.ts', layer) })),
 ]
 const allowed = ALLOWED.map(withPlaces)
-const inKms = (name: string): string => `kms/${name.endsWith('.ts') ? name : `${name}/b.ts`}`
-const ranked = KMS_LAYERS.flatMap((names, rank) =>
-  names.map((name) => ({ file: inKms(name), rank })),
-)
-const kmsImports = ranked.flatMap(({ file, rank }) =>
-  [...ranked, { file: 'sdk/chain/b.ts', rank: -1 }, { file: 'helper/b.ts', rank: 99 }]
-    .filter((to) => to.file !== file)
-    .map((to) => ({
-      name: `${file} -> ${to.file}`,
-      places: putImport(file, relative(dirname(file), to.file).replace(/^(?!\.)/, './')),
-      isUpward: to.rank >= rank,
+
+/** Every import between two entries of a program, from the SDK, and from the other program. */
+function putLayerImports(program: keyof typeof LAYERS, other: keyof typeof LAYERS) {
+  const ranked = LAYERS[program].flatMap((names, rank) =>
+    names.map((name) => ({
+      file: `${program}/${name.endsWith('.ts') ? name : `${name}/b.ts`}`,
+      rank,
     })),
-)
+  )
+  return ranked.flatMap(({ file, rank }) =>
+    [...ranked, { file: 'sdk/chain/b.ts', rank: -1 }, { file: `${other}/b.ts`, rank: 99 }]
+      .filter((to) => to.file !== file)
+      .map((to) => ({
+        name: `${file} -> ${to.file}`,
+        places: putImport(file, relative(dirname(file), to.file).replace(/^(?!\.)/, './')),
+        isUpward: to.rank >= rank,
+      })),
+  )
+}
+
+const layerImports = {
+  helper: putLayerImports('helper', 'kms'),
+  kms: putLayerImports('kms', 'helper'),
+}
 const inBrowsers = GLOBALS.map((text) => put('sdk/wire/b.ts', text))
 const elsewhere = GLOBALS.map((text) => put('sdk/chain/b.ts', text))
 putImport('sdk/wire/c.ts', './d.ts', "import type { D } from './d.ts'")
@@ -164,8 +191,10 @@ test.each(allowed)('$layer: the import is allowed', ({ places }) => {
   expect(isRefused(places)).toBe(false)
 })
 
-test('in kms every import upward or sideways is refused, and no other', () => {
-  const wrong = kmsImports.filter(({ places, isUpward }) => isRefused(places) !== isUpward)
+test.each(PROGRAMS)('in %s every import upward or sideways is refused, and no other', (program) => {
+  const wrong = layerImports[program].filter(
+    ({ places, isUpward }) => isRefused(places) !== isUpward,
+  )
   expect(wrong.map(({ name }) => name)).toEqual([])
 })
 
@@ -173,11 +202,11 @@ test('an import cycle inside one layer is refused, even if it is type-only', () 
   expect([...violations].filter((one) => one.startsWith('circle: sdk/wire/'))).not.toEqual([])
 })
 
-test('every entry of kms with code has a layer', () => {
-  const entries = readdirSync(new URL('../kms', import.meta.url)).filter(
+test.each(PROGRAMS)('every entry of %s with code has a layer', (program) => {
+  const entries = readdirSync(new URL(`../${program}`, import.meta.url)).filter(
     (name) => !['deploy', 'contents.txt'].includes(name),
   )
-  expect(entries.sort()).toEqual(KMS_LAYERS.flat().sort())
+  expect(entries.sort()).toEqual(LAYERS[program].flat().sort())
 })
 
 test('Buffer and process are refused in the browser-safe part of sdk only', () => {

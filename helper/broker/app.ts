@@ -23,9 +23,9 @@ import { parseAnyBase64, parseUtf8, toBase64Url, tryJson, utf8ToBytes } from '..
 import { isEigenxError } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { within } from '../../sdk/within.ts'
+import { type App, type AppRequest, type AppResponse, json } from '../http.ts'
 import { CDH_WAIT_MS } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
-import { type App, type AppRequest, type AppResponse, json } from '../socket/http.ts'
 import { encryptForCdh, importCdhKey } from './jwe.ts'
 import { findResource } from './resources.ts'
 

@@ -7,8 +7,6 @@ export const CDI_FOLDER = '/run/cdi'
 export const GUARD_CDI_FILE = 'eigenx-guard.json'
 
 // In the guard's folder.
-export const LOG_SOCKET = 'logs.sock'
-export const FIFO_SUFFIX = '.fifo'
 /** Exists if the release lets the host read plain output. */
 export const PLAIN_OUTPUT_FILE = 'plain-output'
 /** Exists once the guard has seen that the pod has guarded start, and has installed any packet filter. */

@@ -1,4 +1,4 @@
-/** Requests a marked container's secrets from the helper: see `secrets-route.ts`. @module */
+/** Requests a marked container's secrets from the helper: see `socket/secrets-route.ts`. @module */
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { listSecretsOf } from '../../policy/guard-table.ts'

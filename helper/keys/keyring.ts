@@ -34,7 +34,7 @@ import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { generationsOf } from '../identity/generations.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import { mnemonicSecretOf } from '../identity/mnemonic-secret.ts'
-import type { EndpointRequest } from '../socket/schemas.ts'
+import type { EndpointRequest } from '../schemas.ts'
 import type { RsaKeys } from './rsa-keys.ts'
 import { findSecret, listSecretNames, secretNotFound } from './secrets.ts'
 

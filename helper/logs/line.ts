@@ -7,7 +7,7 @@
 import { encryptAge, type Recipient } from './age.ts'
 
 export const LINE_MARKER = 'eigenx-log-v1:'
-/** Begins the first line of the output, if the guest wrote that line: see `wallet-line.ts`. */
+/** Begins the first line of the output, if the guest wrote that line: see `keys/wallet-line.ts`. */
 export const WALLET_MARKER = 'eigenx-wallet-v1:'
 /** `ProveKey` has no such kind, so the proof of another of the app's addresses cannot pass for it. */
 export const WALLET_KIND = 'first-addresses'

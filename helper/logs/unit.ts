@@ -10,8 +10,8 @@ import { closeSync, constants, openSync, readdirSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { FIFO_SUFFIX, LOG_SOCKET } from '../containers/paths.ts'
 import { readRecipient } from './age.ts'
+import { FIFO_SUFFIX, LOG_SOCKET } from './paths.ts'
 import { readPipe, startRelay } from './relay.ts'
 
 const { O_NONBLOCK, O_RDONLY, O_WRONLY } = constants

@@ -2,8 +2,8 @@
 import * as z from 'zod'
 import { HELPER_URL, REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import { type Api, type ApiResponse, type ApiRoute, json, toOpenApi } from '../../sdk/openapi.ts'
+import { type Endpoint, healthResponse, requests } from '../schemas.ts'
 import { GET_ENDPOINTS } from './deprecated.ts'
-import { type Endpoint, healthResponse, requests } from './schemas.ts'
 
 const shortAlgorithm = z.enum(['secp256k1', 'ed25519', 'x25519', 'p256', 'raw'])
 const rsaAlgorithm = z.enum(['rsa-2048', 'rsa-3072', 'rsa-4096'])

@@ -7,8 +7,8 @@
 import { isRecord, tryJson } from '../../sdk/bytes.ts'
 import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import { requestInvalid } from '../../sdk/errors.ts'
-import type { AppRequest } from './http.ts'
-import type { Endpoint } from './schemas.ts'
+import type { AppRequest } from '../http.ts'
+import type { Endpoint } from '../schemas.ts'
 
 export const GET_ENDPOINTS: readonly Endpoint[] = [
   'GetMnemonic',

@@ -17,17 +17,17 @@ import { type CdhRefusal, createBrokerApp } from '../broker/app.ts'
 import { findInitdata, waitForInitdata } from '../config/find-initdata.ts'
 import { parsePod, requirePinnedConfig } from '../config/initdata-file.ts'
 import { waitForGuard } from '../containers/required.ts'
-import { withSecretsRoute } from '../containers/secrets-route.ts'
+import { type App, createAppServer } from '../http.ts'
 import { createAttempts } from '../identity/attempts.ts'
-import type { Attester } from '../identity/attest.ts'
 import { CDH_WAIT_MS, createIdentityHolder, type HolderState } from '../identity/holder.ts'
+import type { Attester } from '../keys/attest.ts'
 import { createRsaKeys } from '../keys/rsa-keys.ts'
 import { createQuorumCache } from '../quorum/round.ts'
 import { createVolumeKeyApp } from '../volume/keys.ts'
 import { readVolumeStatus } from '../volume/status.ts'
 import { createHelperApp, type HelperAppDeps } from './app.ts'
-import { type App, createAppServer } from './http.ts'
 import { listenOnLoopback, type PortWarning } from './loopback-port.ts'
+import { withSecretsRoute } from './secrets-route.ts'
 
 /** Longest path that fits a `sockaddr_un`. */
 const MAX_SOCKET_PATH = 107
@@ -101,7 +101,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   const rsa = createRsaKeys()
   let attester: Promise<Attester> | undefined
   const attest: Attester = async (identity, data) => {
-    attester ??= import('../identity/attest.ts').then(({ createAttester }) => createAttester(pod))
+    attester ??= import('../keys/attest.ts').then(({ createAttester }) => createAttester(pod))
     return (await attester)(identity, data)
   }
   const servers: Server[] = []

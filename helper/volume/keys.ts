@@ -10,9 +10,9 @@ import { DERIVATIONS } from '../../sdk/crypto/labels.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { requestDirect } from '../../sdk/http/node-http.ts'
 import type { VolumeConfig } from '../config/volume.ts'
+import { type App, json } from '../http.ts'
 import { generationsOf, withGeneration } from '../identity/generations.ts'
 import type { IdentityHolder } from '../identity/holder.ts'
-import { type App, json } from '../socket/http.ts'
 import type { VolumeKeys } from './label.ts'
 
 export type VolumeAccess = { config: VolumeConfig; keys: VolumeKeys }

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createRequestKey } from '../../helper/identity/request-key.ts'
-import type { Endpoint } from '../../helper/socket/schemas.ts'
+import type { Endpoint } from '../../helper/schemas.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { createSimulator, type Simulator } from '../../toolkit/sim/testing.ts'
 

@@ -11,11 +11,11 @@
  */
 import {
   GUARD_FOLDER,
-  LOG_SOCKET,
   NETWORK_FILE,
   PLAIN_OUTPUT_FILE,
   RELAY_FILE,
 } from '../../helper/containers/paths.ts'
+import { LOG_SOCKET } from '../../helper/logs/paths.ts'
 import { AGENT_UNIT, findAgent } from './layout.ts'
 import { MALLOC_SETTINGS } from './node-settings.ts'
 import type { Rootfs } from './rootfs.ts'

@@ -23,11 +23,11 @@ import {
   parseHeader,
 } from '../../../helper/containers/messages.ts'
 import { SECRETS_ROUTE } from '../../../helper/containers/paths.ts'
-import { withSecretsRoute } from '../../../helper/containers/secrets-route.ts'
+import { json } from '../../../helper/http.ts'
 import type { EnvironmentValue } from '../../../helper/identity/environment.ts'
 import type { AppIdentity } from '../../../helper/identity/identity.ts'
 import { findSecret, listSecretNames } from '../../../helper/keys/secrets.ts'
-import { json } from '../../../helper/socket/http.ts'
+import { withSecretsRoute } from '../../../helper/socket/secrets-route.ts'
 import { markerOf } from '../../../policy/container-guard.ts'
 import { MAX_PINNED_FILE_BYTES, type PinnedFile } from '../../../policy/guard-table.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'

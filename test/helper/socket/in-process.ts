@@ -1,6 +1,6 @@
 /** Sends requests to an app of the helper as its server would, but without a socket. @module */
 import { Readable } from 'node:stream'
-import { type App, respond } from '../../../helper/socket/http.ts'
+import { type App, respond } from '../../../helper/http.ts'
 
 export function inProcess(app: App) {
   return {

@@ -7,8 +7,8 @@ import { bytesToHex, concatBytes } from '../../sdk/bytes.ts'
 import { signKeyProof } from '../../sdk/crypto/key-proof.ts'
 import { evmAccount, solanaAccount } from '../../sdk/crypto/wallets.ts'
 import type { AppIdentity } from '../identity/identity.ts'
-import { selectMnemonic } from '../keys/keyring.ts'
-import { WALLET_KIND, WALLET_MARKER } from './line.ts'
+import { WALLET_KIND, WALLET_MARKER } from '../logs/line.ts'
+import { selectMnemonic } from './keyring.ts'
 
 /** Empty for an imported mnemonic: the host could replay its proof after the owner imports another. */
 export function formatWalletLine(identity: AppIdentity): string {

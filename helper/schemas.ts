@@ -4,9 +4,9 @@
  * @module
  */
 import * as z from 'zod'
-import { KEY_ALGORITHMS } from '../../sdk/client/algorithms.ts'
-import { MAX_GENERATION } from '../../sdk/crypto/generation.ts'
-import { MAX_TLS_KEY_VERSION } from '../../sdk/crypto/tls-keys.ts'
+import { KEY_ALGORITHMS } from '../sdk/client/algorithms.ts'
+import { MAX_GENERATION } from '../sdk/crypto/generation.ts'
+import { MAX_TLS_KEY_VERSION } from '../sdk/crypto/tls-keys.ts'
 
 const label = z
   .string()

@@ -18,9 +18,9 @@ import { environmentStatement } from '../../sdk/crypto/environment-claim.ts'
 import { signKeyProof } from '../../sdk/crypto/key-proof.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import type { PodConfig } from '../config/initdata-file.ts'
-import { mnemonicSourceOf, originOf } from '../keys/keyring.ts'
-import { anchoredEvidence, trustedSource } from './anchored.ts'
-import { type AppIdentity, findPlatform } from './identity.ts'
+import { anchoredEvidence, trustedSource } from '../identity/anchored.ts'
+import { type AppIdentity, findPlatform } from '../identity/identity.ts'
+import { mnemonicSourceOf, originOf } from './keyring.ts'
 
 /** @throws EigenxError of the agent; OVERLOADED */
 export type Attester = (identity: AppIdentity, data: Uint8Array) => Promise<Attestation>

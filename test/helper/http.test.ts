@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createAppServer, json } from '../../../helper/socket/http.ts'
+import { createAppServer, json } from '../../helper/http.ts'
 
 const handled: string[] = []
 const server = createAppServer({
