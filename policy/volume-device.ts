@@ -16,6 +16,9 @@ export const CDI_VARIABLE = 'VISIBLE_CDI_DEVICES'
 /** Without it on the guest's kernel command line, the agent ignores {@link CDI_VARIABLE}. */
 export const CDI_KERNEL_PARAMETER = 'agent.visible_cdi_devices=true'
 
+/** The TCP port of a peer pod's disk server. It is fixed, so that the host cannot choose another. */
+export const DISK_SERVER_PORT = 10809
+
 /** The value of {@link CDI_VARIABLE} for the container with this number in `volume.mounts`. */
 export function volumeCdiDevice(container: number): string {
   return `${VOLUME_CDI_KIND}=${container}`

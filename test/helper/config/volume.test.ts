@@ -39,7 +39,22 @@ describe('the [volume] table', () => {
     })
   })
 
+  it('keeps a peer pod’s disk server, and a mount’s folder with its owner', () => {
+    const mounts = [{ ...mount, sub_path: 'a/b', uid: 70 }]
+    expect(parse({ server: 'db-disk', mounts }).volume).toMatchObject({
+      server: { name: 'db-disk', perReplica: false },
+      mounts: [{ subPath: 'a/b', uid: 70 }],
+    })
+    expect(parse({ server: 'a', per_replica: true }).volume?.server?.perReplica).toBe(true)
+  })
+
   it.each<[string, object]>([
+    ['volume.server', { server: 'disk.example' }],
+    ['volume.server', { server: 'a'.repeat(53) }],
+    ...['', '/a', '..', 'a/../..', 'a/', 'é'.repeat(128)].map((sub_path): [string, object] => [
+      'volume.mounts.0.sub_path',
+      { mounts: [{ ...mount, sub_path }] },
+    ]),
     ['volume.name', { name: 'Data' }],
     ['volume.name', { name: 'a'.repeat(64) }],
     ['volume.uid', { uid: 2 ** 32 - 1 }],
