@@ -3,20 +3,26 @@
  * CONTRIBUTING.md says when each tier runs.
  * @module
  */
+import { createHash } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { readEnvironment } from '../sdk/environment.ts'
 
 export const TIERS = ['unit', 'simulation', 'devnet', 'system', 'extended'] as const
 export type Tier = (typeof TIERS)[number]
 
+/** The long simulations of the frozen epoch protocol. The tier `simulation` runs a sample of them. */
+const PROTOCOL_SIMULATIONS = ['kms/epoch/', 'tools/soak/']
+const SAMPLE_SIZE = 4
+
 /**
  * Long tests, by the start of their path below test/. The first tier that matches is the file's.
- * All other long tests need only CPU time, and are in the tier `simulation`, as are the simulations of
- * the frozen epoch protocol (`*.twin.test.ts`).
+ * All other long tests need only CPU time, and are in the tier `simulation`, as are the short
+ * simulations of the epoch protocol (`*.twin.test.ts`).
  */
 export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', readonly string[]>> = {
   // Further boots of a kind of guest, and further variants of what another tier covers.
   extended: [
+    ...PROTOCOL_SIMULATIONS,
     'boot/firmware.',
     'boot/output.',
     'boot/podvm/azure.',
@@ -86,6 +92,27 @@ export function tierOf(path: string): Tier {
     LONG_TESTS[tier].some((start) => path.startsWith(start)),
   )
   return listed ?? 'simulation'
+}
+
+/** @returns The long protocol simulations with the lowest SHA-256 of `SEED:PATH`. */
+function sampleSimulations(paths: readonly string[], seed: string): string[] {
+  const rank = (path: string): string =>
+    createHash('sha256').update(`${seed}:${path}`).digest('hex')
+  return paths
+    .filter((path) => path.includes('.long.'))
+    .filter((path) => PROTOCOL_SIMULATIONS.some((start) => path.startsWith(start)))
+    .sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
+    .slice(0, SAMPLE_SIZE)
+}
+
+/** @returns The paths of the test files that these tiers run. */
+export function selectTestFiles(
+  tiers: readonly Tier[],
+  seed = readEnvironment('EIGENX_TEE_TEST_SEED') ?? '1',
+): string[] {
+  const paths = listTestFiles()
+  const sample = tiers.includes('simulation') ? sampleSimulations(paths, seed) : []
+  return paths.filter((path) => tiers.includes(tierOf(path)) || sample.includes(path))
 }
 
 /** @returns The tiers that this run includes: by default, all. */

@@ -4,10 +4,11 @@ import { findStandIn } from '../scripts/checkout/stand-ins.ts'
 import { CountReporter } from './kit/count-reporter.ts'
 import { DeadlineReporter } from './kit/deadline-reporter.ts'
 import { SlowestFirst } from './kit/sequencer.ts'
-import { listTestFiles, selectedTiers, tierOf } from './tiers.ts'
+import { listTestFiles, selectedTiers, selectTestFiles } from './tiers.ts'
 import { twinsInVitest } from './twin/swap.ts'
 
-const unselected = listTestFiles().filter((path) => !selectedTiers().includes(tierOf(path)))
+const selected = selectTestFiles(selectedTiers())
+const unselected = listTestFiles().filter((path) => !selected.includes(path))
 
 export default defineConfig({
   plugins: [
