@@ -51,7 +51,7 @@ export type Io = {
   makeFolder: (path: string) => Promise<void>
   /** Runs `work` while no other command holds the lock for `path`. */
   withLock: <T>(path: string, work: () => Promise<T>) => Promise<T>
-  /** Reads an image's metadata from its registry. See release/registry/image.ts. */
+  /** Reads an image's metadata from its registry. See oci/image.ts. */
   readImage: (reference: ImageReference, options?: ImageDepth) => Promise<RegistryImage | undefined>
   /** Whether `out` is a terminal that supports colours. */
   color: boolean
