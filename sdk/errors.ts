@@ -150,7 +150,7 @@ export const ERRORS = {
   STORE_CORRUPT: ['store', 500, { record: 'string' }],
   /** Records of a stored audit log are missing, moved or changed. */
   AUDIT_LOG_BROKEN: ['store', 500, {}],
-  /** A newer release wrote the store. It is left unchanged. */
+  /** A newer version wrote the store. It is left unchanged. */
   STORE_TOO_NEW: ['store', 500, { version: 'number', supported: 'number' }],
   /** The store cannot be read or written. */
   STORE_UNAVAILABLE: ['store', 503, { reason: 'string' }],

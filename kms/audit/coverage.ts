@@ -32,7 +32,7 @@ export function recordedSince(
     marks.filter((mark) => mark.kind === kind).map(({ at }) => at)
   const [first] = receipts
   const oldest = first === undefined ? now : Date.parse(JSON.parse(JSON.parse(first).record).time)
-  // A store of an earlier release has receipts from before its first mark.
+  // A store of an earlier version has receipts from before its first mark.
   const start = receipts.length >= MAX_LISTED ? oldest : Math.min(oldest, ...timesOf('start'))
   return Math.max(start, ...timesOf('gap'))
 }

@@ -1,4 +1,4 @@
-/** Settings of earlier releases that still parse but have no effect. @module */
+/** Settings of earlier versions that still parse but have no effect. @module */
 import type { KmsConfig } from './operator-toml.ts'
 
 /** @returns One message for each setting, with its upgrade step. */

@@ -68,7 +68,7 @@ export async function decryptBackup(file: Uint8Array, key: DecryptWith): Promise
   throw unusableBackup(
     version === undefined
       ? 'the file decrypts, but is not an operator backup'
-      : `it has format ${version} and this release reads format 1; upgrade eigenx-tee`,
+      : `it has format ${version} and this version reads format 1; upgrade eigenx-tee`,
   )
 }
 

@@ -151,7 +151,7 @@ function holdsActive(report: OperatorReport, epoch: number): boolean {
 }
 
 function holdsLatest(report: OperatorReport, epoch: number): boolean {
-  // Earlier releases report only the active epoch.
+  // Earlier versions report only the active epoch.
   const latest = report.protocol?.latest ?? report
   return latest.shareHeld && (latest.epoch ?? epoch) >= epoch
 }

@@ -172,7 +172,7 @@ function typicalReport(
   removed: readonly Address[],
 ): OperatorReport | undefined {
   const remaining = [...reports].flatMap(([one, report]) => (removed.includes(one) ? [] : report))
-  // Earlier releases do not report the removal limit.
+  // Earlier versions do not report the removal limit.
   const informed = remaining.filter(({ protocol }) => protocol?.removals !== undefined)
   const views = (informed.length > 0 ? informed : remaining).map((report) => {
     const { newcomers, leaving, removals } = report.protocol ?? {}

@@ -44,7 +44,7 @@ const SharedSections = z
 export type SharedSections = z.infer<typeof SharedSections>
 
 export const NetworkSection = z.strictObject({
-  version: z.literal(1, 'this release reads version 1 only'),
+  version: z.literal(1, 'this eigenx-tee reads version 1 only'),
   master_public_key: z
     .string()
     .regex(/^[0-9a-f]{192}$/, 'expected 192 lower-case hex digits')

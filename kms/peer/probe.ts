@@ -2,7 +2,7 @@
  * One health probe of an operator: `GET /health/ready?brief`, then a malformed request to each
  * route that hands out keys, because a proxy may block those alone.
  *
- * The brief report is a subset of the full one, whose size grows with the set. Earlier releases
+ * The brief report is a subset of the full one, whose size grows with the set. Earlier versions
  * ignore the query and send the full report, of which the same fields are read.
  * @module
  */
@@ -143,7 +143,7 @@ export async function probePeer(
       .then((why) => why && `POST ${path} does not reach it: ${why}`)
   try {
     const ready = await get('/health/ready')
-    // The first release has only this route.
+    // The first version has only this route.
     const result = readResponse(address, nonce, ready.status === 404 ? await get('/health') : ready)
     if (result.kind !== 'report' || !withRoutes) return result
     const master = await probeRoute('/secrets')

@@ -20,8 +20,8 @@ export function readStoreVersion(head: Uint8Array): number | undefined {
   if (version === undefined || version <= STORE_VERSION) return version
   throw new EigenxError(
     'STORE_TOO_NEW',
-    `The store has format version ${version}; this release reads versions up to ${STORE_VERSION}.`,
+    `The store has format version ${version}; this eigenx-tee reads versions up to ${STORE_VERSION}.`,
     { version, supported: STORE_VERSION },
-    { hint: 'Run the newer release of eigenx-tee that wrote it. No record was changed.' },
+    { hint: 'Run the newer version of eigenx-tee that wrote it. No record was changed.' },
   )
 }

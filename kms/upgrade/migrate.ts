@@ -1,10 +1,10 @@
 /**
- * This folder reads what earlier releases stored (docs/how-to/upgrade.md). This file runs the store
+ * This folder reads what earlier versions stored (docs/how-to/upgrade.md). This file runs the store
  * migrations, in order of version.
  *
  * A migration only computes writes. Readers see them at once, but they reach the database in one
  * transaction with the first commit. So a killed process leaves the old store or the new one, and a
- * command that only reads leaves a store that the earlier release still opens.
+ * command that only reads leaves a store that the earlier version still opens.
  * @module
  */
 import type { Address } from '../../sdk/chain/types.ts'

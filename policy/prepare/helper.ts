@@ -41,7 +41,7 @@ export function addHelper(pod: Pod, image: string, config: string): Pod {
     restartPolicy: 'Always',
     // The mount controls access to the socket, whatever user an app runs as.
     command: ['node', '/usr/local/lib/eigenx-tee/helper.mjs', 'serve', '--socket-mode', '666'],
-    // A variable instead of the flag, which the helper images of earlier releases reject.
+    // A variable instead of the flag, which the helper images of earlier versions reject.
     env: [
       { name: 'EIGENX_CONFIG_SHA256', value: createHash('sha256').update(config).digest('hex') },
     ],

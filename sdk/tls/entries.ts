@@ -5,7 +5,7 @@
  *   tls/DOMAIN/ID  =  "eigenx-tee/tls/1 " STORED_AT " " MAC "\n" PEM
  *
  * ID differs by CA and key, so staging and production, or pods of two key generations, share a store
- * without replacing each other's certificate. Earlier releases kept bare PEM at tls/DOMAIN; that
+ * without replacing each other's certificate. Earlier versions kept bare PEM at tls/DOMAIN; that
  * entry is read as a fallback and never written.
  * @module
  */

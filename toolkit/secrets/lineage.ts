@@ -39,7 +39,7 @@ export function newVersion(now: number, replaced = ''): string {
   return `${time.toString(36)}-${randomBytes(4).toString('hex')}`
 }
 
-/** Unix milliseconds; `undefined` for a version of an earlier release of this tool. */
+/** Unix milliseconds; `undefined` if an earlier version of this tool wrote it. */
 export function timeOf(version: string): number | undefined {
   const digits = /^([0-9a-z]{1,10})-/.exec(version)?.[1]
   return digits === undefined ? undefined : Number.parseInt(digits, 36)

@@ -64,7 +64,7 @@ test('the record of an operator of an earlier release is complete only since its
     ),
   ).toBe(grant.time)
   expect(describeCoverage([{ operator: 'old', grants: [] }], 1, 2)).toEqual([
-    'old: no grants, for an unknown time (an earlier release, which lists no refusals)',
+    'old: no grants, for an unknown time (an earlier version, which lists no refusals)',
     '1 of 2 operators answered. Grants may be missing: that can be ruled out only with complete records from 1 operator.',
   ])
 })

@@ -7,7 +7,7 @@ import type { ListedRefusal } from '../../../sdk/wire/grants.ts'
 export type OperatorHistory = {
   operator: string
   grants: readonly AuditRecord[]
-  /** Absent: an operator of an earlier release. */
+  /** Absent: an operator of an earlier version. */
   completeSince?: string | undefined
   refusals?: readonly ListedRefusal[] | undefined
 }
@@ -89,7 +89,7 @@ export function describeCoverage(
     const record =
       since === undefined ? 'no grants, for an unknown time' : `complete since ${since}`
     const old =
-      history.refusals === undefined ? ' (an earlier release, which lists no refusals)' : ''
+      history.refusals === undefined ? ' (an earlier version, which lists no refusals)' : ''
     return `${history.operator}: ${record}${old}`
   })
   const since = completeSinceOfSet(histories, needed)
