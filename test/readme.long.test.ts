@@ -1,4 +1,4 @@
-/** Types the commands of the README's "Use it", from the installation of the packed package to "Verified". */
+/** Types the commands of the README's "Use it", from the installation of the packed package to "Verified" and the SDK. */
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ROOT } from './kit/child.ts'
 import { pack } from './kit/installed.ts'
 import { openTerminal, readSteps, type Terminal } from './kit/walkthrough.ts'
+import { samplesIn } from './samples/kit.ts'
 import { selectedTiers } from './tiers.ts'
 
 const TIMEOUT_MS = 900_000
@@ -44,14 +45,18 @@ test(
   async () => {
     const page = await readFile(join(ROOT, 'README.md'), 'utf8')
     const steps = readSteps(page.split(/^## /m).find((one) => one.startsWith('Use it')) ?? '')
+    const [sample = ''] = samplesIn(page)
     let said = ''
     for (const [index, { kind, text }] of steps.entries()) {
       if (kind !== 'type') continue
       const expected = steps[index + 1]?.kind === 'read' ? (steps[index + 1]?.text ?? '') : ''
+      if (text.includes('app.mjs'))
+        await writeFile(join(home, 'first-app/app.mjs'), `${sample}console.log('mnemonic:', mnemonic)`)
       if (text.includes('sim -- bash')) await terminal.run(text, expected)
       else said = await terminal.run(`${text}echo "exit code $?"`, `${expected}exit code 0`)
     }
-    expect(said).toMatch(/Verified.*All \d checks passed/s)
+    expect(said).toMatch(/^mnemonic:( [a-z]+){24}$/m)
+    expect(terminal.output()).toMatch(/Verified.*All \d checks passed/s)
     const wallets = terminal.output().match(/^Wallet: 0x\w{40}/gm) ?? []
     expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])
     expect(terminal.output()).toMatch(/\+ image .*my-app:1\.1.*Release 1 of app/s)
