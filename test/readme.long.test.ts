@@ -51,7 +51,10 @@ test(
       if (kind !== 'type') continue
       const expected = steps[index + 1]?.kind === 'read' ? (steps[index + 1]?.text ?? '') : ''
       if (text.includes('app.mjs'))
-        await writeFile(join(home, 'first-app/app.mjs'), `${sample}console.log('mnemonic:', mnemonic)`)
+        await writeFile(
+          join(home, 'first-app/app.mjs'),
+          `${sample}console.log('mnemonic:', mnemonic)`,
+        )
       if (text.includes('sim -- bash')) await terminal.run(text, expected)
       else said = await terminal.run(`${text}echo "exit code $?"`, `${expected}exit code 0`)
     }
