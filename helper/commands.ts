@@ -1,5 +1,5 @@
 /**
- * `eigenx-tee helper serve`, `volume`, `guard`, `relay`, `logs`, `unseal` and `doctor`.
+ * `eigenx-tee helper serve`, `volume`, `guard`, `relay`, `logs`, `roots`, `unseal` and `doctor`.
  *
  * Flags select only local paths and ports. The app, the operators and the chain come from the
  * attested initdata. Each command loads its own modules on demand.
@@ -150,6 +150,20 @@ export function registerHelperCommands(program: Command): void {
     .action(async ({ folder }) => {
       const { runLogUnit } = await import('./logs/unit.ts')
       await once(runLogUnit(folder, socketOfSystemd()), 'close')
+    })
+
+  group
+    .command('roots')
+    .description('print the root certificates with which the CDH verifies registries')
+    .addHelpText(
+      'after',
+      help(
+        'Only for a podVM, which runs it before the CDH starts.',
+        '$ eigenx-tee helper roots > /run/eigenx-roots.pem',
+      ),
+    )
+    .action(async () => {
+      process.stdout.write((await import('./containers/registry-roots.ts')).listRegistryRoots('/'))
     })
 
   group

@@ -125,6 +125,13 @@ done`)
       expect(await guest.agent('cat /run/rest-options')).toBe('--features resource')
     })
 
+    test('starts the CDH with the helper’s roots, and with no folder of the base', async () => {
+      const roots = await guest.agent(String.raw`
+eval $(tr '\0' '\n' < /proc/$(systemctl show -P MainPID confidential-data-hub)/environ | grep ^SSL_CERT_)
+grep -c BEGIN "$SSL_CERT_FILE"; ls -A "$SSL_CERT_DIR"`)
+      expect(Number(roots)).toBeGreaterThan(100)
+    })
+
     test('shows the forwarder only four paths of /run', async () => {
       expect((await guest.forwarder('find /run ! -type d | sort')).split('\n')).toEqual([
         '/run/kata-containers/agent.sock',

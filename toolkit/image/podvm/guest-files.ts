@@ -5,7 +5,7 @@ import { DENY_ALL } from '../agent-config.ts'
 import { unitGuardFiles } from '../container-guard.ts'
 import { parseElf } from '../elf.ts'
 import { HELPER_UNIT, helperCommand, podVmUnits } from '../helper-units.ts'
-import { AA_UNIT, AGENT_UNIT, BOOT_TARGET, PROVISION_UNIT } from '../layout.ts'
+import { AA_UNIT, AGENT_UNIT, BOOT_TARGET, CDH_UNIT, PROVISION_UNIT } from '../layout.ts'
 import { PCR_SCRIPT, PCR_SCRIPT_TEXT, PCR_UNIT, PCR_UNIT_TEXT } from '../nitro-tpm.ts'
 import { versionIn } from '../node-runtime.ts'
 import {
@@ -46,6 +46,14 @@ Environment=${SOURCE_VARIABLE}=configfs-tsm
 [Unit]
 Wants=modprobe@sev_guest.service sys-kernel-config.mount
 After=modprobe@sev_guest.service sys-kernel-config.mount
+`
+
+const ROOTS = '/run/eigenx-roots'
+const registryRoots = (helper: string): string => `\
+# The base's own CA store can hold a compromised root. Without these roots the CDH does not start.
+[Service]
+ExecStartPre=/bin/sh -c 'unset SSL_CERT_FILE SSL_CERT_DIR; mkdir -p ${ROOTS} && LD_LIBRARY_PATH=${LIBRARIES} ${helper} roots > ${ROOTS}.pem'
+Environment=SSL_CERT_FILE=${ROOTS}.pem SSL_CERT_DIR=${ROOTS}
 `
 
 const selfTest = (programs: readonly string[]): string => `\
@@ -89,7 +97,7 @@ export function guestFiles(programs: Programs): Record<string, Buffer | string> 
     }),
     ...below(LIBRARIES, Object.fromEntries(programs.libraries)),
     ...below(RUNTIME_UNITS, units),
-    ...below(RUNTIME_UNITS, dropIns(programs), `.d/${DROP_IN}`),
+    ...below(RUNTIME_UNITS, dropIns(programs, helper), `.d/${DROP_IN}`),
     [`${RUNTIME_UNITS}/${PODVM_TARGET}`]: `[Unit]\nRequires=${BOOT_TARGET.podvm}\nWants=${Object.keys(units).join(' ')}\nAllowIsolate=yes\n`,
     [`/run/${SYSCTL_FILE}`]: SYSCTL_TEXT,
     // The base copies its own default policy here only if the file is absent.
@@ -98,7 +106,10 @@ export function guestFiles(programs: Programs): Record<string, Buffer | string> 
 }
 
 /** Each sets whole commands, so that a later base cannot extend PCR 8 a second time. */
-function dropIns({ attestationAgent, nitroTpmAttest }: Programs): Record<string, string> {
+function dropIns(
+  { attestationAgent, nitroTpmAttest }: Programs,
+  helper: string,
+): Record<string, string> {
   const hasNitroTpm = nitroTpmAttest !== undefined
   return composeDropIns(hasNitroTpm, {
     [PROVISION_UNIT]: `[Unit]
@@ -111,6 +122,7 @@ ${hasNitroTpm ? 'ExecStartPost=\n' : requirePcr8([])}`,
 ExecStart=
 ExecStart=${attestationAgent ? FOLDER : '/usr/local/bin'}/attestation-agent -c /run/peerpod/aa.toml
 `,
+    [CDH_UNIT]: registryRoots(helper),
     [AGENT_UNIT]: `${POWER_OFF}[Service]
 ExecStartPre=${FOLDER}/guard/install
 ExecStart=
