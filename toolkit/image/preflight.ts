@@ -71,6 +71,8 @@ findings=$(echo "$report" | sed 's/{"subject":"/\n/g' |
 echo "$findings" | sed 's/^/      /'
 found 'ok appraisal:' && ! found 'bad '
 check 'the evidence passes the default policy of operators' $?
+# The doctor appraises only evidence that it could verify. Other evidence has no values to compare.
+found '[a-z]* appraisal:' || { show 'Without verified evidence, nothing else was checked.'; return 1; }
 found 'ok binding:'
 check 'the hardware binds the initdata' $?
 `

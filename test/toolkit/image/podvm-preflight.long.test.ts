@@ -54,6 +54,13 @@ test.each(CLOUD_NAMES)(
       hasParavisor ? [SIMULATED_ID_KEY] : undefined,
     )
 
+    const refused = await runPreflight(cloud, out, 'roots')
+    expect([refused.status, refused.stdout.match(/FAIL.*/g)]).toEqual([
+      1,
+      ['FAIL  the evidence passes the default policy of operators'],
+    ])
+    expect(refused.stdout).toMatch(/bad evidence[^$]*nothing else was checked.\n$/)
+
     for (const index of [4, 8, 13]) {
       const failed = await runPreflight(cloud, out, index)
       expect([failed.status, parse(failed.stdout)]).toEqual([1, {}])

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse } from 'yaml'
 import { parseAgentEvidence } from '../../../certs/agent/evidence.ts'
-import { parseSnpRoots } from '../../../certs/amd/anchors.ts'
+import { AMD_ANCHORS, parseSnpRoots } from '../../../certs/amd/anchors.ts'
 import { parseAwsRoots } from '../../../certs/aws/anchors.ts'
 import { awsUserData } from '../../../certs/aws/binding.ts'
 import { SEV_SNP_PCR0 } from '../../../certs/gcp/firmware.ts'
@@ -19,8 +19,11 @@ import { launchPcrs } from '../../../toolkit/sim/pcrs.ts'
 import { createVendor } from '../../../toolkit/sim/vendor.ts'
 import { writeFiles } from './kit.ts'
 
-/** @param guest - The output of `image podvm`. @param changed - A PCR that differs in the VM. */
-export async function runPreflight(cloud: Cloud, guest: string, changed?: number) {
+/**
+ * @param guest - The output of `image podvm`.
+ * @param changed - A PCR that differs in the VM, or `roots` for evidence that the doctor refuses.
+ */
+export async function runPreflight(cloud: Cloud, guest: string, changed?: number | 'roots') {
   const read = (name: string): string => readFileSync(join(guest, name), 'utf8')
   const { metadata, spec } = parse(read('preflight/templates/pods.yaml'))
   const initdata = parseInitdata(
@@ -49,7 +52,7 @@ export async function runPreflight(cloud: Cloud, guest: string, changed?: number
       gcpTpm: vendor.google.quote(pcrs, gcpExtraData(evidence.report)),
     }
   const findings = diagnoseEvidence(evidence, initdata, Math.floor(Date.now() / 1000), {
-    snp: parseSnpRoots(read('snp-roots.json')),
+    snp: changed === 'roots' ? AMD_ANCHORS : parseSnpRoots(read('snp-roots.json')),
     tdx: INTEL_ANCHORS,
     gcp: vendor.google?.anchors,
     ...(vendor.nitroTpm && { aws: parseAwsRoots(read('aws-roots.pem')) }),
