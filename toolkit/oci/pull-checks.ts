@@ -112,10 +112,20 @@ function checkLogin(
     const message = `This image is private, and the guest has no credentials for it, so the pod will not start. A guest cannot use its node’s identity. ${isEcr ? 'ECR has no lasting login, so use another registry' : remedy} (${GUIDE}).`
     return isPrivate || isEcr ? [makeFinding('warn', 'IMAGE_PRIVATE', name, message)] : []
   }
-  const lifetime = LIFETIMES.get(isEcr ? 'AWS' : (login?.user ?? ''))
-  if (lifetime === undefined) return []
-  const message = `The login for ${host} in ${source.path} expires after ${lifetime}. The guest keeps its first login, so containers cannot restart after that time. Use ${isEcr ? 'another registry with ' : ''}a lasting token (${GUIDE}).`
-  return [makeFinding('warn', 'REGISTRY_LOGIN_EXPIRES', name, message)]
+  const message = describeExpiry(host, login?.user, source.path)
+  return message ? [makeFinding('warn', 'REGISTRY_LOGIN_EXPIRES', name, message)] : []
+}
+
+/** @param path - Where the login is kept. @returns A warning, if the login is a cloud's access token. */
+export function describeExpiry(
+  host: string,
+  user: string | undefined,
+  path: string,
+): string | undefined {
+  const isEcr = ECR.test(host)
+  const lifetime = LIFETIMES.get(isEcr ? 'AWS' : (user ?? ''))
+  if (lifetime === undefined) return undefined
+  return `The login for ${host} in ${path} expires after ${lifetime}. The guest keeps its first login, so containers cannot restart after that time. Use ${isEcr ? 'another registry with ' : ''}a lasting token (${GUIDE}).`
 }
 
 function checkRoom(annotation: string, images: readonly Image[], { logins }: Source): Finding {

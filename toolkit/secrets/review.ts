@@ -3,6 +3,9 @@ import * as z from 'zod'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { REGISTRY_CREDENTIALS } from '../../policy/prepare/guest-config.ts'
 import { parseUtf8, tryJson } from '../../sdk/bytes.ts'
+import { printable } from '../../sdk/node/printable.ts'
+import { parseLogins } from '../oci/accounts.ts'
+import { describeExpiry } from '../oci/pull-checks.ts'
 import { isDevnet, isKnownMnemonic } from './known-mnemonics.ts'
 
 export type Concern = {
@@ -42,11 +45,16 @@ export function reviewSecret(
     return harmful(`${name} is a publicly known mnemonic: anyone can spend from its wallet.`)
   if (/^(?:op:\/\/|sealed\.eyJ)/.test(text))
     return doubtful(`${name} is a reference to a secret, and the app would get it unresolved.`)
-  const fault = name === REGISTRY_CREDENTIALS ? findCredentialsFault(value) : undefined
-  if (fault === undefined) return undefined
-  return doubtful(
-    `The guest cannot use ${name}: ${fault}. It needs JSON in UTF-8 such as {"auths":{"ghcr.io":{"auth":"BASE64 of user:password"}}}.`,
+  if (name !== REGISTRY_CREDENTIALS) return undefined
+  const fault = findCredentialsFault(value)
+  if (fault !== undefined)
+    return doubtful(
+      `The guest cannot use ${name}: ${fault}. It needs JSON in UTF-8 such as {"auths":{"ghcr.io":{"auth":"BASE64 of user:password"}}}.`,
+    )
+  const expiries = [...parseLogins(text)].flatMap(
+    ([host, { user }]) => describeExpiry(printable(host), user, name) ?? [],
   )
+  return expiries.length > 0 ? doubtful(expiries.join(' ')) : undefined
 }
 
 const Logins = z.object({

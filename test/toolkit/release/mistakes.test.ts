@@ -60,6 +60,16 @@ it.each<[string, string | Uint8Array, RegExp]>([
   ['no login', '{"credsStore":"desktop"}', /not JSON with logins/],
   ['a token alone', 'ghp_abc', /not JSON with logins/],
   ['UTF-16', Buffer.from('\ufeff{"auths":{"r":{"auth":"dTpw"}}}', 'utf16le'), /UTF-16/],
+  [
+    'an ECR login beside a lasting one',
+    '{"auths":{"r":{"auth":"dTpw"},"https://123456789012.dkr.ecr.us-east-2.amazonaws.com":{"auth":"dTpw"}}}',
+    /^warning: The login for 123456789012\S+ in \S+ expires after 12 hours.*another registry/,
+  ],
+  [
+    'an access token of Google',
+    `{"auths":{"gcr.io":{"auth":"${btoa('oauth2accesstoken:p')}"}}}`,
+    /expires after one hour/,
+  ],
   ['a usable file', '{"auths":{"r":{"auth":"dTpw"}}}', /^$/],
 ])('registry credentials with %s get their warning', async (_, value, warning) => {
   const { code, err } = await checkout().run('secrets set default/credential/registry', value)
