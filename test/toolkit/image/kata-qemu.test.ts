@@ -85,6 +85,23 @@ test.each([
   expect(dropInOf(CONFIG.replace(line, ''))).not.toMatch(/cpu_model|_vcpus/)
 })
 
+test('the drop-in raises the time to create a container in each runtime’s table, and lowers none', () => {
+  const tablesOf = (config: string): object => {
+    const { hypervisor: _, ...others } = parse(dropInOf(config))
+    return others
+  }
+  const raised = { create_container_timeout: 110 }
+  expect(tablesOf(CONFIG)).toEqual({ agent: { kata: raised } })
+  expect(tablesOf(CONFIG.replace('name = "virt_container"', ''))).toEqual({ runtime: raised })
+  const kept = { create_container_timeout: 600 }
+  expect(tablesOf(CONFIG.replace('container_timeout = 60', 'container_timeout = 600'))).toEqual({
+    agent: { kata: kept },
+  })
+  expect(
+    tablesOf(CONFIG.replace('name = "virt_container"', 'create_container_timeout = 600')),
+  ).toEqual({ runtime: kept })
+})
+
 test.each([
   ['qemu.igvm', 'rootless = false', 'igvm = "/guest.igvm"'],
   ['qemu.cpu_features', 'pmu=off', 'pmu=off,family=25'],

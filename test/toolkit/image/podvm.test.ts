@@ -168,7 +168,12 @@ describe('image podvm', () => {
       },
       daemonset: { podLabels: { 'eigenx-podvm': `Genoa-${pcr4.slice(0, 16)}` } },
       'kata-deploy': {
-        shims: { remote: { containerd: { snapshotter: '', forceGuestPull: true } } },
+        shims: {
+          remote: {
+            containerd: { snapshotter: '', forceGuestPull: true },
+            dropIn: '[runtime]\ncreate_container_timeout = 110\n',
+          },
+        },
       },
     })
   })

@@ -10,6 +10,7 @@ import { z } from 'zod'
 import { quote } from '../../../policy/findings.ts'
 import { CDI_KERNEL_PARAMETER } from '../../../policy/volume-device.ts'
 import { tomlLineOf } from '../agent-config.ts'
+import { CREATE_CONTAINER_SECONDS } from '../start-timeout.ts'
 import { POLICY_FILE } from './contents.ts'
 import { formatVerity, type Verity } from './disk.ts'
 import { ACPI_PARAMETER, DISK_PARAMETER, VERITY_OPTIONS } from './hardening.ts'
@@ -32,6 +33,7 @@ export const CPU_MODEL = 'EPYC-v4'
 /** Inputs of an SEV-SNP measurement. `release prepare` counts a pod's vCPUs with these values. */
 const CPU_SETTINGS = { cpu_model: CPU_MODEL, default_vcpus: 1, overhead_vcpus: 0.4 }
 
+const timeout = { create_container_timeout: z.number().optional() }
 const Config = z.object({
   hypervisor: z.object({
     qemu: z.looseObject({
@@ -46,9 +48,11 @@ const Config = z.object({
     }),
   }),
   agent: z
-    .record(z.string(), z.object({ visible_cdi_devices: z.boolean().optional() }))
+    .record(z.string(), z.object({ ...timeout, visible_cdi_devices: z.boolean().optional() }))
     .default({}),
-  runtime: z.looseObject({ static_sandbox_resource_mgmt: z.boolean().optional() }).default({}),
+  runtime: z
+    .looseObject({ ...timeout, static_sandbox_resource_mgmt: z.boolean().optional() })
+    .default({}),
 })
 const BaseVerity = z.object({
   root_hash: z.string().regex(/^[0-9a-f]{64}$/),
@@ -116,11 +120,19 @@ export function findHotPlugSettings({ hypervisor, runtime }: KataConfig): string
   ]
 }
 
+const isRustRuntime = ({ runtime }: KataConfig): boolean => runtime.name === 'virt_container'
+
+/** Each runtime has the setting in another table. A longer time is the administrator's, and stays. */
+function raiseTimeout(config: KataConfig): object {
+  const current = isRustRuntime(config) ? config.agent.kata : config.runtime
+  const seconds = Math.max(current?.create_container_timeout ?? 0, CREATE_CONTAINER_SECONDS)
+  const setting = { create_container_timeout: seconds }
+  return isRustRuntime(config) ? { agent: { kata: setting } } : { runtime: setting }
+}
+
 /** Only SEV-SNP guests of the Rust runtime have computed measurements. */
-function cpuSettingsFor({ hypervisor, runtime }: KataConfig): Partial<typeof CPU_SETTINGS> {
-  return hypervisor.qemu.sev_snp_guest === true && runtime.name === 'virt_container'
-    ? CPU_SETTINGS
-    : {}
+function cpuSettingsFor(config: KataConfig): Partial<typeof CPU_SETTINGS> {
+  return config.hypervisor.qemu.sev_snp_guest === true && isRustRuntime(config) ? CPU_SETTINGS : {}
 }
 
 /** @returns The drop-in's CPU settings that replace another value, such as `default_vcpus = 1`. */
@@ -185,5 +197,5 @@ export function makeDropIn(
       ...guest_extension_images.filter(({ name }) => name !== 'coco'),
     ],
   }
-  return `# Written by "eigenx-tee image extension".\n${stringify({ hypervisor: { qemu } })}`
+  return `# Written by "eigenx-tee image extension".\n${stringify({ hypervisor: { qemu }, ...raiseTimeout(config) })}`
 }

@@ -3,6 +3,7 @@ import { stringify as stringifyToml } from 'smol-toml'
 import { stringify as stringifyYaml } from 'yaml'
 import { configInvalid } from '../../../sdk/errors.ts'
 import { PEER_POD_CLASS } from '../../../sdk/wire/platforms.ts'
+import { CREATE_CONTAINER_SECONDS } from '../start-timeout.ts'
 import type { PodVm } from './build.ts'
 import { CLOUDS, type Cloud, type Hosts } from './clouds.ts'
 
@@ -46,6 +47,11 @@ export function formatValues(cloud: Cloud, hosts: Hosts, { pcrs }: Measured): st
   const { provider, typeSettings } = CLOUDS[cloud]
   const [one, all] = typeSettings
   const { instanceTypes, processor } = hosts
+  const remote = {
+    // nydus unpacks each image again, which fails on nodes that discard layers, as on EKS and GKE.
+    containerd: { snapshotter: '', forceGuestPull: true },
+    dropIn: stringifyToml({ runtime: { create_container_timeout: CREATE_CONTAINER_SECONDS } }),
+  }
   return stringifyYaml({
     provider: cloud,
     providerConfigs: {
@@ -53,7 +59,6 @@ export function formatValues(cloud: Cloud, hosts: Hosts, { pcrs }: Measured): st
     },
     // The Adaptor reads its settings only at its start. A new label makes Kubernetes replace its pods.
     daemonset: { podLabels: { 'eigenx-podvm': `${processor}-${pcrs.pcr4.slice(0, 16)}` } },
-    // nydus unpacks each image again, which fails on nodes that discard layers, as on EKS and GKE.
-    'kata-deploy': { shims: { remote: { containerd: { snapshotter: '', forceGuestPull: true } } } },
+    'kata-deploy': { shims: { remote } },
   })
 }
