@@ -56,6 +56,10 @@ export const FINDING_TEXTS = {
     (name: string, others: string) =>
       `The claim ${name} is also used by ${others}. It is an encrypted block device: a pod that has it in volumeMounts does not start, and only this app can read it. Remove that use, and copy data from inside this pod.`,
   ),
+  'CLAIM_SHARED:served': warn(
+    (name: string, others: string) =>
+      `The claim ${name} is also used by ${others}. It holds one encrypted file, which only this app can read. Remove that use, and copy data from inside this pod.`,
+  ),
   CMD_OVERRIDE_DIFFERS: refuse('cmdOverride is not the end of args, so no command satisfies both.'),
   'CMD_OVERRIDE_DIFFERS:token': refuse(
     (actual: string, wanted: string) =>
@@ -79,6 +83,10 @@ export const FINDING_TEXTS = {
   COPY_FILES: info('The host may write the files that it mounts.'),
   COPY_FILES_ANYWHERE: refuse(
     (pattern: string) => `The host may write files that match ${pattern}.`,
+  ),
+  DISK_SERVER: info(
+    (name: string) =>
+      `The StatefulSet ${name} is added. It mounts the claim, and serves the encrypted disk to the pod, which needs a podVM of 0.7.0 or later (docs/how-to/use-a-persistent-volume.md).`,
   ),
   ENV_DIFFERS: refuse(
     (field: string, names: string) =>
@@ -271,6 +279,10 @@ export const FINDING_TEXTS = {
     (name: string) =>
       `The host stores the volume ${name}, encrypted. It may roll back single sectors, clone the disk, or swap the disks of replicas.`,
   ),
+  'PERSISTENT_VOLUME:served': warn(
+    (name: string) =>
+      `The cluster stores the volume ${name}, encrypted, and serves it to the NBD client of the guest’s kernel. It sees which blocks are used and when. It may stall the app, roll back single sectors, clone the disk, or swap the disks of replicas.`,
+  ),
   PIN_NOT_READ: warn(
     'These operators run the Go implementation, which compares the image’s digest alone and reads no pin: the host chooses the pod’s command, variables and agent policy.',
   ),
@@ -394,6 +406,9 @@ export const FINDING_TEXTS = {
     (path: string) =>
       `The volume at ${path} lies in a folder of the host, which can replace it with its own files.`,
   ),
+  VOLUME_LIVENESS: warn(
+    'The volume stalls while its disk server restarts or moves, which can take minutes. If this probe touches the volume, Kubernetes then restarts the container. Prefer a readiness probe.',
+  ),
   VOLUME_NEEDS: info(
     `A persistent volume needs Kata 3.32 or later, ${CDI_KERNEL_PARAMETER}, and a guest image that supports volumes (docs/how-to/use-a-persistent-volume.md).`,
   ),
@@ -419,7 +434,7 @@ export const FINDING_TEXTS = {
   ),
   IMAGE_VOLUME_LOST: warn(
     (path: string) =>
-      `The image declares the volume ${path}. Its data ends with the pod, and at each restart of the container. Keep lasting data in object storage or, on bare metal, in a persistent volume. If the data may end with the pod, mount an emptyDir there.`,
+      `The image declares the volume ${path}. Its data ends with the pod, and at each restart of the container. To keep the data, mount a claim there (docs/how-to/use-a-persistent-volume.md). If the data may end with the pod, mount an emptyDir there.`,
   ),
   SUB_PATH_UNKNOWN: warn(
     (path: string) =>

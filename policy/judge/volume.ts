@@ -12,9 +12,10 @@ const PATH = 'eigenx.toml#volume'
 export function checkVolume(data: Initdata['data']): Finding[] {
   const { volume } = readHelperConfig(data)
   if (volume === undefined) return []
-  const { name, create } = Object(volume)
+  const { name, create, server } = Object(volume)
+  const kind = server === undefined ? 'PERSISTENT_VOLUME' : 'PERSISTENT_VOLUME:served'
   return [
-    finding('PERSISTENT_VOLUME', PATH, quote(typeof name === 'string' ? name : '')),
+    finding(kind, PATH, quote(typeof name === 'string' ? name : '')),
     ...(create === false ? [] : [finding('BLANK_VOLUME', `${PATH}.create`)]),
   ]
 }

@@ -1,6 +1,6 @@
 /**
- * The PersistentVolumeClaims of a manifest, and the settings that attach a claim as a block device
- * to one guest at a time.
+ * The PersistentVolumeClaims of a manifest, and the settings that give a claim's disk to one guest
+ * at a time.
  * @module
  */
 
@@ -8,6 +8,7 @@ import { finding, quote } from '../findings.ts'
 import type { Finding } from '../types.ts'
 import type { Manifest, ManifestEdit, ManifestObject } from './pod.ts'
 import type { Pod } from './pod-spec.ts'
+import { parseQuantity } from './quantity.ts'
 import type { Refuse } from './refusals.ts'
 import { asRecord } from './resources.ts'
 
@@ -47,48 +48,98 @@ export function listClaims({ pod, workload, claims }: Manifest): ReadonlyMap<str
   return new Map([...shared, ...own].map((claim) => [claim.volume, claim]))
 }
 
-/**
- * @param path - Of a mount of the claim, for refusals and findings.
- * @param convert - The user says that the claim is new, so its `volumeMode` may be set.
- */
-export function planClaim(
+/** Where a pod's files are. Under another `id`, the pod gets other disks. */
+export type ClaimRecord = {
+  /** `NAMESPACE/NAME`, with `N` in place of a replica's number. */
+  id: string
+  /** The request, if the manifest has the claim. */
+  bytes?: number | undefined
+}
+
+/** @param owner - The StatefulSet that has the claim templates: the app's, or its disk server. */
+export function recordClaim({ workload }: Manifest, claim: Claim, owner: string): ClaimRecord {
+  const namespace = asRecord(workload.value.metadata).namespace || 'default'
+  const { requests } = asRecord(specOf(claim).resources)
+  return {
+    id: `${namespace}/${claim.claimName ?? `${claim.volume}-${owner}-N`}`,
+    bytes: parseQuantity(asRecord(requests).storage),
+  }
+}
+
+export const specOf = ({ object }: Claim): Readonly<Record<string, unknown>> =>
+  asRecord(object?.value.spec)
+
+const modesOf = (claim: Claim): unknown[] => [specOf(claim).accessModes].flat()
+
+export const nameOf = ({ claimName, volume }: Claim): string => quote(claimName ?? volume)
+
+export type ClaimContext = {
+  /** Of a mount of the claim, for refusals and findings. */
+  path: string
+  refuse: Refuse
+}
+
+/** What holds for attached and served disks alike: one guest writes the disk, and no other pod. */
+export function planOneWriter(
   manifest: Manifest,
   claim: Claim,
-  { path, convert, refuse }: { path: string; convert: boolean; refuse: Refuse },
+  { path, refuse, server }: ClaimContext & { server?: string },
 ): ClaimPlan {
   const plan: ClaimPlan = { pod: manifest.pod, edits: [], findings: [] }
-  const { object, claimName } = claim
-  const name = quote(claimName ?? claim.volume)
-  const spec = asRecord(object?.value.spec)
-  const modes: unknown[] = Array.isArray(spec.accessModes) ? spec.accessModes : []
+  const [name, modes] = [nameOf(claim), modesOf(claim)]
   if (modes.includes('ReadWriteMany')) refuse('claim-many-nodes', path, name)
   if (claim.isReadOnly || modes.includes('ReadOnlyMany')) refuse('claim-read-only', path, name)
-  if (object === undefined)
-    plan.findings.push(finding('CLAIM_NOT_CHECKED', `pod.yaml#${path}`, name))
-  else if (spec.volumeMode !== 'Block') {
-    const source = EXISTING_DATA.find((field) => spec[field])
-    if (source !== undefined) refuse('claim-has-files', path, name, source)
-    else if (!convert) refuse('claim-not-block', path, name)
-    plan.edits.push({ ...object, path: [...object.path, 'spec', 'volumeMode'], value: 'Block' })
-    plan.findings.push(finding('VOLUME_CONVERTED:claim', `pod.yaml#${path}`, name))
-  }
-  const others = findOtherUsers(manifest, claim)
+  const others = findOtherUsers(manifest, claim, server ?? manifest.name)
   if (others.length > 0) {
     const listed = others.slice(0, MAX_NAMED_USERS).map(quote).join(', ')
     const more =
       others.length > MAX_NAMED_USERS ? ` and ${others.length - MAX_NAMED_USERS} more` : ''
-    plan.findings.push(finding('CLAIM_SHARED', `pod.yaml#${path}`, name, listed + more))
+    const kind = server === undefined ? 'CLAIM_SHARED' : 'CLAIM_SHARED:served'
+    plan.findings.push(finding(kind, `pod.yaml#${path}`, name, listed + more))
   }
-  if (claimName === undefined) return plan
+  if (claim.claimName === undefined) return plan
   if (countPods(manifest) > 1) refuse('claim-many-pods', path, name)
-  const recreated = recreate(manifest, plan)
-  return modes.includes('ReadWriteOncePod') ? recreated : keepApart(manifest, recreated, claimName)
+  return recreate(manifest, plan)
+}
+
+/**
+ * The claim of a guest on the node, which the runtime attaches as a block device.
+ * @param context.convert - The user says that the claim is new, so its `volumeMode` may be set.
+ */
+export function planAttachedClaim(
+  manifest: Manifest,
+  claim: Claim,
+  { path, convert, refuse }: ClaimContext & { convert: boolean },
+): ClaimPlan {
+  const [edits, findings]: [ManifestEdit[], Finding[]] = [[], []]
+  const { object } = claim
+  const [name, spec] = [nameOf(claim), specOf(claim)]
+  if (object === undefined) findings.push(finding('CLAIM_NOT_CHECKED', `pod.yaml#${path}`, name))
+  else if (spec.volumeMode !== 'Block') {
+    const source = EXISTING_DATA.find((field) => spec[field])
+    if (source !== undefined) refuse('claim-has-files', path, name, source)
+    else if (!convert) refuse('claim-not-block', path, name)
+    edits.push({ ...object, path: [...object.path, 'spec', 'volumeMode'], value: 'Block' })
+    findings.push(finding('VOLUME_CONVERTED:claim', `pod.yaml#${path}`, name))
+  }
+  const rest = planOneWriter(manifest, claim, { path, refuse })
+  const plan = {
+    pod: rest.pod,
+    edits: [...edits, ...rest.edits],
+    findings: [...findings, ...rest.findings],
+  }
+  const separation = separate(claim)
+  return separation ? keepApart(manifest, plan, separation) : plan
 }
 
 /** `Kind/name` of the file's other objects that refer to the claim, custom resources included. */
-function findOtherUsers({ neighbours, name }: Manifest, { claimName, volume }: Claim): string[] {
+function findOtherUsers(
+  { neighbours }: Manifest,
+  { claimName, volume }: Claim,
+  owner: string,
+): string[] {
   // A StatefulSet names its claims TEMPLATE-NAME-ORDINAL.
-  const prefix = `${volume}-${name}-`
+  const prefix = `${volume}-${owner}-`
   const isOwn = (used: string): boolean =>
     claimName === undefined
       ? used.startsWith(prefix) && /^\d+$/.test(used.slice(prefix.length))
@@ -125,16 +176,27 @@ function recreate({ kind, workload }: Manifest, plan: ClaimPlan): ClaimPlan {
   }
 }
 
+/** A label for the pods that mount a claim, and the anti-affinity term that refers to it. */
+export type Separation = { labels: Readonly<Record<string, string>>; term: object }
+
 /**
  * ReadWriteOnce admits several pods on one node, such as a terminating pod and its replacement, and
  * Kata attaches disks with `share-rw`. Two guests that mount one file system destroy it.
+ * @returns `undefined` if Kubernetes gives the claim to one pod only.
  */
-function keepApart({ template }: Manifest, plan: ClaimPlan, claimName: string): ClaimPlan {
-  const value = claimName.slice(0, MAX_LABEL_VALUE).replace(/(?<![-.])[-.]+$/, '')
-  const term = {
-    labelSelector: { matchLabels: { [CLAIM_LABEL]: value } },
-    topologyKey: 'kubernetes.io/hostname',
-  }
+export function separate(claim: Claim): Separation | undefined {
+  if (claim.claimName === undefined || modesOf(claim).includes('ReadWriteOncePod')) return undefined
+  const value = claim.claimName.slice(0, MAX_LABEL_VALUE).replace(/(?<![-.])[-.]+$/, '')
+  const labels = { [CLAIM_LABEL]: value }
+  const term = { labelSelector: { matchLabels: labels }, topologyKey: 'kubernetes.io/hostname' }
+  return { labels, term }
+}
+
+function keepApart(
+  { template }: Manifest,
+  plan: ClaimPlan,
+  { labels, term }: Separation,
+): ClaimPlan {
   const affinity = asRecord(plan.pod.affinity)
   const written = asRecord(affinity.podAntiAffinity)
   const terms = [written.requiredDuringSchedulingIgnoredDuringExecution ?? [], term].flat()
@@ -143,6 +205,6 @@ function keepApart({ template }: Manifest, plan: ClaimPlan, claimName: string): 
   return {
     ...plan,
     pod: { ...plan.pod, affinity: { ...affinity, podAntiAffinity } },
-    edits: [...plan.edits, { ...template, path, value }],
+    edits: [...plan.edits, { ...template, path, value: labels[CLAIM_LABEL] }],
   }
 }

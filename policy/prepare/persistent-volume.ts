@@ -1,7 +1,8 @@
 /**
- * Rewrites a pod that mounts a PersistentVolumeClaim. The claim becomes a block device, which the
- * guest decrypts and mounts. A read-only placeholder takes the place of each mount, and Kata's agent
- * replaces it with the mount of the CDI device that the container's VISIBLE_CDI_DEVICES names.
+ * Rewrites a pod that mounts a PersistentVolumeClaim. The guest decrypts and mounts the claim's disk,
+ * which the runtime attaches or, for a peer pod, a disk server serves. A read-only placeholder takes
+ * the place of each mount, and Kata's agent replaces it with the mount of the CDI device that the
+ * container's VISIBLE_CDI_DEVICES names.
  * @module
  */
 
@@ -10,27 +11,46 @@ import { finding, quote } from '../findings.ts'
 import { isBelow, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import { CDI_VARIABLE, VOLUME_DEVICE_PATH, volumeCdiDevice } from '../volume-device.ts'
-import { type ClaimPlan, listClaims, planClaim } from './claims.ts'
+import {
+  type ClaimPlan,
+  type ClaimRecord,
+  listClaims,
+  planAttachedClaim,
+  recordClaim,
+  specOf,
+} from './claims.ts'
 import type { ImageConfig, PreparedContainer } from './container.ts'
+import type { DiskServer } from './disk-server.ts'
 import { makeEnvironment } from './environment.ts'
 import type { Manifest } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
 import type { Refuse } from './refusals.ts'
+import { planServedClaim, type ServedClaim } from './served-claim.ts'
 import { isInMemory, isScratch, nameOfPart, type PolicyMount, pathOf } from './volumes.ts'
 
 /** The limits of `[volume]` in eigenx.toml. */
 const MAX_MOUNTS = 64
 const MOUNT_PATH = /^[^\p{Cc}\p{Surrogate}]{1,1024}$/u
+const MAX_FOLDER_NAME = 255
 const VOLUME_NAME = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
 
 /** `index` is the container's position in policy_data, and the number of its CDI device. */
-type Mount = { container: string; index: number; path: string; readOnly: boolean }
+type Mount = {
+  container: string
+  index: number
+  path: string
+  readOnly: boolean
+  /** Empty for the whole volume. */
+  subPath: string
+}
 
 export type PersistentVolume = ClaimPlan & {
   name: string
   /** The name of the placeholder's emptyDir. */
   placeholder: string
   mounts: readonly Mount[]
+  claim: ClaimRecord
+  server?: ServedClaim['server']
 }
 
 export type VolumeContext = {
@@ -38,6 +58,9 @@ export type VolumeContext = {
   /** Sets `volumeMode: Block`, and moves disk-backed emptyDirs into memory. */
   convert: boolean
   hasSidecar: boolean
+  diskServer: DiskServer | undefined
+  /** No guest runs the pod, so its claim may be that of a peer pod, whatever its RuntimeClass. */
+  isSimulated: boolean
   refuse: Refuse
 }
 
@@ -58,16 +81,28 @@ export function planPersistentVolume(
   if (first === undefined) return undefined
   const name = first.claim.volume
   const own = uses.filter(({ claim }) => claim === first.claim)
+  const isServed =
+    isPeerPod(manifest.pod) ||
+    (context.isSimulated &&
+      first.claim.object !== undefined &&
+      specOf(first.claim).volumeMode !== 'Block')
   for (const { claim, container, mount, at } of uses) {
     if (claim !== first.claim) refuse('claim-second', at, quote(name))
-    else if (runsBeside(manifest.pod, container, first.container)) refuse('claim-shared', at)
-    if (mount.subPath !== undefined) refuse('claim-sub-path', `${at}.subPath`)
+    else if (!isServed && runsBeside(manifest.pod, container, first.container))
+      refuse('claim-shared', at)
+    if (!isSubPath(mount.subPath) || (mount.subPath && !context.diskServer))
+      refuse('claim-sub-path', `${at}.subPath`)
     if (!MOUNT_PATH.test(mount.mountPath)) refuse('claim-mount-path', `${at}.mountPath`)
   }
   if (own.length > MAX_MOUNTS) refuse('claim-many-mounts', first.at, MAX_MOUNTS)
   if (!VOLUME_NAME.test(name)) refuse('field-invalid', first.at, 'A volume’s name is a DNS label')
-  checkGuest(manifest, first.at, context)
-  const plan = planClaim(manifest, first.claim, { ...context, path: first.at })
+  if (context.hasSidecar) refuse('claim-helper-sidecar', first.at)
+  refuseCdiVariable(manifest, context)
+  const planClaim = isServed ? planServedClaim : planAttachedClaim
+  const plan: ClaimPlan & Partial<ServedClaim> = planClaim(manifest, first.claim, {
+    ...context,
+    path: first.at,
+  })
   const placeholder = nameOfPart(name, 'placeholder')
   const withDevice = mapContainers(plan.pod, (container) => {
     const use = uses.find((one) => one.container === container)
@@ -75,7 +110,7 @@ export function planPersistentVolume(
     return {
       ...container,
       env: [...(container.env ?? []), { name: CDI_VARIABLE, value: volumeCdiDevice(use.index) }],
-      volumeDevices: [{ name, devicePath: VOLUME_DEVICE_PATH }],
+      ...(!isServed && { volumeDevices: [{ name, devicePath: VOLUME_DEVICE_PATH }] }),
       volumeMounts: container.volumeMounts?.map((mount) =>
         claims.has(mount.name)
           ? { name: placeholder, mountPath: normalize(mount.mountPath), readOnly: true }
@@ -83,8 +118,11 @@ export function planPersistentVolume(
       ),
     }
   })
-  const { volumes, findings } = keepInMemory(withDevice, context)
+  const { volumes = [], findings } = isServed
+    ? { volumes: withDevice.volumes, findings: [] }
+    : keepInMemory(withDevice, context)
   return {
+    ...plan,
     name,
     placeholder,
     mounts: own.map(({ container, index, mount }) => ({
@@ -92,10 +130,15 @@ export function planPersistentVolume(
       index,
       path: normalize(mount.mountPath),
       readOnly: mount.readOnly === true,
+      subPath: normalize(`/${mount.subPath ?? ''}`).slice(1),
     })),
+    claim: recordClaim(manifest, first.claim, plan.server?.name ?? manifest.name),
     pod: { ...withDevice, volumes: [...volumes, { name: placeholder, emptyDir: MEMORY }] },
-    edits: plan.edits,
-    findings: [finding('VOLUME_NEEDS', `pod.yaml#${first.at}`), ...plan.findings, ...findings],
+    findings: [
+      ...(isServed ? [] : [finding('VOLUME_NEEDS', `pod.yaml#${first.at}`)]),
+      ...plan.findings,
+      ...findings,
+    ],
   }
 }
 
@@ -103,7 +146,13 @@ const MEMORY = { medium: 'Memory' } as const
 
 const normalize = (path: string): string => posix.resolve(path)
 
-/** The guest closes the volume when a container that uses it exits, so they must run in sequence. */
+const isSubPath = (path: string | undefined): boolean =>
+  path === undefined ||
+  (MOUNT_PATH.test(path) &&
+    !path.startsWith('/') &&
+    path.split('/').every((step) => step !== '..' && Buffer.byteLength(step) <= MAX_FOLDER_NAME))
+
+/** The runtime unplugs an attached disk when a container that uses it exits, so they must run in sequence. */
 function runsBeside(pod: Pod, container: PodContainer, first: PodContainer): boolean {
   if (pod.containers.includes(container)) return container !== first
   return container.restartPolicy === 'Always'
@@ -114,12 +163,6 @@ export const isPeerPod = (pod: Pod): boolean =>
   allContainers(pod).some(
     ({ resources }) => resources?.limits?.['kata.peerpods.io/vm'] !== undefined,
   )
-
-function checkGuest(manifest: Manifest, path: string, context: VolumeContext): void {
-  if (isPeerPod(manifest.pod)) context.refuse('claim-peer-pod', path)
-  if (context.hasSidecar) context.refuse('claim-helper-sidecar', path)
-  refuseCdiVariable(manifest, context)
-}
 
 /** kata-agent reads only the first variable of that name. */
 export function refuseCdiVariable(
@@ -155,7 +198,10 @@ function keepInMemory(
   return { volumes, findings }
 }
 
-/** A container's mounts for policy_data, with the placeholders marked as the persistent volume. */
+/**
+ * A container's mounts for policy_data. The kind `persistent` lets the host attach a disk, so the
+ * placeholders of a served disk stay `scratch`.
+ */
 export function markPlaceholders(
   volume: PersistentVolume,
   container: string,
@@ -174,41 +220,49 @@ export function markPlaceholders(
     refuse(kind === 'image_volume' ? 'claim-covers-image' : 'claim-covers', at, quote(destination))
   }
   return mounts.map((mount) =>
-    mount.kind === 'scratch' && mount.volume === volume.placeholder
+    mount.kind === 'scratch' && mount.volume === volume.placeholder && volume.server === undefined
       ? { ...mount, kind: 'persistent' }
       : mount,
   )
 }
 
 /**
- * The `[volume]` table of eigenx.toml. The top folder belongs to the first container that writes
- * it, which is the main one if it does, and to the pod's `fsGroup` if there is one.
+ * The `[volume]` table of eigenx.toml. A folder belongs to the first container that writes it, which
+ * is the main one if it does, and to the pod's `fsGroup` if there is one.
  */
 export function describeVolume(
-  { name, mounts, pod }: PersistentVolume,
+  { name, mounts, pod, server }: PersistentVolume,
   containers: readonly PreparedContainer[],
   create: boolean,
 ): { toml: string; findings: Finding[] } {
   const users = (list: readonly Mount[]): PreparedContainer[] =>
     containers.filter((one) => list.some(({ container }) => container === one.name))
-  const writers = users(mounts.filter(({ readOnly }) => !readOnly))
-  const { uid = 0, gid: ownGid = 0 } = (writers[0] ?? users(mounts)[0])?.user ?? {}
+  const writable = mounts.filter(({ readOnly }) => !readOnly)
+  const writersOf = (folder: string): PreparedContainer[] =>
+    users(writable.filter(({ subPath }) => subPath === folder))
+  const [owner] = [...writersOf(''), ...users(writable), ...users(mounts)]
+  const { uid = 0, gid: ownGid = 0 } = owner?.user ?? {}
   const gid = pod.securityContext?.fsGroup ?? ownGid
+  const ownerOf = (folder: string): number => writersOf(folder)[0]?.user.uid ?? uid
   const lines = [
     '[volume]',
     `name = "${name}"`,
     `uid = ${uid}`,
     `gid = ${gid}`,
     `create = ${create}`,
+    ...(server ? [`server = "${server.name}"`] : []),
+    ...(server?.isPerReplica ? ['per_replica = true'] : []),
     'mounts = [',
-    ...mounts.map(
-      ({ index, path, readOnly }) =>
-        `  { container = ${index}, path = ${JSON.stringify(path)}, read_only = ${readOnly} },`,
-    ),
+    ...mounts.map(({ index, path, readOnly, subPath }) => {
+      const folder = subPath && `, sub_path = ${JSON.stringify(subPath)}, uid = ${ownerOf(subPath)}`
+      return `  { container = ${index}, path = ${JSON.stringify(path)}, read_only = ${readOnly}${folder} },`
+    }),
     ']',
   ]
-  const findings = writers
-    .filter(({ user }) => ![0, uid].includes(user.uid) && !user.groups.includes(gid))
-    .map((one) => finding('VOLUME_NOT_WRITABLE', `pod.yaml#${one.name}`, uid, gid))
+  const findings = [...new Set(writable.map(({ subPath }) => subPath))].flatMap((folder) =>
+    writersOf(folder)
+      .filter(({ user }) => ![0, ownerOf(folder)].includes(user.uid) && !user.groups.includes(gid))
+      .map((one) => finding('VOLUME_NOT_WRITABLE', `pod.yaml#${one.name}`, ownerOf(folder), gid)),
+  )
   return { toml: `\n${lines.join('\n')}\n`, findings }
 }

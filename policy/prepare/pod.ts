@@ -23,6 +23,9 @@ import { isStopSignal, STOP_SIGNALS } from './stop-signal.ts'
 
 export { podInvalid }
 
+/** On the objects that `release prepare` adds for a peer pod's volume. Its value is the server's name. */
+export const DISK_SERVER_LABEL = 'eigenx.dev/disk-server'
+
 /** A value of the file and its location: the index of its document, and the path from the root. */
 export type ManifestEdit = { document: number; path: readonly string[]; value: unknown }
 export type ManifestObject = ManifestEdit & { value: Readonly<Record<string, unknown>> }
@@ -210,7 +213,7 @@ export type Workload = Pick<Manifest, 'kind' | 'name'> & {
   title: string
   namespace: unknown
   isIndexed: boolean
-  /** A Helm hook or test, or a Rollout: it is chosen only by name or if it is alone. */
+  /** A Helm hook or test, a Rollout or a disk server: it is chosen only by name or if it is alone. */
   isSecondary: boolean
   /** The Pod or the pod template: it has `metadata` and `spec`. */
   template: Readonly<Record<string, unknown>>
@@ -258,6 +261,10 @@ function findClaims(objects: readonly ManifestObject[], namespace: unknown): Man
   return new Map([...others, ...own])
 }
 
+/** The name of the disk server to which the object belongs, if it does. */
+export const diskServerOf = ({ value }: ManifestObject): unknown =>
+  asRecord(asRecord(value.metadata).labels)[DISK_SERVER_LABEL]
+
 function readWorkload(object: ManifestObject): Workload[] {
   const { value, path } = object
   const { kind, metadata } = value
@@ -269,7 +276,10 @@ function readWorkload(object: ManifestObject): Workload[] {
   const { name, generateName, namespace, annotations } = asRecord(metadata)
   // A Rollout of Argo may take its template from a Deployment.
   if (kind === 'Rollout' && follow(steps).spec === undefined) return []
-  const isSecondary = kind === 'Rollout' || 'helm.sh/hook' in asRecord(annotations)
+  const isSecondary =
+    kind === 'Rollout' ||
+    'helm.sh/hook' in asRecord(annotations) ||
+    diskServerOf(object) !== undefined
   const title = `${kind}/${String(name ?? '')}`
   const isIndexed = follow(steps.slice(0, -1)).completionMode === 'Indexed'
   return [

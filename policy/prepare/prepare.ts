@@ -35,6 +35,7 @@ import type {
   PolicyVerdict,
   ReleaseDemand,
 } from '../types.ts'
+import type { ClaimRecord } from './claims.ts'
 import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
 import {
   checkSealedVariables,
@@ -60,6 +61,7 @@ import {
   markPlaceholders,
   planPersistentVolume,
   refuseCdiVariable,
+  type VolumeContext,
 } from './persistent-volume.ts'
 import { checkPod, type Manifest, type ManifestEdit, parsePod } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
@@ -67,6 +69,7 @@ import { planPorts } from './ports.ts'
 import { createRefusalReport, type Refuse, WHOLE_FILE } from './refusals.ts'
 import { isSealed } from './resources.ts'
 import { type PolicyMount, planVolumes } from './volumes.ts'
+import { writeNewYaml } from './yaml-write.ts'
 
 export type PrepareInput = {
   podYaml: string
@@ -149,12 +152,16 @@ export const GUEST_FILES = guestFiles({ broker: false, credentials: false })
  * @throws EigenxError CONFIG_INVALID, which names every field that has to change; INPUT_TOO_LARGE
  */
 export function prepareRelease(input: PrepareInput): PreparedRelease {
-  const { manifest: _, ...prepared } = prepareWithManifest(input)
+  const { manifest: _manifest, claim: _claim, ...prepared } = prepareWithManifest(input)
   return prepared
 }
 
-/** `prepareRelease`, which also returns the manifest with the pod as `podYaml` has it. */
-export function prepareWithManifest(input: PrepareInput): PreparedRelease & { manifest: Manifest } {
+type ToolkitInput = PrepareInput & Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>>
+
+/** `prepareRelease`, which also returns the manifest with the pod as `podYaml` has it, and its claim. */
+export function prepareWithManifest(
+  input: ToolkitInput,
+): PreparedRelease & Pick<Draft, 'manifest' | 'claim'> {
   const { refuse, settle } = createRefusalReport()
   const parsed = parsePod(input.podYaml, input.workload, refuse)
   const draft = draftRelease(parsed, input, refuse)
@@ -188,8 +195,12 @@ export function prepareWithManifest(input: PrepareInput): PreparedRelease & { ma
     value,
   }))
   return {
-    podYaml: manifest.write(manifest.pod, annotation, [...draft.edits, ...annotations]),
+    podYaml: [
+      manifest.write(manifest.pod, annotation, [...draft.edits, ...annotations]),
+      ...draft.added.map(writeNewYaml),
+    ].join('---\n'),
     manifest,
+    claim: draft.claim,
     policyRego,
     initdataToml,
     initdataSha384: bytesToHex(initdata.sha384),
@@ -211,14 +222,17 @@ type Draft = Pick<PreparedRelease, 'sealed' | 'findings'> & {
   /** With the pod as it is to be deployed. */
   manifest: Manifest
   edits: readonly ManifestEdit[]
+  /** Further objects for the manifest's file. */
+  added: readonly object[]
+  claim: ClaimRecord | undefined
   files: PrepareInput['files']
   containers: readonly PreparedContainer[]
   app: PreparedContainer | undefined
   data: JsonObject
 }
 
-function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Draft {
-  const { helperImage, appContainer } = input
+function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Draft {
+  const { helperImage, appContainer, diskServer, isSimulated = false } = input
   const hasSidecar = helperImage !== undefined
   const edited = input.editPod?.(parsed.pod) ?? parsed.pod
   checkPod(edited, refuse, input.allowExecProbes === true)
@@ -227,7 +241,7 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   const convert = input.convertVolumes === true
   const volume = planPersistentVolume(
     { ...parsed, pod: edited },
-    { configOf, convert, hasSidecar, refuse },
+    { configOf, convert, hasSidecar, diskServer, isSimulated, refuse },
   )
   const guardTable = describeGuard(input, refuse)
   const isMarked = input.guardedStart === true
@@ -317,6 +331,8 @@ function draftRelease(parsed: Manifest, input: PrepareInput, refuse: Refuse): Dr
   return {
     manifest: { ...parsed, pod: final },
     edits: volume?.edits ?? [],
+    added: volume?.server?.objects ?? [],
+    claim: volume?.claim,
     files,
     containers,
     app,

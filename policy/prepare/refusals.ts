@@ -16,8 +16,7 @@ const text = (message: string, hint: string): Text => ({ message, hint })
 const fixed = (message: string, hint: string) => (): Text => text(message, hint)
 
 const REMOVE = 'Remove the field.'
-const USE_OWN_VOLUME =
-  'Use an emptyDir, or for persistent data a PersistentVolumeClaim with volumeMode: Block.'
+const USE_OWN_VOLUME = 'Use an emptyDir, or for persistent data a PersistentVolumeClaim.'
 const USE_STORAGE = 'keep the data in object storage (eigenx-tee/storage)'
 const USE_SEALED = 'Run "secrets set NAME", and write the sealed value that it prints.'
 const SET_USER = 'Set runAsUser and runAsGroup.'
@@ -52,6 +51,11 @@ const REFUSALS = {
     'The runtime may attach a blank disk for this emptyDir, which the guest could format as the persistent volume.',
     'Set medium: Memory, or pass --convert-volumes to have it set.',
   ),
+  'claim-block': (name: string) =>
+    text(
+      `The claim ${name} has volumeMode: Block, but a peer pod’s disk is an encrypted file on a file system.`,
+      'Remove volumeMode. An existing claim cannot change its mode: create one with another name, and restore a dump into it.',
+    ),
   'claim-covers': (path: string) =>
     text(
       `The persistent volume would hide the mount at ${path}.`,
@@ -62,6 +66,10 @@ const REFUSALS = {
       `The image declares the volume ${path}, inside the persistent volume’s folder.`,
       `Mount the claim at ${path}, or in a folder that does not contain it.`,
     ),
+  'claim-dns': fixed(
+    'The guest finds the disk server of its volume through the cluster’s DNS.',
+    REMOVE,
+  ),
   'claim-has-files': (name: string, field: string) =>
     text(
       `The claim ${name} has a file system, which the host can read, and its ${field} refers to existing data.`,
@@ -83,19 +91,24 @@ const REFUSALS = {
       `Several pods would use the claim ${name}, and only one can have its disk.`,
       'Run one replica, or use a StatefulSet with volumeClaimTemplates.',
     ),
+  'claim-missing': (name: string) =>
+    text(
+      `The file does not hold the claim ${name}, whose request sizes the disk of a peer pod.`,
+      'Add the PersistentVolumeClaim to the file, also if it exists in the cluster.',
+    ),
   'claim-mount-path': fixed(
     'The path of a persistent volume has at most 1,024 characters, and no control characters.',
     'Mount it elsewhere.',
+  ),
+  'claim-no-server': fixed(
+    'The persistent volume of a peer pod needs a disk server, which prepareRelease does not add.',
+    'Use the command "release prepare" or "deploy".',
   ),
   'claim-not-block': (name: string) =>
     text(
       `The claim ${name} has volumeMode: Filesystem (the default), so the host could read and change its files.`,
       'For a new claim, set volumeMode: Block, or pass --convert-volumes to have it set. An existing claim or StatefulSet cannot change its mode: create one with another name, and restore a dump into it.',
     ),
-  'claim-peer-pod': fixed(
-    'Peer pods (kata-remote) cannot attach a persistent volume.',
-    `Use a runtime class with a local VM, such as kata-qemu-snp-runtime-rs, or ${USE_STORAGE}.`,
-  ),
   'claim-read-only': (name: string) =>
     text(
       `The disk of the claim ${name} would be read-only, and the guest must write its journal.`,
@@ -104,15 +117,22 @@ const REFUSALS = {
   'claim-second': (first: string) =>
     text(
       `A pod can have one persistent volume, and it already mounts ${first}.`,
-      'Keep this data in a folder of that volume, or in an emptyDir with medium: Memory.',
+      'Mount a folder of that volume here, with subPath, or use an emptyDir with medium: Memory.',
     ),
+  'claim-server-name': (object: string) =>
+    text(`The volume’s disk server needs the name of the file’s ${object}.`, 'Rename that object.'),
   'claim-shared': fixed(
-    'A sidecar or second main container cannot mount the persistent volume: the guest closes it when a container that uses it ends.',
+    'A sidecar or second main container can mount the persistent volume only in a peer pod. A local runtime unplugs the disk when a container that uses it ends.',
     'Mount it in one main container and in init containers only. Share files through an emptyDir with medium: Memory.',
   ),
+  'claim-size': (name: string, mebibytes: number) =>
+    text(
+      `The claim ${name} must request at least ${mebibytes}Mi.`,
+      'Set resources.requests.storage, such as 10Gi. The volume cannot grow later.',
+    ),
   'claim-sub-path': fixed(
-    'A persistent volume can only be mounted whole.',
-    'Remove subPath, and point the program to a folder inside the volume. The volume has no lost+found.',
+    'This is no folder of the persistent volume.',
+    'Write a relative path of at most 1,024 characters, without ".." or control characters.',
   ),
   'config-map-key': (name: string) =>
     text(`The ConfigMap ${name} has no such key.`, 'Add the key, or set optional: true.'),

@@ -28,6 +28,10 @@ export function writeYaml(
   return [...before, ...lines, ...comments(document.comment, ''), ''].join('\n')
 }
 
+/** Writes a document that has no original. */
+export const writeNewYaml = (value: object): string =>
+  `${writeBlock(membersOf(value, undefined) ?? [], undefined, '').join('\n')}\n`
+
 /** In the original order. A null is kept, because it makes `kubectl apply` remove the field. */
 function membersOf(value: unknown, old: YamlTree | undefined): Member[] | undefined {
   if (typeof value !== 'object' || value === null) return undefined

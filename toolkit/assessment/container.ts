@@ -76,16 +76,19 @@ export function markFillable(containers: readonly Container[]): Container[] {
   }))
 }
 
-/** A file that is written at one of a volume's paths also appears at the others. */
+/**
+ * A file that is written at one of a volume's paths also appears at the others.
+ * @param folders - The paths of each folder of the persistent volume.
+ */
 export function listSharedPaths(
   containers: readonly Container[],
-  volumePaths: readonly string[],
+  folders: readonly (readonly string[])[],
 ): string[][] {
   const volumes = new Map<string, Set<string>>()
   for (const { volume, destination } of containers.flatMap(({ mounts }) => mounts))
     if (volume !== undefined)
       volumes.set(volume, (volumes.get(volume) ?? new Set<string>()).add(resolvePath(destination)))
-  return [...volumes.values(), new Set(volumePaths.map(resolvePath))]
+  return [...volumes.values(), ...folders.map((paths) => new Set(paths.map(resolvePath)))]
     .filter(({ size }) => size > 1)
     .map((paths) => [...paths].sort())
 }

@@ -28,6 +28,7 @@ import { type Label, type Line, PHRASES } from './labels.ts'
 import { BoundedPolicyData, type Container, type PolicyData } from './policy-data.ts'
 import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
+import { applyVolume, describeDiskServer, groupVolumePaths } from './volume.ts'
 
 /** An initdata document without its inflated text, of which a long history would hold too much. */
 export type Workload = {
@@ -91,14 +92,15 @@ export function toWorkload(
   const table = findings.some(({ code }) => code === 'GUARDED_START')
     ? readGuardTable(data)
     : undefined
-  const containers = applyGuard(markFillable(policy?.containers ?? []), table, files)
+  const mounted = applyVolume(policy?.containers ?? [], config?.volume)
+  const containers = applyGuard(markFillable(mounted), table, files)
   const isFilterKept =
     table && policy?.containers.every(({ capabilities }) => !capabilities.some(canRemoveFilter))
   const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
   const pod = {
     enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
     volumePaths,
-    sharedPaths: listSharedPaths(containers, volumePaths),
+    sharedPaths: listSharedPaths(containers, config?.volume ? groupVolumePaths(config.volume) : []),
     isWalletDerived: config?.mnemonic === 'derived',
   }
   const listed = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
@@ -130,6 +132,7 @@ export function toWorkload(
       ...describePolicy(analysis, policy),
       ['open ports', describePorts(isFilterKept ? config?.containerGuard?.openPorts : undefined)],
       ...describeSocket(config),
+      ...describeDiskServer(config?.volume),
       ...linesOf('eigenx.toml', data),
       ...settings,
       ...open.flatMap(({ severity, code, path, message }): Detail[] =>

@@ -4,6 +4,7 @@ import * as z from 'zod'
 import { createFindings, makeFinding, refusal } from '../../../policy/findings.ts'
 import { JOB_INDEX_VARIABLE } from '../../../policy/prepare/downward-api.ts'
 import {
+  diskServerOf,
   type Manifest,
   type ManifestFile,
   parseManifestFile,
@@ -19,6 +20,7 @@ import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
 import { toBaseline } from '../folder/baseline.ts'
 import { readFolderConfig, readReleaseJson } from '../folder/folder.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
+import { compareDiskServer } from './disk-server.ts'
 import { separateJsonObjects } from './json-stream.ts'
 import { collectRefusals, comparePod, hasInitdata, type ReleasedPod } from './pod.ts'
 import { listSecrets } from './secrets.ts'
@@ -58,7 +60,7 @@ export async function findDrift(io: Io, folder: string, options: DriftOptions): 
   }
   const own = parseFile(ownPath, ownText)
   const file = path === ownPath ? own : parseFile(path, await readTextInput(io, path, MANIFEST))
-  const { initdata } = await readFolderConfig(io, folder)
+  const { initdata, config } = await readFolderConfig(io, folder)
   const { workload: title, baseline } = (await readReleaseJson(io, folder)) ?? {}
   const [source] = selectWorkloads(own, initdata, (one) => titleOf(one) === title)
   if (source === undefined) return lacksPod(ownPath)
@@ -82,6 +84,9 @@ export async function findDrift(io: Io, folder: string, options: DriftOptions): 
   for (const workload of workloads)
     for (const one of compareWorkload(file, workload, prepared, released))
       findings.push({ ...one, path: `${titleOf(workload)}#${one.path}` })
+  const server = config.volume?.server
+  for (const one of server ? compareDiskServer(server, workloads, { file, prepared: own }) : [])
+    findings.push(one)
   if (file !== own && workloads.every(({ kind }) => kind !== 'Pod')) {
     const message =
       'The file has only a pod template, and webhooks and LimitRanges change Pods. Check a Pod too: docs/how-to/check-a-deployment.md.'
@@ -121,9 +126,12 @@ function selectWorkloads(
   initdata: Initdata,
   isOwn: (workload: Workload) => boolean,
 ): Workload[] {
+  const [only, ...others] = workloads.filter(({ object }) => diskServerOf(object) === undefined)
   return workloads.filter(
     (one) =>
-      workloads.length === 1 || isOwn(one) || hasInitdata(metadataOf(one, 'annotations'), initdata),
+      (one === only && others.length === 0) ||
+      isOwn(one) ||
+      hasInitdata(metadataOf(one, 'annotations'), initdata),
   )
 }
 

@@ -1,0 +1,76 @@
+/** Moves a peer pod's claim to its disk server. @module */
+
+import { finding, quote } from '../findings.ts'
+import {
+  type Claim,
+  type ClaimContext,
+  type ClaimPlan,
+  nameOf,
+  planOneWriter,
+  recordClaim,
+  separate,
+  specOf,
+} from './claims.ts'
+import { type DiskServer, makeDiskServer, nameDiskServer } from './disk-server.ts'
+import type { Manifest, ManifestEdit } from './pod.ts'
+import { allContainers } from './pod-spec.ts'
+import { asRecord } from './resources.ts'
+
+/** The disk server refuses a smaller claim. */
+const MIN_CLAIM_MIB = 64
+/** With these, the pod's resolv.conf does not name the cluster's DNS. */
+const OTHER_DNS: readonly unknown[] = ['Default', 'None']
+
+export type ServedClaim = ClaimPlan & {
+  server: { name: string; isPerReplica: boolean; objects: readonly object[] }
+}
+
+export function planServedClaim(
+  manifest: Manifest,
+  claim: Claim,
+  { path, refuse, diskServer }: ClaimContext & { diskServer: DiskServer | undefined },
+): ServedClaim {
+  const name = nameDiskServer(manifest.name)
+  const { claimName, object } = claim
+  const { bytes = 0 } = recordClaim(manifest, claim, name)
+  if (diskServer === undefined) refuse('claim-no-server', path)
+  if (object === undefined) refuse('claim-missing', path, nameOf(claim))
+  else if (specOf(claim).volumeMode === 'Block') refuse('claim-block', path, nameOf(claim))
+  else if (bytes < MIN_CLAIM_MIB * 2 ** 20) refuse('claim-size', path, nameOf(claim), MIN_CLAIM_MIB)
+  if (OTHER_DNS.includes(manifest.pod.dnsPolicy)) refuse('claim-dns', 'spec.dnsPolicy')
+  for (const { value } of manifest.neighbours)
+    if (
+      ['Service', 'StatefulSet'].includes(String(value.kind)) &&
+      asRecord(value.metadata).name === name
+    )
+      refuse('claim-server-name', path, `${value.kind} ${quote(name)}`)
+
+  const plan = planOneWriter(manifest, claim, { path, refuse, server: name })
+  const source = claimName === undefined ? { template: asRecord(object?.value) } : { claimName }
+  const disk = { bytes, source, apart: separate(claim) }
+  const probed = allContainers(plan.pod).filter(
+    ({ livenessProbe, volumeMounts }) =>
+      livenessProbe !== undefined && volumeMounts?.some((mount) => mount.name === claim.volume),
+  )
+  return {
+    pod: { ...plan.pod, volumes: plan.pod.volumes?.filter((one) => one.name !== claim.volume) },
+    edits: [...plan.edits, ...(claimName === undefined ? [dropTemplate(manifest, claim)] : [])],
+    findings: [
+      finding('DISK_SERVER', `pod.yaml#${path}`, name),
+      ...plan.findings,
+      ...probed.map((one) => finding('VOLUME_LIVENESS', `pod.yaml#${one.name}.livenessProbe`)),
+    ],
+    server: {
+      name,
+      isPerReplica: claimName === undefined,
+      objects: diskServer ? makeDiskServer(manifest, diskServer, disk) : [],
+    },
+  }
+}
+
+function dropTemplate({ workload }: Manifest, { object }: Claim): ManifestEdit {
+  const templates = [asRecord(workload.value.spec).volumeClaimTemplates].flat()
+  const others = templates.filter((one) => one !== object?.value)
+  const path = [...workload.path, 'spec', 'volumeClaimTemplates']
+  return { ...workload, path, value: others.length > 0 ? others : undefined }
+}

@@ -1,0 +1,101 @@
+/** Checks that a manifest gives each pod of a release its disk server, on the prepared claim. Pure. @module */
+import type { VolumeConfig } from '../../../helper/config/volume.ts'
+import { makeFinding, quote, refusal } from '../../../policy/findings.ts'
+import { diskServerOf, type ManifestFile, type Workload } from '../../../policy/prepare/pod.ts'
+import { asRecord } from '../../../policy/prepare/resources.ts'
+import type { Finding } from '../../../policy/types.ts'
+
+type Server = NonNullable<VolumeConfig['server']>
+const CODE = 'DISK_SERVER_DIFFERS'
+
+/**
+ * @param apps - The release's workloads in `file`. Pods alone say nothing about their server.
+ * @param prepared - The manifest that `release prepare` wrote.
+ */
+export function compareDiskServer(
+  server: Server,
+  apps: readonly Workload[],
+  { file, prepared }: { file: ManifestFile; prepared: ManifestFile },
+): Finding[] {
+  const { name } = server
+  const path = `StatefulSet/${name}`
+  const renamed = file.objects
+    .filter((one) => diskServerOf(one) === name)
+    .filter(({ value }) => value.kind === 'Service' || value.kind === 'StatefulSet')
+    .map(({ value }) => `${value.kind}/${asRecord(value.metadata).name}`)
+    .filter((title) => !title.endsWith(`/${name}`))
+  if (renamed.length > 0)
+    return renamed.map((title) =>
+      refusal(
+        CODE,
+        title,
+        `The pod looks for its disk server under the name ${name}. Rename objects before "release prepare", not after.`,
+      ),
+    )
+  const [found, expected] = [file, prepared].map(({ workloads }) =>
+    workloads.find(({ title }) => title === path),
+  )
+  if (expected === undefined)
+    return [
+      refusal(
+        CODE,
+        path,
+        'The prepared manifest lacks the disk server. Run "release prepare" again.',
+      ),
+    ]
+  if (found === undefined)
+    return apps.every(({ kind }) => kind === 'Pod')
+      ? []
+      : [
+          makeFinding(
+            'warn',
+            'NOT_COMPARED',
+            path,
+            'The file lacks the disk server, without which the pod does not start.',
+          ),
+        ]
+  const [claims, preparedClaims] = [listClaimNames(found), listClaimNames(expected)]
+  const problems = [
+    claims !== preparedClaims &&
+      `The disk server has the claim ${quote(claims)}, but the app’s files are in ${quote(preparedClaims)}.`,
+    ...apps.map(({ object }) =>
+      findMissingServers(server, object.value.spec, found.object.value.spec),
+    ),
+  ]
+  return [...new Set(problems)].flatMap((message) => (message ? refusal(CODE, path, message) : []))
+}
+
+function listClaimNames({ object, template }: Workload): string {
+  const listOf = (value: unknown) => [value ?? []].flat().map(asRecord)
+  return [
+    ...listOf(asRecord(object.value.spec).volumeClaimTemplates).map(
+      ({ metadata }) => asRecord(metadata).name,
+    ),
+    ...listOf(asRecord(template.spec).volumes).flatMap(
+      (one) => asRecord(one.persistentVolumeClaim).claimName ?? [],
+    ),
+  ].join()
+}
+
+/** Compares the `spec` of the app's workload with that of its server. @returns A message if a pod has no server. */
+function findMissingServers(
+  { name, perReplica }: Server,
+  app: unknown,
+  server: unknown,
+): string | undefined {
+  const [pods, servers] = [ordinalsOf(app), ordinalsOf(server)]
+  if (pods.count === 0) return undefined
+  if (!perReplica && pods.count > 1)
+    return `The app has ${pods.count} replicas and one disk. Run one replica, or use a StatefulSet with volumeClaimTemplates.`
+  const first = perReplica ? pods.first : 0
+  if (servers.first > first)
+    return `The pod ${name}-${first} is missing, because the disk server’s ordinals start at ${servers.first}.`
+  const needed = first + pods.count - servers.first
+  if (servers.count >= needed) return undefined
+  return `The app needs ${needed} of the disk server’s replicas, and there are ${servers.count}. Run: kubectl scale statefulset/${name} --replicas=${needed}`
+}
+
+function ordinalsOf(spec: unknown): { first: number; count: number } {
+  const { replicas, ordinals } = asRecord(spec)
+  return { first: Number(asRecord(ordinals).start ?? 0), count: Number(replicas ?? 1) }
+}
