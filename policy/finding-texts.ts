@@ -287,7 +287,7 @@ export const FINDING_TEXTS = {
     'These operators run the Go implementation, which compares the image’s digest alone and reads no pin: the host chooses the pod’s command, variables and agent policy.',
   ),
   POLICY_COMMON_CHANGED: refuse(
-    'The patterns that the rules are built on are not those of the release of the tool.',
+    'The patterns that the rules are built on are not those of this version of the tool.',
   ),
   POLICY_DATA_MALFORMED: refuse((expected: string) => `This must be ${expected}.`),
   'POLICY_DATA_MALFORMED:half': refuse(
