@@ -26,6 +26,7 @@ export const REPORT_CSP = "default-src 'none'; style-src 'unsafe-inline'"
 
 type Html = ReturnType<typeof html>
 
+const NOT_A_WALLET = 'The id is not a wallet: funds sent to it are lost.'
 const MARKS = { passed: '✓', failed: '✕', unknown: '?' } as const
 const ROW_CAPTIONS: Readonly<Record<Row['name'], string>> = {
   Operators: 'Who holds the key?',
@@ -75,11 +76,12 @@ export function renderReport(report: Report): string {
   <span class="mark" aria-hidden="true">${MARKS[verdict]}</span>
   <div>
     <h1>${title}</h1>
-    <p class="subject">${url ?? app}</p>
+    <p class="subject">${url ?? html`App id ${app}`}</p>
+    ${url === null && html`<p><small>${NOT_A_WALLET}</small></p>`}
     <p>${sentence}${warnings > 0 && ` ${count(warnings, 'warning')} below.`}</p>
   </div>
   <dl>
-    ${url !== null && html`<dt>App</dt><dd><code>${app ?? 'unknown'}</code>${report.isAppClaimed && ' (the URL’s own claim)'}</dd>`}
+    ${url !== null && html`<dt>App id</dt><dd><code>${app ?? 'unknown'}</code>${report.isAppClaimed && ' (the URL’s own claim)'}</dd>`}
     <dt>Mode</dt><dd>${report.isStrict ? 'strict' : 'not strict'}</dd>
     <dt>Chain</dt><dd>${report.chainId}${report.block !== null && `, block ${report.block}`}</dd>
     <dt>Checked</dt><dd>${dateOf(Date.parse(report.inspectedAt) / 1000)}</dd>
@@ -171,7 +173,10 @@ function chainOfTrust({
     const { result, needsReview } = find(name) ?? {}
     const unknown = needsReview ? 'Needs review' : 'Not verified'
     const note = { passed: claim, failed: `${name} check failed`, unknown }
-    return html`<li class="${result ?? 'unknown'}"><span class="mark" aria-hidden="true">${MARKS[result ?? 'unknown']}</span>
+    // An accepted review passes the check, but does not make the commit known.
+    const isUnproven = name === 'Source' && result === 'passed' && value === undefined
+    const mark = isUnproven ? 'unknown' : (result ?? 'unknown')
+    return html`<li class="${mark}"><span class="mark" aria-hidden="true">${MARKS[mark]}</span>
       <b>${title}</b><span class="value">${value ?? '–'}</span>
       <small>${result ? note[result] : 'Not checked: no URL was given'}</small></li>`
   }

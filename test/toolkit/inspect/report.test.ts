@@ -40,6 +40,17 @@ test.each([
   },
 )
 
+test('the HTML report says that the app id is not a wallet', () => {
+  expect(renderReport(reportOf([]))).toMatch(new RegExp(`App id ${APP_ID}<.*not a wallet`, 's'))
+})
+
+test('the chain of trust has no tick for a source commit that is unknown', () => {
+  const links = renderReport(reportOf([row('Source', 'passed', '')])).split('<li ')
+  expect(links.find((link) => link.includes('Source commit'))).toMatch(
+    /^class="unknown"[^>]*><span[^>]*>\?</,
+  )
+})
+
 test('untrusted text is escaped in JSON, terminal and HTML output', () => {
   const text = '\u001b[2J\n\u009b\u202e"><script>'
   const report = reportOf(
