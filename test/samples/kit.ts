@@ -42,7 +42,7 @@ const installationsIn = (markdown: string): string[] => [
 async function toModule(sample: string): Promise<string> {
   const tsconfigRaw = { compilerOptions: { verbatimModuleSyntax: true } }
   const { code } = await transform(sample, { loader: 'ts', tsconfigRaw })
-  const declared = code.matchAll(/^(?:import|(?:export )?const|let) ([^"=]+?) (?:from|=)/gm)
+  const declared = code.matchAll(/^(?:import|(?:export )?const|let) ([^"=;]+?) (?:from|=)/gm)
   const names = [...declared].flatMap(([, pattern = '']) => pattern.match(/\w+/g) ?? [])
   return `${code}\nObject.assign(globalThis, { ${names.join(', ')} })\n`
 }

@@ -150,26 +150,29 @@ describe('a Secret with a sealed value', () => {
 })
 
 it.each([
-  ['Sealed files', 'path = "tls.key", mode = 0o440, secret = "TLS_KEY"'],
-  ['Guarded start', 'path = "site.conf", mode = 0o644, sha256'],
-])('the manual’s pod under "%s" is released with its file and without a warning', (name, entry) => {
-  const path = new URL('../../../docs/how-to/seal-secrets.md', import.meta.url)
-  const page = readFileSync(path, 'utf8').split(`\n## ${name}\n`)[1] ?? ''
-  const yaml = (/```yaml\n(apiVersion.+?)```/s.exec(page)?.[1] ?? '').replaceAll(
-    'sha256:…',
-    APP_DIGEST,
-  )
-  const images = yaml.match(/\S+@sha256:\w+/g) ?? []
-  const imageConfigs = Object.fromEntries(images.map((image) => [image, { cmd: ['/app'] }]))
-  const { initdataToml, findings } = prepare({
-    podYaml: yaml,
-    guardedStart: true,
-    pinHosts: true,
-    imageConfigs,
-  })
-  expect(parseInitdata(Buffer.from(initdataToml)).data['eigenx.toml']).toContain(entry)
-  expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
-})
+  ['Sealed files', 'seal-secrets', 'path = "tls.key", mode = 0o440, secret = "TLS_KEY"'],
+  ['Guarded start', 'guarded-start', 'path = "site.conf", mode = 0o644, sha256'],
+])(
+  'the manual’s pod under "%s" is released with its file and without a warning',
+  (name, file, entry) => {
+    const path = new URL(`../../../docs/how-to/${file}.md`, import.meta.url)
+    const page = readFileSync(path, 'utf8').split(`# ${name}\n`)[1] ?? ''
+    const yaml = (/```yaml\n(apiVersion.+?)```/s.exec(page)?.[1] ?? '').replaceAll(
+      'sha256:…',
+      APP_DIGEST,
+    )
+    const images = yaml.match(/\S+@sha256:\w+/g) ?? []
+    const imageConfigs = Object.fromEntries(images.map((image) => [image, { cmd: ['/app'] }]))
+    const { initdataToml, findings } = prepare({
+      podYaml: yaml,
+      guardedStart: true,
+      pinHosts: true,
+      imageConfigs,
+    })
+    expect(parseInitdata(Buffer.from(initdataToml)).data['eigenx.toml']).toContain(entry)
+    expect(findings.filter(({ severity }) => severity !== 'info')).toEqual([])
+  },
+)
 
 it.each<[string[], boolean]>([
   [['/scripts/start'], true],

@@ -33,6 +33,7 @@ test('warns only if a pinned release has more than one vCPU, and knows only one 
 
 test.each([
   'examples/postgres/postgres.yaml',
+  'how-to/guarded-start.md',
   'how-to/helm-and-kustomize.md',
   'how-to/seal-secrets.md',
   'how-to/use-a-persistent-volume.md',
