@@ -15,6 +15,7 @@ import {
   referenceKey,
 } from './entries.ts'
 import { parseRecipient } from './keys.ts'
+import { earlierVersions } from './lineage.ts'
 import {
   checkApp,
   checkTarget,
@@ -26,6 +27,7 @@ import { followTeam } from './log-readers.ts'
 import { followsSecrets, setMnemonicLine } from './mnemonic-line.ts'
 import { chooseWallet, type NewWallet } from './mnemonics.ts'
 import { addVerificationKey, signReference } from './references.ts'
+import { ReplacedValueError, textOf, wasReplaced } from './replaced.ts'
 import { reviewSecret } from './review.ts'
 import { readSecrets } from './store.ts'
 import {
@@ -52,6 +54,7 @@ export type NewSecret = {
  * @param options.isByName - The user typed the names, which did not come from a file.
  * @param options.isGuarded - The app has `guarded_start = true`.
  * @param options.mayErase - An empty value may replace one that is not empty.
+ * @param options.source - The file of the values, if it may be out of date.
  * @returns The secrets that were set.
  * @throws UsageError
  */
@@ -59,7 +62,7 @@ export async function setSecrets(
   io: Io,
   files: SecretsFiles,
   secrets: readonly NewSecret[],
-  { replace = false, isByName = false, isGuarded = false, mayErase = true } = {},
+  { replace = false, isByName = false, isGuarded = false, mayErase = true, source = '' } = {},
 ): Promise<ListedSecret[]> {
   for (const { name } of secrets) checkName(name)
   checkLeastSize(secrets)
@@ -69,6 +72,7 @@ export async function setSecrets(
   const { index } = await editSecrets(io, files, replace, async (draft) => {
     review(io, secrets, draft.config, isByName)
     if (!mayErase) checkErased(draft, secrets)
+    if (source !== '') checkReturning(io, draft, secrets, source)
     const before = listEntries(draft.values, draft.references)
     const deliveries = new Map(before.map(({ name, delivery }) => [name, delivery]))
     if (replace) draft.values = {}
@@ -165,6 +169,32 @@ function checkErased({ values }: Draft, secrets: readonly NewSecret[]): void {
   if (erased.length > 0)
     throw new UsageError(
       `${erased.join(', ')}: the value is empty, and would erase the sealed one; run "secrets import" with --allow-empty if that is intended`,
+    )
+}
+
+/** git does not update a teammate's `.env`, so that file may still hold a value that has leaked. */
+function checkReturning(
+  io: Io,
+  { values, before: { index, replaced = new Map() } }: Draft,
+  secrets: readonly NewSecret[],
+  source: string,
+): void {
+  const changed = secrets
+    .map(({ name, value }) => ({ name, text: Buffer.from(value).toString().trim() }))
+    .filter(({ name, text }) => text !== '' && text !== textOf(values, name))
+  const returning = changed.flatMap(({ name, text }) =>
+    wasReplaced(replaced, name, text) ? name : [],
+  )
+  if (returning.length > 0)
+    throw new ReplacedValueError(
+      `${source} has an old value of ${returning.join(', ')}, which has since been replaced or removed. No secret was changed. Update or delete the line in ${source}. To go back to the old value on purpose, run "secrets set ${returning[0]}".`,
+    )
+  const unknown = changed.flatMap(({ name }) =>
+    earlierVersions(index?.lineage, name).length > 0 && !replaced.has(name) ? name : [],
+  )
+  if (unknown.length > 0)
+    io.err(
+      `warning: ${source} changes ${unknown.join(', ')}. Versions before 0.7.0 keep no record of replaced values, so check that this is not an old value.`,
     )
 }
 

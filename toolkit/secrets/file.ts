@@ -21,6 +21,7 @@ import { nameOfEntry } from './entries.ts'
 import { isMarker, versionsIn } from './git.ts'
 import { type DeveloperKey, decryptWith } from './keys.ts'
 import { earlierVersions, timeOf } from './lineage.ts'
+import { appendToSeed, readFromSeed } from './replaced.ts'
 import { type Signer, signText, verifyText } from './signature.ts'
 import {
   formatTime,
@@ -157,11 +158,12 @@ const listReplaced = ({ lineage }: VaultIndex): string[] =>
 
 /** Encrypts the values to the members of `team`. No key outlives a version. @throws UsageError */
 export async function formatSecretsFile(
-  { content: { values }, seed, index }: IndexedVault,
+  { content: { values }, seed: random, replaced, index }: IndexedVault,
   team: Team,
   signer: Signer,
 ): Promise<string> {
   const author = signer.recipient
+  const seed = appendToSeed(random, replaced)
   const plaintext = JSON.stringify({ author, team: team.id, values, seed })
   const changes = historyOf(team).flatMap((one) => (one.author === undefined ? [] : one.line))
   const copy = changes.join('').length > MAX_COPIED_CHARACTERS ? [] : changes
@@ -191,5 +193,7 @@ export async function openSigned(
   const { data } = Plaintext.safeParse(await decryptWith(developer, values))
   if (data?.author !== author || data.team !== team.id) return undefined
   const { references, keys } = index
-  return { content: { values: data.values, references, keys }, seed: data.seed, index }
+  const { seed } = data
+  const content = { values: data.values, references, keys }
+  return { content, seed, replaced: readFromSeed(seed), index }
 }

@@ -22,10 +22,12 @@ import {
   TARGET,
   versionsByName,
 } from './lineage.ts'
+import { joinReplaced } from './replaced.ts'
 import {
   environmentOf,
   type IndexedVault,
   MAX_HISTORY,
+  replacedBy,
   sealTo,
   summariseUnindexed,
   type VaultContent,
@@ -72,11 +74,12 @@ export function mergeVaults(first: IndexedVault, second: IndexedVault): IndexedV
     lineage,
     unsigned: [...new Set(indexes.flatMap(({ unsigned }) => unsigned))].sort(),
   }
-  return { content, seed, index }
+  const replaced = joinReplaced(...pair.map((side) => replacedBy(side, summary)))
+  return { content, seed, replaced, index }
 }
 
 /** Replaces the ciphertext, and what the summary says about it, by what the values give. */
-export function resealVault({ content, seed, index }: IndexedVault): IndexedVault {
+export function resealVault({ content, seed, replaced, index }: IndexedVault): IndexedVault {
   const ciphertext = sealWith(seed, index.target, content)
   const { mnemonic: _, ...claimed } = index.summary
   const versions = versionsByName(claimed)
@@ -92,7 +95,7 @@ export function resealVault({ content, seed, index }: IndexedVault): IndexedVaul
     ...(index.base && { base: index.base.revision }),
   }
   const history = [...index.history, claimed.revision].slice(-MAX_HISTORY)
-  return { content, seed, index: { ...index, ciphertext, summary, history } }
+  return { content, seed, replaced, index: { ...index, ciphertext, summary, history } }
 }
 
 const summarise = (content: VaultContent, ciphertext: string): SecretsSummary =>

@@ -21,6 +21,7 @@ import {
   newSeed,
   nextIndex,
   type OpenVault,
+  replacedBy,
   type VaultContent,
   type VaultIndex,
 } from './vault.ts'
@@ -42,6 +43,8 @@ export type Draft = VaultContent & {
   config: EigenxConfig
   /** The folder has no secrets yet. */
   isNew: boolean
+  /** As the file holds it. */
+  before: OpenVault
   referenceKey: ReferenceKey
   recipients: Set<string>
   ownRecipient: string
@@ -109,6 +112,7 @@ export async function editVault(
       ...structuredClone(before.content),
       config,
       isNew: opened === undefined,
+      before,
       referenceKey,
       recipients: new Set(start.members),
       ownRecipient: signer.recipient,
@@ -130,7 +134,8 @@ export async function editVault(
     if (known && start !== opened?.team && files.isSimulated !== true)
       warnOfSecondTeam(io, access.path, known, team)
     if (!opened?.isCurrent || team !== opened.team || !isDeepStrictEqual(index, stored)) {
-      const text = await formatSecretsFile({ content, seed: newSeed(), index }, team, signer)
+      const vault = { content, seed: newSeed(), replaced: replacedBy(before, index.summary), index }
+      const text = await formatSecretsFile(vault, team, signer)
       await writeSecrets(io, folder, text, index)
     }
     const notes = [...(opened?.notes ?? []), ...describeNews(start, known, signer.recipient)]

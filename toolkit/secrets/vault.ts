@@ -22,6 +22,7 @@ import {
   versionsByName,
 } from './lineage.ts'
 import { VerificationKey, verificationEntries } from './references.ts'
+import { joinReplaced, listEnded, type Replaced } from './replaced.ts'
 
 export const MAX_HISTORY = 1024
 
@@ -60,9 +61,19 @@ export type OpenVault = {
   content: VaultContent
   /** Known only to those who can read this version. A merge derives its randomness from it. */
   seed: string
+  replaced?: Replaced | undefined
   index: VaultIndex | undefined
 }
 export type IndexedVault = OpenVault & { index: VaultIndex }
+
+/** The vault's hashes of replaced values, with those of its values that `next` has no longer. */
+export function replacedBy(
+  { content: { values }, index, replaced }: OpenVault,
+  next: SecretsSummary,
+): Replaced {
+  const versions = index ? versionsByName(index.summary) : new Map<string, string>()
+  return joinReplaced(replaced, listEnded({ values, versions }, versionsByName(next)))
+}
 
 export const newSeed = (): string => randomBytes(32).toString('base64url')
 

@@ -31,7 +31,7 @@ export type ImportOptions = SecretsFiles & {
 /**
  * Prints only to standard error. Unchanged values change no file.
  * @returns The secrets of the file that are now sealed.
- * @throws UsageError; EigenxError CONFIG_INVALID
+ * @throws UsageError, such as ReplacedValueError; EigenxError CONFIG_INVALID
  */
 export async function importEnvFile(
   io: Io,
@@ -68,7 +68,9 @@ export async function importEnvFile(
     }))
   const mayErase = options.allowEmpty === true
   const sealed =
-    secrets.length === 0 ? [] : await setSecrets(io, options, secrets, { isGuarded, mayErase })
+    secrets.length === 0
+      ? []
+      : await setSecrets(io, options, secrets, { isGuarded, mayErase, source })
   const variables = names.filter((name) => !isRuntimeSetting(name))
   if (manifest) await addToContainer(io, manifest, variables)
   for (const line of describeResult(source, values, stored, sealed)) io.err(line)
