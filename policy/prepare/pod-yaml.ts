@@ -34,6 +34,9 @@ type Change = readonly [path: readonly string[], value: unknown]
 
 export type YamlDocument = {
   value: unknown
+  tree: YamlTree
+  /** What to add to a position in `tree` for its place in a text with LF line ends and no byte order mark. */
+  offset: number
   /** Duplicate keys with different values. The later one applies. */
   overrides: readonly { key: string; line: number }[]
   /**
@@ -67,12 +70,14 @@ export function readYaml(given: string, refuse: Refuse): YamlDocument[] {
       throw tooLarge('tokens, the limit for this size of heap (--max-old-space-size)', fitting)
   }
   const documents: YamlDocument[] = []
-  let [nextLine, carried] = [1, '']
+  let [nextLine, nextOffset, carried] = [1, 0, '']
   for (const part of text.split(SEPARATOR)) {
     countToken()
     // Joined files may each have a byte order mark. Kubernetes ends the last line, too.
     const source = part.replace(/^(\n?)\ufeff/, '$1').replace(/(?<!\n)$/, '\n')
     const positionOf = createPositions(source, nextLine)
+    const offset = nextOffset + Number(/^\n?\ufeff/.test(part))
+    nextOffset += part.length + '---'.length
     nextLine += part.split('\n').length - 1
     // Comments between two separators go with the next document.
     if (!/^(?!%|\.\.\.\s)[ \t]*[^ \t\n#]/m.test(source)) {
@@ -96,6 +101,8 @@ export function readYaml(given: string, refuse: Refuse): YamlDocument[] {
     carried = ''
     documents.push({
       value: tree.value,
+      tree,
+      offset,
       overrides,
       mayBeFolded: /[ \t]>[-+\d]{0,2}(?:[ \t]|$)/m.test(source),
       lineOf: (path) => positionOf(findOffset(tree, path)).line,

@@ -50,6 +50,17 @@ test('the Deployment has the image’s ports, only real secrets, and no neighbou
   expect(said.join()).toMatch(/PRIVATE_KEY, PYTHONUNBUFFERED.*PORT in b\/.env/)
 })
 
+test('init keeps the lowest of too many ports, and says so', async () => {
+  const { io, said } = world()
+  const exposedPorts = [...Array.from({ length: 99 }, (_, at) => `${10_000 + at}/udp`), '443/tcp']
+  io.readImage = async () => ({ digest: '', config: { exposedPorts } })
+  const app = { image: 'app', name: undefined, owner: undefined, neighbours: [] }
+  const { spec } = parse((await draftDeployment(io, '.', app))?.text ?? '')
+  const { ports } = spec.template.spec.containers[0]
+  expect([ports.length, ports[0]]).toEqual([64, { containerPort: 443 }])
+  expect(said.join()).toContain('warning: the image exposes 100 ports')
+})
+
 test('disclosure has no default answer', async () => {
   expect(await askDisclosure(world({}, ['', 'maybe', ' Yes']).io, false)).toBe(true)
   expect(await askDisclosure(world({}, ['', 'n']).io, false)).toBe(false)

@@ -1,10 +1,22 @@
 /** Writes a digest after each image of the developer's manifest, so that only `--image` or an edit moves it. @module */
 import { parseImageReference } from '../../../policy/image.ts'
-import { parsePod } from '../../../policy/prepare/pod.ts'
+import {
+  type Manifest,
+  type ManifestObject,
+  parseManifestFile,
+  parsePod,
+} from '../../../policy/prepare/pod.ts'
 import { allContainers, type PodContainer } from '../../../policy/prepare/pod-spec.ts'
-import { unlessRefused } from '../../../sdk/errors.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { type Io, readTextInput, rewriteText, UsageError } from '../../io.ts'
+import {
+  editManifest,
+  follow,
+  listContainers,
+  nameAt,
+  type Place,
+  type TextEdit,
+} from '../prepare/manifest-edit.ts'
 import type { EarlierOutput } from '../prepare/output.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
 import {
@@ -25,11 +37,12 @@ export type Pinning = {
   readReleased: () => Promise<readonly string[] | undefined>
 }
 
-/** @throws UsageError, before the file is changed */
-export async function pinImages(io: Io, pinning: Pinning): Promise<void> {
+/** @returns The containers that `--image` named. @throws UsageError, before the file is changed */
+export async function pinImages(io: Io, pinning: Pinning): Promise<string[]> {
   const { path, workload, requested } = pinning
-  let text = await readTextInput(io, path, MANIFEST)
-  const before = readContainers(text, workload)
+  const text = await readTextInput(io, path, MANIFEST)
+  const { pod, template } = readPod(text, workload)
+  const before = allContainers(pod)
   const wanted = new Map(requested.flatMap((one) => assign(one, before)))
   const pinned = new Map<string, string>()
   for (const { name, image } of before) {
@@ -40,22 +53,24 @@ export async function pinImages(io: Io, pinning: Pinning): Promise<void> {
     )
   }
   const changed = before.filter(({ name, image }) => pinned.get(name) !== image)
-  if (changed.length === 0) return
-  for (const { name } of changed) text = setImage(text, workload, name, pinned.get(name) ?? '')
-  const wrong = readContainers(text, workload).find(({ name, image }) => pinned.get(name) !== image)
+  if (changed.length === 0) return [...wanted.keys()]
+  const edited = setImages(text, template, pinned) ?? text
+  const after = allContainers(readPod(edited, workload).pod)
+  const wrong = after.find(({ name, image }) => pinned.get(name) !== image)
   if (wrong !== undefined)
     throw new UsageError(
       printable(
         `${path} cannot be edited in place: give the container ${wrong.name} its own line "image: ${pinned.get(wrong.name)}"`,
       ),
     )
-  await rewriteText(io, path, text)
+  await rewriteText(io, path, edited)
   for (const { name } of changed) io.err(printable(`${path}: ${name} runs ${pinned.get(name)}`))
+  return [...wanted.keys()]
 }
 
 /** `prepare` reports the manifest's other faults. */
-const readContainers = (text: string, workload: string | undefined): readonly PodContainer[] =>
-  allContainers(parsePod(text, workload, () => {}).pod)
+const readPod = (text: string, workload: string | undefined): Manifest =>
+  parsePod(text, workload, () => {})
 
 /** @returns The containers that one `--image` is meant for, each with that image. */
 function assign(request: string, containers: readonly PodContainer[]): [string, string][] {
@@ -124,21 +139,32 @@ async function keep(
   )
 }
 
-/** Replaces only the scalar, so comments and layout stay. The parser decides which occurrence it is. */
-function setImage(
+/** Replaces only the image's scalar, so comments and layout stay. */
+function editImage(text: string, { tree, offset }: Place, image: string): TextEdit {
+  const [start = 0, end = 0] = tree.node?.range.map((at) => at + offset) ?? []
+  const written = text.slice(start, end)
+  const old = String(tree.value)
+  const at = written.lastIndexOf(old)
+  return at < 0
+    ? { start, end, text: JSON.stringify(image) }
+    : { start: start + at, end: start + at + old.length, text: image }
+}
+
+/** Containers that share an image through an alias share its edit. */
+function setImages(
   text: string,
-  workload: string | undefined,
-  container: string,
-  image: string,
-): string {
-  const imageIn = (yaml: string): string | undefined =>
-    unlessRefused(() => readContainers(yaml, workload))?.find(({ name }) => name === container)
-      ?.image
-  const old = imageIn(text)
-  for (const { 0: word, index } of text.matchAll(/[^\s"',{}]+/g)) {
-    if (word !== old) continue
-    const edited = text.slice(0, index) + image + text.slice(index + word.length)
-    if (imageIn(edited) === image) return edited
-  }
-  return text
+  template: ManifestObject,
+  images: ReadonlyMap<string, string>,
+): string | undefined {
+  const file = parseManifestFile(text)
+  const changes = listContainers(file, template).flatMap((container) => {
+    const [place, image] = [follow(container, 'image'), images.get(nameAt(container))]
+    return place && image && place.tree.value !== image ? [{ place, image }] : []
+  })
+  const distinct = [...new Map(changes.map((one) => [one.place.tree, one])).values()]
+  return editManifest(
+    { text, file },
+    distinct.map(({ place, image }) => editImage(text, place, image)),
+    new Map(distinct.map(({ place, image }) => [place.tree, image])),
+  )
 }

@@ -9,9 +9,9 @@ export const DEFAULT_MANIFEST = 'pod.yaml'
 export const DEFAULT_ENV_FILE = '.env'
 
 /** Marks the list of variables that `secrets import` may extend. */
-const END_OF_VARIABLES = '# "eigenx-tee secrets import" adds new variables above this line.'
+export const END_OF_VARIABLES = '# "eigenx-tee secrets import" adds new variables above this line.'
 /** Without this line, those two commands leave the manifest alone. */
-const SET_AND_RM = '# "eigenx-tee secrets set" and "secrets rm" edit this list too.'
+export const SET_AND_RM = '# "eigenx-tee secrets set" and "secrets rm" edit this list too.'
 /** Leaves room in a label for the suffix that a StatefulSet adds. */
 const MAX_NAME = 52
 
@@ -32,7 +32,8 @@ export function formatDeployment(
   if (parseImageReference(image) === undefined)
     throw new UsageError('--image: expected a name such as registry.example.com/my-app:1.0')
   const name = scalar(withAppName(nameOf(image), app))
-  const manifest = `# Edit this file, then run "eigenx-tee deploy", which applies a prepared copy from release/.
+  const entries = variables.filter(canBeVariable).map((one) => `- ${formatVariable(one)}`)
+  return `# Edit this file, then run "eigenx-tee deploy", which applies a prepared copy from release/.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -56,50 +57,24 @@ spec:
           # sealed.NAME is the secret NAME, and sealed.${MNEMONIC} is the app's wallet.
           ${SET_AND_RM}
           env:
-            ${END_OF_VARIABLES}
+            ${[...entries, END_OF_VARIABLES].join('\n            ')}
 `
-  return addVariables(manifest, variables).text
 }
 
 const formatPort = (port: string): string =>
   `{ containerPort: ${Number.parseInt(port, 10)}${port.endsWith('/udp') ? ', protocol: UDP' : ''} }`
 
-/** Adds the variables that the marked list does not have yet. A manifest without the mark stays as it is. */
-export function addVariables(
-  manifest: string,
-  variables: readonly string[],
-): { text: string; added: readonly string[] } {
-  const lines = manifest.split('\n')
-  const end = lines.findIndex((line) => line.trim() === END_OF_VARIABLES)
-  if (end < 0) return { text: manifest, added: [] }
-  const named = listAllNames(lines.slice(...listAround(lines, end)).join('\n'))
-  const added = variables.filter(
-    (name) =>
-      /^\w+$/.test(name) && !named.has(name) && (name === MNEMONIC || !isMnemonicName(name)),
-  )
-  const entries = added.map((name) =>
-    (lines[end] ?? '').replace(END_OF_VARIABLES, formatVariable(name)),
-  )
-  return { text: lines.toSpliced(end, 0, ...entries).join('\n'), added }
-}
-
 export const followsSetAndRm = (manifest: string): boolean => manifest.includes(SET_AND_RM)
 
-/** Removes the line that `addVariables` wrote. An entry in another form or list stays. */
-export function removeVariable(manifest: string, name: string): string {
-  const lines = manifest.split('\n')
-  const mark = lines.findIndex((line) => line.trim() === END_OF_VARIABLES)
-  if (mark < 0) return manifest
-  const [start, end] = listAround(lines, mark)
-  const entry = formatVariable(name)
-  return lines.filter((line, at) => at < start || at >= end || line.trim() !== entry).join('\n')
-}
+/** The guard serves the active generation's wallet alone. */
+export const canBeVariable = (name: string): boolean =>
+  /^\w+$/.test(name) && (name === MNEMONIC || !isMnemonicName(name))
 
-const formatVariable = (name: string): string =>
-  `- { name: ${scalar(name)}, value: sealed.${name} }`
+export const formatVariable = (name: string): string =>
+  `{ name: ${scalar(name)}, value: sealed.${name} }`
 
 /** The values of all `name` fields, including those in comments. */
-const listAllNames = (yaml: string): Set<string> =>
+export const listAllNames = (yaml: string): Set<string> =>
   new Set(yaml.match(/(?<=\bname: ["']?)[\w.-]+/g))
 
 const dropComments = (yaml: string): string => yaml.replace(/^[ \t]*#.*/gm, '')
@@ -110,18 +85,6 @@ export const listNames = (yaml: string): Set<string> => listAllNames(dropComment
 /** The secrets that lines other than comments name as `sealed.NAME`. */
 export const listSealedNames = (yaml: string): Set<string> =>
   new Set(dropComments(yaml).match(/(?<=\bsealed\.)\w+/g))
-
-/** The lines of the YAML list that contains the line `at`, whose items are indented as that line is. */
-function listAround(lines: readonly string[], at: number): [start: number, end: number] {
-  const depth = lines[at]?.search(/\S/) ?? 0
-  const isOutside = (line: string): boolean => {
-    const start = line.search(/\S/)
-    if (start < 0 || line[start] === '#') return false
-    return start < depth || (start === depth && line[start] !== '-')
-  }
-  const end = lines.findIndex((line, index) => index > at && isOutside(line))
-  return [lines.slice(0, at).findLastIndex(isOutside) + 1, end < 0 ? lines.length : end]
-}
 
 /** A name that has to be changed into a DNS label gets a hash, so that `a.b` and `a_b` differ. */
 function withAppName(base: string, app: string | undefined): string {

@@ -44,7 +44,8 @@ export async function draftDeployment(
   const env = parseEnvFile((await readIfThere(io, envPath, ENV_FILE)) ?? '', envPath, io.err)
   const credentials = findCredentials(env, await readOwners(io, undefined, owner))
   const isSecret = (one: string): boolean => !credentials.includes(one) && !isRuntimeSetting(one)
-  const ports = await readExposedPorts(io, image)
+  const exposed = await readExposedPorts(io, image)
+  const ports = exposed && keepLowest(exposed)
   const isTaken = await isNameTaken(io, nameOf(image), neighbours)
   const app = name ?? (isTaken ? basename(resolve(folder)) : undefined)
   const text = formatDeployment(image, Object.keys(env).filter(isSecret), {
@@ -55,6 +56,10 @@ export async function draftDeployment(
   if (others.length > 0)
     io.err(`Left out of ${path}: ${others.join(', ')}. Importing ${envPath} says why.`)
   io.err(describeOpenPorts(path, ports))
+  if (exposed !== undefined && exposed.length > MAX_OPEN_PORTS)
+    io.err(
+      `warning: the image exposes ${exposed.length} ports, and a pod can open ${MAX_OPEN_PORTS}. ${path} has the lowest, so check that it has those that the app needs.`,
+    )
   if (env.PORT && ports?.length && !ports.includes(`${env.PORT}/tcp`))
     io.err(`warning: PORT in ${envPath} is not one of those ports. Correct "ports" in ${path}.`)
   io.err(
@@ -68,8 +73,16 @@ async function readExposedPorts(io: Io, image: string): Promise<string[] | undef
   const reference = parseImageReference(image)
   const found =
     reference && (await io.readImage(reference, { layers: false }).catch(() => undefined))
-  return found && (found.config.exposedPorts ?? []).filter(isPort).slice(0, MAX_OPEN_PORTS)
+  return found && (found.config.exposedPorts ?? []).filter(isPort)
 }
+
+/** An image with so many ports has a range, as for media or FTP, above the ports of its service. */
+const keepLowest = (ports: readonly string[]): readonly string[] =>
+  ports.length > MAX_OPEN_PORTS
+    ? ports
+        .toSorted((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
+        .slice(0, MAX_OPEN_PORTS)
+    : ports
 
 function describeOpenPorts(path: string, ports: readonly string[] | undefined): string {
   if (ports?.length)

@@ -1,0 +1,32 @@
+/** The secrets that the containers of a manifest get, before it is prepared. Pure. @module */
+import { parseManifestFile } from '../../../../policy/prepare/pod.ts'
+import { asRecord, isSealed, readResources } from '../../../../policy/prepare/resources.ts'
+import { unlessRefused } from '../../../../sdk/errors.ts'
+import { secretNamedBy } from '../../../secrets/references.ts'
+import { listSealedNames } from '../deployment.ts'
+
+/** As a variable or a file, directly or through a ConfigMap or Secret. A template is only searched. */
+export const listUsedSecrets = (yaml: string): Set<string> =>
+  unlessRefused(() => listInPods(yaml)) ?? listSealedNames(yaml)
+
+function listInPods(yaml: string): Set<string> {
+  const { documents, workloads } = parseManifestFile(yaml)
+  const texts = new Set(workloads.flatMap(({ template }) => listTexts(template.spec)))
+  const values = documents.map(({ value }) => value)
+  const inherited = [...new Set(workloads.map(({ namespace }) => namespace))].flatMap(
+    (namespace) => {
+      const { configMaps, secrets } = readResources(values, namespace)
+      return [...configMaps, ...secrets].flatMap(([name, data]) =>
+        texts.has(name) ? Object.values(data) : [],
+      )
+    },
+  )
+  return new Set(
+    [...texts, ...inherited].filter(isSealed).map((text) => secretNamedBy(text.trim())),
+  )
+}
+
+function listTexts(value: unknown): string[] {
+  if (typeof value === 'string') return [value]
+  return Object.values(asRecord(value)).flatMap(listTexts)
+}
