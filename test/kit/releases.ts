@@ -17,6 +17,7 @@ export const RELEASES = [
   '445e1523',
   '0f117196',
   '2531a494',
+  '7872362b',
 ] as const
 export type Release = (typeof RELEASES)[number]
 

@@ -41,6 +41,9 @@ import { parsePodVmRecipe } from '../../toolkit/image/podvm/recipe.ts'
 import type { Io } from '../../toolkit/io.ts'
 import { addMeasurements } from '../../toolkit/network/measurements.ts'
 import { findDrift } from '../../toolkit/release/drift/check.ts'
+import { checkSources, readSources } from '../../toolkit/release/folder/sources.ts'
+import { readWallet } from '../../toolkit/release/folder/wallet.ts'
+import { readSecrets } from '../../toolkit/secrets/store.ts'
 import { parseSettings } from '../../toolkit/settings/settings.ts'
 import { clientOf, identityOf, makeHelper } from '../helper/kit.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
@@ -139,6 +142,7 @@ describe.each(RELEASES)('data of %s', (release) => {
     ...(since('445e1523') ? ['volume/release'] : []),
     ...(since('0f117196') ? ['guarded/release'] : []),
     ...(since('2531a494') ? ['marked/release'] : []),
+    ...(since('7872362b') ? ['deployed/release'] : []),
   ]
   test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
     const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))
@@ -460,4 +464,34 @@ describe.each(RELEASES)('data of %s', (release) => {
       expect(network).toContain(`"pcr4":"${recipe.pcrs.pcr4}"`)
     },
   )
+
+  // The following formats came with 7872362b.
+  if (release === '2531a494') return
+
+  const readDeployed = (): Io => {
+    const names = readdirSync(fixture.path('deployed'), { recursive: true, encoding: 'utf8' })
+    const files = names.filter((name) => name !== 'release')
+    return readerOf(Object.fromEntries(files.map((one) => [one, fixture.read(`deployed/${one}`)])))
+  }
+
+  test('the folder that deploy left has its tags and open ports, and is as new as its sources', async () => {
+    const io = readDeployed()
+    const initdata = parseInitdata(fixture.read('deployed/release/initdata.toml'))
+    const secrets = await readSecrets(io, 'release')
+    expect(Object.keys((await readSources(io, 'release', initdata))?.tags ?? {})).toEqual([
+      'simulator.invalid/app:2',
+    ])
+    expect(await checkSources(io, 'release', { secrets, initdata })).toMatchObject({
+      warning: undefined,
+      restartsPods: true,
+    })
+    expect(parseEigenxToml(initdata.data['eigenx.toml'] ?? '').containerGuard).toMatchObject({
+      openPorts: ['3000/tcp'],
+    })
+  })
+
+  test('the wallet line of a pod’s log is verified', async () => {
+    const { line, address } = JSON.parse(`${fixture.read('deployed-wallet.json')}`)
+    expect(await readWallet(readDeployed(), 'release', line)).toMatchObject({ evm: address })
+  })
 })

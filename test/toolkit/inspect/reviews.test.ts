@@ -57,6 +57,14 @@ test('the hashes of 0.5.0 stay unless they hid something, and cover every label'
   expect([...unseen]).toEqual([])
 })
 
+test('the hashes of 0.6.0 stay', async () => {
+  for (const [name, input, known] of readAnswers('7872362b'))
+    for (const mode of ['strict', 'default'] as const) {
+      const { title, hashes } = await inspectInput(input, mode === 'strict', known[mode])
+      expect.soft([title, hashes], `${name}, ${mode}`).toEqual(['Verified', known[mode]])
+    }
+})
+
 describe('--strict', () => {
   test('verifies an image that runs as it was built without a review', async () => {
     expect(await inspect([PLAIN], { strict })).toMatchObject({ title: 'Verified', hashes: [] })

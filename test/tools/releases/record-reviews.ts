@@ -187,6 +187,14 @@ await writeAnswers(version, {
     ...of(withPort('81'), withPort('81', 2), withPort('82', 2)),
     pending: withPort('83', 3),
   },
+  'open ports and pinned hosts': of(
+    releaseOf([{ ports: [{ containerPort: 80 }] }], {}, { guardedStart, declaredPortsOnly: true }),
+    releaseOf(
+      [{ ports: [{ containerPort: 80 }, { containerPort: 53, protocol: 'UDP' }] }],
+      {},
+      { guardedStart, declaredPortsOnly: true, pinHosts: true },
+    ),
+  ),
   'a first setting': of(plain, withPort('81')),
   'a further container': of(withPort('81'), releaseOf([{}, {}])),
   'a key rotation': of(withPort('81'), { ...withPort('82'), EIGENX_TEE_KEY_GENERATIONS: '1' }),

@@ -29,6 +29,7 @@ import { DEMO_POD } from '../../../toolkit/sim/app.ts'
 import { callAnvil, type Devnet } from '../../../toolkit/sim/devnet.ts'
 import { startPostgres } from '../../kit/postgres.ts'
 import { pack, serialize } from './archive.ts'
+import { recordDeployedApp } from './record-deployed.ts'
 import { recordGuardedApp, recordMemberLists, recordPodVms } from './record-guarded.ts'
 import { recordBranches, recordExtension, recordVolumeRelease } from './record-guest.ts'
 import { IMAGE_CONFIG, recordNetwork, recordRotatedApp, recordSimulator } from './record-network.ts'
@@ -49,6 +50,8 @@ const hasVolumes = has('helper/volume')
 const hasSignedSecrets = has('helper/logs')
 /** From 2531a494 on. */
 const hasGuardedStart = has('policy/guard-table.ts')
+/** From 7872362b on. */
+const hasDeploy = has('toolkit/release/deploy')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -65,7 +68,7 @@ const { folder, contracts, operators, app } = devnet
 const write = (path: string, content: string | Uint8Array): void =>
   writeFileSync(join(folder, path), content, { mode: 0o600 })
 const cli = async (line: string, within = '.'): Promise<string> => {
-  const options = { cwd: join(folder, within), env: { HOME: folder } }
+  const options = { cwd: join(folder, within), env: { HOME: folder, PATH: join(folder, 'bin') } }
   return (await promisify(execFile)(process.execPath, [program, ...line.split(' ')], options))
     .stdout
 }
@@ -79,6 +82,7 @@ try {
   if (hasVolumes) await recordGuestFormats()
   if (hasSignedSecrets) await recordSignedFormats()
   if (hasGuardedStart) await recordGuardedFormats()
+  if (hasDeploy) await recordDeployedApp({ devnet, write, cli })
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
@@ -89,7 +93,7 @@ try {
   writeFileSync(join(target, 'expected.json'), `${JSON.stringify(expected, null, 2)}\n`)
   const archive = (file: string, from: string, include: (path: string) => boolean): void =>
     writeFileSync(join(target, `${file}.json.br`), pack(from, include))
-  archive('files', folder, (path) => !/^(chain\.json|old-states|pod-|sim\/)/.test(path))
+  archive('files', folder, (path) => !/^(chain\.json|old-states|pod-|sim\/|bin\/)/.test(path))
   archive('chain', folder, (path) => path === 'chain.json')
   if (hasNetworks) archive('sim', join(folder, 'sim'), (path) => !path.startsWith('old-states'))
 } finally {
