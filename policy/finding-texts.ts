@@ -52,6 +52,10 @@ export const FINDING_TEXTS = {
     (name: string) =>
       `The file does not hold the claim ${name}. The pod starts only if it has volumeMode: Block, and its access mode must be ReadWriteOnce or ReadWriteOncePod.`,
   ),
+  'CLAIM_NOT_CHECKED:served': warn(
+    (name: string) =>
+      `The file does not hold the claim ${name}. It must have a file system of its own, which the volume then fills, and the access mode ReadWriteOnce or ReadWriteOncePod.`,
+  ),
   CLAIM_SHARED: warn(
     (name: string, others: string) =>
       `The claim ${name} is also used by ${others}. It is an encrypted block device: a pod that has it in volumeMounts does not start, and only this app can read it. Remove that use, and copy data from inside this pod.`,

@@ -34,8 +34,8 @@ export type DiskServer = {
 type Fields = Readonly<Record<string, unknown>>
 
 type ServedDisk = {
-  /** The claim's request. */
-  bytes: number
+  /** The claim's request. Without it, the server sizes the disk by the claim's free space. */
+  bytes: number | undefined
   /** Either the name of one claim, or the entry of `volumeClaimTemplates`. */
   source: { claimName: string } | { template: Fields }
   apart: Separation | undefined
@@ -149,7 +149,7 @@ function makeServerPod(
         name: 'disk',
         image,
         command: ['node', '--max-semi-space-size=1', `/program/${PROGRAM}`],
-        args: ['/claim', '$(POD).$(NAMESPACE)', String(bytes)],
+        args: ['/claim', '$(POD).$(NAMESPACE)', ...(bytes === undefined ? [] : [String(bytes)])],
         env: [
           field('POD', 'metadata.name'),
           field('NAMESPACE', 'metadata.namespace'),

@@ -91,11 +91,6 @@ const REFUSALS = {
       `Several pods would use the claim ${name}, and only one can have its disk.`,
       'Run one replica, or use a StatefulSet with volumeClaimTemplates.',
     ),
-  'claim-missing': (name: string) =>
-    text(
-      `The file does not hold the claim ${name}, whose request sizes the disk of a peer pod.`,
-      'Add the PersistentVolumeClaim to the file, also if it exists in the cluster.',
-    ),
   'claim-mount-path': fixed(
     'The path of a persistent volume has at most 1,024 characters, and no control characters.',
     'Mount it elsewhere.',

@@ -32,11 +32,11 @@ export function planServedClaim(
 ): ServedClaim {
   const name = nameDiskServer(manifest.name)
   const { claimName, object } = claim
-  const { bytes = 0 } = recordClaim(manifest, claim, name)
+  const { bytes } = recordClaim(manifest, claim, name)
   if (diskServer === undefined) refuse('claim-no-server', path)
-  if (object === undefined) refuse('claim-missing', path, nameOf(claim))
-  else if (specOf(claim).volumeMode === 'Block') refuse('claim-block', path, nameOf(claim))
-  else if (bytes < MIN_CLAIM_MIB * 2 ** 20) refuse('claim-size', path, nameOf(claim), MIN_CLAIM_MIB)
+  if (specOf(claim).volumeMode === 'Block') refuse('claim-block', path, nameOf(claim))
+  else if (object !== undefined && (bytes ?? 0) < MIN_CLAIM_MIB * 2 ** 20)
+    refuse('claim-size', path, nameOf(claim), MIN_CLAIM_MIB)
   if (OTHER_DNS.includes(manifest.pod.dnsPolicy)) refuse('claim-dns', 'spec.dnsPolicy')
   for (const { value } of manifest.neighbours)
     if (
@@ -54,9 +54,13 @@ export function planServedClaim(
   )
   return {
     pod: { ...plan.pod, volumes: plan.pod.volumes?.filter((one) => one.name !== claim.volume) },
-    edits: [...plan.edits, ...(claimName === undefined ? [dropTemplate(manifest, claim)] : [])],
+    edits: [
+      ...plan.edits,
+      claimName === undefined ? dropTemplate(manifest, claim) : noteClaim(manifest, claimName),
+    ],
     findings: [
       finding('DISK_SERVER', `pod.yaml#${path}`, name),
+      ...(object ? [] : [finding('CLAIM_NOT_CHECKED:served', `pod.yaml#${path}`, nameOf(claim))]),
       ...plan.findings,
       ...probed.map((one) => finding('VOLUME_LIVENESS', `pod.yaml#${one.name}.livenessProbe`)),
     ],
@@ -74,3 +78,10 @@ function dropTemplate({ workload }: Manifest, { object }: Claim): ManifestEdit {
   const path = [...workload.path, 'spec', 'volumeClaimTemplates']
   return { ...workload, path, value: others.length > 0 ? others : undefined }
 }
+
+/** Another claim must replace the app's pod too, because a running guest never accepts another disk. */
+const noteClaim = ({ template }: Manifest, claimName: string): ManifestEdit => ({
+  ...template,
+  path: [...template.path, 'metadata', 'annotations', 'eigenx.dev/claim'],
+  value: claimName,
+})

@@ -103,6 +103,12 @@ describe('a Deployment’s claim', () => {
     expect(next.made.initdataSha384).toBe(made.initdataSha384)
   })
 
+  it('replaces the app’s pod when it gets another name', () => {
+    const next = release(deployment().replaceAll('ame: db', 'ame: restored'))
+    expect(next.made.initdataSha384).toBe(made.initdataSha384)
+    expect(next.objects[0].spec.template).not.toEqual(objects[0].spec.template)
+  })
+
   it('leaves the app as the file’s workload', () => {
     expect(parsePod(made.podYaml).name).toBe('web')
   })
@@ -208,6 +214,12 @@ describe('several containers and folders', () => {
   })
 })
 
+it('a claim that is not in the file gets a warning, and its server no size', () => {
+  const { warnings, serverPod } = release(workload('Deployment', {}, { volumes: VOLUMES }))
+  expect(warnings).toContain('CLAIM_NOT_CHECKED')
+  expect(serverPod.containers[0].args).toHaveLength(2)
+})
+
 it('an emptyDir beside a served volume stays on disk', () => {
   const containers = [app({ volumeMounts: [DATA, { name: 'tmp', mountPath: '/tmp' }] })]
   const tmp = { name: 'tmp', emptyDir: {} }
@@ -227,7 +239,6 @@ const sized = (storage: unknown) => deployment({}, { resources: { requests: { st
 // biome-ignore format: one case a line
 it.each([
   ['a block claim', deployment({}, { volumeMode: 'Block' }), /volumeMode: Block, but/],
-  ['a claim that is not in the file', workload('Deployment', {}, { volumes: VOLUMES }), /does not hold the claim "db"/],
   ['ReadWriteMany', deployment({}, { accessModes: ['ReadWriteMany'] }), /ReadWriteMany/],
   ['two replicas on one claim', deployment({}, {}, { replicas: 2 }), /Several pods/],
   ['a small claim', sized('63Mi'), /at least 64Mi/],
