@@ -78,7 +78,7 @@ export function registerHelperCommands(program: Command): void {
     .addHelpText(
       'after',
       help(
-        'Only for a Kata guest, where the unit eigenx-volume.service runs it: it formats a blank disk that nothing uses.',
+        'Only for a Kata guest or a podVM, where the unit eigenx-volume.service runs it: it formats a blank disk that nothing uses.',
         '$ eigenx-tee helper volume --socket /run/eigenx/volume.sock',
       ),
     )

@@ -136,8 +136,8 @@ type Layout = {
 const SERVE = ['commands-serve', ...Object.keys(KMS_WORKER)]
 
 /** Writes the full command line into `folder`. */
-export function bundleCli(folder: string): Promise<Contents> {
-  return bundlePrograms(folder, {
+export async function bundleCli(folder: string): Promise<Contents> {
+  const contents = await bundlePrograms(folder, {
     programs: PROGRAMS,
     alone: [SERVE, ['cli-sealing'], ['unseal-run']],
     pages: [
@@ -147,6 +147,14 @@ export function bundleCli(folder: string): Promise<Contents> {
       'toolkit/image/firmware/VerifiedBoot.inf',
     ],
   })
+  await writeFile(join(folder, 'disk-server.cjs'), await bundleDiskServer())
+  return contents
+}
+
+/** A peer pod's disk server. Users find this text in their manifests, so its names stay. */
+export async function bundleDiskServer(): Promise<string> {
+  const entryPoints = ['helper/volume/server/main.ts']
+  return textOf(await bundle({ entryPoints, format: 'cjs', banner: {}, write: false, ...SMALLER }))
 }
 
 /** Writes the operator's program into `folder`. */

@@ -24,6 +24,7 @@ import { type OutputMode, readOutputMode } from './output-mode.ts'
 import { GUARD_CDI_FILE, PLAIN_OUTPUT_FILE, RELAY_FILE } from './paths.ts'
 import { Refusal, reportFailure } from './refusal.ts'
 import { findSealedFiles, findSealedVariables } from './sealed.ts'
+import { requireOpenVolume } from './volume.ts'
 
 const DISCARD = '/dev/null'
 /** The script then leaves kata-agent's pipes in place. */
@@ -65,6 +66,7 @@ async function decide(options: GuardOptions, bundle: string): Promise<string> {
     writeFileSync(join(options.folder, RELAY_FILE), '')
     return isPause ? DISCARD : RELAY
   }
+  requireOpenVolume(spec)
   requireUnsealed(spec, data['policy.rego'] ?? '')
   const mode = readOutputMode(data)
   if (mode.isRequired) publishDevice(options.cdiFolder)

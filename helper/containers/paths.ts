@@ -20,3 +20,8 @@ export const CDH_SOCKET = '/run/confidential-containers/cdh.sock'
 /** On the helper's Unix socket. The container's name follows. */
 export const SECRETS_ROUTE = '/guard/secrets/'
 export const WALLET_ROUTE = '/guard/wallet'
+
+/** Not a RuntimeDirectory= of systemd, which would delete the mounted data when the unit stops. */
+export const VOLUME_FOLDER = '/run/eigenx-volume'
+/** Exists while a peer pod's volume is not open, and says why. */
+export const VOLUME_REFUSAL_FILE = `${VOLUME_FOLDER}/refusal`

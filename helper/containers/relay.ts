@@ -45,6 +45,7 @@ import { Refusal, reportFailure } from './refusal.ts'
 import { pullRoot, removeRoots } from './root.ts'
 import { requestSecrets, requestWalletLine } from './secrets-client.ts'
 import { loadSecrets, saveSecrets } from './started-secrets.ts'
+import { requireOpenVolume } from './volume.ts'
 
 /** Longer than the waits for the helper and the CDH together. */
 const AGENT_SILENCE_MS = 120_000
@@ -84,6 +85,7 @@ export async function runRelay(
 
     const spec = parseBody(OciSpec, await messages.next())
     const container = findMarked(readGuardTable(data), spec)
+    if (isContainer) requireOpenVolume(spec)
     if (readOpenPorts(data) !== undefined) requirePodNetwork(options.folder, spec)
     const secrets = isContainer
       ? await requestSecrets(options.socket, container)

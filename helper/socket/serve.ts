@@ -123,6 +123,10 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
       .then(({ reportOnHelper }) =>
         reportOnHelper(pod, () => ({ ...holder.state(), hubRefusals, volume: volumeStatus?.() })),
       )
+      .then(async ({ healthy, findings }) => {
+        const { examineVolumeSupport } = await import('../volume/network/support.ts')
+        return { healthy, findings: [...findings, ...(await examineVolumeSupport())] }
+      })
       .finally(() => {
         diagnosis = undefined
       })

@@ -5,40 +5,50 @@
  */
 import { VOLUME_CDI_KIND } from '../../policy/volume-device.ts'
 import type { VolumeConfig } from '../config/volume.ts'
-import { VOLUME_FOLDER } from './status.ts'
+import { VOLUME_FOLDER } from '../containers/paths.ts'
 
 export const CDI_FILE = '/run/cdi/eigenx.json'
 export const MOUNT_POINT = `${VOLUME_FOLDER}/mount`
 /** Containers get this folder, because PostgreSQL refuses one with `lost+found`. */
 export const DATA_FOLDER = `${MOUNT_POINT}/data`
 
+/** Where the mount with this position in `volume.mounts` has its `sub_path` bound. */
+export const boundFolder = (index: number): string => `${MOUNT_POINT}/bound/${index}`
+
+/** A hook inherits no environment, and by default is killed after 10 seconds. */
+const HOOK = { hookName: 'poststop', path: '/bin/sh', env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'] }
+
 /**
  * Kata's runtime unplugs the disk right after this hook (the Rust runtime since 4.4). The hook cannot
  * close the volume, because the agent still holds the container's mount namespace. Remounting leaves
  * ext4 clean, but fails while a process has a file open for writing, so `sync` comes first.
  */
-const POSTSTOP = {
-  hookName: 'poststop',
-  path: '/bin/sh',
+const BEFORE_UNPLUG = {
+  ...HOOK,
   args: ['sh', '-c', `rm -f ${CDI_FILE}; sync; mount -n -o remount,ro ${MOUNT_POINT} || true`],
-  // A hook inherits no environment, and by default is killed after 10 seconds.
-  env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'],
   timeout: 300,
 }
 
-export function describeCdi({ mounts }: Pick<VolumeConfig, 'mounts'>): string {
+/**
+ * A peer pod's volume stays open until its VM is deleted, which happens without warning. The agent
+ * serves no other container while a hook runs. It can kill the shell, but not a `sync` that waits.
+ */
+const SYNC = { ...HOOK, args: ['sh', '-c', 'sync >/dev/null 2>&1 & wait'], timeout: 30 }
+
+export function describeCdi({ mounts, server }: Pick<VolumeConfig, 'mounts' | 'server'>): string {
   const devices = [...new Set(mounts.map(({ container }) => container))].map((number) => ({
     name: `${number}`,
     containerEdits: {
       mounts: mounts
+        .map((mount, index) => ({ ...mount, index }))
         .filter(({ container }) => container === number)
-        .map(({ path, readOnly }) => ({
-          hostPath: DATA_FOLDER,
+        .map(({ path, readOnly, subPath, index }) => ({
+          hostPath: subPath === undefined ? DATA_FOLDER : boundFolder(index),
           containerPath: path,
           type: 'bind',
           options: ['rbind', 'nosuid', 'nodev', ...(readOnly ? ['ro'] : [])],
         })),
-      hooks: [POSTSTOP],
+      hooks: [server === undefined ? BEFORE_UNPLUG : SYNC],
     },
   }))
   return JSON.stringify({ cdiVersion: '0.6.0', kind: VOLUME_CDI_KIND, devices })

@@ -1,21 +1,22 @@
 /** Formats, opens and closes the volume: ext4 on dm-crypt on dm-integrity. @module */
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
-import { chmod, chown, type FileHandle, lstat, mkdir, open, rename, rm } from 'node:fs/promises'
+import { type FileHandle, mkdir, open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isZero } from '../../sdk/bytes.ts'
 import { replaceFile } from '../../sdk/node/files.ts'
 import type { VolumeConfig } from '../config/volume.ts'
-import { CDI_FILE, DATA_FOLDER, describeCdi, MOUNT_POINT } from './cdi.ts'
+import { describeCdi, MOUNT_POINT } from './cdi.ts'
 import type { Disk } from './choose.ts'
 import {
   CRYPT_NAME,
   findMapping,
   INTEGRITY_NAME,
   isMounted,
+  LOCAL_DISKS,
   openUnused,
   readExactly,
 } from './disks.ts'
+import { prepareFolders } from './folders.ts'
 import {
   deriveDataKey,
   encodeLabel,
@@ -72,19 +73,20 @@ export async function formatVolume(
 export async function openVolume(
   { disk, label, dataKey }: { disk: Disk; label: Label; dataKey: Uint8Array },
   config: VolumeConfig,
+  { published } = LOCAL_DISKS,
 ): Promise<void> {
   const device = `/dev/${await mapVolume(disk, label.sectors, dataKey)}`
   await mkdir(MOUNT_POINT, { recursive: true })
   const options = 'nodev,nosuid,errors=remount-ro'
   await runProgram('mount', ['-n', '-t', 'ext4', '-o', options, device, MOUNT_POINT])
-  await prepareDataFolder(config)
-  await mkdir(dirname(CDI_FILE), { recursive: true })
-  await replaceFile(CDI_FILE, describeCdi(config), 0o644)
+  await prepareFolders(config)
+  await mkdir(dirname(published), { recursive: true })
+  await replaceFile(published, describeCdi(config), 0o644)
 }
 
 /** Undoes as much of `openVolume` as was done. @returns `false` while a container holds the mount. */
-export async function closeVolume(): Promise<boolean> {
-  await rm(CDI_FILE, { force: true })
+export async function closeVolume({ published } = LOCAL_DISKS): Promise<boolean> {
+  await rm(published, { force: true })
   if (isMounted()) {
     // As in the hook, which this may overtake. It fails if the disk is gone or a file is open.
     await runProgram('mount', ['-n', '-o', 'remount,ro', MOUNT_POINT]).catch(() => undefined)
@@ -116,19 +118,6 @@ async function createMapping(name: string, table: string): Promise<string> {
 
 async function removeMapping(name: string): Promise<void> {
   await runProgram('dmsetup', ['--noudevsync', '--noudevrules', '--retry', 'remove', name])
-}
-
-/** The rename keeps a crash from leaving the folder without its owner. */
-async function prepareDataFolder({ uid, gid }: VolumeConfig): Promise<void> {
-  if (!existsSync(DATA_FOLDER)) {
-    const draft = `${DATA_FOLDER}.new`
-    await mkdir(draft, { recursive: true })
-    await chown(draft, uid, gid)
-    await chmod(draft, 0o2775)
-    await rename(draft, DATA_FOLDER)
-  }
-  // The agent would follow a link, and mount another folder of the guest into the container.
-  if (!(await lstat(DATA_FOLDER)).isDirectory()) throw new Error('its data folder is not a folder')
 }
 
 async function withDevice(name: string, use: (file: FileHandle) => Promise<void>): Promise<void> {

@@ -12,16 +12,27 @@ export const INTEGRITY_NAME = 'eigenx-volume-integrity'
 export const CRYPT_NAME = 'eigenx-volume'
 
 const BLOCK = '/sys/block'
-/** The agent policy admits only SCSI and virtio disks. */
-const DISK_NAME = /^[sv]d[a-z]+$/
 
-export function observe(): Observation {
+export type DiskSource = {
+  /** Whether the device of this name in /sys/block may be the volume's disk. */
+  isDisk(name: string): boolean
+  /** The file that is written once the volume is open. */
+  published: string
+}
+
+/** The agent policy admits only SCSI and virtio disks. */
+export const LOCAL_DISKS: DiskSource = {
+  isDisk: (name) => /^[sv]d[a-z]+$/.test(name),
+  published: CDI_FILE,
+}
+
+export function observe({ isDisk, published } = LOCAL_DISKS): Observation {
   const names = readdirSync(BLOCK)
-  const disks = names.filter((name) => DISK_NAME.test(name))
+  const disks = names.filter(isDisk)
   const integrity = findMapping(INTEGRITY_NAME, names)
   // A disk that is plugged in again can get its old name, but never its old inode in sysfs.
   const identify = (name: string): string =>
-    `${name}:${statSync(`${BLOCK}/${name}`, { throwIfNoEntry: false })?.ino}:${read(name, 'size')}`
+    `${name}:${statSync(`${BLOCK}/${name}`, { throwIfNoEntry: false })?.ino}:${readAttribute(name, 'size')}`
   return {
     disks: disks.map(identify).join(' '),
     // dm-crypt lies on top of it: it is created later, and removed sooner.
@@ -30,7 +41,7 @@ export function observe(): Observation {
       integrity !== undefined &&
       disks.some((name) => existsSync(`${BLOCK}/${name}/holders/${integrity}`)),
     isMounted: isMounted(),
-    isPublished: existsSync(CDI_FILE),
+    isPublished: existsSync(published),
   }
 }
 
@@ -40,19 +51,19 @@ export function isMounted(): boolean {
 
 /** @returns The kernel's name of a device-mapper device, such as `dm-0`. */
 export function findMapping(wanted: string, names = readdirSync(BLOCK)): string | undefined {
-  return names.find((name) => name.startsWith('dm-') && read(name, 'dm/name') === wanted)
+  return names.find((name) => name.startsWith('dm-') && readAttribute(name, 'dm/name') === wanted)
 }
 
 /** @throws if one of them cannot be read: it could be the volume, so no other may be formatted. */
-export async function readUnusedDisks(): Promise<Disk[]> {
+export async function readUnusedDisks({ isDisk } = LOCAL_DISKS): Promise<Disk[]> {
   const disks: Disk[] = []
-  for (const name of readdirSync(BLOCK).filter((one) => DISK_NAME.test(one))) {
-    const sectors = Number(read(name, 'size'))
+  for (const name of readdirSync(BLOCK).filter(isDisk)) {
+    const sectors = Number(readAttribute(name, 'size'))
     const file = sectors > 0 ? await openUnused(name) : undefined
     if (file === undefined) continue
     try {
       const head = await readExactly(file, 0, Math.min(HEAD_BYTES, sectors * SECTOR_BYTES))
-      disks.push({ name, sectors, isReadOnly: read(name, 'ro') === '1', head })
+      disks.push({ name, sectors, isReadOnly: readAttribute(name, 'ro') === '1', head })
     } finally {
       await file.close()
     }
@@ -78,7 +89,7 @@ export async function readExactly(file: FileHandle, at: number, length: number):
 }
 
 /** Empty if the device has vanished. */
-function read(device: string, attribute: string): string {
+export function readAttribute(device: string, attribute: string): string {
   try {
     return readFileSync(`${BLOCK}/${device}/${attribute}`, 'latin1').trim()
   } catch {

@@ -1,9 +1,8 @@
 /** Carries out the steps of `step.ts` in a guest, and keeps the volume's status. @module */
-import { isEigenxError } from '../../sdk/errors.ts'
 import type { VolumeConfig } from '../config/volume.ts'
 import { type Choice, chooseDisk, type Disk, isInitdataDisk } from './choose.ts'
 import type { VolumeAccess } from './keys.ts'
-import { VOLUME_REMEDIES, type VolumeRefusal, type VolumeStatus } from './status.ts'
+import { refusalOf, statusOf, type VolumeRefusal, type VolumeStatus } from './status.ts'
 import { nextPause, nextStep, type Observation, type Pause, pauseAfterClosing } from './step.ts'
 
 export type Guest = {
@@ -34,9 +33,9 @@ export function createKeeper(guest: Guest): () => Promise<void> {
     await guest.report(next)
   }
 
-  async function refuse({ code, message }: VolumeRefusal, disks: string): Promise<void> {
+  async function refuse(refusal: VolumeRefusal, disks: string): Promise<void> {
     pause = nextPause(pause, disks, guest.now())
-    await report({ state: 'refused', code, message, hint: VOLUME_REMEDIES[code] })
+    await report(statusOf(refusal))
   }
 
   async function close(): Promise<void> {
@@ -72,7 +71,7 @@ export function createKeeper(guest: Guest): () => Promise<void> {
     } catch (error) {
       // The next step closes what is half open. An unplug must not hide the reason for a refusal.
       if (guest.observe().disks !== seen.disks) return
-      await refuse({ code: 'failed', message: messageOf(error) }, seen.disks)
+      await refuse(refusalOf(error, 'failed'), seen.disks)
     }
   }
 }
@@ -85,8 +84,8 @@ async function tryToOpen(guest: Guest): Promise<'progress' | 'no-disk' | VolumeR
   const missing = guest.findMissingPrograms()
   if (missing.length > 0)
     return { code: 'missing-program', message: `the guest image lacks ${missing.join(' and ')}` }
-  const access = await guest.requestAccess().catch(messageOf)
-  if (typeof access === 'string') return { code: 'no-key', message: access }
+  const access = await guest.requestAccess().catch((error) => refusalOf(error, 'no-key'))
+  if ('code' in access) return access
 
   // The key can take long, and the disks may have been exchanged meanwhile.
   const disks = await readDisks()
@@ -97,9 +96,4 @@ async function tryToOpen(guest: Guest): Promise<'progress' | 'no-disk' | VolumeR
   if (choice.type === 'open') await guest.open(choice, access.config)
   else if (active !== undefined) await guest.format(choice.disk, ...active)
   return 'progress'
-}
-
-function messageOf(error: unknown): string {
-  if (isEigenxError(error)) return error.shortMessage
-  return error instanceof Error ? error.message : String(error)
 }

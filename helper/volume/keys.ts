@@ -20,6 +20,9 @@ export type VolumeAccess = { config: VolumeConfig; keys: VolumeKeys }
 /** Both ends are the same program. Keys are in hex, by generation, the active one first. */
 type KeyResponse = { config: VolumeConfig; keys: [number, string][] }
 
+/** A guest without the key still needs them, to tell the host why no container starts. */
+const SETTINGS = '/settings'
+
 export function deriveVolumeKey(appKey: Uint8Array, name: string): Uint8Array {
   const { algorithm, purpose, length } = DERIVATIONS.volume
   return deriveKey(appKey, { scope: 'app', algorithm, purpose, path: name }, length)
@@ -38,6 +41,7 @@ export function createVolumeKeyApp(config: VolumeConfig, holder: Pick<IdentityHo
   return {
     maxBodyBytes: 0,
     handle: async ({ method, path }) => {
+      if (method === 'GET' && path === SETTINGS) return json({ config })
       if (method !== 'POST' || path !== '/') return { status: 404, headers: {}, body: 'not found' }
       return await readKeys().then(json, (error: unknown) => ({
         status: 503,
@@ -50,9 +54,18 @@ export function createVolumeKeyApp(config: VolumeConfig, holder: Pick<IdentityHo
 
 /** @throws Error that says why the helper has no key */
 export async function requestVolumeAccess(socketPath: string): Promise<VolumeAccess> {
+  const { config, keys }: KeyResponse = JSON.parse(await request(socketPath, 'POST', '/'))
+  return { config, keys: new Map(keys.map(([number, key]) => [number, Buffer.from(key, 'hex')])) }
+}
+
+export async function requestVolumeConfig(socketPath: string): Promise<VolumeConfig> {
+  return JSON.parse(await request(socketPath, 'GET', SETTINGS)).config
+}
+
+async function request(socketPath: string, method: 'GET' | 'POST', path: string): Promise<string> {
   const { status, body } = await requestDirect({
-    method: 'POST',
-    url: 'http://localhost/',
+    method,
+    url: `http://localhost${path}`,
     socketPath,
     timeoutMs: 20_000,
     maxBytes: 1024 * 1024,
@@ -60,6 +73,5 @@ export async function requestVolumeAccess(socketPath: string): Promise<VolumeAcc
   })
   const text = Buffer.from(body).toString()
   if (status !== 200) throw new Error(text)
-  const { config, keys }: KeyResponse = JSON.parse(text)
-  return { config, keys: new Map(keys.map(([number, key]) => [number, Buffer.from(key, 'hex')])) }
+  return text
 }

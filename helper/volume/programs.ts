@@ -6,11 +6,23 @@ import { readEnvironment } from '../../sdk/environment.ts'
 
 export const VOLUME_PROGRAMS = ['dmsetup', 'mke2fs', 'mount', 'umount', 'sync', 'rm'] as const
 
-export type Program = (typeof VOLUME_PROGRAMS)[number]
+/** A peer pod needs these too. */
+export const NETWORK_PROGRAMS = ['perl', 'modprobe', 'nsenter'] as const
 
-export function findMissingPrograms(): Program[] {
+export const NETWORK_MODULES = [
+  'nbd',
+  'dm-multipath',
+  'dm-round-robin',
+  'dm-crypt',
+  'dm-integrity',
+  'authenc',
+] as const
+
+export type Program = (typeof VOLUME_PROGRAMS | typeof NETWORK_PROGRAMS)[number]
+
+export function findMissingPrograms(programs: readonly Program[] = VOLUME_PROGRAMS): Program[] {
   const folders = (readEnvironment('PATH') ?? '').split(':')
-  return VOLUME_PROGRAMS.filter((name) => !folders.some((at) => existsSync(join(at, name))))
+  return programs.filter((name) => !folders.some((at) => existsSync(join(at, name))))
 }
 
 /**

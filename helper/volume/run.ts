@@ -1,13 +1,19 @@
 /** `helper volume` with the guest's real disks. It must run in the guest's own mount namespace. @module */
+import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { replaceFile } from '../../sdk/node/files.ts'
+import type { VolumeConfig } from '../config/volume.ts'
+import { VOLUME_FOLDER } from '../containers/paths.ts'
 import { closeVolume, formatVolume, openVolume } from './device.ts'
-import { observe, readUnusedDisks } from './disks.ts'
-import { createKeeper } from './keeper.ts'
-import { requestVolumeAccess } from './keys.ts'
+import { type DiskSource, LOCAL_DISKS, observe, readUnusedDisks } from './disks.ts'
+import { createKeeper, type Guest } from './keeper.ts'
+import { requestVolumeAccess, requestVolumeConfig } from './keys.ts'
+import { NETWORK_DISK } from './network/kernel.ts'
+import { POD_NETWORK } from './network/locate.ts'
+import { startPeerPod } from './network/peer-pod.ts'
 import { findMissingPrograms } from './programs.ts'
-import { STATUS_FILE, VOLUME_FOLDER } from './status.ts'
+import { STATUS_FILE } from './status.ts'
 
 /** For this long after a disk has vanished, kata-agent can still read its stale CDI file. */
 const POLL_MS = 100
@@ -17,30 +23,47 @@ type Log = (level: string, event: string, fields?: Record<string, string | numbe
 /** Runs until it is killed, which leaves the volume as it is. */
 export async function runVolume(socketPath: string, log: Log): Promise<never> {
   await mkdir(VOLUME_FOLDER, { recursive: true, mode: 0o700 })
+  const config = await waitForConfig(socketPath)
+  // A podVM never looks at its own disks: Azure gives it a temporary one.
+  const isPeerPod = config.server !== undefined || existsSync(POD_NETWORK)
+  const guest = isPeerPod
+    ? startPeerPod(config, guestOf(NETWORK_DISK, socketPath, log))
+    : guestOf(LOCAL_DISKS, socketPath, log)
+  const step = createKeeper(guest)
+  for (;;) {
+    await step()
+    await sleep(POLL_MS)
+  }
+}
+
+async function waitForConfig(socketPath: string): Promise<VolumeConfig> {
+  for (;;) {
+    const config = await requestVolumeConfig(socketPath).catch(() => sleep(POLL_MS, undefined))
+    if (config !== undefined) return config
+  }
+}
+
+function guestOf(source: DiskSource, socketPath: string, log: Log): Guest {
   const timed = async (event: string, disk: string, act: () => Promise<void>): Promise<void> => {
     const startMs = performance.now()
     await act()
     log('info', event, { disk, ms: Math.round(performance.now() - startMs) })
   }
-  const step = createKeeper({
+  return {
     now: () => performance.now(),
-    observe,
-    readUnusedDisks,
+    observe: () => observe(source),
+    readUnusedDisks: () => readUnusedDisks(source),
     findMissingPrograms,
     requestAccess: () => requestVolumeAccess(socketPath),
     format: (disk, generation, key) =>
       timed('volume-formatted', disk.name, () => formatVolume(disk, generation, key)),
     open: (choice, config) =>
-      timed('volume-mounted', choice.disk.name, () => openVolume(choice, config)),
-    close: closeVolume,
+      timed('volume-mounted', choice.disk.name, () => openVolume(choice, config, source)),
+    close: () => closeVolume(source),
     report: async (status) => {
       const { state, ...fields } = status
       log(state === 'refused' ? 'error' : 'info', `volume-${state}`, fields)
       await replaceFile(STATUS_FILE, JSON.stringify(status), 0o644)
     },
-  })
-  for (;;) {
-    await step()
-    await sleep(POLL_MS)
   }
 }

@@ -1,8 +1,8 @@
 /** What `helper volume` reports on the console and, through a file, on the helper's `/health`. @module */
 import { readFileSync } from 'node:fs'
+import { isEigenxError } from '../../sdk/errors.ts'
+import { VOLUME_FOLDER } from '../containers/paths.ts'
 
-/** Not a RuntimeDirectory= of systemd, which would delete the mounted data when the unit stops. */
-export const VOLUME_FOLDER = '/run/eigenx-volume'
 export const STATUS_FILE = `${VOLUME_FOLDER}/status.json`
 
 /** The remedy for each reason to refuse. Codes keep their meaning. */
@@ -21,10 +21,43 @@ export const VOLUME_REMEDIES = {
   'several-disks': 'Attach only the pod’s claim.',
   'create-disabled': 'Attach the disk that holds the data, or release with --volume-create=true.',
   'missing-program': 'Add it to the guest image: see docs/how-to/custom-guests.md.',
+  'missing-module': 'Add it to the guest image: see docs/how-to/custom-guests.md.',
+  'bad-folder': 'Mount the whole claim and move that entry away, or choose another subPath.',
+  'no-server': 'Give the pod a runtime class whose name starts with kata-remote, and deploy again.',
+  unreachable: 'Check the disk server’s pod, its claim, and any NetworkPolicy for port 10809.',
+  'in-use': 'Stop the other pod. This one gets the disk 30 seconds later.',
+  opening: 'The container starts at a later attempt.',
+  superseded: 'Delete this pod. Its successor opens the disk if no other pod uses it.',
+  'disk-replaced': 'Delete this pod. Its successor opens the disk as it is now.',
   failed: 'See the kernel’s messages on the guest’s console.',
 } as const
 
 export type VolumeRefusal = { code: keyof typeof VOLUME_REMEDIES; message: string }
+
+export class VolumeError extends Error {
+  readonly code: VolumeRefusal['code']
+
+  constructor(code: VolumeRefusal['code'], message: string) {
+    super(message)
+    this.code = code
+  }
+}
+
+export function refusalOf(error: unknown, otherwise: VolumeRefusal['code']): VolumeRefusal {
+  if (error instanceof VolumeError) return { code: error.code, message: error.message }
+  if (isEigenxError(error)) return { code: otherwise, message: error.shortMessage }
+  return { code: otherwise, message: error instanceof Error ? error.message : String(error) }
+}
+
+export const statusOf = ({
+  code,
+  message,
+}: VolumeRefusal): VolumeStatus & { state: 'refused' } => ({
+  state: 'refused',
+  code,
+  message,
+  hint: VOLUME_REMEDIES[code],
+})
 
 /** A refusal stands until a disk opens: the runtime unplugs a disk whose container did not start. */
 export type VolumeStatus =

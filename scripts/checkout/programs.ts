@@ -19,6 +19,13 @@ export async function locateGuestBundle(): Promise<string> {
   return join(await buildOnce('deploy', (folder) => bundleGuest(join(folder, GUEST))), GUEST)
 }
 
+let diskServer: Promise<string> | undefined
+
+export function readDiskServer(): Promise<string> {
+  diskServer ??= import('../bundle.ts').then(({ bundleDiskServer }) => bundleDiskServer())
+  return diskServer
+}
+
 /** Lies below node_modules, so that a bundle finds libsql. Its caller removes it. */
 export function makeBuildFolder(): string {
   const cache = fileURLToPath(new URL('../../node_modules/.cache/eigenx-tee/', import.meta.url))

@@ -3,6 +3,7 @@
  * compiled and as bundled.
  * @module
  */
+import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 
 const inDist = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url))
@@ -15,4 +16,9 @@ export async function locateCli(): Promise<string> {
 /** The helper for guest images. */
 export async function locateGuestBundle(): Promise<string> {
   return inDist('helper/deploy/rootfs/usr/local/lib/eigenx-tee/helper.mjs')
+}
+
+/** The text of a peer pod's disk server, for its ConfigMap. */
+export function readDiskServer(): Promise<string> {
+  return readFile(inDist('helper/cli/disk-server.cjs'), 'utf8')
 }

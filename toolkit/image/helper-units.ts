@@ -2,7 +2,15 @@
  * The systemd units that run the helper.
  * @module
  */
-import { AA_UNIT, AGENT_UNIT, CDH_UNIT, type Layout, PROVISION_UNIT } from './layout.ts'
+import { POD_NETWORK } from '../../helper/volume/network/locate.ts'
+import {
+  AA_UNIT,
+  AGENT_UNIT,
+  BOOT_TARGET,
+  CDH_UNIT,
+  type Layout,
+  PROVISION_UNIT,
+} from './layout.ts'
 import { MALLOC_SETTINGS, nodeFlags } from './node-settings.ts'
 
 export const HELPER_PROGRAM = '/usr/local/lib/eigenx-tee/helper.mjs'
@@ -69,7 +77,7 @@ After=${PROVISION_UNIT} ${AA_UNIT}
 Before=${CDH_UNIT} ${AGENT_UNIT}
 
 [Service]
-ExecStart=${command}
+ExecStart=${command} --volume-socket ${VOLUME_SOCKET}
 ExecStartPost=/bin/sh -c 'until [ -S /run/eigenx/eigenx.sock ]; do kill -0 "$$MAINPID" || exit; sleep 0.1; done'
 TimeoutStartSec=30
 # /tmp can be part of the read-only root file system.
@@ -98,7 +106,7 @@ NetworkNamespacePath=/run/netns/podns
 WantedBy=multi-user.target
 `
 
-const VOLUME_PATH = `\
+const volumePath = (layout: Layout): string => `\
 # The helper opens this socket only in a pod with a volume. Other pods run no second Node.js.
 [Unit]
 Description=eigenx-tee volume trigger
@@ -107,7 +115,7 @@ Description=eigenx-tee volume trigger
 PathExists=${VOLUME_SOCKET}
 
 [Install]
-WantedBy=kata-containers.target
+WantedBy=${BOOT_TARGET[layout]}
 `
 
 const volumeService = (command: string, folders: readonly string[]): string => `\
@@ -121,6 +129,36 @@ Environment=PATH=${folders.join(':')}
 # Kata's image has no journald.
 StandardOutput=tty
 ${NODE_SERVICE}
+`
+
+const podVmVolumeService = (command: string): string => `\
+# Only the pod's network namespace reaches the disk server. kata-agent must see the mount, so no
+# setting here may create a mount namespace, as NetworkNamespacePath= would.
+[Unit]
+Description=eigenx-tee volume
+# The containers wait for their disk while this unit is down.
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart=/usr/bin/env nsenter --net=${POD_NETWORK} ${command} volume --socket ${VOLUME_SOCKET}
+TimeoutStopSec=5
+# The guest cannot free unwritten pages until this unit has reconnected.
+OOMScoreAdjust=-1000
+Slice=-.slice
+MemoryMin=128M
+${NODE_SERVICE}
+`
+
+/** After the rules of device-mapper, and before those that probe a disk. */
+export const VOLUME_RULES_FILE = 'udev/rules.d/56-eigenx-volume.rules'
+export const VOLUME_RULES = `\
+# udev must not parse the host's disk, or read sectors of the volume that were never written.
+SUBSYSTEM!="block", GOTO="eigenx_end"
+KERNEL!="nbd*|dm-*", GOTO="eigenx_end"
+KERNEL=="dm-*", ATTR{dm/name}!="eigenx-volume*", GOTO="eigenx_end"
+ENV{UDEV_DISABLE_PERSISTENT_STORAGE_RULES_FLAG}="1", OPTIONS:="nowatch"
+ENV{DM_UDEV_DISABLE_DISK_RULES_FLAG}="1", ENV{DM_UDEV_DISABLE_OTHER_RULES_FLAG}="1"
+LABEL="eigenx_end"
 `
 
 export const helperCommand = ({ path, version }: GuestNode, program: string): string =>
@@ -145,7 +183,7 @@ export function extensionUnits(
   return {
     [HELPER_UNIT]: withLibraries(kataService(serve(command))),
     [VOLUME_UNIT]: withLibraries(volumeService(command, [`${folder}/bin`, ...PROGRAM_FOLDERS])),
-    [VOLUME_PATH_UNIT]: VOLUME_PATH,
+    [VOLUME_PATH_UNIT]: volumePath('kata'),
   }
 }
 
@@ -160,10 +198,9 @@ export function podVmUnits(command: string): Record<string, string> {
   return { [HELPER_UNIT]: podVmService(serve(command)), [HELPER_PORT_UNIT]: PODVM_PORT }
 }
 
-/** For a Kata image; peer pods cannot have a volume. Only the path unit is to be enabled. */
-export function volumeUnits(node: GuestNode): { path: string; service: string } {
-  return {
-    path: VOLUME_PATH,
-    service: volumeService(helperCommand(node, HELPER_PROGRAM), PROGRAM_FOLDERS),
-  }
+/** Only the path unit is to be enabled. @param command - Node.js with its flags, and the helper's file. */
+export function volumeUnits(layout: Layout, command: string): { path: string; service: string } {
+  const service =
+    layout === 'kata' ? volumeService(command, PROGRAM_FOLDERS) : podVmVolumeService(command)
+  return { path: volumePath(layout), service }
 }

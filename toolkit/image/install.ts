@@ -15,6 +15,8 @@ import {
   helperCommand,
   helperUnits,
   VOLUME_PATH_UNIT,
+  VOLUME_RULES,
+  VOLUME_RULES_FILE,
   VOLUME_UNIT,
   volumeUnits,
 } from './helper-units.ts'
@@ -108,7 +110,7 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   if (options.node !== undefined) root.write(node.path, options.node, 0o755)
   root.write(HELPER_PROGRAM, options.program)
   changes.push(...enableHelper(root, layout ?? 'podvm', node))
-  if (layout === 'kata') changes.push(enableVolume(root, node))
+  if (layout !== undefined) changes.push(enableVolume(root, layout, node))
   if (layout === 'podvm') changes.push(...closeLauncherInputs(root))
   if (layout === 'kata' || findAgent(root) !== undefined)
     changes.push(installGuard(root, helperCommand(node, HELPER_PROGRAM)))
@@ -158,10 +160,11 @@ function enableHelper(root: Rootfs, layout: Layout, node: GuestNode): string[] {
   )
 }
 
-function enableVolume(root: Rootfs, node: GuestNode): string {
-  const { path, service } = volumeUnits(node)
+function enableVolume(root: Rootfs, layout: Layout, node: GuestNode): string {
+  const { path, service } = volumeUnits(layout, helperCommand(node, HELPER_PROGRAM))
   root.write(`${UNIT_FOLDER}/${VOLUME_UNIT}`, service)
-  return enableUnit(root, 'kata', VOLUME_PATH_UNIT, path)
+  if (layout === 'podvm') root.write(`/etc/${VOLUME_RULES_FILE}`, VOLUME_RULES)
+  return enableUnit(root, layout, VOLUME_PATH_UNIT, path)
 }
 
 function installNitroTpm(root: Rootfs, program: Buffer | undefined): string[] {

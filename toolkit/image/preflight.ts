@@ -116,6 +116,9 @@ ${READ_HOST}
 if [ $# = 3 ] && { [ $1 != $PROCESSOR ] || [ $2 -lt $SNP ] || [ $3 -lt $MICROCODE ] || ${LACKS_ALIAS_CHECK}; }; then
   echo "WARN  a new network refuses this host: measurements.toml requires $PROCESSOR, snp $SNP, microcode $MICROCODE and the alias check"
 fi
+# Only an app with a volume needs these, so their absence fails nothing.
+echo "$report" | sed 's/{"subject":"/\n/g' |
+  sed -n 's/^volumes","state":"ok","text":"\([^"]*\)".*/ok    \1/p; s/^volumes","state":"warn","text":"\([^"]*\)".*/WARN  \1/p'
 if [ "$PARAVISOR" = true ]; then
   key=$(echo "$findings" | sed -n 's/^ok evidence: .*, id key \([0-9a-f]*\)$/\1/p')
   [ -n "$key" ]

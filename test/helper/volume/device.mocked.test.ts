@@ -19,7 +19,6 @@ const newGuest = () => ({
   failing: 'nothing',
   capacity: '24576',
   writesSuperblock: true,
-  isDataLink: false,
 })
 let guest = newGuest()
 
@@ -46,7 +45,10 @@ vi.mock('node:fs/promises', () => {
     typeof one === 'object' ? Object.keys(Object(one)).filter((key) => Object(one)[key]) : one
   return {
     ...Object.fromEntries(['chmod', 'chown', 'mkdir', 'rename', 'rm'].map((f) => [f, act(f)])),
-    lstat: async () => ({ isDirectory: () => !guest.isDataLink }),
+    lstat: async (path: string) => {
+      if (!guest.files.has(path)) throw Object.assign(new Error(path), { code: 'ENOENT' })
+      return { isDirectory: () => guest.files.get(path) !== 'link' }
+    },
     open: async (path: string, flags: string | number) => {
       const { head, error, isShort } = guest.devices.get(path.replace('/dev/', '')) as Device
       if (error !== undefined && (error !== 'EBUSY' || flags === 128))
@@ -179,9 +181,41 @@ describe('opening', () => {
     guest.files.set(DATA_FOLDER, '')
     await open()
     expect(guest.acts).toEqual([...START, ...END])
-    boot({ isDataLink: true })
+    boot()
+    guest.files.set(DATA_FOLDER, 'link')
     await expect(open()).rejects.toThrow('not a folder')
     expect(guest.files.has(CDI_FILE)).toBe(false)
+  })
+
+  describe('with a sub_path', () => {
+    const mounts = [
+      { container: 0, path: '/all', readOnly: true },
+      { container: 1, path: '/data', readOnly: false, subPath: 'a/b', uid: 70 },
+    ]
+    const openWithFolder = () => openVolume({ disk, label, dataKey }, { ...config, mounts })
+
+    it('creates the folder for its user, and gives containers a mount that no link can redirect', async () => {
+      boot()
+      guest.files.set(DATA_FOLDER, '')
+      await openWithFolder()
+      const [draft, bound] = [`${DATA_FOLDER}.new`, `${MOUNT_POINT}/bound/1`]
+      expect(guest.acts.filter((act) => /^(chown|rename|mount -n --bind)/.test(act))).toEqual([
+        ...[`chown ${draft} 5 6`, `rename ${draft} ${DATA_FOLDER}/a`],
+        ...[`chown ${draft} 70 6`, `rename ${draft} ${DATA_FOLDER}/a/b`],
+        `mount -n --bind ${DATA_FOLDER}/a/b ${bound}`,
+      ])
+      expect(guest.files.get(CDI_FILE)?.match(/(?<="hostPath":")[^"]+/g)).toEqual([
+        DATA_FOLDER,
+        bound,
+      ])
+    })
+
+    it.each(['a', 'a/b'])('refuses a link at %s', async (part) => {
+      boot()
+      guest.files.set(`${DATA_FOLDER}/${part}`, 'link')
+      await expect(openWithFolder()).rejects.toMatchObject({ code: 'bad-folder' })
+      expect(guest.acts.join()).not.toMatch(/--bind|publish/)
+    })
   })
 
   it('keeps the data key out of the error of a program that quotes it', async () => {

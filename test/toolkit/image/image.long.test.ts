@@ -93,10 +93,12 @@ describe('support for volumes', () => {
     expect(checkRootfs(root).volumeProblems).toEqual(problems)
   })
 
-  test('a podVM has no volume support', () => {
-    const { report } = install({ ...STOCK_PODVM, ...PROGRAMS })
-    expect(report?.volumeProblems).toEqual(['peer pods cannot have one'])
-    expect(root.has(`${UNITS}/eigenx-volume.service`)).toBe(false)
+  test('a podVM gets the volume’s units and udev rule, and needs three more programs', () => {
+    const { report } = install({ ...STOCK_PODVM, ...PROGRAMS, '/usr/bin/nsenter': '#!' })
+    expect(report?.volumeProblems).toEqual(['the image lacks perl, modprobe'])
+    expect(root.text(`${UNITS}/eigenx-volume.service`)).toContain('nsenter --net=/run/netns/podns')
+    expect(root.has(`${UNITS}/multi-user.target.wants/eigenx-volume.service`)).toBe(false)
+    expect(root.has('/etc/udev/rules.d/56-eigenx-volume.rules')).toBe(true)
   })
 })
 

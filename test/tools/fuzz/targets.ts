@@ -7,6 +7,7 @@ import type { Target } from './kit.ts'
 import { AWS_TARGETS } from './targets-aws.ts'
 import { CHAIN_TARGETS } from './targets-chain.ts'
 import { CRYPTO_TARGETS } from './targets-crypto.ts'
+import { DISK_TARGETS } from './targets-disk.ts'
 import { GCP_TARGETS } from './targets-gcp.ts'
 import { HELPER_TARGETS } from './targets-helper.ts'
 import { KEPT_TARGETS } from './targets-kept.ts'
@@ -30,6 +31,7 @@ export const TARGETS: readonly Target[] = [
   ...AWS_TARGETS,
   ...GCP_TARGETS,
   ...PODVM_TARGETS,
+  ...DISK_TARGETS,
   ...KEPT_TARGETS,
   ...TOKEN_TARGETS,
   ...PROTOCOL_TARGETS,

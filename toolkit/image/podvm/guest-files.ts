@@ -4,7 +4,16 @@ import { SOURCE_VARIABLE } from '../../../certs/agent/source.ts'
 import { DENY_ALL } from '../agent-config.ts'
 import { unitGuardFiles } from '../container-guard.ts'
 import { parseElf } from '../elf.ts'
-import { HELPER_UNIT, helperCommand, podVmUnits } from '../helper-units.ts'
+import {
+  HELPER_UNIT,
+  helperCommand,
+  podVmUnits,
+  VOLUME_PATH_UNIT,
+  VOLUME_RULES,
+  VOLUME_RULES_FILE,
+  VOLUME_UNIT,
+  volumeUnits,
+} from '../helper-units.ts'
 import { AA_UNIT, AGENT_UNIT, BOOT_TARGET, CDH_UNIT, PROVISION_UNIT } from '../layout.ts'
 import { PCR_SCRIPT, PCR_SCRIPT_TEXT, PCR_UNIT, PCR_UNIT_TEXT } from '../nitro-tpm.ts'
 import { versionIn } from '../node-runtime.ts'
@@ -80,8 +89,10 @@ export function guestFiles(programs: Programs): Record<string, Buffer | string> 
     ...(nitroTpmAttest && { 'nitro-tpm-attest': nitroTpmAttest }),
   }
   const dynamic = Object.entries(attesters).filter(([, bytes]) => parseElf(bytes)?.interpreter)
+  const volume = volumeUnits('podvm', helper)
   const units = {
     ...podVmUnits(helper),
+    [VOLUME_PATH_UNIT]: volume.path,
     [SELF_TEST_UNIT]: selfTest(dynamic.map(([name]) => name)),
     ...(nitroTpmAttest && { [PCR_UNIT]: PCR_UNIT_TEXT.replace(PCR_SCRIPT, `${FOLDER}/pcr8.sh`) }),
   }
@@ -96,9 +107,10 @@ export function guestFiles(programs: Programs): Record<string, Buffer | string> 
       ...below('guard', guard),
     }),
     ...below(LIBRARIES, Object.fromEntries(programs.libraries)),
-    ...below(RUNTIME_UNITS, units),
+    ...below(RUNTIME_UNITS, { ...units, [VOLUME_UNIT]: volume.service }),
     ...below(RUNTIME_UNITS, dropIns(programs, helper), `.d/${DROP_IN}`),
     [`${RUNTIME_UNITS}/${PODVM_TARGET}`]: `[Unit]\nRequires=${BOOT_TARGET.podvm}\nWants=${Object.keys(units).join(' ')}\nAllowIsolate=yes\n`,
+    [`/run/${VOLUME_RULES_FILE}`]: VOLUME_RULES,
     [`/run/${SYSCTL_FILE}`]: SYSCTL_TEXT,
     // The base copies its own default policy here only if the file is absent.
     [POLICY_FILE]: NO_INITDATA_POLICY,
@@ -128,6 +140,7 @@ ExecStartPre=${FOLDER}/guard/install
 ExecStart=
 ExecStart=${AGENT_PROGRAM} --config ${FOLDER}/agent-config.toml
 `,
+    [VOLUME_UNIT]: `[Service]\nEnvironment=LD_LIBRARY_PATH=${LIBRARIES}\n`,
     [HELPER_UNIT]: `${needsInitdata(hasNitroTpm)}[Service]
 Environment=LD_LIBRARY_PATH=${LIBRARIES} ${NITRO_TPM_VARIABLE}=${FOLDER}/nitro-tpm-attest
 ${attestationAgent ? '' : REPORTS_FROM_KERNEL}`,

@@ -1,0 +1,76 @@
+/** The two files of a prepared claim. A write to either is durable when it resolves. @module */
+import { constants } from 'node:fs'
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { encodeHolder, HOLDER_BYTES, HOLDER_FILE, type Holder, parseHolder } from './holder.ts'
+import { ServerRefusal } from './refusal.ts'
+
+export const DISK_FILE = 'eigenx-disk'
+
+/** A guest resumes after this node has crashed, so an acknowledged write must not be in a cache. */
+const DURABLE = constants.O_RDWR | constants.O_DSYNC
+/** Where volume format 1 has the two copies of its label. */
+const LABEL_OFFSETS = [0, 512 * 1024]
+
+/** The part of a `FileHandle` that the store uses. */
+export type StoredFile = {
+  read(into: Buffer, from: 0, length: number, at: number): Promise<{ bytesRead: number }>
+  write(bytes: Buffer, from: 0, length: number, at: number): Promise<{ bytesWritten: number }>
+  stat(): Promise<{ size: number }>
+  sync(): Promise<void>
+}
+
+export type Store = {
+  holder(): Holder
+  setHolder(holder: Holder): Promise<void>
+  isLabelled(): Promise<boolean>
+  read(into: Buffer, at: number): Promise<void>
+  write(bytes: Buffer, at: number): Promise<void>
+}
+
+/** @throws ServerRefusal */
+export async function openStore(
+  folder: string,
+  openFile: (path: string, flags: number) => Promise<StoredFile> = open,
+): Promise<Store> {
+  const disk = await openFile(join(folder, DISK_FILE), DURABLE)
+  const record = await openFile(join(folder, HOLDER_FILE), DURABLE)
+  // A killed server may have left a write in the cache, which a guest must not read and then lose.
+  await Promise.all([disk.sync(), record.sync()])
+  const stored = Buffer.alloc(HOLDER_BYTES)
+  await record.read(stored, 0, stored.length, 0)
+  let holder = parseHolder(stored)
+  const { size } = await disk.stat()
+  if (size !== holder.diskBytes)
+    throw new ServerRefusal(
+      'disk-resized',
+      `${DISK_FILE} has ${size} bytes, but was created with ${holder.diskBytes}`,
+    )
+  return {
+    holder: () => holder,
+    async setHolder(next) {
+      await write(record, encodeHolder(next), 0)
+      holder = next
+    },
+    async isLabelled() {
+      const start = Buffer.alloc(8)
+      for (const at of LABEL_OFFSETS) {
+        await read(disk, start, at)
+        if (start.some((byte) => byte !== 0)) return true
+      }
+      return false
+    },
+    read: (into, at) => read(disk, into, at),
+    write: (bytes, at) => write(disk, bytes, at),
+  }
+}
+
+async function read(file: StoredFile, into: Buffer, at: number): Promise<void> {
+  const { bytesRead } = await file.read(into, 0, into.length, at)
+  if (bytesRead !== into.length) throw new Error('a read from the claim was cut short')
+}
+
+async function write(file: StoredFile, bytes: Buffer, at: number): Promise<void> {
+  const { bytesWritten } = await file.write(bytes, 0, bytes.length, at)
+  if (bytesWritten !== bytes.length) throw new Error('a write to the claim was cut short')
+}

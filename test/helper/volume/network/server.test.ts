@@ -1,0 +1,272 @@
+/** The disk server with real files, over a Unix socket. */
+import { once } from 'node:events'
+import {
+  mkdir,
+  mkdtemp,
+  open as openFile,
+  readdir,
+  readFile,
+  rm,
+  truncate,
+  writeFile,
+} from 'node:fs/promises'
+import { connect, createServer, type Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { buffer } from 'node:stream/consumers'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { receive } from '../../../../helper/volume/network/receive.ts'
+import {
+  encodeGreeting,
+  encodeHello,
+  GREETING_BYTES,
+  MAX_DATA_BYTES,
+  parseAnswer,
+} from '../../../../helper/volume/network/wire.ts'
+import { chooseSize, lockClaim, prepareClaim } from '../../../../helper/volume/server/claim.ts'
+import { encodeHolder, parseHolder } from '../../../../helper/volume/server/holder.ts'
+import { createDiskServer, LEASE_MS, MAX_WAITING } from '../../../../helper/volume/server/serve.ts'
+import { openStore } from '../../../../helper/volume/server/store.ts'
+import { DISK, dial, encodeRequest, MIB, SIGNERS, signersOf } from './kit.ts'
+
+const BYTES = 16 * MIB
+const { privateKey, publicKey } = SIGNERS.get(0) ?? expect.unreachable()
+const TAKE = {
+  purpose: 'take',
+  session: Buffer.alloc(16, 1),
+  counter: 0,
+  generation: 0,
+  publicKey,
+} as const
+
+async function makeClaim(): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'eigenx-claim-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  await mkdir(join(folder, 'lost+found'))
+  return folder
+}
+
+async function listen(accept: (socket: Socket) => void): Promise<() => Socket> {
+  const path = join(await makeClaim(), 'socket')
+  const listener = createServer(accept).listen(path)
+  onTestFinished(() => void listener.close())
+  return () => {
+    const socket = connect(path).on('error', () => undefined)
+    onTestFinished(() => void socket.destroy())
+    return socket
+  }
+}
+
+async function open(folder: string) {
+  await prepareClaim(folder, BYTES)
+  return await openStore(folder, async (path, flags) => {
+    const file = await openFile(path, flags)
+    onTestFinished(() => file.close())
+    return file
+  })
+}
+
+async function serve(name = DISK) {
+  const folder = await makeClaim()
+  let nowMs = 0
+  const server = await createDiskServer({
+    name,
+    store: await open(folder),
+    now: () => nowMs,
+    onHello: () => undefined,
+    onFailure: (error) => expect.unreachable(String(error)),
+  })
+  const expireLease = (): void => {
+    nowMs += LEASE_MS
+  }
+  return { folder, server, expireLease, connect: await listen(server.accept) }
+}
+
+// The server's programs are Linux's.
+describe.skipIf(process.platform !== 'linux')('a disk server', () => {
+  it('stores each write at its offset, and is left by a silent guest', async () => {
+    const { folder, server, connect, expireLease } = await serve()
+    const guest = await dial(connect(), 1)
+    const data = Buffer.alloc(MAX_DATA_BYTES, 'data')
+    await guest.write(BYTES - data.length, data)
+    expect([guest.bytes, String(await guest.read(BYTES - 4, 4))]).toEqual([BYTES, 'data'])
+    const file = await readFile(join(folder, 'eigenx-disk'))
+    expect(file.subarray(-data.length).equals(data)).toBe(true)
+    expect(server.hasGuest()).toBe(true)
+    expireLease()
+    expect(server.hasGuest()).toBe(false)
+  })
+
+  it('belongs to an app only once it has a label', async () => {
+    const { connect, expireLease } = await serve()
+    const other = signersOf([0], 9)
+    await (await dial(connect(), 1, {}, other)).write(MIB, 'no label')
+    expireLease()
+    await (await dial(connect(), 2)).write(0, 'EIGENXV1')
+    expireLease()
+    await expect(dial(connect(), 3, {}, other)).rejects.toThrow('only just been formatted')
+    expect((await dial(connect(), 3, {}, other)).verdict).toBe('wrong-key')
+    expect((await dial(connect(), 2, { purpose: 'renew' }, other)).verdict).toBe('wrong-key')
+  })
+
+  it('follows a key rotation before the label, and names a missing generation after it', async () => {
+    const { connect, expireLease } = await serve()
+    await dial(connect(), 1)
+    expireLease()
+    await (await dial(connect(), 2, {}, signersOf([1, 0]))).write(0, 'EIGENXV1')
+    await dial(connect(), 2, { purpose: 'renew', generation: 1 }, signersOf([1, 0]))
+    for (const generations of [[1], [2, 1]]) {
+      expireLease()
+      const guest = await dial(connect(), 2 + generations.length, {}, signersOf(generations))
+      expect(guest).toMatchObject({ verdict: 'ok', generation: 1 })
+    }
+    await expect(dial(connect(), 5, {}, signersOf([2]))).rejects.toMatchObject({
+      code: 'unlisted-generation',
+    })
+  })
+
+  it('refuses a delayed hello of a guest that has since had the disk and lost it', async () => {
+    const { connect, expireLease } = await serve()
+    const delayed = connect()
+    const greeting = await receive(delayed, Buffer.alloc(GREETING_BYTES))
+    await dial(connect(), 1)
+    expireLease()
+    await dial(connect(), 2)
+    expireLease()
+    delayed.write(encodeHello(TAKE, greeting, privateKey))
+    expect(parseAnswer(await buffer(delayed))?.verdict).toBe('in-use')
+  })
+
+  it('does not answer a hello that was signed for another greeting', async () => {
+    const { connect } = await serve()
+    const greeting = await receive(connect(), Buffer.alloc(GREETING_BYTES))
+    const socket = connect()
+    socket.write(encodeHello(TAKE, greeting, privateKey))
+    expect(await buffer(socket)).toHaveLength(GREETING_BYTES)
+  })
+
+  it.each([
+    { offset: BYTES - 1, length: 2 },
+    { offset: 2 ** 63, length: 1 },
+    { offset: 0, length: MAX_DATA_BYTES + 1 },
+    { offset: 0, length: 0 },
+  ])('ends the connection at the request %j', async (request) => {
+    const { socket } = await dial((await serve()).connect(), 1)
+    socket.write(encodeRequest({ isWrite: true, cookie: 0n, ...request }))
+    expect(await buffer(socket)).toHaveLength(0)
+  })
+
+  it('replaces a connection whose replies nobody takes', async () => {
+    const { connect } = await serve()
+    const { socket } = await dial(connect(), 1)
+    const read = encodeRequest({ isWrite: false, cookie: 0n, offset: 0, length: MAX_DATA_BYTES })
+    socket.write(Buffer.alloc(100 * read.length, read))
+    await once(socket, 'readable')
+    expect(await (await dial(connect(), 1, { purpose: 'resume' })).read(0, 1)).toHaveLength(1)
+  })
+
+  it('evicts silent clients, but not its guest', async () => {
+    const { connect } = await serve()
+    const guest = await dial(connect(), 1)
+    const [oldest] = Array.from({ length: MAX_WAITING + 1 }, () => connect().resume())
+    await once(oldest ?? expect.unreachable(), 'close')
+    expect(await guest.read(0, 1)).toHaveLength(1)
+    expect((await dial(connect(), 1, { purpose: 'renew' })).verdict).toBe('ok')
+  })
+
+  it('refuses a claim that another server has locked', async () => {
+    const folder = await makeClaim()
+    await lockClaim(folder)
+    await expect(lockClaim(folder, 1)).rejects.toMatchObject({ code: 'claim-busy' })
+  })
+
+  it.each<[string, (folder: string) => Promise<unknown>]>([
+    ['disk-missing', (folder) => rm(`${folder}/eigenx-disk`)],
+    ['disk-resized', (folder) => truncate(`${folder}/eigenx-disk`, MIB)],
+    ['holder-damaged', (folder) => truncate(`${folder}/eigenx-holder`, 100)],
+    ['newer-format', (folder) => writeFile(`${folder}/eigenx-holder`, 'EIGENXH2')],
+  ])('refuses with %s, and changes nothing', async (code, damage) => {
+    const folder = await makeClaim()
+    await open(folder)
+    await damage(folder)
+    const names = await readdir(folder)
+    await expect(open(folder)).rejects.toMatchObject({ code })
+    expect(await readdir(folder)).toEqual(names)
+  })
+
+  it('refuses a claim with other files, but finishes an interrupted start', async () => {
+    const folder = await makeClaim()
+    await writeFile(`${folder}/PG_VERSION`, '')
+    await expect(open(folder)).rejects.toThrow('such as "PG_VERSION"')
+    await rm(`${folder}/PG_VERSION`)
+    await writeFile(`${folder}/eigenx-disk.new`, 'half')
+    expect(await (await open(folder)).isLabelled()).toBe(false)
+  })
+
+  it('keeps the disk and its size if the holder is deleted or the request changes', async () => {
+    const folder = await makeClaim()
+    await (await open(folder)).write(Buffer.from('EIGENXV1'), 0)
+    await rm(`${folder}/eigenx-holder`)
+    await prepareClaim(folder, 2 * BYTES)
+    const store = await open(folder)
+    expect([await store.isLabelled(), store.holder().diskBytes]).toEqual([true, BYTES])
+  })
+
+  it('gets no byte from the guest of another replica', async () => {
+    const socket = (await serve('db-disk-1.default')).connect()
+    await expect(dial(socket, 1)).rejects.toThrow('another service')
+    expect(socket.bytesWritten).toBe(0)
+  })
+})
+
+it('a guest sends nothing to a service that does not greet it', async () => {
+  const socket = (await listen((other) => other.end('220 mail ready\r\n')))()
+  await expect(dial(socket, 1)).rejects.toThrow('closed the connection')
+  expect(socket.bytesWritten).toBe(0)
+})
+
+describe('the size of a new disk', () => {
+  const space = (total: number, free: number) => ({
+    bsize: MIB,
+    blocks: total,
+    bfree: free,
+    bavail: free,
+  })
+
+  it('fits into the claim’s file system, and into its request', () => {
+    expect(chooseSize(1024 * MIB, space(974, 958))).toBe(948 * MIB)
+    expect(chooseSize(undefined, space(974, 958))).toBe(948 * MIB)
+    expect(chooseSize(1024 * MIB, space(100_000, 50_000))).toBe(1024 * MIB)
+  })
+
+  it('is never a small part of the request, or all of a shared file system', () => {
+    expect(() => chooseSize(1024 * MIB, space(100_000, 400))).toThrow('room for 396 MiB')
+    expect(() => chooseSize(8 * MIB, space(974, 958))).toThrow('room for 8 MiB')
+    expect(() => chooseSize(undefined, space(100_000, 90_000))).toThrow('shares its file system')
+  })
+})
+
+/** Computed with Python's hashlib and cryptography, by docs/reference/volume-format.md. */
+describe('format 1', () => {
+  const greeting = encodeGreeting(DISK, Buffer.alloc(32, 2), { generation: 3 })
+  const hello = { ...TAKE, purpose: 'resume', counter: 4, generation: 3 } as const
+
+  it('has a known greeting and hello', () => {
+    expect(greeting.toString('base64')).toBe(
+      'RUlHRU5YRDEooXBmxe+kd3wyUxiU4L+BIKXE/4PjxCNBVQQXXYM63AICAgICAgICAgICAgICAgICAgICAgICAgICAgICAgICAQAAAAM=',
+    )
+    expect(encodeHello(hello, greeting, privateKey).toString('base64')).toBe(
+      'AQEBAQEBAQEBAQEBAQEBAQEAAAAAAAAABAAAAAMUCLwxQe7xURJQA8kEcpXgEIppaOwbjpvQ8tWwui+UuadG5h8bNiKYGFILIqVw10RJu1RWxWXxSJEnIWu87AZ9L6UZatiOYqygXylWaMBj1gtb66//ZDEKBx+Nl4k3Uww=',
+    )
+  })
+
+  it('has a known holder', () => {
+    const record = Buffer.from(
+      'RUlHRU5YSDEAAAAAAQAAAAAAAAAAAAAEAQEBAQEBAQEBAQEBAQEBAQAAAAMUCLwxQe7xURJQA8kEcpXgEIppaOwbjpvQ8tWwui+UuVtasUMrvCVRQqr8EM37xXK5/zioaQH5lvxP3N4r1uH/',
+      'base64',
+    )
+    const { purpose: _, ...holder } = { ...hello, diskBytes: BYTES }
+    expect(parseHolder(record)).toEqual(holder)
+    expect(encodeHolder(holder)).toEqual(record)
+  })
+})
