@@ -150,7 +150,7 @@ function denyByDefault(root: Rootfs): string[] {
 }
 
 function enableHelper(root: Rootfs, layout: Layout, node: GuestNode): string[] {
-  // Earlier releases installed the podVM units into every image.
+  // Earlier versions installed the podVM units into every image.
   for (const name of [HELPER_UNIT, HELPER_PORT_UNIT]) {
     root.remove(`${UNIT_FOLDER}/${name}`)
     root.remove(`${UNIT_FOLDER}/${BOOT_TARGET.podvm}.wants/${name}`)

@@ -174,7 +174,7 @@ function findNewer([first, second]: Pair, name: string): IndexedVault | undefine
   const tests = [
     (own: IndexedVault, other: IndexedVault): boolean =>
       earlierVersions(own.index.lineage, name).includes(versionOf(other, name) ?? ''),
-    // Earlier releases of this tool record only the history of the whole vault.
+    // Earlier versions of this tool record only the history of the whole vault.
     (own: IndexedVault, other: IndexedVault): boolean =>
       own.index.history.includes(other.index.summary.revision),
     (own: IndexedVault, other: IndexedVault): boolean =>
