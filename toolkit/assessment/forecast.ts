@@ -1,10 +1,12 @@
 /** Predicts what `inspect` will report, before a release is sent. @module */
+
 import { makeFinding } from '../../policy/findings.ts'
 import type { Finding } from '../../policy/types.ts'
 import { isOwnRegistry, readAppHistory } from '../../sdk/chain/app-history.ts'
 import type { AppReleases, ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import type { Change } from '../chain/changes.ts'
+import { needs } from '../chain/confirmations.ts'
 import type { AppPlace } from '../chain/status.ts'
 import { type Assessment, assessRelease, assessReleases, findHolders, keysOf } from './release.ts'
 import { worstVerdict } from './verdict.ts'
@@ -46,7 +48,6 @@ export function forecastFindings(
 
 /** For the plan of a disclosed release. It also names an earlier release that exposed the key. */
 export async function forecastChanges(
-  { isTerminal, strict }: Partial<Record<'isTerminal' | 'strict', boolean | undefined>>,
   { reader, appController, app }: AppPlace,
   { latest, current }: AppReleases,
   content: ReleaseContent,
@@ -72,17 +73,12 @@ export async function forecastChanges(
       '"inspect" cannot verify the history of an app in this AppController.',
   ].flatMap((message): Obstacle[] => (message ? [{ message }] : []))
   const obstacles = own ? [own, ...others] : others
-  // No script of an earlier version publishes an app with guarded start.
-  const needsConsent =
-    isTerminal === true ||
-    strict === true ||
-    assessment.workloads.some(({ config }) => config?.containerGuard?.isMarked)
   return obstacles.length === 0
     ? [{ subject: 'inspect', action: 'add', detail: PASSES }]
     : obstacles.map(({ message: detail, failsInspection }) => ({
         subject: 'inspect',
         action: 'unknown',
         detail,
-        ...(needsConsent && failsInspection && { requires: '--allow-unverifiable' }),
+        ...(failsInspection && needs('failing-inspection')),
       }))
 }

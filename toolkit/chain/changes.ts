@@ -1,5 +1,13 @@
 /** The lines of a release plan, and the flags that approve them. Pure. @module */
 import { splitRecipients } from '../../sdk/node/age-recipient.ts'
+import {
+  CONFIRMATIONS,
+  type Confirmation,
+  formatStrict,
+  isEnforced,
+  needs,
+  type Strictness,
+} from './confirmations.ts'
 import { pinName } from './pins.ts'
 
 export type Change = {
@@ -22,8 +30,9 @@ export type Change = {
   action: 'add' | 'remove' | 'change' | 'unknown'
   name?: string
   detail?: string
-  /** The flag without which this change is refused. */
+  /** The flag without which this change is refused. Set both fields with `needs`. */
   requires?: string
+  confirmation?: Confirmation
 }
 
 export type Approvals = {
@@ -53,7 +62,7 @@ export function missingFlags(changes: readonly Change[], approvals: Approvals): 
     ...(approvals.removeSecret ?? []).map((name) => `--remove-secret ${name}`),
     ...(approvals.trust ?? []).flatMap(splitRecipients).map((recipient) => `--trust ${recipient}`),
     ...(approvals.weakenPin ?? []).map((name) => `--weaken-pin ${pinName(name)}`),
-    ...(approvals.allowHost ?? []).map(allowHostFlag),
+    ...(approvals.allowHost ?? []).map((code) => `--allow-host ${permissionName(code)}`),
     approvals.removeVolume !== undefined && `--remove-volume ${approvals.removeVolume}`,
     `--confirm-app-id ${approvals.confirmAppId}`,
     approvals.changeWallet && '--change-wallet',
@@ -65,6 +74,28 @@ export function missingFlags(changes: readonly Change[], approvals: Approvals): 
   ]
   const required = new Set(changes.flatMap(({ requires }) => requires ?? []))
   return [...required].filter((flag) => !given.includes(flag))
+}
+
+/**
+ * Takes the flag from each change whose confirmation the app has not opted in to.
+ * @returns The changes as `--json` prints them, and a warning for each such flag that the command lacks.
+ */
+export function applyStrictness(
+  planned: readonly Change[],
+  strictness: Strictness,
+  approvals: Approvals,
+): { changes: Change[]; warnings: string[] } {
+  const warnings = new Set<string>()
+  const changes = planned.map(({ confirmation, ...change }) => {
+    if (confirmation === undefined || isEnforced(confirmation, strictness)) return change
+    const { since, warning } = CONFIRMATIONS[confirmation]
+    for (const flag of missingFlags([change], approvals))
+      warnings.add(
+        `${warning}${change.name ? ` (${change.name})` : ''}. To require ${flag} for such a release, write ${formatStrict(since)} at the top of eigenx.release.toml.`,
+      )
+    return withoutFlag(change)
+  })
+  return { changes, warnings: [...warnings] }
 }
 
 export function differences(
@@ -80,28 +111,28 @@ export function differences(
 }
 
 /** Accepts `HOST_FILES` as well as `host-files`. */
-export const allowHostFlag = (code: string): string =>
-  `--allow-host ${code.toLowerCase().replaceAll('_', '-')}`
+export const permissionName = (code: string): string => code.toLowerCase().replaceAll('_', '-')
 
-export const withoutFlag = ({ requires: _, ...change }: Change): Change => change
+export const withoutFlag = ({ requires: _, confirmation: _row, ...change }: Change): Change =>
+  change
 
 export const walletChange = (detail: string): Change => ({
   subject: 'wallet',
   action: 'change',
   detail,
-  requires: '--change-wallet',
+  ...needs('other-wallet'),
 })
 
 export const stale = (cause: string): Change => ({
   subject: 'folder',
   action: 'change',
   detail: `stale: ${cause}`,
-  requires: '--allow-stale',
+  ...needs('stale-folder'),
 })
 
 export const otherApp = (cause: string): Change => ({
   subject: 'app',
   action: 'change',
   detail: `${cause}. This release would replace that app and get its wallet. For a separate app, use "init --name"`,
-  requires: '--replace-app',
+  ...needs('other-app'),
 })

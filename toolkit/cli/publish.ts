@@ -40,6 +40,7 @@ import {
 import type { KeyService } from '../release/publish/key-service.ts'
 import { type LookupOptions, listApps, withRegistry } from '../release/publish/lookup.ts'
 import {
+  describeNotice,
   describeOutcome,
   describePlan,
   describeRefusal,
@@ -73,7 +74,11 @@ export async function changeApp(
     (options.dryRun === true ? text.out : io.err)(describePlan(changes, options))
   const outcome = await (command === 'start' || command === 'stop'
     ? setAppStatus(text, folder, command === 'start' ? 'STARTED' : 'STOPPED', options)
-    : (command === 'publish' ? publishFolder : rollBack)(text, folder, { ...options, onPlan }))
+    : (command === 'publish' ? publishFolder : rollBack)(text, folder, {
+        ...options,
+        onPlan,
+        onNotice: (notice) => io.err(describeNotice(notice)),
+      }))
   const code = report(io, outcome, options)
   if (io.isTerminal && command === 'publish' && outcome.status === 'final' && code === 0)
     io.err(

@@ -3,10 +3,12 @@
  * in eigenx.toml, because that goes into the initdata, where helpers refuse unknown keys.
  * @module
  */
+
 import { parse as parseToml, TomlError } from 'smol-toml'
 import * as z from 'zod'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
 import { configInvalid } from '../../sdk/errors.ts'
+import { FIRST_STRICT, isStrictSince, NEWEST_STRICT } from '../chain/confirmations.ts'
 import { isPin, pinName } from '../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, RELEASE_INFO } from '../chain/release-info.ts'
 import { type Io, readIfThere } from '../io.ts'
@@ -17,9 +19,23 @@ const PINS: readonly string[] = Object.values(PIN_KEYS).filter(
   (pin) => pin !== PIN_KEYS.previous && pin !== PIN_KEYS.keyGenerations,
 )
 
+const STRICT_FORM = `must be true, false or a version in quotes, such as "${NEWEST_STRICT}"`
+const Strict = z
+  .union(
+    [z.boolean(), z.string().regex(/^\d{1,4}\.\d{1,4}(\.\d{1,4})?$/, STRICT_FORM)],
+    STRICT_FORM,
+  )
+  .transform((value) =>
+    typeof value === 'string' ? value.split('.', 2).join('.') : value ? FIRST_STRICT : undefined,
+  )
+  .refine(
+    (version) => version === undefined || isStrictSince(NEWEST_STRICT, version),
+    `asks for checks of a version after ${NEWEST_STRICT}: update eigenx-tee`,
+  )
+
 const Settings = z.strictObject({
   disclose: z.boolean().default(false),
-  strict: z.boolean().default(false),
+  strict: Strict.optional(),
   pins: z.record(z.string(), z.union([z.string(), z.boolean(), z.array(z.string())])).default({}),
   public_env: z.record(z.string().min(1).max(512), z.string()).default({}),
   prepare: PrepareTable.default({}),
@@ -32,8 +48,8 @@ export const settingsPath = (config = '-'): string =>
 export type ReleaseSettings = {
   env: Record<string, string>
   disclose: boolean
-  /** A new host permission in the manifest needs `--allow-host`. Otherwise it gets a warning. */
-  strict: boolean
+  /** The version up to which all confirmations apply. Later ones get a warning. */
+  strict: string | undefined
   prepare: PrepareTable
 }
 

@@ -6,6 +6,7 @@
  * behind a tag, and a command that the manifest leaves to the image.
  * @module
  */
+
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { join } from 'node:path'
@@ -24,6 +25,7 @@ import { withAppChain } from '../chain/app-chain.ts'
 import { nextAppId } from '../chain/app-id.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
 import { preparePod } from '../release/prepare/prepare.ts'
+import { describeNotice } from '../release/publish/outcome-text.ts'
 import { type PublishOptions, publishFolder } from '../release/publish/publish.ts'
 import { type NewSecret, setSecrets } from '../secrets/edit.ts'
 import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
@@ -202,7 +204,10 @@ export async function publishOnDevnet(
   // The pod boots next, and the operators' own refusals say more than a probe's forecast.
   const chain = { appController, keyFile, rpcUrl: [contracts.rpcUrl], probe: false }
   const offline: Io = { ...io, interrupted, readImage: async () => undefined }
-  return publishAnyway(offline, release, chain).finally(() => confirming.abort())
+  return publishAnyway(offline, release, {
+    ...chain,
+    onNotice: (notice) => io.err(describeNotice(notice)),
+  }).finally(() => confirming.abort())
 }
 
 /** On a devnet the developer's files decide. @returns The flags that `release upgrade` would need. */
@@ -226,6 +231,7 @@ async function publishAnyway(
     replaceSecrets: true,
     allowStale: true,
     allowUnverifiable: true,
+    allowPlainCredentials: true,
   }
   const { status } =
     first.status === 'refused'

@@ -12,7 +12,7 @@ test.each([
 ])('the plan of a first release in the registry %s says: %s', async (appController, detail) => {
   const content = appOf([envOf(workloadOf({}))]).current?.release
   const place = Object({ appController })
-  const changes = await forecastChanges({}, place, Object({}), Object(content))
+  const changes = await forecastChanges(place, Object({}), Object(content))
   expect(changes).toMatchObject([{ detail: expect.stringContaining(detail) }])
 })
 
@@ -20,7 +20,7 @@ test('a release that will fail needs a confirmation, and appears in brief output
   const { release, workloads } =
     appOf([envOf(workloadOf({}), { EIGENX_TEE_METHODS: 'ecdsa' })]).current ?? {}
   const place = Object({ appController: APP })
-  const changes = await forecastChanges({ isTerminal: true }, place, Object({}), Object(release))
+  const changes = await forecastChanges(place, Object({}), Object(release))
   expect(changes.map(({ requires }) => requires)).toEqual(['--allow-unverifiable', undefined])
   const notes = forecastFindings(Object(release), {
     workload: Object(workloads?.[0]),

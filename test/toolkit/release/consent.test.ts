@@ -1,14 +1,10 @@
 /** Releases that give the host a new permission, or replace the app's workload. */
 import { describe, expect, it } from 'vitest'
 import type { Release } from '../../../sdk/chain/types.ts'
-import { missingFlags } from '../../../toolkit/chain/changes.ts'
+import { applyStrictness, missingFlags } from '../../../toolkit/chain/changes.ts'
 import { RELEASE_INFO } from '../../../toolkit/chain/release-info.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
-import {
-  listHostWarnings,
-  planPublication,
-  planRollback,
-} from '../../../toolkit/release/plan/plan-app.ts'
+import { planPublication, planRollback } from '../../../toolkit/release/plan/plan-app.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { claim } from '../../policy/prepare/volume-kit.ts'
 import { checkout, readerOf } from './kit.ts'
@@ -69,8 +65,10 @@ async function plan(sources: Sources, current?: Release, pending?: Release) {
   const folder = folders.get(JSON.stringify(sources)) ?? folderOf(sources)
   folders.set(JSON.stringify(sources), folder)
   const app = { status: current ? 'STARTED' : 'NONE', current, pending } as const
-  const { content, changes } = planPublication(app, await folder)
-  return { release: makeRelease(content), changes, flags: missingFlags(changes, {}) }
+  const { content, changes: planned } = planPublication(app, await folder)
+  const strictness = { strict: (await folder).strict, optIns: [] }
+  const { changes, warnings } = applyStrictness(planned, strictness, {})
+  return { release: makeRelease(content), changes, warnings, flags: missingFlags(changes, {}) }
 }
 
 const plain = (await plan({})).release
@@ -166,14 +164,12 @@ describe('a new permission for the host', () => {
 
   it('without strict, the manifest’s permission gets a warning, and a lost option still needs the flag', async () => {
     const sources = { ...mounts(config('/etc/app')), top: '' }
-    const folder = await folderOf(sources)
     for (const current of [plain, older(plain)]) {
       expect((await plan(sources, current)).flags).toEqual([])
-      expect(listHostWarnings(current, folder, {})).toEqual([
-        expect.stringMatching(/files of a folder.*strict = true/),
+      expect((await plan(sources, current)).warnings).toEqual([
+        expect.stringMatching(/host-files.*strict = true/),
       ])
     }
-    expect(listHostWarnings(plain, folder, { allowHost: ['host-files'] })).toEqual([])
     expect((await plan({ ...VOLUME, top: '' }, await releaseOf(CLOSED))).flags).toEqual([
       '--allow-host blank-volume',
     ])

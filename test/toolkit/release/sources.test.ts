@@ -228,22 +228,20 @@ test('the plan names images, changed variables, and the values that become publi
   expect(opening).toContain('queue  ["/run"]  (public)')
 })
 
-test('deploy needs a flag to make a likely credential public, but not to keep it public', async () => {
+test('a plan needs a flag to make a likely credential public, but not to keep it public', async () => {
   const { prepare, io } = openProject(manifestOf('{ name: DB_PASSWORD, value: horse }'))
   await prepare()
   const folder = await readReleaseFolder(io, 'release')
   const plan = planUpgrade(undefined, folder)
   const disclosed = { ...plan, content: withDisclosure(plan.content, folder) }
-  const strict = { guardsCredentials: true }
   for (const current of [undefined, plan.content]) {
-    const { changes } = explainPod(disclosed, current, [folder], strict)
+    const { changes } = explainPod(disclosed, current, [folder])
     expect(missingFlags(changes, {})).toEqual(['--allow-plain-credentials'])
     expect(missingFlags(changes, { allowPlainCredentials: true })).toEqual([])
   }
   for (const { changes } of [
-    explainPod(disclosed, disclosed.content, [folder], strict),
-    explainPod(plan, undefined, [folder], strict),
-    explainPod(disclosed, undefined, [folder]),
+    explainPod(disclosed, disclosed.content, [folder]),
+    explainPod(plan, undefined, [folder]),
   ])
     expect(missingFlags(changes, {})).toEqual([])
 })

@@ -30,7 +30,6 @@ export function addDeployCommand(program: Command, { io, exit }: Context): void 
     )
     .option('--verbose', 'also print the notes of "release prepare"')
   withPublishing(withSending(command))
-    .option('--allow-plain-credentials', 'disclose plain values that look like credentials')
     .addHelpText(
       'after',
       help(

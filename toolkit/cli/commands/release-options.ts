@@ -102,6 +102,7 @@ export const withPublishing = shared((command) =>
       'accept a recipient of the secrets whom the team on chain did not add; repeatable',
       collect,
     )
+    .option('--allow-plain-credentials', 'disclose plain values that look like credentials')
     .option('--allow-stale', 'accept a folder that is older than the release on chain')
     .option(
       '--confirm-app-id <id>',

@@ -185,7 +185,7 @@ function addReadingCommands(release: Command, { io, exit }: Context): void {
     .option(...RPC_URL)
     .option(
       '--check',
-      'exit with code 1 unless this folder is the newest release that operators serve, a threshold is ready and serves a guest that it pins (if too few respond, only with strict = true), one of its bootstrap_urls works, and its pod.yaml matches the release',
+      'exit with code 1 unless this folder is the newest release that operators serve, a threshold is ready and serves a guest that it pins (if too few respond, only with the setting strict), one of its bootstrap_urls works, and its pod.yaml matches the release',
     )
     .option(
       '--manifest <file>',

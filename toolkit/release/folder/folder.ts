@@ -23,6 +23,7 @@ import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { EMPTY_POLICY } from '../../../sdk/chain/release-event.ts'
 import { readJsonDocument } from '../../../sdk/node/documents.ts'
 import { type AppLabel, parseAppLabel } from '../../app-label.ts'
+import { FIRST_STRICT } from '../../chain/confirmations.ts'
 import { listPinnedHashes } from '../../chain/disclosed-files.ts'
 import { checkGenerationsPin } from '../../chain/generations.ts'
 import { homeOf } from '../../chain/release-info.ts'
@@ -50,7 +51,7 @@ const ReleaseJson = z.strictObject({
   sameAppIdAs: z.array(z.string()).optional(),
   /** Publishing discloses the initdata. */
   disclose: z.boolean().optional(),
-  /** The setting `strict` of eigenx.release.toml. */
+  /** Whether eigenx.release.toml sets `strict`. Its version is in sources.json, since 0.6.0 refuses one here. */
   strict: z.boolean().optional(),
   /** `Kind/name` */
   workload: z.string().optional(),
@@ -86,7 +87,8 @@ export type ReleaseFolder = {
   hostAccess: readonly HostAccess[]
   permissions: readonly Permission[] | undefined
   allowHost: readonly string[]
-  strict: boolean
+  /** The version of the setting `strict`. */
+  strict: string | undefined
   /** SHA-384 of every initdata that is known to spell app_id as `config` does. */
   sameAppIdAs: readonly string[]
   disclose?: boolean | undefined
@@ -108,6 +110,17 @@ export async function readReleaseJson(io: Io, folder: string): Promise<ReleaseJs
     `${path} is not as it was written: ${problem}; repair it, since it may hold pins`,
   )
 }
+
+const strictOf = (json?: ReleaseJson, sources?: Sources): string | undefined =>
+  json?.strict === true ? (sources?.strict ?? FIRST_STRICT) : undefined
+
+/** @returns The version of the setting `strict`. @throws UsageError */
+export const readStrict = async (
+  io: Io,
+  folder: string,
+  initdata: Initdata,
+): Promise<string | undefined> =>
+  strictOf(await readReleaseJson(io, folder), await readSources(io, folder, initdata))
 
 /** For commands that only need to know the app. */
 export async function readFolderConfig(
@@ -148,6 +161,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     throw new UsageError(
       `${folder}: no pod of it would get a key. "registry" in release.json is not the repository of the pod’s image: run "release prepare" again.`,
     )
+  const sources = await readSources(io, folder, initdata)
   return {
     config,
     label: parseAppLabel(initdata.data['eigenx.toml'] ?? ''),
@@ -158,13 +172,13 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     images: [...new Set(analysis?.containers.flatMap(({ image }) => image?.digest ?? []))],
     imageNames:
       analysis?.containers.flatMap(({ image }) => imageNameOf(image?.reference ?? '') ?? []) ?? [],
-    tags: (await readSources(io, folder, initdata))?.tags,
+    tags: sources?.tags,
     workload: json.workload,
     portCauses: json.baseline?.portCauses,
     hostAccess: listHostAccess(verdict),
     permissions: listPermissions(initdata),
     allowHost: json.allowHost ?? [],
-    strict: json.strict === true,
+    strict: strictOf(json, sources),
     sameAppIdAs: [...sameAppIdAs, bytesToHex(initdata.sha384)],
     disclose: json.disclose,
     podYaml:

@@ -3,9 +3,11 @@
  * release records a fingerprint of each permission, which reveals no command or path. Pure.
  * @module
  */
+
 import { MAX_CONTAINERS } from '../../../policy/read/shape.ts'
 import type { PolicyVerdict } from '../../../policy/types.ts'
 import type { Change } from '../../chain/changes.ts'
+import type { Requirement } from '../../chain/confirmations.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 
 /** `id` is the code of a policy finding, a colon and a fingerprint. */
@@ -24,7 +26,7 @@ export const UNGUARDED = 'SEALED_UNGUARDED'
 export const NO_IMAGE_SWAP = 'NO_IMAGE_SWAP'
 
 /** For each code that needs consent: its flag, and how to avoid the change. */
-export type Consents = ReadonlyMap<string, { requires: string; remedy: string }>
+export type Consents = ReadonlyMap<string, Requirement & { remedy: string }>
 
 /** By finding, for a release whose initdata is not at hand. */
 const KINDS: ReadonlyMap<string, string> = new Map([
@@ -100,19 +102,16 @@ export function compareHostAccess(
   const addition = (id: string): Change => {
     const consent = consents.get(codeOf(id))
     if (consent === undefined) return line('add', textOf(id))
-    const { remedy, requires } = consent
+    const { remedy, ...flag } = consent
     if (id === NO_IMAGE_SWAP)
-      return { ...line('change', `${textOf(id)} To keep the option, ${remedy}.`), requires }
-    return { ...line('add', `${textOf(id)} To withhold it, ${remedy}.`), requires }
+      return { ...line('change', `${textOf(id)} To keep the option, ${remedy}.`), ...flag }
+    return { ...line('add', `${textOf(id)} To withhold it, ${remedy}.`), ...flag }
   }
   return [
     ...before.filter((id) => !after.includes(id)).map((id) => line('remove', textOf(id))),
     ...[...added, ...unlisted].map(addition),
   ]
 }
-
-/** What the host may do with a permission of this code. */
-export const describeKind = (code: string): string => KINDS.get(code) ?? code
 
 export const codeOf = (id: string): string => id.replace(/:.*/, '')
 

@@ -1,7 +1,7 @@
 /**
  * Which of the host's new permissions need `--allow-host`. Pure.
  *
- * A permission that the manifest asks for needs the flag only with `strict = true`. An option of
+ * A permission that the manifest asks for needs the flag only with `strict`. An option of
  * `release prepare` that a checkout has lost always needs the flag.
  *
  * Logs, log recipients, exec probes and image swaps never do: they exist only through an option of
@@ -9,6 +9,7 @@
  * `release prepare` refuses a volume in a host's folder.
  * @module
  */
+
 import type { EigenxConfig } from '../../../helper/config/eigenx-toml.ts'
 import { readGuardTable } from '../../../policy/guard-table.ts'
 import { HELPER_CONTAINER, INITDATA_FOLDER } from '../../../policy/prepare/helper.ts'
@@ -19,9 +20,12 @@ import {
   readPodPolicy,
 } from '../../../policy/read/policy-data.ts'
 import type { Initdata } from '../../../policy/types.ts'
+import { permissionName } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { fingerprint, type ReleaseInfo } from '../../chain/release-info.ts'
 import { findReferences } from '../../secrets/references.ts'
 import {
+  type Consents,
   codeOf,
   type HostAccess,
   idsInAnyContainer,
@@ -50,7 +54,6 @@ type Candidate = {
   /** Codes that an option of `release prepare` has allowed. */
   allowHost: readonly string[]
   images: readonly string[]
-  strict: boolean
 }
 
 /** What the manifest grants. `undefined` for a policy with other rules than ours. */
@@ -102,7 +105,7 @@ function permissionsOf(
  * The codes of the permissions that the candidate's manifest adds.
  * @param before - The record of the release that the candidate would replace.
  */
-export function findGrown(before: ReleaseInfo, candidate: Candidate): string[] {
+function findGrown(before: ReleaseInfo, candidate: Candidate): string[] {
   const { initdata, permissions = [], hostAccess } = candidate
   const { host, permissions: held } = before
   if (host === undefined) return []
@@ -119,23 +122,32 @@ export function findGrown(before: ReleaseInfo, candidate: Candidate): string[] {
   return [...new Set(grown)]
 }
 
-/** @returns For each code that needs consent, how to avoid that change. */
-export function findUnasked(before: ReleaseInfo, candidate: Candidate): Map<string, string> {
-  const { config, initdata, allowHost, images, strict } = candidate
+export function findUnasked(before: ReleaseInfo, candidate: Candidate): Consents {
+  const { config, initdata, allowHost, images } = candidate
   const { host } = before
   if (host === undefined) return new Map()
-  const grown = strict ? findGrown(before, candidate) : []
-  const unasked = new Map(grown.map((code) => [code, 'undo that change of the manifest']))
-  const keep = (line: string): string => `write ${line} under [prepare] in eigenx.release.toml`
+  const unasked = new Map(
+    findGrown(before, candidate).map((code) => [
+      code,
+      {
+        remedy: 'undo that change of the manifest',
+        ...needs('host-permission', permissionName(code)),
+      },
+    ]),
+  )
+  const keep = (code: string, line: string): void => {
+    const remedy = `write ${line} under [prepare] in eigenx.release.toml`
+    unasked.set(code, { remedy, ...needs('lost-option', permissionName(code)) })
+  }
   const hadSwap = host.some((id) => codeOf(id) === 'IMAGE_SWAP')
   if (hadSwap && images.length > 1 && readPolicy(initdata)?.image_swap !== true)
-    unasked.set(NO_IMAGE_SWAP, keep('allow_image_swap = true'))
+    keep(NO_IMAGE_SWAP, 'allow_image_swap = true')
   const wasClosed =
     before.volume?.name === config.volume?.name && !host.some((id) => codeOf(id) === 'BLANK_VOLUME')
-  if (wasClosed && config.volume?.create) unasked.set('BLANK_VOLUME', keep('volume_create = false'))
+  if (wasClosed && config.volume?.create) keep('BLANK_VOLUME', 'volume_create = false')
   const hasSealed = findReferences(initdata.data['policy.rego'] ?? '').length > 0
   if (before.guard === true && config.containerGuard === undefined && hasSealed)
-    unasked.set(UNGUARDED, keep('guarded_start = true, require_guard = true or logs_to'))
+    keep(UNGUARDED, 'guarded_start = true, require_guard = true or logs_to')
   for (const code of allowHost) unasked.delete(code)
   return unasked
 }

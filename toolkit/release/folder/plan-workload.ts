@@ -1,7 +1,9 @@
 /** Whether a release continues the app's workload, or puts another one in its place. Pure. @module */
+
 import { parseImageReference } from '../../../policy/image.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
+import type { Requirement } from '../../chain/confirmations.ts'
 import { fingerprint, parseReleaseInfo } from '../../chain/release-info.ts'
 
 type Candidate = {
@@ -19,7 +21,7 @@ export const recordWorkload = (kindAndName: string): string => fingerprint(kindA
 export function compareWorkload(
   head: ReleaseContent,
   { workload, imageNames, images }: Candidate,
-  requires: string,
+  requirement: Requirement,
 ): Change[] {
   const before = parseReleaseInfo(head)?.workload
   if (before === undefined || workload === undefined || before === recordWorkload(workload))
@@ -29,7 +31,7 @@ export function compareWorkload(
   if (name === undefined || imageNames.includes(name) || images.includes(head.imageDigest))
     return [{ ...change, detail: 'had another kind or name' }]
   const detail = `would replace the workload that runs ${head.registry}, and get its keys. An app is one workload: for a second one, use "init FOLDER --name NAME"`
-  return [{ ...change, detail, requires }]
+  return [{ ...change, detail, ...requirement }]
 }
 
 /** The last part of the repository, which a move to another registry or organisation keeps. */

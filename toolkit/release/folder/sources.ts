@@ -21,6 +21,8 @@ const Sources = z.object({
   secretsVersion: z.string().optional(),
   /** `teamOf` the folder when it was prepared, if the team reads the logs. */
   team: z.string().optional(),
+  /** The setting `strict`, as a version. */
+  strict: z.string().optional(),
 })
 export type Sources = z.infer<typeof Sources>
 

@@ -3,11 +3,13 @@
  * through a rollback, because pruned nodes cannot show old releases. Pure.
  * @module
  */
+
 import * as z from 'zod'
 import { GENERATIONS_PIN } from '../../../policy/judge/generations.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { activeOf, generationsOf } from '../../chain/generations.ts'
 import { parseReleaseInfo, RELEASE_INFO, workloadId } from '../../chain/release-info.ts'
 import { MNEMONIC } from '../../secrets/entries.ts'
@@ -69,7 +71,7 @@ export function checkFreshGeneration(
     action: 'change',
     detail: `pods of ${isReused ? 'an earlier' : 'the current'} release have held key generation ${next}, so it is no remedy for a leak: "release rotate" picks an unused one`,
   }
-  return [isReused ? { ...change, requires: `--weaken-pin ${GENERATIONS_PIN}` } : change]
+  return [isReused ? { ...change, ...needs('weaker-pin', GENERATIONS_PIN) } : change]
 }
 
 /** @param releases - Consecutive, newest first. */

@@ -1,12 +1,10 @@
 /** The plan of `release publish` and `release rollback`, given all releases of the app. Pure. @module */
 import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
-import { type Approvals, allowHostFlag, type Change, withoutFlag } from '../../chain/changes.ts'
+import { type Change, withoutFlag } from '../../chain/changes.ts'
 import { isSame, parseReleaseInfo, type SecretsSummary } from '../../chain/release-info.ts'
 import { nameOf } from '../../chain/status.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
-import { describeKind } from '../folder/host-access.ts'
-import { findGrown } from '../folder/host-consent.ts'
 import { checkFreshGeneration, withHistory } from './history.ts'
 import { compareReleases, type Plan, planUpgrade } from './plan.ts'
 import { incomparable } from './plan-secrets.ts'
@@ -38,26 +36,6 @@ export function planPublication(
     .filter((change) => !guarded.some((one) => isSameLine(one, change)))
     .map((change) => (isApproved ? withoutFlag(change) : change))
   return { content, changes: [replaces(pending), ...others, ...guarded, ...reuse] }
-}
-
-/**
- * Warnings about the host's new permissions, for an app without `strict = true`.
- * @param head - The release that the folder's would replace.
- */
-export function listHostWarnings(
-  head: ReleaseContent | undefined,
-  folder: ReleaseFolder,
-  { allowHost = [] }: Approvals,
-): string[] {
-  const before = head && parseReleaseInfo(head)
-  if (before === undefined || folder.strict || isSame(head, folder.content)) return []
-  const given = allowHost.map(allowHostFlag)
-  return findGrown(before, folder)
-    .filter((code) => !given.includes(allowHostFlag(code)))
-    .map(
-      (code) =>
-        `the manifest gives the host a new permission. ${describeKind(code)} To require ${allowHostFlag(code)} for such an upgrade, write strict = true at the top of eigenx.release.toml.`,
-    )
 }
 
 /** @param base - May describe the secrets of a release that has no record. */

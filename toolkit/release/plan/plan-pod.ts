@@ -1,4 +1,5 @@
 /** Says in a plan what the hashes stand for: image names, changed values, and what becomes public. Pure. @module */
+
 import { readGuardTable } from '../../../policy/guard-table.ts'
 import { repositoryOf } from '../../../policy/image.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
@@ -9,6 +10,7 @@ import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 import type { Change } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSURE } from '../../chain/release-info.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
@@ -27,7 +29,6 @@ export function explainPod(
   { content, changes }: Plan,
   current: ReleaseContent | undefined,
   known: readonly KnownPod[],
-  { guardsCredentials }: { guardsCredentials?: boolean } = {},
 ): Plan {
   if (changes.length === 0) return { content, changes }
   const [before, after] = [current, content].map((one) => one && findInitdata(one, known))
@@ -57,7 +58,6 @@ export function explainPod(
       ? compareValues(old, next, {
           isPublic,
           becomesPublic: isPublic && !wasPublic,
-          guardsCredentials,
         })
       : current === undefined
         ? []
@@ -79,11 +79,7 @@ function findInitdata(
 function compareValues(
   before: readonly PlainValue[],
   after: readonly PlainValue[],
-  {
-    isPublic,
-    becomesPublic,
-    guardsCredentials,
-  }: Record<'isPublic' | 'becomesPublic' | 'guardsCredentials', boolean | undefined>,
+  { isPublic, becomesPublic }: Record<'isPublic' | 'becomesPublic', boolean | undefined>,
 ): Change[] {
   const earlier = new Map(before.map((one) => [one.name, one]))
   const kept = new Set(after.map(({ name }) => name))
@@ -96,8 +92,8 @@ function compareValues(
     const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
     const detail = isPublic && !isSealed ? `${values}  (public)` : values
     const change: Change = { subject, action: old ? 'change' : 'add', name, detail }
-    const needsFlag = guardsCredentials && isPublic && next.isSensitive
-    return [needsFlag ? { ...change, requires: '--allow-plain-credentials' } : change]
+    const needsFlag = isPublic && next.isSensitive
+    return [needsFlag ? { ...change, ...needs('plain-credential') } : change]
   })
   const removed = before.filter(({ name }) => !kept.has(name))
   return [

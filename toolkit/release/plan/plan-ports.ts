@@ -1,7 +1,9 @@
 /** The plan's line about the ports that can be reached from outside the pod. Pure. @module */
+
 import { describePorts } from '../../../policy/open-ports.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
-import { allowHostFlag, type Change } from '../../chain/changes.ts'
+import type { Change } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { parseReleaseInfo } from '../../chain/release-info.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 
@@ -21,5 +23,5 @@ export function comparePorts(
   if (next !== undefined || folder === undefined) return [change]
   const remedy =
     'To keep the other ports closed, write declared_ports_only = true under [prepare] in eigenx.release.toml.'
-  return [{ ...change, detail: `${detail} ${remedy}`, requires: allowHostFlag('ALL_PORTS') }]
+  return [{ ...change, detail: `${detail} ${remedy}`, ...needs('lost-option', 'all-ports') }]
 }

@@ -3,8 +3,10 @@
  * `secrets rm` are consent, unless the chain has a later change of that secret. Pure.
  * @module
  */
+
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { type Change, differences, stale, walletChange, withoutFlag } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { fingerprint, parseReleaseInfo, type SecretsSummary } from '../../chain/release-info.ts'
 import { isMnemonicName, MNEMONIC, nameOfEntry } from '../../secrets/entries.ts'
 import { earlierVersions, FIRST_VERSION, timeOf, versionsByName } from '../../secrets/lineage.ts'
@@ -145,7 +147,7 @@ export const incomparable = (needsFlag: boolean): Change => ({
   subject: 'secret',
   action: 'unknown',
   detail: `all secrets, including any ${MNEMONIC}, are replaced and cannot be compared`,
-  ...(needsFlag && { requires: '--replace-secrets' }),
+  ...(needsFlag && needs('unknown-secrets')),
 })
 
 function relateByVersion(
@@ -209,7 +211,7 @@ const compareWallets = (old: SecretsSummary, next: SecretsSummary): Change[] =>
 
 const needsRemoval = (change: SecretChange): SecretChange => ({
   ...change,
-  requires: `--remove-secret ${change.name}`,
+  ...needs('lost-secret', change.name),
 })
 
 function summaryOf(release: ReleaseContent, local?: SecretsSummary): SecretsSummary | undefined {

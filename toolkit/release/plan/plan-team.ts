@@ -3,9 +3,11 @@
  * must follow from it. That is the root of trust of a job with a fresh checkout and no key. Pure.
  * @module
  */
+
 import { tryJson } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { RELEASE_INFO } from '../../chain/release-info.ts'
 import type { StoredSecrets } from '../../secrets/store.ts'
 import { digestOf, historyOf, lastChange, type Team } from '../../secrets/team.ts'
@@ -84,7 +86,7 @@ export function compareTeams(
     const changes = team.members.map((member) => ({
       ...line('add', member),
       detail,
-      ...(untrusted.includes(member) && { requires: `--trust ${member}` }),
+      ...(untrusted.includes(member) && needs('unknown-recipient', member)),
     }))
     return { changes, isVouched: false }
   }
@@ -96,7 +98,7 @@ export function compareTeams(
       if (untrusted.includes(member)) {
         const cause = wasRemoved(known, member) ? 'was removed' : 'was added by no known recipient'
         const detail = `${cause}, and may have chosen any secret`
-        return { ...line('add', member), detail, requires: `--trust ${member}` }
+        return { ...line('add', member), detail, ...needs('unknown-recipient', member) }
       }
       const author = history.find((one) => one.added.includes(member))?.author
       return { ...line('add', member), ...(author && { detail: `added by ${author}` }) }
@@ -113,7 +115,7 @@ const ADOPTED: Change = {
   action: 'unknown',
   detail:
     'a recipient took values from an unsigned secrets.jwe that the team on chain does not know',
-  requires: '--replace-secrets',
+  ...needs('unknown-secrets'),
 }
 
 export const UNSIGNED: Change = {
@@ -121,5 +123,5 @@ export const UNSIGNED: Change = {
   action: 'unknown',
   detail:
     'values from an unsigned secrets.jwe cannot be verified, and may include a MNEMONIC; "secrets upgrade" signs such a file',
-  requires: '--replace-secrets',
+  ...needs('unknown-secrets'),
 }

@@ -8,7 +8,6 @@ import { isDeepStrictEqual } from 'node:util'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import {
-  allowHostFlag,
   type Change,
   differences,
   otherApp,
@@ -16,6 +15,7 @@ import {
   walletChange,
   withoutFlag,
 } from '../../chain/changes.ts'
+import { isStrictSince, needs } from '../../chain/confirmations.ts'
 import { describeGenerationChanges } from '../../chain/generations.ts'
 import { isPin, isWeaker, pinItems } from '../../chain/pins.ts'
 import {
@@ -59,17 +59,17 @@ export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFol
   if (head === undefined) return { content, changes: [...describeFirst(content, folder), ...team] }
   const before = parseReleaseInfo(head)
   const isStale = before?.superseded.includes(workloadId(content)) === true
-  // The app has had such a release, so one flag returns to it, as a rollback does.
-  const flagFor = (flag: string): string => (isStale ? '--allow-stale' : flag)
+  // Before 0.7, one flag returned to a release that the app has had, as a rollback does.
+  const returning = isStale && !isStrictSince(folder.strict, '0.7') && needs('stale-folder')
   const consents = new Map(
-    [...(before ? findUnasked(before, folder) : [])].map(([code, remedy]) => [
+    [...(before ? findUnasked(before, folder) : [])].map(([code, consent]) => [
       code,
-      { remedy, requires: flagFor(allowHostFlag(code)) },
+      { ...consent, ...returning },
     ]),
   )
   const changes = [
     ...checkOrigin(head, folder),
-    ...compareWorkload(head, folder, flagFor('--replace-app')),
+    ...compareWorkload(head, folder, returning || needs('other-app')),
     ...compareContents(head, content, folder, consents),
     ...compareKeys(head, content),
     ...checkSpelling(head, folder),
@@ -181,7 +181,7 @@ function compareEnv(
     action,
     name,
     detail: [old, next].filter((value) => value !== undefined).join(' -> '),
-    ...(isPin(name) && isWeaker(name, old, next) && { requires: `--weaken-pin ${name}` }),
+    ...(isPin(name) && isWeaker(name, old, next) && needs('weaker-pin', name)),
   }))
 }
 
@@ -201,7 +201,7 @@ function checkSpelling(head: ReleaseContent, folder: ReleaseFolder): Change[] {
   const { appId } = folder.config
   const detail = `the release on chain does not record its app_id: the keys stay the same if it was spelled ${appId}`
   // Lower case is what `release app-id` prints.
-  const flag = appId !== appId.toLowerCase() && { requires: `--confirm-app-id ${appId}` }
+  const flag = appId !== appId.toLowerCase() && needs('app-id-spelling', appId)
   return [{ subject: 'wallet', action: 'unknown', detail, ...flag }]
 }
 

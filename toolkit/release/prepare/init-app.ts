@@ -11,6 +11,7 @@ import { usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { checkAppName, formatAppLabel } from '../../app-label.ts'
 import { readSender, type SignerOptions } from '../../chain/app-chain.ts'
 import { namedAppId, nextAppId } from '../../chain/app-id.ts'
+import { NEWEST_STRICT } from '../../chain/confirmations.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { awaitKey } from '../../network/await-key.ts'
@@ -53,8 +54,7 @@ const CONFIG_HEADER = `# Goes into the pod's initdata, so it is public, and a ch
 `
 const LABEL_NOTE =
   '# Keep the next line: "release publish" reads it to tell this app from your others.\n'
-const STRICT =
-  '# An upgrade needs --allow-host if the host could supply a new file or variable, or a container gets\n# a capability that reaches into the guest. Declaring a port needs no flag.\nstrict = true\n\n'
+const STRICT = `# A risky change needs its flag, for every check up to this version of eigenx-tee.\nstrict = "${NEWEST_STRICT}"\n\n`
 const DISCLOSE_NOTE = '# Whether releases put the pod’s settings on chain, for users to verify.\n'
 const WITHOUT_IMAGE =
   'note: without --image, init does not turn on guarded start, the packet filter, a pinned /etc/hosts, logs for your team, or allow_socket_get = false. For a new app, use "init --image NAME", which keeps an existing pod.yaml.'

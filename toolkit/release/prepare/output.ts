@@ -77,7 +77,7 @@ export function composeRelease(
     path: string
     env: Readonly<Record<string, string>>
     disclose?: boolean
-    strict?: boolean
+    strict?: string | undefined
   },
   earlier: EarlierOutput,
   appId = '',
@@ -115,7 +115,7 @@ export function composeRelease(
     ...(fromSettings.length > 0 && { fromSettings }),
     ...(sameAppIdAs.length > 0 && { sameAppIdAs }),
     ...(settings.disclose === true && { disclose: true }),
-    ...(settings.strict === true && { strict: true }),
+    ...(settings.strict !== undefined && { strict: true }),
   }
   return { release, findings }
 }

@@ -3,10 +3,12 @@
  * the hash with the initdata pin, and so need not trust the entry. Pure.
  * @module
  */
+
 import { arePublic } from '../../../kms/network/providers.ts'
 import { encodeInitdata } from '../../../policy/initdata/parse.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { discloseFiles } from '../../chain/disclosed-files.ts'
 import { DISCLOSURE } from '../../chain/release-info.ts'
 import { UsageError } from '../../io.ts'
@@ -45,27 +47,15 @@ export function withDisclosure(
   return { ...content, publicEnv }
 }
 
-/**
- * The line of the plan, if `content` begins or ends disclosure.
- * @param options.needsConsent - Ending disclosure needs a flag. Scripts without `strict = true` get only the warning.
- */
+/** The line of the plan, if `content` begins or ends disclosure. */
 export function describeDisclosure(
   head: ReleaseContent | undefined,
   content: ReleaseContent,
-  { isNew, needsConsent }: { isNew: boolean; needsConsent: boolean },
+  isNew: boolean,
 ): Change[] {
   const line = { subject: 'variable', name: DISCLOSURE } as const
   if (isDisclosed(content) === isDisclosed(head)) return []
   if (isDisclosed(content)) return [{ ...line, action: 'add', detail: 'discloses the initdata' }]
   const detail = 'without --disclose, users cannot see what this release runs'
-  return isNew
-    ? [
-        {
-          ...line,
-          action: 'remove',
-          detail,
-          ...(needsConsent && { requires: '--allow-unverifiable' }),
-        },
-      ]
-    : []
+  return isNew ? [{ ...line, action: 'remove', detail, ...needs('end-of-disclosure') }] : []
 }

@@ -79,7 +79,7 @@ export async function readStatus(
       isServed: 'release' in served && isSame(served.release, content),
       bootstrap,
       service: await readKeyService(config, query, options),
-      strict,
+      strict: strict !== undefined,
       waitsFor: await describeWait(chain, releases),
     }
   })

@@ -1,10 +1,11 @@
 /** The text and exit code of a publication, for the `release` commands and `deploy`. Pure. @module */
-import { printable } from '../../../sdk/node/printable.ts'
+import { printable, printableLines } from '../../../sdk/node/printable.ts'
 import { type Approvals, type Change, missingFlags } from '../../chain/changes.ts'
 import { describeView } from '../../chain/status.ts'
 import type { ExitCode } from '../../io.ts'
 import type { KeyService } from './key-service.ts'
 import type { Outcome } from './publish.ts'
+import type { Notice } from './review.ts'
 
 const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' } as const
 const REPEAT = 'The transactions stay on chain; run the command again to keep waiting.'
@@ -39,6 +40,9 @@ const JSON_NAMES: Readonly<Record<string, string>> = {
 
 /** What `--json` calls a status or the operators' verdict. Scripts rely on these names. */
 export const jsonNameOf = (status: string): string => JSON_NAMES[status] ?? status
+
+export const describeNotice = ({ level, text }: Notice): string =>
+  printableLines(`${level}: ${text}`)
 
 export function describePlan(changes: readonly Change[], approvals: Approvals = {}): string {
   const missing = missingFlags(changes, approvals)

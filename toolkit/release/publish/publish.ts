@@ -14,7 +14,6 @@ import {
   readPreviousRelease,
 } from '../../../sdk/chain/app-releases.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
-import { printableLines } from '../../../sdk/node/printable.ts'
 import { forecastChanges } from '../../assessment/forecast.ts'
 import {
   type AppChain,
@@ -23,44 +22,36 @@ import {
   type SignerOptions,
   withAppChain,
 } from '../../chain/app-chain.ts'
-import { type Approvals, type Change, missingFlags } from '../../chain/changes.ts'
-import { checkDelay, pendingWindow, type Timing } from '../../chain/delay.ts'
-import { activeOf, windowAfterRotation } from '../../chain/generations.ts'
+import {
+  type Approvals,
+  applyStrictness,
+  type Change,
+  missingFlags,
+  withoutFlag,
+} from '../../chain/changes.ts'
+import type { OptIn, Strictness } from '../../chain/confirmations.ts'
+import { checkDelay, pendingWindow } from '../../chain/delay.ts'
+import { windowAfterRotation } from '../../chain/generations.ts'
 import { checkPublicEnv } from '../../chain/limits.ts'
-import { checkMasterKey } from '../../chain/master-key.ts'
 import { isSame } from '../../chain/release-info.ts'
 import { sendSteps, type Unsigned } from '../../chain/send.ts'
 import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
-import { checkGenerationsServed, checkPinsKnown } from '../../network/operator-features.ts'
 import { readSecrets } from '../../secrets/store.ts'
-import { readFolderConfig, readPublishableFolder, readReleaseJson } from '../folder/folder.ts'
-import { checkNeighbours } from '../folder/neighbours.ts'
+import { readFolderConfig, readPublishableFolder, readStrict } from '../folder/folder.ts'
 import { checkSources } from '../folder/sources.ts'
 import type { Plan } from '../plan/plan.ts'
-import { listHostWarnings, planPublication, planRollback } from '../plan/plan-app.ts'
-import { explainPod, type KnownPod } from '../plan/plan-pod.ts'
-import {
-  describeProbe,
-  isUnreachable,
-  type ProbedUrl,
-  type ProbeOptions,
-  probeBootstrapUrls,
-} from './bootstrap-probe.ts'
-import {
-  DISCLOSURE_WARNING,
-  describeDisclosure,
-  END_OF_DISCLOSURE_WARNING,
-  isDisclosed,
-  withDisclosure,
-} from './disclosure.ts'
+import { planRollback } from '../plan/plan-app.ts'
+import { explainPod } from '../plan/plan-pod.ts'
+import { isUnreachable, type ProbedUrl } from './bootstrap-probe.ts'
+import { isDisclosed } from './disclosure.ts'
 import type { KeyService } from './key-service.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
-import { readPredecessors } from './predecessors.ts'
 import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
+import { type ReviewOptions, reviewFolder } from './review.ts'
 import { chooseRollback } from './rollback.ts'
-import { listReturningSecrets, needsRestart, RESTART_WARNING } from './secret-warnings.ts'
+import { needsRestart, RESTART_WARNING } from './secret-warnings.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
 import { type OnWait, releaseFinal, statusReached, type WaitResult, waitFor } from './wait.ts'
 
@@ -72,17 +63,10 @@ export type SendOptions = ChainOptions &
 
 export type PublishOptions = SendOptions &
   Approvals &
-  ProbeOptions &
-  Timing & {
+  ReviewOptions & {
     dryRun?: boolean
-    /** Publishes the initdata too. */
-    disclose?: boolean
-    /** `publish`, not `upgrade`: the user may believe that the app does not exist yet. */
-    mayBeNew?: boolean
-    /** What the folder held before it was prepared again. */
-    earlier?: KnownPod
-    /** A value that looks like a credential becomes public only with a flag. */
-    guardsCredentials?: boolean
+    /** Whether the command is `deploy`, which opts in to some confirmations. */
+    isDeploy?: boolean
     onWait?: OnWait
     /** Called before anything is sent. */
     onPlan?: (changes: readonly Change[]) => void
@@ -115,47 +99,19 @@ export async function publishFolder(
 ): Promise<Outcome> {
   const folder = await readPublishableFolder(io, path)
   const sources = await checkSources(io, path, folder)
-  if (sources.warning !== undefined) io.err(printableLines(`warning: ${sources.warning}`))
+  if (sources.warning !== undefined) warn(options, sources.warning)
   return withAppChain(folder.config, options, async (chain) => {
     const releases = await readLiveApp(chain)
     if (options.replaceSecrets !== true) requireReadable(releases)
-    const { current, pending } = releases
-    const isRotation = current !== undefined && activeOf(current) !== activeOf(folder.content)
-    const earlier = isRotation ? await readPredecessors(chain, current) : []
-    const { content: bare, changes: planned } = planPublication(releases, folder, earlier)
-    const content = options.disclose || folder.disclose ? withDisclosure(bare, folder) : bare
-    const head = pending ?? current
-    const isNew = !isSame(head, content)
-    const isSuspect = head && isNew && !planned.some(({ subject }) => subject === 'app')
-    const mayBeNew = options.mayBeNew === true
-    const copied = isSuspect
-      ? await checkNeighbours(io, path, { app: chain.app, head, mayBeNew })
-      : []
-    const disclosure = describeDisclosure(head, content, {
-      isNew,
-      needsConsent: io.isTerminal === true || folder.strict,
-    })
-    const changes = [...copied, ...planned, ...disclosure]
-    for (const warning of listHostWarnings(head, folder, options)) io.err(`warning: ${warning}`)
-    if (isDisclosed(content) && !isDisclosed(head)) io.err(`note: ${DISCLOSURE_WARNING}`)
-    if (disclosure[0]?.action === 'remove') io.err(`warning: ${END_OF_DISCLOSURE_WARNING}`)
-    for (const warning of await listReturningSecrets(chain, current, content))
-      io.err(printableLines(`warning: ${warning}`))
-    if (options.delay && !isDisclosed(content) && (isNew || !isDisclosed(head)))
-      io.err('note: with --disclose, users can see what an upgrade changes during its delay')
-    const isNewKey = isNew && changes.some(({ subject }) => subject === 'wallet')
-    if (isNewKey && !(await checkMasterKey(folder.config, options)))
-      io.err('note: master_public_key could not be checked against an EpochLog')
-    // Only a warning: the servers may be reachable from the cluster alone.
-    const bootstrap = await probeBootstrapUrls(folder.config, options)
-    const lines = describeProbe(bootstrap)
-    if (lines.length > 0) io.err(printableLines(`warning: ${lines.join('\n')}`))
-    if (isNew) await checkGenerationsServed(folder.config, options)
-    if (isNew) await checkPinsKnown(folder.config, content.publicEnv, options)
-    const named = { ...chain, name: folder.label.name }
-    const plan = explainPod({ content, changes }, current, [folder, options.earlier ?? {}], options)
-    if (needsRestart(current, content) && !sources.restartsPods)
-      io.err(`warning: ${RESTART_WARNING}`)
+    const { plan, bootstrap } = await reviewFolder(
+      io,
+      { path, folder },
+      { chain, releases },
+      options,
+    )
+    const { content } = plan
+    if (needsRestart(releases.current, content) && !sources.restartsPods)
+      warn(options, RESTART_WARNING)
     const pod = await readReleasedPod(io, path, folder)
     const query = { publicEnv: content.publicEnv, pod, isCutOff: isUnreachable(bootstrap) }
     const measure = createMeter(io, chain, folder.config, query, options)
@@ -164,14 +120,9 @@ export async function publishFolder(
       service = await measure({ delaySeconds: secondsUntilEffect(now, content) })
       if (service.refusal !== undefined) throw service.refusal
     }
-    const outcome = await apply(
-      io,
-      named,
-      releases,
-      { ...plan, strict: folder.strict },
-      options,
-      check,
-    )
+    const named = { ...chain, name: folder.label.name }
+    const strictness = strictnessOf(io, folder, options)
+    const outcome = await apply(io, named, releases, { ...plan, strictness }, options, check)
     // The wait for finality can take a quarter of an hour.
     if (outcome.status === 'final' && outcome.view !== undefined)
       service = await measure({ finalBlock: finalBlockOf(outcome.view) })
@@ -179,20 +130,34 @@ export async function publishFolder(
   })
 }
 
-/** @returns A function that queries the operators, and prints each warning once. */
+const warn = ({ onNotice }: PublishOptions, text: string): void =>
+  onNotice?.({ level: 'warning', text })
+
+function strictnessOf(
+  io: Io,
+  { config, strict }: { config: EigenxConfig; strict: string | undefined },
+  { isDeploy }: PublishOptions,
+): Strictness {
+  const optIns: OptIn[] = []
+  if (isDeploy) optIns.push('deploy')
+  if (io.isTerminal) optIns.push('terminal')
+  if (config.containerGuard?.isMarked) optIns.push('guarded-start')
+  return { strict, optIns }
+}
+
+/** @returns A function that queries the operators, and reports each warning once. */
 function createMeter(
   io: Io,
   { appController }: AppChain,
   config: EigenxConfig,
   release: Pick<ServiceQuery, 'publicEnv' | 'pod' | 'isCutOff'>,
-  options: ChainOptions & ProbeOptions,
+  options: PublishOptions,
 ): (when: Pick<ServiceQuery, 'delaySeconds' | 'finalBlock'>) => Promise<KeyService> {
   let printed: readonly string[] = []
   return async (when) => {
     const query = { ...release, ...when, appController, nowSeconds: io.now().getTime() / 1000 }
     const service = await readKeyService(config, query, options)
-    for (const warning of service.warnings)
-      if (!printed.includes(warning)) io.err(printableLines(`warning: ${warning}`))
+    for (const warning of service.warnings) if (!printed.includes(warning)) warn(options, warning)
     printed = service.warnings
     return service
   }
@@ -236,16 +201,15 @@ export async function rollBack(
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
     const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
     await measure({ delaySeconds: secondsUntilEffect(releases, content) })
-    if (needsRestart(releases.current, content)) io.err(`warning: ${RESTART_WARNING}`)
+    if (needsRestart(releases.current, content)) warn(options, RESTART_WARNING)
     const plan = planRollback(releases, content, secrets?.index?.base)
-    const strict = (await readReleaseJson(io, path).catch(() => undefined))?.strict === true
-    return apply(
-      io,
-      chain,
-      releases,
-      { ...explainPod(plan, releases.current, [{ initdata }]), strict },
-      options,
+    // The values of an earlier disclosed release are public already.
+    const changes = explainPod(plan, releases.current, [{ initdata }]).changes.map((change) =>
+      change.requires === '--allow-plain-credentials' ? withoutFlag(change) : change,
     )
+    const strict = await readStrict(io, path, initdata).catch(() => undefined)
+    const strictness = strictnessOf(io, { config, strict }, options)
+    return apply(io, chain, releases, { ...plan, changes, strictness }, options)
   })
 }
 
@@ -330,33 +294,24 @@ async function apply(
   io: Io,
   chain: AppChain,
   releases: AppReleases,
-  plan: Plan & { strict: boolean },
+  plan: Plan & { strictness: Strictness },
   options: PublishOptions,
   check?: (releases: AppReleases) => Promise<void>,
 ): Promise<Outcome> {
-  const { content, strict } = plan
+  const { content, strictness } = plan
   checkFits(content)
   checkPublicEnv(content.publicEnv)
-  const changes =
-    isDisclosed(content) && plan.changes.length > 0
-      ? [
-          ...plan.changes,
-          ...(await forecastChanges(
-            { isTerminal: io.isTerminal, strict },
-            chain,
-            releases,
-            content,
-          )),
-        ]
-      : plan.changes
+  const isForecast = isDisclosed(content) && plan.changes.length > 0
+  const forecast = isForecast ? await forecastChanges(chain, releases, content) : []
+  const { changes, warnings } = applyStrictness([...plan.changes, ...forecast], strictness, options)
   const { delay, timeout } = options
   const windowFor = (now: AppReleases): number | undefined =>
     options.keepPrevious ?? pendingWindow(now, content) ?? windowAfterRotation(now, content)
-  const warnings = checkDelay(releases, content, { delay, keepPrevious: windowFor(releases) })
+  warnings.push(...checkDelay(releases, content, { delay, keepPrevious: windowFor(releases) }))
   if (options.keepPrevious === undefined && pendingWindow(releases, content) === 0)
     warnings.push('As with the pending release, the current one gets no window.')
   options.onPlan?.(changes)
-  for (const warning of warnings) io.err(`warning: ${warning}`)
+  for (const warning of warnings) warn(options, warning)
   const planned = { app: chain.app, changes, missingFlags: missingFlags(changes, options) }
   if (planned.missingFlags.length > 0) return { status: 'refused', ...planned }
   await check?.(releases)

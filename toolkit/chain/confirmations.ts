@@ -1,0 +1,101 @@
+/**
+ * Every confirmation of `deploy`, `release publish`, `upgrade` and `rollback`. A plan always asks for
+ * all of them. Only this table waives one, for a script that is older than the confirmation. Pure.
+ * @module
+ */
+import { VERSION } from '../../sdk/version.ts'
+
+/** A situation that opts in to a confirmation without the setting `strict`. */
+export type OptIn = 'deploy' | 'terminal' | 'guarded-start'
+
+type Row = {
+  flag: string
+  /** The version that introduced it. */
+  since: string
+} & (
+  | { optIns?: never; warning?: never }
+  | {
+      /** The flag is needed only with `strict` of that version, or in one of these situations. */
+      optIns: readonly OptIn[]
+      /** What other runs are told instead. */
+      warning: string
+    }
+)
+
+const TABLE = {
+  'lost-secret': { flag: '--remove-secret', since: '0.2' },
+  'unknown-secrets': { flag: '--replace-secrets', since: '0.2' },
+  'lost-volume': { flag: '--remove-volume', since: '0.3' },
+  'other-wallet': { flag: '--change-wallet', since: '0.2' },
+  'other-app': { flag: '--replace-app', since: '0.3' },
+  'app-id-spelling': { flag: '--confirm-app-id', since: '0.2' },
+  'weaker-pin': { flag: '--weaken-pin', since: '0.2' },
+  'stale-folder': { flag: '--allow-stale', since: '0.2' },
+  'unknown-recipient': { flag: '--trust', since: '0.4' },
+  'lost-option': { flag: '--allow-host', since: '0.4' },
+  'host-permission': {
+    flag: '--allow-host',
+    since: '0.4',
+    optIns: [],
+    warning: 'the manifest gives the host a new permission',
+  },
+  'end-of-disclosure': {
+    flag: '--allow-unverifiable',
+    since: '0.5',
+    optIns: ['deploy', 'terminal'],
+    warning: 'users can no longer see what the app runs',
+  },
+  'failing-inspection': {
+    flag: '--allow-unverifiable',
+    since: '0.5',
+    optIns: ['deploy', 'terminal', 'guarded-start'],
+    warning: '"inspect" will fail this release',
+  },
+  'plain-credential': {
+    flag: '--allow-plain-credentials',
+    since: '0.7',
+    optIns: ['deploy'],
+    warning: 'a value that looks like a credential becomes public',
+  },
+} as const satisfies Record<string, Row>
+
+export type Confirmation = keyof typeof TABLE
+export const CONFIRMATIONS: Readonly<Record<Confirmation, Row>> = TABLE
+
+/** `confirmation` names the row, and `requires` is the flag as the user types it. */
+export type Requirement = { confirmation: Confirmation; requires: string }
+
+/** @param value - The flag's argument, such as a secret's name. */
+export function needs(confirmation: Confirmation, value?: string): Requirement {
+  const { flag } = CONFIRMATIONS[confirmation]
+  return { confirmation, requires: value === undefined ? flag : `${flag} ${value}` }
+}
+
+const compareVersions = (a: string, b: string): number =>
+  a.localeCompare(b, 'en', { numeric: true })
+const newestOf = (versions: readonly string[]): string =>
+  versions.reduce((a, b) => (compareVersions(a, b) < 0 ? b : a))
+
+/** What `strict = true` means. */
+export const FIRST_STRICT = '0.6'
+/** What `init` writes. */
+export const NEWEST_STRICT = newestOf([
+  VERSION.split('.', 2).join('.'),
+  ...Object.values(CONFIRMATIONS).map(({ since }) => since),
+])
+
+/** @param strict - The app's setting, as a version; `undefined` without one. */
+export const isStrictSince = (strict: string | undefined, version: string): boolean =>
+  strict !== undefined && compareVersions(version, newestOf([strict, FIRST_STRICT])) <= 0
+
+/** The line of eigenx.release.toml that enforces the confirmations of this version. */
+export const formatStrict = (version: string): string =>
+  `strict = ${isStrictSince(FIRST_STRICT, version) ? 'true' : `"${version}"`}`
+
+export type Strictness = { strict: string | undefined; optIns: readonly OptIn[] }
+
+export function isEnforced(confirmation: Confirmation, { strict, optIns }: Strictness): boolean {
+  const row = CONFIRMATIONS[confirmation]
+  if (row.optIns === undefined || isStrictSince(strict, row.since)) return true
+  return row.optIns.some((one) => optIns.includes(one))
+}
