@@ -53,6 +53,8 @@ export type Io = {
   withLock: <T>(path: string, work: () => Promise<T>) => Promise<T>
   /** Reads an image's metadata from its registry. See oci/image.ts. */
   readImage: (reference: ImageReference, options?: ImageDepth) => Promise<RegistryImage | undefined>
+  /** The output of a git command in the working directory; `undefined` if the command fails. */
+  git?: (args: readonly string[]) => Promise<string | undefined>
   /** Whether `out` is a terminal that supports colours. */
   color: boolean
   /** Whether a person reads `out`. Only then may a command shorten its output. */

@@ -57,6 +57,18 @@ const TABLE = {
     optIns: ['deploy'],
     warning: 'a value that looks like a credential becomes public',
   },
+  'unseen-release': {
+    flag: '--allow-stale',
+    since: '0.7',
+    optIns: [],
+    warning: 'this folder has not seen the release that it replaces',
+  },
+  'undone-rollback': {
+    flag: '--allow-stale',
+    since: '0.7',
+    optIns: [],
+    warning: 'this release undoes your rollback',
+  },
 } as const satisfies Record<string, Row>
 
 export type Confirmation = keyof typeof TABLE

@@ -46,6 +46,7 @@ const io: Io = {
   withLock: async (path, work) => (await import('../lock.ts')).withLock(path, work),
   readImage: async (reference, options) =>
     (await import('../oci/image.ts')).readImage(reference, io.err, options),
+  git: async (args) => (await import('./git.ts')).runGit(args),
   color: process.stdout.isTTY === true && !noColor,
   isTerminal: process.stdout.isTTY === true,
   ...(isatty(0) && isatty(1) && { ask }),

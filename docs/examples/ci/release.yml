@@ -79,7 +79,9 @@ jobs:
     environment: production
     concurrency: { group: release, cancel-in-progress: false }
     steps:
+      # The history shows that this commit follows the one of the last release.
       - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
       - uses: actions/setup-node@v4
         with: { node-version: 24, cache: npm }
       - run: npm ci --ignore-scripts && echo "$PWD/node_modules/.bin" >> "$GITHUB_PATH"

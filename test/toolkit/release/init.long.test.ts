@@ -188,7 +188,7 @@ until = "2020-01-31"
   expect((await project.run('init app --logs-to age1wrong')).said).toContain('--logs-to: expected')
   await follow(project, `init app --logs-to ${recipient}`)
   expect(parseToml(String(project.files['app/eigenx.release.toml']))).toMatchObject({
-    strict: true,
+    strict: '0.7',
     pins: { measurements: [MEASUREMENT, current] },
     prepare: { runtime_class: 'kata-b', logs_to: [recipient], vcpus: [1, 3] },
   })
@@ -305,9 +305,8 @@ it.each([
     const project = newRepository()
     await follow(project, `init app --name strict-${strict}`)
     const settings = 'app/eigenx.release.toml'
-    expect(String(project.files[settings])).toContain('Declaring a port needs no flag')
     project.files[settings] = String(project.files[settings]).replace(
-      'strict = true',
+      'strict = "0.7"',
       `strict = ${strict}`,
     )
     await publish(project, 'app', 1)

@@ -103,7 +103,7 @@ export const withPublishing = shared((command) =>
       collect,
     )
     .option('--allow-plain-credentials', 'disclose plain values that look like credentials')
-    .option('--allow-stale', 'accept a folder that is older than the release on chain')
+    .option('--allow-stale', 'accept undoing changes of a release that this folder has not seen')
     .option(
       '--confirm-app-id <id>',
       'the spelling in use, if the release on chain does not record it',

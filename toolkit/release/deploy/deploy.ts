@@ -3,6 +3,7 @@
  * sources say, so a repeated command continues, and needs no state of its own.
  * @module
  */
+
 import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
@@ -16,7 +17,8 @@ import { importEnvFile } from '../prepare/env/import.ts'
 import { openSettings } from '../prepare/open-settings.ts'
 import { type EarlierOutput, readEarlierOutput } from '../prepare/output.ts'
 import { GUEST_FILE, MANIFEST, type Preparation, preparePod } from '../prepare/prepare.ts'
-import { describeOutcome } from '../publish/outcome-text.ts'
+import { readCleanCommit } from '../publish/git.ts'
+import { describeNotice, describeOutcome } from '../publish/outcome-text.ts'
 import { type Outcome, type PublishOptions, publishFolder } from '../publish/publish.ts'
 import { pinImages } from './pin-images.ts'
 import { createProgress } from './progress.ts'
@@ -65,7 +67,7 @@ export async function deploy(
     interrupted: () => given.interrupted().then(() => interruption.abort()),
   }
   const earlier = await readEarlierOutput(io, FOLDER)
-  const release = await prepareSources(io, config, earlier, options)
+  const { release, ...origin } = await prepareSources(io, config, earlier, options)
   const { findings } = release
   options.onFindings?.(findings)
   if (release.isRefused) return { status: 'refused', findings, reasons: [] }
@@ -73,11 +75,12 @@ export async function deploy(
   if (reasons.length > 0) return { status: 'refused', findings, reasons }
 
   const showProgress = createProgress(io)
-  // No older script runs `deploy`, so it always needs the consent that `publish` needs at a terminal.
-  const publication = await publishFolder({ ...io, isTerminal: true }, FOLDER, {
+  const publication = await publishFolder(io, FOLDER, {
     ...options,
+    ...origin,
     mayBeNew: true,
-    guardsCredentials: true,
+    isDeploy: true,
+    onNotice: (notice) => io.err(describeNotice(notice)),
     earlier,
     onWait: (view, seconds) => showProgress(seconds, describeFinality(view)),
   })
@@ -91,7 +94,7 @@ async function prepareSources(
   config: EigenxConfig,
   earlier: EarlierOutput,
   options: DeployOptions,
-): Promise<Preparation> {
+): Promise<Pick<PublishOptions, 'commit' | 'requested'> & { release: Preparation }> {
   const { key, envFile, image = [], changeWallet = false } = options
   // A missing account key is reported before any file changes.
   const owner = options.dryRun ? undefined : (await readSender(options)).sender
@@ -103,7 +106,16 @@ async function prepareSources(
       return [current, pending].flatMap((one) => (one ? imagesOf(one) : []))
     })
   const path = DEFAULT_MANIFEST
-  await pinImages(io, { path, workload: prepare.workload, requested: image, earlier, readReleased })
+  const { aa = [], cdh = [] } = prepare
+  const commit = await readCleanCommit(io, [path, CONFIG, settingsPath(CONFIG), aa, cdh].flat())
+  const requested = await pinImages(io, {
+    path,
+    workload: prepare.workload,
+    requested: image,
+    earlier,
+    readReleased,
+  })
+  const pinned = await readTextInput(io, path, MANIFEST)
   const files = { config: CONFIG, ...(key !== undefined && { key }) }
   const { trust } = options
   if (envFile !== undefined)
@@ -120,7 +132,10 @@ async function prepareSources(
     )
   await refuseSealedOwner(io, { ...files, release: FOLDER, ...(trust && { trust }) }, config, owner)
   const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose: options.disclose }
-  return preparePod(io, flags, await readTextInput(io, path, MANIFEST))
+  const manifest = await readTextInput(io, path, MANIFEST)
+  const release = await preparePod(io, flags, manifest)
+  // An import may have added variables, which no commit holds.
+  return { release, requested, commit: manifest === pinned ? commit : undefined }
 }
 
 /** Running pods keep their key, so they are replaced only once new pods are known to get one. */

@@ -81,6 +81,8 @@ export type ReleaseFolder = {
   /** `imageNameOf` each. */
   imageNames: readonly string[]
   tags?: Sources['tags'] | undefined
+  /** Absent if a version before 0.7 prepared the folder. */
+  settings?: Sources['settings']
   /** `Kind/name`, unless an earlier version prepared the folder. */
   workload: string | undefined
   portCauses?: Baseline['portCauses']
@@ -173,6 +175,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     imageNames:
       analysis?.containers.flatMap(({ image }) => imageNameOf(image?.reference ?? '') ?? []) ?? [],
     tags: sources?.tags,
+    settings: sources?.settings,
     workload: json.workload,
     portCauses: json.baseline?.portCauses,
     hostAccess: listHostAccess(verdict),

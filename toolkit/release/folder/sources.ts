@@ -1,11 +1,14 @@
 /** Records what a release folder was prepared from, and finds what has changed since. @module */
+
 import { dirname, join, relative } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
 import type { Initdata } from '../../../policy/types.ts'
 import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { type Io, readIfThere } from '../../io.ts'
-import type { StoredSecrets } from '../../secrets/store.ts'
+import { type StoredSecrets, withFolderLock } from '../../secrets/store.ts'
+import { Base, Settings } from './base.ts'
 
 const SOURCE = { field: 'a source of the release', maxBytes: 8 * 1024 * 1024 }
 
@@ -23,6 +26,8 @@ const Sources = z.object({
   team: z.string().optional(),
   /** The setting `strict`, as a version. */
   strict: z.string().optional(),
+  /** Of this release, to compare with the base and the chain. */
+  settings: Settings.optional(),
 })
 export type Sources = z.infer<typeof Sources>
 
@@ -35,6 +40,28 @@ export async function readSources(
   const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE)
   const { data } = Sources.safeParse(tryJson(text ?? ''))
   return initdata && data?.initdataSha384 === bytesToHex(initdata.sha384) ? data : undefined
+}
+
+const readRecord = async (io: Io, folder: string): Promise<Record<string, unknown> | undefined> => {
+  const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE)
+  return z.record(z.string(), z.unknown()).safeParse(tryJson(text ?? '')).data
+}
+
+export const formatSources = (record: object): string => `${JSON.stringify(record, null, 2)}\n`
+
+/** Publishing writes the base, and `prepare` keeps it. It is in this file so that git moves both together. */
+export const readBase = async (io: Io, folder: string): Promise<Base | undefined> =>
+  Base.safeParse((await readRecord(io, folder))?.base).data
+
+/** @returns `false` if the folder cannot be written, as in a job that only publishes it. */
+export async function writeBase(io: Io, folder: string, base: Base): Promise<boolean> {
+  const write = async (): Promise<boolean> => {
+    const record = await readRecord(io, folder)
+    if (record !== undefined && !isDeepStrictEqual(record.base, base))
+      await io.rewriteFile(join(folder, SOURCES_FILE), formatSources({ ...record, base }))
+    return true
+  }
+  return withFolderLock(io, folder, write).catch(() => false)
 }
 
 /** Changes the pod template whenever a secret changes, so that `kubectl apply` replaces the pods. */
@@ -105,4 +132,16 @@ export async function checkSources(
   if (team !== undefined && team !== teamOf(secrets)) changed.push('the recipients')
   const warning = `The folder ${folder} is older than its sources: ${changed.join(', ')} changed since it was prepared. Run "release prepare" again.`
   return { warning: changed.length > 0 ? warning : undefined, restartsPods }
+}
+
+/** @returns The files from which the folder was prepared; `undefined` if its manifest came from a pipe. */
+export async function listSourcePaths(
+  io: Io,
+  folder: string,
+  initdata: Initdata,
+): Promise<string[] | undefined> {
+  const names = Object.keys((await readSources(io, folder, initdata))?.files ?? {})
+  return names.every((name) => name.endsWith('.toml'))
+    ? undefined
+    : names.map((name) => join(folder, name))
 }

@@ -1,4 +1,5 @@
 /** The plan of `release publish` and `release rollback`, given all releases of the app. Pure. @module */
+
 import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { type Change, withoutFlag } from '../../chain/changes.ts'
@@ -7,26 +8,31 @@ import { nameOf } from '../../chain/status.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { checkFreshGeneration, withHistory } from './history.ts'
 import { compareReleases, type Plan, planUpgrade } from './plan.ts'
+import type { BaseComparison } from './plan-base.ts'
 import { incomparable } from './plan-secrets.ts'
 import { recordsNewRemoval, withTeam } from './plan-team.ts'
 
 type App = Pick<AppReleases, 'status' | 'current' | 'pending'>
 
-/** @param earlier - Releases before the current one, newest first, as far as they were read. */
+/**
+ * @param earlier - Releases before the current one, newest first, as far as they were read.
+ * @param base - How the folder relates to the newest release, pending or not.
+ */
 export function planPublication(
   { status, current, pending }: App,
   folder: ReleaseFolder,
   earlier: readonly ReleaseContent[] = [],
+  base?: BaseComparison,
 ): Plan {
   const served = current ? [current, ...earlier] : []
-  const { content: recorded, changes: fromHead } = planUpgrade(pending ?? current, folder)
+  const { content: recorded, changes: fromHead } = planUpgrade(pending ?? current, folder, base)
   const content = withHistory(recorded, served)
   // The app has a release that cannot be read, and so secrets that nobody can list.
   if ((pending ?? current) === undefined && status !== 'NONE' && status !== 'CREATED')
     return { content, changes: [...fromHead, incomparable(true)] }
   const reuse = checkFreshGeneration(served, content)
   if (pending === undefined) return { content, changes: [...fromHead, ...reuse] }
-  const fromCurrent = planUpgrade(current, folder).changes
+  const fromCurrent = planUpgrade(current, folder, base && { ...base, changes: [] }).changes
   if (isSame(pending, content) && !recordsNewRemoval(pending, content))
     return { content, changes: describePending(pending, [...fromCurrent, ...reuse]) }
   // If another tool published the pending release, nobody has approved what it loses.

@@ -3,9 +3,11 @@
  * app key, and while the key generation that formatted it is listed. Pure.
  * @module
  */
+
 import type { VolumeConfig } from '../../../helper/config/volume.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
 import { activeOf, generationsOf } from '../../chain/generations.ts'
 import {
   describeKeyChange,
@@ -47,7 +49,7 @@ export function compareVolumes(
   const loss = (detail: string): Change => ({
     ...note(detail),
     action: 'remove',
-    requires: `--remove-volume ${name}`,
+    ...needs('lost-volume', name),
   })
   if (has === undefined || next === undefined) return [loss('pods no longer mount its data')]
   if (next.name !== name)

@@ -33,6 +33,7 @@ import type { ReleaseFolder } from '../folder/folder.ts'
 import { type Consents, compareHostAccess } from '../folder/host-access.ts'
 import { findUnasked } from '../folder/host-consent.ts'
 import { compareWorkload, recordWorkload } from '../folder/plan-workload.ts'
+import type { BaseComparison } from './plan-base.ts'
 import { comparePorts } from './plan-ports.ts'
 import {
   compareFolderSecrets,
@@ -43,12 +44,19 @@ import {
 import { compareTeams, findUnrecordedRemovals, withTeam } from './plan-team.ts'
 import { compareVolumes, recordVolume } from './plan-volume.ts'
 
-const MAX_SUPERSEDED = 32
+export const MAX_SUPERSEDED = 32
 
 export type Plan = { content: ReleaseContent; changes: readonly Change[] }
 
-/** @param head - The release on chain that the folder's would replace, if there is one. */
-export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFolder): Plan {
+/**
+ * @param head - The release on chain that the folder's would replace, if there is one.
+ * @param base - Absent if the folder or `head` has no record. Then only a whole earlier release is recognised.
+ */
+export function planUpgrade(
+  head: ReleaseContent | undefined,
+  folder: ReleaseFolder,
+  base?: BaseComparison,
+): Plan {
   const recorded = withRecord(head, folder)
   const hasRemoval = findUnrecordedRemovals(head, folder.secrets.team).length > 0
   // Without a plan, nobody approves a change of the team.
@@ -58,9 +66,11 @@ export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFol
   const { changes: team } = compareTeams(head, folder.secrets)
   if (head === undefined) return { content, changes: [...describeFirst(content, folder), ...team] }
   const before = parseReleaseInfo(head)
-  const isStale = before?.superseded.includes(workloadId(content)) === true
+  const isStale =
+    base?.isBehind !== false && before?.superseded.includes(workloadId(content)) === true
   // Before 0.7, one flag returned to a release that the app has had, as a rollback does.
-  const returning = isStale && !isStrictSince(folder.strict, '0.7') && needs('stale-folder')
+  const returning =
+    isStale && base === undefined && !isStrictSince(folder.strict, '0.7') && needs('stale-folder')
   const consents = new Map(
     [...(before ? findUnasked(before, folder) : [])].map(([code, consent]) => [
       code,
@@ -76,8 +86,9 @@ export function planUpgrade(head: ReleaseContent | undefined, folder: ReleaseFol
     ...compareFolderSecrets(head, content, folder.secrets),
     ...team,
     ...compareVolumes(head, content),
+    ...(base?.changes ?? []),
   ]
-  if (isStale)
+  if (isStale && !base?.changes.some(({ confirmation }) => confirmation === 'stale-folder'))
     changes.push(
       stale(
         'a later release has replaced this manifest and these pins. That is expected after a rollback or "secrets rm"; otherwise pull, and run "release prepare" or "deploy"',

@@ -13,7 +13,13 @@ import { describeKeyChange, keySourceOf } from '../../chain/release-info.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { type StoredSecrets, settleSecrets, withFolderLock } from '../../secrets/store.ts'
 import { RELEASE_FILE, type ReleaseJson, readReleaseJson } from '../folder/folder.ts'
-import { readSources, SOURCES_FILE, type Sources } from '../folder/sources.ts'
+import {
+  formatSources,
+  readBase,
+  readSources,
+  SOURCES_FILE,
+  type Sources,
+} from '../folder/sources.ts'
 
 const MAX_SAME_APP_ID = 16
 
@@ -136,7 +142,8 @@ export function writeRelease(
     await writeOutput(io, join(folder, 'initdata.toml'), prepared.initdataToml)
     await writeOutput(io, join(folder, 'policy.rego'), prepared.policyRego)
     await writeOutput(io, join(folder, 'pod.yaml'), prepared.podYaml)
-    await writeOutput(io, join(folder, SOURCES_FILE), `${JSON.stringify(sources, null, 2)}\n`)
+    const base = await readBase(io, folder)
+    await writeOutput(io, join(folder, SOURCES_FILE), formatSources({ ...sources, base }))
     await writeOutput(io, join(folder, 'release.json'), `${JSON.stringify(release, null, 2)}\n`)
   })
 }

@@ -63,6 +63,7 @@ import { checkFits } from '../publish/transactions.ts'
 import { diffInitdata } from './diff.ts'
 import { fillPod } from './fill-pod.ts'
 import { readImages } from './images.ts'
+import { listSettings } from './list-settings.ts'
 import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { checkPodRuntimeClass } from './runtime-class.ts'
@@ -236,6 +237,8 @@ export async function preparePod(
       files: await fingerprintFiles(io, out, paths),
       tags: recordTags(manifest, resolved),
       secretsVersion,
+      strict: settings.strict,
+      settings: listSettings({ manifest, resolved, files, env: settings.env, options }),
       ...(options.logsTo?.includes(TEAM) && { team: teamOf(secrets) }),
     }
     await writeRelease(io, out, { prepared, release, sources }, options.key)

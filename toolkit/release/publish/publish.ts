@@ -33,25 +33,27 @@ import type { OptIn, Strictness } from '../../chain/confirmations.ts'
 import { checkDelay, pendingWindow } from '../../chain/delay.ts'
 import { windowAfterRotation } from '../../chain/generations.ts'
 import { checkPublicEnv } from '../../chain/limits.ts'
-import { isSame } from '../../chain/release-info.ts'
+import { isSame, workloadId } from '../../chain/release-info.ts'
 import { sendSteps, type Unsigned } from '../../chain/send.ts'
 import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { readFolderConfig, readPublishableFolder, readStrict } from '../folder/folder.ts'
-import { checkSources } from '../folder/sources.ts'
+import { checkSources, listSourcePaths, writeBase } from '../folder/sources.ts'
 import type { Plan } from '../plan/plan.ts'
 import { planRollback } from '../plan/plan-app.ts'
 import { explainPod } from '../plan/plan-pod.ts'
 import { isUnreachable, type ProbedUrl } from './bootstrap-probe.ts'
 import { isDisclosed } from './disclosure.ts'
+import { readCleanCommit } from './git.ts'
 import type { KeyService } from './key-service.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
 import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
 import { type ReviewOptions, reviewFolder } from './review.ts'
 import { chooseRollback } from './rollback.ts'
 import { needsRestart, RESTART_WARNING } from './secret-warnings.ts'
+import { openBase, recordWithdrawal, withSettingsRecord } from './track-base.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
 import { type OnWait, releaseFinal, statusReached, type WaitResult, waitFor } from './wait.ts'
 
@@ -67,6 +69,8 @@ export type PublishOptions = SendOptions &
     dryRun?: boolean
     /** Whether the command is `deploy`, which opts in to some confirmations. */
     isDeploy?: boolean
+    /** For `deploy`: the git commit that held all sources before the command edited them. */
+    commit?: string | undefined
     onWait?: OnWait
     /** Called before anything is sent. */
     onPlan?: (changes: readonly Change[]) => void
@@ -103,13 +107,21 @@ export async function publishFolder(
   return withAppChain(folder.config, options, async (chain) => {
     const releases = await readLiveApp(chain)
     if (options.replaceSecrets !== true) requireReadable(releases)
+    const base = await openBase(io, path, chain.app)
     const { plan, bootstrap } = await reviewFolder(
       io,
-      { path, folder },
+      { path, folder, base },
       { chain, releases },
       options,
     )
-    const { content } = plan
+    const { settings } = folder
+    const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
+    const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
+    // A release that overrides the chain's changes does not follow from the commits before it.
+    const commit = options.allowStale ? undefined : clean
+    const record = settings && { settings, commit, requested: [...(options.requested ?? [])] }
+    const content = record ? withSettingsRecord(plan.content, record, base) : plan.content
+    const release = workloadId(content)
     if (needsRestart(releases.current, content) && !sources.restartsPods)
       warn(options, RESTART_WARNING)
     const pod = await readReleasedPod(io, path, folder)
@@ -122,13 +134,29 @@ export async function publishFolder(
     }
     const named = { ...chain, name: folder.label.name }
     const strictness = strictnessOf(io, folder, options)
-    const outcome = await apply(io, named, releases, { ...plan, strictness }, options, check)
+    const beforeSending = async (): Promise<void> => {
+      if (settings && release !== base.release)
+        await writeBase(io, path, { ...base, proposed: release })
+    }
+    const outcome = await apply(io, named, releases, { ...plan, content, strictness }, options, {
+      check,
+      beforeSending,
+    })
+    const published = { app: base.app, recordKey: base.recordKey, release, settings }
+    if (settings && wasSent(outcome) && !(await writeBase(io, path, published)))
+      warn(
+        options,
+        `${path} cannot be written, so it does not record that it has seen this release.`,
+      )
     // The wait for finality can take a quarter of an hour.
     if (outcome.status === 'final' && outcome.view !== undefined)
       service = await measure({ finalBlock: finalBlockOf(outcome.view) })
     return { ...outcome, bootstrap, service }
   })
 }
+
+const wasSent = ({ status }: Outcome): boolean =>
+  !['refused', 'planned', 'unsigned'].includes(status)
 
 const warn = ({ onNotice }: PublishOptions, text: string): void =>
   onNotice?.({ level: 'warning', text })
@@ -196,7 +224,7 @@ export async function rollBack(
     io.err(
       releases.pending === undefined && isSame(content, releases.current)
         ? `Already rolled back: release ${nameOf(content)} is current.`
-        : `Back to release ${nameOf(content)}. Deploy its pod.yaml. Then revert your manifest and secrets, or the next upgrade undoes this rollback.`,
+        : `Back to release ${nameOf(content)}. Deploy its pod.yaml. Then revert your manifest and secrets, so that the next upgrade does not undo this rollback.`,
     )
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
     const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
@@ -209,7 +237,8 @@ export async function rollBack(
     )
     const strict = await readStrict(io, path, initdata).catch(() => undefined)
     const strictness = strictnessOf(io, { config, strict }, options)
-    return apply(io, chain, releases, { ...plan, changes, strictness }, options)
+    const beforeSending = (): Promise<void> => recordWithdrawal(io, path, content)
+    return apply(io, chain, releases, { ...plan, changes, strictness }, options, { beforeSending })
   })
 }
 
@@ -279,6 +308,7 @@ export async function cancelPending(
     const unsigned = await send(io, chain, releases, options, async (now) =>
       cancelSteps(chain, now, options),
     )
+    if (releases.pending && releases.current) await recordWithdrawal(io, path, releases.current)
     return { app: chain.app, ...(unsigned ?? { status: 'cancelled' }) }
   })
 }
@@ -289,14 +319,19 @@ async function readLiveApp(chain: AppChain): Promise<AppReleases> {
   return releases
 }
 
-/** @param check - Throws to stop the publication, or its confirmation after the wait. */
+type Hooks = {
+  /** Throws to stop the publication, or its confirmation after the wait. */
+  check?: (releases: AppReleases) => Promise<void>
+  beforeSending: () => Promise<void>
+}
+
 async function apply(
   io: Io,
   chain: AppChain,
   releases: AppReleases,
   plan: Plan & { strictness: Strictness },
   options: PublishOptions,
-  check?: (releases: AppReleases) => Promise<void>,
+  { check, beforeSending }: Hooks,
 ): Promise<Outcome> {
   const { content, strictness } = plan
   checkFits(content)
@@ -316,6 +351,7 @@ async function apply(
   if (planned.missingFlags.length > 0) return { status: 'refused', ...planned }
   await check?.(releases)
   if (options.dryRun === true) return { status: 'planned', ...planned }
+  await beforeSending()
   const unsigned = await send(io, chain, releases, options, (now, sender) =>
     releaseSteps(chain, now, {
       sender,

@@ -1,4 +1,5 @@
 /** The plan of a release folder against the chain, and what the user should know. Prints nothing. @module */
+
 import type { AppReleases } from '../../../sdk/chain/app-releases.ts'
 import type { AppChain, ChainOptions } from '../../chain/app-chain.ts'
 import type { Timing } from '../../chain/delay.ts'
@@ -7,6 +8,7 @@ import { checkMasterKey } from '../../chain/master-key.ts'
 import { isSame } from '../../chain/release-info.ts'
 import type { Io } from '../../io.ts'
 import { checkGenerationsServed, checkPinsKnown } from '../../network/operator-features.ts'
+import type { Base } from '../folder/base.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { checkNeighbours } from '../folder/neighbours.ts'
 import type { Plan } from '../plan/plan.ts'
@@ -27,6 +29,7 @@ import {
 } from './disclosure.ts'
 import { readPredecessors } from './predecessors.ts'
 import { listReturningSecrets } from './secret-warnings.ts'
+import { readBaseComparison } from './track-base.ts'
 
 export type Notice = { level: 'note' | 'warning'; text: string }
 
@@ -39,13 +42,15 @@ export type ReviewOptions = ChainOptions &
     mayBeNew?: boolean
     /** What the folder held before it was prepared again. */
     earlier?: KnownPod
+    /** For `deploy`: the containers that `--image` names. */
+    requested?: readonly string[]
     onNotice?: (notice: Notice) => void
   }
 
 /** @throws UsageError if the operators cannot serve such a release */
 export async function reviewFolder(
   io: Io,
-  { path, folder }: { path: string; folder: ReleaseFolder },
+  { path, folder, base }: { path: string; folder: ReleaseFolder; base: Base },
   { chain, releases }: { chain: AppChain; releases: AppReleases },
   options: ReviewOptions,
 ): Promise<{ plan: Plan; bootstrap: readonly ProbedUrl[] }> {
@@ -54,9 +59,10 @@ export async function reviewFolder(
   const { current, pending } = releases
   const isRotation = current !== undefined && activeOf(current) !== activeOf(folder.content)
   const earlier = isRotation ? await readPredecessors(chain, current) : []
-  const { content: bare, changes: planned } = planPublication(releases, folder, earlier)
-  const content = options.disclose || folder.disclose ? withDisclosure(bare, folder) : bare
   const head = pending ?? current
+  const unseen = await readBaseComparison(io, head, folder, { base, requested: options.requested })
+  const { content: bare, changes: planned } = planPublication(releases, folder, earlier, unseen)
+  const content = options.disclose || folder.disclose ? withDisclosure(bare, folder) : bare
   const isNew = !isSame(head, content)
   const isSuspect = head && isNew && !planned.some(({ subject }) => subject === 'app')
   const mayBeNew = options.mayBeNew === true

@@ -39,13 +39,16 @@ const MAX_RELEASE_BYTES = 127 * 1024
 
 const REGISTRY_ABI = [...appRegistryAbi, ...appRegistryV2Abi] as const
 
+type Sized = Pick<ReleaseContent, 'encryptedEnv' | 'publicEnv' | 'registry'>
+
+const sizeOf = ({ encryptedEnv, publicEnv, registry }: Sized): number =>
+  encryptedEnv.length / 2 + Buffer.byteLength(JSON.stringify(publicEnv) + registry)
+
+export const fitsTransaction = (content: Sized): boolean => sizeOf(content) <= MAX_RELEASE_BYTES
+
 /** @throws UsageError */
-export function checkFits({
-  encryptedEnv,
-  publicEnv,
-  registry,
-}: Pick<ReleaseContent, 'encryptedEnv' | 'publicEnv' | 'registry'>): void {
-  const bytes = encryptedEnv.length / 2 + Buffer.byteLength(JSON.stringify(publicEnv) + registry)
+export function checkFits(content: Sized): void {
+  const bytes = sizeOf(content)
   if (bytes > MAX_RELEASE_BYTES)
     throw new UsageError(
       `the release has ${bytes} bytes, and only ${MAX_RELEASE_BYTES} fit into a transaction: store large files elsewhere and seal their key`,

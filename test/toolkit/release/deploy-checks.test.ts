@@ -1,0 +1,47 @@
+/** The confirmations and obstacles, as `deploy` and `release publish` apply them. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { type FakeChain, fakeChain } from './chain-kit.ts'
+import { deployFiles, manifestOf } from './deploy-kit.ts'
+import { checkout } from './kit.ts'
+
+let chain: FakeChain
+beforeEach(() => {
+  chain = fakeChain()
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+})
+
+const WITH_PASSWORD = { 'pod.yaml': manifestOf({ DB_PASSWORD: 'correct-horse' }) }
+
+test('deploy discloses no plain password, even without strict', async () => {
+  const result = await deployFiles(checkout(WITH_PASSWORD).files, { disclose: true })
+  expect(result).toMatchObject({ flags: ['--allow-plain-credentials'], starts: 0 })
+  expect(chain.current).toBeUndefined()
+})
+
+test.each([
+  ['"0.7"', '', false],
+  ['"0.7"', '--allow-plain-credentials', true],
+  ['true', '', true],
+])('with strict = %s, publish %s discloses a plain password: %s', async (strict, flag, isSent) => {
+  const app = checkout({ ...WITH_PASSWORD, 'eigenx.release.toml': `strict = ${strict}` })
+  await app.prepare()
+  const { code, said } = await app.run(`release publish --disclose --no-probe ${flag}`)
+  expect([code, chain.current !== undefined], said).toEqual([isSent ? 0 : 1, isSent])
+  expect(said.includes('write strict = "0.7"')).toBe(strict === 'true')
+})
+
+test('deploy does not end disclosure unasked, even without strict', async () => {
+  const { files } = checkout({ 'pod.yaml': manifestOf() })
+  await deployFiles(files, { disclose: true })
+  files['pod.yaml'] = manifestOf({ NEW: 'value' })
+  expect(await deployFiles(files)).toMatchObject({ flags: ['--allow-unverifiable'], starts: 0 })
+})
+
+test('deploy applies no manifest while the release is timelocked', async () => {
+  chain.ending = 'timelocked'
+  const result = await deployFiles(checkout({ 'pod.yaml': manifestOf() }).files)
+  expect(result).toMatchObject({ status: 'timelocked', starts: 0 })
+})

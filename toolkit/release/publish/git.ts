@@ -1,0 +1,15 @@
+/** A job that commits nothing cannot move the folder's base, but git knows which commits a checkout has. @module */
+import type { Io } from '../../io.ts'
+
+/** @returns The current commit, if it holds these files and folders exactly as they are. */
+export async function readCleanCommit(
+  { git }: Io,
+  paths: readonly string[],
+): Promise<string | undefined> {
+  const status = ['status', '--porcelain', '--untracked-files=all', '--ignored', '--', ...paths]
+  if (git === undefined || (await git(status)) !== '') return undefined
+  return (await git(['rev-parse', '--verify', 'HEAD']))?.trim()
+}
+
+export const containsCommit = async ({ git }: Io, commit: string): Promise<boolean> =>
+  (await git?.(['merge-base', '--is-ancestor', commit, 'HEAD'])) !== undefined
