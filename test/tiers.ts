@@ -31,6 +31,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/stops.',
     'boot/volume.',
     'helper/containers/restarts.',
+    'samples/servers.',
     'tools/evidence/every-byte.',
   ],
   // Programs that `.ci/install-*` installs.
@@ -49,6 +50,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'package.',
     'readme.',
     'policy/prepare/real-mounts.',
+    'samples/',
     'sdk/runtimes/',
     'sdk/storage/s3.',
     'sdk/tls/acme.',
