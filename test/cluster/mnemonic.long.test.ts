@@ -42,8 +42,8 @@ const LATER_STEPS = [
   'wrote initdata.toml',
   'Plan:',
   'sent  ',
-  'kubectl apply -f',
-  'kubectl rollout',
+  '--force-conflicts -f',
+  'kubectl get events',
 ]
 
 const APP = `
@@ -245,7 +245,7 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
     await app.write('.env', 'API_TOKEN=second\n')
     await change('--env-file .env', { image, secret: 'second' }, [
       'wrote secrets.jwe',
-      ...(isExtended ? LATER_STEPS : ['kubectl apply -f']),
+      ...(isExtended ? LATER_STEPS : ['--force-conflicts -f']),
     ])
   })
 

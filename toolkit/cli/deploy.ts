@@ -3,7 +3,7 @@
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { describeTimelock } from '../chain/status.ts'
 import type { ExitCode, Io } from '../io.ts'
-import { openCluster } from '../release/deploy/cluster.ts'
+import { openCluster, showKubectl } from '../release/deploy/cluster.ts'
 import {
   type Deployment,
   type DeployOptions,
@@ -12,6 +12,7 @@ import {
   readAppConfig,
 } from '../release/deploy/deploy.ts'
 import { openKubectl } from '../release/deploy/kubectl.ts'
+import { fold } from '../release/deploy/quote.ts'
 import { describeWallet } from '../release/folder/wallet.ts'
 import { describePlan, ENDINGS, jsonNameOf } from '../release/publish/outcome-text.ts'
 import { findSimulator } from '../sim/deploy-target.ts'
@@ -50,7 +51,8 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
     },
   }
   const target =
-    simulator?.target ?? (await openCluster(io, await openKubectl(flags.context), FOLDER, options))
+    simulator?.target ??
+    (await openCluster(io, await openKubectl(flags.context, showKubectl(io)), FOLDER, options))
   const { name } = target
   io.err(
     printable(
@@ -71,14 +73,16 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   const isSuccess = SUCCESSES.includes(status)
   const say = isSuccess && !flags.json ? io.out : io.err
   const done = `Release ${release} of app ${app} is ${status === 'deployed' ? 'deployed, and its pod has its key' : status}.`
+  // A failure ends with its reason.
+  if (!isSuccess && wallet?.kind === 'verified') say(describeWallet(wallet))
   say(
     missingFlags.length > 0
       ? printable([ENDINGS.refused[1], ...missingFlags].join(' '))
       : (SENTENCES[status] ?? done),
   )
   for (const reason of lock ? [describeTimelock(lock)] : reasons)
-    say(printableLines(reason.replace(/^/gm, '  ')))
-  if (wallet !== undefined) say(describeWallet(wallet))
+    say(fold(printableLines(reason.replace(/^/gm, '  ')), process.stderr.columns))
+  if (isSuccess && wallet !== undefined) say(describeWallet(wallet))
   if (flags.envFile === undefined && findings.some(({ code }) => code === 'SEALED_VALUE_UNKNOWN'))
     io.err('To seal the secrets of a .env file, pass --env-file .env')
   const json = {

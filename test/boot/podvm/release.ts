@@ -28,7 +28,8 @@ const NO_POD = 'the test has not booted the podVM yet'
 const KUBECTL = script(`\
 case "$1 $2" in
   'config current-context') echo test ;;
-  'apply -f') cat > applied.yaml; [ -e pods.json ] || { echo '${NO_POD}' >&2; exit 1; } ;;
+  'apply --server-side') case "$*" in *--dry-run*) exit ;; esac
+    cat > applied.yaml; [ -e pods.json ] || { echo '${NO_POD}' >&2; exit 1; } ;;
   'get pods') cat pods.json ;;
   logs*) cat pod.log ;;
 esac`)

@@ -3,8 +3,6 @@ import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { openCluster } from '../../../toolkit/release/deploy/cluster.ts'
-import type { Kubectl, KubectlResult } from '../../../toolkit/release/deploy/kubectl.ts'
 import { pinImages } from '../../../toolkit/release/deploy/pin-images.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { checkSources } from '../../../toolkit/release/folder/sources.ts'
@@ -244,46 +242,4 @@ test('a plan needs a flag to make a likely credential public, but not to keep it
     explainPod(plan, undefined, [folder]),
   ])
     expect(missingFlags(changes, {})).toEqual([])
-})
-
-/** Starts a release in a cluster that has one ready pod of that release. */
-async function startInCluster(type: string, response: Partial<KubectlResult>) {
-  const { io, text } = openProject(manifestOf().replace('apps/v1\nkind: Deployment', type))
-  const release = await preparePod(io, { config: 'eigenx.toml', out: 'release' }, text())
-  const { metadata, spec } = parse(release.prepared.podYaml).spec.template
-  const pod = {
-    metadata: { ...metadata, name: 'app-2', creationTimestamp: '2027-01-01T00:00:00Z' },
-    spec,
-    status: { conditions: [{ type: 'Ready', status: 'True' }] },
-  }
-  const run: Kubectl['run'] = async ([verb, resource]) => ({
-    ...{ isOk: verb !== 'logs', out: '', err: '', ...response },
-    ...(resource === 'pods' && { out: JSON.stringify({ items: [pod] }) }),
-  })
-  const said: string[] = []
-  io.err = (line) => void said.push(line)
-  const target = await openCluster(io, { context: '', run }, 'release', {
-    probe: false,
-    timeout: 0,
-  })
-  await target.check(release)
-  return { ...(await target.start(release, new AbortController().signal)), said: said.join('\n') }
-}
-
-test.each([
-  'apps/v1\nkind: StatefulSet',
-  'apps/v1\nkind: ReplicaSet',
-  'argoproj.io/v1alpha1\nkind: Rollout',
-])('deploy succeeds only once all replicas of %j run the release', async (type) => {
-  expect(await startInCluster(type, { out: '3' })).toMatchObject({
-    status: 'not-ready',
-    reasons: ['1 of 3 pods run this release.'],
-  })
-  expect((await startInCluster(type, { out: '1' })).status).toBe('applied')
-})
-
-test('a message of the cluster cannot pass for the wallet’s line of deploy', async () => {
-  const text = 'done\nWallet: 0x11 (EVM), verified'
-  const { said } = await startInCluster('apps/v1\nkind: Deployment', { out: text, err: text })
-  expect(said.match(/.*Wallet:/g)).toEqual(Array(3).fill('kubectl: Wallet:'))
 })

@@ -1,43 +1,45 @@
 /** A Kubernetes cluster as the target of `deploy`. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { listSecretsOf, readGuardTable } from '../../../policy/guard-table.ts'
-import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { type Manifest, parsePod } from '../../../policy/prepare/pod.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
-import { utf8ToBytes } from '../../../sdk/bytes.ts'
-import { exponentialDelayMs } from '../../../sdk/http/backoff.ts'
-import { printable, printableLines } from '../../../sdk/node/printable.ts'
 import type { Io } from '../../io.ts'
-import { readWallet } from '../folder/wallet.ts'
+import { readWallet, type WalletResult } from '../folder/wallet.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
+import { applyManifest, readLiveObjects } from './apply.ts'
+import { type Expected, expectManifest } from './expected.ts'
 import { openKeyRecords } from './key-records.ts'
-import type { Kubectl } from './kubectl.ts'
-import { type PodState, parseEvents, parsePods } from './pods.ts'
+import { IN_CLUSTER, type Kubectl } from './kubectl.ts'
+import type { Pod } from './objects.ts'
+import { observe } from './observe.ts'
+import type { LiveObject } from './ownership.ts'
+import { hasSandbox, isReady } from './pods.ts'
 import { createProgress } from './progress.ts'
-import { decideRollout, type RolloutFacts } from './rollout.ts'
-import type { PodOutcome, Target } from './target.ts'
+import { fold, quoteLines } from './quote.ts'
+import type { Target } from './target.ts'
+import { watchRollout } from './watch.ts'
 
 const TIMEOUT_SECONDS = 600
-/** The helper and the kubelet both retry within this time, so a failure that outlasts it is no accident. */
-const FAILING_SECONDS = 90
-const FIRST_PAUSE_MS = 500
-const LONGEST_PAUSE_MS = 10_000
 /** The wallet's proof is at the start of a container's log. */
 const LOG_BYTES = 65_536
-const HAS_ROLLOUT_STATUS: readonly string[] = ['Deployment', 'StatefulSet', 'DaemonSet']
-/** These can stop with only some pods replaced, as in a canary step or with a `partition`. */
-const MAY_STOP_HALFWAY: readonly string[] = [
-  'StatefulSet',
-  'Rollout',
-  'ReplicaSet',
-  'ReplicationController',
-]
-const NO_REQUEST =
-  'Too few operators have seen a key request of the pod. Check that its RuntimeClass boots the network’s guest, and that the guest can reach the operators.'
+const MAX_READ_LOGS = 3
+const MAX_ERROR_LINES = 16
+const IMMUTABLE = /spec\.template: Invalid value|pod updates may not change fields/
 
 type ClusterOptions = PublishOptions & { key?: string }
 type Run = Kubectl['run']
+
+/** Prints lines that may be quotes. */
+export const showLine = (io: Io, line: string): void => io.err(fold(line, process.stderr.columns))
+
+/** @returns A function that prints kubectl's text, and drops the lines that each poll repeats. */
+export function showKubectl(io: Io): (text: string) => void {
+  const shown = new Set<string>()
+  return (text) => {
+    for (const line of quoteLines(text)) if (!shown.has(line)) showLine(io, line)
+    for (const line of quoteLines(text)) shown.add(line)
+  }
+}
 
 export async function openCluster(
   io: Io,
@@ -48,164 +50,124 @@ export async function openCluster(
   const readNamespace = async (): Promise<string> =>
     (await run(['config', 'view', '--minify', '-o', 'jsonpath={..namespace}'])).out.trim()
   const namespace = await readNamespace()
-  return {
-    name: { kind: 'kubernetes', context },
-    check: (release) => checkManifest(io, run, release),
-    start: async ({ prepared, release }, signal) => {
-      if ((await readNamespace()) !== namespace)
-        return {
-          status: 'not-ready',
-          reasons: [
-            `The namespace of the context ${context} changed meanwhile, so nothing was applied.`,
-          ],
-        }
-      const readRecords = await openKeyRecords(io, folder, options)
-      if (signal.aborted) return { status: 'interrupted', reasons: [] }
-      // Not the file, which a checkout of another branch may have replaced during the wait.
-      const applied = await run(['apply', '-f', '-'], prepared.podYaml)
-      if (applied.out !== '') io.err(quoteKubectl(applied.out))
-      if (!applied.isOk) return { status: 'not-ready', reasons: [applied.err] }
-      const manifest = parsePod(prepared.podYaml, release.workload)
-      const { spec, metadata } = manifest.workload.value
-      if (['CronJob', 'PodTemplate'].includes(manifest.kind) || asRecord(spec).replicas === 0)
-        return { status: 'applied', reasons: [`${release.workload} starts no pod now.`] }
-      const scope = asRecord(metadata).namespace || namespace
-      const scoped: Run = (args) => run(scope ? [...args, `--namespace=${scope}`] : args)
-      const table = readGuardTable(parseInitdata(utf8ToBytes(prepared.initdataToml)).data)
-      const startsWithKey = [...(table?.values() ?? [])].some(
-        (one) => listSecretsOf(one).length > 0,
-      )
-      const observe = async (): Promise<Observation> => ({
-        ...(await readRollout(scoped, manifest)),
-        startsWithKey,
-        records: await readRecords?.(),
-      })
-      const { pods, ...outcome } = await waitForPods(
-        io,
-        observe,
-        options.timeout ?? TIMEOUT_SECONDS,
-        signal,
-      )
-      if (outcome.status === 'interrupted') return outcome
-      if (outcome.status === 'no-key' || outcome.status === 'not-ready') {
-        const events = await scoped([
-          'get',
-          'events',
-          '--field-selector=type=Warning',
-          '-o',
-          'json',
-        ])
-        return {
-          ...outcome,
-          reasons: [...outcome.reasons, ...parseEvents(events.out, manifest.name, pods)],
-        }
+  const openManifest = ({ prepared, release }: Preparation) => {
+    const manifest = parsePod(prepared.podYaml, release.workload)
+    const own = asRecord(manifest.workload.value.metadata).namespace || namespace
+    const scope = own ? [`--namespace=${own}`] : []
+    const named = context === IN_CLUSTER ? scope : [...scope, `--context=${context}`]
+    const scoped: Run = (args) => run([...args, ...scope])
+    return { manifest, scoped, expected: expectManifest(manifest, named) }
+  }
+
+  const check: Target['check'] = async (release) => {
+    const { podYaml } = release.prepared
+    const { manifest, expected } = openManifest(release)
+    const live = await readLiveObjects(run, podYaml)
+    const { isOk, err } = await applyManifest(
+      run,
+      podYaml,
+      live,
+      options.dryRun ? 'dry-run' : 'check',
+    )
+    if (!isOk) return [...quoteError(err), ...adviseOnEarlier(expected, live, IMMUTABLE.test(err))]
+    return checkRuntimeClass(run, release, manifest)
+  }
+
+  const start: Target['start'] = async (release, signal) => {
+    // Not the file, which a checkout of another branch may have replaced during the wait.
+    const { podYaml } = release.prepared
+    const { manifest, scoped, expected } = openManifest(release)
+    if ((await readNamespace()) !== namespace) {
+      const reason = `The namespace of the context ${context} changed meanwhile, so nothing was applied.`
+      return { status: 'not-ready', reasons: [reason, 'Run this command again.'] }
+    }
+    const live = await readLiveObjects(run, podYaml)
+    // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
+    const held = adviseOnEarlier(expected, live)
+    if (held.length > 0) return { status: 'not-ready', reasons: ['Nothing was applied.', ...held] }
+    if (signal.aborted) return { status: 'interrupted', reasons: [] }
+    const applied = await applyManifest(run, podYaml, live, 'apply')
+    for (const line of quoteLines(applied.out)) showLine(io, line)
+    if (!applied.isOk)
+      return {
+        status: 'not-ready',
+        reasons: [...quoteError(applied.err), 'Correct the cause, and deploy again.'],
       }
-      const logs = await scoped([
-        'logs',
-        `pod/${pods[0]?.name}`,
-        '--all-containers',
-        `--limit-bytes=${LOG_BYTES}`,
-      ])
-      if (!logs.isOk) io.err(`warning: ${quoteKubectl(logs.err)}`)
-      return { ...outcome, wallet: await readWallet(io, folder, logs.out, options) }
-    },
+
+    const showProgress = createProgress(io)
+    io.err('Waiting for the pod and its key. Ctrl-C only stops waiting.')
+    const { pods, ...outcome } = await watchRollout(
+      {
+        expected,
+        observe: (isWide) => observe(scoped, manifest, isWide),
+        readRecords: openKeyRecords(io, folder, release.release, options),
+        seconds: () => performance.now() / 1000,
+        now: () => new Date(),
+        sleep: (seconds) => sleep(1000 * seconds, undefined, { signal }).catch(() => undefined),
+        onObstacle: (line) => showLine(io, line),
+        onProgress: showProgress,
+      },
+      options.timeout ?? TIMEOUT_SECONDS,
+      signal,
+    )
+    const own = pods.filter(({ metadata }) => expected.originOf(metadata.annotations) === 'current')
+    const wallet = await findWallet(io, scoped, own, folder, options)
+    return wallet === undefined ? outcome : { ...outcome, wallet }
   }
+  return { name: { kind: 'kubernetes', context }, check, start }
 }
 
-/** The cluster's administrator chooses this text, which must not pass for a line of ours, such as `Wallet:`. */
-const quoteKubectl = (text: string): string =>
-  printableLines(text.trim()).replace(/^/gm, 'kubectl: ')
+const quoteError = (error: string): string[] => quoteLines(error).slice(-MAX_ERROR_LINES)
 
-async function checkManifest(
-  io: Io,
+/** A Pod or a Job runs one release for all its life. */
+function adviseOnEarlier(
+  expected: Expected,
+  live: readonly LiveObject[],
+  hasChanged = false,
+): string[] {
+  const { kind, name, kubectl, originOf } = expected
+  const found = live.find((one) => one.kind === kind && one.metadata.name === name)
+  if (found === undefined || (kind !== 'Pod' && kind !== 'Job')) return []
+  const { metadata } = kind === 'Pod' ? found : asRecord(found.spec.template)
+  if (!hasChanged && originOf(asRecord(asRecord(metadata).annotations)) === 'current') return []
+  return [
+    `${kind} ${name} differs from this release’s, and Kubernetes does not replace a ${kind}.`,
+    `Run "${kubectl(`delete ${kind.toLowerCase()} ${name}`)}", then deploy again.`,
+  ]
+}
+
+/** The API server checks the class only when it creates a pod. Not every account may read classes. */
+async function checkRuntimeClass(
   run: Run,
-  { prepared, release }: Preparation,
+  { release }: Preparation,
+  { neighbours }: Manifest,
 ): Promise<string[]> {
-  const { isOk, err } = await run(['apply', '--dry-run=server', '-f', '-'], prepared.podYaml)
-  if (!isOk) return [err]
-  if (err !== '') io.err(quoteKubectl(err))
-  // The API server checks the class only when it creates a pod. Not every account may read classes.
   const name = release.baseline?.runtimeClass
-  const found = name ? await run(['get', `runtimeclass/${name}`, '-o', 'name']) : undefined
-  const isMissing =
-    found?.err.includes('(NotFound)') &&
-    !parsePod(prepared.podYaml, release.workload).neighbours.some(
-      ({ value }) => value.kind === 'RuntimeClass',
-    )
-  return isMissing ? [`The cluster has no RuntimeClass ${name}. Is this the right context?`] : []
+  if (!name || neighbours.some(({ value }) => value.kind === 'RuntimeClass')) return []
+  const { err } = await run(['get', `runtimeclass/${name}`, '-o', 'name'])
+  return err.includes('(NotFound)')
+    ? [`The cluster has no RuntimeClass ${name}. Is this the right context?`]
+    : []
 }
 
-/** `summary` is kubectl's own account of the rollout, or its error. */
-type Observation = RolloutFacts & { summary: string }
-
-async function readRollout(
-  run: Run,
-  manifest: Manifest,
-): Promise<Pick<Observation, 'isRolledOut' | 'pods' | 'summary'>> {
-  const { kind, name, template } = manifest
-  const rollout = HAS_ROLLOUT_STATUS.includes(kind)
-    ? await run(['rollout', 'status', `${kind}/${name}`, '--timeout=5s'])
-    : undefined
-  const labels = Object.entries(asRecord(asRecord(template.value.metadata).labels))
-  const listed = await run([
-    'get',
-    'pods',
-    `--selector=${labels.map((pair) => pair.join('=')).join()}`,
-    '-o',
-    'json',
-  ])
-  const state = rollout?.isOk === false ? rollout.out.trim().split('\n').at(-1) || rollout.err : ''
-  const pods = parsePods(listed.out, manifest)
-  const shortfall = await describeShortfall(run, manifest, pods.length)
-  return {
-    isRolledOut: (rollout?.isOk ?? true) && shortfall === undefined,
-    pods,
-    summary: listed.isOk ? state || (shortfall ?? '') : listed.err,
-  }
-}
-
-async function describeShortfall(
-  run: Run,
-  { kind, name }: Manifest,
-  count: number,
-): Promise<string | undefined> {
-  if (!MAY_STOP_HALFWAY.includes(kind)) return undefined
-  // Not the manifest's number, which an autoscaler overrides.
-  const { isOk, out, err } = await run([
-    'get',
-    `${kind}/${name}`,
-    '-o',
-    'jsonpath={.spec.replicas}',
-  ])
-  if (!isOk) return err
-  return count < Number(out) ? `${count} of ${Number(out)} pods run this release.` : undefined
-}
-
-async function waitForPods(
+/** A pod that has crashed since, or that lacks a receipt, has the same wallet. */
+async function findWallet(
   io: Io,
-  observe: () => Promise<Observation>,
-  timeoutSeconds: number,
-  signal: AbortSignal,
-): Promise<PodOutcome & { pods: readonly PodState[] }> {
-  io.err('Waiting for the pod and its key. Ctrl-C only stops waiting.')
-  const showProgress = createProgress(io)
-  const startedAt = performance.now()
-  let failingSince: number | undefined
-  for (let poll = 1; !signal.aborted; poll++) {
-    const seen = await observe()
-    const { pods, summary } = seen
-    const { status, progress, reasons } = decideRollout(seen)
-    if (progress === 'done') return { status, reasons, pods }
-    const elapsed = (performance.now() - startedAt) / 1000
-    failingSince = progress === 'failing' ? (failingSince ?? elapsed) : undefined
-    const state = status === 'no-key' ? NO_REQUEST : summary || 'No pod of this release is ready.'
-    if (elapsed >= Math.min(timeoutSeconds, (failingSince ?? elapsed) + FAILING_SECONDS))
-      return { status, reasons: reasons.length > 0 ? reasons : [state], pods }
-    showProgress(elapsed, printable(reasons[0] ?? state))
-    const pauseMs = exponentialDelayMs(poll, FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
-    await sleep(Math.min(pauseMs, 1000 * (timeoutSeconds - elapsed)), undefined, { signal }).catch(
-      () => undefined,
-    )
+  run: Run,
+  pods: readonly Pod[],
+  folder: string,
+  options: ClusterOptions,
+): Promise<WalletResult | undefined> {
+  const readyFirst = pods
+    .filter(hasSandbox)
+    .toSorted((a, b) => Number(isReady(b)) - Number(isReady(a)))
+  let wallet: WalletResult | undefined
+  for (const pod of readyFirst.slice(0, MAX_READ_LOGS)) {
+    const flags = ['--all-containers', '--ignore-errors', `--limit-bytes=${LOG_BYTES}`]
+    const logs = await run(['logs', `pod/${pod.metadata.name}`, ...flags])
+    if (!logs.isOk && isReady(pod)) for (const line of quoteError(logs.err)) showLine(io, line)
+    wallet = await readWallet(io, folder, logs.out, options)
+    if (wallet.kind === 'verified' || wallet.kind === 'imported') break
   }
-  return { status: 'interrupted', reasons: [], pods: [] }
+  return wallet
 }

@@ -1,107 +1,116 @@
-/** Reads the state of a release's pods from kubectl's JSON. Pure. @module */
-import * as z from 'zod'
-import { MARKER_ROOT } from '../../../policy/container-guard.ts'
-import { INITDATA_ANNOTATION } from '../../../policy/initdata/parse.ts'
-import type { Manifest } from '../../../policy/prepare/pod.ts'
-import { tryJson } from '../../../sdk/bytes.ts'
-import { SECRETS_ANNOTATION } from '../folder/sources.ts'
-
-export type PodState = {
-  name: string
-  /** Unix milliseconds, rounded down to a second. */
-  createdAt: number
-  isReady: boolean
-  /** Its containers can start only through the guest's container guard. */
-  isGuarded: boolean
-  /** A container has failed to start, or has crashed. */
-  isFailing: boolean
-  problems: readonly string[]
-}
+/** The state of one pod, from its status and its events. Pure. @module */
+import type { ContainerStatus, Event, Pod } from './objects.ts'
+import { causeOf, type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
+import { quote } from './quote.ts'
 
 const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing']
-const MAX_EVENTS = 5
+const PULL_FAILURES: readonly string[] = ['ErrImagePull', 'ImagePullBackOff']
+/** The kubelet repeats a container's state in these events. */
+const CONTAINER_EVENTS: readonly string[] = ['Failed', 'BackOff']
+/** These no longer matter once a container has been tried. */
+const SANDBOX_EVENTS: readonly string[] = [
+  'FailedCreatePodSandBox',
+  'FailedMount',
+  'FailedAttachVolume',
+]
 
-const Cause = z.object({ reason: z.string().default(''), message: z.string().default('') })
-const State = z
-  .object({ waiting: Cause, terminated: Cause.extend({ exitCode: z.number() }) })
-  .partial()
-  .default({})
-const Containers = z
-  .array(z.object({ name: z.string(), state: State, lastState: State }))
-  .default([])
-const Pod = z.object({
-  metadata: z.object({
-    name: z.string(),
-    creationTimestamp: z.iso.datetime(),
-    deletionTimestamp: z.string().optional(),
-    annotations: z.record(z.string(), z.string()).default({}),
-  }),
-  spec: z.object({ containers: z.array(z.object({ command: z.array(z.string()).default([]) })) }),
-  status: z.object({
-    phase: z.string().optional(),
-    conditions: z.array(Cause.extend({ type: z.string(), status: z.string() })).default([]),
-    initContainerStatuses: Containers,
-    containerStatuses: Containers,
-  }),
-})
-const Pods = z.object({ items: z.array(Pod) })
-const Events = z.object({
-  items: z.array(
-    Cause.extend({ involvedObject: z.object({ kind: z.string(), name: z.string() }).partial() }),
-  ),
-})
+/** A StatefulSet reuses its pods' names. */
+export const idOf = ({ metadata }: Pod): string => metadata.uid ?? metadata.name
+export const hasSucceeded = ({ status }: Pod): boolean => status.phase === 'Succeeded'
+export const isFinished = (pod: Pod): boolean => hasSucceeded(pod) || pod.status.phase === 'Failed'
+export const isTerminating = (pod: Pod): boolean => pod.metadata.deletionTimestamp !== undefined
+export const isReady = (pod: Pod): boolean => conditionOf(pod, 'Ready')?.status === 'True'
 
-/** @returns The live pods with the manifest's initdata and secrets, newest first. */
-export function parsePods(json: string, manifest: Pick<Manifest, 'annotations'>): PodState[] {
-  return (Pods.safeParse(tryJson(json)).data?.items ?? [])
-    .filter(({ metadata, status }) => !metadata.deletionTimestamp && status.phase !== 'Failed')
-    .filter(({ metadata }) =>
-      [INITDATA_ANNOTATION, SECRETS_ANNOTATION].every(
-        (name) => metadata.annotations[name] === manifest.annotations[name],
-      ),
-    )
-    .map(toState)
-    .sort((a, b) => b.createdAt - a.createdAt)
+const conditionOf = ({ status }: Pod, type: string) =>
+  status.conditions.find((one) => one.type === type)
+
+const containersOf = ({ status }: Pod): ContainerStatus[] => [
+  ...status.initContainerStatuses,
+  ...status.containerStatuses,
+]
+
+/** Only a pod with a sandbox has a guest, which can request a key. */
+export const hasSandbox = (pod: Pod): boolean =>
+  isFinished(pod) ||
+  ['PodScheduled', 'PodReadyToStartContainers'].every(
+    (type) => conditionOf(pod, type)?.status !== 'False',
+  )
+
+/** A time in which a pod is ready, and none of its containers restarts. */
+export type ReadyPeriod = {
+  id: string
+  /** Unix milliseconds of the node's clock. */
+  since: number
 }
 
-function toState({ metadata, spec, status }: z.infer<typeof Pod>): PodState {
-  const failures = [...status.initContainerStatuses, ...status.containerStatuses].flatMap(
-    ({ name, state, lastState }) => {
-      const isStuck = state.waiting !== undefined && !STARTING.includes(state.waiting.reason)
-      if (!isStuck && !state.terminated?.exitCode) return []
-      const ended = state.terminated ?? lastState.terminated
-      const cause = ended ? `exit code ${ended.exitCode} ${ended.message}` : state.waiting?.message
-      return `container ${name}: ${(state.waiting ?? ended)?.reason}, ${cause}`.trim()
-    },
+export function readyPeriodOf(pod: Pod): ReadyPeriod | undefined {
+  if (!isReady(pod)) return undefined
+  const containers = containersOf(pod)
+  const since = Math.max(
+    conditionOf(pod, 'Ready')?.lastTransitionTime ?? pod.metadata.creationTimestamp,
+    ...containers.map(({ state }) => state.running?.startedAt ?? 0),
   )
-  const unscheduled = status.conditions.filter(
-    (one) => one.type === 'PodScheduled' && one.status === 'False',
+  return { id: [idOf(pod), since, ...containers.map((one) => one.restartCount)].join(), since }
+}
+
+/** @returns Why a pod is not up, or why it restarted last. */
+export function listPodObstacles(pod: Pod, events: readonly Event[]): Obstacle[] {
+  const { name } = pod.metadata
+  const containers = containersOf(pod).flatMap((one) => describeContainer(pod, one) ?? [])
+  const ofPod = (kind: string, message: string): Obstacle => ({
+    id: `${idOf(pod)}/${kind}`,
+    cause: `${kind} ${causeOf(message)}`,
+    text: quote(`Pod ${name}, ${kind}: ${message}`),
+    // An autoscaler may add a node, and a cloud may start the VM at the next attempt.
+    patienceSeconds: UNTIL_TIMEOUT,
+  })
+  const scheduled = conditionOf(pod, 'PodScheduled')
+  const { phase, reason, message } = pod.status
+  const wasTried = containersOf(pod).some(
+    ({ state }) => !STARTING.includes(state.waiting?.reason ?? ''),
   )
+  const isKnown = ({ reason }: Event): boolean =>
+    (reason === 'FailedScheduling' && scheduled !== undefined) ||
+    (CONTAINER_EVENTS.includes(reason) && containers.length > 0) ||
+    (SANDBOX_EVENTS.includes(reason) && wasTried)
+  const own = events.filter(
+    ({ involvedObject: { kind, name: its, uid } }) =>
+      kind === 'Pod' && its === name && (uid ?? idOf(pod)) === idOf(pod),
+  )
+  const warnings = isReady(pod) ? [] : latestOfEachReason(own).filter((one) => !isKnown(one))
+  return [
+    ...warnings.map((one) => ofPod(one.reason, one.message)),
+    ...(scheduled?.status === 'False' ? [ofPod(scheduled.reason, scheduled.message)] : []),
+    ...(phase === 'Failed' && reason !== '' ? [ofPod(reason, message)] : []),
+    ...containers,
+  ]
+}
+
+export function latestOfEachReason(events: readonly Event[]): Event[] {
+  const oldestFirst = events.toSorted((a, b) => (a.time ?? 0) - (b.time ?? 0))
+  return [...new Map(oldestFirst.map((one) => [one.reason, one])).values()]
+}
+
+function describeContainer(
+  pod: Pod,
+  { name, state, lastState }: ContainerStatus,
+): Obstacle | undefined {
+  const { waiting, running, terminated } = state
+  const isStuck = waiting !== undefined && !STARTING.includes(waiting.reason)
+  const isDown = isStuck || Boolean(terminated?.exitCode)
+  // Any other waiting state has a newer cause than the last exit.
+  const showsExit = !isStuck || ['CrashLoopBackOff', 'RunContainerError'].includes(waiting.reason)
+  const exit = showsExit ? (terminated ?? lastState.terminated) : undefined
+  // Between two attempts of a crash loop, the container is up, or has ended without an error.
+  if (!isDown && (lastState.terminated === undefined || isFinished(pod))) return undefined
+  const what = waiting?.reason ?? (running ? 'restarted' : exit?.reason) ?? ''
+  const killed = exit?.reason === 'OOMKilled' && what !== exit.reason ? ' (OOMKilled)' : ''
+  const why = exit ? `exit code ${exit.exitCode}${killed} ${exit.message}` : waiting?.message
+  const isPull = PULL_FAILURES.includes(what)
   return {
-    name: metadata.name,
-    createdAt: Date.parse(metadata.creationTimestamp),
-    isReady:
-      status.phase === 'Succeeded' ||
-      status.conditions.some((one) => one.type === 'Ready' && one.status === 'True'),
-    isGuarded: spec.containers.some(({ command }) => command[0]?.startsWith(MARKER_ROOT)),
-    isFailing: failures.length > 0,
-    problems: [...failures, ...unscheduled.map(({ message }) => message)].map(
-      (problem) => `Pod ${metadata.name}, ${problem}`,
-    ),
+    id: `${idOf(pod)}/container/${name}`,
+    cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why ?? '')}`}`,
+    text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
+    patienceSeconds: isDown && !isFinished(pod) ? RETRY_SECONDS : UNTIL_TIMEOUT,
   }
-}
-
-/** The last warnings about these pods or, if there is no pod, about the workload and its ReplicaSets. */
-export function parseEvents(json: string, workload: string, pods: readonly PodState[]): string[] {
-  const lines = (Events.safeParse(tryJson(json)).data?.items ?? [])
-    .filter(({ involvedObject: { name } }) =>
-      pods.length > 0
-        ? pods.some((pod) => pod.name === name)
-        : `${name}-`.startsWith(`${workload}-`),
-    )
-    .map(
-      ({ involvedObject: { kind, name }, reason, message }) =>
-        `${kind} ${name}, ${reason}: ${message}`,
-    )
-  return [...new Set(lines)].slice(-MAX_EVENTS)
 }

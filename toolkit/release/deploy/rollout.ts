@@ -1,113 +1,220 @@
-/** Decides whether a rollout has ended with pods that have their key. Pure. @module */
-import type { OperatorRefusal } from '../../../sdk/errors.ts'
+/**
+ * The verdict on one state of a rollout. `deployed` needs three things:
+ *
+ * 1. Every wanted pod is of this release, and no pod of another release of the app remains.
+ * 2. Each pod has been ready for `UP_SECONDS` without a restart, or has succeeded.
+ * 3. The operators have receipts for each pod. What the cluster reports never replaces a receipt.
+ *
+ * Pure.
+ * @module
+ */
 import {
-  completeSinceOf,
-  countOperators,
-  describeReason,
-  mergeGrants,
-  mergeRefusals,
-  type OperatorHistory,
-  type PodStart,
-} from '../grants/history.ts'
-import type { PodState } from './pods.ts'
-import type { PodOutcome } from './target.ts'
+  controllerOf,
+  isUpToDate,
+  listControllerObstacles,
+  listHeldPods,
+  listNames,
+  owns,
+  readGoal,
+  replacesPods,
+  revisionOf,
+} from './controllers.ts'
+import type { Expected } from './expected.ts'
+import type { Event, Pod, Workload } from './objects.ts'
+import { type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
+import {
+  hasSandbox,
+  hasSucceeded,
+  isFinished,
+  isReady,
+  isTerminating,
+  listPodObstacles,
+} from './pods.ts'
+import { type KeyRecords, type KeyState, matchReceipts, type NoRecords } from './receipts.ts'
 
-export type KeyRecords = {
-  threshold: number
-  histories: readonly OperatorHistory[]
-  failures: readonly OperatorRefusal[]
-  /** The blocks of earlier releases that have other secrets. */
-  outdated: readonly string[]
+/** Or the workload's `minReadySeconds`, if that is longer. */
+export const UP_SECONDS = 30
+
+export type ClusterState = { workload: Workload; pods: readonly Pod[]; events: readonly Event[] }
+
+export type RolloutFacts = ClusterState & {
+  expected: Expected
+  records: KeyRecords | NoRecords
+  /** For how long a pod has been ready without a restart. */
+  upSecondsOf: (pod: Pod) => number
 }
 
-export type RolloutFacts = {
-  isRolledOut: boolean
-  /** Newest first. */
-  pods: readonly PodState[]
-  /** The guard gives a container a secret, and so starts it only once the pod has its key. */
-  startsWithKey: boolean
-  /** Absent if operators cannot be queried: no key can sign, or `--no-probe`. */
-  records: KeyRecords | undefined
+export type RolloutVerdict = {
+  /** The result if the wait ends now. */
+  status: 'deployed' | 'applied' | 'no-key' | 'not-ready'
+  /** One or two sentences on the state. */
+  summary: string
+  /** The most telling is last. */
+  obstacles: readonly Obstacle[]
+  /** Set if nothing is left but to see the pods stay up for this long. */
+  settlesWithinSeconds?: number
 }
 
-/** `status` is the result if the wait ends now. `failing`: more time is unlikely to help. */
-export type RolloutVerdict = PodOutcome & { progress: 'done' | 'waiting' | 'failing' }
+export function decideRollout(facts: RolloutFacts): RolloutVerdict {
+  const { expected, workload, events, upSecondsOf } = facts
+  const goal = readGoal(expected, workload)
+  const { current, outdated, leaving, failed, strays } = sortPods(facts)
+  if (expected.kind === 'CronJob' || expected.kind === 'PodTemplate')
+    return describeIdle(expected, [...outdated, ...strays])
 
-export function decideRollout({
-  isRolledOut,
-  pods,
-  startsWithKey,
-  records,
-}: RolloutFacts): RolloutVerdict {
-  const [newest] = pods
-  if (newest === undefined) return { status: 'not-ready', progress: 'waiting', reasons: [] }
-  const isUp = isRolledOut && pods.every(({ isReady }) => isReady)
-  const isFailing = pods.some((pod) => pod.isFailing)
-  const problems = pods.flatMap((pod) => pod.problems)
-  const starts = records ? listStarts(records) : []
-  const current = starts.filter(({ release }) => !records?.outdated.includes(release?.block ?? ''))
-  // A receipt names no pod. So the newest n pods need n grants since the oldest of them was created.
-  const lacking = (grants: readonly PodStart[]): PodState[] =>
-    pods.filter(
-      ({ createdAt }, index) =>
-        grants.filter(({ time }) => Date.parse(time) >= createdAt).length <= index,
-    )
-  if (isUp && lacking(current).length > lacking(starts).length)
-    return {
-      status: 'not-ready',
-      progress: 'failing',
-      reasons: ['A pod has the secrets of an earlier release. Delete the pod, and deploy again.'],
-    }
-  const keyless = lacking(starts).filter((pod) => !(startsWithKey && pod.isGuarded && pod.isReady))
-  if (isUp && keyless.length === 0) return { status: 'deployed', progress: 'done', reasons: [] }
-  const refusals = records ? describeRefusals(records, keyless.at(-1) ?? newest) : []
-  const isDenied =
-    records !== undefined &&
-    keyless.some((pod) => refusals.length > 0 || !predatesRecords(pod, records))
-  if (isDenied && (isUp || refusals.length > 0)) {
-    const silent = records.failures.map(
-      ({ operator, message }) => `Operator ${operator}: ${message}`,
-    )
-    const progress = refusals.length > 0 && (isUp || isFailing) ? 'failing' : 'waiting'
-    return { status: 'no-key', progress, reasons: [...refusals, ...silent, ...problems] }
+  const running = current.filter((pod) => !isFinished(pod))
+  const ready = running.filter(isReady)
+  const hasEnded = goal.isComplete || (expected.kind === 'Pod' && current.some(hasSucceeded))
+  const upSeconds = Math.max(UP_SECONDS, workload.spec.minReadySeconds ?? 0)
+  const unsettled = running.filter((pod) => upSecondsOf(pod) < upSeconds)
+  const isRestUp = goal.isObserved && ready.length === running.length
+  const isUp = hasEnded || (isRestUp && goal.isUpdated && ready.length >= goal.pods)
+  const isStable = hasEnded || (isUp && unsettled.length === 0)
+
+  const started = current.filter(hasSandbox).map(({ metadata }) => metadata.creationTimestamp)
+  // Kubernetes may have deleted the pods of a finished Job.
+  if (hasEnded && started.length === 0) started.push(workload.metadata.creationTimestamp ?? 0)
+  const key = matchReceipts(started, facts.records)
+
+  const lacksPods = !hasEnded && (running.length < goal.pods || !goal.isUpdated)
+  const ofPods = hasEnded
+    ? []
+    : [...(isUp ? [] : failed), ...withNewestTemplate(unsettled)].flatMap((pod) =>
+        listPodObstacles(pod, events),
+      )
+  const isFailing = ofPods.some(({ patienceSeconds }) => patienceSeconds < UNTIL_TIMEOUT)
+  const ofKey = listKeyObstacles(expected, key, {
+    isStable,
+    hasEnded,
+    isFailing: isFailing || isUp,
+  })
+  const ofWorkload = goal.isObserved
+    ? [
+        ...listHeldPods(expected, workload, outdated, events, isRestUp),
+        ...listControllerObstacles(expected, workload, events, lacksPods),
+        ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
+      ]
+    : []
+  const ofStrays = isStable ? describeStrays(expected, strays) : []
+  const obstacles = [...ofPods, ...ofKey, ...ofWorkload, ...ofStrays]
+
+  const old = [...outdated, ...leaving].map(({ metadata }) => metadata.name)
+  const remaining = old.length > 0 ? ` ${listNames(old)} outdated, and still there.` : ''
+  const isRolledOut = isUp && old.length === 0 && ofWorkload.length + ofStrays.length === 0
+  const count = hasEnded
+    ? `${expected.kind} ${expected.name} has succeeded.`
+    : `${ready.length} of ${Math.max(goal.pods, running.length)} pods of this release are ready.`
+  const state = { summary: count + remaining, obstacles }
+  if (key.kind === 'missing' && (isUp || key.refusals.length > 0))
+    return { ...state, status: 'no-key' }
+  if (!isRolledOut || key.kind === 'earlier') return { ...state, status: 'not-ready' }
+  if (!isStable) {
+    const summary = `${count} Each pod must stay up for ${upSeconds} s.`
+    return { status: 'not-ready', summary, obstacles, settlesWithinSeconds: upSeconds }
   }
-  if (!isUp)
-    return { status: 'not-ready', progress: isFailing ? 'failing' : 'waiting', reasons: problems }
-  const cause = records
-    ? 'they are older than the operators’ records'
-    : 'the operators were not queried'
+  if (started.length === 0) return describeIdle(expected, [])
+  if (key.kind === 'confirmed') return { status: 'deployed', summary: count, obstacles: [] }
+  const summary = `${hasEnded ? count : 'The pods are ready.'} Their key is not confirmed, because ${key.cause}.`
   return {
     status: 'applied',
-    progress: 'done',
-    reasons: [`The pods are ready. Their key is not confirmed, because ${cause}.`],
+    summary: hasEnded ? summary.replace('Their', 'Its') : summary,
+    obstacles: [],
   }
 }
 
-/** A pod may reach each operator from another address, which must not split its start. */
-function listStarts({ histories, threshold }: KeyRecords): PodStart[] {
-  const grants = histories
-    .flatMap((one) => one.grants)
-    .map((one) => ({ ...one, caller: '', marks: [] }))
-  return mergeGrants(grants).filter(({ operators }) => new Set(operators).size >= threshold)
+type SortedPods = Record<'current' | 'outdated' | 'leaving' | 'failed' | 'strays', Pod[]>
+
+/** Each list has the newest pod first. Finished pods count only where they are the result. */
+function sortPods({ expected, workload, pods }: RolloutFacts): SortedPods {
+  const sorted: SortedPods = { current: [], outdated: [], leaving: [], failed: [], strays: [] }
+  const runsOnce = expected.kind === 'Job' || expected.kind === 'Pod'
+  const classify = (pod: Pod): keyof SortedPods | undefined => {
+    const origin = expected.originOf(pod.metadata.annotations)
+    const isOwn = owns(expected, workload, pod)
+    if (!isOwn && origin !== 'earlier') return undefined
+    const isCurrent = isOwn && isUpToDate(expected, workload, pod)
+    if (isFinished(pod)) {
+      if (!runsOnce || !isCurrent) return undefined
+      return hasSucceeded(pod) ? 'current' : 'failed'
+    }
+    if (isTerminating(pod)) return origin === 'current' ? undefined : 'leaving'
+    if (!isOwn) return 'strays'
+    return isCurrent ? 'current' : 'outdated'
+  }
+  const byAge = (a: Pod, b: Pod): number =>
+    b.metadata.creationTimestamp - a.metadata.creationTimestamp
+  for (const pod of pods.toSorted(byAge)) {
+    const list = classify(pod)
+    if (list !== undefined) sorted[list].push(pod)
+  }
+  return sorted
 }
 
-/** Whether a threshold of operators either has a grant since the pod's creation, or may have lost it. */
-function predatesRecords({ createdAt }: PodState, { histories, threshold }: KeyRecords): boolean {
-  const hasGap = (one: OperatorHistory): boolean =>
-    Date.parse(completeSinceOf(one) ?? '') > createdAt
-  const possible = histories.filter(
-    (one) => hasGap(one) || one.grants.some(({ time }) => Date.parse(time) >= createdAt),
-  )
-  return histories.some(hasGap) && possible.length >= threshold
+/** A change such as more memory keeps the release. The pod that it replaces may go on failing meanwhile. */
+const withNewestTemplate = (pods: readonly Pod[]): Pod[] =>
+  pods.filter((pod) => revisionOf(pod) === revisionOf(pods[0] ?? pod))
+
+function describeIdle({ kind, name }: Expected, earlier: readonly Pod[]): RolloutVerdict {
+  const names = earlier.map(({ metadata }) => metadata.name)
+  const rest = names.length > 0 ? ` ${listNames(names)} still running an earlier release.` : ''
+  return { status: 'applied', summary: `${kind}/${name} starts no pod now.${rest}`, obstacles: [] }
 }
 
-function describeRefusals({ histories }: KeyRecords, { createdAt }: PodState): string[] {
-  const recent = histories.map((one) => ({
-    ...one,
-    refusals: one.refusals?.filter(({ time }) => Date.parse(time) >= createdAt),
-  }))
-  return mergeRefusals(recent).map(
-    (one) =>
-      `${countOperators(one.operators.length)} refused a key request with ${one.code}: ${describeReason(one)}`,
-  )
+const describeFailedPod = ({ name, kubectl }: Expected): Obstacle => ({
+  id: 'failed',
+  text: `Pod ${name} has failed, and Kubernetes does not restart it.`,
+  next: `Correct the cause, run "${kubectl(`delete pod ${name}`)}", and deploy again.`,
+  patienceSeconds: 0,
+})
+
+/** `deploy` deletes nothing, so a renamed workload leaves its predecessor running. */
+function describeStrays({ kubectl }: Expected, strays: readonly Pod[]): Obstacle[] {
+  if (strays.length === 0) return []
+  const owners = [...new Set(strays.map(controllerOf))].slice(0, 8).join(' ')
+  return [
+    {
+      id: 'strays',
+      text: `${listNames(strays.map(({ metadata }) => metadata.name))} running an earlier release of this app, outside this manifest’s workload.`,
+      next: `Run "${kubectl(`delete ${owners}`)}", then deploy again.`,
+      patienceSeconds: 0,
+    },
+  ]
+}
+
+function listKeyObstacles(
+  expected: Expected,
+  { kind, refusals }: KeyState,
+  { isStable, hasEnded, isFailing }: Record<'isStable' | 'hasEnded' | 'isFailing', boolean>,
+): Obstacle[] {
+  const { kubectl, name } = expected
+  if (kind === 'earlier') {
+    const isReplaced = replacesPods(expected)
+    const removal = ['Job', 'Pod'].includes(expected.kind)
+      ? `Run "${kubectl(`delete ${expected.kind.toLowerCase()} ${name}`)}"`
+      : `Delete the pods of ${expected.kind} ${name}`
+    const obstacle = {
+      id: 'earlier receipts',
+      text: 'The operators’ receipts show that a pod started with the initdata or the secrets of an earlier release.',
+      next: `${removal}, then deploy again.`,
+      patienceSeconds: isReplaced ? RETRY_SECONDS : 0,
+    }
+    // While a new pod boots, an old one may get its key.
+    return isStable || !isReplaced ? [obstacle] : []
+  }
+  if (kind !== 'missing') return []
+  const patience = isFailing ? RETRY_SECONDS : UNTIL_TIMEOUT
+  const next = 'Correct the cause, and deploy again: see docs/how-to/troubleshooting-a-pod.md.'
+  if (refusals.length > 0)
+    return refusals.map(({ code, text }) => ({
+      ...{ id: `refusal ${code}`, text, next },
+      patienceSeconds: hasEnded ? 0 : patience,
+    }))
+  const silence = {
+    id: 'no request',
+    text: 'Too few operators have seen a key request of the pod.',
+    next: 'Check that the RuntimeClass boots the network’s guest, that the guest can reach the operators, and that the app requests its key.',
+    // An app without secrets requests its key only when it first needs it.
+    patienceSeconds: hasEnded ? 0 : UNTIL_TIMEOUT,
+  }
+  return isStable ? [silence] : []
 }

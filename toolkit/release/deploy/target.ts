@@ -5,6 +5,7 @@ import type { Preparation } from '../prepare/prepare.ts'
 export type PodOutcome = {
   /** `applied`: there is no pod start that could be checked. */
   status: 'deployed' | 'applied' | 'no-key' | 'not-ready' | 'interrupted'
+  /** One line each. The cluster's text is a `quote`. */
   reasons: readonly string[]
   wallet?: WalletResult
 }

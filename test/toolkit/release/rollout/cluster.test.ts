@@ -1,0 +1,105 @@
+/** What `deploy` sends to kubectl, and what it leaves alone. */
+import { expect, test } from 'vitest'
+import { parseAllDocuments } from 'yaml'
+import type { Io } from '../../../../toolkit/io.ts'
+import { openCluster } from '../../../../toolkit/release/deploy/cluster.ts'
+import type { Kubectl } from '../../../../toolkit/release/deploy/kubectl.ts'
+import type { Preparation } from '../../../../toolkit/release/prepare/prepare.ts'
+import { readerOf } from '../kit.ts'
+import { manifestOf, toYaml } from './manifests.ts'
+
+/** @param responses - By the start of kubectl's arguments. A string is an error. */
+async function open(objects: object[], responses: Record<string, object | string>) {
+  const applied: object[][] = []
+  const said: string[] = []
+  const run: Kubectl['run'] = async (args, input = '') => {
+    const line = args.join(' ')
+    if (args[0] === 'apply') applied.push(parseAllDocuments(input).map((one) => one.toJS()))
+    const response = Object.entries(responses).find(([start]) => line.startsWith(start))?.[1]
+    if (typeof response === 'string') return { isOk: false, out: '', err: response }
+    return { isOk: true, out: response ? JSON.stringify(response) : '', err: '' }
+  }
+  const io: Io = { ...readerOf({}), err: (line) => void said.push(line) }
+  const options = { probe: false, timeout: 0 }
+  const target = await openCluster(io, { context: 'test', run }, 'release', options)
+  const release = { prepared: { podYaml: toYaml(...objects) }, release: {} } as Preparation
+  const start = () => target.start(release, new AbortController().signal)
+  return { applied, said, start, check: () => target.check(release) }
+}
+
+test('a Pod of an earlier release is not changed in place', async () => {
+  const { applied, start } = await open([manifestOf('Pod')], {
+    'get -f': manifestOf('Pod', { release: 'old' }),
+  })
+  const { status, reasons } = await start()
+  expect([status, applied]).toEqual(['not-ready', []])
+  expect(reasons.at(-1)).toBe('Run "kubectl delete pod app --context=test", then deploy again.')
+})
+
+test('a Job that cannot change is refused before publishing, with the command to delete it', async () => {
+  const { check } = await open([manifestOf('Job')], {
+    'get -f': manifestOf('Job'),
+    apply: 'The Job "app" is invalid: spec.template: Invalid value: {}: field is immutable',
+  })
+  expect((await check()).join('\n')).toMatch(/^kubectl: .*immutable\n.*\n.*kubectl delete job app /)
+})
+
+test.each([
+  ['kube-controller-manager', undefined],
+  ['kubectl', 2],
+])(
+  'if autoscalers cannot be listed and %s has scaled, replicas is %s',
+  async (manager, replicas) => {
+    const fieldsV1 = { 'f:spec': { 'f:replicas': {} } }
+    const managedFields = [{ manager, operation: 'Update', subresource: 'scale', fieldsV1 }]
+    const live = manifestOf('Deployment', { spec: { replicas: 7 } })
+    const { applied, check } = await open([manifestOf('Deployment', { spec: { replicas: 2 } })], {
+      'get -f': { ...live, metadata: { name: 'app', managedFields } },
+      'get horizontalpodautoscalers': 'Error from server (Forbidden)',
+    })
+    await check()
+    expect(applied.flat().map((one) => Object(one).spec.replicas)).toEqual([replicas])
+  },
+)
+
+test.each([
+  ['Deployment', {}, 'not-ready'],
+  ['Job', {}, 'not-ready'],
+  ['Job', { ttlSecondsAfterFinished: 0 }, 'applied'],
+] as const)('a %s with %j that is gone after the apply is %s', async (kind, spec, expected) => {
+  const { start } = await open([manifestOf(kind, { spec })], {
+    [`get ${kind}/app`]: 'Error from server (NotFound): not found',
+  })
+  expect((await start()).status).toBe(expected)
+})
+
+test('pods that cannot be read are not ready, and kubectl’s error is quoted', async () => {
+  const { start } = await open([manifestOf('Deployment')], { 'get pods': 'denied\nWallet: 0x11' })
+  expect(await start()).toMatchObject({
+    status: 'not-ready',
+    reasons: expect.arrayContaining(['kubectl: denied Wallet: 0x11']),
+  })
+})
+
+test.each([
+  [3, 'not-ready'],
+  [1, 'applied'],
+])('a Rollout of Argo that wants %i pods and has one is %s', async (replicas, expected) => {
+  const type = { apiVersion: 'argoproj.io/v1alpha1', kind: 'Rollout' }
+  const rollout = { ...manifestOf('Deployment', { spec: { replicas } }), ...type }
+  const { annotations } = Object(rollout).spec.template.metadata
+  const pod = {
+    metadata: {
+      ...{ name: 'app-abc-1', creationTimestamp: '2001-01-01T00:00:00Z', annotations },
+      labels: { 'rollouts-pod-template-hash': 'abc' },
+      ownerReferences: [{ kind: 'ReplicaSet', name: 'app-abc', controller: true }],
+    },
+    status: { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] },
+  }
+  const status = { observedGeneration: '2', updatedReplicas: 1 }
+  const { start } = await open([rollout], {
+    'get Rollout.v1alpha1.argoproj.io/app': { ...rollout, metadata: { generation: 2 }, status },
+    'get pods': { items: [pod] },
+  })
+  expect((await start()).status).toBe(expected)
+})

@@ -1,0 +1,228 @@
+/**
+ * What each kind's controller wants, and which pods it replaces by itself. The rules are those of
+ * kubectl's `rollout_status.go` and of Kubernetes' `pkg/controller`. Pure.
+ * @module
+ */
+import type { Expected } from './expected.ts'
+import type { Event, Pod, Workload } from './objects.ts'
+import { causeOf, type Obstacle, RETRY_SECONDS } from './obstacle.ts'
+import { isReady, latestOfEachReason, listPodObstacles } from './pods.ts'
+import { quote } from './quote.ts'
+
+/** A crashing pod may be ready for a moment, in which its StatefulSet replaces it. */
+const STUCK_SECONDS = 15
+const REVISION_LABELS: readonly string[] = [
+  'pod-template-hash',
+  'rollouts-pod-template-hash',
+  'controller-revision-hash',
+]
+/** These own their pods through ReplicaSets. */
+const INDIRECT: readonly string[] = ['Deployment', 'Rollout']
+/** These keep their pods when the template changes. A Job's template cannot change. */
+const NEVER_REPLACING: readonly string[] = ['ReplicaSet', 'ReplicationController', 'Job', 'Pod']
+
+export type Goal = {
+  pods: number
+  /** The controller has seen the applied manifest. Until then, its status is that of an earlier one. */
+  isObserved: boolean
+  /** The controller counts enough pods of the applied template. */
+  isUpdated: boolean
+  /** A Job has succeeded. Its pods may be gone. */
+  isComplete: boolean
+}
+
+export const replacesPods = ({ kind }: Expected): boolean => !NEVER_REPLACING.includes(kind)
+
+const hasCondition = ({ status }: Workload, ...types: string[]) =>
+  status.conditions.find((one) => types.includes(one.type) && one.status === 'True')
+
+export function readGoal({ kind }: Expected, workload: Workload): Goal {
+  const { metadata, spec, status } = workload
+  const fixed = { isObserved: true, isUpdated: true, isComplete: false }
+  if (kind === 'CronJob' || kind === 'PodTemplate') return { ...fixed, pods: 0 }
+  if (kind === 'Pod') return { ...fixed, pods: 1 }
+  if (kind === 'Job') {
+    const { parallelism = 1, completions = parallelism, suspend } = spec
+    const isComplete = hasCondition(workload, 'Complete') !== undefined
+    const left = Math.max(1, completions - (status.succeeded ?? 0))
+    return { ...fixed, isComplete, pods: suspend ? 0 : Math.min(parallelism, left) }
+  }
+  const isDaemonSet = kind === 'DaemonSet'
+  // A DaemonSet without a node has started nothing, which nobody wants.
+  const pods = isDaemonSet ? status.desiredNumberScheduled || 1 : (spec.replicas ?? 1)
+  const updated = (isDaemonSet ? status.updatedNumberScheduled : status.updatedReplicas) ?? 0
+  const counts = status.observedGeneration !== undefined && !NEVER_REPLACING.includes(kind)
+  return {
+    pods,
+    isObserved: (status.observedGeneration ?? 0) >= (metadata.generation ?? 0),
+    isUpdated: !counts || updated >= pods,
+    isComplete: false,
+  }
+}
+
+export const revisionOf = ({ metadata }: Pod): string | undefined =>
+  REVISION_LABELS.map((label) => metadata.labels[label]).find(Boolean)
+
+/** The workload that would re-create the pod, as `Kind/name`. A Pod without one is its own. */
+export function controllerOf(pod: Pod): string {
+  const owner = pod.metadata.ownerReferences.find(({ controller }) => controller !== false)
+  if (owner === undefined) return `Pod/${pod.metadata.name}`
+  const suffix = `-${revisionOf(pod)}`
+  if (owner.kind !== 'ReplicaSet' || !owner.name.endsWith(suffix))
+    return `${owner.kind}/${owner.name}`
+  const isRollout = 'rollouts-pod-template-hash' in pod.metadata.labels
+  return `${isRollout ? 'Rollout' : 'Deployment'}/${owner.name.slice(0, -suffix.length)}`
+}
+
+/** Labels do not tell: a migration's Job often has those of its app. */
+export function owns(expected: Expected, { metadata }: Workload, pod: Pod): boolean {
+  const { kind, name } = expected
+  const [owner] = pod.metadata.ownerReferences
+  if (kind === 'Pod') return pod.metadata.name === name
+  // Controllers adopt the orphans that their selector matches.
+  if (owner === undefined) return expected.originOf(pod.metadata.annotations) === 'current'
+  if (kind === 'CronJob') return controllerOf(pod).replace(/-\d+$/, '') === `Job/${name}`
+  if (INDIRECT.includes(kind) && revisionOf(pod) === undefined)
+    return owner.kind === 'ReplicaSet' && owner.name.replace(/-[^-]+$/, '') === name
+  const isSameObject =
+    INDIRECT.includes(kind) || !owner.uid || (metadata.uid ?? owner.uid) === owner.uid
+  return controllerOf(pod) === `${kind}/${name}` && isSameObject
+}
+
+/** Whether a pod of the workload has this release, and, as far as the controller tells, the applied template. */
+export function isUpToDate(expected: Expected, workload: Workload, pod: Pod): boolean {
+  if (expected.originOf(pod.metadata.annotations) !== 'current') return false
+  const { metadata, status } = workload
+  const { isObserved, isUpdated } = readGoal(expected, workload)
+  if (!isObserved || isUpdated) return true
+  const [wanted, actual] =
+    expected.kind === 'DaemonSet'
+      ? [
+          metadata.annotations['deprecated.daemonset.template.generation'],
+          pod.metadata.labels['pod-template-generation'],
+        ]
+      : [status.updateRevision, revisionOf(pod)]
+  return wanted === undefined || actual === undefined || wanted === actual
+}
+
+/**
+ * The outdated pods that the controller leaves running.
+ * @param isRestUp - Nothing else is left to wait for.
+ */
+export function listHeldPods(
+  expected: Expected,
+  { spec }: Workload,
+  outdated: readonly Pod[],
+  events: readonly Event[],
+  isRestUp: boolean,
+): Obstacle[] {
+  const { kind, name, kubectl } = expected
+  const title = `${kind} ${name}`
+  const hold = (
+    pods: readonly Pod[],
+    why: string,
+    patience?: number,
+    remedy?: string,
+  ): Obstacle[] => {
+    if (pods.length === 0) return []
+    const names = pods.map(({ metadata }) => metadata.name).sort()
+    const isLast = isRestUp && pods.length === outdated.length
+    return [
+      {
+        id: `held ${why}`,
+        text: `${listNames(names)} outdated, and Kubernetes does not replace ${names.length > 1 ? 'them' : 'it'}: ${why}.`,
+        next: `${remedy ?? `Run "${kubectl(`delete pod ${names.slice(0, MAX_NAMED).join(' ')}`)}"`}, then deploy again.`,
+        patienceSeconds: patience ?? (isLast ? 0 : Number.POSITIVE_INFINITY),
+      },
+    ]
+  }
+  if (!replacesPods(expected)) return hold(outdated, `a ${kind} is not rolled out`, 0)
+  if (spec.paused)
+    return hold(
+      outdated,
+      `${title} is paused`,
+      0,
+      `Run "${kubectl(`rollout resume ${kind}/${name}`)}"`,
+    )
+  if (spec.updateStrategy?.type === 'OnDelete')
+    return hold(outdated, `${title} has the update strategy OnDelete`)
+  if (kind !== 'StatefulSet') return []
+  const partition = spec.updateStrategy?.rollingUpdate?.partition ?? 0
+  const firstUpdated = (spec.ordinals?.start ?? 0) + partition
+  const isBelow = (pod: Pod): boolean => Number(pod.metadata.name.split('-').at(-1)) < firstUpdated
+  const failing = outdated.filter(
+    (pod) => !isBelow(pod) && !isReady(pod) && listPodObstacles(pod, events).length > 0,
+  )
+  // With Parallel, the controller replaces some pods that are not ready, depending on maxUnavailable.
+  const patience = spec.podManagementPolicy === 'Parallel' ? RETRY_SECONDS : STUCK_SECONDS
+  return [
+    ...hold(
+      outdated.filter(isBelow),
+      `${title} has the partition ${partition}`,
+      undefined,
+      'Lower the partition',
+    ),
+    ...hold(failing, 'a StatefulSet waits until its pods are ready', patience),
+  ]
+}
+
+const MAX_NAMED = 8
+
+/** `Pod a is`, or `Pods a, b and 3 more are`. */
+export function listNames(names: readonly string[]): string {
+  if (names.length === 1) return `Pod ${names[0]} is`
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
+  return `Pods ${names.slice(0, MAX_NAMED).join(', ')}${more} are`
+}
+
+/**
+ * What the controller itself reports.
+ * @param lacksPods - Warnings outlive their cause, so they count only while a pod is missing.
+ */
+export function listControllerObstacles(
+  expected: Expected,
+  workload: Workload,
+  events: readonly Event[],
+  lacksPods: boolean,
+): Obstacle[] {
+  const { kind, name, kubectl } = expected
+  const { metadata, spec, status } = workload
+  const report = (
+    { reason, message }: Pick<Event, 'reason' | 'message'>,
+    patienceSeconds: number,
+  ): Obstacle => ({
+    id: `controller ${reason}`,
+    cause: `${reason} ${causeOf(message.replace('Error creating: ', ''))}`,
+    text: quote(`${kind} ${name}, ${reason}: ${message}`),
+    patienceSeconds,
+  })
+  if (spec.template && expected.originOf(spec.template.metadata.annotations) !== 'current') {
+    const text = `${kind} ${name} no longer has this release: somebody else has changed it.`
+    const next = 'Look for another deployment or a GitOps tool that manages it.'
+    return [{ id: 'overwritten', text, next, patienceSeconds: 0 }]
+  }
+  const failed = kind === 'Job' ? hasCondition(workload, 'Failed', 'FailureTarget') : undefined
+  if (failed !== undefined) {
+    const next = `Correct the cause, run "${kubectl(`delete job ${name}`)}", and deploy again.`
+    return [{ ...report(failed, 0), next }]
+  }
+  if (!lacksPods) return []
+  if (kind === 'DaemonSet' && status.desiredNumberScheduled === 0) {
+    const text = `DaemonSet ${name} matches no node.`
+    const next = 'Check its nodeSelector and tolerations, and those of its RuntimeClass.'
+    return [{ id: 'no node', text, next, patienceSeconds: RETRY_SECONDS }]
+  }
+  const refusal = hasCondition(workload, 'ReplicaFailure')
+  if (refusal !== undefined) return [report(refusal, RETRY_SECONDS)]
+  const changedAt = Math.max(
+    0,
+    ...metadata.managedFields.map(({ subresource, time = 0 }) => (subresource ? 0 : time)),
+  )
+  const recent = events.filter(({ involvedObject: its, reason, time = changedAt }) => {
+    const isOwn = INDIRECT.includes(kind)
+      ? its.kind === 'ReplicaSet' && its.name.replace(/-[^-]+$/, '') === name
+      : its.kind === kind && its.name === name
+    return isOwn && reason === 'FailedCreate' && time >= changedAt
+  })
+  return latestOfEachReason(recent).map((one) => report(one, RETRY_SECONDS))
+}

@@ -1,0 +1,112 @@
+/**
+ * Matches the operators' receipts with pods. A receipt names a release and a time, but no pod. So the
+ * newest n pods need n starts since the oldest of them was created. Pure.
+ * @module
+ */
+import type { OperatorRefusal } from '../../../sdk/errors.ts'
+import { printable } from '../../../sdk/node/printable.ts'
+import type { AuditRecord } from '../../../sdk/node/receipt.ts'
+import {
+  completeSinceOf,
+  countOperators,
+  describeReason,
+  mergeGrants,
+  mergeRefusals,
+  type OperatorHistory,
+} from '../grants/history.ts'
+
+const MAX_FAILURE_CHARACTERS = 512
+
+export type KeyRecords = {
+  threshold: number
+  histories: readonly OperatorHistory[]
+  /** The operators whose records could not be read. */
+  failures: readonly OperatorRefusal[]
+  /**
+   * By a release's block, whether the release has this initdata and these secrets. A release that
+   * the RPC providers no longer have is absent.
+   */
+  isSameRelease: ReadonlyMap<string, boolean>
+}
+
+/** Why there are no records, as the end of a sentence. */
+export type NoRecords = { unavailable: string }
+
+export type KeyState = {
+  /**
+   * `unknown`: receipts may be lost, or cannot be read. `earlier`: the key was granted for another
+   * release. `missing`: the records rule out a grant.
+   */
+  kind: 'confirmed' | 'unknown' | 'earlier' | 'missing'
+  /** For `unknown`, the cause as the end of a sentence. */
+  cause?: string
+  /** The refusals since the creation of the oldest pod without receipts. Anybody can cause some. */
+  refusals: readonly { code: string; text: string }[]
+}
+
+/** @param createdAt - Of each pod, in Unix milliseconds. */
+export function matchReceipts(
+  createdAt: readonly number[],
+  records: KeyRecords | NoRecords,
+): KeyState {
+  if ('unavailable' in records) return { kind: 'unknown', cause: records.unavailable, refusals: [] }
+  const { threshold, histories, failures, isSameRelease } = records
+  const newestFirst = createdAt.toSorted((a, b) => b - a)
+  const lacking = (isCovered: (since: number, count: number) => boolean): number[] =>
+    newestFirst.filter((since, index) => !isCovered(since, index + 1))
+  const countSince = (grants: readonly AuditRecord[], since: number): number =>
+    grants.filter(({ time }) => Date.parse(time) >= since).length
+  const isSame = ({ release }: AuditRecord): boolean | undefined =>
+    isSameRelease.get(release?.block ?? '')
+
+  const starts = listStarts(records)
+  const own = starts.filter(isSame)
+  const oldest = lacking((since, count) => countSince(own, since) >= count).at(-1)
+  if (oldest === undefined) return { kind: 'confirmed', refusals: [] }
+  const refusals = describeRefusals(histories, oldest)
+
+  const hasGap = (one: OperatorHistory, since: number): boolean =>
+    Date.parse(completeSinceOf(one) ?? '') > since
+  const mayBeOwn = (grant: AuditRecord): boolean => isSame(grant) !== false
+  const isPossible = (since: number, count: number): boolean => {
+    if (countSince(starts.filter(mayBeOwn), since) >= count) return true
+    const unsure = failures.length + histories.filter((one) => hasGap(one, since)).length
+    const granted = histories.filter(
+      (one) => !hasGap(one, since) && countSince(one.grants.filter(mayBeOwn), since) >= count,
+    )
+    return unsure > 0 && unsure + granted.length >= threshold
+  }
+  if (lacking(isPossible).length > 0) {
+    const isEarlier = lacking((since, count) => countSince(starts, since) >= count).length === 0
+    return { kind: isEarlier ? 'earlier' : 'missing', refusals }
+  }
+  const [failure] = failures
+  const cause = failure
+    ? `the records of ${countOperators(failures.length)} cannot be read: ${printable(failure.message.slice(0, MAX_FAILURE_CHARACTERS)).replace(/\.$/, '')}`
+    : histories.some((one) => hasGap(one, oldest))
+      ? 'they are older than the operators’ records'
+      : 'the RPC providers no longer have the release that the receipts name'
+  return { kind: 'unknown', cause, refusals }
+}
+
+/** A pod may reach each operator from another address, which must not split its start. */
+function listStarts({ histories, threshold }: KeyRecords): AuditRecord[] {
+  const grants = histories
+    .flatMap((one) => one.grants)
+    .map((one) => ({ ...one, caller: '', marks: [] }))
+  return mergeGrants(grants).filter(({ operators }) => new Set(operators).size >= threshold)
+}
+
+function describeRefusals(
+  histories: readonly OperatorHistory[],
+  since: number,
+): KeyState['refusals'] {
+  const recent = histories.map((one) => ({
+    ...one,
+    refusals: one.refusals?.filter(({ time }) => Date.parse(time) >= since),
+  }))
+  return mergeRefusals(recent).map((one) => ({
+    code: one.code,
+    text: `${countOperators(one.operators.length)} refused a key request with ${printable(one.code)}: ${describeReason(one)}`,
+  }))
+}
