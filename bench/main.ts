@@ -11,6 +11,7 @@ import { bootRows } from './boot.ts'
 import { costlyRows, LIMITED } from './costly.ts'
 import { cryptoRows } from './crypto.ts'
 import { delegationRows } from './delegation.ts'
+import { deployRows } from './deploy.ts'
 import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
 import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
@@ -62,6 +63,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   memory: inDevnet(ONE, memoryRows),
   costly: inDevnet(LIMITED, costlyRows),
   inspect: inDevnet(OWN_CONTRACTS, inspectRows),
+  deploy: inDevnet(OWN_CONTRACTS, deployRows),
   testing: alone(testingRows),
   fleet: alone(fleetRows),
   aws: alone(awsRows),

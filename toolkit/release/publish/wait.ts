@@ -15,7 +15,9 @@ import {
 import { type Io, UsageError } from '../../io.ts'
 
 const FIRST_PAUSE_MS = 250
+/** For a timelock or a confirmation, which can take days, and for providers that fail. */
 const LONGEST_PAUSE_MS = 12_000
+const FINALITY_PAUSE_MS = 2_000
 /** For this long, some nodes of a provider may lack the block with the transaction. */
 const CATCH_UP_MS = 12_000
 
@@ -64,7 +66,8 @@ export async function waitFor(
     onWait?.(await reading.catch(() => undefined), (performance.now() - startedAt) / 1000)
     const leftMs = startedAt + 1000 * timeoutSeconds - performance.now()
     if (leftMs <= 0) return { status: 'timeout' }
-    const pauseMs = exponentialDelayMs(poll, FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
+    const longestMs = seen === AWAITS_FINALITY || isEarly ? FINALITY_PAUSE_MS : LONGEST_PAUSE_MS
+    const pauseMs = exponentialDelayMs(poll, FIRST_PAUSE_MS, longestMs)
     await sleep(Math.min(pauseMs, leftMs), undefined, { signal }).catch(() => undefined)
     if (signal.aborted) return { status: 'interrupted' }
   }
