@@ -57,6 +57,12 @@ const TABLE = {
     optIns: ['deploy'],
     warning: 'a value that looks like a credential becomes public',
   },
+  'other-credential': {
+    flag: '--allow-plain-credentials',
+    since: '0.7',
+    optIns: [],
+    warning: 'a value that looks like a key or another credential becomes public',
+  },
   'unseen-release': {
     flag: '--allow-stale',
     since: '0.7',

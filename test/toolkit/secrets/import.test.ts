@@ -28,6 +28,7 @@ test('import skips the owner’s key under any name, and seals other keys', asyn
     OF_INIT: devKey(1).slice(2).toUpperCase(),
     ECLOUD_PRIVATE_KEY: devKey(2),
     IN_A_LIST: `["${devKey(2)}"]`,
+    ENCODED: Buffer.from(devKey(1).slice(2), 'hex').toString('base64'),
     OF_THE_SHELL: devKey(3),
     EIGENX_SECRETS_KEY: 'x',
     EIGENX_KEYSTORE_PASSWORD: 'x',
@@ -49,6 +50,12 @@ test('import names a runtime setting, and seals it only if the manifest asks for
   expect(app.variables()).toEqual(['JAVA_OPTS', 'URL_PUBLIC'])
   expect(said).toMatch(/sealing JAVA_OPTS.*Skipped PYTHONUNBUFFERED, HTTPS_PROXY.*Dockerfile/s)
   expect(said).toContain('unlike in EigenCompute: URL_PUBLIC')
+})
+
+test('import does not advise making a proxy’s password public', async () => {
+  const { said } = await newApp().load('HTTPS_PROXY=socks5://me:horse-battery@localhost')
+  expect(said).toContain('HTTPS_PROXY looks like a credential')
+  expect(said).not.toContain('horse-battery')
 })
 
 test('import takes empty values and names deleted lines, but erases nothing unasked', async () => {

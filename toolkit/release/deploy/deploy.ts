@@ -5,24 +5,29 @@
  */
 
 import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import type { Finding } from '../../../policy/types.ts'
+import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { readSender, withAppChain } from '../../chain/app-chain.ts'
 import { finalBlockOf, type ReleaseView } from '../../chain/status.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
+import { ReplacedValueError } from '../../secrets/replaced.ts'
 import { settingsPath } from '../../settings/settings.ts'
 import { imagesOf } from '../plan/plan.ts'
 import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../prepare/deployment.ts'
 import { importEnvFile } from '../prepare/env/import.ts'
+import { readOwners } from '../prepare/env/owners.ts'
 import { openSettings } from '../prepare/open-settings.ts'
 import { type EarlierOutput, readEarlierOutput } from '../prepare/output.ts'
 import { GUEST_FILE, MANIFEST, type Preparation, preparePod } from '../prepare/prepare.ts'
 import { readCleanCommit } from '../publish/git.ts'
 import { describeNotice, describeOutcome } from '../publish/outcome-text.ts'
 import { type Outcome, type PublishOptions, publishFolder } from '../publish/publish.ts'
+import { refuseOwnKey } from '../publish/own-key.ts'
+import { findSealedOwner } from '../publish/sealed-owner.ts'
 import { pinImages } from './pin-images.ts'
 import { createProgress } from './progress.ts'
-import { refuseSealedOwner } from './sealed-owner.ts'
 import type { PodOutcome, Target } from './target.ts'
 import { withUnsavedFiles } from './unsaved.ts'
 
@@ -67,7 +72,13 @@ export async function deploy(
     interrupted: () => given.interrupted().then(() => interruption.abort()),
   }
   const earlier = await readEarlierOutput(io, FOLDER)
-  const { release, ...origin } = await prepareSources(io, config, earlier, options)
+  const sources = await prepareSources(io, config, earlier, options).catch((error) => {
+    if (error instanceof ReplacedValueError) return error
+    throw error
+  })
+  if (sources instanceof ReplacedValueError)
+    return { status: 'refused', findings: [], reasons: [sources.message] }
+  const { release, ...origin } = sources
   const { findings } = release
   options.onFindings?.(findings)
   if (release.isRefused) return { status: 'refused', findings, reasons: [] }
@@ -130,10 +141,16 @@ async function prepareSources(
     io.err(
       `note: ${DEFAULT_ENV_FILE} was not read. To deploy its values as secrets, pass --env-file ${DEFAULT_ENV_FILE}`,
     )
-  await refuseSealedOwner(io, { ...files, release: FOLDER, ...(trust && { trust }) }, config, owner)
+  const owners = owner === undefined ? await readOwners(io, CONFIG) : [owner]
+  const sealed = await findSealedOwner(io, { ...files, release: FOLDER, trust }, config, owners)
+  if (sealed !== undefined) throw new UsageError(sealed)
   const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose: options.disclose }
   const manifest = await readTextInput(io, path, MANIFEST)
   const release = await preparePod(io, flags, manifest)
+  // Before the cluster's check, which shows the manifest to the host.
+  const { initdataToml, podYaml } = release.prepared
+  const initdata = parseInitdata(utf8ToBytes(initdataToml))
+  refuseOwnKey(release.release, owners, { initdata, podYaml, workload: release.release.workload })
   // An import may have added variables, which no commit holds.
   return { release, requested, commit: manifest === pinned ? commit : undefined }
 }

@@ -1,7 +1,10 @@
 /** The commands, variables and files that a release's initdata states, and that disclosure publishes. Pure. @module */
+import { createHash } from 'node:crypto'
 import { makeFinding } from '../../../policy/findings.ts'
 import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
+import type { FileContents } from '../../chain/disclosed-files.ts'
+import { holdsCredential } from '../../secrets/detector.ts'
 import { parseVariable } from '../../assessment/variables.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 
@@ -9,41 +12,54 @@ export type PlainValue = {
   subject: 'command' | 'variable' | 'file'
   /** Unique in the pod, such as `app.env.PORT`. */
   name: string
+  /** For a file, its hash. */
   value: string
   /** The value only names a secret. */
   isSealed?: boolean
-  /** Looks like a password, so no command prints it. */
+  /** Looks like a credential, so no command prints it. */
   isSensitive?: boolean
+  /** Version 0.6.0 took it for a credential too, so its scripts are prepared for a refusal. */
+  wasSensitive?: boolean
 }
 
-const SECRET_NAME =
+/** A value with the text that becomes public. */
+export type PlainText = PlainValue & { text: string; variable?: string }
+
+/** What 0.6.0 detected. */
+const EARLIER_NAME =
   /(?:PASSWORD|PASSWD|PASSPHRASE|TOKEN|SECRET|APIKEY|MNEMONIC|(?:^|_)(?:KEY|KEY_BASE|PASS)|_PWD)$/i
-/** Official images, such as Python's, name the key that signed their sources. */
-const PUBLIC_NAME = /(?:^|_)(?:GPG|PUBLIC|PUB)_/i
-const SWITCH = /^(?:|yes|no|true|false|0|1)$/i
-const URL_WITH_PASSWORD = /:\/\/[^\s/:@]{0,256}:[^\s/@$][^\s/@]{0,256}@/
-const PASSWORD_FLAG =
-  /--[a-z-]{0,32}(?:password|requirepass|token|secret|api-key)[= ]["']?[^\s"'$-]/
+const EARLIER_PUBLIC = /(?:^|_)(?:GPG|PUBLIC|PUB)_/i
+const EARLIER_URL = /:\/\/[^\s/:@]{0,256}:[^\s/@$][^\s/@]{0,256}@/
+const EARLIER_FLAG = /--[a-z-]{0,32}(?:password|requirepass|token|secret|api-key)[= ]["']?[^\s"'$-]/
 
-function describeVariable(prefix: string, item: string, suffix = ''): PlainValue {
-  const { name, value, isSealed } = parseVariable(item)
-  const isNamedSo = SECRET_NAME.test(name) && !PUBLIC_NAME.test(name) && !SWITCH.test(value)
-  const isSensitive = !isSealed && (isNamedSo || URL_WITH_PASSWORD.test(value))
-  return {
-    subject: 'variable',
-    name: `${prefix}.env.${name}${suffix}`,
-    value,
-    isSealed,
-    isSensitive,
-  }
+function wasDetected({ subject, variable = '', text }: PlainText): boolean {
+  if (subject === 'file') return false
+  if (subject === 'command') return EARLIER_URL.test(text) || EARLIER_FLAG.test(text)
+  return EARLIER_URL.test(text) || (EARLIER_NAME.test(variable) && !EARLIER_PUBLIC.test(variable))
 }
 
-function describeCommand(name: string, words: readonly string[]): PlainValue {
-  const isSensitive = [URL_WITH_PASSWORD, PASSWORD_FLAG].some((one) => one.test(words.join(' ')))
-  return { subject: 'command', name, value: JSON.stringify(words), isSensitive }
+function describeVariable(prefix: string, item: string, suffix = ''): PlainText {
+  const { name: variable, value, isSealed } = parseVariable(item)
+  const name = `${prefix}.env.${variable}${suffix}`
+  return { subject: 'variable', name, value, isSealed, variable, text: value }
 }
 
-export function listPlainValues(initdata: Initdata): PlainValue[] {
+const describeCommand = (name: string, words: readonly string[]): PlainText => ({
+  subject: 'command',
+  name,
+  value: JSON.stringify(words),
+  text: words.join(' '),
+})
+
+const describeFile = (name: string, sha256: string, text: string): PlainText => ({
+  subject: 'file',
+  name,
+  value: `sha256:${sha256.slice(0, 12)}…`,
+  text,
+})
+
+/** The settings of the images are among them, because the agent policy repeats those. */
+export function listContainerTexts(initdata: Initdata, files: FileContents): PlainText[] {
   const table = readGuardTable(initdata.data)
   return toWorkload(initdata).containers.flatMap(
     ({ name, args, exec, env, overridden_env = [] }) => [
@@ -53,25 +69,48 @@ export function listPlainValues(initdata: Initdata): PlainValue[] {
       // The runtime sends the image's value too, so the policy lists it.
       ...overridden_env.map((item) => describeVariable(name, item, ' (overridden)')),
       ...(table?.get(name)?.mounts ?? []).flatMap((mount) =>
-        mount.files.map(
-          (file): PlainValue => ({
-            subject: 'file',
-            name: `${name}:${pathInContainer(mount, file)}`,
-            value:
-              'secret' in file ? `sealed.${file.secret}` : `sha256:${file.sha256.slice(0, 12)}…`,
-            isSealed: 'secret' in file,
-          }),
-        ),
+        mount.files.map((file): PlainText => {
+          const path = `${name}:${pathInContainer(mount, file)}`
+          return 'secret' in file
+            ? {
+                subject: 'file',
+                name: path,
+                value: `sealed.${file.secret}`,
+                isSealed: true,
+                text: '',
+              }
+            : describeFile(path, file.sha256, files.get(file.sha256)?.toString('latin1') ?? '')
+        }),
       ),
     ],
   )
 }
 
+/**
+ * Also lists a file of the guest, such as cdh.toml, if that file holds a credential.
+ * @param files - The contents of the pinned files, as far as they are known.
+ */
+export function listPlainValues(initdata: Initdata, files: FileContents = new Map()): PlainValue[] {
+  const texts = listContainerTexts(initdata, files)
+  const accounts = texts.flatMap(({ text }) => text.match(/\b0x[0-9a-f]{40}\b/gi) ?? [])
+  const judge = (one: PlainText): PlainValue => {
+    const { text, variable = '', ...value } = one
+    const isSensitive = !value.isSealed && holdsCredential(variable, text, accounts)
+    return { ...value, isSensitive, wasSensitive: isSensitive && wasDetected(one) }
+  }
+  const ofGuest = Object.entries(initdata.data).flatMap(([name, text]) =>
+    name === 'policy.rego'
+      ? []
+      : describeFile(name, createHash('sha256').update(text).digest('hex'), text),
+  )
+  return [...texts.map(judge), ...ofGuest.map(judge).filter(({ isSensitive }) => isSensitive)]
+}
+
 /** For a release that will be disclosed. */
-export function checkPlainSecrets(initdata: Initdata): Finding[] {
+export function checkPlainSecrets(initdata: Initdata, files?: FileContents): Finding[] {
   const message =
     'This looks like a credential, and disclosure makes it public for ever. Remove it from the manifest or the image, and use a variable with the value sealed.NAME.'
-  return listPlainValues(initdata)
+  return listPlainValues(initdata, files)
     .filter(({ isSensitive }) => isSensitive)
     .map(({ subject, name }) =>
       makeFinding(

@@ -11,12 +11,15 @@ import { unlessRefused } from '../../../sdk/errors.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
+import { parseDisclosedFiles } from '../../chain/disclosed-files.ts'
 import { pinItems } from '../../chain/pins.ts'
-import { DISCLOSURE } from '../../chain/release-info.ts'
+import { DISCLOSED_FILES, DISCLOSURE } from '../../chain/release-info.ts'
+import { holdsCredential } from '../../secrets/detector.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
 
 const MAX_SHOWN = 200
+const HIDDEN = '[looks like a credential]'
 
 /** A release folder on this machine, which may describe a release that is not disclosed. */
 export type KnownPod = {
@@ -42,6 +45,8 @@ export function explainPod(
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
   const named = changes.map((change): Change => {
     const { detail, ...rest } = change
+    if (isPublicCredential(change, content))
+      return { ...rest, detail: `${HIDDEN}  (public)`, ...needs('other-credential') }
     // With guarded start, containers get these secrets too.
     if (isGuarded && change.subject === 'secret' && detail === 'app-only') return rest
     const name =
@@ -52,7 +57,8 @@ export function explainPod(
   const [wasPublic, isPublic] = [current, content].map(
     (one) => one?.publicEnv[DISCLOSURE] !== undefined,
   )
-  const [old, next] = [before ? listPlainValues(before) : [], listPlainValues(after)]
+  const files = parseDisclosedFiles(content.publicEnv[DISCLOSED_FILES] ?? '')
+  const [old, next] = [before ? listPlainValues(before) : [], listPlainValues(after, files)]
   const values =
     before !== undefined || isPublic
       ? compareValues(old, next, {
@@ -63,6 +69,16 @@ export function explainPod(
         ? []
         : describeIncomparable(next)
   return { content, changes: [...named, ...values] }
+}
+
+/** A line about an entry of `[public_env]`, which every release publishes. */
+function isPublicCredential(
+  { subject, name = '' }: Change,
+  { publicEnv }: ReleaseContent,
+): boolean {
+  const isOwn =
+    subject === 'variable' && Object.hasOwn(publicEnv, name) && !name.startsWith('EIGENX_TEE_')
+  return isOwn && holdsCredential(name, publicEnv[name] ?? '')
 }
 
 function findInitdata(
@@ -92,8 +108,9 @@ function compareValues(
     const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
     const detail = isPublic && !isSealed ? `${values}  (public)` : values
     const change: Change = { subject, action: old ? 'change' : 'add', name, detail }
+    const row = next.wasSensitive ? 'plain-credential' : 'other-credential'
     const needsFlag = isPublic && next.isSensitive
-    return [needsFlag ? { ...change, ...needs('plain-credential') } : change]
+    return [needsFlag ? { ...change, ...needs(row) } : change]
   })
   const removed = before.filter(({ name }) => !kept.has(name))
   return [
@@ -103,7 +120,7 @@ function compareValues(
 }
 
 function show({ value, isSensitive }: PlainValue): string {
-  if (isSensitive) return '[looks like a credential]'
+  if (isSensitive) return HIDDEN
   return value.length > MAX_SHOWN ? `${value.slice(0, MAX_SHOWN)}…` : value || '""'
 }
 

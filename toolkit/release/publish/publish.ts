@@ -14,11 +14,13 @@ import {
   readPreviousRelease,
 } from '../../../sdk/chain/app-releases.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
+import { isEigenxError } from '../../../sdk/errors.ts'
 import { forecastChanges } from '../../assessment/forecast.ts'
 import {
   type AppChain,
   type ChainOptions,
   readSender,
+  type Sender,
   type SignerOptions,
   withAppChain,
 } from '../../chain/app-chain.ts'
@@ -29,7 +31,7 @@ import {
   missingFlags,
   withoutFlag,
 } from '../../chain/changes.ts'
-import type { OptIn, Strictness } from '../../chain/confirmations.ts'
+import { isStrictSince, type OptIn, type Strictness } from '../../chain/confirmations.ts'
 import { checkDelay, pendingWindow } from '../../chain/delay.ts'
 import { windowAfterRotation } from '../../chain/generations.ts'
 import { checkPublicEnv } from '../../chain/limits.ts'
@@ -48,10 +50,12 @@ import { isUnreachable, type ProbedUrl } from './bootstrap-probe.ts'
 import { isDisclosed } from './disclosure.ts'
 import { readCleanCommit } from './git.ts'
 import type { KeyService } from './key-service.ts'
+import { refuseOwnKey } from './own-key.ts'
 import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
 import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
 import { type ReviewOptions, reviewFolder } from './review.ts'
 import { chooseRollback } from './rollback.ts'
+import { findSealedOwner } from './sealed-owner.ts'
 import { needsRestart, RESTART_WARNING } from './secret-warnings.ts'
 import { openBase, recordWithdrawal, withSettingsRecord } from './track-base.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
@@ -61,6 +65,8 @@ export type SendOptions = ChainOptions &
   SignerOptions & {
     /** Seconds to wait after sending. */
     timeout?: number
+    /** Already read. A key file may be a pipe, which can be read only once. */
+    signer?: Sender | undefined
   }
 
 export type PublishOptions = SendOptions &
@@ -69,6 +75,8 @@ export type PublishOptions = SendOptions &
     dryRun?: boolean
     /** Whether the command is `deploy`, which opts in to some confirmations. */
     isDeploy?: boolean
+    /** `sim` signs with a public development key, which a pod may hold too. */
+    isSimulated?: boolean
     /** For `deploy`: the git commit that held all sources before the command edited them. */
     commit?: string | undefined
     onWait?: OnWait
@@ -96,17 +104,23 @@ export type Outcome = Omit<WaitResult, 'status'> & {
   batch?: unknown
 }
 
-export async function publishFolder(
-  io: Io,
-  path: string,
-  options: PublishOptions,
-): Promise<Outcome> {
+export async function publishFolder(io: Io, path: string, given: PublishOptions): Promise<Outcome> {
   const folder = await readPublishableFolder(io, path)
+  const options = await withSigner(given)
   const sources = await checkSources(io, path, folder)
   if (sources.warning !== undefined) warn(options, sources.warning)
   return withAppChain(folder.config, options, async (chain) => {
     const releases = await readLiveApp(chain)
     if (options.replaceSecrets !== true) requireReadable(releases)
+    const owners = options.isSimulated ? [] : listOwners(releases, options)
+    refuseOwnKey(folder.content, owners, folder)
+    // `deploy` has checked the secrets, with the secrets key that only that command takes.
+    const sealed = options.isDeploy
+      ? undefined
+      : await findSealedOwner(io, { release: path, trust: options.trust }, folder.config, owners)
+    // A sealed key is not public, so a script that is older than this check gets only a warning.
+    if (sealed !== undefined && isStrictSince(folder.strict, '0.7')) throw new UsageError(sealed)
+    if (sealed !== undefined) warn(options, sealed)
     const base = await openBase(io, path, chain.app)
     const { plan, bootstrap } = await reviewFolder(
       io,
@@ -154,6 +168,18 @@ export async function publishFolder(
     return { ...outcome, bootstrap, service }
   })
 }
+
+/** A dry run needs no key, and `send` reports a missing one. */
+async function withSigner<T extends SendOptions>(options: T): Promise<T> {
+  const signer = await readSender(options).catch((error) => {
+    if (error instanceof UsageError || isEigenxError(error)) return undefined
+    throw error
+  })
+  return { ...options, signer }
+}
+
+const listOwners = ({ creator, status }: AppReleases, { signer }: SendOptions): string[] =>
+  [signer?.sender ?? [], status === 'NONE' ? [] : creator].flat()
 
 const wasSent = ({ status }: Outcome): boolean =>
   !['refused', 'planned', 'unsigned'].includes(status)
@@ -205,9 +231,10 @@ function secondsUntilEffect(
 export async function rollBack(
   io: Io,
   path: string,
-  options: PublishOptions & { to?: string },
+  given: PublishOptions & { to?: string },
 ): Promise<Outcome> {
   const { config, initdata } = await readFolderConfig(io, path)
+  const options = await withSigner(given)
   // The folder's secrets only add detail to the plan: damaged ones must not block a rollback.
   const secrets = await readSecrets(io, path).catch(() => undefined)
   return withAppChain(config, options, async (chain) => {
@@ -221,6 +248,7 @@ export async function rollBack(
       (one) => readPreviousRelease(chain.reader, chain, one),
       options.to,
     )
+    refuseOwnKey(content, listOwners(releases, options))
     io.err(
       releases.pending === undefined && isSame(content, releases.current)
         ? `Already rolled back: release ${nameOf(content)} is current.`
@@ -385,10 +413,10 @@ async function send(
   io: Io,
   chain: AppChain,
   releases: AppReleases,
-  options: SignerOptions,
+  options: SendOptions,
   stepsFor: (releases: AppReleases, sender: Address) => Promise<ChainStep[]>,
 ): Promise<Unsigned | undefined> {
-  const from = await readSender(options)
+  const from = options.signer ?? (await readSender(options))
   const quota = releases.timelock
     ? ''
     : ' Creating an app may also need quota (maxActiveApps), which the AppController admin grants.'

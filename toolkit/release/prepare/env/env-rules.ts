@@ -1,12 +1,7 @@
 /** The lines of a `.env` file that a pod must not get as secrets. Pure. @module */
-import { secp256k1 } from '@noble/curves/secp256k1.js'
-import { keccak_256 } from '@noble/hashes/sha3.js'
-import { toHex } from '../../../../sdk/bytes.ts'
-import { isMnemonic } from '../../../../sdk/crypto/mnemonic.ts'
-import { evmAccount } from '../../../../sdk/crypto/wallets.ts'
 import { powerOf } from '../../../assessment/variables.ts'
+import { accountsIn, holdsKeyOf } from '../../../secrets/account-keys.ts'
 import { isMnemonicName } from '../../../secrets/entries.ts'
-import { isKnownMnemonic } from '../../../secrets/known-mnemonics.ts'
 
 type Variables = Readonly<Record<string, string>>
 
@@ -19,45 +14,20 @@ const CREDENTIALS: readonly string[] = [
   'EIGENX_SECRETS_KEY',
 ]
 
-/** The addresses, in lower case, of the private keys that a value holds in hex. */
-export function accountsIn(value = ''): string[] {
-  return [...value.matchAll(/\b(?:0x)?([0-9a-f]{64})\b/gi)]
-    .map(([, hex = '']) => Buffer.from(hex, 'hex'))
-    .filter((key) => secp256k1.utils.isValidSecretKey(key))
-    .map((key) => toHex(keccak_256(secp256k1.getPublicKey(key, false).subarray(1)).subarray(12)))
-}
-
-const PHRASE_ACCOUNTS = 10
-
-/**
- * The first addresses, in lower case, of a value that is a seed phrase. The app's wallet and publicly
- * known phrases have rules of their own.
- */
-function accountsOfPhrase(name: string, value = ''): string[] {
-  const phrase = (value.toLowerCase().match(/[a-z]+/g) ?? []).join(' ')
-  if (isMnemonicName(name) || isKnownMnemonic(phrase) || !isMnemonic(phrase)) return []
-  return Array.from({ length: PHRASE_ACCOUNTS }, (_, at) =>
-    evmAccount(phrase, at).address.toLowerCase(),
-  )
-}
-
 /**
  * The variables with this tool's own credentials. The owner's key counts under any name, because
  * deployment scripts often keep that key in PRIVATE_KEY.
  * @param owners - Addresses that own the app, as far as they are known.
  */
 export function findCredentials(values: Variables, owners: readonly string[]): string[] {
-  const accounts = new Set([
-    ...owners.map((owner) => owner.toLowerCase()),
-    ...OWNER_KEY_VARIABLES.flatMap((name) => accountsIn(values[name])),
-  ])
-  return Object.keys(values).filter(
-    (name) =>
-      CREDENTIALS.includes(name) ||
-      (accounts.size > 0 &&
-        [...accountsIn(values[name]), ...accountsOfPhrase(name, values[name])].some((one) =>
-          accounts.has(one),
-        )),
+  const accounts = [...owners, ...OWNER_KEY_VARIABLES.flatMap((name) => accountsIn(values[name]))]
+  // The app's wallet has rules of its own.
+  const isWallet = (name: string, value: string): boolean =>
+    isMnemonicName(name) && accountsIn(value).length === 0
+  return Object.entries(values).flatMap(([name, value]) =>
+    CREDENTIALS.includes(name) || (!isWallet(name, value) && holdsKeyOf(value, accounts))
+      ? name
+      : [],
   )
 }
 

@@ -2,6 +2,7 @@
 import { utf8ToBytes } from '../../../../sdk/bytes.ts'
 import { printable } from '../../../../sdk/node/printable.ts'
 import { type Io, readTextInput, UsageError } from '../../../io.ts'
+import { holdsCredential } from '../../../secrets/detector.ts'
 import { type NewSecret, type SecretsFiles, setSecrets } from '../../../secrets/edit.ts'
 import { isMnemonicName, isVariableName, MNEMONIC } from '../../../secrets/entries.ts'
 import { ENV_FILE, parseEnvFile } from '../../../secrets/env-file.ts'
@@ -58,6 +59,13 @@ export async function importEnvFile(
     )
   const settings = isForContainer ? names.filter(isRuntimeSetting) : []
   const skipped = new Set([...wallets, ...skipSettings(io, settings, stored, manifest)])
+
+  for (const name of settings.filter(
+    (one) => skipped.has(one) && holdsCredential(one, values[one] ?? ''),
+  ))
+    io.err(
+      `warning: the value of ${name} looks like a credential, so keep it out of the Dockerfile and pod.yaml.`,
+    )
 
   const secrets = names
     .filter((name) => !skipped.has(name))

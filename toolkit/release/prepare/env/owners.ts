@@ -2,7 +2,8 @@
 import { readEnvironment } from '../../../../sdk/environment.ts'
 import type { Io } from '../../../io.ts'
 import { readSettingsText, settingsPath } from '../../../settings/settings.ts'
-import { accountsIn, OWNER_KEY_VARIABLES } from './env-rules.ts'
+import { accountsIn } from '../../../secrets/account-keys.ts'
+import { OWNER_KEY_VARIABLES } from './env-rules.ts'
 
 /** A comment, because it is no setting of the release, and may be out of date. */
 export const formatOwnerLine = (address: string): string =>

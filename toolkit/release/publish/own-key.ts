@@ -1,0 +1,58 @@
+/** The key that controls an app must not be part of its release. No flag permits that. Pure. @module */
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import type { Initdata } from '../../../policy/types.ts'
+import { utf8ToBytes } from '../../../sdk/bytes.ts'
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import { unlessRefused } from '../../../sdk/errors.ts'
+import { printable } from '../../../sdk/node/printable.ts'
+import { parseDisclosedFiles, readManifestFiles } from '../../chain/disclosed-files.ts'
+import { DISCLOSED_FILES, DISCLOSURE } from '../../chain/release-info.ts'
+import { UsageError } from '../../io.ts'
+import { holdsKeyOf } from '../../secrets/account-keys.ts'
+import { listContainerTexts } from '../folder/plain-values.ts'
+
+/** Without disclosure, the host and every operator still read these. */
+type Pod = { initdata: Initdata; podYaml?: string | undefined; workload?: string | undefined }
+
+/**
+ * @param accounts - The signer and the app's owner, as far as they are known.
+ * @param pod - Default: what the release discloses.
+ * @throws UsageError, which names the place but not the key
+ */
+export function refuseOwnKey(
+  content: Pick<ReleaseContent, 'publicEnv'>,
+  accounts: readonly string[],
+  pod?: Pod,
+): void {
+  const {
+    [DISCLOSURE]: disclosed = '',
+    [DISCLOSED_FILES]: packed = '',
+    ...entries
+  } = content.publicEnv
+  const initdata = pod?.initdata ?? unlessRefused(() => parseInitdata(utf8ToBytes(disclosed)))
+  const files =
+    pod?.podYaml === undefined
+      ? parseDisclosedFiles(packed)
+      : readManifestFiles(pod.podYaml, pod.workload)
+  const texts = [
+    ...(initdata ? listContainerTexts(initdata, files ?? new Map()) : []),
+    ...Object.entries(initdata?.data ?? {}).map(([name, text]) => ({
+      subject: 'file',
+      name,
+      text,
+    })),
+    ...Object.entries(entries).map((entry) => ({
+      subject: 'public variable',
+      name: entry[0],
+      text: entry.join(' '),
+    })),
+  ]
+  const found = texts.find(({ text }) => holdsKeyOf(text, accounts, true))
+  if (found === undefined) return
+  const place = holdsKeyOf(found.name, accounts) ? 'a name' : `the ${found.subject} ${found.name}`
+  throw new UsageError(
+    printable(
+      `${place} holds the key that controls the app’s releases, so nothing was sent. Remove the key, and give the app a key of its own: sealed.MNEMONIC, or a secret. If an earlier release or an image had the key, give the app another owner with "release transfer".`,
+    ),
+  )
+}

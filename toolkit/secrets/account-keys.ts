@@ -1,0 +1,133 @@
+/** Finds the private key or seed phrase of a known Ethereum account in a text, however it is spelled. Pure. @module */
+import { createECDH } from 'node:crypto'
+import { secp256k1 } from '@noble/curves/secp256k1.js'
+import { keccak_256 } from '@noble/hashes/sha3.js'
+import { base58 } from '@scure/base'
+import { wordlists } from 'bip39'
+import { toHex } from '../../sdk/bytes.ts'
+import { isMnemonic } from '../../sdk/crypto/mnemonic.ts'
+import { evmAccount } from '../../sdk/crypto/wallets.ts'
+import { isKnownMnemonic } from './known-mnemonics.ts'
+
+const PHRASE_ACCOUNTS = 10
+const PHRASE_LENGTHS = [24, 21, 18, 15, 12]
+/** A longer run of BIP-39 words is a word list, in which every sixteenth window has a right checksum. */
+const MAX_WORD_RUN = 32
+const WORDS: ReadonlySet<string> = new Set(wordlists.english)
+/** SEC 1's version and the head of the key's octet string, which PKCS #8 wraps too. */
+const DER_KEY = /0201010420([0-9a-f]{64})/g
+
+/**
+ * @param accounts - Addresses.
+ * @param countsKnown - Also try publicly known seed phrases, which as secrets have rules of their own.
+ */
+export function holdsKeyOf(
+  text: string,
+  accounts: readonly string[],
+  countsKnown = false,
+): boolean {
+  if (accounts.length === 0) return false
+  const wanted = new Set(accounts.map((account) => account.toLowerCase()))
+  const views = listReadings(text)
+  const keys = new Set(views.flatMap(listKeys))
+  const phrases = [...new Set(views.flatMap(listSeedPhrases))].filter(
+    (one) => countsKnown || !isKnownMnemonic(one),
+  )
+  return (
+    [...keys].some((key) => wanted.has(addressOf(key) ?? '')) ||
+    phrases.some((phrase) =>
+      Array.from({ length: PHRASE_ACCOUNTS }).some((_, at) =>
+        wanted.has(evmAccount(phrase, at).address.toLowerCase()),
+      ),
+    )
+  )
+}
+
+/** The addresses, in lower case, of the private keys that a value holds in hex. */
+export const accountsIn = (value = ''): string[] =>
+  [...value.matchAll(/\b(?:0x)?([0-9a-f]{64})\b/gi)].flatMap(([, key = '']) => addressOf(key) ?? [])
+
+function addressOf(hex: string): string | undefined {
+  const key = Buffer.from(hex, 'hex')
+  if (!secp256k1.utils.isValidSecretKey(key)) return undefined
+  const curve = createECDH('secp256k1')
+  curve.setPrivateKey(key)
+  return toHex(keccak_256(curve.getPublicKey().subarray(1)).subarray(12))
+}
+
+/** The text, and the text without the escapes of JSON and URLs; then the same for text in base64. */
+export function listReadings(text: string, depth = 2): string[] {
+  const unescaped = text
+    .replace(/\\{1,4}[nrt]/g, '\n')
+    .replace(/(?:%|\\x|\\u00)([0-9a-f]{2})/gi, (_, hex) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    )
+  const own = [...new Set([text, unescaped])]
+  const decoded = [...new Set(own.flatMap(listBase64))]
+    .map((run) => Buffer.from(run, 'base64').toString('latin1'))
+    .filter((one) => /^[\s -~]*$/.test(one))
+  return [...own, ...(depth > 0 ? decoded.flatMap((one) => listReadings(one, depth - 1)) : [])]
+}
+
+/** Joins what `base64`, `xxd`, a shell or YAML has wrapped. */
+const unwrap = (text: string): string =>
+  text
+    .split('\n')
+    .map((line) => line.trim().replace(/\\$/, ''))
+    .join('')
+
+const listBase64 = (text: string): string[] =>
+  [text, unwrap(text)].flatMap((one) =>
+    [/[A-Za-z\d+/]{43,}/g, /[\w-]{43,}/g].flatMap((run) => one.match(run) ?? []),
+  )
+
+/** Everything that may be a key of 32 bytes, in hex. */
+function listKeys(text: string): string[] {
+  const lower = text.toLowerCase()
+  const joined = unwrap(lower).replace(/0x|\\x|[\s"',:_-]/g, '')
+  const hex = [lower, unwrap(lower), joined].flatMap((one) => one.match(/[0-9a-f]{60,}/g) ?? [])
+  const base64 = listBase64(text).map((run) => Buffer.from(run, 'base64').toString('hex'))
+  const words = text.match(/[A-Za-z\d]+/g) ?? []
+  return [
+    ...hex.flatMap((run) => [run.slice(0, 64), run.slice(-64).padStart(64, '0')]),
+    ...base64.filter(({ length }) => length === 64),
+    ...[...hex, ...base64].flatMap((run) => [...run.matchAll(DER_KEY)].map(([, key = '']) => key)),
+    ...words
+      .filter((word) => /^\d{70,78}$/.test(word))
+      .map((word) => BigInt(word).toString(16).padStart(64, '0')),
+    ...words.filter((word) => /^[1-9A-HJ-NP-Za-km-z]{43,52}$/.test(word)).map(fromBase58),
+    ...listByteArrays(text).map((bytes) => bytes.toString('hex')),
+  ].filter(({ length }) => length === 64)
+}
+
+/** Also the wallet import format, which has a version before the key and a checksum after it. */
+function fromBase58(word: string): string {
+  const bytes = Buffer.from(base58.decode(word))
+  return (bytes.length > 32 && bytes[0] === 0x80 ? bytes.subarray(1, 33) : bytes).toString('hex')
+}
+
+export const listByteArrays = (text: string): Buffer[] =>
+  (text.match(/[[{(][\d\s,]{63,1024}[\]})]/g) ?? []).map((list) =>
+    Buffer.from((list.match(/\d+/g) ?? []).map(Number)),
+  )
+
+/** English BIP-39 phrases with a right checksum, in any case and with any separators. */
+export function listSeedPhrases(text: string): string[] {
+  const phrases = [text, ...text.split('\n')]
+    .flatMap(listWordRuns)
+    .flatMap((run) =>
+      PHRASE_LENGTHS.flatMap((length) =>
+        run.slice(length - 1).map((_, at) => run.slice(at, at + length).join(' ')),
+      ),
+    )
+  return [...new Set(phrases)].filter(isMnemonic)
+}
+
+function listWordRuns(text: string): string[][] {
+  const runs: string[][] = [[]]
+  for (const [word] of text.toLowerCase().matchAll(/[a-z]+/g)) {
+    if (WORDS.has(word)) runs.at(-1)?.push(word)
+    else if (runs.at(-1)?.length) runs.push([])
+  }
+  return runs.filter(({ length }) => length >= 12 && length <= MAX_WORD_RUN)
+}
