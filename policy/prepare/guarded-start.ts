@@ -1,7 +1,12 @@
 /** Plans the guarded start of a pod: its marked containers, and the guard's table. @module */
 import type { GuardTable } from '../guard-table.ts'
 import type { ImageConfig, PreparedContainer } from './container.ts'
-import { findSecretVariables, markContainer } from './marker.ts'
+import {
+  findSecretVariables,
+  markContainer,
+  nameOfPlaceholder,
+  type SecretNamer,
+} from './marker.ts'
 import { createPinner, type PinMount } from './pinned-files.ts'
 import type { Manifest } from './pod.ts'
 import { allContainers, mapContainers, type Pod, type PodContainer } from './pod-spec.ts'
@@ -21,16 +26,17 @@ export function planGuardedStart(
   unmarked: readonly PreparedContainer[],
   configOf: (container: PodContainer) => ImageConfig | undefined,
   refuse: Refuse,
+  secretOf: SecretNamer = nameOfPlaceholder,
 ): GuardedStart {
   const variables = new Map<string, ReturnType<typeof findSecretVariables>>()
   const pod = mapContainers(manifest.pod, (container) => {
     const own = unmarked
       .filter(({ name }) => name === container.name)
-      .flatMap((prepared) => findSecretVariables(prepared, configOf(container)))
+      .flatMap((prepared) => findSecretVariables(prepared, configOf(container), secretOf))
     variables.set(container.name, own)
     return markContainer(container, configOf(container), own, refuse)
   })
-  const pin = createPinner(manifest, refuse)
+  const pin = createPinner(manifest, refuse, secretOf)
   const tableOf = (deployed: Pod): GuardTable =>
     new Map(
       allContainers(deployed).map(({ name, volumeMounts = [] }) => [

@@ -15,11 +15,20 @@ type Handler = { exec?: { command?: string[] | undefined } | undefined }
 /** `sealed.NAME`: a secret by its name, as opposed to a signed reference for the CDH. */
 export const PLACEHOLDER = /^sealed\.(\w+)$/
 
+/** The secret that a value requests from the guard, if any. */
+export type SecretNamer = (value: string) => string | undefined
+
+export const nameOfPlaceholder: SecretNamer = (value) => PLACEHOLDER.exec(value)?.[1]
+
 /** The variables to which the manifest gives a secret. An image cannot request a secret. */
-export function findSecretVariables({ env }: PreparedContainer, image?: ImageConfig): Variables {
+export function findSecretVariables(
+  { env }: PreparedContainer,
+  image: ImageConfig | undefined,
+  secretOf: SecretNamer,
+): Variables {
   return Object.entries(env).flatMap(([name, value]) => {
-    const secret = PLACEHOLDER.exec(value)?.[1]
-    return secret === undefined || image?.env?.includes(`${name}=${value}`) ? [] : { name, secret }
+    const secret = image?.env?.includes(`${name}=${value}`) ? undefined : secretOf(value)
+    return secret === undefined ? [] : { name, secret }
   })
 }
 

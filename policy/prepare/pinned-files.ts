@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto'
 import { quote } from '../findings.ts'
 import { MAX_PINNED_FILE_BYTES, type PinnedFile, type PinnedMount } from '../guard-table.ts'
-import { PLACEHOLDER } from './marker.ts'
+import type { SecretNamer } from './marker.ts'
 import type { Manifest } from './pod.ts'
 import type { PodContainer } from './pod-spec.ts'
 import { type Refuse, WHOLE_FILE } from './refusals.ts'
@@ -39,14 +39,14 @@ const cleanPath = (path: string): string =>
     .filter((step) => step !== '' && step !== '.')
     .join('/')
 
-export function createPinner(manifest: Manifest, refuse: Refuse): PinMount {
+export function createPinner(manifest: Manifest, refuse: Refuse, secretOf: SecretNamer): PinMount {
   const { volumes = [], securityContext: { fsGroup } = {} } = manifest.pod
   const unpinned: string[] =
     String(manifest.annotations[UNPINNED_VOLUMES] ?? '').match(/[^\s,]+/g) ?? []
   for (const name of unpinned)
     if (!volumes.some((volume) => volume.name === name))
       refuse('unpinned-volume', WHOLE_FILE, UNPINNED_VOLUMES, quote(name))
-  const contents = createContentReader(manifest, refuse)
+  const contents = createContentReader(manifest, refuse, secretOf)
   const listed = new Map(
     volumes
       .filter(({ name }) => !unpinned.includes(name))
@@ -87,9 +87,13 @@ type Contents = ReadonlyMap<string, Content | undefined> | undefined
 type ContentReader = (kind: 'configMap' | 'secret', name: string) => Contents
 
 /** Hashes each ConfigMap once, however many volumes have it. */
-function createContentReader(resources: Resources, refuse: Refuse): ContentReader {
+function createContentReader(
+  resources: Resources,
+  refuse: Refuse,
+  secretOf: SecretNamer,
+): ContentReader {
   const secretIn = (text: string): Content | undefined => {
-    const secret = PLACEHOLDER.exec(text.trim())?.[1]
+    const secret = secretOf(text.trim())
     return secret === undefined ? undefined : { secret }
   }
   const describe = (key: string, bytes: Buffer): Content | undefined => {

@@ -94,6 +94,8 @@ export type PrepareInput = {
    * verifies the files of ConfigMaps, and gives each container its own image.
    */
   guardedStart?: boolean
+  /** With `guardedStart`: the secret that a value requests. Default: `NAME` for `sealed.NAME`. */
+  secretOf?: (value: string) => string | undefined
   /** The guest admits connections only to declared and probed ports. Needs `guardedStart`. */
   declaredPortsOnly?: boolean
   /** With `guardedStart`: the guard writes `localhost` and the pod's `hostAliases` into /etc/hosts. */
@@ -266,7 +268,7 @@ function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Dr
   const unmarked = makeContainers(pod, refuse)
   for (const container of unmarked) refuseMarked(container, refuse)
   const start = isMarked
-    ? planGuardedStart({ ...parsed, pod }, unmarked, configOf, refuse)
+    ? planGuardedStart({ ...parsed, pod }, unmarked, configOf, refuse, input.secretOf)
     : undefined
   // Refusals are about the manifest as it was written.
   const containers = start ? makeContainers(start.pod, () => {}) : unmarked

@@ -121,6 +121,6 @@ function describeUse(
   if (delivery === 'app-only' && !isGuarded)
     return `# ${name}: for the app alone, getSecret('${name}')`
   if (delivery === 'resource') return `# kbs:///${name}`
-  const value = isGuarded || isShort ? `sealed.${name}` : reference
+  const value = delivery !== 'eigenx' && (isGuarded || isShort) ? `sealed.${name}` : reference
   return stringify([{ name, value }], { version: '1.1', lineWidth: 0 }).trimEnd()
 }

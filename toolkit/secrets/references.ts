@@ -7,9 +7,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { CompactSign, compactVerify } from 'jose'
 import * as z from 'zod'
 import { KEY_RESOURCE, VARIABLES } from '../../helper/broker/resources.ts'
+import { nameOfPlaceholder } from '../../policy/prepare/marker.ts'
 import { toBase64, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import { fingerprint } from '../chain/release-info.ts'
-import { isMnemonicName, type Provider } from './entries.ts'
+import { isMnemonicName, isVariableName, type Provider } from './entries.ts'
 import type { ReferenceKey } from './keys.ts'
 
 export const VerificationKey = z.object({
@@ -99,6 +100,24 @@ export function secretNamedBy(value: string): string {
 /** The CDH provider that a reference names. Verifies nothing. */
 export const providerOf = (reference: string): Provider | undefined =>
   Payload.safeParse(tryJson(Buffer.from(reference.split('.')[2] ?? '', 'base64url'))).data?.provider
+
+/**
+ * The name in an envelope: a reference with the provider eigenx. Verifies nothing, because the agent
+ * policy pins the name.
+ */
+export function nameInEnvelope(value: string): string | undefined {
+  const payload = /^sealed\.[^.\s]*\.([^.\s]+)\.[^.\s]*$/.exec(value)?.[1] ?? ''
+  const { data } = Payload.safeParse(tryJson(Buffer.from(payload, 'base64url')))
+  return data?.provider === 'eigenx' ? data.name : undefined
+}
+
+/** The secret that the container guard supplies for a placeholder or an envelope. */
+export function secretForGuard(value: string): string | undefined {
+  const name = nameInEnvelope(value)
+  if (name === undefined) return nameOfPlaceholder(value)
+  // A reviewer must be able to read that a container gets the wallet.
+  return isVariableName(name) && !isMnemonicName(name) ? name : undefined
+}
 
 /** The references in an agent policy. */
 export const findReferences = (policy: string): string[] =>

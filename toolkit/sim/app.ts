@@ -19,7 +19,7 @@ import { EigenxError } from '../../sdk/errors.ts'
 import { entryOf } from '../secrets/entries.ts'
 import { newVaultKey } from '../secrets/keys.ts'
 import { formatMnemonicLine } from '../secrets/mnemonic-line.ts'
-import { signReference, verificationEntry } from '../secrets/references.ts'
+import { secretForGuard, signReference, verificationEntry } from '../secrets/references.ts'
 import {
   contracts as compiled,
   createApp,
@@ -76,19 +76,22 @@ export async function chooseApp(contracts: DevnetContracts): Promise<ChosenApp> 
   return { salt, appId: `0x${appId.slice(2).toLowerCase()}` }
 }
 
+/** @param isGuarded - The manifest has an envelope with the provider eigenx, which the guard opens. */
 export async function publishApp(
   input: PublishInput,
   publicEnvOf: (prepared: PreparedRelease) => Record<string, string> = () => ({}),
+  isGuarded = false,
 ): Promise<PublishedApp> {
   const { contracts, masterPublicKey } = input
   const { salt, appId } = await chooseApp(contracts)
   const { name, value } = DEMO_SECRET
   const key = newVaultKey()
   const values = { [entryOf(name, 'kbs')]: toBase64(utf8ToBytes(value)), ...verificationEntry(key) }
-  const reference = await signReference(key, name, 'kbs')
+  const reference = await signReference(key, name, isGuarded ? 'eigenx' : 'kbs')
   const prepared = prepareRelease({
     podYaml: `${DEMO_POD}        - { name: ${name}, value: ${reference} }\n`,
     files: { 'eigenx.toml': `${formatMnemonicLine(false)}\n${describeConfig(input, appId)}` },
+    ...(isGuarded && { guardedStart: true, secretOf: secretForGuard }),
   })
   const release = {
     imageDigest: prepared.imageDigest,

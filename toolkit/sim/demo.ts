@@ -22,10 +22,12 @@ import { inspectDevnet, serveWellKnown } from './inspection.ts'
 import type { LaunchOptions, Pod } from './machine.ts'
 import type { Operator } from './operators.ts'
 import { openPlatform, type Reader, startReader } from './platform.ts'
+import { readGuardSecrets } from './pod-secrets.ts'
 import { methodOf } from './release-settings.ts'
 import { createStory, interruptSignal, type Story } from './story.ts'
 
 const DECISION_TIMEOUT_MS = 10_000
+const DEMO_CONTAINER = 'wallet'
 
 export async function runDemo(io: Io, options: { operators: number; tee: Tee }): Promise<ExitCode> {
   const startedAt = io.now().getTime()
@@ -41,11 +43,15 @@ export async function runDemo(io: Io, options: { operators: number; tee: Tee }):
     platform: true,
     ownContracts: true,
     publish: (input) =>
-      publishApp(input, ({ annotation }) => ({
-        [PIN_KEYS.methods]: methodOf(options.tee),
-        [PIN_KEYS.minBinding]: 'launch',
-        [DISCLOSURE]: annotation.value,
-      })),
+      publishApp(
+        input,
+        ({ annotation }) => ({
+          [PIN_KEYS.methods]: methodOf(options.tee),
+          [PIN_KEYS.minBinding]: 'launch',
+          [DISCLOSURE]: annotation.value,
+        }),
+        true,
+      ),
     signal: interruption.signal,
     onProgress: (progress) => showProgress(story, progress),
   })
@@ -177,7 +183,7 @@ async function showStory(story: Story, devnet: Devnet): Promise<void> {
   )
   story.expect(
     first.secret === DEMO_SECRET.value,
-    `the sealed secret ${DEMO_SECRET.name} is decrypted inside the pod`,
+    `the sealed secret ${DEMO_SECRET.name} (provider = "eigenx") is decrypted inside the pod`,
   )
   await first.pod.stop()
 
@@ -253,7 +259,7 @@ async function showDelegation(
 type Booted = {
   pod: Pod
   addresses: Addresses
-  secret: string
+  secret: string | undefined
   decisions: readonly { operator: Operator; entry: AuditEntry | undefined }[]
   granted: number
 }
@@ -267,7 +273,7 @@ async function bootAndRequestKey(
   const pod = await devnet.machine.boot(launch)
   const client = createClient({ endpoint: pod.socketPath })
   const { evm, solana } = await client.getAddresses({ count: 1 })
-  const secret = await client.getSecret(DEMO_SECRET.name)
+  const secret = (await readGuardSecrets(pod, DEMO_CONTAINER)).get(DEMO_SECRET.name)
   const decisions = await waitForDecisions(operators, before, DECISION_TIMEOUT_MS)
   const addresses = { evm: evm[0]?.address ?? 'none', solana: solana[0]?.address ?? 'none' }
   const granted = decisions.filter(({ entry }) => entry?.verdict === 'granted').length

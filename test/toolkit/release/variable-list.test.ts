@@ -92,6 +92,12 @@ test('a secret counts as used under another name, but not in a comment or an unu
   expect(said).toContain('no container in pod.yaml gets A, B, C.')
 })
 
+test('prepare warns of an entry that a script has added again', async () => {
+  const app = checkout({ 'pod.yaml': podOf(0, `${OLD}, ${OLD}`) })
+  await app.run('secrets set OLD', '1')
+  expect((await app.prepare()).text.match(/VARIABLE_TWICE/g)).toHaveLength(1)
+})
+
 test('an edit that changes another value too is discarded', () => {
   const text = 'a: 1\nb: 2\n'
   const file = parseManifestFile(text)

@@ -35,7 +35,7 @@ export function addSecretsCommands(program: Command, { io, exit }: Context): voi
       .addOption(
         new Option(
           '--provider <name>',
-          'CDH provider that opens the reference; eigenx needs the CDH plugin',
+          'provider of the sealed reference; eigenx needs guarded start or the CDH plugin',
         ).choices(['kbs', 'eigenx'] as const),
       )
       .option(

@@ -5,13 +5,14 @@ import { createPinner } from '../../../policy/prepare/pinned-files.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers } from '../../../policy/prepare/pod-spec.ts'
 import type { Initdata } from '../../../policy/types.ts'
+import { secretForGuard } from '../../secrets/references.ts'
 import type { Difference } from './container.ts'
 
 export function* comparePinnedFiles(manifest: Manifest, { data }: Initdata): Generator<Difference> {
   const table = readGuardTable(data)
   if (table === undefined) return
   // The guard does not read the annotation that unpins a volume.
-  const pin = createPinner({ ...manifest, annotations: {} }, () => {})
+  const pin = createPinner({ ...manifest, annotations: {} }, () => {}, secretForGuard)
   for (const { name, volumeMounts = [] } of allContainers(manifest.pod))
     for (const mount of volumeMounts) {
       const released = table.get(name)?.mounts.find((one) => one.destination === mount.mountPath)

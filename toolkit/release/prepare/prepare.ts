@@ -10,6 +10,7 @@ import { finding, makeFinding, quote } from '../../../policy/findings.ts'
 import { encodeInitdata, parseInitdata } from '../../../policy/initdata/parse.ts'
 import { PIN_KEYS, releaseDemand } from '../../../policy/judge/release.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
+import { allContainers } from '../../../policy/prepare/pod-spec.ts'
 import { type PreparedRelease, prepareWithManifest } from '../../../policy/prepare/prepare.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
@@ -61,6 +62,7 @@ import { checkGuest } from '../folder/vcpus.ts'
 import { checkMethod } from '../publish/method.ts'
 import { checkFits } from '../publish/transactions.ts'
 import { diffInitdata } from './diff.ts'
+import { openEnvelopes } from './envelopes.ts'
 import { fillPod } from './fill-pod.ts'
 import { readImages } from './images.ts'
 import { listSettings } from './list-settings.ts'
@@ -132,6 +134,7 @@ export async function preparePod(
   const secretsVersion = ROLLING_KINDS.includes(manifest.kind)
     ? secretsVersionOf(secrets)
     : undefined
+  const envelopes = await openEnvelopes(io, out === undefined && guardedStart ? folder : undefined)
   const { manifest: deployed, ...prepared } = prepareWithManifest({
     podYaml: podYaml.replace(/^# Edit this file.*/, GENERATED),
     annotations: secretsVersion ? { [SECRETS_ANNOTATION]: secretsVersion } : {},
@@ -143,6 +146,7 @@ export async function preparePod(
     logsTo: logReaders.recipients.map(checkLogRecipient),
     requireGuard: options.requireGuard === true,
     guardedStart,
+    secretOf: envelopes.secretOf,
     declaredPortsOnly: options.declaredPortsOnly === true,
     volumeCreate: options.volumeCreate !== false,
     convertVolumes: options.convertVolumes === true,
@@ -186,7 +190,7 @@ export async function preparePod(
     ...(out === undefined ? [] : checkUnsavedFlags(flags, settings.prepare, path)),
     ...checkManifest(manifest, resolved),
     ...checkMovedTags(resolved, earlier),
-    ...(settings.disclose || flags.disclose ? checkPlainSecrets(initdata) : []),
+    ...(settings.disclose || flags.disclose ? checkPlainSecrets(initdata, pinnedFiles) : []),
     ...checkPodRuntimeClass({
       manifest: manifest.pod.runtimeClassName,
       flag: flags.runtimeClass,
@@ -214,6 +218,7 @@ export async function preparePod(
     ...checkVolumeApp(earlier.config, config),
     ...checkPlaceholders(prepared, config),
     ...checkMnemonic(secrets, config),
+    ...envelopes.review(data, guardedStart),
     ...checkGuardSecrets(data, secrets, folder),
     ...checkSecretUse({
       data,
@@ -308,13 +313,27 @@ function checkPins(release: ReleaseJson, path: string): void {
   }
 }
 
-function checkManifest({ overrides }: Manifest, resolved: ReadonlyMap<string, string>): Finding[] {
+function checkManifest(
+  { overrides, pod }: Manifest,
+  resolved: ReadonlyMap<string, string>,
+): Finding[] {
   const findings = [...resolved].map(([image, pinned]) =>
     makeFinding('info', 'TAG_RESOLVED', image, `The release runs ${pinned}.`),
   )
   for (const { key, line } of overrides.slice(0, MAX_LISTED)) {
     const message = `${quote(key)} is set twice; as in Kubernetes, this later value counts.`
     findings.push(makeFinding('warn', 'YAML_KEY_TWICE', `line ${line}`, message))
+  }
+  for (const { name: container, env = [] } of allContainers(pod)) {
+    const seen = new Set<string>()
+    const twice = env.filter((variable) => {
+      const entry = JSON.stringify([variable.name, variable.value])
+      return variable.value?.startsWith('sealed.') && (seen.has(entry) || !seen.add(entry))
+    })
+    const message =
+      'This entry is there twice, perhaps because "secrets set" has added it. Delete one.'
+    for (const { name } of twice.slice(0, MAX_LISTED))
+      findings.push(makeFinding('warn', 'VARIABLE_TWICE', `${container}.env.${name}`, message))
   }
   return findings
 }
