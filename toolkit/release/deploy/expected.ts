@@ -42,7 +42,8 @@ export function expectManifest(
       const hasSecrets = annotations[SECRETS_ANNOTATION] === wanted[SECRETS_ANNOTATION]
       return its.hash === own.hash && hasSecrets ? 'current' : 'earlier'
     },
-    kubectl: (args) => ['kubectl', args, ...scope.map(shellWord)].join(' '),
+    kubectl: (args) =>
+      ['kubectl', args, ...scope.map((flag) => flag.replace(/(?<==).*/s, shellWord))].join(' '),
   }
 }
 
