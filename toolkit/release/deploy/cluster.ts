@@ -17,6 +17,7 @@ import { hasSandbox, isReady } from './pods.ts'
 import { createProgress } from './progress.ts'
 import { fold, quoteLines } from './quote.ts'
 import type { Target } from './target.ts'
+import { adviseOnBlankDisks } from './volume.ts'
 import { watchRollout } from './watch.ts'
 
 const TIMEOUT_SECONDS = 600
@@ -112,7 +113,8 @@ export async function openCluster(
     )
     const own = pods.filter(({ metadata }) => expected.originOf(metadata.annotations) === 'current')
     const wallet = await findWallet(io, scoped, own, folder, options)
-    return wallet === undefined ? outcome : { ...outcome, wallet }
+    const reasons = [...outcome.reasons, ...adviseOnBlankDisks(release.prepared, outcome, own)]
+    return { ...outcome, reasons, ...(wallet && { wallet }) }
   }
   return { name: { kind: 'kubernetes', context }, check, start }
 }

@@ -104,6 +104,13 @@ export const Workload = z.object({
 })
 export type Workload = z.infer<typeof Workload>
 
+export const Claim = z.object({
+  metadata: z.object({ name: Name, deletionTimestamp: z.string().optional() }),
+  spec: z.object({ storageClassName: Name.optional().catch(undefined) }),
+  status: z.object({ phase: Text }).prefault({ phase: '' }),
+})
+export type Claim = z.infer<typeof Claim>
+
 export const Event = Cause.extend({
   involvedObject: z.object({ kind: Text, name: Text, uid: z.string().optional() }),
   lastTimestamp: OptionalTime,

@@ -1,15 +1,19 @@
-/** Reads a workload, its pods and the namespace's warnings through kubectl. @module */
-import type { Manifest } from '../../../policy/prepare/pod.ts'
+/** Reads a workload, its pods, its disk server and the namespace's warnings through kubectl. @module */
+import { nameDiskServer } from '../../../policy/prepare/disk-server.ts'
+import { diskServerOf, type Manifest, type ManifestObject } from '../../../policy/prepare/pod.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
+import { listClaimNames } from '../drift/disk-server.ts'
 import type { Kubectl } from './kubectl.ts'
-import { Event, Pod, parseList, Workload } from './objects.ts'
+import { Claim, Event, Pod, parseList, Workload } from './objects.ts'
 import { type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
+import { isReady } from './pods.ts'
 import { quote } from './quote.ts'
 import type { RolloutVerdict } from './rollout.ts'
 import type { Observation } from './watch.ts'
 
 type Fields = Readonly<Record<string, unknown>>
+type Applied = Pick<Manifest, 'kind' | 'name' | 'workload'>
 
 /** As kubectl names an object. Custom kinds need their group: OpenKruise has a StatefulSet too. */
 export function referenceOf({ apiVersion, kind, metadata }: Fields): string {
@@ -21,6 +25,47 @@ export function referenceOf({ apiVersion, kind, metadata }: Fields): string {
 export async function observe(
   run: Kubectl['run'],
   manifest: Manifest,
+  isWide: boolean,
+): Promise<Observation> {
+  const name = nameDiskServer(manifest.name)
+  const kind = 'StatefulSet'
+  const applied = manifest.neighbours.find(
+    (one) => one.value.kind === kind && diskServerOf(one) === name,
+  )
+  const [app, disk] = await Promise.all([
+    observeWorkload(run, manifest, isWide),
+    applied && observeWorkload(run, { kind, name, workload: applied }, false),
+  ])
+  if (!('pods' in app) || applied === undefined || disk === undefined) return app
+  if (!('pods' in disk)) return disk
+  const server = { name, perReplica: asRecord(applied.value.spec).volumeClaimTemplates != null }
+  const claims = await readClaims(
+    run,
+    applied,
+    disk.pods.filter((pod) => !isReady(pod)),
+  )
+  return { ...app, disk: { server, workload: disk.workload, pods: disk.pods, claims } }
+}
+
+/** The claims of these pods of a disk server. */
+async function readClaims(
+  run: Kubectl['run'],
+  server: ManifestObject,
+  pods: readonly Pod[],
+): Promise<Claim[]> {
+  if (pods.length === 0) return []
+  const { shared, templates } = listClaimNames(server)
+  const names = [
+    ...shared,
+    ...templates.flatMap((one) => pods.map((pod) => `${one}-${pod.metadata.name}`)),
+  ]
+  const { out } = await run(['get', 'persistentvolumeclaims', '-o', 'json'])
+  return (parseList(Claim, out) ?? []).filter(({ metadata }) => names.includes(metadata.name))
+}
+
+async function observeWorkload(
+  run: Kubectl['run'],
+  manifest: Applied,
   isWide: boolean,
 ): Promise<Observation> {
   const applied = manifest.workload.value
@@ -43,7 +88,7 @@ export async function observe(
 }
 
 /** By the workload's selector: old pods may lack a label of the new template, such as a version. */
-function selectPods({ kind, name, workload }: Manifest): string {
+function selectPods({ kind, name, workload }: Applied): string {
   if (kind === 'Pod') return `--field-selector=metadata.name=${name}`
   const { selector } = asRecord(workload.value.spec)
   if (kind === 'Job' && selector == null) return `--selector=job-name=${name}`
@@ -66,7 +111,7 @@ const describeUnreadable = (error: string): RolloutVerdict =>
     patienceSeconds: error.includes('(Forbidden)') ? RETRY_SECONDS : UNTIL_TIMEOUT,
   })
 
-function describeDeleted({ kind, name, workload }: Manifest): RolloutVerdict {
+function describeDeleted({ kind, name, workload }: Applied): RolloutVerdict {
   if (kind === 'Job' && asRecord(workload.value.spec).ttlSecondsAfterFinished != null) {
     const summary = `Job ${name} was deleted before its result could be read. Raise its ttlSecondsAfterFinished.`
     return { status: 'applied', summary, obstacles: [] }

@@ -24,7 +24,7 @@ export const isReady = (pod: Pod): boolean => conditionOf(pod, 'Ready')?.status 
 const conditionOf = ({ status }: Pod, type: string) =>
   status.conditions.find((one) => one.type === type)
 
-const containersOf = ({ status }: Pod): ContainerStatus[] => [
+export const containersOf = ({ status }: Pod): ContainerStatus[] => [
   ...status.initContainerStatuses,
   ...status.containerStatuses,
 ]

@@ -31,11 +31,17 @@ import {
   listPodObstacles,
 } from './pods.ts'
 import { type KeyRecords, type KeyState, matchReceipts, type NoRecords } from './receipts.ts'
+import { type DiskServerState, explainContainer, listServerObstacles } from './volume.ts'
 
 /** Or the workload's `minReadySeconds`, if that is longer. */
 export const UP_SECONDS = 30
 
-export type ClusterState = { workload: Workload; pods: readonly Pod[]; events: readonly Event[] }
+export type ClusterState = {
+  workload: Workload
+  pods: readonly Pod[]
+  events: readonly Event[]
+  disk?: DiskServerState
+}
 
 export type RolloutFacts = ClusterState & {
   expected: Expected
@@ -80,7 +86,9 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const ofPods = hasEnded
     ? []
     : [...(isUp ? [] : failed), ...withNewestTemplate(unsettled)].flatMap((pod) =>
-        listPodObstacles(pod, events),
+        listPodObstacles(pod, events).map((one) =>
+          explainContainer(one, pod, facts.disk !== undefined),
+        ),
       )
   const isFailing = ofPods.some(({ patienceSeconds }) => patienceSeconds < UNTIL_TIMEOUT)
   const ofKey = listKeyObstacles(expected, key, {
@@ -96,11 +104,14 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
       ]
     : []
   const ofStrays = isStable ? describeStrays(expected, strays) : []
-  const obstacles = [...ofPods, ...ofKey, ...ofWorkload, ...ofStrays]
+  const ofDisk =
+    facts.disk && goal.pods > 0 && !hasEnded ? listServerObstacles(facts, facts.disk) : []
+  const obstacles = [...ofPods, ...ofKey, ...ofWorkload, ...ofDisk, ...ofStrays]
 
   const old = [...outdated, ...leaving].map(({ metadata }) => metadata.name)
   const remaining = old.length > 0 ? ` ${listNames(old)} outdated, and still there.` : ''
-  const isRolledOut = isUp && old.length === 0 && ofWorkload.length + ofStrays.length === 0
+  const isRolledOut =
+    isUp && old.length === 0 && ofWorkload.length + ofDisk.length + ofStrays.length === 0
   const count = hasEnded
     ? `${expected.kind} ${expected.name} has succeeded.`
     : `${ready.length} of ${Math.max(goal.pods, running.length)} pods of this release are ready.`

@@ -1,7 +1,12 @@
 /** Checks that a manifest gives each pod of a release its disk server, on the prepared claim. Pure. @module */
 import type { VolumeConfig } from '../../../helper/config/volume.ts'
 import { makeFinding, quote, refusal } from '../../../policy/findings.ts'
-import { diskServerOf, type ManifestFile, type Workload } from '../../../policy/prepare/pod.ts'
+import {
+  diskServerOf,
+  type ManifestFile,
+  type ManifestObject,
+  type Workload,
+} from '../../../policy/prepare/pod.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Finding } from '../../../policy/types.ts'
 
@@ -54,7 +59,9 @@ export function compareDiskServer(
             'The file lacks the disk server, without which the pod does not start.',
           ),
         ]
-  const [claims, preparedClaims] = [listClaimNames(found), listClaimNames(expected)]
+  const claimsOf = ({ object }: Workload): string =>
+    Object.values(listClaimNames(object)).flat().join()
+  const [claims, preparedClaims] = [claimsOf(found), claimsOf(expected)]
   const problems = [
     claims !== preparedClaims &&
       `The disk server has the claim ${quote(claims)}, but the app’s files are in ${quote(preparedClaims)}.`,
@@ -65,23 +72,26 @@ export function compareDiskServer(
   return [...new Set(problems)].flatMap((message) => (message ? refusal(CODE, path, message) : []))
 }
 
-function listClaimNames({ object, template }: Workload): string {
-  const listOf = (value: unknown) => [value ?? []].flat().map(asRecord)
-  return [
-    ...listOf(asRecord(object.value.spec).volumeClaimTemplates).map(
-      ({ metadata }) => asRecord(metadata).name,
+/** The claims of a disk server's StatefulSet. Its pod adds its own name to that of a template. */
+export function listClaimNames({
+  value,
+}: ManifestObject): Record<'shared' | 'templates', string[]> {
+  const listOf = (items: unknown) => [items ?? []].flat().map(asRecord)
+  const { template, volumeClaimTemplates } = asRecord(value.spec)
+  return {
+    shared: listOf(asRecord(asRecord(template).spec).volumes).flatMap(
+      ({ persistentVolumeClaim: claim }) => (claim ? String(asRecord(claim).claimName) : []),
     ),
-    ...listOf(asRecord(template.spec).volumes).flatMap(
-      (one) => asRecord(one.persistentVolumeClaim).claimName ?? [],
-    ),
-  ].join()
+    templates: listOf(volumeClaimTemplates).map(({ metadata }) => String(asRecord(metadata).name)),
+  }
 }
 
 /** Compares the `spec` of the app's workload with that of its server. @returns A message if a pod has no server. */
-function findMissingServers(
+export function findMissingServers(
   { name, perReplica }: Server,
   app: unknown,
   server: unknown,
+  kubectl = (args: string): string => `kubectl ${args}`,
 ): string | undefined {
   const [pods, servers] = [ordinalsOf(app), ordinalsOf(server)]
   if (pods.count === 0) return undefined
@@ -92,7 +102,7 @@ function findMissingServers(
     return `The pod ${name}-${first} is missing, because the disk server’s ordinals start at ${servers.first}.`
   const needed = first + pods.count - servers.first
   if (servers.count >= needed) return undefined
-  return `The app needs ${needed} of the disk server’s replicas, and there are ${servers.count}. Run: kubectl scale statefulset/${name} --replicas=${needed}`
+  return `The app needs ${needed} of the disk server’s replicas, and there are ${servers.count}. Run "${kubectl(`scale statefulset/${name} --replicas=${needed}`)}".`
 }
 
 function ordinalsOf(spec: unknown): { first: number; count: number } {
