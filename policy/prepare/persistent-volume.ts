@@ -90,8 +90,7 @@ export function planPersistentVolume(
     if (claim !== first.claim) refuse('claim-second', at, quote(name))
     else if (!isServed && runsBeside(manifest.pod, container, first.container))
       refuse('claim-shared', at)
-    if (!isSubPath(mount.subPath) || (mount.subPath && !context.diskServer))
-      refuse('claim-sub-path', `${at}.subPath`)
+    if (!isSubPath(mount.subPath)) refuse('claim-sub-path', `${at}.subPath`)
     if (!MOUNT_PATH.test(mount.mountPath)) refuse('claim-mount-path', `${at}.mountPath`)
   }
   if (own.length > MAX_MOUNTS) refuse('claim-many-mounts', first.at, MAX_MOUNTS)

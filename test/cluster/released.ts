@@ -31,13 +31,19 @@ export const RUNC_AS_KATA: Runtimes = {
 export async function prepare(
   cluster: Cluster,
   cli: string,
-  { name, yaml, config }: Record<'name' | 'yaml' | 'config', string>,
+  {
+    name,
+    yaml,
+    config,
+    settings,
+  }: Record<'name' | 'yaml' | 'config', string> & { settings?: string },
   ...flags: string[]
 ): Promise<string> {
   const at = (file: string) => join(cluster.folder, name, file)
   await mkdir(at(''))
   await writeFile(at('pod.yaml'), yaml)
   await writeFile(at('eigenx.toml'), config)
+  if (settings !== undefined) await writeFile(at('eigenx.release.toml'), settings)
   const files = [at('pod.yaml'), '--config', at('eigenx.toml'), '--out', at('release')]
   await cluster.runClient([process.execPath, cli, 'release', 'prepare', ...files, ...flags])
   return at('release')

@@ -12,6 +12,7 @@ import { checkOutRelease } from '../kit/release-source.ts'
 import { type Fixture, openFixture, RELEASES, type Release } from '../kit/releases.ts'
 import { selectedTiers } from '../tiers.ts'
 import { checkout, podOf } from '../toolkit/release/kit.ts'
+import { expectVolumeServed } from './peer-volume.ts'
 import { type RecordedSet, resumeSet } from './recorded-set.ts'
 
 const TIMEOUT_MS = 400_000
@@ -116,6 +117,12 @@ describe.each(STARTS)('from %s', (from) => {
         platforms: [{ shareHeld: true }],
       })
     },
+    TIMEOUT_MS,
+  )
+
+  test.runIf(from === '7872362b')(
+    'an old operator serves a peer pod with a volume',
+    () => expectVolumeServed(previous),
     TIMEOUT_MS,
   )
 

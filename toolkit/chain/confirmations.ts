@@ -26,6 +26,12 @@ const TABLE = {
   'lost-secret': { flag: '--remove-secret', since: '0.2' },
   'unknown-secrets': { flag: '--replace-secrets', since: '0.2' },
   'lost-volume': { flag: '--remove-volume', since: '0.3' },
+  'other-block-claim': {
+    flag: '--remove-volume',
+    since: '0.7',
+    optIns: [],
+    warning: 'pods get another claim, without the files of their volume',
+  },
   'other-wallet': { flag: '--change-wallet', since: '0.2' },
   'other-app': { flag: '--replace-app', since: '0.3' },
   'app-id-spelling': { flag: '--confirm-app-id', since: '0.2' },

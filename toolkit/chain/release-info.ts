@@ -48,6 +48,12 @@ const VolumeRecord = z.object({
   paths: z.string(),
   /** The key generations under which one of its disks may have been formatted. */
   generations: z.array(z.number()),
+  /** Fingerprint of the claim's namespace and name. */
+  claim: z.string().optional(),
+  /** Fingerprint of a peer pod's disk server. */
+  server: z.string().optional(),
+  /** Fingerprints of the folders that pods write, if a mount has a `subPath`. */
+  folders: z.array(z.string()).optional(),
 })
 export type VolumeRecord = z.infer<typeof VolumeRecord>
 
@@ -133,5 +139,10 @@ export function isSame(a: ReleaseContent | undefined, b: ReleaseContent | undefi
     const { imageDigest, registry, encryptedEnv, containerPolicy } = release
     return [imageDigest, registry, encryptedEnv, containerPolicy, declaredEnv(release)]
   }
-  return a !== undefined && b !== undefined && isDeepStrictEqual(essence(a), essence(b))
+  if (a === undefined || b === undefined || !isDeepStrictEqual(essence(a), essence(b))) return false
+  // The initdata does not name the claim, so only the record tells that the pod's files change.
+  return !isOtherClaim(parseReleaseInfo(a)?.volume, parseReleaseInfo(b)?.volume)
 }
+
+export const isOtherClaim = (a?: VolumeRecord, b?: VolumeRecord): boolean =>
+  a?.claim !== undefined && b?.claim !== undefined && a.claim !== b.claim

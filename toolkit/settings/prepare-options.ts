@@ -7,6 +7,7 @@ import { dirname, isAbsolute, join, relative } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
 import { makeFinding } from '../../policy/findings.ts'
+import { parseImageReference } from '../../policy/image.ts'
 import type { Finding } from '../../policy/types.ts'
 import { splitRecipients } from '../../sdk/node/age-recipient.ts'
 
@@ -34,6 +35,7 @@ export type SourceOptions = ImageOptions & {
   allowImageSwap?: boolean
   volumeCreate?: boolean
   convertVolumes?: boolean
+  diskServerImage?: string
   pinHosts?: boolean
   stripComments?: boolean
 }
@@ -43,7 +45,7 @@ const File = Text.refine((path) => path !== '-', 'expected a file, not standard 
 const listOf = (item: z.ZodType<string>): z.ZodType<string[]> =>
   z.preprocess((value) => [value].flat(), z.array(item))
 
-/** The flags of `release prepare` in snake case, and `vcpus`. */
+/** The flags of `release prepare` in snake case, `disk_server_image` and `vcpus`. */
 export const PrepareTable = z
   .strictObject({
     aa: File,
@@ -64,6 +66,10 @@ export const PrepareTable = z
     declared_ports_only: z.boolean(),
     convert_volumes: z.boolean(),
     volume_create: z.boolean(),
+    disk_server_image: Text.refine(
+      (image) => parseImageReference(image)?.digest !== undefined,
+      'expected an image with its digest, name@sha256:…',
+    ),
     with_helper: Text,
     pin_hosts: z.boolean(),
     strip_comments: z.boolean(),

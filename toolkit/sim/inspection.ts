@@ -12,10 +12,8 @@ import { getTlsCertificate } from '../../sdk/tls.ts'
 import { wellKnown } from '../../sdk/well-known.ts'
 import { type Inspection, inspectApp } from '../inspect/inspect.ts'
 import type { Report } from '../inspect/report.ts'
+import { SIMULATED_CLASS } from '../release/prepare/volume.ts'
 import type { Devnet } from './devnet.ts'
-
-/** No cluster runs the simulator's releases, but `release prepare` expects a RuntimeClass. */
-const SIMULATED_CLASS = 'kata-qemu-coco-dev'
 
 export async function networkOf({ operators, genesis }: Devnet): Promise<Network> {
   const path = join(operators[0]?.folder ?? '', 'operator.toml')

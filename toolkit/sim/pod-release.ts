@@ -18,13 +18,14 @@ import { parseImageReference } from '../../policy/image.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { parsePod } from '../../policy/prepare/pod.ts'
 import { allContainers } from '../../policy/prepare/pod-spec.ts'
-import { type PreparedRelease, prepareRelease } from '../../policy/prepare/prepare.ts'
+import { type PreparedRelease, prepareWithManifest } from '../../policy/prepare/prepare.ts'
 import { bytesToHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { withAppChain } from '../chain/app-chain.ts'
 import { nextAppId } from '../chain/app-id.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
 import { preparePod } from '../release/prepare/prepare.ts'
+import { isSimulatedClass } from '../release/prepare/volume.ts'
 import { describeNotice } from '../release/publish/outcome-text.ts'
 import { type PublishOptions, publishFolder } from '../release/publish/publish.ts'
 import { type NewSecret, setSecrets } from '../secrets/edit.ts'
@@ -113,10 +114,14 @@ export function checkSource({ secrets, ...manifest }: PodSource): void {
   const { yaml: _, ...which } = manifest
   const placeholders = Object.keys(secrets).map((name) => [name, `sealed.${name}`])
   const podYaml = simulatePod(manifest, Object.fromEntries(placeholders))
-  const containers = allContainers(parsePod(podYaml, which.workload).pod)
+  const { pod } = parsePod(podYaml, which.workload)
+  const containers = allContainers(pod)
   const imageConfigs = Object.fromEntries(containers.map(({ image }) => [image, MADE_UP_IMAGE]))
-  prepareRelease({
+  prepareWithManifest({
     ...OFFLINE_OPTIONS,
+    // The result is discarded, so the server needs no program.
+    diskServer: { program: '', image: '' },
+    isSimulated: isSimulatedClass(pod.runtimeClassName),
     ...which,
     podYaml,
     imageConfigs,

@@ -6,6 +6,7 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import type { VolumeMount } from '../../helper/config/volume.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { CDI_VARIABLE, volumeCdiDevice } from '../../policy/volume-device.ts'
 import { printable } from '../../sdk/node/printable.ts'
@@ -32,18 +33,20 @@ export async function openVolume(
   const { volume } = parseEigenxToml(initdata.data['eigenx.toml'] ?? '')
   if (volume === undefined) return undefined
   const folder = join(parent, volume.name)
-  await mkdir(folder, { recursive: true, mode: 0o700 })
+  const folderOf = ({ subPath = '' }: VolumeMount): string => join(folder, subPath)
+  for (const mount of volume.mounts) await mkdir(folderOf(mount), { recursive: true, mode: 0o700 })
   const localize = ({ [CDI_VARIABLE]: device, ...variables }: Variables): Variables => {
     const mounts = volume.mounts.filter(({ container }) =>
       device?.split(':').includes(volumeCdiDevice(container)),
     )
-    if (mounts.length === 0) return variables
+    const [first] = mounts
+    if (first === undefined) return variables
     const moved = Object.entries(variables).map(([name, value]) => {
       const mount = mounts.find(({ path }) => `${value}/`.startsWith(`${path}/`))
-      return [name, mount === undefined ? value : folder + value.slice(mount.path.length)]
+      return [name, mount === undefined ? value : folderOf(mount) + value.slice(mount.path.length)]
     })
-    return { ...Object.fromEntries(moved), [VOLUME_VARIABLE]: folder }
+    return { ...Object.fromEntries(moved), [VOLUME_VARIABLE]: folderOf(first) }
   }
-  const notice = `The volume ${volume.name} is the folder ${folder} ($${VOLUME_VARIABLE}). It survives restarts, and it is not encrypted.`
+  const notice = `The volume ${volume.name} is the folder ${folder} ($${VOLUME_VARIABLE}). It survives restarts, and it is not encrypted. The simulator mounts no disk, so only commands of "sim run" use the folder.`
   return { notice: printable(notice), localize }
 }

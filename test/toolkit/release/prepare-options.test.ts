@@ -34,7 +34,7 @@ describe('[prepare]', () => {
     const keys = release.commands[0]?.options.map((option) =>
       option.name().replace(/^no-/, '').replaceAll('-', '_'),
     )
-    expect(new Set([...(keys ?? []), 'vcpus'])).toEqual(
+    expect(new Set([...(keys ?? []), 'vcpus', 'disk_server_image'])).toEqual(
       new Set([...Object.keys(PrepareTable.shape), ...ofOneRun]),
     )
   })

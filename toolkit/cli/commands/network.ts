@@ -263,6 +263,11 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       '--image <name>',
       'turn on guarded start and encrypted logs, and write a Deployment of this image unless pod.yaml exists',
     )
+    .option(
+      '--volume <path>',
+      'with --image: keep this folder in an encrypted persistent volume',
+      collect,
+    )
     .option('--disclose', 'put every release’s settings on chain, so that users can verify the app')
     .option(
       '--no-disclose',

@@ -19,6 +19,8 @@ export const Baseline = z.object({
   fields: z.record(z.string(), z.array(z.string())),
   /** By port, the containers that declare it and the probes that use it. */
   portCauses: z.record(z.string(), z.string()).optional(),
+  /** The `ClaimRecord` of the persistent volume. */
+  claim: z.object({ id: z.string(), bytes: z.number().optional() }).optional(),
 })
 export type Baseline = z.infer<typeof Baseline>
 

@@ -86,6 +86,7 @@ export type ReleaseFolder = {
   /** `Kind/name`, unless an earlier version prepared the folder. */
   workload: string | undefined
   portCauses?: Baseline['portCauses']
+  claim?: Baseline['claim']
   hostAccess: readonly HostAccess[]
   permissions: readonly Permission[] | undefined
   allowHost: readonly string[]
@@ -178,6 +179,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     settings: sources?.settings,
     workload: json.workload,
     portCauses: json.baseline?.portCauses,
+    claim: json.baseline?.claim,
     hostAccess: listHostAccess(verdict),
     permissions: listPermissions(initdata),
     allowHost: json.allowHost ?? [],

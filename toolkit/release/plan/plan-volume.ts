@@ -1,6 +1,6 @@
 /**
- * The persistent volume in a release plan. Its disk opens only under the same name, with the same
- * app key, and while the key generation that formatted it is listed. Pure.
+ * The persistent volume in a release plan. Its files are in one claim, whose disk opens only under the
+ * same name, with the same app key, and while the key generation that formatted it is listed. Pure.
  * @module
  */
 
@@ -12,26 +12,35 @@ import { activeOf, generationsOf } from '../../chain/generations.ts'
 import {
   describeKeyChange,
   fingerprint,
+  isOtherClaim,
   parseReleaseInfo,
   type VolumeRecord,
 } from '../../chain/release-info.ts'
+import type { ReleaseFolder } from '../folder/folder.ts'
 
-/** @param head - The release on chain that `content` would replace. */
+const idOf = (text: string): string => fingerprint(text).slice(0, 8)
+const foldersOf = ({ folders = [idOf('')] }: VolumeRecord): readonly string[] => folders
+
+/** @param head - The release on chain that the folder's would replace. */
 export function recordVolume(
-  { name, uid, gid, create, mounts }: VolumeConfig,
-  content: ReleaseContent,
+  { name, uid, gid, create, mounts, server }: VolumeConfig,
+  { content, claim }: Pick<ReleaseFolder, 'content' | 'claim'>,
   head: ReleaseContent | undefined,
 ): VolumeRecord {
   const earlier = head && parseReleaseInfo(head)?.volume
   const listed = generationsOf(content)
   // A release that may not format expects a disk of a release that is not known here.
   const inherited = earlier?.name === name ? earlier.generations : create ? [] : listed
-  const paths = [...new Set(mounts.map(({ path }) => path))].sort()
+  const paths = new Set(mounts.map(({ path, subPath }) => (subPath ? `${path}\n${subPath}` : path)))
+  const folders = new Set(mounts.flatMap((one) => (one.readOnly ? [] : idOf(one.subPath ?? ''))))
   return {
     name,
     owner: `${uid}:${gid}`,
-    paths: fingerprint(JSON.stringify(paths)).slice(0, 8),
+    paths: idOf(JSON.stringify([...paths].sort())),
     generations: listed.filter((one) => one === activeOf(content) || inherited.includes(one)),
+    claim: claim ? idOf(claim.id) : undefined,
+    server: server && idOf(server.name),
+    folders: mounts.some(({ subPath }) => subPath) ? [...folders].sort() : undefined,
   }
 }
 
@@ -61,6 +70,18 @@ export function compareVolumes(
   const changes = dropped.map((one) =>
     loss(`disks that were formatted under key generation ${one} no longer open`),
   )
+  if (isOtherClaim(old, next))
+    changes.push({
+      ...loss(
+        'pods get another claim, and the files stay in the old one. Has a claim, StatefulSet or namespace been renamed?',
+      ),
+      ...needs((old.server ?? next.server) ? 'lost-volume' : 'other-block-claim', name),
+    })
+  else if (old.server !== next.server) changes.push(loss(describeOtherServer(old, next)))
+  if (foldersOf(old).some((one) => !foldersOf(next).includes(one)))
+    changes.push(
+      loss('a subPath changes, so pods no longer write a folder; its files stay on the disk'),
+    )
   if (activeOf(before) !== activeOf(after) && kept.length > 0)
     changes.push(
       note(`existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`),
@@ -71,3 +92,8 @@ export function compareVolumes(
     changes.push(note(`${old.owner} -> ${next.owner} as owner; existing files keep their owner`))
   return changes
 }
+
+const describeOtherServer = (old: VolumeRecord, next: VolumeRecord): string =>
+  old.server && next.server
+    ? 'the workload has another name, and its pods get the disk only after you delete the old workload and its disk server'
+    : 'peer pods and local VMs cannot use each other’s claims'

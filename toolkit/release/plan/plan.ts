@@ -129,7 +129,7 @@ function withRecord(head: ReleaseContent | undefined, folder: ReleaseFolder): Re
     ports: folder.config.containerGuard?.openPorts,
     workload: folder.workload === undefined ? recorded?.workload : recordWorkload(folder.workload),
     secrets: summaryToPublish(head, folder.secrets),
-    volume: folder.config.volume && recordVolume(folder.config.volume, prepared, head),
+    volume: folder.config.volume && recordVolume(folder.config.volume, folder, head),
     superseded: superseded.filter((id) => id !== workloadId(prepared)).slice(-MAX_SUPERSEDED),
   }
   const publicEnv = { ...declaredEnv(prepared), [RELEASE_INFO]: JSON.stringify(info) }

@@ -18,6 +18,9 @@ const MAX_NAME = 52
 /** Kubernetes reads YAML 1.1, in which a name such as `NO` or `1e3` is not a string. */
 const scalar = (text: string): string => stringify(text, { version: '1.1', lineWidth: 0 }).trimEnd()
 
+/** A folder to keep. A guest on the node needs a block claim, and a peer pod an ordinary one. */
+export type NewVolume = { path: string; isBlock: boolean }
+
 /**
  * @param variables - The names of the secrets that the container gets.
  * @param options.ports - Such as `3000/tcp`.
@@ -27,19 +30,25 @@ const scalar = (text: string): string => stringify(text, { version: '1.1', lineW
 export function formatDeployment(
   image: string,
   variables: readonly string[],
-  { app, ports = [] }: { app?: string | undefined; ports?: readonly string[] } = {},
+  {
+    app,
+    ports = [],
+    volume,
+  }: { app?: string | undefined; ports?: readonly string[]; volume?: NewVolume | undefined } = {},
 ): string {
   if (parseImageReference(image) === undefined)
     throw new UsageError('--image: expected a name such as registry.example.com/my-app:1.0')
-  const name = scalar(withAppName(nameOf(image), app))
+  const label = withAppName(nameOf(image), app)
+  const [name, claim] = [scalar(label), `${label}-data`]
+  const ifVolume = (lines: string): string => (volume ? lines : '')
   const entries = variables.filter(canBeVariable).map((one) => `- ${formatVariable(one)}`)
   return `# Edit this file, then run "eigenx-tee deploy", which applies a prepared copy from release/.
-apiVersion: apps/v1
+${volume ? formatClaim(claim, volume) : ''}apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: ${name}
 spec:
-  replicas: 1
+  replicas: 1${ifVolume('\n  # Only one pod can have the volume.\n  strategy: { type: Recreate }')}
   selector:
     matchLabels: { app: ${name} }
   template:
@@ -48,10 +57,10 @@ spec:
     spec:
       # The host would choose the contents of both.
       automountServiceAccountToken: false
-      enableServiceLinks: false
+      enableServiceLinks: false${ifVolume(`\n      volumes: [{ name: data, persistentVolumeClaim: { claimName: ${claim} } }]`)}
       containers:
         - name: app
-          image: ${scalar(image)}
+          image: ${scalar(image)}${ifVolume(`\n          volumeMounts: [{ name: data, mountPath: ${JSON.stringify(volume?.path)} }]`)}
           # Only declared ports can be reached from outside the pod.
           ${ports.length > 0 ? `ports: [${ports.map(formatPort).join(', ')}]` : '# ports: [{ containerPort: 3000 }]'}
           # sealed.NAME is the secret NAME, and sealed.${MNEMONIC} is the app's wallet.
@@ -60,6 +69,16 @@ spec:
             ${[...entries, END_OF_VARIABLES].join('\n            ')}
 `
 }
+
+const formatClaim = (name: string, { isBlock }: NewVolume): string => `apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: { name: ${name} }
+spec:
+  accessModes: [ReadWriteOnce]${isBlock ? '\n  volumeMode: Block' : ''}
+  # Choose the size before the first deployment: the volume cannot grow.
+  resources: { requests: { storage: 10Gi } }
+---
+`
 
 const formatPort = (port: string): string =>
   `{ containerPort: ${Number.parseInt(port, 10)}${port.endsWith('/udp') ? ', protocol: UDP' : ''} }`

@@ -33,6 +33,7 @@ import { formatOwnerLine } from './env/owners.ts'
 import { draftDeployment, safeSettings } from './init-image.ts'
 import { chooseMethods, helperMethod, pinsOf, projectPin } from './init-pins.ts'
 import { askDisclosure, requireNetworkFile, warnOfKeyInProject } from './init-prompts.ts'
+import { chooseVolume } from './init-volume.ts'
 import { followNetwork, runtimeClassFor } from './network-pins.ts'
 import { checkLogRecipient } from './prepare.ts'
 
@@ -41,6 +42,7 @@ export type InitAppOptions = NetworkOptions &
     appId?: string
     name?: string
     image?: string
+    volume?: readonly string[]
     method?: readonly string[]
     project?: readonly string[]
     logsTo?: readonly string[]
@@ -112,8 +114,11 @@ export async function initApp(
   const account = typeof owner === 'string' ? undefined : owner.sender
   if (options.keyFile !== undefined) await warnOfKeyInProject(io, options.keyFile)
   const hasImage = image !== undefined
+  const runtimeClass = runtimeClassFor(network, methods)
+  const volume = chooseVolume(options.volume, { hasImage, runtimeClass, methods })
   const manifest =
-    hasImage && (await draftDeployment(io, folder, { image, name, owner: account, neighbours }))
+    hasImage &&
+    (await draftDeployment(io, folder, { image, name, owner: account, neighbours, volume }))
   const disclose =
     options.disclose ?? (hasImage ? await askDisclosure(io, options.json === true) : undefined)
   if (!hasImage && !hasSettings) io.err(WITHOUT_IMAGE)
@@ -143,7 +148,6 @@ export async function initApp(
   const head = { version: 1, app_id: app, ...(hasImage && { allow_socket_get: false }) }
   const text = `${stringifyToml(head).trimEnd()}\n${wallet}\n\n${tables}`
   const appConfig = parseEigenxToml(text)
-  const runtimeClass = runtimeClassFor(network, methods)
   const prepare = {
     ...(runtimeClass !== undefined && { runtime_class: runtimeClass }),
     ...(logsTo && { logs_to: logsTo }),

@@ -2,15 +2,24 @@
 import { basename, join, resolve } from 'node:path'
 import { parseImageReference } from '../../../policy/image.ts'
 import { isPort, MAX_OPEN_PORTS } from '../../../policy/open-ports.ts'
-import { type Io, readIfThere } from '../../io.ts'
+import { printable } from '../../../sdk/node/printable.ts'
+import { type Io, readIfThere, UsageError } from '../../io.ts'
 import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
 import { ensureDeveloperKey } from '../../secrets/keys.ts'
 import { TEAM } from '../../secrets/log-readers.ts'
 import type { PrepareTable } from '../../settings/prepare-options.ts'
-import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, formatDeployment, nameOf } from './deployment.ts'
+import {
+  DEFAULT_ENV_FILE,
+  DEFAULT_MANIFEST,
+  formatDeployment,
+  type NewVolume,
+  nameOf,
+} from './deployment.ts'
 import { findCredentials, isRuntimeSetting } from './env/env-rules.ts'
 import { readOwners } from './env/owners.ts'
 import { checkLogRecipient, MANIFEST } from './prepare.ts'
+
+const VOLUME_GUIDE = 'docs/how-to/use-a-persistent-volume.md#add-a-volume-to-a-manifest'
 
 export type Draft = { path: string; text: string }
 type NewApp = {
@@ -19,6 +28,7 @@ type NewApp = {
   owner: string | undefined
   /** The folders of the repository's other apps. */
   neighbours: readonly string[]
+  volume?: NewVolume | undefined
 }
 
 /**
@@ -29,10 +39,14 @@ type NewApp = {
 export async function draftDeployment(
   io: Io,
   folder: string,
-  { image, name, owner, neighbours }: NewApp,
+  { image, name, owner, neighbours, volume }: NewApp,
 ): Promise<Draft | undefined> {
   const [path, envPath] = [join(folder, DEFAULT_MANIFEST), join(folder, DEFAULT_ENV_FILE)]
   const existing = await readIfThere(io, path, MANIFEST)
+  if (existing !== undefined && volume !== undefined)
+    throw new UsageError(
+      `--volume: ${path} exists already, so mount a claim there: ${VOLUME_GUIDE}`,
+    )
   if (existing !== undefined) {
     io.err(
       existing.includes(image)
@@ -51,6 +65,7 @@ export async function draftDeployment(
   const text = formatDeployment(image, Object.keys(env).filter(isSecret), {
     app,
     ports: ports ?? [],
+    volume,
   })
   const others = Object.keys(env).filter((one) => !isSecret(one))
   if (others.length > 0)
@@ -63,7 +78,11 @@ export async function draftDeployment(
   if (env.PORT && ports?.length && !ports.includes(`${env.PORT}/tcp`))
     io.err(`warning: PORT in ${envPath} is not one of those ports. Correct "ports" in ${path}.`)
   io.err(
-    'note: the pod’s files end with the pod, including a database in an emptyDir. For data that must last, see docs/how-to/port-an-app.md#what-does-not-last',
+    volume
+      ? printable(
+          `Only the files in ${volume.path} last, in an encrypted volume. It cannot grow, so check its size in ${path} before you deploy.`,
+        )
+      : `note: the pod’s files end with the pod, including a database in an emptyDir. To keep a folder, add a volume: ${VOLUME_GUIDE}`,
   )
   return { path, text }
 }
