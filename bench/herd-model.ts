@@ -69,11 +69,11 @@ export function simulateHerd(herd: Herd): Outcome {
       continue
     }
     tries++
-    const start = operator.admission.admit(addressOf(pod), tickets.get(id) ?? '')
-    const result = typeof start === 'function' ? start() : start
-    const isServed = typeof result === 'function'
+    const admission = operator.admission.admit(addressOf(pod), tickets.get(id) ?? '')
+    const result = admission.kind === 'admitted' ? admission.start() : admission
+    const isServed = result.kind === 'running'
     operator.freeMs = Math.max(operator.freeMs, nowMs) + (isServed ? herd.grantMs : herd.refusalMs)
-    if (isServed) leaves.set(id, result)
+    if (isServed) leaves.set(id, result.leave)
     else if (result.ticket !== undefined) tickets.set(id, result.ticket)
     queue.delay(
       operator.freeMs +

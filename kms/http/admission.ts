@@ -1,9 +1,16 @@
 /**
- * Decides which requests of a route class run: the rate limit per client, then the gate. Pure.
+ * Decides which requests of a route class run. Pure.
  *
  * A cluster behind one NAT needs a large burst, but a client that held a thousand queue tickets would
- * delay everybody else. So only the first part of a burst may queue. The rest is *best-effort*: it
- * runs while the operator is less than half busy, and takes neither a ticket nor a slot of the gate.
+ * delay everybody else. So each client has two rate limits, which refill at the same rate:
+ *
+ * - Within `queuedBurst`, a request goes to the gate, which gives it a slot or a queue ticket.
+ * - Beyond that and within `burst`, a request is *best-effort*: it runs while the operator is less than
+ *   half busy, and takes neither a ticket nor a slot of the gate.
+ *
+ * A request is checked twice, by `admit` when its headers arrive and by `start` when its body has arrived.
+ * Only then is its cost known, so `charge` can overdraw the first limit. Until that *debt* is repaid, all
+ * requests of the client are best-effort, even those that were admitted or got a ticket before.
  * @module
  */
 import type { RouteLimit } from '../config/operator-toml.ts'
@@ -19,16 +26,14 @@ export type AdmissionLimit = RouteLimit & {
 }
 
 /** A rate-limited request gets no ticket. */
-export type Refusal = { retryAfterSeconds: number; ticket?: string }
-
-/**
- * Call it when the request's body has arrived; the slots may have filled up meanwhile.
- * @returns A refusal, or the function to call when the request's work has ended.
- */
-export type Start = () => Refusal | (() => void)
+export type Refusal = { kind: 'refused'; retryAfterSeconds: number; ticket?: string }
+/** Call `start` when the request's body has arrived; the slots may have filled up meanwhile. */
+export type Admitted = { kind: 'admitted'; start: () => Running | Refusal }
+/** Call `leave` when the request's work has ended. */
+export type Running = { kind: 'running'; leave: () => void }
 
 export type Admission = Pick<Gate, 'backpressureMs'> & {
-  admit: (caller: string, ticket: string) => Refusal | Start
+  admit: (caller: string, ticket: string) => Admitted | Refusal
   /**
    * Counts a costly request as this many further ones. Once the burst is spent, the charge also delays
    * the requests that may queue, by at most `queuedBurst`, so pods of the largest release still start.
@@ -53,60 +58,70 @@ export function createAdmission(
 ): Admission {
   const costMs = 1000 / perSecond
   // No debt is forgiven, because requests that run at once are all charged afterwards.
-  const queued = createRateLimiter(queuedBurst * costMs, callers, Number.POSITIVE_INFINITY)
-  const total = queuedBurst < burst ? createRateLimiter(burst * costMs, callers) : undefined
+  const queuedLimit = createRateLimiter(queuedBurst * costMs, callers, Number.POSITIVE_INFINITY)
+  const burstLimit = queuedBurst < burst ? createRateLimiter(burst * costMs, callers) : undefined
   const gate = createGate(concurrent, clock)
   let running = 0
 
-  const run = (leave?: () => void): (() => void) => {
+  const queueWaitMs = (caller: string): number => queuedLimit.wait(caller, clock())
+  const burstWaitMs = (caller: string): number =>
+    burstLimit?.wait(caller, clock()) ?? Number.POSITIVE_INFINITY
+  /** Admission alone leaves a wait of at most one request, so a longer wait comes from `charge`. */
+  const isInDebt = (caller: string): boolean => queueWaitMs(caller) > 2 * costMs
+
+  function admit(caller: string, ticket: string): Admitted | Refusal {
+    const position = gate.positionOf(caller, ticket)
+    // A ticket holder was charged when the ticket was issued. Many pods may share one address.
+    if (position === undefined) {
+      if (queueWaitMs(caller) > 0) return admitBestEffort(caller)
+      queuedLimit.take(caller, costMs, clock())
+      burstLimit?.take(caller, costMs, clock())
+    }
+    if (isInDebt(caller)) return admitBestEffort(caller)
+    return shed(caller, position) ?? { kind: 'admitted', start: () => start(caller, position) }
+  }
+
+  function start(caller: string, position: number | undefined): Running | Refusal {
+    if (isInDebt(caller)) return startBestEffort(caller)
+    return shed(caller, position) ?? run(gate.enter(caller, position))
+  }
+
+  function shed(caller: string, position: number | undefined): Refusal | undefined {
+    const rejection = gate.shed(caller, position)
+    return rejection && { kind: 'refused', ...rejection }
+  }
+
+  function admitBestEffort(caller: string): Admitted | Refusal {
+    return refuseBestEffort(caller) ?? { kind: 'admitted', start: () => startBestEffort(caller) }
+  }
+
+  function startBestEffort(caller: string): Running | Refusal {
+    const refusal = refuseBestEffort(caller)
+    if (refusal !== undefined) return refusal
+    burstLimit?.take(caller, costMs, clock())
+    return run()
+  }
+
+  function refuseBestEffort(caller: string): Refusal | undefined {
+    if (running < concurrent / 2 && burstWaitMs(caller) === 0) return undefined
+    const waitMs = Math.min(queueWaitMs(caller), burstWaitMs(caller))
+    return { kind: 'refused', ...rateLimited(waitMs).details }
+  }
+
+  function run(freeSlot?: () => void): Running {
     running++
-    return () => {
+    const leave = (): void => {
       running--
-      leave?.()
+      freeSlot?.()
     }
+    return { kind: 'running', leave }
   }
-  const admitBestEffort = (caller: string, waitMs: number): Refusal | Start => {
-    const hasRoom = (): boolean => running < concurrent / 2 && total?.wait(caller, clock()) === 0
-    const refuse = (): Refusal =>
-      rateLimited(Math.min(waitMs, total?.wait(caller, clock()) ?? waitMs)).details
-    if (!hasRoom()) return refuse()
-    return () => {
-      if (!hasRoom()) return refuse()
-      total?.take(caller, costMs, clock())
-      return run()
-    }
+
+  function charge(caller: string, requests: number): void {
+    burstLimit?.take(caller, requests * costMs, clock())
+    if (burstWaitMs(caller) > 0)
+      queuedLimit.take(caller, Math.min(requests, queuedBurst) * costMs, clock())
   }
-  /**
-   * Admission leaves a wait of at most one request. A longer wait was charged after the client's
-   * headers arrived, or after its ticket was issued. @returns `undefined` without such a debt.
-   */
-  const admitInDebt = (caller: string): Refusal | Start | undefined => {
-    const waitMs = queued.wait(caller, clock())
-    return waitMs > 2 * costMs ? admitBestEffort(caller, waitMs) : undefined
-  }
-  return {
-    backpressureMs: gate.backpressureMs,
-    charge: (caller, requests) => {
-      total?.take(caller, requests * costMs, clock())
-      if (total?.wait(caller, clock()) === 0) return
-      queued.take(caller, Math.min(requests, queuedBurst) * costMs, clock())
-    },
-    admit: (caller, ticket) => {
-      const position = gate.positionOf(caller, ticket)
-      // A ticket holder was charged when the ticket was issued. Many pods may share one address.
-      if (position === undefined) {
-        const nowMs = clock()
-        const waitMs = queued.wait(caller, nowMs)
-        if (waitMs > 0) return admitBestEffort(caller, waitMs)
-        queued.take(caller, costMs, nowMs)
-        total?.take(caller, costMs, nowMs)
-      }
-      const start: Start = () => {
-        const inDebt = admitInDebt(caller)
-        if (inDebt !== undefined) return typeof inDebt === 'function' ? inDebt() : inDebt
-        return gate.shed(caller, position) ?? run(gate.enter(caller, position))
-      }
-      return admitInDebt(caller) ?? gate.shed(caller, position) ?? start
-    },
-  }
+
+  return { admit, charge, backpressureMs: gate.backpressureMs }
 }

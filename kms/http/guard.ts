@@ -144,14 +144,14 @@ async function respond(
   const arrivedMs = guard.now()
   const { incoming, outgoing } = c.env ?? {}
   const caller = identifyCaller(guard, c)
-  const start = guard.admission.admit(caller, c.req.header(TICKET_HEADER) ?? '')
-  if (typeof start !== 'function') {
+  const admission = guard.admission.admit(caller, c.req.header(TICKET_HEADER) ?? '')
+  if (admission.kind === 'refused') {
     if (incoming !== undefined) await discard(incoming, guard, caller)
     if (options.backpressure && incoming !== undefined)
       outgoing?.once('finish', () =>
         pauseReading(incoming.socket, guard.admission.backpressureMs()),
       )
-    return refuseShed(guard, options, c, start)
+    return refuseShed(guard, options, c, admission)
   }
   // Load balancers probe our own routes with HEAD. On Go's routes it gets 405, as it does from Go.
   const method = c.req.raw.method === 'HEAD' && options.style === 'own' ? 'GET' : c.req.raw.method
@@ -160,12 +160,12 @@ async function respond(
     const body = await readBody(guard, options, c, caller)
     const isGone = () => incoming?.socket.writable === false
     if (isGone()) return clientClosed(c)
-    const leave = start()
-    if (typeof leave !== 'function') return refuseShed(guard, options, c, leave)
+    const started = admission.start()
+    if (started.kind === 'refused') return refuseShed(guard, options, c, started)
     const requests = Math.ceil((body.length - ORDINARY_BODY_BYTES) / BODY_BYTES_PER_REQUEST)
     if (requests > 0) guard.admission.charge(caller, requests)
     // Work that has timed out keeps its slot until it ends, so it cannot pile up.
-    const work = handle(c, { body, caller, arrivedMs, isGone }).finally(leave)
+    const work = handle(c, { body, caller, arrivedMs, isGone }).finally(started.leave)
     return await within(work, {
       afterMs: guard.limits.requestTimeoutMs,
       what: 'request',

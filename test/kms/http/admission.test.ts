@@ -3,13 +3,24 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ConfigSchema } from '../../../kms/config/schema.ts'
 import {
+  type Admitted,
   createAdmission,
   type Refusal,
-  type Start,
+  type Running,
   withBestEffort,
 } from '../../../kms/http/admission.ts'
 
 const LIMIT = ConfigSchema.shape.limits.parse({}).secrets
+
+type Started = Running | Refusal
+const start = (admission: Admitted | Refusal): Started =>
+  admission.kind === 'admitted' ? admission.start() : admission
+const refused = (retryAfterSeconds: number): Refusal => ({ kind: 'refused', retryAfterSeconds })
+/** @returns Whether the request ran. */
+function end(request: Started): boolean {
+  if (request.kind === 'running') request.leave()
+  return request.kind === 'running'
+}
 
 function operator(burst = LIMIT.burst) {
   const clock = { ms: 0 }
@@ -18,17 +29,10 @@ function operator(burst = LIMIT.burst) {
     100,
     () => clock.ms,
   )
-  const request = (caller: string): Refusal | (() => void) => {
-    const start = admit(caller, '')
-    return typeof start === 'function' ? start() : start
-  }
+  const request = (caller: string): Started => start(admit(caller, ''))
   /** @returns How many of these consecutive requests were served. */
   const serve = (count: number): number =>
-    Array.from({ length: count }).filter(() => {
-      const leave = request('nat')
-      if (typeof leave === 'function') leave()
-      return typeof leave === 'function'
-    }).length
+    Array.from({ length: count }).filter(() => end(request('nat'))).length
   return { clock, admit, charge, request, serve }
 }
 
@@ -43,9 +47,9 @@ test('five best-effort requests run at once, and the refused ones get no ticket 
   const { admit, serve } = operator()
   serve(21)
   const starts = Array.from({ length: 50 }, () => admit('nat', ''))
-  const results = starts.map((start) => (typeof start === 'function' ? start() : start))
-  expect(results.slice(5)).toEqual(Array(45).fill({ retryAfterSeconds: 1 }))
-  for (const leave of results) if (typeof leave === 'function') leave()
+  const results = starts.map(start)
+  expect(results.slice(5)).toEqual(Array(45).fill(refused(1)))
+  results.forEach(end)
   expect(serve(1000)).toBe(1001 - 21 - 5)
 })
 
@@ -65,9 +69,9 @@ test('during a flood, other addresses get the slots and queue positions that a b
           const flooded = Array.from({ length: flood }, () => request('flood'))
           const results = Array.from({ length: others }, (_, i) => request(`pod ${i}`))
           clock.ms += afterMs
-          for (const leave of [...flooded, ...results]) if (typeof leave === 'function') leave()
+          for (const one of [...flooded, ...results]) end(one)
           return results.map((one) =>
-            typeof one === 'function' ? 'served' : one.ticket?.split('.')[0],
+            one.kind === 'running' ? 'served' : one.ticket?.split('.')[0],
           )
         }),
       )
@@ -80,7 +84,7 @@ test('during a flood, other addresses get the slots and queue positions that a b
 test('a request beyond the burst is refused before its body is read', () => {
   const { admit, serve } = operator(30)
   serve(31)
-  expect(admit('nat', '')).toEqual({ retryAfterSeconds: 1 })
+  expect(admit('nat', '')).toEqual(refused(1))
 })
 
 /** Sends the headers of `count` requests, then their bodies. Each request that runs is charged. */
@@ -88,8 +92,8 @@ function sendCostly({ admit, charge }: ReturnType<typeof operator>, count: numbe
   const starts = Array.from({ length: count }, () => admit('nat', ''))
   let served = 0
   while (starts.length > 0) {
-    const results = starts.splice(0, atOnce).map((one) => (typeof one === 'function' ? one() : one))
-    for (const leave of results.filter((one) => typeof one === 'function')) {
+    const results = starts.splice(0, atOnce).map(start)
+    for (const { leave } of results.filter((one) => one.kind === 'running')) {
       charge('nat', 2000)
       leave()
       served++
@@ -114,18 +118,18 @@ test('a ticket does not exempt its holder from later charges', () => {
   const { admit, charge, request } = operator()
   const results = Array.from({ length: 9 }, () => request('nat'))
   const { ticket = '' } = results.pop() as Refusal
-  for (const leave of results as (() => void)[]) {
+  for (const { leave } of results as Running[]) {
     charge('nat', 2000)
     leave()
   }
-  expect(admit('nat', ticket)).toEqual({ retryAfterSeconds: 15 })
+  expect(admit('nat', ticket)).toEqual(refused(15))
 })
 
 test('a request does not start if its sender was charged while its body arrived', () => {
   const { admit, charge } = operator()
-  const start = admit('nat', '') as Start
+  const admitted = admit('nat', '') as Admitted
   for (let count = 0; count < 2; count++) charge('nat', 2000)
-  expect(start()).toEqual({ retryAfterSeconds: 3 })
+  expect(admitted.start()).toEqual(refused(3))
 })
 
 test('charges that the burst pays for do not cost an address its place in the queue', () => {
@@ -143,7 +147,7 @@ test('a client is told to retry when its burst has room again, even if its debt 
   const { charge, request, serve } = operator()
   serve(21)
   for (const requests of [960, 20]) charge('nat', requests)
-  expect(request('nat')).toEqual({ retryAfterSeconds: 1 })
+  expect(request('nat')).toEqual(refused(1))
 })
 
 test('the first pods of forty releases leave most of a cluster’s burst', () => {
@@ -152,9 +156,9 @@ test('the first pods of forty releases leave most of a cluster’s burst', () =>
     expect(serve(1)).toBe(1)
     charge('nat', 9)
   }
-  const others = [...'abcde'].map((caller) => request(caller) as () => void)
-  expect(request('nat')).toEqual({ retryAfterSeconds: 1 })
-  for (const leave of others) leave()
+  const others = [...'abcde'].map((caller) => request(caller) as Running)
+  expect(request('nat')).toEqual(refused(1))
+  for (const { leave } of others) leave()
   expect(serve(1000)).toBe(1001 - 400)
 })
 
