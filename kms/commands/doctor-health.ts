@@ -65,8 +65,15 @@ export async function checkDependencies(
   const isCause = ({ kind, platform }: Dependency) => !platform && ['clock', 'rpc'].includes(kind)
   return {
     first: all.filter(isCause).map(stepOf),
-    last: all.filter((one) => !isCause(one)).map(stepOf),
+    last: [...all.filter((one) => !isCause(one)).map(stepOf), ...checkProxy(report)],
   }
+}
+
+/** The command prints the remedy only of a failure, so this warning includes its own. */
+function checkProxy(report: StatusReport | undefined): ChecklistItem[] {
+  if (report?.proxy === undefined) return []
+  const step = stepOf(report.proxy)
+  return [{ ...step, optional: true, text: `${step.text}. ${step.next}` }]
 }
 
 /** Probes the set now, because the running process may have done so some seconds ago. */

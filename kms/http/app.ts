@@ -169,9 +169,9 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
       ['GET', 'HEAD'].includes(c.req.raw.method) ? plain(c, 200, 'live') : refuseMethod(c, 'GET'),
     ),
   )
+  const health = healthHandler({ status: deps.status, listen: config.listen, proxies })
   // `/health` is the deprecated name.
-  for (const path of ['/health/ready', '/health'])
-    app.all(path, guardRoute(read, OWN_GET, healthHandler({ status: deps.status })))
+  for (const path of ['/health/ready', '/health']) app.all(path, guardRoute(read, OWN_GET, health))
   app.all(
     '/openapi.json',
     guardRoute(read, OWN_GET, async (c) => json(c, (await import('./api.ts')).OPENAPI_TEXT)),

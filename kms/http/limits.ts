@@ -119,15 +119,30 @@ export function callerKey(
   forwarded: string | undefined,
   proxies: Proxies,
 ): string {
+  return subnetOf(followHops(remote, forwarded, proxies).caller)
+}
+
+/** @returns The client's address, and the entries of X-Forwarded-For that were not believed. */
+export function followHops(
+  remote: string | undefined,
+  forwarded: string | undefined,
+  proxies: Proxies,
+): { caller: string; unread: readonly string[] } {
   let caller = normaliseAddress(remote ?? '')
   // Each proxy appends its own peer. Everything left of the first untrusted hop could be forged.
-  const hops = forwarded?.split(',') ?? []
-  while (hops.length > 0 && isTrusted(caller, proxies)) {
-    const hop = normaliseAddress(hops.pop()?.trim() ?? '')
+  const unread = forwarded?.split(',') ?? []
+  while (unread.length > 0 && isTrusted(caller, proxies)) {
+    const hop = withoutPort(unread.at(-1)?.trim() ?? '')
     if (isIP(hop) === 0) break
-    caller = hop
+    caller = normaliseAddress(hop)
+    unread.pop()
   }
-  return subnetOf(caller)
+  return { caller, unread }
+}
+
+/** Some proxies, such as Azure's Application Gateway, write `192.0.2.1:4711` or `[2001:db8::1]:4711`. */
+function withoutPort(hop: string): string {
+  return isIP(hop) === 0 ? hop.replace(/:\d{1,5}$/, '').replace(/^\[(.*)\]$/, '$1') : hop
 }
 
 export function isTrusted(remote: string | undefined, proxies: Proxies): boolean {

@@ -15,6 +15,7 @@ const Health = StatusReport.pick({
   collateral: true,
   memberListHash: true,
   dependencies: true,
+  proxy: true,
 })
 export type Health = z.output<typeof Health>
 

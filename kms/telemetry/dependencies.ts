@@ -30,6 +30,7 @@ const NAMES = {
   members: 'member list',
   configuration: 'configuration',
   guests: 'guests',
+  proxy: 'proxy',
 } as const
 type Subject = { kind: keyof typeof NAMES; position?: number; platform?: string | undefined }
 
@@ -282,6 +283,27 @@ export function assessMemberList(
       action,
     ),
   ]
+}
+
+const PROXY_FAULTS = {
+  unlisted: [
+    'all clients share one rate limit, because a proxy is not in listen.trusted_proxies',
+    'List the addresses of every proxy there, and send the operator SIGHUP.',
+  ],
+  'no-address': [
+    'all clients share one rate limit, because the proxy does not pass on their addresses',
+    'Let the proxy append the client’s address to X-Forwarded-For.',
+  ],
+  unknown: [
+    'all clients share one rate limit, unless the proxy connects from their own addresses',
+    'Let the proxy append to X-Forwarded-For, and list it in listen.trusted_proxies.',
+  ],
+} as const
+export type ProxyFault = keyof typeof PROXY_FAULTS
+
+export function assessProxy(fault: ProxyFault): Dependency {
+  const [summary, action] = PROXY_FAULTS[fault]
+  return stateOf({ kind: 'proxy' }, 'warning', summary, action)
 }
 
 /** Why the running configuration is not the file's. */

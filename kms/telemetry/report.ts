@@ -190,6 +190,8 @@ export const StatusReport = z.object({
   /** The whole set, as this operator's probes found it. It has no influence on `status`. */
   set: SetView.optional(),
   dependencies: z.array(Dependency).readonly().optional(),
+  /** Set if the request for this report counted as a proxy's. It holds only for a request to the public URL. */
+  proxy: Dependency.optional(),
 })
 export type StatusReport = z.output<typeof StatusReport>
 type ProtocolReport = z.output<typeof Protocol>

@@ -30,9 +30,9 @@ export function toReport(
   listHash: string | undefined,
 ): OperatorReport | null {
   if (health === undefined) return null
-  const { dependencies = [], memberListHash: own } = health
+  const { dependencies = [], proxy, memberListHash: own } = health
   return {
-    dependencies,
+    dependencies: proxy === undefined ? dependencies : [...dependencies, proxy],
     memberList: own === undefined ? 'none' : own === listHash ? 'same' : 'other',
   }
 }

@@ -149,6 +149,35 @@ describe('request ids and limits', () => {
     expect(world.log()).toContain('"peer":"10.0.0.2"')
   })
 
+  it.each<[string, string, string | undefined, string | undefined]>([
+    ['https://kms.example', '10.0.0.1', '198.51.100.1:4711', undefined],
+    ['https://kms.example', '10.0.0.1', '10.0.0.1', undefined],
+    ['https://kms.example', '10.0.0.2', '198.51.100.1', 'is not in listen.trusted_proxies'],
+    [
+      'https://kms.example',
+      '10.0.0.1',
+      '198.51.100.1, 203.0.113.1',
+      'is not in listen.trusted_proxies',
+    ],
+    ['https://kms.example', '10.0.0.1', 'unknown', 'does not pass on their addresses'],
+    ['https://kms.example', '10.0.0.1', undefined, 'does not pass on their addresses'],
+    ['https://kms.example', '10.0.0.2', undefined, 'unless the proxy connects from'],
+    ['http://127.0.0.1:9000', '10.0.0.1', undefined, 'does not pass on their addresses'],
+    ['http://127.0.0.1:9000', '10.0.0.2', undefined, undefined],
+    ['http://127.0.0.1:8000', '10.0.0.1', undefined, undefined],
+  ])(
+    'the report of %s for %s with X-Forwarded-For %s warns: %s',
+    async (url, peer, forwarded, warning) => {
+      const world = await makeWorld({
+        toml: `[listen]\nport = 8000\npublic_url = "${url}"\ntrusted_proxies = ["10.0.0.1"]`,
+      })
+      const headers = forwarded === undefined ? {} : { 'x-forwarded-for': forwarded }
+      const response = await world.app.request('/health/ready', { headers }, connectionFrom(peer))
+      const { proxy } = Object(await response.json())
+      expect(proxy?.summary).toEqual(warning && expect.stringContaining(warning))
+    },
+  )
+
   it('times out when the chain hangs', async () => {
     const world = await makeWorld({
       toml: '[limits]\nrequest_timeout_ms = 100',
