@@ -7,7 +7,7 @@
 import { createEvidenceSource } from '../../certs/agent/source.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { startMcl } from '../../sdk/crypto/mcl.ts'
-import { requestBytes } from '../../sdk/http/node-http.ts'
+import { type HttpExchange, requestBytes } from '../../sdk/http/node-http.ts'
 import { SESSION_LABEL } from '../../sdk/wire/limits.ts'
 import { parseRsaPublicKeyPem } from '../../sdk/wire/rsa-oaep.ts'
 import type { PodConfig } from '../config/initdata-file.ts'
@@ -35,7 +35,6 @@ export async function obtainIdentity(
   { signal, key, memory }: ObtainOptions = {},
 ): Promise<AppIdentity> {
   const { config, initdata } = pod
-  await startMcl()
   let requestKey = key
   const round = (viewQuorum: () => Promise<QuorumView>): Promise<AppIdentity> =>
     obtainAppKey(
@@ -52,11 +51,14 @@ export async function obtainIdentity(
         ...(memory === undefined ? {} : { memory }),
       },
     )
-  if (config.operators.bootstrapUrls === undefined)
+  if (config.operators.bootstrapUrls === undefined) {
+    await startMcl()
     return await round(createQuorumViewer(config, { signal, memory }))
-  return await withBootstrapViews({ exchange: requestBytes, signal }, config, (view) =>
-    round(async () => view),
-  )
+  }
+  // mcl starts while the views are under way.
+  const exchange: HttpExchange = async (request) =>
+    (await Promise.all([requestBytes(request), startMcl()]))[0]
+  return await withBootstrapViews({ exchange, signal }, config, (view) => round(async () => view))
 }
 
 /**

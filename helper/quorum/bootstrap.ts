@@ -10,11 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { parseSocket } from '../../sdk/chain/operators.ts'
 import { EigenxError, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
-import type { HttpExchange } from '../../sdk/http/node-http.ts'
+import type { HttpExchange, HttpResponse } from '../../sdk/http/node-http.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { MAX_VIEW_BYTES, type OperatorView, parseView, VIEW_PATH } from '../../sdk/wire/view.ts'
 import type { EigenxConfig } from '../config/eigenx-toml.ts'
-import { explainFailure, explainRefusal, protocolRefusal, summariseRefusals } from './refusals.ts'
+import { explainFailure, explainRefusal, summariseRefusals } from './refusals.ts'
 import { isTransient } from './transient.ts'
 import type { QuorumView } from './types.ts'
 import { openPinnedOutput } from './view.ts'
@@ -29,11 +29,12 @@ export type BootstrapDeps = {
   signal?: AbortSignal | undefined
   /** From 0 to 1; orders the servers. @default Math.random */
   random?: () => number
-  /** The next server is contacted after this long without a response. @default 1000 */
+  /** The next server's view counts after this long without a response. @default 1000 */
   hedgeMs?: number
 }
 
 type Fetched = { view: QuorumView } | { refusal: OperatorRefusal }
+type Received = { url: string } & ({ response: HttpResponse } | { error: unknown })
 type FailedRound = { view: QuorumView; error: EigenxError }
 
 /**
@@ -77,54 +78,56 @@ export async function withBootstrapViews<T>(
 }
 
 /**
- * Yields each server's result as it arrives, contacting no more servers than the consumer needs.
+ * Contacts all servers at once, because their connections then carry the key requests. Yields the results
+ * in random order, so that a server gains nothing by responding first, but skips ahead of a slow server.
  */
 async function* fetchViews(deps: BootstrapDeps, config: EigenxConfig): AsyncGenerator<Fetched> {
   const { exchange, random = Math.random, hedgeMs = HEDGE_MS } = deps
   const done = new AbortController()
   const signal = deps.signal ? AbortSignal.any([done.signal, deps.signal]) : done.signal
-  const remaining = (config.operators.bootstrapUrls ?? [])
-    .map((url) => ({ url, rank: random() }))
+  const remaining = [...new Set(config.operators.bootstrapUrls)]
+    .map((url) => ({ url, rank: random(), received: requestView({ exchange, signal }, url) }))
     .sort((a, b) => a.rank - b.rank)
-  const pending = new Map<string, Promise<{ url: string; fetched: Fetched }>>()
+  const awaited = new Map<string, Promise<Received>>()
   try {
-    while (remaining.length + pending.size > 0) {
-      const url = remaining.shift()?.url
-      if (url !== undefined) {
-        const fetching = fetchView({ exchange, signal }, config, url)
-        pending.set(
-          url,
-          fetching.then((fetched) => ({ url, fetched })),
-        )
-      }
+    while (remaining.length + awaited.size > 0) {
+      const next = remaining.shift()
+      if (next !== undefined) awaited.set(next.url, next.received)
       const hedge = remaining.length > 0 ? [sleep(hedgeMs, undefined, { signal: done.signal })] : []
-      const first = await Promise.race([...pending.values(), ...hedge])
+      const first = await Promise.race([...awaited.values(), ...hedge])
       if (first === undefined) continue
-      pending.delete(first.url)
-      yield first.fetched
+      awaited.delete(first.url)
+      yield readView(config, first)
     }
   } finally {
     done.abort()
   }
 }
 
-async function fetchView(
-  { exchange, signal }: BootstrapDeps,
-  config: EigenxConfig,
-  server: string,
-): Promise<Fetched> {
+/** Never rejects. */
+async function requestView({ exchange, signal }: BootstrapDeps, url: string): Promise<Received> {
   try {
     const response = await exchange({
       method: 'GET',
-      url: `${server}${VIEW_PATH}`,
+      url: `${url}${VIEW_PATH}`,
       headers: { accept: 'application/json, application/problem+json' },
       timeoutMs: VIEW_TIMEOUT_MS,
       maxBytes: MAX_VIEW_BYTES,
-      peer: `bootstrap server ${server}`,
+      peer: `bootstrap server ${url}`,
+      keepAlive: true,
       signal,
     })
-    if (response.status === 404)
-      return { refusal: protocolRefusal(server, `has no ${VIEW_PATH}: it needs an upgrade`) }
+    return { url, response }
+  } catch (error) {
+    return { url, error }
+  }
+}
+
+function readView(config: EigenxConfig, received: Received): Fetched {
+  const { url: server } = received
+  try {
+    if ('error' in received) throw received.error
+    const { response } = received
     if (response.status !== 200) return { refusal: explainRefusal(server, response) }
     return { view: checkView(config, server, parseView(response.body)) }
   } catch (error) {

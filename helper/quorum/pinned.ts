@@ -67,6 +67,7 @@ async function findLeadingOffer(
       timeoutMs: OUTPUT_TIMEOUT_MS,
       maxBytes: MAX_VIEW_BYTES,
       peer: 'an operator',
+      keepAlive: true,
       signal,
     })
     if (status !== 200) return

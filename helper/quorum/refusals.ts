@@ -1,17 +1,19 @@
 /**
  * Turns an operator's error response, or a transport failure, into a refusal with a code and a
  * message. Our operators send problem JSON (RFC 9457). Go operators send plain text, which is
- * recognised by its prefix.
+ * recognised by its prefix or its headers. Any other response is a proxy's, and no decision.
  *
- * Two codes are not in `sdk/errors.ts`: `OPERATOR_UNREACHABLE` for a failed connection, and
- * `OPERATOR_PROTOCOL` for a response that violates the wire protocol.
+ * Two codes are not in `sdk/errors.ts`: `OPERATOR_UNREACHABLE` for a failed connection or a proxy's
+ * response, and `OPERATOR_PROTOCOL` for a response that violates the wire protocol.
  * @module
  */
 import { parseUtf8, tryJson } from '../../sdk/bytes.ts'
-import { isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
+import { ERRORS, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import type { HttpResponse } from '../../sdk/http/node-http.ts'
 
 const MAX_MESSAGE = 300
+const OWN_PROBLEM = 'urn:eigenx-tee:error:'
+const NOT_FROM_OPERATOR = "is not the operator's; check its proxy"
 
 /** Prefixes of a Go operator's plain-text errors, and their codes. */
 const GO_ERRORS: readonly (readonly [RegExp, string])[] = [
@@ -27,8 +29,16 @@ const GO_ERRORS: readonly (readonly [RegExp, string])[] = [
   [/^No key version found/, 'KEY_VERSION_NOT_FOUND'],
   [/^No valid key share/, 'KEY_SHARE_MISSING'],
   [/^too many requests/, 'RATE_LIMITED'],
-  [/^service unavailable/, 'OVERLOADED'],
+  [/^(service unavailable|platform (unavailable|request timed out|RPC URL))/, 'OVERLOADED'],
 ]
+
+/** The codes of a Go operator's other errors. Every 404 and 503 of its `/secrets` is in the list above. */
+const GO_STATUSES: Readonly<Record<number, string>> = {
+  400: 'REQUEST_INVALID',
+  401: 'EVIDENCE_INVALID',
+  403: 'EVIDENCE_NOT_ALLOWED',
+  500: 'INTERNAL',
+}
 
 /** For a response whose status is not 200. */
 export function explainRefusal(operator: string, response: HttpResponse): OperatorRefusal {
@@ -40,12 +50,12 @@ export function explainRefusal(operator: string, response: HttpResponse): Operat
   const problem = text === undefined ? undefined : parseProblem(text)
   if (problem !== undefined) return { operator, ...problem }
   const line = printable(text?.split('\n', 1)[0] ?? '')
-  const known = GO_ERRORS.find(([pattern]) => pattern.test(line))
-  return {
-    operator,
-    code: known?.[1] ?? codeOfStatus(status),
-    message: line === '' ? `responded with status ${status}` : line,
-  }
+  const code = GO_ERRORS.find(([pattern]) => pattern.test(line))?.[1] ?? codeOfStatus(response)
+  if (code !== undefined)
+    return { operator, code, message: line || `responded with status ${status}` }
+  const remedy = status === 413 ? ', which must accept bodies of 2 MiB' : ''
+  const message = `status ${status} ${NOT_FROM_OPERATOR}${remedy}`
+  return { operator, code: 'OPERATOR_UNREACHABLE', message }
 }
 
 /** For a request that timed out, failed to connect or got an unreadable response. */
@@ -71,11 +81,13 @@ export function protocolRefusal(operator: string, message: string): OperatorRefu
   return { operator, code: 'OPERATOR_PROTOCOL', message }
 }
 
-/** Counts the refusals by code, e.g. `TIMEOUT (2), OVERLOADED (1)`. */
+/** Counts the refusals by code, e.g. `TIMEOUT (2), OVERLOADED (1)`, and names a proxy's response. */
 export function summariseRefusals(refusals: readonly OperatorRefusal[]): string {
   const counts = new Map<string, number>()
   for (const { code } of refusals) counts.set(code, (counts.get(code) ?? 0) + 1)
-  return [...counts].map(([code, count]) => `${code} (${count})`).join(', ')
+  const summary = [...counts].map(([code, count]) => `${code} (${count})`).join(', ')
+  const ofProxy = refusals.find(({ message }) => message.includes(NOT_FROM_OPERATOR))
+  return ofProxy === undefined ? summary : `${summary}; ${ofProxy.message}`
 }
 
 /** The text is untrusted: the code must be well-formed, and the message is made printable. */
@@ -84,6 +96,9 @@ function parseProblem(text: string): { code: string; message: string } | undefin
   if (typeof value !== 'object' || value === null) return undefined
   const code = 'code' in value ? value.code : undefined
   if (typeof code !== 'string' || !/^[A-Z][A-Z0-9_]{1,63}$/.test(code)) return undefined
+  // API gateways send JSON with codes of their own. A later operator's new code has our type.
+  const isOwn = 'type' in value && value.type === OWN_PROBLEM + code
+  if (!isOwn && !Object.hasOwn(ERRORS, code)) return undefined
   const message = [
     'message' in value ? value.message : undefined,
     'detail' in value ? value.detail : undefined,
@@ -93,14 +108,15 @@ function parseProblem(text: string): { code: string; message: string } | undefin
   return { code, message: printable(`${message ?? 'refused'}${hint}`) }
 }
 
-function codeOfStatus(status: number): string {
-  if (status === 401) return 'EVIDENCE_INVALID'
-  if (status === 403) return 'EVIDENCE_NOT_ALLOWED'
-  if (status === 413) return 'INPUT_TOO_LARGE'
+/** @returns `undefined` for a proxy's response, unless it tells the client to slow down. */
+function codeOfStatus({ status, headers = {}, retryAfter }: HttpResponse): string | undefined {
   if (status === 429) return 'RATE_LIMITED'
-  if (status === 503) return 'OVERLOADED'
-  if (status >= 400 && status < 500) return 'REQUEST_INVALID'
-  return status >= 500 ? 'INTERNAL' : 'OPERATOR_PROTOCOL'
+  if (status === 503 && retryAfter !== undefined) return 'OVERLOADED'
+  // The headers of Go's `http.Error`.
+  const isFromGo =
+    headers['content-type'] === 'text/plain; charset=utf-8' &&
+    headers['x-content-type-options'] === 'nosniff'
+  return isFromGo ? GO_STATUSES[status] : undefined
 }
 
 /** Keeps a peer's control characters out of terminals and logs. */

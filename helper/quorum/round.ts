@@ -17,23 +17,21 @@
  * tickets and valid partial keys.
  *
  * Operators that run eigenx-kms-go publish no certified shares and encrypt no hash. For them the
- * helper reads the environment from the chain, and tries combinations of t partial keys until one
- * matches the master public key.
+ * helper reads the environment from the chain, and `go-search.ts` finds t valid partial keys.
  * @module
  */
 
-import { setTimeout as sleep, setImmediate as yieldToEventLoop } from 'node:timers/promises'
-import { DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
-import { type Recombined, recombine } from '../../sdk/crypto/recombine.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { EigenxError, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { TICKET_HEADER } from '../../sdk/wire/limits.ts'
+import { combineGrants } from './combine.ts'
+import { createGoSearch } from './go-search.ts'
 import { agreeOnMarks } from './marks.ts'
 import { explainFailure, explainRefusal, protocolRefusal, summariseRefusals } from './refusals.ts'
-import { assignKeyVersion, decryptResponse, partialAt, verifyGrant } from './response.ts'
+import { assignKeyVersion, decryptResponse, verifyGrant } from './response.ts'
 import type {
   Grant,
-  KeyTable,
   OperatorEndpoint,
   Outcome,
   QuorumCache,
@@ -47,8 +45,6 @@ import type {
  * environment, which Go's escaping of JSON inside a JSON string can enlarge sevenfold.
  */
 const MAX_RESPONSE_BYTES = 2 * 1024 * 1024
-/** Covers n - t Byzantine operators among 13 without public shares, in about half a minute. */
-const MAX_COMBINATIONS = 1000
 /**
  * Operators accept evidence whose block is at most ten minutes behind the finalized block. On
  * Ethereum finality advances in steps of 6.4 minutes, so a round may span one step but not two.
@@ -96,7 +92,7 @@ export async function runQuorumRound(
   )
   const grants: Grant[] = []
   const refusals: OperatorRefusal[] = []
-  const tries = { left: MAX_COMBINATIONS }
+  const searchGoSet = createGoSearch(request)
   let mismatch = false
   let verifyIndividually = false
   const dropInvalidGrants = (suspects: readonly Grant[]): void => {
@@ -124,21 +120,15 @@ export async function runQuorumRound(
       grants.push(grant)
       const threshold = grant.table?.threshold ?? request.threshold
       if (others.length + 1 < threshold) continue
-      const found = await recombineAny(request, { grant, others, threshold, tries })
       const group = [grant, ...others]
+      const found =
+        grant.table === undefined
+          ? await searchGoSet(grant, others)
+          : combineGrants(request, group.slice(0, threshold))
       if (found !== undefined) {
         dropInvalidGrants(grants.filter((other) => !group.includes(other)))
         const used = group.filter(({ operator }) => found.used.includes(operator))
-        // Without public shares, a further partial key cannot be verified.
-        const further = (grant.table === undefined ? [] : [...pending.values()]).map((response) =>
-          response.then(({ outcome: late }) =>
-            'grant' in late && haveSameVersionAndEnvironment(late.grant, grant)
-              ? late.grant
-              : undefined,
-          ),
-        )
-        const isValid = (late: Grant): boolean => 'grant' in verifyGrant(request, { grant: late })
-        const marks = await agreeOnMarks(used, further, isValid, signal)
+        const marks = await findMarks(request, used, [...pending.values()], signal)
         // A later refresh must see the release as it is then.
         memory.grants.clear()
         const receipts = used.flatMap((member) => member.receipts)
@@ -165,6 +155,25 @@ export async function runQuorumRound(
   // operator is Byzantine. The next round must not reuse them.
   if (!isEigenxError(failure, 'QUORUM_NOT_REACHED')) memory.grants.clear()
   throw failure
+}
+
+/** @param pending - The responses that have not arrived. Their grants can outvote a mark. */
+function findMarks(
+  request: QuorumRequest,
+  used: readonly Grant[],
+  pending: readonly Promise<{ outcome: Outcome }>[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const matches = (late: Grant): boolean =>
+    used.every((grant) => haveSameVersionAndEnvironment(late, grant))
+  // Without public shares, a further partial key cannot be verified.
+  const further = (request.tables.length === 0 ? [] : pending).map((response) =>
+    response.then(({ outcome }) =>
+      'grant' in outcome && matches(outcome.grant) ? outcome.grant : undefined,
+    ),
+  )
+  const isValid = (grant: Grant): boolean => 'grant' in verifyGrant(request, { grant })
+  return agreeOnMarks(used, further, isValid, signal)
 }
 
 /** Never rejects: any failure is returned as this operator's refusal. */
@@ -202,6 +211,7 @@ async function requestPartialKey(
         timeoutMs: request.timeoutMs,
         maxBytes: MAX_RESPONSE_BYTES,
         peer: `operator ${address}`,
+        keepAlive: true,
         signal: signals.signal,
       })
       retries.delete(source)
@@ -239,72 +249,6 @@ async function waitUntil(
   } catch {
     return false
   }
-}
-
-type Group = {
-  /** The newest grant. */
-  grant: Grant
-  /** Earlier grants with the same key version and environment. */
-  others: readonly Grant[]
-  threshold: number
-}
-
-/**
- * Returns the keys if some t grants of the group combine to them. With public shares the group has
- * exactly t members, and `recombine` verifies them. Without, every combination that includes the
- * newest grant is tried; the others failed earlier.
- */
-async function recombineAny(
-  request: QuorumRequest,
-  { grant, others, threshold, tries }: Group & { tries: { left: number } },
-): Promise<Keys | undefined> {
-  for (const chosen of combinations(others, threshold - 1)) {
-    if (tries.left-- <= 0) return undefined
-    try {
-      return recombineAll(request, [grant, ...chosen], grant.table?.publicShares)
-    } catch (error) {
-      if (!isEigenxError(error, 'KEY_MISMATCH') && !isEigenxError(error, 'QUORUM_NOT_REACHED'))
-        throw error
-    }
-    if (grant.table !== undefined) return undefined
-    // Let pending responses be read between two combinations, so that they do not time out.
-    await yieldToEventLoop()
-  }
-  return undefined
-}
-
-type Keys = Recombined & Pick<QuorumResult, 'otherKeys'>
-
-/**
- * Combines the key of every generation from the same t grants.
- * @throws as `recombine`
- */
-function recombineAll(
-  { appId, masterPublicKey, generations = DEFAULT_GENERATIONS }: QuorumRequest,
-  grants: readonly Grant[],
-  publicShares: KeyTable['publicShares'] | undefined,
-): Keys {
-  const keyAt = (index: number): Recombined =>
-    recombine({
-      appId,
-      generation: generations[index],
-      masterPublicKey,
-      threshold: grants.length,
-      publicShares,
-      partials: grants.map((grant) => ({
-        operator: grant.operator,
-        partial: partialAt(grant, index),
-      })),
-    })
-  return { ...keyAt(0), otherKeys: generations.slice(1).map((_, index) => keyAt(index + 1).appKey) }
-}
-
-function* combinations<T>(items: readonly T[], count: number): Generator<readonly T[]> {
-  if (count === 0) yield []
-  else
-    for (let first = 0; first + count <= items.length; first++)
-      for (const rest of combinations(items.slice(first + 1), count - 1))
-        yield [...items.slice(first, first + 1), ...rest]
 }
 
 function explainMissedQuorum(

@@ -62,11 +62,38 @@ describe('with bootstrap servers', () => {
     expect(network.seen.rpcMethods).toEqual([])
   })
 
+  test('the key requests use the connections of the views, and no server wins by speed', async () => {
+    const servers = network.view.operators.map(({ url }) => url)
+    const secrets = new Set<unknown>()
+    const views = new Set<unknown>()
+    const exchange: HttpExchange = (request) => {
+      const sockets = request.method === 'GET' ? views : secrets
+      return requestBytes({ ...request, onSocket: (socket) => sockets.add(socket) })
+    }
+    network.tamper = async (path, honest) => {
+      if (network.url + path === `${servers[0]}/v2/view`) await vi.waitUntil(() => views.size === 3)
+      return honest
+    }
+    const toml = network.toml(servers)
+    const config = parseEigenxToml(toml)
+    const evidence = createEvidenceSource(config.attestation)
+    const deps = { exchange, random: () => 0, hedgeMs: 3_600_000 }
+    const server = await withBootstrapViews(deps, config, async (view) => {
+      await obtainAppKey(
+        { exchange, evidence, viewQuorum: async () => view, createKey: () => key },
+        { config, initdata: makeInitdata(toml) },
+      )
+      return view.bootstrapServer
+    })
+    expect(server).toBe(servers[0])
+    expect([...secrets].slice(0, 3).map((socket) => views.has(socket))).toEqual([true, true, true])
+  })
+
   const reordered = log.winner(EPOCH).output.publicShares.toReversed()
   // Threat model: P12
   test.each<[string, Reply, string]>([
-    ['is too old', { status: 404, body: '' }, 'OPERATOR_PROTOCOL'],
-    ['is down', { status: 502, body: '' }, 'INTERNAL'],
+    ['has no route', { status: 404, body: '' }, 'OPERATOR_UNREACHABLE'],
+    ['is down', { status: 502, body: '' }, 'OPERATOR_UNREACHABLE'],
     [
       'redirects',
       { status: 302, headers: { location: '/good/v2/view' }, body: '' },
@@ -141,7 +168,7 @@ describe('with bootstrap servers', () => {
 
   test('a refused pod contacts each operator once, however many servers agree', async () => {
     network.tamper = (path, honest) =>
-      path.endsWith('/secrets') ? { status: 403, body: '' } : honest
+      path.endsWith('/secrets') ? { status: 403, body: '{"code":"EVIDENCE_NOT_ALLOWED"}' } : honest
     await expect(bootVia('a', 'b', 'c')).rejects.toThrow('EVIDENCE_NOT_ALLOWED (4)')
     expect(count('/secrets')).toBe(4)
   })

@@ -166,7 +166,10 @@ const problem =
 const text =
   (status: number, line: string): RequestListener =>
   (_, response) => {
-    response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' })
+    response.writeHead(status, {
+      'content-type': 'text/plain; charset=utf-8',
+      'x-content-type-options': 'nosniff',
+    })
     response.end(`${line}\n`)
   }
 
@@ -686,8 +689,8 @@ describe('every refusal is recorded and explained', () => {
     [text(503, 'No valid key share'), 'KEY_SHARE_MISSING', undefined],
     [text(429, 'too many requests'), 'RATE_LIMITED', undefined],
     [text(503, 'service unavailable'), 'OVERLOADED', undefined],
-    [text(418, ''), 'REQUEST_INVALID', 'responded with status 418'],
-    [problem(500, 'not a code', 'x'), 'INTERNAL', undefined],
+    [text(400, ''), 'REQUEST_INVALID', 'responded with status 400'],
+    [problem(500, 'not a code', 'x'), 'OPERATOR_UNREACHABLE', undefined],
     [text(403, '\u001b[31mred'), 'EVIDENCE_NOT_ALLOWED', '[31mred'],
   ])('%#', async (handler, code, message) => {
     const cluster = makeCluster(3)
