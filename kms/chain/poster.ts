@@ -77,6 +77,8 @@ export type Poster = {
 const GWEI = 1_000_000_000n
 /** geth, reth and besu reject a transaction that could cost more than 1 ETH (--rpc.txfeecap). */
 const MAX_COST = GWEI * GWEI
+/** EIP-7825's cap on the gas limit of a transaction. */
+const MAX_GAS = 2n ** 24n
 /** A replacement must pay at least 10 % more. 25 % also satisfies stricter nodes. */
 const raise = (fee: bigint) => fee + fee / 4n + 1n
 const FIRST_POLL_MS = 100
@@ -115,6 +117,16 @@ export async function readBalance(config: Providers, address: Address): Promise<
   return requireQuorum(medianOf(config, responses), config, responses, 'a transfer of ETH')
 }
 
+/** Without `to`, the transaction creates a contract. @returns `undefined` if too few providers estimate it. */
+export async function readGasEstimate(
+  config: Providers,
+  { to, data }: { to?: Address; data: Hex },
+): Promise<bigint | undefined> {
+  const target = { providers: providersOf(config), signal: new AbortController().signal }
+  const params = [{ to, data }]
+  return medianOf(config, await requestAll(target, 'eth_estimateGas', params, quorumRule(config)))
+}
+
 export function createPoster(config: PosterConfig): Poster {
   const closing = new AbortController()
   const context: Context = {
@@ -145,12 +157,16 @@ export function createPoster(config: PosterConfig): Poster {
     },
     readBalance: () => readOwnBalance(context),
     async readWallet() {
-      const [balance, { maxFeePerGas, maxPriorityFeePerGas }, gasPerByte] = await Promise.all([
+      const [balance, { fees }, gasPerByte] = await Promise.all([
         readOwnBalance(context),
-        readFees(context, 'the gas price'),
+        readMarket(context, 'the gas price'),
         readCalldataPrice(context),
       ])
-      return { balance, feePerGas: (maxFeePerGas + maxPriorityFeePerGas) / 2n, gasPerByte }
+      return {
+        balance,
+        feePerGas: (fees.maxFeePerGas + fees.maxPriorityFeePerGas) / 2n,
+        gasPerByte,
+      }
     },
     close: () => closing.abort(),
   }
@@ -193,15 +209,15 @@ async function sendOne(
 ): Promise<Hash32> {
   const { account, chainId, signal, now } = context
   const from = account.address
-  const [estimate, firstNonce, firstFees] = await Promise.all([
+  const [estimate, firstNonce, market] = await Promise.all([
     estimateGas(context, { from, ...transaction }, what, caughtUpAt),
     readNonce(context, from, what),
-    readFees(context, what),
+    readMarket(context, what),
   ])
-  const gas = (estimate * 6n) / 5n
+  const gas = withMargin(estimate, market.blockGas)
   const ceiling = smaller(context.maxFeePerGas, MAX_COST / (gas + 1n))
   let nonce = firstNonce
-  let fees = limitFees(firstFees, ceiling)
+  let fees = limitFees(market.fees, ceiling)
   /** The fees of the newest transaction that a provider accepted. */
   let accepted: Fees | undefined
   /** Whether another pending transaction has the nonce, perhaps from an interrupted run. */
@@ -220,12 +236,13 @@ async function sendOne(
     // At the fee ceiling the transaction no longer changes.
     const hash = keccak256(signed)
     if (!hashes.includes(hash)) hashes.push(hash)
-    const outcome = await broadcast(context, signed)
+    const responses = await sendToAll(context, signed)
+    const outcome = outcomeOf(responses)
     if (outcome === 'accepted') accepted = fees
     isOccupied ||= outcome === 'underpriced'
     const isRefused = outcome === 'refused' || outcome === 'no-funds'
     if (isRefused && accepted === undefined)
-      throw failed(what, outcome === 'refused' ? 'no RPC provider accepts it' : cannotPay(context))
+      throw failed(what, outcome === 'refused' ? notAccepted(responses) : cannotPay(context))
     const isPending = accepted !== undefined && outcome !== 'underpriced'
     const waitMs = isPending ? context.replaceAfterMs : context.pollMs
     // Whatever the providers returned, an earlier transaction may have been mined meanwhile.
@@ -247,6 +264,13 @@ async function sendOne(
     }
   }
   throw failed(what, signal.aborted ? 'it was aborted' : 'it was not mined in time')
+}
+
+/** Adds a fifth, but never beyond a cap that the estimate itself fits. */
+function withMargin(estimate: bigint, blockGas: bigint | undefined): bigint {
+  return [MAX_GAS, blockGas ?? 0n]
+    .filter((cap) => cap >= estimate)
+    .reduce(smaller, (estimate * 6n) / 5n)
 }
 
 async function estimateGas(
@@ -284,23 +308,27 @@ function reasonOf({ providers, quorum }: Context, responses: Responses): string 
   return data === undefined ? '' : `: ${describeRevert(data)}`
 }
 
-async function readFees(context: Context, what: string): Promise<Fees> {
+/** The fees to offer, and the gas limit of a block. */
+async function readMarket(
+  context: Context,
+  what: string,
+): Promise<{ fees: Fees; blockGas: bigint | undefined }> {
   const [blocks, tips] = await Promise.all([
     requestAll(context, 'eth_getBlockByNumber', ['latest', false], quorumRule(context)),
     requestAll(context, 'eth_maxPriorityFeePerGas', [], quorumRule(context)),
   ])
-  const baseFees = blocks.map((response): RpcResult<unknown> => {
-    if (response.kind !== 'value') return response
-    const block = response.value
-    const isBlock = typeof block === 'object' && block !== null && 'baseFeePerGas' in block
-    return { kind: 'value', value: isBlock ? block.baseFeePerGas : undefined }
-  })
+  const fieldOf = (name: 'baseFeePerGas' | 'gasLimit'): RpcResult<unknown>[] =>
+    blocks.map((block) =>
+      block.kind === 'value' ? { kind: 'value', value: Object(block.value)[name] } : block,
+    )
+  const baseFees = fieldOf('baseFeePerGas')
   const baseFee = requireQuorum(medianOf(context, baseFees), context, baseFees, what)
   // Not every node supports eth_maxPriorityFeePerGas. A single provider could name any tip up to
   // the ceiling, so without a quorum the default is used.
   const tip = medianOf(context, tips) ?? GWEI
   const fees = { maxFeePerGas: 2n * baseFee + tip, maxPriorityFeePerGas: tip }
-  return limitFees(fees, context.maxFeePerGas)
+  const blockGas = medianOf(context, fieldOf('gasLimit'))
+  return { fees: limitFees(fees, context.maxFeePerGas), blockGas }
 }
 
 const raiseFees = ({ maxFeePerGas, maxPriorityFeePerGas }: Fees, ceiling: bigint): Fees =>
@@ -314,8 +342,7 @@ function limitFees(fees: Fees, ceiling: bigint): Fees {
   return { maxFeePerGas, maxPriorityFeePerGas: smaller(fees.maxPriorityFeePerGas, maxFeePerGas) }
 }
 
-async function broadcast(context: Context, signed: Hex): Promise<Outcome> {
-  const responses = await sendToAll(context, signed)
+function outcomeOf(responses: readonly RpcResult<unknown>[]): Outcome {
   const refusals = responses.map((response) =>
     response.kind === 'fault' ? response.refusal : undefined,
   )
@@ -472,15 +499,28 @@ function requireQuorum(
   const isLimited = responses.some(
     (response) => response.kind === 'fault' && response.fault === RATE_LIMITED,
   )
+  const reason = isLimited ? RATE_LIMITED : quoteReason(responses)
   throw new EigenxError(
     'CHAIN_UNAVAILABLE',
-    `Too few RPC providers responded while ${what} was prepared${isLimited ? ` (${RATE_LIMITED})` : ''}`,
+    `Too few RPC providers responded while ${what} was prepared${reason === undefined ? '' : ` (${reason})`}`,
     { needed: quorum, got: quantitiesOf(responses).length },
   )
 }
 
 function smaller(a: bigint, b: bigint): bigint {
   return a < b ? a : b
+}
+
+/** The words of the first provider that gave a reason. */
+function quoteReason(responses: readonly RpcResult<unknown>[]): string | undefined {
+  const reasons = responses.map((response) => response.kind === 'fault' && response.reason)
+  const index = reasons.findIndex(Boolean)
+  return index < 0 ? undefined : `provider ${index + 1} says: ${reasons[index]}`
+}
+
+function notAccepted(responses: readonly RpcResult<unknown>[]): string {
+  const faults = responses.map((one) => (one.kind === 'fault' ? one.fault : 'reverted'))
+  return `no RPC provider accepts it (${quoteReason(responses) ?? [...new Set(faults)].join(', ')})`
 }
 
 const cannotPay = ({ account }: Context) => `the account ${account.address} cannot pay for it`

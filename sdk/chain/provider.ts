@@ -2,13 +2,15 @@
  * A client for one JSON-RPC provider, with limits on time, response size and concurrency.
  *
  * HTTP errors may quote the URL, which may contain an API key, so none of them leaves this file. A
- * request ends in a value, a revert or a fault from a fixed list.
+ * request ends in a value, a revert or a fault from a fixed list. Only the refusal of a transaction also
+ * has the provider's message, redacted.
  * @module
  */
 import { type Hex, tryJson } from '../bytes.ts'
 import { isEigenxError } from '../errors.ts'
 import { requestBytes } from '../http/node-http.ts'
 import { createBackoff } from './backoff.ts'
+import { redactReason } from './provider-reason.ts'
 
 /** HTTP 429, or a JSON-RPC error that says the same. */
 export const RATE_LIMITED = 'rate limited: status 429'
@@ -49,6 +51,8 @@ export type RpcResult<T> =
       kind: 'fault'
       fault: Fault
       refusal?: TransactionRejection
+      /** Why the provider refused to estimate or send a transaction. Untrusted, but safe to print. */
+      reason?: string
       retryAfterSeconds?: number | undefined
     }
 
@@ -208,11 +212,14 @@ function createSender({ url, timeoutMs, maxResponseBytes: maxBytes }: ProviderCo
     const body = JSON.stringify({ jsonrpc: '2.0', id: ++id, method, params })
     try {
       const result = await requestBytes({ ...to, peer: 'the chain provider', body, signal })
-      const envelope = readEnvelope(tryJson(result.body))
+      const raw = tryJson(result.body)
+      const envelope = readEnvelope(raw)
       if (result.status === 429 || (envelope.kind === 'fault' && envelope.fault === RATE_LIMITED))
         return { kind: 'fault', fault: RATE_LIMITED, retryAfterSeconds: result.retryAfter }
       if (isAccessFault(`status ${result.status}`))
         return { kind: 'fault', fault: `status ${result.status}` }
+      if (envelope.kind === 'fault' && envelope.fault === 'refused' && SENDING.includes(method))
+        return { ...envelope, reason: redactReason(messageOf(Object(raw).error), url) }
       const isRefusal =
         envelope.kind === 'revert' ||
         (envelope.kind === 'fault' && ['refused', 'access denied'].includes(envelope.fault))
@@ -228,6 +235,8 @@ function createSender({ url, timeoutMs, maxResponseBytes: maxBytes }: ProviderCo
     }
   }
 }
+
+const SENDING = ['eth_estimateGas', 'eth_sendRawTransaction']
 
 const UNREACHABLE: RpcResult<never> = { kind: 'fault', fault: 'unreachable' }
 
@@ -285,11 +294,15 @@ function readRevert(error: object): RpcResult<never> {
   return digits === undefined ? { kind: 'revert' } : { kind: 'revert', data: `0x${digits}` }
 }
 
+function messageOf(error: unknown): string {
+  const { message } = Object(error)
+  return typeof message === 'string' ? message : ''
+}
+
 function readRpcError(error: unknown): RpcResult<unknown> {
   if (typeof error !== 'object' || error === null) return { kind: 'fault', fault: 'refused' }
   const code = 'code' in error ? error.code : undefined
-  const message = 'message' in error && typeof error.message === 'string' ? error.message : ''
-  const text = message.slice(0, 200)
+  const text = messageOf(error).slice(0, 200)
   if (code === 3 || REVERTS.test(text)) return readRevert(error)
   if (code === 429 || RATE_LIMITS.test(text)) return { kind: 'fault', fault: RATE_LIMITED }
   if (MISSING_BLOCK.test(text)) return { kind: 'fault', fault: 'lacks the block' }

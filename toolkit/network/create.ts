@@ -1,8 +1,9 @@
 /** `network create`: deploys what the chain lacks, then writes the network file. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isPending } from '../../kms/chain/steps.ts'
+import { type ChainStep, isPending } from '../../kms/chain/steps.ts'
 import { whyAllRequestsAreRefused } from '../../kms/config/guest-images.ts'
 import { majorityOf } from '../../kms/config/operator-toml.ts'
+import { readMembers } from '../../kms/membership/registration.ts'
 import { checkNetwork, NETWORK_FILE, type Network, type Table } from '../../kms/network/file.ts'
 import { arePublic, readChainId } from '../../kms/network/providers.ts'
 import {
@@ -19,9 +20,9 @@ import { ADMISSION } from '../../sdk/protocol/admission.ts'
 import { readSender, type SignerOptions } from '../chain/app-chain.ts'
 import { sendSteps, type Unsigned } from '../chain/send.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
-import { describeCosts, readPrices } from './costs.ts'
+import { describeCosts, describeFounding, estimateFounding, readPrices } from './costs.ts'
 import { formatNetworkFile, formatWithinLimit, parseNetworkFile } from './file-text.ts'
-import { requireRpcUrls, withNetworkChain } from './open.ts'
+import { type NetworkChain, requireRpcUrls, withNetworkChain } from './open.ts'
 import { checkChain } from './preflight.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
 
@@ -60,16 +61,12 @@ export async function createNetwork(
   return withNetworkChain(network, rpcUrls, async (chain) => {
     const { config, reader } = chain
     await checkChain(io, chain, options.fund !== undefined)
-    const members = Math.max(ADMISSION.leastMembers, operators.length)
-    io.err(describeCosts(config, await readPrices(config), members, options.fund).join('\n'))
     const replan = () => deploymentSteps(reader, contracts)
+    const steps = await replan()
+    await printCosts(io, chain, steps, options)
     const hint = (from: Address): string =>
-      `Check that ${from} has ETH for gas, then run the same command again.`
-    const unsigned = await sendSteps(io, config.chain, sender, {
-      steps: await replan(),
-      replan,
-      hint,
-    })
+      `Correct that cause, then run the same command again. The sender, ${from}, needs ETH for gas.`
+    const unsigned = await sendSteps(io, config.chain, sender, { steps, replan, hint })
     if (unsigned !== undefined) return unsigned
     for (let seconds = 0; (await replan()).some(isPending); seconds++) {
       if (seconds === CATCH_UP_SECONDS)
@@ -84,6 +81,27 @@ export async function createNetwork(
       await writeOutput(io, out, formatNetworkFile(network))
     return { status: 'created' as const, network }
   })
+}
+
+async function printCosts(
+  io: Io,
+  { config, reader }: NetworkChain,
+  steps: readonly ChainStep[],
+  { operator: operators = [], fund }: CreateOptions,
+): Promise<void> {
+  const { contracts } = config
+  const members = Math.max(ADMISSION.leastMembers, operators.length)
+  const registered =
+    fund === undefined || steps.some(isPending)
+      ? []
+      : await readMembers({ reader, contracts }, await reader.latestBlock())
+  const seats = fund === undefined ? 0 : Math.max(0, members - registered.length)
+  const [prices, gas] = await Promise.all([
+    readPrices(config),
+    estimateFounding(config, steps, seats),
+  ])
+  const founding = describeFounding(gas, prices, BigInt(seats) * (fund ?? 0n))
+  io.err([...founding, ...describeCosts(config, prices, members, fund)].join('\n'))
 }
 
 /** Repeating the command that created a network on the first versions must not create another one. */

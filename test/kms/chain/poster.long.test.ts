@@ -1,4 +1,5 @@
 import { inspect } from 'node:util'
+import { numberToHex, parseTransaction } from 'viem'
 import { privateKeyToAccount } from 'viem/accounts'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { createEpochLogPort } from '../../../kms/chain/epoch-log-port.ts'
@@ -123,6 +124,45 @@ describe('a post', () => {
     await Promise.all([port.post(entryOf(1)), port.post(entryOf(2)), port.post(entryOf(3))])
     expect((await epochsOf(port)).sort()).toEqual([1, 2, 3])
   })
+})
+
+describe('a transfer through a provider', () => {
+  async function transfer(tamper: Tamper) {
+    const proxy = await startRpcProxy(anvil.url, tamper, SECRET)
+    opened.push(proxy)
+    const { poster } = openPort({ rpcUrls: [proxy.url] })
+    await poster.send({ to: devAddress(8), data: '0x' }, 'a transfer')
+    const sent = proxy.calls.find(({ method }) => method === 'eth_sendRawTransaction')
+    return parseTransaction(sent?.params[0] as `0x${string}`)
+  }
+
+  it.each([
+    [10_000_000n, 30_000_000n, 12_000_000n],
+    [14_815_000n, 30_000_000n, 16_777_216n],
+    [9_000_000n, 10_000_000n, 10_000_000n],
+    [20_000_000n, 22_000_000n, 22_000_000n],
+    [20_000_000n, 30_000_000n, 24_000_000n],
+  ])(
+    'with an estimate of %s and blocks of %s gas has the limit %s',
+    async (estimate, block, limit) => {
+      const { gas } = await transfer(({ method }, result) => {
+        if (method === 'eth_estimateGas') return { result: numberToHex(estimate) }
+        if (method !== 'eth_getBlockByNumber') return undefined
+        return { result: { ...Object(result), gasLimit: numberToHex(block) } }
+      })
+      expect(gas).toBe(limit)
+    },
+  )
+
+  it.each(['eth_estimateGas', 'eth_sendRawTransaction'])(
+    'that refuses %s fails with the provider’s reason, without the API key',
+    async (refused) => {
+      const error = { code: -32000, message: `gas cap\n16777216 exceeded for ${SECRET}` }
+      await expect(
+        transfer(({ method }) => (method === refused ? { error } : undefined)),
+      ).rejects.toThrow('(provider 1 says: gas cap 16777216 exceeded for [redacted])')
+    },
+  )
 })
 
 describe('a transaction that is not mined', () => {

@@ -63,6 +63,28 @@ it('registers the four saved operators after an interruption, and prints none of
   expect(founded.files['team/.gitignore']).toMatch(/^\*$/m)
 })
 
+it('states the cost of founding within a tenth, before it pays, and only while something is left to pay', async () => {
+  const fresh = await startAnvil()
+  onTestFinished(fresh.stop)
+  const folder = checkout()
+  const command = `network create ${TEAM} --rpc-url ${fresh.url} --json`
+  const { said } = await folder.run(command)
+  const [, million] =
+    /Founding costs:\n +gas +about (\S+) million, or .* ETH.*\n +fund 0.2 ETH[\s\S]*sent /.exec(
+      said,
+    ) ?? []
+  // A command of this kit cannot read a file that it wrote, so the team needs a second run.
+  expect((await folder.run(command)).code).toBe(0)
+  let used = 0
+  for (let block = Number(await callNode(fresh.url, 'eth_blockNumber')); block > 0; block--)
+    used += Number(
+      Object(await callNode(fresh.url, 'eth_getBlockByNumber', [`0x${block.toString(16)}`, false]))
+        .gasUsed,
+    )
+  expect(Math.abs((1e6 * Number(million)) / used - 1), said).toBeLessThan(0.1)
+  expect((await folder.run(command)).said).not.toContain('Founding')
+})
+
 it('names the file of the keys before it prints a batch that funds them', async () => {
   const { said, text } = await checkout(founded.files).run(
     `network create ${TEAM.replace('0.05', '1')} --from ${devAddress(0)}`,
