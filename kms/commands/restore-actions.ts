@@ -26,6 +26,7 @@ import { readOperatorKeys } from '../custody/signer.ts'
 import { isMemberOf } from '../epoch/recovery/plan.ts'
 import { usage } from '../errors.ts'
 import { countHolders } from '../membership/holders.ts'
+import { readMembers } from '../membership/registration.ts'
 import { findWrongSigningKey, USE_REGISTERED_KEY } from '../membership/signing-key.ts'
 import { type OpenOptions, readBackups, readOpeningKey } from './backup-input.ts'
 import { followWithProgress } from './replay-progress.ts'
@@ -44,8 +45,8 @@ export type RecoverOptions = OpenOptions & {
   force?: boolean
 }
 
-/** The latest final output of a key, and how many other members hold their share. */
-type KeyState = { latest: CertifiedOutput; holders: number }
+/** The latest final output of a key, how many other members hold their share, and whether the registry has this operator. */
+type KeyState = { latest: CertifiedOutput; holders: number; isRegistered: boolean }
 /** With a `gap`, an operator that has lost its store can neither replay the log nor get a checkpoint. */
 type Reading =
   (KeyState & { gap?: undefined }) | ((KeyState | { latest?: undefined }) & { gap: HistoryGap })
@@ -74,6 +75,12 @@ export async function restore(options: RestoreOptions): Promise<string> {
             ok: false,
             text: `WILL NOT SERVE: ${explainGap(state.gap)} Then start the operator, and run \`kms doctor\`. ${restored} Do not restore again.`,
           }
+        if (state?.isRegistered === false)
+          return {
+            // An operator that never had a share may restore its keys first, and register later.
+            ok: own.shares.length === 0 && options.requireVerified !== true,
+            text: `WILL NOT SERVE: ${explainUnregistered(operator, state)} ${restored}`,
+          }
         const { ok, text } = assessRestore(operator, own, state)
         return { ok, text: `${restored} ${text}` }
       } catch (error) {
@@ -89,6 +96,13 @@ export async function restore(options: RestoreOptions): Promise<string> {
 
 const explainGap = (gap: HistoryGap): string =>
   `${describeGap(gap)}. A restored operator must replay the log while too few peers hold a share. ${USE_ARCHIVE}`
+
+function explainUnregistered(operator: Address, { latest: { output } }: KeyState): string {
+  const until = isMemberOf(output, operator)
+    ? ` It is still a member of epoch ${output.epoch}, so start it only if the others need its share until they have reshared.`
+    : ''
+  return `This operator is not in the operator set: it was removed, has left, or never registered. It gets no new share until it joins (docs/how-to/join-and-leave.md).${until}`
+}
 
 function assessRestore(operator: Address, saved: SavedKey, state: KeyState | undefined): Outcome {
   if (state === undefined)
@@ -153,6 +167,8 @@ export async function recover(options: RecoverOptions): Promise<string> {
         const warning = state.gap ? `WARNING: ${explainGap(state.gap)} ` : ''
         const latest = state.latest.output
         if (state.holders >= latest.threshold && options.force !== true) {
+          if (!state.isRegistered)
+            return { ok: false, text: `WILL NOT SERVE: ${explainUnregistered(operator, state)}` }
           if (!(await isInUse(store))) await restoreStores([{ store, domain }], saved, entropy())
           return {
             ok: true,
@@ -248,7 +264,10 @@ function readKeyState(
       .filter((address) => address !== config.operator.address)
     const holders = await countHolders(key, others, active.output.epoch)
     const gap = holders < active.output.threshold ? await probeHistory() : 'complete'
-    return gap === 'complete' ? { latest, holders } : { latest, holders, gap }
+    // The newest block: a removal that is not final yet will be.
+    const registered = await readMembers(deps, await deps.reader.latestBlock())
+    const state = { latest, holders, isRegistered: registered.includes(config.operator.address) }
+    return gap === 'complete' ? state : { ...state, gap }
   })
 }
 
