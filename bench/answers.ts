@@ -20,7 +20,7 @@ import {
 } from '../sdk/wire/secrets.ts'
 import { devKey } from '../toolkit/sim/contracts/deploy.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
-import { cpuSecondsOf, median, memoryOf } from './devnet.ts'
+import { CHART_MIB, cpuSecondsOf, median, memoryOf } from './devnet.ts'
 import { measureUnit, type Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
 
@@ -43,7 +43,7 @@ export async function answerRows(devnet: Devnet): Promise<Row[]> {
   const [operator] = devnet.operators
   if (operator === undefined) throw new RangeError('a devnet has operators')
   const rows: Row[] = [
-    { name: 'operator memory, at rest', value: memoryOf(operator), unit: 'MiB', budget: 90 },
+    { name: 'operator memory, at rest', value: memoryOf(operator), unit: 'MiB', budget: CHART_MIB },
   ]
   const request = parseSecretsRequest(await recordRequest(devnet))
   for (const { path, count, body, ...row } of kindsOf(devnet, request)) {
@@ -64,7 +64,7 @@ export async function answerRows(devnet: Devnet): Promise<Row[]> {
     rows.push({ ...row, value: median(costs), unit: 'units', note })
   }
   const value = memoryOf(operator)
-  return [...rows, { name: 'operator memory, after load', value, unit: 'MiB', budget: 140 }]
+  return [...rows, { name: 'operator memory, after load', value, unit: 'MiB', budget: CHART_MIB }]
 }
 
 function kindsOf(devnet: Devnet, recorded: SecretsRequest): Kind[] {

@@ -1,6 +1,7 @@
 /**
  * Boot to mnemonic of the guest's helper bundle with a pinned master public key, by the age and size of the
- * operator set. Provider, operators and Attestation Agent are stand-ins.
+ * operator set. Provider, operators and Attestation Agent are stand-ins. The provider and each operator have a TLS
+ * origin of their own.
  * @module
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
@@ -16,27 +17,32 @@ import { MALLOC_SETTINGS, nodeFlags } from '../toolkit/image/node-settings.ts'
 import { createCleanup } from '../toolkit/sim/cleanup.ts'
 import { startProgram } from '../toolkit/sim/program.ts'
 import { median } from './devnet.ts'
+import { type DistantTls, startDistantTls } from './distant-tls.ts'
 import type { Row } from './row.ts'
 
-const LATENCY_MS = 80
+const ROUND_TRIP_MS = 80
+const BOOTSTRAP_SERVERS = 4
 /** Many, because the search for an RSA key takes a random time. */
 const BOOTS = 15
 
-type Place = { bundle: string; folder: string }
+type Place = { bundle: string; folder: string; tls: DistantTls }
+type Boot = { seconds: number; connections: number; roundTrips: number }
 type Networks = Record<'young' | 'old' | 'large', PodNetwork>
 
 export async function bootRows(): Promise<Row[]> {
   await startMcl()
   const cleanup = createCleanup()
+  const tls = await startDistantTls(ROUND_TRIP_MS, cleanup)
   const start = async (n: number, epoch: number): Promise<PodNetwork> => {
-    const network = await startPodNetwork(createAgedLog({ n }), epoch, LATENCY_MS)
+    const network = await startPodNetwork(createAgedLog({ n }), epoch, tls.expose)
     cleanup.add(network.stop)
     return network
   }
   try {
     const folder = await mkdtemp(join(tmpdir(), 'eigenx-boot-'))
     cleanup.add(() => rm(folder, { recursive: true, force: true }))
-    const place = { bundle: join(folder, 'helper.mjs'), folder }
+    const place = { bundle: join(folder, 'helper.mjs'), folder, tls }
+    await writeFile(join(folder, 'ca.pem'), tls.ca)
     await bundleGuest(place.bundle)
     const networks = {
       young: await start(4, 0),
@@ -58,22 +64,36 @@ async function measure(
   mode: 'bootstrap_urls' | 'rpc_urls',
 ): Promise<Row[]> {
   const usesRpc = mode === 'rpc_urls'
-  const boots: Record<keyof Networks, number[]> = { young: [], old: [], large: [] }
+  const boots: Record<keyof Networks, Boot[]> = { young: [], old: [], large: [] }
   for (let i = 0; i < BOOTS; i++)
     for (const name of ['young', 'old', 'large'] as const) {
-      const { reset, toml, url } = networks[name]
+      const { reset, toml, view } = networks[name]
+      const servers = view.operators.slice(0, BOOTSTRAP_SERVERS).map(({ url }) => url)
       reset()
-      boots[name].push(await boot(place, toml(usesRpc ? undefined : [url])))
+      boots[name].push(await boot(place, toml(usesRpc ? undefined : servers)))
     }
-  const seconds = { young: median(boots.young), old: median(boots.old), large: median(boots.large) }
-  const { rpcMethods, rpcRoundTrips } = networks.large.seen
+  const medianOf = (name: keyof Networks, field: keyof Boot): number =>
+    median(boots[name].map((one) => one[field]))
+  const seconds = {
+    young: medianOf('young', 'seconds'),
+    old: medianOf('old', 'seconds'),
+    large: medianOf('large', 'seconds'),
+  }
+  const { rpcMethods } = networks.large.seen
   const rows: Row[] = [
     {
       name: 'n=4 on day one',
       value: seconds.young,
       unit: 's',
-      note: `${LATENCY_MS} ms a request, median of ${BOOTS}`,
+      note: `TLS, ${ROUND_TRIP_MS} ms a round trip, median of ${BOOTS}`,
     },
+    {
+      name: 'n=4, round trips in turn',
+      value: medianOf('young', 'roundTrips'),
+      unit: 'round trips',
+      budget: usesRpc ? 12 : 4,
+    },
+    { name: 'n=4, connections', value: medianOf('young', 'connections'), unit: 'connections' },
     {
       name: 'five years against day one',
       value: seconds.old / seconds.young,
@@ -87,23 +107,23 @@ async function measure(
       unit: 'calls',
       budget: usesRpc ? 8 : 0,
     },
-    { name: 'RPC round trips', value: rpcRoundTrips, unit: 'round trips', budget: usesRpc ? 4 : 0 },
   ]
   return rows.map((row) => ({ ...row, name: `boot to mnemonic with ${mode}: ${row.name}` }))
 }
 
-/** @returns Seconds from the start of the process to the mnemonic. */
-async function boot({ bundle, folder }: Place, toml: string): Promise<number> {
+/** From the start of the process to the mnemonic. */
+async function boot({ bundle, folder, tls }: Place, toml: string): Promise<Boot> {
   const [initdata, socket] = [join(folder, 'initdata'), join(folder, 'socket')]
   await writeFile(initdata, initdataToml(toml))
   const startedMs = performance.now()
   const node = [...MALLOC_SETTINGS, process.execPath, ...nodeFlags(process.versions.node)]
   const args = [...node, bundle, 'serve', '--initdata', initdata, '--socket', socket]
-  const helper = startProgram({ name: 'helper', command: 'env', args })
+  const env = { NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') }
+  const helper = startProgram({ name: 'helper', command: 'env', args, env })
   try {
     await helper.waitFor((line) => line.includes('"socket"') || undefined, 30_000)
     await createClient({ endpoint: socket }).getMnemonic()
-    return (performance.now() - startedMs) / 1000
+    return { seconds: (performance.now() - startedMs) / 1000, ...tls.takeCounts() }
   } finally {
     await helper.stop()
   }

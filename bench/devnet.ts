@@ -46,6 +46,9 @@ export async function stopDevnet(): Promise<void> {
   await (await last?.devnet)?.stop()
 }
 
+/** The memory that kms/deploy/chart/values.yaml requests for an operator. */
+export const CHART_MIB = 256
+
 /** Resident memory in MiB, as Linux counts it. */
 export function memoryOf(operator: Pick<Operator, 'program'>): number {
   const status = readFileSync(`/proc/${operator.program().pid}/status`, 'utf8')

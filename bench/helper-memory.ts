@@ -90,7 +90,7 @@ function rsaRows(command: readonly string[], initdata: string): Promise<Row[]> {
 /** Provider, operators and Attestation Agent are stand-ins. */
 async function largeSetRows(command: readonly string[], initdata: string): Promise<Row[]> {
   await startMcl()
-  const network = await startPodNetwork(createAgedLog({ n: LARGE_SET }), 0, 0)
+  const network = await startPodNetwork(createAgedLog({ n: LARGE_SET }), 0)
   try {
     await writeFile(initdata, initdataToml(network.toml()))
     const { peak, anonymous } = await restingMemory(command, initdata)

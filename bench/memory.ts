@@ -5,7 +5,7 @@ import { parseSecretsRequest } from '../sdk/wire/secrets.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import type { Program } from '../toolkit/sim/program.ts'
 import { podBodies, postAll } from './answers.ts'
-import { median, memoryOf } from './devnet.ts'
+import { CHART_MIB, median, memoryOf } from './devnet.ts'
 import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
 
@@ -72,7 +72,7 @@ export async function memoryRows(devnet: Devnet): Promise<Row[]> {
       name: 'operator memory after 100,000 grants',
       value: levels.at(-1) ?? Number.NaN,
       unit: 'MiB',
-      budget: 140,
+      budget: CHART_MIB,
       note: `median of each 10,000: ${levels.map((level) => level.toFixed(0)).join(', ')}`,
     },
     {

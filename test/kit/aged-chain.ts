@@ -74,6 +74,8 @@ export type AgedChain = {
   endorsing: AgedLog | undefined
   /** Posts of unregistered senders, in chain order. */
   junk: RawPost[]
+  /** The URL that an operator has registered. */
+  socketOf(address: string): string
   latest(): number
   final(): number
   stop(): void
@@ -108,6 +110,7 @@ export async function startAgedChain(log: AgedLog, head: number): Promise<AgedCh
     hasMulticall: true,
     registeredAt: () => log,
     endorsing: log,
+    socketOf: (address) => `${chain.url}/${address}`,
     junk: [],
     latest: () => Math.floor((chain.now / 1000 - blockAt(0).timestamp) / 12),
     final: () => 32 * Math.floor(chain.latest() / 32) - 64,
@@ -162,7 +165,7 @@ function call(chain: AgedChain, data: Hex, block: number): Hex {
     getMembers: () => chain.registeredAt(block).members.map(({ address }) => address),
     getAVSRegistrar: () => REGISTRY,
     getOperatorSetCurveType: () => 1,
-    getOperatorSocket: () => `${chain.url}/${String(args[0]).toLowerCase()}`,
+    getOperatorSocket: () => chain.socketOf(String(args[0]).toLowerCase()),
     isRegistered: () => true,
     getECDSAAddress: () => args[1],
     aggregate3: () =>
@@ -204,7 +207,7 @@ function endorsementOf(chain: AgedChain, path: string): Uint8Array | undefined {
   const operators = log.members.map(
     ({ address }): OperatorInfo => ({
       address,
-      socket: `${chain.url}/${address}`,
+      socket: chain.socketOf(address),
       signingKey: { curve: 'ecdsa', address },
     }),
   )

@@ -4,7 +4,6 @@
  * @module
  */
 import { buffer } from 'node:stream/consumers'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { stringify } from 'smol-toml'
 import { bytesToHex } from '../../sdk/bytes.ts'
 import { partialSign } from '../../sdk/crypto/bls.ts'
@@ -23,7 +22,7 @@ export type PodNetwork = {
   url: string
   view: OperatorView
   /** `paths` are of requests other than RPC calls. */
-  seen: { paths: string[]; rpcMethods: string[]; rpcRoundTrips: number }
+  seen: { paths: string[]; rpcMethods: string[] }
   /** Replaces the responses of operators and bootstrap servers. */
   tamper: (path: string, honest: Reply) => Reply | Promise<Reply>
   /** A pinned eigenx.toml: with these bootstrap servers or, without any, with the RPC provider. */
@@ -32,11 +31,11 @@ export type PodNetwork = {
   stop(): Promise<void>
 }
 
-/** @param delayMs - Latency of every request. */
+/** @param expose - Gives the provider and each operator an origin of its own, which leads to this URL. */
 export async function startPodNetwork(
   log: AgedLog,
   epoch: number,
-  delayMs = 0,
+  expose = async (url: string): Promise<string> => url,
 ): Promise<PodNetwork> {
   const chain = await startAgedChain(log, blockOfEpoch(epoch) + 170)
   const provider = chain.url
@@ -71,22 +70,14 @@ export async function startPodNetwork(
     return { body: encodeSecretsResponse({ ...fields, encryptedPartialSig }) }
   }
   const relay = async (body: string): Promise<Reply> => {
-    const { seen } = network
-    // A call that arrives after a response has left may depend on it.
-    const roundTrip = seen.rpcRoundTrips + 1
-    seen.rpcMethods.push(JSON.parse(body).method)
-    const [response] = await Promise.all([
-      fetch(provider, { method: 'POST', body }),
-      sleep(delayMs),
-    ])
-    seen.rpcRoundTrips = Math.max(seen.rpcRoundTrips, roundTrip)
+    network.seen.rpcMethods.push(JSON.parse(body).method)
+    const response = await fetch(provider, { method: 'POST', body })
     return { body: await response.text() }
   }
   const serve = async (path: string, body: Buffer): Promise<Reply> => {
     if (path === '/') return await relay(body.toString())
     network.seen.paths.push(path)
-    const [, replied] = await Promise.all([sleep(delayMs), network.tamper(path, reply(path, body))])
-    return replied
+    return await network.tamper(path, reply(path, body))
   }
   const { url, stop } = await listen((request, response) => {
     buffer(request)
@@ -94,14 +85,16 @@ export async function startPodNetwork(
       .then(({ status = 200, headers, body }) => response.writeHead(status, headers).end(body))
       .catch(() => response.destroy())
   })
-  // The registered sockets follow from it.
-  chain.url = url
+  const rpcUrl = await expose(url)
+  const operators = await Promise.all(
+    log.members.map(async ({ address }) => ({ address, url: `${await expose(url)}/${address}` })),
+  )
+  chain.socketOf = (address) => operators.find((one) => one.address === address)?.url ?? ''
 
   const initial = (): Pick<PodNetwork, 'seen' | 'tamper'> => ({
-    seen: { paths: [], rpcMethods: [], rpcRoundTrips: 0 },
+    seen: { paths: [], rpcMethods: [] },
     tamper: (_, honest) => honest,
   })
-  const operators = log.members.map(({ address }) => ({ address, url: `${url}/${address}` }))
   const network: PodNetwork = {
     ...initial(),
     url,
@@ -109,7 +102,7 @@ export async function startPodNetwork(
     toml: (bootstrapUrls) =>
       stringify({
         app_id: APP_ID,
-        chain: { chain_id: AGED_DOMAIN.chainId, rpc_urls: bootstrapUrls ? undefined : [url] },
+        chain: { chain_id: AGED_DOMAIN.chainId, rpc_urls: bootstrapUrls ? undefined : [rpcUrl] },
         operators: {
           avs_address: AGED_DOMAIN.avs,
           allocation_manager: AGED_CONTRACTS.allocationManager,
