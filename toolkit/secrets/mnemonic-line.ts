@@ -17,6 +17,9 @@ const sourceOf = (isImported: boolean): string => (isImported ? 'imported' : 'de
 export const formatMnemonicLine = (isImported: boolean): string =>
   `mnemonic = "${sourceOf(isImported)}" ${NOTE}`
 
+/** The line names the wallet's source, and holds no mnemonic. */
+export const withoutMnemonicLine = (toml: string): string => toml.replace(LINE, '$3')
+
 /** Whether `init` wrote the line. One that the user wrote changes only if they name MNEMONIC. */
 export const followsSecrets = (toml: string): boolean => LINE.exec(toml)?.[3]?.trim() === NOTE
 

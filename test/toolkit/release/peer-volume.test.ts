@@ -9,11 +9,13 @@ import { applyStrictness, missingFlags } from '../../../toolkit/chain/changes.ts
 import { isSame } from '../../../toolkit/chain/release-info.ts'
 import { findDrift } from '../../../toolkit/release/drift/check.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
+import { checkPlainSecrets } from '../../../toolkit/release/folder/plain-values.ts'
 import { planPublication } from '../../../toolkit/release/plan/plan-app.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { chooseVolume } from '../../../toolkit/release/prepare/init-volume.ts'
+import { formatMnemonicLine } from '../../../toolkit/secrets/mnemonic-line.ts'
 import { makeRelease } from '../../kms/kit.ts'
-import { checkout, type Files, readerOf } from './kit.ts'
+import { APP, checkout, configOf, type Files, readerOf } from './kit.ts'
 
 type Json = ReturnType<typeof JSON.parse>
 
@@ -66,6 +68,14 @@ describe('prepare', () => {
     expect(atob(program.binaryData['server.cjs'])).toBe(await readDiskServer())
     expect(server.spec.template.spec.containers[0].image).toBe(DISK_SERVER_IMAGE)
     expect(first.said.match(/(?<=^warn +)\w+/gm)).toEqual(['PERSISTENT_VOLUME', 'BLANK_VOLUME'])
+  })
+
+  it('finds no credential in the eigenx.toml of init, if the release is disclosed', async () => {
+    const toml = `${formatMnemonicLine(false)}\n${configOf(APP)}`
+    const { files } = await prepare(DEPLOYMENT, undefined, '', { 'eigenx.toml': toml })
+    const { initdata } = await readReleaseFolder(readerOf(files), 'release')
+    expect(initdata.data['eigenx.toml']).toContain('mnemonic = "derived"')
+    expect(checkPlainSecrets(initdata)).toEqual([])
   })
 
   it('takes another image for the server only with its digest', async () => {

@@ -5,6 +5,7 @@ import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
 import type { FileContents } from '../../chain/disclosed-files.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
+import { withoutMnemonicLine } from '../../secrets/mnemonic-line.ts'
 import { parseVariable } from '../../assessment/variables.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 
@@ -101,7 +102,11 @@ export function listPlainValues(initdata: Initdata, files: FileContents = new Ma
   const ofGuest = Object.entries(initdata.data).flatMap(([name, text]) =>
     name === 'policy.rego'
       ? []
-      : describeFile(name, createHash('sha256').update(text).digest('hex'), text),
+      : describeFile(
+          name,
+          createHash('sha256').update(text).digest('hex'),
+          withoutMnemonicLine(text),
+        ),
   )
   return [...texts.map(judge), ...ofGuest.map(judge).filter(({ isSensitive }) => isSensitive)]
 }
