@@ -39,7 +39,7 @@ export function checkProviders(reader: Reader, { chain }: KmsConfig): ChecklistI
 
 /**
  * Merges what the running process reports with what this command observes, because the process may
- * be down, of an earlier release, or started with other providers.
+ * be down, of an earlier version, or started with other providers.
  * @returns `first`: the checks whose failure would explain failures of the setup steps.
  */
 export async function checkDependencies(

@@ -177,7 +177,7 @@ export const StatusReport = z.object({
   /** Why the configuration makes the operator refuse every pod. */
   refusesAll: line.optional(),
   uptimeSeconds: z.number(),
-  /** Of eigenx-tee. This and the following are absent in reports of earlier releases. */
+  /** Of eigenx-tee. This and the following are absent in reports of earlier versions. */
   version: line.optional(),
   /** SHA-256 of what `/v2/policy` publishes. */
   policyHash: line.optional(),
