@@ -26,7 +26,11 @@ export function readEdits(cdiText: string, device: string): Edits {
 }
 
 /** @param device - The value of the container's VISIBLE_CDI_DEVICES. */
-export async function createContainer(guest: LiveGuest, device: string, user = '0:0') {
+export async function createContainer(
+  guest: Pick<LiveGuest, 'sh' | 'until'>,
+  device: string,
+  user = '0:0',
+) {
   await guest.until(`[ -f ${CDI_FILE} ]`)
   const edits = readEdits(await guest.sh(`cat ${CDI_FILE}`), device)
   const mounts = [

@@ -7,6 +7,7 @@ import { mkdir } from 'node:fs/promises'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { VolumeConfig } from '../../helper/config/volume.ts'
 import { WITHOUT_ACPI } from '../../toolkit/image/extension/kata-config.ts'
 import { installHelper } from '../../toolkit/image/install.ts'
 import { BOOT_TARGET } from '../../toolkit/image/layout.ts'
@@ -14,7 +15,7 @@ import { Rootfs } from '../../toolkit/image/rootfs.ts'
 import { type Files, STOCK_KATA, writeFiles } from '../toolkit/image/kit.ts'
 import { copyBaseWithPackages } from './base.ts'
 import { GATEWAY, type Machine, startQemu } from './qemu.ts'
-import { byLines, shellOn } from './shell.ts'
+import { byLines, type Shell, shellOn } from './shell.ts'
 import { HELPER_LOG, script } from './stand-ins.ts'
 
 const SHELL_PORT = 2
@@ -83,9 +84,7 @@ export async function startLiveGuest(machine: Omit<Machine, 'target'>) {
   }
   await command('qmp_capabilities')
 
-  const until = (condition: string): Promise<string> =>
-    sh(`tries=${WAIT_SECONDS * 5}
-until ${condition}; do [ $((tries -= 1)) -gt 0 ]; sleep 0.2; done`)
+  const until = untilOn(sh)
 
   let plugged = 0
   return {
@@ -125,12 +124,32 @@ until ${condition}; do [ $((tries -= 1)) -gt 0 ]; sleep 0.2; done`)
   }
 }
 
+/** @returns A function that waits for a shell condition. */
+export const untilOn =
+  (sh: Shell): Shell =>
+  (condition) =>
+    sh(`tries=${WAIT_SECONDS * 5}
+until ${condition}; do [ $((tries -= 1)) -gt 0 ]; sleep 0.2; done`)
+
 /** Replaces the helper on the volume's socket by one fixed response, with `/data` for container 1. */
-export function serveVolumeKey(guest: LiveGuest, name: string, key: string): Promise<string> {
+export function serveVolumeKey(
+  guest: { sh: Shell },
+  name: string,
+  key: string,
+  more: Partial<VolumeConfig> = {},
+): Promise<string> {
   const mounts = [{ container: 1, path: '/data', readOnly: false }]
-  const config = { name, uid: 0, gid: 0, create: true, mounts }
+  return serveVolumeKeys(guest, { name, uid: 0, gid: 0, create: true, mounts, ...more }, [[0, key]])
+}
+
+/** @param keys - In hex, by generation. */
+export function serveVolumeKeys(
+  guest: { sh: Shell },
+  config: VolumeConfig,
+  keys: readonly (readonly [number, string])[],
+): Promise<string> {
   return guest.sh(`systemctl stop eigenx-helper
-printf 'HTTP/1.0 200 OK\\r\\n\\r\\n%s' '${JSON.stringify({ config, keys: [[0, key]] })}' > /run/response
+printf 'HTTP/1.0 200 OK\\r\\n\\r\\n%s' '${JSON.stringify({ config, keys })}' > /run/response
 mkdir -p /run/eigenx
-socat UNIX-LISTEN:/run/eigenx/volume.sock,fork 'SYSTEM:read _; cat /run/response' >/dev/null 2>&1 &`)
+socat UNIX-LISTEN:/run/eigenx/volume.sock,fork,unlink-early 'SYSTEM:read _; cat /run/response' >/dev/null 2>&1 &`)
 }
