@@ -5,6 +5,7 @@ const SECRET = String.raw`(?:pass(?:word|wd|phrase|code)|mnemonic|(?:seed|recove
 const ENDS_SECRET = new RegExp(`${SECRET}$`)
 const HAS_SECRET = new RegExp(`${SECRET}_`)
 const ENDS_VARIABLE = /(?:token|secret|(?:^|_)key(?:_base)?)$/
+const ENDS_FLAG = /(?:secret|token)$/
 const ENDS_SETTING = /(?<!existing|pull|tls)_(?:secret|token)$/
 /** These also name things that are public, so the value must look random. */
 const MAYBE_SECRET =
@@ -60,17 +61,13 @@ export function isNamedCredential(name: string, value: string, isVariable: boole
   if (ENDS_SECRET.test(words)) return !NOT_PRIVATE.test(words)
   const isAsset =
     /tokens?$/.test(words) && (TICKER.test(value) || (ASSET.test(words) && MINT.test(value)))
-  if (isAsset || ADDRESSES.test(value) || PUBLIC.test(words) || /^\w{2,16}:\/\//.test(value))
-    return false
-  if (
-    isVariable || !/[a-z]/.test(name)
-      ? ENDS_VARIABLE.test(words)
-      : ENDS_SETTING.test(name.startsWith('--') ? `_${words}` : words)
-  )
-    return true
-  return (
-    (HAS_SECRET.test(words) || MAYBE_SECRET.test(words)) && (looksRandom(value) || isUuid(value))
-  )
+  if (isAsset || ADDRESSES.test(value) || PUBLIC.test(words)) return false
+  const isUpperCase = !/[a-z]/.test(name)
+  const ending =
+    isVariable || isUpperCase ? ENDS_VARIABLE : name.startsWith('--') ? ENDS_FLAG : ENDS_SETTING
+  if (ending.test(words)) return true
+  const isSuspect = (HAS_SECRET.test(words) || MAYBE_SECRET.test(words)) && !value.includes('://')
+  return isSuspect && (looksRandom(value) || isUuid(value))
 }
 
 export const isUuid = (text: string): boolean =>

@@ -88,6 +88,8 @@ test.each([
   ['DB_PASSWORD', '$horse'],
   ['API_TOKEN', 'ABCD'],
   ['APP_KEY', 'horse'],
+  ['ALERT_SECRET', url('example.com/horse')],
+  ['', 'bot --chattoken abc'],
   ['WALLET', base58.encode(SOLANA)],
   ['WALLET', JSON.stringify([...SOLANA])],
   ['WALLET', WIF],
