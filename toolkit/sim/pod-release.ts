@@ -207,7 +207,13 @@ export async function publishOnDevnet(
   void confirmUpgrades(input, appId, confirming.signal)
   const interrupted = async () => void (signal.aborted || (await once(signal, 'abort')))
   // The pod boots next, and the operators' own refusals say more than a probe's forecast.
-  const chain = { appController, keyFile, rpcUrl: [contracts.rpcUrl], probe: false }
+  const chain = {
+    appController,
+    keyFile,
+    rpcUrl: [contracts.rpcUrl],
+    probe: false,
+    isSimulated: true,
+  }
   const offline: Io = { ...io, interrupted, readImage: async () => undefined }
   return publishAnyway(offline, release, {
     ...chain,
