@@ -83,6 +83,8 @@ export async function listen(handler: RequestListener): Promise<Listening> {
     requests++
     handler(request, response)
   })
+  // Like an operator, it keeps idle connections for longer than Node's five seconds.
+  server.keepAliveTimeout = 0
   const port = await new Promise<number>((resolve) => {
     server.listen(0, '127.0.0.1', () => {
       const address = server.address()
