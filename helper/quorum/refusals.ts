@@ -13,7 +13,13 @@ import type { HttpResponse } from '../../sdk/http/node-http.ts'
 
 const MAX_MESSAGE = 300
 const OWN_PROBLEM = 'urn:eigenx-tee:error:'
-const NOT_FROM_OPERATOR = "is not the operator's; check its proxy"
+const NO_DECISION = 'is no decision of the operator; check its proxy'
+/** All that a proxy in Go says with these statuses. A Go operator always gives a reason. */
+const STATUS_PHRASE = /^(?:Bad Request|Unauthorized|Forbidden|Internal Server Error)$/
+const REMEDIES: Readonly<Record<number, string>> = {
+  404: ', its URL and its version',
+  413: ', which must accept bodies of 2 MiB',
+}
 
 /** Prefixes of a Go operator's plain-text errors, and their codes. */
 const GO_ERRORS: readonly (readonly [RegExp, string])[] = [
@@ -50,11 +56,11 @@ export function explainRefusal(operator: string, response: HttpResponse): Operat
   const problem = text === undefined ? undefined : parseProblem(text)
   if (problem !== undefined) return { operator, ...problem }
   const line = printable(text?.split('\n', 1)[0] ?? '')
-  const code = GO_ERRORS.find(([pattern]) => pattern.test(line))?.[1] ?? codeOfStatus(response)
+  const code =
+    GO_ERRORS.find(([pattern]) => pattern.test(line))?.[1] ?? codeOfStatus(response, line)
   if (code !== undefined)
     return { operator, code, message: line || `responded with status ${status}` }
-  const remedy = status === 413 ? ', which must accept bodies of 2 MiB' : ''
-  const message = `status ${status} ${NOT_FROM_OPERATOR}${remedy}`
+  const message = `status ${status} ${NO_DECISION}${REMEDIES[status] ?? ''}`
   return { operator, code: 'OPERATOR_UNREACHABLE', message }
 }
 
@@ -86,7 +92,7 @@ export function summariseRefusals(refusals: readonly OperatorRefusal[]): string 
   const counts = new Map<string, number>()
   for (const { code } of refusals) counts.set(code, (counts.get(code) ?? 0) + 1)
   const summary = [...counts].map(([code, count]) => `${code} (${count})`).join(', ')
-  const ofProxy = refusals.find(({ message }) => message.includes(NOT_FROM_OPERATOR))
+  const ofProxy = refusals.find(({ message }) => message.includes(NO_DECISION))
   return ofProxy === undefined ? summary : `${summary}; ${ofProxy.message}`
 }
 
@@ -109,14 +115,17 @@ function parseProblem(text: string): { code: string; message: string } | undefin
 }
 
 /** @returns `undefined` for a proxy's response, unless it tells the client to slow down. */
-function codeOfStatus({ status, headers = {}, retryAfter }: HttpResponse): string | undefined {
+function codeOfStatus(
+  { status, headers = {}, retryAfter }: HttpResponse,
+  line: string,
+): string | undefined {
   if (status === 429) return 'RATE_LIMITED'
   if (status === 503 && retryAfter !== undefined) return 'OVERLOADED'
-  // The headers of Go's `http.Error`.
+  // The headers of Go's `http.Error`. A proxy may repeat `nosniff`.
   const isFromGo =
     headers['content-type'] === 'text/plain; charset=utf-8' &&
-    headers['x-content-type-options'] === 'nosniff'
-  return isFromGo ? GO_STATUSES[status] : undefined
+    String(headers['x-content-type-options']).includes('nosniff')
+  return isFromGo && !STATUS_PHRASE.test(line) ? GO_STATUSES[status] : undefined
 }
 
 /** Keeps a peer's control characters out of terminals and logs. */

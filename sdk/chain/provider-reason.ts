@@ -14,7 +14,12 @@ const TOKEN = /^(?!0x)(?=.*\d)(?=.*[A-Za-z])[\w+/=-]{24}/
 export function redactReason(message: string, url: string): string {
   const { username, password, hostname, pathname, search } = new URL(url)
   const parts = [username, password, hostname, pathname, search].join(' ').replace(/%../g, ' ')
-  const secrets = parts.toLowerCase().match(URL_PARTS) ?? []
+  // As in the request's Authorization header.
+  const login = `${username}:${password}`.replace(/%([0-9a-f]{2})/gi, (_, hex: string) =>
+    String.fromCharCode(Number.parseInt(hex, 16)),
+  )
+  const encoded = login === ':' ? '' : btoa(login)
+  const secrets = `${parts} ${encoded}`.toLowerCase().match(URL_PARTS) ?? []
   const isSecret = (word: string): boolean =>
     word.includes('://') ||
     TOKEN.test(word) ||

@@ -117,6 +117,7 @@ describe('a refusal by two of four', () => {
     ['an empty 408', reply(408, '')],
     ['nginx’s 413', reply(413, '<html>', HTML)],
     ['nginx’s 502', reply(502, '<html>', HTML)],
+    ['the 403 of a proxy in Go', reply(403, 'Forbidden\n', GO)],
     ['a firewall’s 403', reply(403, '<html>', HTML)],
     ['a gateway’s JSON', reply(404, '{"code":"NOT_FOUND","message":"no route"}')],
   ])('is transient, and names the proxy, if it is %s', async (_, proxy) => {
@@ -130,6 +131,10 @@ describe('a refusal by two of four', () => {
     ['RELEASE_NOT_FOUND', reply(404, 'Release not found\n', GO)],
     ['INPUT_TOO_LARGE', reply(413, '{"code":"INPUT_TOO_LARGE"}')],
     ['REQUEST_INVALID', reply(400, 'app_id is required\n', GO)],
+    [
+      'EVIDENCE_NOT_ALLOWED',
+      reply(403, 'a reason\n', { ...GO, 'x-content-type-options': 'nosniff, nosniff' }),
+    ],
     ['LATER', reply(403, '{"type":"urn:eigenx-tee:error:LATER","code":"LATER"}')],
   ])('is final if it is the operators’ %s', async (code, operator) => {
     const error = await failure([operator, operator, honest, honest])

@@ -27,3 +27,11 @@ it('a reason is one short line without control characters', () => {
   expect(redactReason('a\r\n\u001b[2Jb\u202e', PROVIDER)).toBe('a [2Jb')
   expect(redactReason('no '.repeat(100_000), PROVIDER)).toHaveLength(200)
 })
+
+it.each(['no plan for "%s"', 'no plan for {"basic":"%s"}', 'no plan for Basic %s'])(
+  'the login’s base64 is redacted in: %s',
+  (template) => {
+    const message = template.replace('%s', btoa('team:hunter!22'))
+    expect(redactReason(message, 'https://team:hunter%2122@rpc.example/')).toMatch(/\[redacted\]$/)
+  },
+)
