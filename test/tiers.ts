@@ -77,6 +77,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'toolkit/release/chain.',
     'toolkit/release/init.',
     'toolkit/release/model.',
+    'toolkit/release/team-deploys.',
     'toolkit/sim/',
     'upgrade/',
   ],

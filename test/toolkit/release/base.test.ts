@@ -86,6 +86,21 @@ test('an up-to-date folder returns to its earlier manifest, also after a publica
   expect((await deployFiles(edit(own, 'debug', 'info'))).starts).toBe(1)
 })
 
+test('with an older strict, every return needs the flag, except the removal of the last secret', async () => {
+  const [own] = await team('true')
+  const manifest = own['pod.yaml'] ?? ''
+  const app = checkout(own)
+  await app.run('secrets set TOKEN', 'value')
+  await deployFiles(
+    edit(app.files, 'env:', 'env:\n            - { name: TOKEN, value: sealed.TOKEN }'),
+  )
+  await app.run('secrets rm TOKEN')
+  const files = { ...app.files, 'pod.yaml': manifest }
+  expect((await deployFiles(files)).starts).toBe(1)
+  await deployFiles(edit(files, 'info', 'debug'))
+  expect((await deployFiles(edit(files, 'debug', 'info'))).flags).toEqual(STALE)
+})
+
 test('--allow-stale does not accept a permission of the host', async () => {
   const [own] = await team('true')
   const open = ['value: "info"', 'valueFrom: { fieldRef: { fieldPath: spec.nodeName } }'] as const

@@ -19,7 +19,11 @@ export function fakeChain(): FakeChain {
   vi.stubEnv('ECLOUD_PRIVATE_KEY', '07'.repeat(32))
   vi.stubEnv('EIGENX_RPC_URLS', 'http://127.0.0.1:1')
   vi.spyOn(appReleases, 'readAppReleases').mockImplementation(async () =>
-    Object({ status: chain.current ? 'STARTED' : 'NONE', current: chain.current }),
+    Object({
+      status: chain.current ? 'STARTED' : 'NONE',
+      current: chain.current,
+      creator: `0x${'07'.repeat(20)}`,
+    }),
   )
   vi.spyOn(transactions, 'releaseSteps').mockImplementation(async (_, __, { content }) => {
     chain.current = makeRelease(content)

@@ -288,6 +288,9 @@ it.each([1, 2, 3])(
         ? restored
         : { secrets: structuredClone(own.secrets[app]), workload, superseded }
       const { must, may } = flagsFor(before, after, isRollback)
+      // A folder notices that another one has rolled its release back.
+      const wasRestored = chain[app].indexOf(before) < chain[app].length - 1
+      if (wasRestored && !isRollback) may.add('--allow-stale')
       expect(
         missingFlags.filter((flag: string) => must.has(flag) || !may.has(flag)).sort(),
       ).toEqual([...must].sort())

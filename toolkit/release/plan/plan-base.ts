@@ -15,6 +15,8 @@ const PULL = 'Pull the commit that was deployed'
 export type BaseComparison = {
   /** The chain has changes that the folder lacks. */
   isBehind: boolean
+  /** The folder differs from the chain only by the variables of secrets that it has removed. */
+  removesOnlySecrets?: boolean
   changes: readonly Change[]
 }
 
@@ -36,7 +38,10 @@ export type Sides = {
 export function compareWithBase(sides: Sides): BaseComparison | undefined {
   const { head, record, base, settings, requested } = sides
   const id = workloadId(head)
-  if (id === base.release || id === base.proposed) return { isBehind: false, changes: [] }
+  const own = differences(record?.settings ?? base.settings ?? {}, settings)
+  const removesOnlySecrets = own.length > 0 && own.every(({ name }) => isRemovedSecret(name, sides))
+  if (id === base.release || id === base.proposed)
+    return { isBehind: false, removesOnlySecrets, changes: [] }
   if (base.settings === undefined || !hasRecord(head)) return undefined
   if (record === undefined) {
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
@@ -65,7 +70,7 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
           ...describe('stale-folder', 'undo', reverted),
           ...describe('unseen-release', 'overwrite', replaced),
         ]
-  return { isBehind: unseen.length > 0 && id !== base.withdrawnTo, changes }
+  return { isBehind: unseen.length > 0 && id !== base.withdrawnTo, removesOnlySecrets, changes }
 }
 
 const line = (confirmation: Confirmation, cause: string): Change => ({
@@ -75,10 +80,14 @@ const line = (confirmation: Confirmation, cause: string): Change => ({
 
 const containerOf = (name: string): string | undefined => /^([^. ]+)\.image$/.exec(name)?.[1]
 
+function isRemovedSecret(name: string, { settings, removedSecrets }: Sides): boolean {
+  const variable = /^[^. ]+\.env\.(.*)/.exec(name)?.[1] ?? ''
+  return settings[name] === undefined && removedSecrets.includes(variable)
+}
+
 /** Whether the folder's developer knew of the chain's value, although the base lacks it. */
 function isAccountedFor(name: string, record: SettingsRecord, sides: Sides): boolean {
-  const variable = /^[^. ]+\.env\.(.*)/.exec(name)?.[1] ?? ''
-  if (sides.settings[name] === undefined && sides.removedSecrets.includes(variable)) return true
+  if (isRemovedSecret(name, sides)) return true
   // Flags supply options and images, so a commit need not hold them.
   const isFromFlag =
     name.startsWith('option ') || record.requested.includes(containerOf(name) ?? '')

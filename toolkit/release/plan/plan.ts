@@ -66,11 +66,11 @@ export function planUpgrade(
   const { changes: team } = compareTeams(head, folder.secrets)
   if (head === undefined) return { content, changes: [...describeFirst(content, folder), ...team] }
   const before = parseReleaseInfo(head)
-  const isStale =
-    base?.isBehind !== false && before?.superseded.includes(workloadId(content)) === true
-  // Before 0.7, one flag returned to a release that the app has had, as a rollback does.
-  const returning =
-    isStale && base === undefined && !isStrictSince(folder.strict, '0.7') && needs('stale-folder')
+  // Before 0.7, every return to an earlier release needed --allow-stale, and no other flag. Scripts rely on both.
+  const trustsBase = isStrictSince(folder.strict, '0.7')
+  const isIntended = base?.isBehind === false && (trustsBase || base.removesOnlySecrets === true)
+  const isStale = !isIntended && before?.superseded.includes(workloadId(content)) === true
+  const returning = isStale && !trustsBase && !base?.isBehind && needs('stale-folder')
   const consents = new Map(
     [...(before ? findUnasked(before, folder) : [])].map(([code, consent]) => [
       code,
