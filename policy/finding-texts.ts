@@ -391,7 +391,7 @@ export const FINDING_TEXTS = {
   TERMINAL: warn('The container is attached to a terminal.'),
   USER_DATA_TOO_LARGE: warn(
     (cloud: string, size: number, limit: number) =>
-      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Set strip_comments = true under [prepare], put pinned files into the image, or remove variables or containers; secrets set with --app-only take no space.`,
+      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Set strip_comments = true under [prepare], put pinned files into the image, or remove variables or containers; those of "secrets set --app-only" take no space.`,
   ),
   USER_NOT_IN_IMAGE: info(
     'The image does not name the user or its group. CRI-O would mount an /etc/passwd or /etc/group of the host there, which the guest refuses: add both to the image, or use containerd.',

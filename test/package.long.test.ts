@@ -333,7 +333,7 @@ describe('the tutorial', () => {
     expect(terminal.output()).not.toMatch(/^warn /m)
     expect(terminal.output()).toMatch(/Verified.*All \d checks passed/s)
     expect(terminal.output()).not.toMatch(/\bCDH\b|app-only|require-guard/)
-    expect(terminal.output()).toContain('(confirmed with --allow-stale)')
+    expect(terminal.output()).not.toContain('--allow-stale')
     greeting = greetings[0] ?? []
     visit = `https://localhost:${port}`
   }, 600_000)

@@ -64,6 +64,10 @@ test(
     expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])
     expect(terminal.output()).toMatch(/\+ image .*my-app:1\.1.*Release 1 of app/s)
     expect(terminal.output()).not.toMatch(/^warn /m)
+    const [first = ''] = /Deploying to.*?^Wallet:/ms.exec(terminal.output()) ?? []
+    // Only a slow machine prints the lines of progress.
+    expect(first.split('\n').filter((line) => !line.startsWith('…')).length).toBeLessThanOrEqual(15)
+    expect(first).toMatch(/with the account 0x.*Public for ever.*API_TOKEN.*PATH/s)
   },
   TIMEOUT_MS,
 )
@@ -104,11 +108,11 @@ test(
 )
 
 test.runIf(selectedTiers().includes('extended'))(
-  'a return to the earlier image needs --allow-stale',
+  'the folder that published an image returns to the earlier one without a flag',
   async () => {
-    const back = 'eigenx-tee deploy --image simulator.invalid/my-app:1.0 --key-file $KEY'
-    expect(await run(back)).toMatch(/confirm these changes with: --allow-stale.*exit code 1/s)
-    expect(await run(`${back} --allow-stale`)).toMatch(/Release 2 of app .*exit code 0/s)
+    expect(await run('eigenx-tee deploy --image simulator.invalid/my-app:1.0')).toMatch(
+      /Release 2 of app .*exit code 0/s,
+    )
   },
   TIMEOUT_MS,
 )

@@ -137,6 +137,8 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     writeFileSync(join(folder, 'identity.txt'), identity, { mode: 0o600 })
     bucket = await serveBucket(cluster, cleanup)
     variables = [
+      // In place of the default key file, which is in the home folder.
+      `ECLOUD_PRIVATE_KEY=${devKey(0)}`,
       ...CLIENT_VARIABLES.map((one) => one.replace('=tls.crt', `=${folder}/tls.crt`)),
       `PATH=${folder}/bin:$PATH`,
       `IMAGE=${cluster.push('operator', await operatorImage(folder))}`,

@@ -44,7 +44,7 @@ export type AppChain = {
 }
 
 /** The name that EigenCompute's tools use. */
-const KEY_VARIABLE = 'ECLOUD_PRIVATE_KEY'
+export const KEY_VARIABLE = 'ECLOUD_PRIVATE_KEY'
 
 /**
  * The configuration with the RPC providers of this machine: `--rpc-url`, else `EIGENX_RPC_URLS`, else

@@ -1,5 +1,8 @@
 /** Output and exit code of `deploy`. @module */
 
+import { describeBriefPlan } from '../release/publish/first-plan.ts'
+import { describeSigner, findDefaultSigner } from './default-signer.ts'
+import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { describeTimelock } from '../chain/status.ts'
 import type { ExitCode, Io } from '../io.ts'
@@ -38,29 +41,40 @@ const SENTENCES: Readonly<Partial<Record<Deployment['status'], string>>> = {
 
 export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   const config = await readAppConfig(io)
+  // A dry run is made for its whole plan.
+  const isBrief = io.isTerminal === true && !flags.verbose && !flags.dryRun
   const simulator =
-    flags.context === undefined ? await findSimulator(io, config, FOLDER, flags.state) : undefined
+    flags.context === undefined
+      ? await findSimulator(io, config, FOLDER, { ...flags, isBrief })
+      : undefined
   const options: DeployOptions = {
     ...flags,
+    ...(await findDefaultSigner(io, flags, config.operators.masterPublicKey)),
+    isBrief,
     defaultProviders: simulator?.rpcUrls ?? (await readDefaultProviders(io)),
     onPlan: (changes) =>
-      (flags.dryRun && !flags.json ? io.out : io.err)(describePlan(changes, flags)),
+      (flags.dryRun && !flags.json ? io.out : io.err)(
+        (isBrief ? describeBriefPlan : describePlan)(changes, flags),
+      ),
     onFindings: (findings) => {
       const shown = flags.verbose ? findings : findings.filter(needsAttention)
-      for (const line of describeFindings(shown, createPaint(io.color))) io.err(line)
+      // The plan lists the open ports whenever they change.
+      const news = shown.filter(({ code }) => !isBrief || code !== 'OPEN_PORTS')
+      for (const line of describeFindings(adviseFindings(news), createPaint(io.color))) io.err(line)
     },
   }
   const target =
     simulator?.target ??
     (await openCluster(io, await openKubectl(flags.context, showKubectl(io)), FOLDER, options))
   const { name } = target
+  const signer = await describeSigner(options)
   io.err(
     printable(
-      `Deploying to the ${name.kind === 'simulator' ? name.kind : `kubectl context ${name.context}`}.`,
+      `Deploying to the ${name.kind === 'simulator' ? name.kind : `kubectl context ${name.context}`}${signer ? `, with the ${signer}` : ''}.`,
     ),
   )
 
-  const result = await deploy(io, config, target, options)
+  const result = await deploy(io, config, target, options).catch(rethrowWithSettings)
   const { status, findings, reasons, wallet, publication } = result
   const { changes = [], missingFlags = [], batch, view } = publication ?? {}
   const app = config.appId.toLowerCase()
@@ -90,7 +104,7 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
       status: jsonNameOf(status),
       app,
       target: name,
-      findings,
+      findings: adviseFindings(findings),
       changes,
       missingFlags,
       reasons,

@@ -1,5 +1,7 @@
 /** Output and exit codes of the `release` commands that read the chain. @module */
 
+import { readFolderConfig } from '../release/folder/folder.ts'
+import { describeSigner, findDefaultSigner } from './default-signer.ts'
 import { join } from 'node:path'
 import { appAddress } from '../../sdk/chain/release.ts'
 import type { Address, Release } from '../../sdk/chain/types.ts'
@@ -67,8 +69,12 @@ export async function changeApp(
   io: Io,
   command: 'publish' | 'rollback' | 'start' | 'stop',
   folder: string,
-  options: PublishOptions & Json & { to?: string },
+  given: PublishOptions & Json & { to?: string },
 ): Promise<ExitCode> {
+  const options = {
+    ...given,
+    ...(command === 'publish' && (await announceSigner(io, folder, given))),
+  }
   const text = options.json ? { ...io, out: io.err } : io
   const onPlan = (changes: readonly Change[]): void =>
     (options.dryRun === true ? text.out : io.err)(describePlan(changes, options))
@@ -85,6 +91,18 @@ export async function changeApp(
       `Next: kubectl apply -f ${shellWord(join(folder, 'pod.yaml'))}    # on the simulator: eigenx-tee sim apply`,
     )
   return code
+}
+
+async function announceSigner(
+  io: Io,
+  folder: string,
+  options: PublishOptions,
+): Promise<SignerOptions> {
+  const { config } = await readFolderConfig(io, folder)
+  const found = await findDefaultSigner(io, options, config.operators.masterPublicKey)
+  const signer = await describeSigner({ ...options, ...found })
+  if (signer !== undefined) io.err(`Publishing with the ${signer}.`)
+  return found
 }
 
 export async function handOver(

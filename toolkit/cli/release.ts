@@ -74,7 +74,7 @@ export async function prepareReleaseFiles(
     report(`\nWrote pod.yaml, policy.rego, initdata.toml and release.json to ${input.out}`)
   if (isBrief && hasConfig && input.out !== undefined)
     report(
-      `--verbose lists the pins, and what the host may choose.\nNext: eigenx-tee release publish ${shellWord(input.out)} --key-file KEY_FILE`,
+      `--verbose lists the pins, and what the host may choose.\nNext: eigenx-tee release publish ${shellWord(input.out)}`,
     )
   if (isFilter) io.out(podYaml.replace(/\n$/, ''))
   return 0

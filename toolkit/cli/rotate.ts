@@ -30,7 +30,9 @@ export async function rotate(io: Io, options: Options): Promise<void> {
     io.out(
       `The old key still opens the disks of the volume ${volume}. Keep its generation listed until you have restored a dump into a new volume.`,
     )
-  io.out('Next: "release prepare", then "release upgrade --change-wallet".')
+  io.out(
+    'Next: "eigenx-tee deploy --change-wallet", which also replaces the pods that hold the old key.',
+  )
 }
 
 async function readWallet(io: Io, options: Options): Promise<NewWallet | undefined> {

@@ -54,7 +54,7 @@ export function checkTarget(folder: string, secrets: StoredSecrets, config: Eige
   if (secrets.encryptedEnv === '' || sealed === active) return
   const remedy = secrets.jwe === undefined ? `"encrypt --generation ${active}"` : '"secrets reseal"'
   throw new UsageError(
-    `the secrets in ${folder} are sealed to key generation ${sealed}, but ${active} is first in key_generations: check --config, or run ${remedy}`,
+    `the secrets in ${folder} are sealed to key generation ${sealed}, but ${active} is first in key_generations: check eigenx.toml, or run ${remedy}`,
   )
 }
 
@@ -73,7 +73,7 @@ export function checkApp(folder: string, { index }: StoredSecrets, config: Eigen
         : undefined
   if (other !== undefined)
     throw new UsageError(
-      `the secrets in ${folder} are sealed to ${other}: check --config, or run "secrets reseal" and "release prepare" to give them to this app`,
+      `the secrets in ${folder} are sealed to ${other}: check eigenx.toml, or run "secrets reseal" and "release prepare" to give them to this app`,
     )
 }
 

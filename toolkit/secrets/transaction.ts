@@ -200,5 +200,5 @@ function checkSize(
 
 export const tooLarge = (bytes: string): Error =>
   new UsageError(
-    `the secrets would take ${bytes} bytes on chain (base64 adds a third, except with --app-only); one transaction holds ${MAX_SECRETS_BYTES}: store large files elsewhere and seal their key`,
+    `the secrets would take ${bytes} bytes on chain (base64 adds a third, except with "secrets set --app-only"); one transaction holds ${MAX_SECRETS_BYTES}: store large files elsewhere and seal their key`,
   )

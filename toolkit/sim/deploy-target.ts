@@ -1,9 +1,9 @@
 /** The simulator as the target of `deploy`. @module */
-import { dirname, join, resolve } from 'node:path'
+import { defaultState } from './default-state.ts'
+import { join, resolve } from 'node:path'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { requestWalletLine } from '../../helper/containers/secrets-client.ts'
 import { isListening } from '../../helper/socket/serve.ts'
-import { readEnvironment } from '../../sdk/environment.ts'
 import { printableLines } from '../../sdk/node/printable.ts'
 import { type Io, UsageError } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
@@ -15,7 +15,7 @@ import { readEnvironment as readPodEnvironment } from './run.ts'
 const ENDPOINT = 'EIGENX_SIMULATOR_ENDPOINT'
 
 /**
- * @param given - The value of `--state`.
+ * @param options.isBrief - Leaves out how the pod started.
  * @returns `undefined` unless the app belongs to the simulator's network.
  * @throws UsageError
  */
@@ -23,9 +23,9 @@ export async function findSimulator(
   io: Io,
   config: EigenxConfig,
   folder: string,
-  given: string | undefined,
+  { state: given, isBrief }: { state?: string; isBrief: boolean },
 ): Promise<{ target: Target; rpcUrls: readonly string[] } | undefined> {
-  const state = given ?? dirname(readEnvironment(ENDPOINT) || '.eigenx-sim/eigenx.sock')
+  const state = given ?? defaultState()
   const network = await readNetwork(io, join(state, 'network.toml')).catch(() => undefined)
   if (!network?.masterPublicKey || network.masterPublicKey !== config.operators.masterPublicKey) {
     if (given === undefined) return undefined
@@ -39,7 +39,7 @@ export async function findSimulator(
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
     const { isOk, text } = await callSimulator(state, 'apply', resolve(folder))
     if (!isOk) return { status: 'no-key', reasons: text.split('\n') }
-    io.err(printableLines(text))
+    if (!isBrief) io.err(printableLines(text))
     return { status: 'deployed', reasons: [], wallet: await proveWallet(io, state, folder) }
   }
   return {

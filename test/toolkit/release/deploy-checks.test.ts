@@ -1,5 +1,7 @@
 /** The confirmations and obstacles, as `deploy` and `release publish` apply them. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { describeBriefPlan } from '../../../toolkit/release/publish/first-plan.ts'
+import { describeRestart } from '../../../toolkit/release/publish/secret-warnings.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, manifestOf } from './deploy-kit.ts'
 import { checkout } from './kit.ts'
@@ -38,6 +40,35 @@ test('deploy does not end disclosure unasked, even without strict', async () => 
   await deployFiles(files, { disclose: true })
   files['pod.yaml'] = manifestOf({ NEW: 'value' })
   expect(await deployFiles(files)).toMatchObject({ flags: ['--allow-unverifiable'], starts: 0 })
+})
+
+test('the brief plan of a first release keeps every public value, and what the host may do', async () => {
+  const { files } = checkout({
+    'pod.yaml': manifestOf({ LEVEL: 'info' }),
+    'eigenx.release.toml':
+      'disclose = true\n[public_env]\nURL = "example"\n[prepare]\nallow_logs = true',
+    '.env': 'FIRST=one\nSECOND=two\n',
+  })
+  const { publication } = await deployFiles(files, { envFile: '.env' })
+  const plan = describeBriefPlan(publication?.changes ?? [], {})
+  for (const text of [
+    'Public for ever',
+    'LEVEL  info',
+    'BUILD',
+    '["/app"]',
+    'URL  example',
+    'FIRST, SECOND',
+    '(logs)',
+  ])
+    expect(plan).toContain(text)
+  expect(plan).not.toMatch(/kubernetes_links|recipient|derived/)
+})
+
+test.each([
+  ['StatefulSet/db', '"kubectl rollout restart StatefulSet/db"'],
+  ['Job/migrate', 'effect, delete the Job'],
+])('new secrets reach %s with %s', (workload, advice) => {
+  expect(describeRestart(workload)).toContain(advice)
 })
 
 test('deploy applies no manifest while the release is timelocked', async () => {

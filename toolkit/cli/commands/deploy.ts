@@ -28,13 +28,16 @@ export function addDeployCommand(program: Command, { io, exit }: Context): void 
       'limit of each wait (default: none for the chain, 600 for the pod)',
       timeoutArgument,
     )
-    .option('--verbose', 'also print the notes of "release prepare"')
+    .option(
+      '--verbose',
+      'also print the notes of "release prepare", and a first release’s whole plan',
+    )
   withPublishing(withSending(command))
     .addHelpText(
       'after',
       help(
-        'Runs "secrets import", "release prepare", "release publish" and "kubectl apply". An app of the simulator’s network starts in the simulator instead. An image keeps its digest until you pass --image or edit pod.yaml. Safe to repeat after an interruption; without a change, nothing is sent. Exit code 1 if the pod gets no key.',
-        '$ eigenx-tee deploy --env-file .env --key-file ~/.config/eigenx-tee/owner.key',
+        'Runs "secrets import", "release prepare", "release publish" and "kubectl apply". An app of the simulator’s network starts in the simulator instead. An image keeps its digest until you pass --image or edit pod.yaml. Safe to repeat after an interruption; without a change, nothing is sent. Without a signer or $ECLOUD_PRIVATE_KEY, ~/.config/eigenx-tee/owner.key signs, or on the simulator its own key. Exit code 1 if the pod gets no key.',
+        '$ eigenx-tee deploy --env-file .env',
         '$ eigenx-tee deploy --image registry.example.com/my-app:1.1 --dry-run',
       ),
     )

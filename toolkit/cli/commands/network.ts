@@ -294,8 +294,8 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .addHelpText(
       'after',
       help(
-        'Verifies the master public key against the EpochLog, and sends nothing. Without --name it takes the next app id of your account that is not on chain or in a folder nearby.',
-        '$ eigenx-tee init --image registry.example.com/my-app:1.0 --disclose --key-file ~/.config/eigenx-tee/owner.key',
+        'Verifies the master public key against the EpochLog, and sends nothing. Without --name it takes the next app id of your account that is not on chain or in a folder nearby. The default account is that of "deploy".',
+        '$ eigenx-tee init --image registry.example.com/my-app:1.0 --disclose',
         '$ eigenx-tee init staging --name staging --image registry.example.com/my-app:1.0 --no-disclose',
       ),
     )

@@ -103,7 +103,7 @@ function addPublishingCommands(release: Command, { io, exit }: Context): void {
       transacting(
         name,
         description,
-        'Prints what changes on chain, sends the missing transactions and waits until operators serve the release. The first release is active once final; later ones may need confirmation. If the app has a delay, an upgrade exits with code 1 while it is timelocked, and the same command confirms it afterwards; with a --timeout longer than the delay, one run does both. Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
+        'Prints what changes on chain, sends the missing transactions and waits until operators serve the release. The first release is active once final; later ones may need confirmation. If the app has a delay, an upgrade exits with code 1 while it is timelocked, and the same command confirms it afterwards; with a --timeout longer than the delay, one run does both. The default account is that of "deploy". Safe to repeat after an interruption. If the previous release has a vulnerability, use --keep-previous 0 to refuse its pods at once; this also works after the upgrade.',
       ),
     ).action(async (folder, options, command) => {
       const chosen = {

@@ -1,5 +1,6 @@
 /** `demo` and `sim`. @module */
 
+import { defaultState } from '../../sim/default-state.ts'
 import { resolve } from 'node:path'
 import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
@@ -7,6 +8,10 @@ import { PLATFORM_ROWS } from '../../../sdk/wire/platforms.ts'
 import type { ExitCode } from '../../io.ts'
 import { between, type Context, VERBOSE_OPTION } from './context.ts'
 
+const RUNNING_STATE = [
+  '--state <folder>',
+  'state folder of the running simulator (default: that of "sim -- COMMAND", else .eigenx-sim)',
+] as const
 const operatorCount = between('--operators', 'a number', 2, 30)
 const teeOption = () =>
   new Option('--tee <name>', 'simulated TEE: AMD SEV-SNP or Intel TDX')
@@ -83,6 +88,10 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       exit(await (await import('../../sim/sim.ts')).runSim(io, { ...options, command }))
     })
 
+  // `sim` has the same option and consumes it first.
+  const runningState = (): string =>
+    sim.getOptionValueSource('state') === 'default' ? defaultState() : sim.opts().state
+
   sim
     .command('run')
     .description('run a command with a container’s environment variables, sealed ones opened')
@@ -92,7 +101,7 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       '--engine <program>',
       'start a container with docker or podman: the words after -- are those of its "run"',
     )
-    .option('--state <folder>', 'state folder of the running simulator', '.eigenx-sim')
+    .option(...RUNNING_STATE)
     .addHelpText(
       'after',
       help(
@@ -102,7 +111,7 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       ),
     )
     .action(async (command, { container, engine }) => {
-      const { state } = sim.opts()
+      const state = runningState()
       const status = await (engine === undefined
         ? (await import('../../sim/run.ts')).runWithPod(state, command, container)
         : (await import('../../sim/container.ts')).runContainer(
@@ -118,14 +127,13 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     const command = sim
       .command(name)
       .description(description)
-      .option('--state <folder>', 'state folder of the running simulator', '.eigenx-sim')
+      .option(...RUNNING_STATE)
       .addHelpText('after', help(...text))
     return command.action(async () => {
       const { commandSimulator } = await import('../../sim/control.ts')
       // The simulator may have another working directory.
       const argument = name === 'apply' ? resolve(command.args[0] ?? 'release') : command.args[0]
-      // `sim` has the same option and consumes it first.
-      exit(await commandSimulator(io, sim.opts().state, name, argument))
+      exit(await commandSimulator(io, runningState(), name, argument))
     })
   }
   control(

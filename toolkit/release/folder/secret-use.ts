@@ -171,7 +171,7 @@ function checkUnused(
   const isShadowed = variables.some(({ name }) => unused.includes(name))
   const otherwise = table
     ? 'getSecret() needs no entry.'
-    : 'For getSecret() alone, set a secret with --app-only.'
+    : 'For getSecret() alone, set a secret with "secrets set --app-only".'
   const message = `No container gets ${unused.join(', ')}. For a variable, add { name: ${first}, value: sealed.${first} } to a container’s env. ${otherwise}`
   return [
     makeFinding(table && !isShadowed ? 'info' : 'warn', 'SECRET_UNUSED', 'secrets.jwe', message),
@@ -184,7 +184,7 @@ function checkUnsealingTime(variables: readonly Variable[]): Finding[] {
   const sealed = variables.flatMap(({ container, value }) => (isSealed(value) ? container : []))
   return [...new Set(sealed)].map((container) => {
     const seconds = AZURE_SECONDS_EACH * sealed.filter((one) => one === container).length
-    const message = `On Azure the CDH needs about ${seconds} seconds to unseal this container’s variables, and Kata’s create_container_timeout allows 60 by default, including the image pull. Write each value as sealed.NAME, and ${OPT_IN}. Or set the secrets with --app-only, and call getSecret().`
+    const message = `On Azure the CDH needs about ${seconds} seconds to unseal this container’s variables, and Kata’s create_container_timeout allows 60 by default, including the image pull. Write each value as sealed.NAME, and ${OPT_IN}. Or set the secrets with "secrets set --app-only", and call getSecret().`
     return makeFinding('warn', 'UNSEALING_SLOW', `${container}.env`, message)
   })
 }

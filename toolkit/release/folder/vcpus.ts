@@ -49,7 +49,7 @@ export function checkVcpus(
   if (counts?.includes(count))
     return [makeFinding('info', 'GUEST_VCPUS', 'spec', `${size} Its measurement is pinned.`)]
   if (counts !== undefined) {
-    const remedy = `The pinned measurements are for ${counts.join(', ')} vCPUs, so the pod would get no key. Change the limits, including a LimitRange’s default, or have the network list a measurement for ${count} and prepare with --network.`
+    const remedy = `The pinned measurements are for ${counts.join(', ')} vCPUs, so the pod would get no key. Change the limits, including a LimitRange’s default, or have the network list a measurement for ${count} and run "release prepare --network FILE".`
     return [makeFinding('warn', 'GUEST_VCPUS', 'spec', `${size} ${remedy}`)]
   }
   const message = `${size} ${listers} must list the measurement of "measure snp --vcpus ${count}".`

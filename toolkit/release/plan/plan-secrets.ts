@@ -17,6 +17,8 @@ import { compareTeams, teamOf, UNSIGNED } from './plan-team.ts'
 /** Older than every vault, also than one without an index. */
 const NO_SECRETS: SecretsSummary = { revision: fingerprint(''), updatedAt: -1, entries: {} }
 
+export const DERIVED_WALLET = 'derived mnemonic'
+
 type SecretChange = Change & { name: string }
 
 /** For one secret: how the folder's version relates to the one on chain. */
@@ -221,4 +223,4 @@ function summaryOf(release: ReleaseContent, local?: SecretsSummary): SecretsSumm
 }
 
 const walletOf = ({ mnemonic }: SecretsSummary): string =>
-  mnemonic === undefined ? 'derived mnemonic' : `imported mnemonic ${mnemonic}`
+  mnemonic === undefined ? DERIVED_WALLET : `imported mnemonic ${mnemonic}`

@@ -3,6 +3,7 @@ import { printable, printableLines } from '../../../sdk/node/printable.ts'
 import { type Approvals, type Change, missingFlags } from '../../chain/changes.ts'
 import { describeView } from '../../chain/status.ts'
 import type { ExitCode } from '../../io.ts'
+import { adviseSettings } from '../../settings/advice.ts'
 import type { KeyService } from './key-service.ts'
 import type { Outcome } from './publish.ts'
 import type { Notice } from './review.ts'
@@ -44,16 +45,21 @@ export const jsonNameOf = (status: string): string => JSON_NAMES[status] ?? stat
 export const describeNotice = ({ level, text }: Notice): string =>
   printableLines(`${level}: ${text}`)
 
-export function describePlan(changes: readonly Change[], approvals: Approvals = {}): string {
+export function describePlan(
+  changes: readonly Change[],
+  approvals: Approvals = {},
+  heading = 'Plan:',
+): string {
   const missing = missingFlags(changes, approvals)
   const lines = changes.map(({ action, subject, name, detail, requires }) => {
-    const short = detail?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
+    const text = subject === 'host' && detail ? adviseSettings(detail) : detail
+    const short = text?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
     const flag =
       requires && `(${missing.includes(requires) ? 'needs' : 'confirmed with'} ${requires})`
     const parts = [name, short, flag].filter(Boolean)
     return printable(`  ${SIGNS[action]} ${subject.padEnd(8)} ${parts.join('  ')}`)
   })
-  return lines.length === 0 ? 'Plan: no changes.' : ['Plan:', ...lines].join('\n')
+  return lines.length === 0 ? 'Plan: no changes.' : [heading, ...lines].join('\n')
 }
 
 export const exitCodeOf = ({ status, service }: Outcome): ExitCode =>

@@ -56,7 +56,7 @@ import { readKeyService, readReleasedPod, type ServiceQuery } from './read-servi
 import { type ReviewOptions, reviewFolder } from './review.ts'
 import { chooseRollback } from './rollback.ts'
 import { findSealedOwner } from './sealed-owner.ts'
-import { needsRestart, RESTART_WARNING } from './secret-warnings.ts'
+import { describeRestart, needsRestart } from './secret-warnings.ts'
 import { openBase, recordWithdrawal, withSettingsRecord } from './track-base.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
 import { type OnWait, releaseFinal, statusReached, type WaitResult, waitFor } from './wait.ts'
@@ -137,7 +137,7 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const content = record ? withSettingsRecord(plan.content, record, base) : plan.content
     const release = workloadId(content)
     if (needsRestart(releases.current, content) && !sources.restartsPods)
-      warn(options, RESTART_WARNING)
+      warn(options, describeRestart(folder.workload))
     const pod = await readReleasedPod(io, path, folder)
     const query = { publicEnv: content.publicEnv, pod, isCutOff: isUnreachable(bootstrap) }
     const measure = createMeter(io, chain, folder.config, query, options)
@@ -257,7 +257,7 @@ export async function rollBack(
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
     const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
     await measure({ delaySeconds: secondsUntilEffect(releases, content) })
-    if (needsRestart(releases.current, content)) warn(options, RESTART_WARNING)
+    if (needsRestart(releases.current, content)) warn(options, describeRestart())
     const plan = planRollback(releases, content, secrets?.index?.base)
     // The values of an earlier disclosed release are public already.
     const changes = explainPod(plan, releases.current, [{ initdata }]).changes.map((change) =>

@@ -44,6 +44,8 @@ export type ReviewOptions = ChainOptions &
     earlier?: KnownPod
     /** For `deploy`: the containers that `--image` names. */
     requested?: readonly string[]
+    /** For `deploy` at a terminal, whose first plan says itself what becomes public. */
+    isBrief?: boolean
     onNotice?: (notice: Notice) => void
   }
 
@@ -71,7 +73,8 @@ export async function reviewFolder(
     : []
   const disclosure = describeDisclosure(head, content, isNew)
   const changes = [...copied, ...planned, ...disclosure]
-  if (isDisclosed(content) && !isDisclosed(head)) note(DISCLOSURE_WARNING)
+  if (isDisclosed(content) && !isDisclosed(head) && (head || !options.isBrief))
+    note(DISCLOSURE_WARNING)
   if (disclosure[0]?.action === 'remove') warn(END_OF_DISCLOSURE_WARNING)
   for (const warning of await listReturningSecrets(chain, current, content)) warn(warning)
   if (options.delay && !isDisclosed(content) && (isNew || !isDisclosed(head)))

@@ -8,8 +8,21 @@ import { parseReleaseInfo } from '../../chain/release-info.ts'
 import { nameOfEntry } from '../../secrets/entries.ts'
 import { readPredecessors } from './predecessors.ts'
 
-export const RESTART_WARNING =
-  'The encrypted secrets change but the pod does not, and running containers keep their old values. If "kubectl apply" replaces no pod once the release is in effect, delete the pods, or run "kubectl rollout restart deployment NAME".'
+/** @param workload - `Kind/name`; unknown in a rollback. */
+export function describeRestart(workload?: string): string {
+  const [kind = ''] = workload?.split('/') ?? []
+  const remedy = ['Deployment', 'StatefulSet', 'DaemonSet'].includes(kind)
+    ? `run "kubectl rollout restart ${workload}"`
+    : (REMEDIES.get(kind) ??
+      'replace the pods: "kubectl rollout restart" does so for a Deployment, StatefulSet or DaemonSet; delete a Pod or Job, and apply it again')
+  return `The encrypted secrets change but the pod does not, and running containers keep their old values. If no pod is replaced once the release is in effect, ${remedy}.`
+}
+
+const REMEDIES: ReadonlyMap<string, string> = new Map([
+  ['Pod', 'delete the Pod, and apply it again'],
+  ['Job', 'delete the Job, and apply it again'],
+  ['CronJob', 'wait for the next run, which gets the new values'],
+])
 
 const hasSamePod = (a: ReleaseContent, b: ReleaseContent): boolean =>
   a.imageDigest === b.imageDigest &&

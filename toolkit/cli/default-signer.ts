@@ -1,0 +1,57 @@
+/** The account with which `init`, `deploy` and `release publish` sign if the command names none. @module */
+import { dirname, join } from 'node:path'
+import { readEnvironment } from '../../sdk/environment.ts'
+import { printable } from '../../sdk/node/printable.ts'
+import { KEY_VARIABLE, readSender, type SignerOptions } from '../chain/app-chain.ts'
+import type { Io } from '../io.ts'
+import { readNetwork } from '../network/open.ts'
+import { isSimulatorState } from '../release/folder/neighbours.ts'
+import { SECRETS_KEY } from '../secrets/keys.ts'
+import { defaultState } from '../sim/default-state.ts'
+
+const HOME = dirname(SECRETS_KEY)
+
+type Options = SignerOptions & { dryRun?: boolean; state?: string; network?: string }
+
+/**
+ * An empty variable selects no default: that is a CI job whose secret is missing.
+ * @param masterPublicKey - Of the app's network.
+ */
+export async function findDefaultSigner(
+  io: Io,
+  options: Options,
+  masterPublicKey: string | undefined,
+): Promise<Pick<SignerOptions, 'keyFile'>> {
+  const { keyFile, web3signer, from, dryRun } = options
+  if (dryRun || (keyFile ?? web3signer ?? from ?? readEnvironment(KEY_VARIABLE)) !== undefined)
+    return {}
+  const state = await findSimulatorState(io, options, masterPublicKey)
+  if (state !== undefined) return { keyFile: join(state, 'developer-key.hex') }
+  const names = await io.listFolder(HOME).catch(() => undefined)
+  return names?.includes('owner.key') ? { keyFile: join(HOME, 'owner.key') } : {}
+}
+
+/** The simulator's network file names roots in its state folder, so a copy of that file leads there too. */
+async function findSimulatorState(
+  io: Io,
+  { state = defaultState(), network = 'network.toml' }: Options,
+  masterPublicKey: string | undefined,
+): Promise<string | undefined> {
+  const read = (path: string) => readNetwork(io, path).catch(() => undefined)
+  const development = network === '-' ? undefined : (await read(network))?.config.development
+  const roots = Object.values(development ?? {}).filter((value) => typeof value === 'string')
+  for (const folder of [state, ...[network, ...roots].map(dirname)]) {
+    if (!(await isSimulatorState(io, folder))) continue
+    const own = (await read(join(folder, 'network.toml')))?.masterPublicKey
+    if (own !== undefined && own === masterPublicKey) return folder
+  }
+  return undefined
+}
+
+/** @returns `undefined` if no key will sign, or if the key is unusable, which the step that needs it reports. */
+export async function describeSigner(options: Options): Promise<string | undefined> {
+  if (options.dryRun || options.from !== undefined) return undefined
+  const found = await readSender(options).catch(() => undefined)
+  const source = options.web3signer === undefined ? (options.keyFile ?? KEY_VARIABLE) : 'Web3Signer'
+  return found && printable(`account ${found.sender} (${source})`)
+}
