@@ -1,4 +1,5 @@
 /** An app's location on chain and the account that acts for it, from command-line options. @module */
+import { stat } from 'node:fs/promises'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { privateKeyToAccount } from 'viem/accounts'
 import { type EigenxConfig, parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
@@ -126,7 +127,7 @@ export async function readKey({
   const key =
     keyFile === undefined
       ? parseHex(readEnvironment(KEY_VARIABLE)?.trim() ?? '', 32)
-      : await readKeyFile(keyFile, { what: 'the key that signs', field: '--key-file' })
+      : await readKeyOnce(keyFile)
   if (key === undefined)
     throw new UsageError(
       `name the account that signs: --key-file, --web3signer, or a key of 64 hex digits in ${KEY_VARIABLE}`,
@@ -139,6 +140,19 @@ export async function readKey({
     account: privateKeyToAccount(toHex(key)),
     signStatement: async (statement) => signStatement(key, statement),
   }
+}
+
+const keys = new Map<string, ReturnType<typeof readKeyFile>>()
+
+/** Several steps of a command need the key. A pipe can be read only once, and a keystore takes a second. */
+async function readKeyOnce(path: string): ReturnType<typeof readKeyFile> {
+  const read = () => readKeyFile(path, { what: 'the key that signs', field: '--key-file' })
+  const found = await stat(path, { bigint: true }).catch(() => undefined)
+  if (found === undefined) return read()
+  const id = [path, found.ino, found.isFile() ? found.ctimeNs : ''].join()
+  const key = keys.get(id) ?? read()
+  keys.set(id, key)
+  return key
 }
 
 export function parseAddress(name: string, text = ''): Address {

@@ -6,6 +6,7 @@ import { KEY_VARIABLE, readSender, type SignerOptions } from '../chain/app-chain
 import type { Io } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
 import { isSimulatorState } from '../release/folder/neighbours.ts'
+import { SIMULATED_CLASS } from '../release/prepare/volume.ts'
 import { SECRETS_KEY } from '../secrets/keys.ts'
 import { defaultState } from '../sim/default-state.ts'
 
@@ -27,6 +28,10 @@ export async function findDefaultSigner(
     return {}
   const state = await findSimulatorState(io, options, masterPublicKey)
   if (state !== undefined) return { keyFile: join(state, 'developer-key.hex') }
+  const { network = 'network.toml' } = options
+  const own = network === '-' ? undefined : await readNetwork(io, network).catch(() => undefined)
+  // The simulator's state folder may be gone.
+  if (own?.runtimeClass === SIMULATED_CLASS && own.masterPublicKey === masterPublicKey) return {}
   const names = await io.listFolder(HOME).catch(() => undefined)
   return names?.includes('owner.key') ? { keyFile: join(HOME, 'owner.key') } : {}
 }

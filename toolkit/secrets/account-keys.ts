@@ -64,8 +64,8 @@ export function listReadings(text: string, depth = 2): string[] {
     )
   const own = [...new Set([text, unescaped])]
   const decoded = [...new Set(own.flatMap(listBase64))]
-    .map((run) => Buffer.from(run, 'base64').toString('latin1'))
-    .filter((one) => /^[\s -~]*$/.test(one))
+    .map((run) => Buffer.from(run, 'base64').toString())
+    .filter((one) => /^[\s -~\u00a0-\ufffc]*$/.test(one))
   return [...own, ...(depth > 0 ? decoded.flatMap((one) => listReadings(one, depth - 1)) : [])]
 }
 

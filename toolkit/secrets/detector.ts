@@ -29,6 +29,8 @@ const VALUE = String.raw`(?:"([^"\n]{0,1024})"|'([^'\n]{0,1024})'|([^\s"'&;,<>{[
 const SETTINGS = [
   String.raw`${NAME}["']?(?=(?: {0,32}=|: |:(?=["']))[ \t]{0,32}${VALUE})`,
   String.raw`(?<![\w.-])(--?[\w.-]{1,128})(?= {1,32}(?!-)${VALUE})`,
+  // An argument needs no quotes, whatever it begins with.
+  String.raw`(?<![\w.-])(--[\w.-]{1,128})(?=[= ]([#&;,<>{[|][^\s"']{3,1024}))`,
   String.raw`^ {0,32}(\w{1,128}) {1,32}(?![=:])${VALUE}$`,
   String.raw`<([\w.-]{1,128})>([^<\n]{1,1024})</`,
 ].map((source) => new RegExp(source, 'gm'))

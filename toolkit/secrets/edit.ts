@@ -27,7 +27,7 @@ import { followTeam } from './log-readers.ts'
 import { followsSecrets, setMnemonicLine } from './mnemonic-line.ts'
 import { chooseWallet, type NewWallet } from './mnemonics.ts'
 import { addVerificationKey, signReference } from './references.ts'
-import { ReplacedValueError, textOf, wasReplaced } from './replaced.ts'
+import { hasRecordOf, ReplacedValueError, textOf, wasReplaced } from './replaced.ts'
 import { reviewSecret } from './review.ts'
 import { readSecrets } from './store.ts'
 import {
@@ -189,9 +189,11 @@ function checkReturning(
     throw new ReplacedValueError(
       `${source} has an old value of ${returning.join(', ')}, which has since been replaced or removed. No secret was changed. Update or delete the line in ${source}. To go back to the old value on purpose, run "secrets set ${returning[0]}".`,
     )
-  const unknown = changed.flatMap(({ name }) =>
-    earlierVersions(index?.lineage, name).length > 0 && !replaced.has(name) ? name : [],
-  )
+  // An earlier version of the tool drops all records, so the oldest value tells.
+  const unknown = changed.flatMap(({ name }) => {
+    const [oldest] = earlierVersions(index?.lineage, name)
+    return oldest !== undefined && !hasRecordOf(replaced, name, oldest) ? name : []
+  })
   if (unknown.length > 0)
     io.err(
       `warning: ${source} changes ${unknown.join(', ')}. Versions before 0.7.0 keep no record of replaced values, so check that this is not an old value.`,

@@ -75,5 +75,8 @@ export function joinReplaced(...parts: readonly (Replaced | undefined)[]): Repla
   return joined
 }
 
+export const hasRecordOf = (replaced: Replaced, name: string, version: string): boolean =>
+  (replaced.get(name) ?? []).some((record) => versionOf(record) === version)
+
 export const wasReplaced = (replaced: Replaced, name: string, text: string): boolean =>
   (replaced.get(name) ?? []).some((record) => record === recordOf(versionOf(record), text))

@@ -113,7 +113,6 @@ async function play(disclose: boolean, steps: readonly Step[]): Promise<void> {
   const published = [...first.seen]
 
   async function release(clone: Clone, time: number, options: DeployOptions, isJob = false) {
-    const knewBefore = [...clone.seen]
     const result = await deploy(clone, options).catch((error: unknown) => {
       // An import that would restore a replaced value ends before the plan.
       if (error instanceof Error && error.constructor.name === 'ReplacedValueError')
@@ -128,7 +127,7 @@ async function play(disclose: boolean, steps: readonly Step[]): Promise<void> {
     const next = valuesOf(clone)
     const returning = SECRETS.filter((name) => {
       const pair = `${name}=${next[name]}`
-      const isOld = published.includes(pair) && knewBefore.includes(pair)
+      const isOld = published.includes(pair)
       return isOld && next[name] !== chain.values[name]
     })
     if (isUpToDate) counts.upToDate++

@@ -6,7 +6,7 @@ import * as z from 'zod'
 import type { Initdata } from '../../../policy/types.ts'
 import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
 import { fingerprint } from '../../chain/release-info.ts'
-import { type Io, readIfThere } from '../../io.ts'
+import { type Io, readIfThere, UsageError } from '../../io.ts'
 import { type StoredSecrets, withFolderLock } from '../../secrets/store.ts'
 import { Base, Settings } from './base.ts'
 
@@ -44,6 +44,10 @@ export async function readSources(
 
 const readRecord = async (io: Io, folder: string): Promise<Record<string, unknown> | undefined> => {
   const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE)
+  if (/^<{7} /m.test(text ?? ''))
+    throw new UsageError(
+      `${join(folder, SOURCES_FILE)} has a git conflict: take the side that was deployed last, and run the command again`,
+    )
   return z.record(z.string(), z.unknown()).safeParse(tryJson(text ?? '')).data
 }
 

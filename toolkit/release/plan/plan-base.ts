@@ -26,6 +26,8 @@ export type Sides = {
   record: SettingsRecord | undefined
   /** The checkout contains the commit from which the head was published. */
   hasCommit: boolean
+  /** The checkout is of an earlier commit than that. */
+  isOlder: boolean
   base: Base
   settings: Settings
   /** The names that `secrets rm` has removed in the folder. */
@@ -40,24 +42,32 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
   const id = workloadId(head)
   const own = differences(record?.settings ?? base.settings ?? {}, settings)
   const removesOnlySecrets = own.length > 0 && own.every(({ name }) => isRemovedSecret(name, sides))
-  if (id === base.release || id === base.proposed)
+  const isChosen = (name: string): boolean => {
+    const container = containerOf(name)
+    return container !== undefined && (requested?.includes(container) ?? true)
+  }
+  // The base cannot show a later commit that has restored one of its values.
+  const overwritten =
+    sides.isOlder && id !== base.withdrawnTo
+      ? own.map(({ name }) => name).filter((name) => !isChosen(name))
+      : []
+  if (overwritten.length === 0 && (id === base.release || id === base.proposed))
     return { isBehind: false, removesOnlySecrets, changes: [] }
   if (base.settings === undefined || !hasRecord(head)) return undefined
   if (record === undefined) {
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
     return { isBehind: true, changes: [line('unseen-release', cause)] }
   }
-  const unseen = differences(base.settings, record.settings).filter(
+  const theirs = differences(base.settings, record.settings)
+  // The chain has changed something that is no setting, such as a Kubernetes Secret.
+  if (theirs.length + overwritten.length === 0 && !sides.hasCommit) return undefined
+  const unseen = theirs.filter(
     ({ name, next }) => settings[name] !== next && !isAccountedFor(name, record, sides),
   )
   const reverted = unseen.filter(({ name, old }) => settings[name] === old).map(({ name }) => name)
-  const isChosen = (name: string): boolean => {
-    const container = containerOf(name)
-    return container !== undefined && (requested?.includes(container) ?? true)
-  }
-  const replaced = unseen
-    .map(({ name }) => name)
-    .filter((name) => !reverted.includes(name) && !isChosen(name))
+  const replaced = [...new Set([...unseen.map(({ name }) => name), ...overwritten])].filter(
+    (name) => !reverted.includes(name) && !isChosen(name),
+  )
   const describe = (confirmation: Confirmation, verb: string, names: string[]): Change[] => {
     const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
     const cause = `this would ${verb} the chain’s later change of ${names.slice(0, MAX_NAMED).join(', ')}${more}. ${advise(names, sides)}`
@@ -70,7 +80,11 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
           ...describe('stale-folder', 'undo', reverted),
           ...describe('unseen-release', 'overwrite', replaced),
         ]
-  return { isBehind: unseen.length > 0 && id !== base.withdrawnTo, removesOnlySecrets, changes }
+  return {
+    isBehind: unseen.length + overwritten.length > 0 && id !== base.withdrawnTo,
+    removesOnlySecrets,
+    changes,
+  }
 }
 
 const line = (confirmation: Confirmation, cause: string): Change => ({

@@ -142,6 +142,15 @@ function compareClaims(
   ]
   if (reverted.length > 0 && !isUnordered)
     changes.push(stale(`the chain has later changes of ${[...new Set(reverted)].join(', ')}`))
+  // A folder that has not seen a secret's last change has no record of the value that it replaced.
+  const unseen = entries
+    .filter(({ action, name }) => action !== 'remove' && versionsByName(old).has(name))
+    .map(({ name }) => name)
+    .filter((name) => !relate(name).follows && !reverted.includes(name))
+  if (unseen.length > 0 && !isUnordered) {
+    const cause = `this would overwrite a change of ${[...new Set(unseen)].join(', ')} that this folder has not seen. Pull the commit that was deployed`
+    changes.push({ ...stale(cause), ...needs('unseen-release') })
+  }
   return changes
 }
 

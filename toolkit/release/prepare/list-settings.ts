@@ -4,12 +4,12 @@
  * @module
  */
 import { parse as parseToml } from 'smol-toml'
+import { parseImageReference } from '../../../policy/image.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers } from '../../../policy/prepare/pod-spec.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { PrepareTable, type SourceOptions } from '../../settings/prepare-options.ts'
 import type { Settings } from '../folder/base.ts'
-import { digestOf } from './tags.ts'
 
 type Entry = readonly [name: string, value: unknown]
 
@@ -33,7 +33,7 @@ export function listSettings({ manifest, resolved, files, env, options }: Choice
   const entries: Entry[] = [
     ['workload', `${manifest.kind}/${manifest.name}`],
     ...allContainers(manifest.pod).flatMap(({ name, image, env: variables = [], ...fields }) => [
-      [`${name}.image`, digestOf(resolved.get(image) ?? image)] as const,
+      [`${name}.image`, withoutTag(resolved.get(image) ?? image)] as const,
       ...variables.map((one): Entry => [`${name}.env.${one.name}`, one]),
       ...below(`${name}.`, fields),
     ]),
@@ -57,6 +57,11 @@ export function listSettings({ manifest, resolved, files, env, options }: Choice
       value === undefined ? [] : [[name, fingerprint(JSON.stringify(value, sortKeys)).slice(0, 8)]],
     ),
   )
+}
+
+function withoutTag(image: string): unknown {
+  const { domain, path, digest } = parseImageReference(image) ?? {}
+  return digest && [domain, path, digest]
 }
 
 const below = (prefix: string, table: object): Entry[] =>

@@ -13,3 +13,8 @@ export async function readCleanCommit(
 
 export const containsCommit = async ({ git }: Io, commit: string): Promise<boolean> =>
   (await git?.(['merge-base', '--is-ancestor', commit, 'HEAD'])) !== undefined
+
+/** Whether the checkout is older than a commit that git knows. A shallow or diverged checkout is not. */
+export const precedesCommit = async (io: Io, commit: string): Promise<boolean> =>
+  (await io.git?.(['merge-base', '--is-ancestor', 'HEAD', commit])) !== undefined &&
+  !(await containsCommit(io, commit))

@@ -35,7 +35,7 @@ import { isStrictSince, type OptIn, type Strictness } from '../../chain/confirma
 import { checkDelay, pendingWindow } from '../../chain/delay.ts'
 import { windowAfterRotation } from '../../chain/generations.ts'
 import { checkPublicEnv } from '../../chain/limits.ts'
-import { isSame, workloadId } from '../../chain/release-info.ts'
+import { isSame, RELEASE_INFO, workloadId } from '../../chain/release-info.ts'
 import { sendSteps, type Unsigned } from '../../chain/send.ts'
 import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
@@ -57,7 +57,7 @@ import { type ReviewOptions, reviewFolder } from './review.ts'
 import { chooseRollback } from './rollback.ts'
 import { findSealedOwner } from './sealed-owner.ts'
 import { describeRestart, needsRestart } from './secret-warnings.ts'
-import { openBase, recordWithdrawal, withSettingsRecord } from './track-base.ts'
+import { hasCommitOf, openBase, recordWithdrawal, withSettingsRecord } from './track-base.ts'
 import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
 import { type OnWait, releaseFinal, statusReached, type WaitResult, waitFor } from './wait.ts'
 
@@ -124,7 +124,7 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const base = await openBase(io, path, chain.app)
     const { plan, bootstrap } = await reviewFolder(
       io,
-      { path, folder, base },
+      { path, folder, base, isOutdated: sources.warning !== undefined },
       { chain, releases },
       options,
     )
@@ -132,9 +132,15 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
     const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
     // A release that overrides the chain's changes does not follow from the commits before it.
-    const commit = options.allowStale ? undefined : clean
+    const head = releases.pending ?? releases.current
+    const commit = options.allowStale && !(await hasCommitOf(io, head, base)) ? undefined : clean
     const record = settings && { settings, commit, requested: [...(options.requested ?? [])] }
     const content = record ? withSettingsRecord(plan.content, record, base) : plan.content
+    // The release's record names each secret, also a removed one.
+    refuseOwnKey(
+      { publicEnv: { [RELEASE_INFO]: plan.content.publicEnv[RELEASE_INFO] ?? '' } },
+      owners,
+    )
     const release = workloadId(content)
     if (needsRestart(releases.current, content) && !sources.restartsPods)
       warn(options, describeRestart(folder.workload))
@@ -265,7 +271,8 @@ export async function rollBack(
     )
     const strict = await readStrict(io, path, initdata).catch(() => undefined)
     const strictness = strictnessOf(io, { config, strict }, options)
-    const beforeSending = (): Promise<void> => recordWithdrawal(io, path, content)
+    const beforeSending = (): Promise<void> =>
+      recordWithdrawal(io, path, releases.pending ?? releases.current, content)
     return apply(io, chain, releases, { ...plan, changes, strictness }, options, { beforeSending })
   })
 }
@@ -336,7 +343,8 @@ export async function cancelPending(
     const unsigned = await send(io, chain, releases, options, async (now) =>
       cancelSteps(chain, now, options),
     )
-    if (releases.pending && releases.current) await recordWithdrawal(io, path, releases.current)
+    if (releases.pending && releases.current)
+      await recordWithdrawal(io, path, releases.pending, releases.current)
     return { app: chain.app, ...(unsigned ?? { status: 'cancelled' }) }
   })
 }

@@ -52,7 +52,11 @@ export type ReviewOptions = ChainOptions &
 /** @throws UsageError if the operators cannot serve such a release */
 export async function reviewFolder(
   io: Io,
-  { path, folder, base }: { path: string; folder: ReleaseFolder; base: Base },
+  {
+    path,
+    folder,
+    ...own
+  }: { path: string; folder: ReleaseFolder; base: Base; isOutdated: boolean },
   { chain, releases }: { chain: AppChain; releases: AppReleases },
   options: ReviewOptions,
 ): Promise<{ plan: Plan; bootstrap: readonly ProbedUrl[] }> {
@@ -62,7 +66,10 @@ export async function reviewFolder(
   const isRotation = current !== undefined && activeOf(current) !== activeOf(folder.content)
   const earlier = isRotation ? await readPredecessors(chain, current) : []
   const head = pending ?? current
-  const unseen = await readBaseComparison(io, head, folder, { base, requested: options.requested })
+  const unseen = await readBaseComparison(io, head, folder, {
+    ...own,
+    requested: options.requested,
+  })
   const { content: bare, changes: planned } = planPublication(releases, folder, earlier, unseen)
   const content = options.disclose || folder.disclose ? withDisclosure(bare, folder) : bare
   const isNew = !isSame(head, content)

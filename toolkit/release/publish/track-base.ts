@@ -3,12 +3,13 @@ import { randomBytes } from 'node:crypto'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
 import type { Io } from '../../io.ts'
+import { nameOfEntry } from '../../secrets/entries.ts'
 import { type Base, openRecord, type SettingsRecord, withRecord } from '../folder/base.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { readBase, writeBase } from '../folder/sources.ts'
 import { MAX_SUPERSEDED } from '../plan/plan.ts'
 import { type BaseComparison, compareWithBase } from '../plan/plan-base.ts'
-import { containsCommit } from './git.ts'
+import { containsCommit, precedesCommit } from './git.ts'
 import { fitsTransaction } from './transactions.ts'
 
 /** The folder's base, or an empty one with a new key. */
@@ -17,22 +18,50 @@ export async function openBase(io: Io, path: string, app: string): Promise<Base>
   return base?.app === app ? base : { app, recordKey: randomBytes(32).toString('hex') }
 }
 
+type Own = {
+  base: Base
+  requested: readonly string[] | undefined
+  /** The folder was prepared from other sources than the checkout has now. */
+  isOutdated: boolean
+}
+
+export async function hasCommitOf(
+  io: Io,
+  head: ReleaseContent | undefined,
+  base: Base,
+): Promise<boolean> {
+  const commit = head && openRecord(head, base)?.commit
+  return commit !== undefined && (await containsCommit(io, commit))
+}
+
 /** @returns `undefined` if the folder or the release has no record to compare. */
 export async function readBaseComparison(
   io: Io,
   head: ReleaseContent | undefined,
   { settings, secrets }: ReleaseFolder,
-  { base, requested }: { base: Base; requested: readonly string[] | undefined },
+  { base, requested, isOutdated }: Own,
 ): Promise<BaseComparison | undefined> {
   if (head === undefined || settings === undefined) return undefined
-  const { superseded = [] } = parseReleaseInfo(head) ?? {}
+  const { superseded = [], secrets: onChain } = parseReleaseInfo(head) ?? {}
   const record = openRecord(head, base)
   // After a rollback, the chain has a release of an old commit, which every checkout contains.
   const followsBase = superseded.includes(base.release ?? '') || superseded.length >= MAX_SUPERSEDED
-  const hasCommit =
-    record?.commit !== undefined && followsBase && (await containsCommit(io, record.commit))
-  const removedSecrets = Object.keys(secrets.listing?.summary.removed ?? {})
-  return compareWithBase({ head, record, hasCommit, base, settings, removedSecrets, requested })
+  const hasCommit = followsBase && !isOutdated && (await hasCommitOf(io, head, base))
+  const isOlder = record?.commit !== undefined && (await precedesCommit(io, record.commit))
+  // Once the chain has lost a secret too, a variable of that name is somebody's setting.
+  const removedSecrets = Object.keys(onChain?.entries ?? {})
+    .map(nameOfEntry)
+    .filter((name) => Object.hasOwn(secrets.listing?.summary.removed ?? {}, name))
+  return compareWithBase({
+    head,
+    record,
+    hasCommit,
+    isOlder,
+    base,
+    settings,
+    removedSecrets,
+    requested,
+  })
 }
 
 /** A release that would not fit into a transaction with the record goes without it. */
@@ -46,7 +75,17 @@ export function withSettingsRecord(
 }
 
 /** After the folder's own `rollback` or `cancel`. A folder that cannot be written only gets a stricter check. */
-export async function recordWithdrawal(io: Io, path: string, to: ReleaseContent): Promise<void> {
+export async function recordWithdrawal(
+  io: Io,
+  path: string,
+  from: ReleaseContent | undefined,
+  to: ReleaseContent,
+): Promise<void> {
   const base = await readBase(io, path).catch(() => undefined)
-  if (base !== undefined) await writeBase(io, path, { ...base, withdrawnTo: workloadId(to) })
+  if (base === undefined) return
+  const withdrawnTo = workloadId(to)
+  // A job that commits nothing has left the base at the earlier release. The folder has now seen the withdrawn one.
+  const record = from && base.release === withdrawnTo ? openRecord(from, base) : undefined
+  const seen = from && record && { release: workloadId(from), settings: record.settings }
+  await writeBase(io, path, { ...base, ...seen, withdrawnTo })
 }
