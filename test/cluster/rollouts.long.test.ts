@@ -77,7 +77,9 @@ describe.runIf(runsCluster)('a cluster', { timeout: 900_000 }, () => {
     await run(['apply', '--server-side', '-f', '-'], toYaml(namespace, account))
     const apply: Namespace['apply'] = async (objects, mode = 'apply') => {
       const yaml = toYaml(...objects)
-      const { isOk, err } = await applyManifest(run, yaml, await readLiveObjects(run, yaml), mode)
+      const live = await readLiveObjects(run, yaml)
+      if (typeof live === 'string') throw new Error(live)
+      const { isOk, err } = await applyManifest(run, yaml, live, mode)
       if (!isOk) throw new Error(err)
     }
     return { name, run, apply }

@@ -30,11 +30,11 @@ type Run = Kubectl['run']
 /** `check` changes only which field manager owns a field, and `dry-run` changes nothing. */
 export type ApplyMode = 'apply' | 'check' | 'dry-run'
 
-/** @returns Those of the manifest's objects that exist. */
-export async function readLiveObjects(run: Run, yaml: string): Promise<LiveObject[]> {
+/** @returns Those of the manifest's objects that exist, or kubectl's error. */
+export async function readLiveObjects(run: Run, yaml: string): Promise<LiveObject[] | string> {
   const flags = ['--ignore-not-found', '--show-managed-fields', '-o', 'json']
-  // kubectl prints what it found even if one kind is unknown. The apply then reports that error.
-  const { out } = await run(['get', '-f', '-', ...flags], yaml)
+  const { isOk, out, err } = await run(['get', '-f', '-', ...flags], yaml)
+  if (!isOk && !err.includes('(NotFound)')) return err
   return listObjects([tryJson(out)]).flatMap((one) => LiveObject.safeParse(one).data ?? [])
 }
 
@@ -143,7 +143,8 @@ async function adoptObjects(
   let isDone = true
   for (const args of listAdoptions(yaml, live)) if (!(await run(args)).isOk) isDone = false
   if (isDone || attempts === 1) return isDone
-  return adoptObjects(run, yaml, await readLiveObjects(run, yaml), attempts - 1)
+  const anew = await readLiveObjects(run, yaml)
+  return typeof anew !== 'string' && adoptObjects(run, yaml, anew, attempts - 1)
 }
 
 /** Without this, every `deploy` would return an autoscaled workload to the manifest's number. */

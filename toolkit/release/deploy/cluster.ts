@@ -7,6 +7,7 @@ import { readWallet, type WalletResult } from '../folder/wallet.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
 import { applyManifest, readLiveObjects } from './apply.ts'
+import { replacesPods } from './controllers.ts'
 import { type Expected, expectManifest } from './expected.ts'
 import { openKeyRecords } from './key-records.ts'
 import { IN_CLUSTER, type Kubectl } from './kubectl.ts'
@@ -16,7 +17,7 @@ import type { LiveObject } from './ownership.ts'
 import { hasSandbox, isReady } from './pods.ts'
 import { createProgress } from './progress.ts'
 import { fold, quoteLines } from './quote.ts'
-import type { Target } from './target.ts'
+import type { PodOutcome, Target } from './target.ts'
 import { adviseOnBlankDisks } from './volume.ts'
 import { watchRollout } from './watch.ts'
 
@@ -64,6 +65,7 @@ export async function openCluster(
     const { podYaml } = release.prepared
     const { manifest, expected } = openManifest(release)
     const live = await readLiveObjects(run, podYaml)
+    if (typeof live === 'string') return quoteError(live)
     const { isOk, err } = await applyManifest(
       run,
       podYaml,
@@ -83,17 +85,14 @@ export async function openCluster(
       return { status: 'not-ready', reasons: [reason, 'Run this command again.'] }
     }
     const live = await readLiveObjects(run, podYaml)
+    if (typeof live === 'string') return fail(live, signal)
     // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
     const held = adviseOnEarlier(expected, live)
     if (held.length > 0) return { status: 'not-ready', reasons: ['Nothing was applied.', ...held] }
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
     const applied = await applyManifest(run, podYaml, live, 'apply')
     for (const line of quoteLines(applied.out)) showLine(io, line)
-    if (!applied.isOk)
-      return {
-        status: 'not-ready',
-        reasons: [...quoteError(applied.err), 'Correct the cause, and deploy again.'],
-      }
+    if (!applied.isOk) return fail(applied.err, signal)
 
     const showProgress = createProgress(io)
     io.err('Waiting for the pod and its key. Ctrl-C only stops waiting.')
@@ -101,7 +100,7 @@ export async function openCluster(
       {
         expected,
         observe: (isWide) => observe(scoped, manifest, isWide),
-        readRecords: openKeyRecords(io, folder, release.release, options),
+        readRecords: openKeyRecords(io, folder, release.release, options, !replacesPods(expected)),
         seconds: () => performance.now() / 1000,
         now: () => new Date(),
         sleep: (seconds) => sleep(1000 * seconds, undefined, { signal }).catch(() => undefined),
@@ -120,6 +119,15 @@ export async function openCluster(
 }
 
 const quoteError = (error: string): string[] => quoteLines(error).slice(-MAX_ERROR_LINES)
+
+/** A terminal's Ctrl-C ends kubectl too. */
+const fail = (error: string, signal: AbortSignal): PodOutcome =>
+  signal.aborted
+    ? { status: 'interrupted', reasons: [] }
+    : {
+        status: 'not-ready',
+        reasons: [...quoteError(error), 'Correct the cause, and deploy again.'],
+      }
 
 /** A Pod or a Job runs one release for all its life. */
 function adviseOnEarlier(
@@ -167,9 +175,11 @@ async function findWallet(
   for (const pod of readyFirst.slice(0, MAX_READ_LOGS)) {
     const flags = ['--all-containers', '--ignore-errors', `--limit-bytes=${LOG_BYTES}`]
     const logs = await run(['logs', `pod/${pod.metadata.name}`, ...flags])
-    if (!logs.isOk && isReady(pod)) for (const line of quoteError(logs.err)) showLine(io, line)
     wallet = await readWallet(io, folder, logs.out, options)
     if (wallet.kind === 'verified' || wallet.kind === 'imported') break
+    // With --ignore-errors, kubectl prints a container's error in place of its log.
+    const error = logs.isOk ? /^error: .*/m.exec(logs.out)?.[0] : logs.err
+    if (error !== undefined && isReady(pod)) showKubectl(io)(error)
   }
   return wallet
 }

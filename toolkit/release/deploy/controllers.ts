@@ -6,6 +6,7 @@
 import type { Expected } from './expected.ts'
 import type { Event, Pod, Workload } from './objects.ts'
 import { causeOf, type Obstacle, RETRY_SECONDS } from './obstacle.ts'
+import { wasAutoscaled } from './ownership.ts'
 import { isReady, latestOfEachReason, listPodObstacles } from './pods.ts'
 import { quote } from './quote.ts'
 
@@ -20,6 +21,8 @@ const REVISION_LABELS: readonly string[] = [
 const INDIRECT: readonly string[] = ['Deployment', 'Rollout']
 /** These keep their pods when the template changes. A Job's template cannot change. */
 const NEVER_REPLACING: readonly string[] = ['ReplicaSet', 'ReplicationController', 'Job', 'Pod']
+
+export const OTHER_MANAGER = 'Look for another deployment or a GitOps tool that manages it.'
 
 export type Goal = {
   pods: number
@@ -36,7 +39,7 @@ export const replacesPods = ({ kind }: Expected): boolean => !NEVER_REPLACING.in
 const hasCondition = ({ status }: Workload, ...types: string[]) =>
   status.conditions.find((one) => types.includes(one.type) && one.status === 'True')
 
-export function readGoal({ kind }: Expected, workload: Workload): Goal {
+export function readGoal({ kind, replicas }: Expected, workload: Workload): Goal {
   const { metadata, spec, status } = workload
   const fixed = { isObserved: true, isUpdated: true, isComplete: false }
   if (kind === 'CronJob' || kind === 'PodTemplate') return { ...fixed, pods: 0 }
@@ -48,8 +51,9 @@ export function readGoal({ kind }: Expected, workload: Workload): Goal {
     return { ...fixed, isComplete, pods: suspend ? 0 : Math.min(parallelism, left) }
   }
   const isDaemonSet = kind === 'DaemonSet'
-  // A DaemonSet without a node has started nothing, which nobody wants.
-  const pods = isDaemonSet ? status.desiredNumberScheduled || 1 : (spec.replicas ?? 1)
+  // Only the manifest and an autoscaler can want no pod. A DaemonSet without a node has started nothing.
+  const least = typeof replicas === 'number' && !wasAutoscaled(workload) ? replicas : 0
+  const pods = isDaemonSet ? status.desiredNumberScheduled || 1 : (spec.replicas ?? 1) || least
   const updated = (isDaemonSet ? status.updatedNumberScheduled : status.updatedReplicas) ?? 0
   const counts = status.observedGeneration !== undefined && !NEVER_REPLACING.includes(kind)
   return {
@@ -59,6 +63,13 @@ export function readGoal({ kind }: Expected, workload: Workload): Goal {
     isComplete: false,
   }
 }
+
+/** When anybody but the controller last wrote the workload, in Unix milliseconds. */
+export const changedAtOf = ({ metadata }: Workload): number =>
+  Math.max(
+    0,
+    ...metadata.managedFields.map(({ subresource, time = 0 }) => (subresource ? 0 : time)),
+  )
 
 export const revisionOf = ({ metadata }: Pod): string | undefined =>
   REVISION_LABELS.map((label) => metadata.labels[label]).find(Boolean)
@@ -111,12 +122,13 @@ export function isUpToDate(expected: Expected, workload: Workload, pod: Pod): bo
  */
 export function listHeldPods(
   expected: Expected,
-  { spec }: Workload,
+  workload: Workload,
   outdated: readonly Pod[],
   events: readonly Event[],
   isRestUp: boolean,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
+  const { spec } = workload
   const title = `${kind} ${name}`
   const hold = (
     pods: readonly Pod[],
@@ -137,13 +149,11 @@ export function listHeldPods(
     ]
   }
   if (!replacesPods(expected)) return hold(outdated, `a ${kind} is not rolled out`, 0)
-  if (spec.paused)
-    return hold(
-      outdated,
-      `${title} is paused`,
-      0,
-      `Run "${kubectl(`rollout resume ${kind}/${name}`)}"`,
-    )
+  if (spec.paused && (outdated.length > 0 || !readGoal(expected, workload).isUpdated)) {
+    const text = `${title} is paused, so Kubernetes does not replace its pods.`
+    const next = `Run "${kubectl(`rollout resume ${kind}/${name}`)}", then deploy again.`
+    return [{ id: 'paused', text, next, patienceSeconds: 0 }]
+  }
   if (spec.updateStrategy?.type === 'OnDelete')
     return hold(outdated, `${title} has the update strategy OnDelete`)
   if (kind !== 'StatefulSet') return []
@@ -178,15 +188,17 @@ export function listNames(names: readonly string[]): string {
 /**
  * What the controller itself reports.
  * @param lacksPods - Warnings outlive their cause, so they count only while a pod is missing.
+ * @param createdAt - When the controller last created a pod, which ended the cause of earlier warnings.
  */
 export function listControllerObstacles(
   expected: Expected,
   workload: Workload,
   events: readonly Event[],
   lacksPods: boolean,
+  createdAt = 0,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
-  const { metadata, spec, status } = workload
+  const { spec, status } = workload
   const report = (
     { reason, message }: Pick<Event, 'reason' | 'message'>,
     patienceSeconds: number,
@@ -198,8 +210,7 @@ export function listControllerObstacles(
   })
   if (spec.template && expected.originOf(spec.template.metadata.annotations) !== 'current') {
     const text = `${kind} ${name} no longer has this release: somebody else has changed it.`
-    const next = 'Look for another deployment or a GitOps tool that manages it.'
-    return [{ id: 'overwritten', text, next, patienceSeconds: 0 }]
+    return [{ id: 'overwritten', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
   const failed = kind === 'Job' ? hasCondition(workload, 'Failed', 'FailureTarget') : undefined
   if (failed !== undefined) {
@@ -212,17 +223,18 @@ export function listControllerObstacles(
     const next = 'Check its nodeSelector and tolerations, and those of its RuntimeClass.'
     return [{ id: 'no node', text, next, patienceSeconds: RETRY_SECONDS }]
   }
+  if (spec.replicas === 0) {
+    const text = `${kind} ${name} has no replica: somebody else has scaled it down.`
+    return [{ id: 'scaled down', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
+  }
   const refusal = hasCondition(workload, 'ReplicaFailure')
   if (refusal !== undefined) return [report(refusal, RETRY_SECONDS)]
-  const changedAt = Math.max(
-    0,
-    ...metadata.managedFields.map(({ subresource, time = 0 }) => (subresource ? 0 : time)),
-  )
-  const recent = events.filter(({ involvedObject: its, reason, time = changedAt }) => {
+  const since = Math.max(changedAtOf(workload), createdAt + 1)
+  const recent = events.filter(({ involvedObject: its, reason, time = since }) => {
     const isOwn = INDIRECT.includes(kind)
       ? its.kind === 'ReplicaSet' && its.name.replace(/-[^-]+$/, '') === name
       : its.kind === kind && its.name === name
-    return isOwn && reason === 'FailedCreate' && time >= changedAt
+    return isOwn && reason === 'FailedCreate' && time >= since
   })
   return latestOfEachReason(recent).map((one) => report(one, RETRY_SECONDS))
 }

@@ -2,6 +2,7 @@
 import { parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { INITDATA_ANNOTATION, parseInitdata } from '../../../policy/initdata/parse.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
+import { asRecord } from '../../../policy/prepare/resources.ts'
 import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 import { shellWord } from '../../../sdk/node/shell.ts'
@@ -16,6 +17,8 @@ export type Origin = 'current' | 'earlier' | 'foreign'
 export type Expected = {
   kind: string
   name: string
+  /** The manifest's, if it has that field. */
+  replicas?: unknown
   originOf: (annotations: Readonly<Record<string, unknown>>) => Origin
   /** A command line for the user, with the deployment's context and namespace. */
   kubectl: (args: string) => string
@@ -23,7 +26,7 @@ export type Expected = {
 
 /** @param scope - kubectl's flags for the context and the namespace. */
 export function expectManifest(
-  { kind, name, annotations: wanted }: Pick<Manifest, 'kind' | 'name' | 'annotations'>,
+  { kind, name, workload, annotations: wanted }: Manifest,
   scope: readonly string[],
 ): Expected {
   const cache = new Map<unknown, Identity | undefined>()
@@ -36,6 +39,7 @@ export function expectManifest(
   return {
     kind,
     name,
+    replicas: asRecord(workload.value.spec).replicas,
     originOf(annotations) {
       const its = identify(annotations[INITDATA_ANNOTATION])
       if (its === undefined || its.app !== own?.app) return 'foreign'

@@ -3,12 +3,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { createQuorumViewer } from '../../../helper/quorum/read-chain.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
+import { PREVIOUS_RELEASE } from '../../../sdk/chain/previous-release.ts'
 import { appAddress } from '../../../sdk/chain/release.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 import { type AppChain, readChainConfig, readKey, withAppChain } from '../../chain/app-chain.ts'
 import { parseReleaseInfo } from '../../chain/release-info.ts'
-import type { Io } from '../../io.ts'
+import { type Io, UsageError } from '../../io.ts'
 import type { ReleaseJson } from '../folder/folder.ts'
 import { queryGrants, signWith } from '../grants/query.ts'
 import { readPredecessors } from '../publish/predecessors.ts'
@@ -17,58 +18,78 @@ import type { KeyRecords, NoRecords } from './receipts.ts'
 
 /** Each costs several RPC calls. */
 const MAX_COMPARED = 8
+const CLOCK_SKEW_MS = 2000
 
 type ReadRecords = () => Promise<KeyRecords | NoRecords>
+type Comparison = Pick<KeyRecords, 'isSameRelease' | 'releasedAt'>
 
+/** @param needsAge - The time of the release is wanted even if the operators cannot be queried. */
 export function openKeyRecords(
   io: Io,
   folder: string,
   release: ReleaseJson,
   options: PublishOptions,
+  needsAge: boolean,
 ): ReadRecords {
-  if (options.probe === false)
-    return async () => ({ unavailable: 'the operators were not queried' })
-  if (options.from !== undefined)
-    return async () => ({ unavailable: 'only the key of an admin can query the operators' })
-  let opening: Promise<ReadRecords> | undefined
-  return async () => {
-    opening ??= connect(io, folder, release, options)
-    try {
-      return await (await opening)()
-    } catch (error) {
-      opening = undefined
-      if (!isEigenxError(error)) throw error
-      return { unavailable: `the operators cannot be queried: ${error.shortMessage}` }
-    }
-  }
-}
-
-async function connect(
-  io: Io,
-  folder: string,
-  release: ReleaseJson,
-  options: PublishOptions,
-): Promise<ReadRecords> {
-  const config = await readChainConfig(folder, options)
-  const { domain, operators, threshold } = await createQuorumViewer(config)()
-  if (domain === undefined) return async () => ({ unavailable: 'the operators keep no receipts' })
-  const sign = signWith(await readKey(options))
-  const query = { domain, operators, app: appAddress(config.appId), sign }
-  const compared = await withAppChain(config, options, (chain) => compareReleases(chain, release))
-  const newest = Math.max(...[...compared.keys()].map(Number))
-  return async () => {
+  const compare = cacheSuccess(async () =>
+    withAppChain(await readChainConfig(folder, options), options, (chain) =>
+      compareReleases(chain, release, io.now()),
+    ),
+  )
+  const connect = cacheSuccess(async () => {
+    const config = await readChainConfig(folder, options)
+    const { domain, operators, threshold } = await createQuorumViewer(config)()
+    const sign = signWith(await readKey(options))
+    return domain && { domain, operators, threshold, app: appAddress(config.appId), sign }
+  })
+  const withoutRecords = async (unavailable: string): Promise<NoRecords> => ({
+    unavailable,
+    releasedAt: needsAge ? (await compare()).releasedAt : undefined,
+  })
+  const read: ReadRecords = async () => {
+    if (options.probe === false) return withoutRecords('the operators were not queried')
+    if (options.from !== undefined)
+      return withoutRecords('only the key of an admin can query the operators')
+    const query = await connect()
+    if (query === undefined) return withoutRecords('the operators keep no receipts')
+    const { isSameRelease, releasedAt } = await compare()
     const { histories, failures } = await queryGrants({ ...query, now: io.now() })
+    const newest = Math.max(...[...isSameRelease.keys()].map(Number))
     const later = histories
       .flatMap(({ grants }) => grants.map((grant) => grant.release?.block ?? ''))
       .filter((block) => Number(block) > newest)
-    const isSameRelease = new Map([...compared, ...later.map((block) => [block, false] as const)])
-    return { histories, failures, threshold, isSameRelease }
+      .map((block) => [block, false] as const)
+    const { threshold } = query
+    return {
+      histories,
+      failures,
+      threshold,
+      releasedAt,
+      isSameRelease: new Map([...isSameRelease, ...later]),
+    }
+  }
+  return () =>
+    read().catch((error: unknown) => {
+      if (!isEigenxError(error) && !(error instanceof UsageError)) throw error
+      const cause = isEigenxError(error) ? error.shortMessage : error.message
+      return { unavailable: `the operators cannot be queried: ${cause}` }
+    })
+}
+
+function cacheSuccess<T>(compute: () => Promise<T>): () => Promise<T> {
+  let result: Promise<T> | undefined
+  return () => {
+    result ??= compute().catch((error: unknown) => {
+      result = undefined
+      throw error
+    })
+    return result
   }
 }
 
 /** A rollback repeats an earlier release, whose pods keep running. */
-async function compareReleases(chain: AppChain, own: ReleaseJson): Promise<Map<string, boolean>> {
-  const { current } = await readAppReleases(chain.reader, chain, chain.app)
+async function compareReleases(chain: AppChain, own: ReleaseJson, now: Date): Promise<Comparison> {
+  const { current, latest } = await readAppReleases(chain.reader, chain, chain.app)
   const releases = current
     ? [current, ...(await readPredecessors(chain, current, MAX_COMPARED))]
     : []
@@ -81,5 +102,11 @@ async function compareReleases(chain: AppChain, own: ReleaseJson): Promise<Map<s
     deployed !== undefined &&
     hasInitdata(one) &&
     isDeepStrictEqual(secretsOf(one), secretsOf(deployed))
-  return new Map(releases.map((one) => [String(one.block.number), isSame(one)]))
+  const isSameRelease = new Map(releases.map((one) => [String(one.block.number), isSame(one)]))
+  const first = releases.findLast(isSame)
+  const mayBeOlder = first === releases.at(-1) && first?.publicEnv[PREVIOUS_RELEASE] !== undefined
+  if (first === undefined || mayBeOlder) return { isSameRelease }
+  // A development chain's clock may be ahead.
+  const aheadMs = Math.max(0, 1000 * latest.timestamp - now.getTime())
+  return { isSameRelease, releasedAt: 1000 * first.block.timestamp - aheadMs - CLOCK_SKEW_MS }
 }

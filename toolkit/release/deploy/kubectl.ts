@@ -9,6 +9,7 @@ const TIMEOUT_MS = 120_000
 const LOGIN_TIMEOUT_MS = 900_000
 /** Text after which kubectl fails within this time is its error, which the caller reports. */
 const HOLD_MS = 300
+export const TOO_MUCH_OUTPUT: string = `the output has more than ${MAX_OUTPUT_BYTES / 1024 ** 2} MiB`
 export const IN_CLUSTER = '(in-cluster)'
 
 export type KubectlResult = { isOk: boolean; out: string; err: string }
@@ -51,7 +52,7 @@ function run(
       if (error === null && held !== '') show(held)
       const failure =
         error?.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER'
-          ? `kubectl ${args[0]} printed more than ${MAX_OUTPUT_BYTES / 1024 ** 2} MiB`
+          ? TOO_MUCH_OUTPUT
           : err.trim() || `kubectl ${args[0]} did not finish`
       resolve({ isOk: error === null, out, err: error === null ? err.trim() : failure })
     })

@@ -67,7 +67,7 @@ export const Workload = z.object({
     creationTimestamp: OptionalTime,
     annotations: Labels,
     managedFields: z
-      .array(z.object({ subresource: z.string().optional(), time: OptionalTime }))
+      .array(z.object({ manager: Text, subresource: z.string().optional(), time: OptionalTime }))
       .catch([]),
   }),
   spec: z.object({

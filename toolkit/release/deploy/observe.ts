@@ -4,13 +4,17 @@ import { diskServerOf, type Manifest, type ManifestObject } from '../../../polic
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
 import { listClaimNames } from '../drift/disk-server.ts'
-import type { Kubectl } from './kubectl.ts'
+import { OTHER_MANAGER } from './controllers.ts'
+import { type Kubectl, TOO_MUCH_OUTPUT } from './kubectl.ts'
 import { Claim, Event, Pod, parseList, Workload } from './objects.ts'
 import { type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
 import { isReady } from './pods.ts'
 import { quote } from './quote.ts'
 import type { RolloutVerdict } from './rollout.ts'
 import type { Observation } from './watch.ts'
+
+/** A finished Job that stays for longer is seen by a poll. */
+const UNSEEN_TTL_SECONDS = 10
 
 type Fields = Readonly<Record<string, unknown>>
 type Applied = Pick<Manifest, 'kind' | 'name' | 'workload'>
@@ -78,7 +82,8 @@ async function observeWorkload(
     isWide ? listPods() : listPods(selectPods(manifest)),
     run(['get', 'events', '--field-selector=type=Warning', '-o', 'json']),
   ])
-  const listed = isWide && !wide.isOk ? await listPods(selectPods(manifest)) : wide
+  const listed =
+    isWide && wide.err === TOO_MUCH_OUTPUT ? await listPods(selectPods(manifest)) : wide
   if (!listed.isOk) return describeUnreadable(listed.err)
   const workload = Workload.safeParse(tryJson(found.out) ?? applied).data
   const pods = parseList(Pod, listed.out)
@@ -112,14 +117,15 @@ const describeUnreadable = (error: string): RolloutVerdict =>
   })
 
 function describeDeleted({ kind, name, workload }: Applied): RolloutVerdict {
-  if (kind === 'Job' && asRecord(workload.value.spec).ttlSecondsAfterFinished != null) {
+  const ttl = asRecord(workload.value.spec).ttlSecondsAfterFinished
+  if (kind === 'Job' && typeof ttl === 'number' && ttl <= UNSEEN_TTL_SECONDS) {
     const summary = `Job ${name} was deleted before its result could be read. Raise its ttlSecondsAfterFinished.`
     return { status: 'applied', summary, obstacles: [] }
   }
   return stopAt('The manifest was applied.', {
     id: 'deleted',
     text: `${kind} ${name} has been deleted since.`,
-    next: 'Look for another deployment or a GitOps tool that manages it.',
+    next: OTHER_MANAGER,
     patienceSeconds: 0,
   })
 }

@@ -89,10 +89,12 @@ function unite(a: FieldSet, b: FieldSet): FieldSet {
 
 const ownsReplicas = ({ fieldsV1 }: Entry): boolean => 'f:replicas' in asRecord(fieldsV1['f:spec'])
 
-/** For accounts that may not list autoscalers. `kubectl scale` uses the same subresource. */
-export const wasAutoscaled = ({ metadata }: LiveObject): boolean =>
+type Writer = Pick<Entry, 'manager' | 'subresource'>
+
+/** Whether an autoscaler wrote `replicas` last. `kubectl scale` uses the same subresource. */
+export const wasAutoscaled = ({ metadata }: { metadata: { managedFields: Writer[] } }): boolean =>
   metadata.managedFields.some(
-    (one) => ownsReplicas(one) && one.subresource === 'scale' && !one.manager.startsWith('kubectl'),
+    ({ manager, subresource }) => subresource === 'scale' && !manager.startsWith('kubectl'),
   )
 
 /** Whether a HorizontalPodAutoscaler, or a ScaledObject of KEDA, scales the object. */
@@ -108,8 +110,8 @@ export function scales(autoscaler: unknown, { kind, metadata }: LiveObject): boo
  * @returns `undefined` to leave the field out.
  */
 export function keepReplicas(live: LiveObject, wanted: unknown): unknown {
-  // At zero, a HorizontalPodAutoscaler is off.
-  if (wanted === 0 || live.spec.replicas === 0) return wanted
+  // Zero turns a HorizontalPodAutoscaler off. KEDA scales to zero and back by itself.
+  if (wanted === 0 || (live.spec.replicas === 0 && !wasAutoscaled(live))) return wanted
   // If its only owner leaves the field out, the API server resets it to 1.
   const owners = live.metadata.managedFields.filter(ownsReplicas)
   const isOnlyOurs = owners.length > 0 && owners.every((one) => isOurs(one) || isClientSide(one))

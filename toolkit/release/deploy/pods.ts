@@ -5,6 +5,7 @@ import { quote } from './quote.ts'
 
 const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing']
 const PULL_FAILURES: readonly string[] = ['ErrImagePull', 'ImagePullBackOff']
+const TIMED_OUT = /deadline ?exceeded|create container timeout|Request timed out/i
 /** The kubelet repeats a container's state in these events. */
 const CONTAINER_EVENTS: readonly string[] = ['Failed', 'BackOff']
 /** These no longer matter once a container has been tried. */
@@ -107,10 +108,13 @@ function describeContainer(
   const killed = exit?.reason === 'OOMKilled' && what !== exit.reason ? ' (OOMKilled)' : ''
   const why = exit ? `exit code ${exit.exitCode}${killed} ${exit.message}` : waiting?.message
   const isPull = PULL_FAILURES.includes(what)
+  // The guest goes on pulling a large image after Kata's timeout, and a later attempt starts it.
+  const isSlow = (exit === undefined || exit.reason === 'StartError') && TIMED_OUT.test(why ?? '')
   return {
     id: `${idOf(pod)}/container/${name}`,
     cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why ?? '')}`}`,
     text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
-    patienceSeconds: isDown && !isFinished(pod) ? RETRY_SECONDS : UNTIL_TIMEOUT,
+    patienceSeconds:
+      isDown && !isFinished(pod) && (isPull || !isSlow) ? RETRY_SECONDS : UNTIL_TIMEOUT,
   }
 }

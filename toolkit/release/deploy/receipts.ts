@@ -17,7 +17,12 @@ import {
 
 const MAX_FAILURE_CHARACTERS = 512
 
-export type KeyRecords = {
+type Published = {
+  /** Unix milliseconds before which no release had this initdata and these secrets. */
+  releasedAt?: number | undefined
+}
+
+export type KeyRecords = Published & {
   threshold: number
   histories: readonly OperatorHistory[]
   /** The operators whose records could not be read. */
@@ -30,7 +35,7 @@ export type KeyRecords = {
 }
 
 /** Why there are no records, as the end of a sentence. */
-export type NoRecords = { unavailable: string }
+export type NoRecords = Published & { unavailable: string }
 
 export type KeyState = {
   /**
@@ -50,7 +55,7 @@ export function matchReceipts(
   records: KeyRecords | NoRecords,
 ): KeyState {
   if ('unavailable' in records) return { kind: 'unknown', cause: records.unavailable, refusals: [] }
-  const { threshold, histories, failures, isSameRelease } = records
+  const { threshold, histories, failures, isSameRelease, releasedAt = 0 } = records
   const newestFirst = createdAt.toSorted((a, b) => b - a)
   const lacking = (isCovered: (since: number, count: number) => boolean): number[] =>
     newestFirst.filter((since, index) => !isCovered(since, index + 1))
@@ -65,8 +70,9 @@ export function matchReceipts(
   if (oldest === undefined) return { kind: 'confirmed', refusals: [] }
   const refusals = describeRefusals(histories, oldest)
 
+  // The cluster states a pod's age, but cannot move a grant to before the release.
   const hasGap = (one: OperatorHistory, since: number): boolean =>
-    Date.parse(completeSinceOf(one) ?? '') > since
+    Date.parse(completeSinceOf(one) ?? '') > Math.max(since, releasedAt)
   const mayBeOwn = (grant: AuditRecord): boolean => isSame(grant) !== false
   const isPossible = (since: number, count: number): boolean => {
     if (countSince(starts.filter(mayBeOwn), since) >= count) return true

@@ -9,6 +9,7 @@
  * @module
  */
 import {
+  changedAtOf,
   controllerOf,
   isUpToDate,
   listControllerObstacles,
@@ -80,16 +81,17 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const started = current.filter(hasSandbox).map(({ metadata }) => metadata.creationTimestamp)
   // Kubernetes may have deleted the pods of a finished Job.
   if (hasEnded && started.length === 0) started.push(workload.metadata.creationTimestamp ?? 0)
-  const key = matchReceipts(started, facts.records)
+  const [failure] = failed
+  if (runsOnce(expected) && started.length === 0 && failure !== undefined)
+    started.push(failure.metadata.creationTimestamp)
+  const key = matchKey(expected, started, facts.records)
 
   const lacksPods = !hasEnded && (running.length < goal.pods || !goal.isUpdated)
-  const ofPods = hasEnded
-    ? []
-    : [...(isUp ? [] : failed), ...withNewestTemplate(unsettled)].flatMap((pod) =>
-        listPodObstacles(pod, events).map((one) =>
-          explainContainer(one, pod, facts.disk !== undefined),
-        ),
-      )
+  const explain = (pod: Pod): Obstacle[] =>
+    listPodObstacles(pod, events).map((one) => explainContainer(one, pod, facts.disk !== undefined))
+  const ofPods = hasEnded ? [] : withNewestTemplate(unsettled).flatMap(explain)
+  if (!isUp && failure !== undefined)
+    ofPods.unshift(...describeFailure(failure, current, explain(failure)))
   const isFailing = ofPods.some(({ patienceSeconds }) => patienceSeconds < UNTIL_TIMEOUT)
   const ofKey = listKeyObstacles(expected, key, {
     isStable,
@@ -99,7 +101,13 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const ofWorkload = goal.isObserved
     ? [
         ...listHeldPods(expected, workload, outdated, events, isRestUp),
-        ...listControllerObstacles(expected, workload, events, lacksPods),
+        ...listControllerObstacles(
+          expected,
+          workload,
+          events,
+          lacksPods,
+          current[0]?.metadata.creationTimestamp,
+        ),
         ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
       ]
     : []
@@ -116,6 +124,7 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
     ? `${expected.kind} ${expected.name} has succeeded.`
     : `${ready.length} of ${Math.max(goal.pods, running.length)} pods of this release are ready.`
   const state = { summary: count + remaining, obstacles }
+  if (isRolledOut && goal.pods === 0 && !hasEnded) return describeIdle(expected, [])
   if (key.kind === 'missing' && (isUp || key.refusals.length > 0))
     return { ...state, status: 'no-key' }
   if (!isRolledOut || key.kind === 'earlier') return { ...state, status: 'not-ready' }
@@ -123,7 +132,8 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
     const summary = `${count} Each pod must stay up for ${upSeconds} s.`
     return { status: 'not-ready', summary, obstacles, settlesWithinSeconds: upSeconds }
   }
-  if (started.length === 0) return describeIdle(expected, [])
+  // Without a pod to match, no receipt has been seen.
+  if (started.length === 0) return { ...state, status: 'not-ready' }
   if (key.kind === 'confirmed') return { status: 'deployed', summary: count, obstacles: [] }
   const summary = `${hasEnded ? count : 'The pods are ready.'} Their key is not confirmed, because ${key.cause}.`
   return {
@@ -133,20 +143,52 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   }
 }
 
+const runsOnce = ({ kind }: Expected): boolean => kind === 'Job' || kind === 'Pod'
+
+/** A new secret changes nothing in the manifest of a kind that keeps its pods. Without receipts, a pod's age shows that. */
+function matchKey(
+  expected: Expected,
+  started: number[],
+  records: RolloutFacts['records'],
+): KeyState {
+  const key = matchReceipts(started, records)
+  const isOlder = started.some((createdAt) => createdAt < (records.releasedAt ?? 0))
+  return key.kind === 'unknown' && isOlder && !replacesPods(expected)
+    ? { ...key, kind: 'earlier' }
+    : key
+}
+
+/**
+ * The last pod that failed, such as a Job's attempt or a pod that the kubelet refused. Its controller
+ * creates one such pod after another, which all count as one obstacle.
+ */
+function describeFailure(
+  pod: Pod,
+  current: readonly Pod[],
+  causes: readonly Obstacle[],
+): Obstacle[] {
+  const createdAt = pod.metadata.creationTimestamp
+  const newer = current.filter(({ metadata }) => metadata.creationTimestamp >= createdAt)
+  if (newer.some(hasSucceeded)) return []
+  const patienceSeconds = newer.length === 0 ? RETRY_SECONDS : UNTIL_TIMEOUT
+  return causes.map((one) => ({ ...one, id: 'failed pods', patienceSeconds }))
+}
+
 type SortedPods = Record<'current' | 'outdated' | 'leaving' | 'failed' | 'strays', Pod[]>
 
 /** Each list has the newest pod first. Finished pods count only where they are the result. */
 function sortPods({ expected, workload, pods }: RolloutFacts): SortedPods {
   const sorted: SortedPods = { current: [], outdated: [], leaving: [], failed: [], strays: [] }
-  const runsOnce = expected.kind === 'Job' || expected.kind === 'Pod'
   const classify = (pod: Pod): keyof SortedPods | undefined => {
     const origin = expected.originOf(pod.metadata.annotations)
     const isOwn = owns(expected, workload, pod)
     if (!isOwn && origin !== 'earlier') return undefined
     const isCurrent = isOwn && isUpToDate(expected, workload, pod)
     if (isFinished(pod)) {
-      if (!runsOnce || !isCurrent) return undefined
-      return hasSucceeded(pod) ? 'current' : 'failed'
+      if (!isCurrent) return undefined
+      if (runsOnce(expected)) return hasSucceeded(pod) ? 'current' : 'failed'
+      const isNew = pod.metadata.creationTimestamp >= changedAtOf(workload)
+      return isNew && !hasSucceeded(pod) ? 'failed' : undefined
     }
     if (isTerminating(pod)) return origin === 'current' ? undefined : 'leaving'
     if (!isOwn) return 'strays'
@@ -205,7 +247,7 @@ function listKeyObstacles(
       : `Delete the pods of ${expected.kind} ${name}`
     const obstacle = {
       id: 'earlier receipts',
-      text: 'The operators’ receipts show that a pod started with the initdata or the secrets of an earlier release.',
+      text: 'A pod started with the initdata or the secrets of an earlier release.',
       next: `${removal}, then deploy again.`,
       patienceSeconds: isReplaced ? RETRY_SECONDS : 0,
     }

@@ -4,6 +4,7 @@ import type { Pod } from './objects.ts'
 import type { Obstacle } from './obstacle.ts'
 import { readyPeriodOf } from './pods.ts'
 import type { KeyRecords, NoRecords } from './receipts.ts'
+import { pollRecords } from './record-poller.ts'
 import { type ClusterState, decideRollout, type RolloutVerdict } from './rollout.ts'
 import type { PodOutcome } from './target.ts'
 
@@ -43,7 +44,7 @@ export async function watchRollout(
   const { expected, seconds } = deps
   const startedAt = seconds()
   const [uptimes, obstacleAges] = [createAges(), createAges()]
-  const records = pollRecords(deps.readRecords)
+  const records = pollRecords(deps.readRecords, seconds)
   const shown = new Set<string>()
   let isWide = false
   for (let poll = 0; !signal.aborted; poll++) {
@@ -76,7 +77,10 @@ export async function watchRollout(
     // Records from before this state of the cluster can prove a grant, but not the lack of one.
     const isNews = (one: Obstacle): boolean => !shown.has(one.cause ?? one.id)
     const doubtsKey = verdict.status === 'no-key' && verdict.obstacles.some(isNews)
-    if (verdict.status !== 'deployed' && (ends(verdict) || doubtsKey))
+    const awaitsKey =
+      verdict.status === 'no-key' &&
+      pods.some((pod) => upSecondsOf(pod) === 0 && readyPeriodOf(pod))
+    if (verdict.status !== 'deployed' && (ends(verdict) || doubtsKey || awaitsKey))
       verdict = decide(await records.readAnew())
     obstacleAges.update(
       elapsed,
@@ -131,30 +135,5 @@ function createAges(): Ages {
       since = new Map(present.map(([id, age]) => [id, since.get(id) ?? nowSeconds - age]))
     },
     of: (id) => last - (since.get(id) ?? last),
-  }
-}
-
-type RecordPoller = {
-  refresh: () => void
-  latest: () => KeyRecords | NoRecords
-  readAnew: () => Promise<KeyRecords | NoRecords>
-}
-
-/** Reads beside the cluster's polls, so that an operator that does not respond delays none of them. */
-function pollRecords(read: WatchDeps['readRecords']): RecordPoller {
-  let latest: KeyRecords | NoRecords = { unavailable: 'the operators have not responded yet' }
-  let [started, applied, running] = [0, 0, 0]
-  const readAnew = async (): Promise<KeyRecords | NoRecords> => {
-    const number = ++started
-    running++
-    const result = await read().finally(() => running--)
-    if (number > applied) [latest, applied] = [result, number]
-    return result
-  }
-  return {
-    // `readAnew` reports an error that lasts.
-    refresh: () => void (running === 0 && readAnew().catch(() => undefined)),
-    latest: () => latest,
-    readAnew,
   }
 }

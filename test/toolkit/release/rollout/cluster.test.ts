@@ -64,7 +64,7 @@ test.each([
 
 test.each([
   ['Deployment', {}, 'not-ready'],
-  ['Job', {}, 'not-ready'],
+  ['Job', { ttlSecondsAfterFinished: 86_400 }, 'not-ready'],
   ['Job', { ttlSecondsAfterFinished: 0 }, 'applied'],
 ] as const)('a %s with %j that is gone after the apply is %s', async (kind, spec, expected) => {
   const { start } = await open([manifestOf(kind, { spec })], {
@@ -102,4 +102,33 @@ test.each([
     'get pods': { items: [pod] },
   })
   expect((await start()).status).toBe(expected)
+})
+
+const TIMED_OUT = 'Unable to connect to the server: net/http: TLS handshake timeout'
+
+test('nothing is applied unless the live objects can be read', async () => {
+  const { applied, start } = await open([manifestOf('Deployment')], { 'get -f': TIMED_OUT })
+  expect([(await start()).status, applied]).toEqual(['not-ready', []])
+})
+
+test.each([
+  ['keda', undefined],
+  ['kubectl', 2],
+])('a Deployment that %s has scaled to zero gets the replicas %s', async (manager, replicas) => {
+  const managedFields = [{ manager, subresource: 'scale' }]
+  const live = manifestOf('Deployment', { spec: { replicas: 0 } })
+  const { applied, check } = await open([manifestOf('Deployment', { spec: { replicas: 2 } })], {
+    'get -f': { ...live, metadata: { name: 'app', managedFields } },
+    'get horizontalpodautoscalers': { items: [{ spec: { scaleTargetRef: { name: 'app' } } }] },
+  })
+  await check()
+  expect(applied.flat().map((one) => Object(one).spec.replicas)).toEqual([replicas])
+})
+
+test('a failed list of the namespace does not rule out pods of an earlier release', async () => {
+  const { start } = await open([manifestOf('Deployment', { spec: { replicas: 0 } })], {
+    'get pods -o': TIMED_OUT,
+    'get pods': { items: [] },
+  })
+  expect((await start()).status).toBe('not-ready')
 })

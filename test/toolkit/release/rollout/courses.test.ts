@@ -1,0 +1,216 @@
+/** Rollouts over time, and a cluster that lies: recorded states with a few fields changed. */
+import { expect, test } from 'vitest'
+import { manifestOf } from './manifests.ts'
+import { readRecording, type State } from './recording.ts'
+import { recordsOf, replay } from './replay.ts'
+import { SITUATIONS } from './situations.ts'
+
+// biome-ignore lint/suspicious/noExplicitAny: any object of Kubernetes
+type Json = any
+type Parts = { workload: Json; pods: Json[]; events: Json[] }
+const recording = readRecording()
+const iso = (at: number) => new Date(at).toISOString().replace(/\.\d+/, '')
+
+function open(title: string) {
+  const situation = new Map(SITUATIONS).get(title) ?? expect.unreachable(title)
+  const state = recording[title]?.[0] ?? expect.unreachable(title)
+  const find = (start: RegExp) =>
+    JSON.parse(Object.entries(state.responses).find(([line]) => start.test(line))?.[1] ?? '')
+  const edit = (change: (parts: Parts) => void): State => {
+    const parts = {
+      workload: find(/^get [A-Z]/),
+      pods: find(/^get pods/).items,
+      events: find(/^get events/).items,
+    }
+    change(parts)
+    const of = (line: string) =>
+      /^get pods/.test(line)
+        ? { items: parts.pods }
+        : /^get events/.test(line)
+          ? { items: parts.events }
+          : parts.workload
+    const lines = [...Object.keys(state.responses), 'get pods -o json']
+    return {
+      at: state.at,
+      responses: Object.fromEntries(lines.map((l) => [l, JSON.stringify(of(l))])),
+    }
+  }
+  const run = (options: Parameters<typeof replay>[2]) => replay(situation, [state], options)
+  return { state, edit, run }
+}
+
+test('one failed query does not turn known refusals into exit code 0', async () => {
+  const { state, run } = open('Deployment, refused by operators')
+  let seconds = 0
+  const failures = ['a', 'b', 'c'].map((operator) => ({
+    operator,
+    code: 'RATE_LIMITED',
+    message: 'Too many requests.',
+  }))
+  const { status } = await run({
+    stateAt(at) {
+      seconds = at
+      return state
+    },
+    readRecords: async () =>
+      seconds >= 60 && seconds < 70
+        ? { ...recordsOf('none', state.at), histories: [], failures: failures as Json }
+        : recordsOf('refusals', state.at),
+  })
+  expect(status).toBe('no-key')
+})
+
+test('a cluster that started nothing gains nothing by dating its pod back', async () => {
+  const { state, edit, run } = open('Deployment, healthy')
+  const lie = edit(({ pods }) => {
+    pods[0].metadata.creationTimestamp = '2001-01-01T00:00:00Z'
+  })
+  const none = recordsOf('none', state.at)
+  // Complete for a year; the release is a minute old.
+  const histories = none.histories.map((one) => ({
+    ...one,
+    completeSince: iso(state.at - 365 * 86_400_000),
+  }))
+  const readRecords = async () => ({ ...none, histories, releasedAt: state.at - 60_000 })
+  expect((await run({ readRecords })).status).toBe('no-key')
+  expect((await run({ readRecords, stateAt: () => lie })).status).toBe('no-key')
+})
+
+test('the manifest wants a pod, and the cluster says that it wants none', async () => {
+  const { state, edit } = open('Deployment, healthy')
+  const lie = edit((parts) => {
+    parts.workload.spec.replicas = 0
+    parts.pods = []
+  })
+  const manifest = manifestOf('Deployment', { spec: { replicas: 2 } })
+  const result = await replay({ manifest, states: [], receipts: 'none', status: '', within: 0 }, [
+    { ...lie, at: state.at },
+  ])
+  expect(result).toMatchObject({ status: 'not-ready' })
+})
+
+test.each(['Pod', 'Job'])(
+  'a %s from before the release is outdated, also without receipts',
+  async (kind) => {
+    const { state, run } = open(`${kind}, left on the old release`)
+    const statusWith = async (releasedAt: number) =>
+      (await run({ readRecords: async () => ({ unavailable: 'of --from', releasedAt }) })).status
+    expect([await statusWith(state.at), await statusWith(0)]).toEqual(['not-ready', 'applied'])
+  },
+)
+
+test('a Job whose pod the operators refused is no-key, with their refusals', async () => {
+  const { state, run } = open('Job, crashing')
+  const { status, reasons } = await run({
+    readRecords: async () => recordsOf('refusals', state.at),
+  })
+  expect([status, reasons.join()]).toEqual(['no-key', expect.stringContaining('TCB_TOO_OLD')])
+})
+
+test('a pod that the kubelet refuses is shown', async () => {
+  const { edit, run } = open('Deployment, healthy')
+  const message = 'Pod was rejected: forbidden sysctl: "net.core.somaxconn" not allowlisted'
+  const stateAt = (at: number) =>
+    edit(({ pods, events }) => {
+      const { metadata } = pods[0]
+      Object.assign(metadata, { name: `${metadata.name}${Math.floor(at)}`, uid: `u${at}` })
+      pods[0].status = { phase: 'Failed', reason: 'SysctlForbidden', message }
+      events.push({
+        involvedObject: { kind: 'Pod', name: metadata.name, uid: metadata.uid },
+        reason: 'SysctlForbidden',
+        message,
+      })
+    })
+  const { notices, reasons, seconds } = await run({ stateAt })
+  expect([notices.length, seconds < 95]).toEqual([1, true])
+  expect(reasons.join()).toContain('SysctlForbidden')
+})
+
+test('one FailedCreate does not end a StatefulSet’s rollout that goes on', async () => {
+  const { state, edit, run } = open('StatefulSet, healthy')
+  // Three replicas, 60 s for each VM. The first creation failed once, and was repeated at once.
+  const stateAt = (at: number) =>
+    edit((parts) => {
+      const count = Math.min(3, 1 + Math.floor(at / 60))
+      parts.workload.spec.replicas = 3
+      parts.workload.status.updatedReplicas = count
+      parts.pods = Array.from({ length: count }, (_, index) => {
+        const pod = structuredClone(parts.pods[0])
+        const creationTimestamp = iso(state.at + 2000 + 60_000 * index)
+        Object.assign(pod.metadata, { name: `app-${index}`, uid: `u${index}`, creationTimestamp })
+        if (at < 60 * (index + 1)) pod.status = { phase: 'Pending', conditions: [] }
+        return pod
+      })
+      if (transient)
+        parts.events.push({
+          involvedObject: { kind: 'StatefulSet', name: 'app' },
+          reason: 'FailedCreate',
+          lastTimestamp: iso(state.at + 1000),
+          message:
+            'create Pod app-0 in StatefulSet app failed error: Internal error occurred: failed calling webhook',
+        })
+    })
+  const options = { stateAt, readRecords: async () => recordsOf(undefined, state.at + 200_000, 3) }
+  let transient = false
+  expect((await run(options)).status).toBe('deployed')
+  transient = true
+  expect((await run(options)).status).toBe('deployed')
+})
+
+test('a Job with the default backoffLimit, whose container keeps failing, is given up after 90 s', async () => {
+  const { edit, run } = open('Job, crashing')
+  const starts = [0, 10, 30, 70, 150, 310, 630]
+  const stateAt = (at: number) =>
+    edit((parts) => {
+      parts.workload.spec.backoffLimit = 6
+      parts.workload.status.conditions = []
+      parts.events = []
+      parts.pods = starts
+        .filter((one) => one <= at)
+        .map((one) => {
+          const pod = structuredClone(parts.pods[0])
+          Object.assign(pod.metadata, { name: `app-x${one}`, uid: `u${one}` })
+          return pod
+        })
+    })
+  expect((await run({ stateAt })).seconds).toBeLessThan(120)
+})
+
+test('a StatefulSet that is scaled to zero is applied, not deployed', async () => {
+  const { state, edit } = open('StatefulSet, healthy')
+  // OrderedReady: app-1 is terminating, and app-0 is next.
+  const stopping = edit(({ workload, pods }) => {
+    workload.spec.replicas = 0
+    const last = structuredClone(pods[0])
+    Object.assign(last.metadata, { name: 'app-1', uid: 'u1', deletionTimestamp: iso(state.at) })
+    pods.push(last)
+  })
+  const manifest = manifestOf('StatefulSet', { spec: { replicas: 0 } })
+  const situation = { manifest, states: [], status: '', within: 0 }
+  const { status } = await replay(situation, [stopping], {
+    now: () => new Date(state.at + 3_600_000),
+  })
+  expect(status).toBe('applied')
+})
+
+test('a paused Deployment with another template and the same release is given up at once', async () => {
+  const { edit, run } = open('Deployment, healthy')
+  const paused = edit(({ workload }) => {
+    workload.spec.paused = true
+    workload.status.updatedReplicas = undefined
+  })
+  expect((await run({ stateAt: () => paused })).reasons.join()).toContain('paused')
+})
+
+test('a container that Kata’s timeout ends while its image is pulled gets the whole timeout', async () => {
+  const { edit, run } = open('Deployment, crashing')
+  const message =
+    'failed to create containerd task: failed to create shim task: context deadline exceeded'
+  const pulling = edit(({ pods }) =>
+    Object.assign(pods[0].status.containerStatuses[0], {
+      state: { waiting: { reason: 'RunContainerError', message } },
+      lastState: { terminated: { reason: 'StartError', exitCode: 128, message } },
+    }),
+  )
+  expect((await run({ stateAt: () => pulling })).seconds).toBeGreaterThanOrEqual(600)
+})
