@@ -44,6 +44,9 @@ export const FINDING_TEXTS = {
   BLANK_VOLUME: warn(
     'The host may attach a blank disk, and the app then starts on an empty volume. Once the disks are formatted, --volume-create=false forbids that.',
   ),
+  'BLANK_VOLUME:served': warn(
+    'The cluster may serve a blank disk, and the app then starts on an empty volume. Once the disks are formatted, volume_create = false under [prepare] forbids that.',
+  ),
   BOOT_VALUES: refuse(
     (names: string) =>
       `Arguments or variables contain values that the host chooses, within a fixed shape: ${names}.`,

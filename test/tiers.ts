@@ -30,6 +30,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/podvm/gcp.',
     'boot/stops.',
     'boot/volume.',
+    'cluster/disk-server.',
     'helper/containers/restarts.',
     'samples/servers.',
     'tools/evidence/every-byte.',

@@ -13,9 +13,9 @@ export function checkVolume(data: Initdata['data']): Finding[] {
   const { volume } = readHelperConfig(data)
   if (volume === undefined) return []
   const { name, create, server } = Object(volume)
-  const kind = server === undefined ? 'PERSISTENT_VOLUME' : 'PERSISTENT_VOLUME:served'
+  const variant = server === undefined ? '' : ':served'
   return [
-    finding(kind, PATH, quote(typeof name === 'string' ? name : '')),
-    ...(create === false ? [] : [finding('BLANK_VOLUME', `${PATH}.create`)]),
+    finding(`PERSISTENT_VOLUME${variant}`, PATH, quote(typeof name === 'string' ? name : '')),
+    ...(create === false ? [] : [finding(`BLANK_VOLUME${variant}`, `${PATH}.create`)]),
   ]
 }
