@@ -7,7 +7,7 @@
 import { finding, quote } from '../findings.ts'
 import type { Finding } from '../types.ts'
 import type { Manifest, ManifestEdit, ManifestObject } from './pod.ts'
-import type { Pod } from './pod-spec.ts'
+import { allContainers, type Pod } from './pod-spec.ts'
 import { parseQuantity } from './quantity.ts'
 import type { Refuse } from './refusals.ts'
 import { asRecord } from './resources.ts'
@@ -54,14 +54,18 @@ export type ClaimRecord = {
   id: string
   /** The request, if the manifest has the claim. */
   bytes?: number | undefined
+  /** The pod's containers, in the order in which `[volume]` numbers them. */
+  containers?: string[] | undefined
 }
 
 /** @param owner - The StatefulSet that has the claim templates: the app's, or its disk server. */
-export function recordClaim({ workload }: Manifest, claim: Claim, owner: string): ClaimRecord {
+export function recordClaim({ workload, pod }: Manifest, claim: Claim, owner: string): ClaimRecord {
   const namespace = asRecord(workload.value.metadata).namespace || 'default'
   const { requests } = asRecord(specOf(claim).resources)
+  const { start } = asRecord(asRecord(workload.value.spec).ordinals)
   return {
-    id: `${namespace}/${claim.claimName ?? `${claim.volume}-${owner}-N`}`,
+    id: `${namespace}/${claim.claimName ?? `${claim.volume}-${owner}-N${start ? `+${start}` : ''}`}`,
+    containers: allContainers(pod).map(({ name }) => name),
     bytes: parseQuantity(asRecord(requests).storage),
   }
 }

@@ -84,6 +84,7 @@ export function planPersistentVolume(
   const isServed =
     isPeerPod(manifest.pod) ||
     (context.isSimulated &&
+      !context.convert &&
       first.claim.object !== undefined &&
       specOf(first.claim).volumeMode !== 'Block')
   for (const { claim, container, mount, at } of uses) {

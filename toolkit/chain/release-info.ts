@@ -54,6 +54,8 @@ const VolumeRecord = z.object({
   server: z.string().optional(),
   /** Fingerprints of the folders that pods write, if a mount has a `subPath`. */
   folders: z.array(z.string()).optional(),
+  /** For a peer pod or a `subPath`: by container, the folder at each path. All three are fingerprints. */
+  mounts: z.record(z.string(), z.record(z.string(), z.string())).optional(),
 })
 export type VolumeRecord = z.infer<typeof VolumeRecord>
 

@@ -40,11 +40,12 @@ const THIS_POD = [
 
 /** A node's DNS cache has a link-local address. */
 export const mayResolveAt = isOutside(THIS_POD)
-/** The last two are the IPv6 addresses of AWS's and Google's metadata services. */
+/** The last three are Azure's WireServer, and the IPv6 addresses of AWS's and Google's metadata services. */
 export const mayConnectTo = isOutside([
   ...THIS_POD,
   ['169.254.0.0', 16],
   ['fe80::', 10],
+  ['168.63.129.16', 32],
   ['fd00:ec2::', 32],
   ['fd20:ce::', 32],
 ])
@@ -72,7 +73,10 @@ export function nameServer(
 function findHostFile(name: string): string | undefined {
   try {
     const files = readdirSync(HOST_FILES, { withFileTypes: true })
-    const file = files.find((one) => one.isFile() && one.name.endsWith(`-${name}`))
+    // Kata names each copy CONTAINER-RANDOM-NAME. A user's mount may be named db-hostname.
+    const file = files.find(
+      (one) => one.isFile() && one.name.replace(/^(?:[^-]*-){1,2}/, '') === name,
+    )
     return file && join(HOST_FILES, file.name)
   } catch {
     return undefined

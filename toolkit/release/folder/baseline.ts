@@ -20,7 +20,13 @@ export const Baseline = z.object({
   /** By port, the containers that declare it and the probes that use it. */
   portCauses: z.record(z.string(), z.string()).optional(),
   /** The `ClaimRecord` of the persistent volume. */
-  claim: z.object({ id: z.string(), bytes: z.number().optional() }).optional(),
+  claim: z
+    .object({
+      id: z.string(),
+      bytes: z.number().optional(),
+      containers: z.array(z.string()).optional(),
+    })
+    .optional(),
 })
 export type Baseline = z.infer<typeof Baseline>
 

@@ -33,6 +33,14 @@ export function recordVolume(
   const inherited = earlier?.name === name ? earlier.generations : create ? [] : listed
   const paths = new Set(mounts.map(({ path, subPath }) => (subPath ? `${path}\n${subPath}` : path)))
   const folders = new Set(mounts.flatMap((one) => (one.readOnly ? [] : idOf(one.subPath ?? ''))))
+  const hasFolders = mounts.some(({ subPath }) => subPath)
+  const byContainer = claim?.containers?.map((container, index) => {
+    const own = mounts.filter((one) => one.container === index)
+    return [
+      idOf(container),
+      Object.fromEntries(own.map((one) => [idOf(one.path), idOf(one.subPath ?? '')])),
+    ]
+  })
   return {
     name,
     owner: `${uid}:${gid}`,
@@ -40,7 +48,8 @@ export function recordVolume(
     generations: listed.filter((one) => one === activeOf(content) || inherited.includes(one)),
     claim: claim ? idOf(claim.id) : undefined,
     server: server && idOf(server.name),
-    folders: mounts.some(({ subPath }) => subPath) ? [...folders].sort() : undefined,
+    folders: hasFolders ? [...folders].sort() : undefined,
+    mounts: byContainer && (server || hasFolders) ? Object.fromEntries(byContainer) : undefined,
   }
 }
 
@@ -82,6 +91,8 @@ export function compareVolumes(
     changes.push(
       loss('a subPath changes, so pods no longer write a folder; its files stay on the disk'),
     )
+  else if (losesFolder(old, next))
+    changes.push(loss('a container no longer finds its folder; the files stay on the disk'))
   if (activeOf(before) !== activeOf(after) && kept.length > 0)
     changes.push(
       note(`existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`),
@@ -91,6 +102,21 @@ export function compareVolumes(
   if (old.owner !== next.owner)
     changes.push(note(`${old.owner} -> ${next.owner} as owner; existing files keep their owner`))
   return changes
+}
+
+/** Whether a container that stays no longer mounts one of its folders, or finds another folder at a path. */
+function losesFolder(
+  { mounts: old = {} }: VolumeRecord,
+  { mounts: next = {} }: VolumeRecord,
+): boolean {
+  return Object.entries(old).some(([container, before]) => {
+    const after = next[container]
+    if (after === undefined) return false
+    return Object.entries(before).some(
+      ([path, folder]) =>
+        (after[path] ?? folder) !== folder || !Object.values(after).includes(folder),
+    )
+  })
 }
 
 const describeOtherServer = (old: VolumeRecord, next: VolumeRecord): string =>

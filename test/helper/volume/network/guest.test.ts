@@ -58,6 +58,7 @@ describe('the host cannot aim the guest', () => {
     '169.254.169.254',
     '::ffff:169.254.169.254',
     'fe80::1',
+    '168.63.129.16',
     'fd00:ec2::254',
     'fd20:ce::254',
   ])('at a server on %s', (address) => expect(mayConnectTo(address)).toBe(false))

@@ -22,7 +22,10 @@ async function open(objects: object[], responses: Record<string, object | string
   const io: Io = { ...readerOf({}), err: (line) => void said.push(line) }
   const options = { probe: false, timeout: 0 }
   const target = await openCluster(io, { context: 'test', run }, 'release', options)
-  const release = { prepared: { podYaml: toYaml(...objects) }, release: {} } as Preparation
+  const release = {
+    prepared: { podYaml: toYaml(...objects), findings: [] },
+    release: {},
+  } as never as Preparation
   const start = () => target.start(release, new AbortController().signal)
   return { applied, said, start, check: () => target.check(release) }
 }

@@ -1,0 +1,104 @@
+/** Changes of a manifest after which a container would find an empty or a wrong folder. */
+import { describe, expect, it } from 'vitest'
+import { parseAllDocuments } from 'yaml'
+import type { Release } from '../../../sdk/chain/types.ts'
+import { applyStrictness, missingFlags } from '../../../toolkit/chain/changes.ts'
+import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
+import { planPublication } from '../../../toolkit/release/plan/plan-app.ts'
+import { makeRelease } from '../../kms/kit.ts'
+import { checkout, readerOf } from './kit.ts'
+
+const IMAGE = `registry.example.com/web@sha256:${'ab'.repeat(32)}`
+const mount = (path: string, more = '') =>
+  `{ name: data, mountPath: ${path}${more && `, ${more}`} }`
+const box = (name: string, ...mounts: string[]) =>
+  `{ name: ${name}, image: "${IMAGE}", volumeMounts: [${mounts.join(', ')}] }`
+const set = (boxes: string[], { init = '', spec = '' } = {}) => `apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: web }
+spec:
+  ${spec}
+  selector: { matchLabels: { app: web } }
+  template:
+    metadata: { labels: { app: web } }
+    spec:
+      ${init && `initContainers: [${init}]`}
+      containers: [${boxes.join(', ')}]
+  volumeClaimTemplates:
+    - { metadata: { name: data }, spec: { resources: { requests: { storage: 1Gi } } } }
+`
+const APP = box('app', mount('/data'))
+
+async function prepare(yaml: string, runtimeClass = 'kata-remote', flags = '') {
+  const app = checkout({
+    'pod.yaml': yaml,
+    'image.json': '{"config":{"Entrypoint":["/app"]}}',
+    'eigenx.release.toml': `[prepare]\nruntime_class = "${runtimeClass}"\nguarded_start = true\npin_hosts = true\n`,
+  })
+  const { code, text, said } = await app.prepare(`--image-config ${IMAGE}=image.json${flags}`)
+  if (code !== 0) throw new Error(`${text} ${said}`)
+  const prepared = String(app.files['release/pod.yaml'])
+  return {
+    folder: await readReleaseFolder(readerOf(app.files), 'release'),
+    objects: parseAllDocuments(prepared).map((one) => one.toJS()),
+  }
+}
+function plan(folder: Awaited<ReturnType<typeof prepare>>['folder'], current?: Release) {
+  const { content, changes: all } = planPublication(
+    { status: current ? 'STARTED' : 'NONE', current, pending: undefined },
+    folder,
+  )
+  const { changes } = applyStrictness(all, { strict: '0.7', optIns: [] }, {})
+  const text = changes
+    .filter((one) => one.subject === 'volume')
+    .map((one) => one.detail)
+    .join('|')
+  return { release: makeRelease(content), flags: missingFlags(changes, {}), text }
+}
+
+describe('needs --remove-volume', () => {
+  const init = box('chown', mount('/data'))
+  const backup = box('backup', mount('/data', 'readOnly: true'))
+  const sub = (path: string, name: string) => mount(path, `subPath: ${name}`)
+  it.each([
+    ['a subPath is added', set([APP]), set([box('app', sub('/data', 'a'))])],
+    [
+      'a subPath is added beside an init container',
+      set([APP], { init }),
+      set([box('app', sub('/data', 'a'))], { init }),
+    ],
+    [
+      'two subPaths are swapped',
+      set([box('app', sub('/a', 'a'), sub('/b', 'b'))]),
+      set([box('app', sub('/a', 'b'), sub('/b', 'a'))]),
+    ],
+    [
+      'a reader’s subPath changes',
+      set([box('app', sub('/a', 'a')), box('backup', mount('/b', 'subPath: a, readOnly: true'))]),
+      set([
+        box('app', sub('/a', 'a')),
+        box('backup', mount('/b', 'subPath: typo, readOnly: true')),
+      ]),
+    ],
+    ['only the backup sidecar keeps its mount', set([APP, backup]), set([box('app'), backup])],
+    ['ordinals.start changes', set([APP]), set([APP], { spec: 'ordinals: { start: 1 }' })],
+  ])('%s', async (_, before, after) => {
+    const { release } = plan((await prepare(before)).folder)
+    const next = plan((await prepare(after)).folder, release)
+    expect(next.flags, `plan says: "${next.text}"`).toContain('--remove-volume data')
+  })
+})
+
+it('removing a container, or moving a folder to another path, needs no flag', async () => {
+  const { release } = plan(
+    (await prepare(set([APP], { init: box('chown', mount('/data')) }))).folder,
+  )
+  expect(plan((await prepare(set([box('app', mount('/moved'))]))).folder, release).flags).toEqual(
+    [],
+  )
+})
+
+it('--convert-volumes still makes a block claim on kata-qemu-coco-dev', async () => {
+  const { objects } = await prepare(set([APP]), 'kata-qemu-coco-dev', ' --convert-volumes')
+  expect(objects.map((one) => `${one.kind}/${one.metadata.name}`)).toEqual(['StatefulSet/web'])
+})
