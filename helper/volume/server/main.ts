@@ -9,6 +9,7 @@ import { createServer, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DISK_SERVER_PORT } from '../../../policy/volume-device.ts'
 import { lockClaim, prepareClaim } from './claim.ts'
+import { addGarbage, CONNECTION_BYTES, countingGarbage } from './garbage.ts'
 import { describeFailure, ServerRefusal } from './refusal.ts'
 import { createDiskServer } from './serve.ts'
 import { openStore } from './store.ts'
@@ -32,7 +33,7 @@ async function main([folder, name, size, ...others]: readonly string[]): Promise
   const stopped = once(process, 'SIGTERM')
   await lockClaim(folder)
   await prepareClaim(folder, size === undefined ? undefined : Number(size))
-  const store = await openStore(folder)
+  const store = countingGarbage(await openStore(folder))
   const loggedMs = new Map<string, number>()
   const server = await createDiskServer({
     name,
@@ -48,6 +49,7 @@ async function main([folder, name, size, ...others]: readonly string[]): Promise
     },
   })
   const listener = createServer({ noDelay: true }, server.accept).listen(DISK_SERVER_PORT)
+  listener.on('connection', () => addGarbage(CONNECTION_BYTES))
   await once(listener, 'listening')
   log('listening', { name, bytes: store.holder().diskBytes })
   await stopped
