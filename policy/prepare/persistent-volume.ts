@@ -84,7 +84,6 @@ export function planPersistentVolume(
   const isServed =
     isPeerPod(manifest.pod) ||
     (context.isSimulated &&
-      !context.convert &&
       first.claim.object !== undefined &&
       specOf(first.claim).volumeMode !== 'Block')
   for (const { claim, container, mount, at } of uses) {

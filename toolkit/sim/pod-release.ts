@@ -278,7 +278,7 @@ export async function prepareOffline(
     ...io,
     readImage: async ({ digest = '' }) => ({ digest, config: MADE_UP_IMAGE }),
   }
-  const options = { ...OFFLINE_OPTIONS, ...input }
+  const options = { ...OFFLINE_OPTIONS, isSimulator: true, ...input }
   const { prepared, findings } = await preparePod(offline, options, podYaml)
   const refusal = findings.find(({ severity }) => severity === 'refuse')
   if (refusal !== undefined) throw new UsageError(`${refusal.path}: ${refusal.message}`)

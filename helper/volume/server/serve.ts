@@ -32,7 +32,12 @@ export type ServerOptions = {
 
 type Applicant = { hello: Hello; greetedAt: number }
 
-export type DiskServer = { accept(socket: Duplex): void; hasGuest(): boolean }
+export type DiskServer = {
+  accept(socket: Duplex): void
+  hasGuest(): boolean
+  /** Admits no new guest from now on: the next server may have another claim. */
+  stop(): void
+}
 
 export async function createDiskServer(options: ServerOptions): Promise<DiskServer> {
   const { name, store, now, onHello, onFailure } = options
@@ -44,6 +49,7 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
   let heardMs = now()
   let isOwned = false
   let isAdmitting = false
+  let isStopping = false
 
   const isLeased = (): boolean => now() - heardMs < LEASE_MS
   const onRequest = (): void => {
@@ -55,6 +61,7 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
   }
 
   async function evaluate({ hello, greetedAt }: Applicant): Promise<Verdict> {
+    if (isStopping && hello.purpose === 'take') return 'in-use'
     await updateOwnership()
     return decide(store.holder(), hello, { isOwned, isLeased: isLeased(), greetedAt })
   }
@@ -116,6 +123,9 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
       waiting.set(socket, undefined)
       socket.on('error', () => undefined).on('close', () => waiting.delete(socket))
       greet(socket).catch(() => socket.destroy())
+    },
+    stop() {
+      isStopping = true
     },
     hasGuest: () => current?.socket.destroyed === false && isLeased(),
   }

@@ -116,6 +116,17 @@ describe('a team', () => {
     expect((await deployFiles(own, {}, at(1))).flags).toEqual(STALE)
   })
 
+  test('a rollback is noticed also if the job has published twice since the base', async () => {
+    const main = await released()
+    await deployFiles({ ...main }, image(1), at(1))
+    const good = chain.current as Release
+    await deployFiles(edited(main, 'info', 'bad'), image(1), at(2))
+    const own = edited(main, 'info', 'bad')
+    vi.spyOn(rollback, 'chooseRollback').mockResolvedValue(good)
+    await rollBack(ioOf(own, at(2)), 'release', OFFLINE)
+    expect((await deployFiles(own, image(1), at(2))).flags).toEqual(STALE)
+  })
+
   test('a secret that was once removed does not excuse dropping a plain variable', async () => {
     const app = checkout(draft())
     for (const line of ['set KEPT', 'set PORT', 'rm PORT']) await app.run(`secrets ${line}`, 'x')

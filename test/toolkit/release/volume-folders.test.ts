@@ -89,6 +89,15 @@ describe('needs --remove-volume', () => {
   })
 })
 
+it('a block claim’s first subPath needs --remove-volume, also beside an init container', async () => {
+  const init = box('chown', mount('/data'))
+  const block = async (app: string) =>
+    (await prepare(set([app], { init }), 'kata-qemu-snp', ' --convert-volumes')).folder
+  const { release } = plan(await block(APP))
+  const { flags } = plan(await block(box('app', mount('/data', 'subPath: a'))), release)
+  expect(flags).toContain('--remove-volume data')
+})
+
 it('removing a container, or moving a folder to another path, needs no flag', async () => {
   const { release } = plan(
     (await prepare(set([APP], { init: box('chown', mount('/data')) }))).folder,

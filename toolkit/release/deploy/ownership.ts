@@ -89,12 +89,14 @@ function unite(a: FieldSet, b: FieldSet): FieldSet {
 
 const ownsReplicas = ({ fieldsV1 }: Entry): boolean => 'f:replicas' in asRecord(fieldsV1['f:spec'])
 
+const AUTOSCALERS = /^(?:kube-controller-manager|keda.*)$/
+
 type Writer = Pick<Entry, 'manager' | 'subresource'>
 
-/** Whether an autoscaler wrote `replicas` last. `kubectl scale` uses the same subresource. */
+/** Whether an autoscaler wrote `replicas` last. `kubectl scale` and other clients use the same subresource. */
 export const wasAutoscaled = ({ metadata }: { metadata: { managedFields: Writer[] } }): boolean =>
   metadata.managedFields.some(
-    ({ manager, subresource }) => subresource === 'scale' && !manager.startsWith('kubectl'),
+    ({ manager, subresource }) => subresource === 'scale' && AUTOSCALERS.test(manager),
   )
 
 /** Whether a HorizontalPodAutoscaler, or a ScaledObject of KEDA, scales the object. */

@@ -27,6 +27,8 @@ export type KeyRecords = Published & {
   histories: readonly OperatorHistory[]
   /** The operators whose records could not be read. */
   failures: readonly OperatorRefusal[]
+  /** An earlier response stands in for a failed query, and may lack a grant. */
+  isStale?: boolean
   /**
    * By a release's block, whether the release has this initdata and these secrets. A release that
    * the RPC providers no longer have is absent.

@@ -27,7 +27,7 @@ export function pollRecords(
     const failures = records.failures.filter(
       (one) => !histories.some(({ operator }) => operator === one.operator),
     )
-    return { ...records, histories, failures }
+    return { ...records, histories, failures, isStale: failures.length < records.failures.length }
   }
   let askedAt = Number.NEGATIVE_INFINITY
   let latest: KeyRecords | NoRecords = { unavailable: 'the operators have not responded yet' }

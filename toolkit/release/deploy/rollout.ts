@@ -95,7 +95,7 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const isFailing = ofPods.some(({ patienceSeconds }) => patienceSeconds < UNTIL_TIMEOUT)
   const ofKey = listKeyObstacles(expected, key, {
     isStable,
-    hasEnded,
+    hasEnded: hasEnded && !('isStale' in facts.records && facts.records.isStale),
     isFailing: isFailing || isUp,
   })
   const ofWorkload = goal.isObserved

@@ -28,6 +28,8 @@ export const Base = z.object({
   proposed: z.string().optional(),
   /** The release to which this folder's own `rollback` or `cancel` returned. */
   withdrawnTo: z.string().optional(),
+  /** Those of the release that was withdrawn, which a job may have published. */
+  withdrawn: Settings.optional(),
 })
 export type Base = z.infer<typeof Base>
 

@@ -51,7 +51,13 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
     sides.isOlder && id !== base.withdrawnTo
       ? own.map(({ name }) => name).filter((name) => !isChosen(name))
       : []
-  if (overwritten.length === 0 && (id === base.release || id === base.proposed))
+  const undone = differences(base.withdrawn ?? {}, record?.settings ?? {})
+    .filter(
+      ({ name, old }) =>
+        id === base.withdrawnTo && record && base.withdrawn && settings[name] === old,
+    )
+    .map(({ name }) => name)
+  if (overwritten.length + undone.length === 0 && (id === base.release || id === base.proposed))
     return { isBehind: false, removesOnlySecrets, changes: [] }
   if (base.settings === undefined || !hasRecord(head)) return undefined
   if (record === undefined) {
@@ -60,7 +66,7 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
   }
   const theirs = differences(base.settings, record.settings)
   // The chain has changed something that is no setting, such as a Kubernetes Secret.
-  if (theirs.length + overwritten.length === 0 && !sides.hasCommit) return undefined
+  if (theirs.length + overwritten.length + undone.length === 0 && !sides.hasCommit) return undefined
   const unseen = theirs.filter(
     ({ name, next }) => settings[name] !== next && !isAccountedFor(name, record, sides),
   )
@@ -75,7 +81,7 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
   }
   const changes =
     id === base.withdrawnTo
-      ? describe('undone-rollback', 'undo', reverted)
+      ? describe('undone-rollback', 'undo', [...new Set([...reverted, ...undone])])
       : [
           ...describe('stale-folder', 'undo', reverted),
           ...describe('unseen-release', 'overwrite', replaced),

@@ -91,7 +91,8 @@ export function compareVolumes(
     changes.push(
       loss('a subPath changes, so pods no longer write a folder; its files stay on the disk'),
     )
-  else if (losesFolder(old, next))
+  // A block claim without a subPath has no record of its mounts.
+  else if (losesFolder(old, next) || (!old.server && !old.folders !== !next.folders))
     changes.push(loss('a container no longer finds its folder; the files stay on the disk'))
   if (activeOf(before) !== activeOf(after) && kept.length > 0)
     changes.push(

@@ -91,6 +91,8 @@ export type PrepareOptions = SourceOptions & {
   networkClass?: string | undefined
   /** The default of `resolveTags`. */
   isFromStdin?: boolean
+  /** The simulator itself prepares the pod. */
+  isSimulator?: boolean
   /** Opens a vault that has no index. */
   key?: string
   changeWallet?: boolean

@@ -20,12 +20,19 @@ export const isSimulatedClass = (name: unknown): boolean =>
 export async function readVolumeInput(
   manifest: Manifest,
   config: EigenxConfig | undefined,
-  { runtimeClass, diskServerImage = DISK_SERVER_IMAGE }: SourceOptions,
+  {
+    runtimeClass,
+    convertVolumes,
+    isSimulator,
+    diskServerImage = DISK_SERVER_IMAGE,
+  }: SourceOptions & { isSimulator?: boolean },
 ): Promise<Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>>> {
   if (listClaims(manifest).size === 0) return {}
   return {
     diskServer: { program: await readDiskServer(), image: diskServerImage },
+    // A user who converts volumes wants a block claim.
     isSimulated:
+      (isSimulator === true || convertVolumes !== true) &&
       config !== undefined &&
       isDevnet(config) &&
       isSimulatedClass(runtimeClass ?? manifest.pod.runtimeClassName),

@@ -122,15 +122,21 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     if (sealed !== undefined && isStrictSince(folder.strict, '0.7')) throw new UsageError(sealed)
     if (sealed !== undefined) warn(options, sealed)
     const base = await openBase(io, path, chain.app)
+    const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
+    const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
     const { plan, bootstrap } = await reviewFolder(
       io,
-      { path, folder, base, isOutdated: sources.warning !== undefined },
+      {
+        path,
+        folder,
+        base,
+        isOutdated: sources.warning !== undefined,
+        isClean: clean !== undefined,
+      },
       { chain, releases },
       options,
     )
     const { settings } = folder
-    const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
-    const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
     // A release that overrides the chain's changes does not follow from the commits before it.
     const head = releases.pending ?? releases.current
     const commit = options.allowStale && !(await hasCommitOf(io, head, base)) ? undefined : clean

@@ -23,6 +23,8 @@ type Own = {
   requested: readonly string[] | undefined
   /** The folder was prepared from other sources than the checkout has now. */
   isOutdated: boolean
+  /** git holds the folder's sources as they are, so none of their settings is a new edit. */
+  isClean: boolean
 }
 
 export async function hasCommitOf(
@@ -39,7 +41,7 @@ export async function readBaseComparison(
   io: Io,
   head: ReleaseContent | undefined,
   { settings, secrets }: ReleaseFolder,
-  { base, requested, isOutdated }: Own,
+  { base, requested, isOutdated, isClean }: Own,
 ): Promise<BaseComparison | undefined> {
   if (head === undefined || settings === undefined) return undefined
   const { superseded = [], secrets: onChain } = parseReleaseInfo(head) ?? {}
@@ -47,7 +49,8 @@ export async function readBaseComparison(
   // After a rollback, the chain has a release of an old commit, which every checkout contains.
   const followsBase = superseded.includes(base.release ?? '') || superseded.length >= MAX_SUPERSEDED
   const hasCommit = followsBase && !isOutdated && (await hasCommitOf(io, head, base))
-  const isOlder = record?.commit !== undefined && (await precedesCommit(io, record.commit))
+  const isOlder =
+    isClean && record?.commit !== undefined && (await precedesCommit(io, record.commit))
   // Once the chain has lost a secret too, a variable of that name is somebody's setting.
   const removedSecrets = Object.keys(onChain?.entries ?? {})
     .map(nameOfEntry)
@@ -84,8 +87,6 @@ export async function recordWithdrawal(
   const base = await readBase(io, path).catch(() => undefined)
   if (base === undefined) return
   const withdrawnTo = workloadId(to)
-  // A job that commits nothing has left the base at the earlier release. The folder has now seen the withdrawn one.
-  const record = from && base.release === withdrawnTo ? openRecord(from, base) : undefined
-  const seen = from && record && { release: workloadId(from), settings: record.settings }
-  await writeBase(io, path, { ...base, ...seen, withdrawnTo })
+  const record = from && workloadId(from) !== withdrawnTo ? openRecord(from, base) : undefined
+  await writeBase(io, path, { ...base, withdrawnTo, withdrawn: record?.settings ?? base.withdrawn })
 }

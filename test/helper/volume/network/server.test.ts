@@ -137,6 +137,15 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
     expect(parseAnswer(await buffer(delayed))?.verdict).toBe('in-use')
   })
 
+  it('admits no new guest while it stops, and still serves its own', async () => {
+    const { connect, expireLease, server } = await serve()
+    await dial(connect(), 1)
+    server.stop()
+    expireLease()
+    expect((await dial(connect(), 2)).verdict).toBe('in-use')
+    expect((await dial(connect(), 1, { purpose: 'resume' })).verdict).toBe('ok')
+  })
+
   it('does not answer a hello that was signed for another greeting', async () => {
     const { connect } = await serve()
     const greeting = await receive(connect(), Buffer.alloc(GREETING_BYTES))

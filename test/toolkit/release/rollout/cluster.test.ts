@@ -116,7 +116,7 @@ test('nothing is applied unless the live objects can be read', async () => {
 
 test.each([
   ['keda', undefined],
-  ['kubectl', 2],
+  ['k9s', 2],
 ])('a Deployment that %s has scaled to zero gets the replicas %s', async (manager, replicas) => {
   const managedFields = [{ manager, subresource: 'scale' }]
   const live = manifestOf('Deployment', { spec: { replicas: 0 } })

@@ -214,3 +214,18 @@ test('a container that Kata’s timeout ends while its image is pulled gets the 
   )
   expect((await run({ stateAt: () => pulling })).seconds).toBeGreaterThanOrEqual(600)
 })
+
+test('a Job that ends while the operators cannot be queried is applied, whatever they said before', async () => {
+  const [running, ended] = [open('Job, still running').state, open('Job, healthy')]
+  const failures = ['a', 'b', 'c'].map((operator) => ({ operator, code: 'TIMEOUT', message: '' }))
+  const none = recordsOf('none', running.at)
+  let seconds = 0
+  const { status } = await ended.run({
+    stateAt(at) {
+      seconds = at
+      return at < 10 ? running : ended.state
+    },
+    readRecords: async () => (seconds < 3 ? none : { ...none, histories: [], failures }),
+  })
+  expect(status).toBe('applied')
+})
