@@ -36,7 +36,7 @@ export function addDeployCommand(program: Command, { io, exit }: Context): void 
     .addHelpText(
       'after',
       help(
-        'Runs "secrets import", "release prepare", "release publish" and "kubectl apply". An app of the simulator’s network starts in the simulator instead. An image keeps its digest until you pass --image or edit pod.yaml. Safe to repeat after an interruption; without a change, nothing is sent. Without a signer or $ECLOUD_PRIVATE_KEY, ~/.config/eigenx-tee/owner.key signs, or on the simulator its own key. Exit code 1 if the pod gets no key.',
+        'Runs "secrets import", "release prepare", "release publish" and "kubectl apply". An app of the simulator’s network starts in the simulator instead. An image keeps its digest until you pass --image or edit pod.yaml. Safe to repeat after an interruption; without a change, nothing is sent. Without a signer or $ECLOUD_PRIVATE_KEY, ~/.config/eigenx-tee/owner.key signs, or on the simulator its own key. Exit code 1 if a pod gets no key, does not stay up, or is of an earlier release.',
         '$ eigenx-tee deploy --env-file .env',
         '$ eigenx-tee deploy --image registry.example.com/my-app:1.1 --dry-run',
       ),

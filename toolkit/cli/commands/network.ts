@@ -100,7 +100,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .addHelpText(
       'after',
       help(
-        'Checks the chain and the RPC providers, and prints what a year costs. Then deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
+        'Checks the chain and the RPC providers, and prints what founding and a year cost. Then deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
         '$ eigenx-tee network create --rpc-url https://… --key-file ~/.config/eigenx-tee/owner.key --measurements guest.txt',
         "$ eigenx-tee network create --key-file ~/.config/eigenx-tee/owner.key --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.05",
       ),
