@@ -13,6 +13,7 @@ import { cryptoRows } from './crypto.ts'
 import { delegationRows } from './delegation.ts'
 import { deployRows } from './deploy.ts'
 import { FOUR, inDevnet, ONE, stopDevnet } from './devnet.ts'
+import { diskServerRows } from './disk-server.ts'
 import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
@@ -77,6 +78,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   'initdata-wait': alone(initdataWaitRows),
   podvm: alone(podVmRows),
   volume: alone(volumeRows),
+  'disk-server': alone(diskServerRows),
   thirty: alone(largeSetRows),
 }
 

@@ -1,5 +1,6 @@
 /**
- * A persistent volume in an emulated guest, beside plain ext4 and LUKS2 with the same integrity mode.
+ * A persistent volume in an emulated guest, beside plain ext4 and LUKS2 with the same integrity mode,
+ * and the same volume on a disk server.
  * Times are by the guest's clock, which counts instructions. Needs `.ci/install-qemu`.
  * @module
  */
@@ -9,6 +10,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DATA_FOLDER, MOUNT_POINT } from '../helper/volume/cdi.ts'
 import { STATUS_FILE } from '../helper/volume/status.ts'
+import { DISK_SERVER_PORT } from '../policy/volume-device.ts'
+import {
+  copyHostFiles,
+  DISK_SERVER,
+  DNS_SERVER,
+  startDiskServer,
+} from '../test/boot/disk-server.ts'
 import {
   buildLiveRootfs,
   type LiveGuest,
@@ -29,6 +37,7 @@ const LUKS =
 
 type Disk = Awaited<ReturnType<LiveGuest['plug']>>
 type Speeds = { write: number; read: number; commits: number; amplification: number }
+type CpuSeconds = Omit<Speeds, 'amplification'>
 
 const WORKLOADS = [
   ['write', 'sequential write', 'MiB/s'],
@@ -43,7 +52,8 @@ export async function volumeRows(): Promise<Row[]> {
     const rootfs = join(folder, 'rootfs')
     await buildLiveRootfs(rootfs, await readProgram(), await readFile(process.execPath))
     // This CPU has AES instructions.
-    const machine = { rootfs, folder, forwards: new Map(), options: ['-cpu', 'Westmere'] }
+    const forwards = new Map([[DISK_SERVER_PORT, `UNIX-CONNECT:${join(folder, 'disk')}`]])
+    const machine = { rootfs, folder, forwards, options: ['-cpu', 'Westmere'] }
     return await measure(await startLiveGuest({ ...machine, signal: stopped.signal }), folder)
   } finally {
     stopped.abort()
@@ -81,6 +91,7 @@ mount -t ext4 /dev/mapper/luks /mnt`)
 
   await serveVolumeKey(guest, 'data', randomBytes(32).toString('hex'))
   const rows: Row[] = []
+  let local: CpuSeconds | undefined
   for (const [size, bytes] of Object.entries(SIZES)) {
     disk = await plugBlank(bytes)
     await guest.until(`grep -qs '"open"' ${STATUS_FILE}`)
@@ -95,18 +106,84 @@ mount -t ext4 /dev/mapper/luks /mnt`)
     if (bytes === DISK_BYTES) {
       rows.push(...compare(await measureSpeeds(guest, disk, DATA_FOLDER), luks, plain))
       rows.push(await measureMemory(guest))
+      local = await measureCpu(guest)
     }
     await guest.sh(`mount -o remount,ro ${MOUNT_POINT}`)
     await disk.unplug()
     await guest.until(`! grep -q '"open"' ${STATUS_FILE}`)
   }
-  return rows
+  return [...rows, ...(local === undefined ? [] : await measureNetwork(guest, folder, local))]
+}
+
+async function measureNetwork(guest: LiveGuest, folder: string, local: CpuSeconds): Promise<Row[]> {
+  let server = await startDiskServer(folder, DISK_BYTES)
+  try {
+    await guest.until('! dmsetup ls | grep -q eigenx-volume')
+    await serveVolumeKey(guest, 'data', randomBytes(32).toString('hex'), { server: DISK_SERVER })
+    await guest.sh(`${DNS_SERVER}\n${copyHostFiles('10.0.2.15')}\nsystemctl restart eigenx-volume`)
+    await guest.until(`grep -qs '"open"' ${STATUS_FILE}`)
+    const network = await measureCpu(guest)
+
+    // A request is under way when the server dies. dd's own time would leave out opening the file.
+    server.freeze()
+    const write = `dd if=/dev/zero of=${DATA_FOLDER}/one bs=8k count=1 oflag=dsync`
+    await guest.sh(`(cat /proc/uptime; ${write}; cat /proc/uptime) > /run/stall 2>/dev/null &
+sleep 0.5`)
+    await server.kill()
+    server = await startDiskServer(folder, DISK_BYTES)
+    await guest.until('[ $(wc -l < /run/stall) = 2 ]')
+    const times = (await guest.sh('cat /run/stall')).split('\n')
+    const [start = 0, end = Number.NaN] = times.map(Number.parseFloat)
+    const stall = end - start
+    return [
+      ...WORKLOADS.map(([key, name]) => ({
+        name: `volume on a disk server, guest CPU for ${name}`,
+        value: network[key] / local[key],
+        unit: 'times a local disk',
+        budget: key === 'commits' ? 3 : 1.3,
+        note: `${network[key].toFixed(2)} s against ${local[key].toFixed(2)} s`,
+      })),
+      {
+        name: 'volume on a disk server, stall at its restart',
+        value: stall,
+        unit: 's',
+        budget: 30,
+      },
+    ]
+  } finally {
+    await server.kill()
+  }
+}
+
+const secondsIn = (reportOfDd: string): number => Number(/copied, (\S+) s/.exec(reportOfDd)?.[1])
+
+/** The time in which the guest's only CPU is not idle, in steps of 10 ms. */
+async function measureCpu(guest: LiveGuest): Promise<CpuSeconds> {
+  const file = `${DATA_FOLDER}/cpu`
+  const seconds = async (options: string): Promise<number> => {
+    const stat = 'read line < /proc/stat; read time _ < /proc/uptime; echo $time $line'
+    const report = await guest.sh(
+      `sync; echo 3 > /proc/sys/vm/drop_caches; dd --version >/dev/null; ${stat}; dd status=none ${options}; ${stat}`,
+    )
+    const [before = 0, after = 0] = report.split('\n').map((line) => {
+      const [time = 0, , , , , idle = 0, iowait = 0] = line.split(' ').map(Number)
+      return time - (idle + iowait) / 100
+    })
+    return after - before
+  }
+  return {
+    write: await seconds(`if=/dev/zero of=${file} bs=1M count=${FILE_MIB} conv=fsync`),
+    read: await seconds(`if=${file} of=/dev/null bs=1M`),
+    commits: await seconds(
+      `if=/dev/zero of=${file} bs=8k count=${2 * COMMITS} conv=notrunc oflag=dsync`,
+    ),
+  }
 }
 
 async function measureSpeeds(guest: LiveGuest, disk: Disk, folder: string): Promise<Speeds> {
   const seconds = async (options: string): Promise<number> => {
     const report = await guest.sh(`sync; echo 3 > /proc/sys/vm/drop_caches; dd ${options}`)
-    return Number(/copied, (\S+) s/.exec(report)?.[1])
+    return secondsIn(report)
   }
   await guest.sh('sync')
   const before = await disk.bytesWritten()
