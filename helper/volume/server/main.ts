@@ -53,6 +53,7 @@ async function main([folder, name, size, ...others]: readonly string[]): Promise
   await once(listener, 'listening')
   log('listening', { name, bytes: store.holder().diskBytes })
   await stopped
+  server.stop()
   // An app that is stopped together with its server still has to write its files.
   while (server.hasGuest()) await sleep(200)
   process.exit(0)
