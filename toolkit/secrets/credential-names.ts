@@ -1,7 +1,8 @@
 /** Whether a variable, flag or setting holds a credential, judging by its name and its value's shape. Pure. @module */
 
 /** Whatever such a name holds is a credential. Words may be joined, as in PGPASSWORD. */
-const SECRET = String.raw`(?:pass(?:word|wd|phrase|code)|mnemonic|(?:seed|recovery|secret)_?(?:phrase|words)|(?:priv(?:ate)?|secret|api|access|master|signing|encryption)_?key|(?:auth|access|api|bot|refresh)_?token|requirepass|masterauth|(?:^|_|admin|root|db|user)(?:pass|pw)|_pwd)(?:e?s)?`
+const SECRET =
+  '(?:pass(?:word|wd|phrase|code)|mnemonic|(?:seed|recovery|secret)_?(?:phrase|words)|(?:priv(?:ate)?|secret|api|access|master|signing|encryption)_?key|(?:auth|access|api|bot|refresh)_?token|requirepass|masterauth|(?:^|_|admin|root|db|user)(?:pass|pw)|_pwd)(?:e?s)?'
 const ENDS_SECRET = new RegExp(`${SECRET}$`)
 const HAS_SECRET = new RegExp(`${SECRET}_`)
 const ENDS_VARIABLE = /(?:token|secret|(?:^|_)key(?:_base)?)$/

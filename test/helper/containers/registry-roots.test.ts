@@ -9,8 +9,7 @@ import { matcherOf, splitCertificates } from '../../../sdk/http/trust.ts'
 import { type Files, writeFiles } from '../../toolkit/image/kit.ts'
 
 const BUNDLE = '/etc/ssl/certs/ca-certificates.crt'
-const dersOf = (...pems: string[]): Buffer[] =>
-  pems.flatMap(splitCertificates).map(({ der }) => der)
+const dersOf = (...pems: string[]) => pems.flatMap(splitCertificates).map(({ der }) => der)
 const isDistrusted = matcherOf()
 const [current = '', retired = '', own = ''] = rootCertificates.filter(
   (pem) => !dersOf(pem).some(isDistrusted),
