@@ -1,8 +1,5 @@
 /** Output and exit code of `deploy`. @module */
 
-import { describeBriefPlan } from '../release/publish/first-plan.ts'
-import { describeSigner, findDefaultSigner } from './default-signer.ts'
-import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { describeTimelock } from '../chain/status.ts'
 import type { ExitCode, Io } from '../io.ts'
@@ -17,9 +14,12 @@ import {
 import { openKubectl } from '../release/deploy/kubectl.ts'
 import { fold } from '../release/deploy/quote.ts'
 import { describeWallet } from '../release/folder/wallet.ts'
+import { describeBriefPlan } from '../release/publish/first-plan.ts'
 import { describePlan, ENDINGS, jsonNameOf } from '../release/publish/outcome-text.ts'
 import { findSimulator } from '../sim/deploy-target.ts'
 import { readDefaultProviders } from './default-providers.ts'
+import { describeSigner, findDefaultSigner } from './default-signer.ts'
+import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
 import { createPaint, describeFindings, needsAttention } from './terminal.ts'
 
 type Flags = DeployOptions & { context?: string; state?: string; json: boolean; verbose?: boolean }

@@ -1,12 +1,13 @@
 /** The output of `init`. @module */
-import { readNetwork } from '../network/open.ts'
-import { describeSigner, findDefaultSigner } from './default-signer.ts'
+
 import { isAbsolute, join, relative } from 'node:path'
 import { RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import type { Io } from '../io.ts'
+import { readNetwork } from '../network/open.ts'
 import { DEFAULT_ENV_FILE } from '../release/prepare/deployment.ts'
 import { type InitAppOptions, initApp } from '../release/prepare/init-app.ts'
+import { describeSigner, findDefaultSigner } from './default-signer.ts'
 
 export async function init(io: Io, folder: string, options: InitAppOptions): Promise<void> {
   // `initApp` reports an unreadable network file, and standard input can be read only once.

@@ -1,7 +1,5 @@
 /** Output and exit codes of the `release` commands that read the chain. @module */
 
-import { readFolderConfig } from '../release/folder/folder.ts'
-import { describeSigner, findDefaultSigner } from './default-signer.ts'
 import { join } from 'node:path'
 import { appAddress } from '../../sdk/chain/release.ts'
 import type { Address, Release } from '../../sdk/chain/types.ts'
@@ -32,6 +30,7 @@ import {
 import { readEigenxToml } from '../eigenx-toml.ts'
 import { type ExitCode, type Io, UsageError } from '../io.ts'
 import { type Drift, type DriftOptions, findDrift, hasDrift } from '../release/drift/check.ts'
+import { readFolderConfig } from '../release/folder/folder.ts'
 import { describeProbe, type ProbeOptions } from '../release/publish/bootstrap-probe.ts'
 import {
   type FolderStatus,
@@ -62,6 +61,7 @@ import {
   transferApp,
 } from '../release/publish/publish.ts'
 import { describeFindings } from '../terminal.ts'
+import { describeSigner, findDefaultSigner } from './default-signer.ts'
 
 type Json = { json: boolean }
 

@@ -1,5 +1,5 @@
 /** The simulator as the target of `deploy`. @module */
-import { defaultState } from './default-state.ts'
+
 import { join, resolve } from 'node:path'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { requestWalletLine } from '../../helper/containers/secrets-client.ts'
@@ -10,6 +10,7 @@ import { readNetwork } from '../network/open.ts'
 import type { Target } from '../release/deploy/target.ts'
 import { readWallet, type WalletResult } from '../release/folder/wallet.ts'
 import { callSimulator, SOCKET } from './control.ts'
+import { defaultState } from './default-state.ts'
 import { readEnvironment as readPodEnvironment } from './run.ts'
 
 const ENDPOINT = 'EIGENX_SIMULATOR_ENDPOINT'

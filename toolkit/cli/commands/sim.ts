@@ -1,11 +1,11 @@
 /** `demo` and `sim`. @module */
 
-import { defaultState } from '../../sim/default-state.ts'
 import { resolve } from 'node:path'
 import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
 import { PLATFORM_ROWS } from '../../../sdk/wire/platforms.ts'
 import type { ExitCode } from '../../io.ts'
+import { defaultState } from '../../sim/default-state.ts'
 import { between, type Context, VERBOSE_OPTION } from './context.ts'
 
 const RUNNING_STATE = [

@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto'
 import { makeFinding } from '../../../policy/findings.ts'
 import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
+import { parseVariable } from '../../assessment/variables.ts'
+import { toWorkload } from '../../assessment/workload.ts'
 import type { FileContents } from '../../chain/disclosed-files.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
 import { withoutMnemonicLine } from '../../secrets/mnemonic-line.ts'
-import { parseVariable } from '../../assessment/variables.ts'
-import { toWorkload } from '../../assessment/workload.ts'
 
 export type PlainValue = {
   subject: 'command' | 'variable' | 'file'
