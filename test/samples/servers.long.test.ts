@@ -1,9 +1,10 @@
 /** The code samples that need a CA, Redis or S3: Pebble, Redis and SeaweedFS on loopback. */
-import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { selfSign } from '../../sdk/node/self-signed.ts'
 import { findFreePorts } from '../../toolkit/sim/operators.ts'
 import { type ProgramOptions, startProgram } from '../../toolkit/sim/program.ts'
@@ -39,7 +40,7 @@ test.runIf(runsWith('pebble') && runsWith('redis-check-rdb'))(
     onTestFinished(() => rm(cwd, { recursive: true, force: true }))
     const [caPort, redisPort, challengePort] = await findFreePorts(3)
     const hmacKey = randomBytes(32).toString('base64url')
-    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+    const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
     const pebble = {
       listenAddress: `127.0.0.1:${caPort}`,
       certificate: 'cert.pem',

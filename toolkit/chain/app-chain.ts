@@ -152,6 +152,8 @@ async function readKeyOnce(path: string): ReturnType<typeof readKeyFile> {
   const id = [path, found.ino, found.isFile() ? found.ctimeNs : ''].join()
   const key = keys.get(id) ?? read()
   keys.set(id, key)
+  // A file may open at the next attempt, with another password.
+  if (found.isFile()) key.catch(() => keys.delete(id))
   return key
 }
 

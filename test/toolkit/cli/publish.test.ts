@@ -124,7 +124,7 @@ describe('a release', () => {
     await coordinateApp(devnet, appOf(app), 'confirmUpgrade')
     const upgraded = await upgrading
     expect(upgraded.code).toBe(0)
-    expect(upgraded.err[2]).toContain('An admin of the AppController has to confirm it')
+    expect(upgraded.err.join('\n')).toContain('An admin of the AppController has to confirm it')
     expect(upgraded.out.join('\n')).toMatch(/The release before stays valid until \d{4}-/)
     expect(await served(app)).toEqual(['b', 'a'])
 

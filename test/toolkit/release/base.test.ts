@@ -106,7 +106,7 @@ test('--allow-stale does not accept a permission of the host', async () => {
   const open = ['value: "info"', 'valueFrom: { fieldRef: { fieldPath: spec.nodeName } }'] as const
   await deployFiles(edit(own, ...open), { allowHost: ['env-open'] })
   const old = { ...own }
-  await deployFiles(edit(own, open[1], open[0]))
+  await deployFiles(edit(own, open[1], 'value: "warn"'))
   expect((await deployFiles(old, { allowStale: true })).flags).toEqual(['--allow-host env-open'])
 })
 

@@ -62,7 +62,7 @@ it.each<[string, string | Uint8Array, RegExp]>([
   ['UTF-16', Buffer.from('\ufeff{"auths":{"r":{"auth":"dTpw"}}}', 'utf16le'), /UTF-16/],
   [
     'an ECR login beside a lasting one',
-    '{"auths":{"r":{"auth":"dTpw"},"https://123456789012.dkr.ecr.us-east-2.amazonaws.com":{"auth":"dTpw"}}}',
+    '{"auths":{"r":{"auth":"dTpw"},"123456789012.dkr.ecr.us-east-2.amazonaws.com":{"auth":"dTpw"}}}',
     /^warning: The login for 123456789012\S+ in \S+ expires after 12 hours.*another registry/,
   ],
   [

@@ -24,6 +24,7 @@ import {
   readerOf,
   WORDS,
 } from './kit.ts'
+import { flagsOf } from './team-kit.ts'
 import { dropIndex } from './unsigned.ts'
 
 const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' }
@@ -38,7 +39,7 @@ function show({ content, changes }: { content: object; changes: readonly Change[
   )
   return {
     release: makeRelease(content),
-    flags: missingFlags(changes, {}).sort(),
+    flags: flagsOf(changes).sort(),
     text: lines.join('\n'),
   }
 }

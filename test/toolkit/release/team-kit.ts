@@ -1,7 +1,7 @@
 /** People with keys, and plans against a chain in memory. @module */
 import { expect } from 'vitest'
 import type { Release } from '../../../sdk/chain/types.ts'
-import { missingFlags } from '../../../toolkit/chain/changes.ts'
+import { applyStrictness, type Change, missingFlags } from '../../../toolkit/chain/changes.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { planPublication } from '../../../toolkit/release/plan/plan-app.ts'
 import { makeRelease } from '../../kms/kit.ts'
@@ -51,6 +51,10 @@ export const withText = ({ files }: Checkout, text: string): Checkout =>
 
 export const keyless = (from: Checkout): Checkout => checkout(committed(from))
 
+/** What a script with `strict = true` needs. `teammates.test.ts` has the confirmations of 0.7. */
+export const flagsOf = (changes: readonly Change[]): string[] =>
+  missingFlags(applyStrictness(changes, { strict: '0.6', optIns: ['deploy'] }, {}).changes, {})
+
 export async function plan({ files }: Checkout, current?: Release, pending?: Release) {
   const folder = await readReleaseFolder(readerOf(files), 'release')
   const app = { status: current ? 'STARTED' : 'NONE', current, pending } as const
@@ -58,5 +62,5 @@ export async function plan({ files }: Checkout, current?: Release, pending?: Rel
   const lines = changes.map(({ action, subject, name, detail }) =>
     [action, subject, name, detail].filter(Boolean).join(' '),
   )
-  return { release: makeRelease(content), flags: missingFlags(changes, {}), changes, lines }
+  return { release: makeRelease(content), flags: flagsOf(changes), changes, lines }
 }

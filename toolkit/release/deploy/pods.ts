@@ -6,6 +6,8 @@ import { quote } from './quote.ts'
 const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing']
 const PULL_FAILURES: readonly string[] = ['ErrImagePull', 'ImagePullBackOff']
 const TIMED_OUT = /deadline ?exceeded|create container timeout|Request timed out/i
+const SLOW_START =
+  'The guest may still be pulling the image: run this command again to keep waiting. See docs/how-to/troubleshooting-a-pod.md#a-large-image.'
 /** The kubelet repeats a container's state in these events. */
 const CONTAINER_EVENTS: readonly string[] = ['Failed', 'BackOff']
 /** These no longer matter once a container has been tried. */
@@ -36,6 +38,9 @@ export const hasSandbox = (pod: Pod): boolean =>
   ['PodScheduled', 'PodReadyToStartContainers'].every(
     (type) => conditionOf(pod, type)?.status !== 'False',
   )
+
+export const awaitsVm = (pod: Pod): boolean =>
+  conditionOf(pod, 'PodScheduled')?.status === 'True' && !hasSandbox(pod)
 
 /** A time in which a pod is ready, and none of its containers restarts. */
 export type ReadyPeriod = {

@@ -24,6 +24,7 @@ import type { Expected } from './expected.ts'
 import type { Event, Pod, Workload } from './objects.ts'
 import { type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
 import {
+  awaitsVm,
   hasSandbox,
   hasSucceeded,
   isFinished,
@@ -123,7 +124,9 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const count = hasEnded
     ? `${expected.kind} ${expected.name} has succeeded.`
     : `${ready.length} of ${Math.max(goal.pods, running.length)} pods of this release are ready.`
-  const state = { summary: count + remaining, obstacles }
+  const booting = running.filter(awaitsVm).map(({ metadata }) => metadata.name)
+  const waiting = booting.length > 0 ? ` ${listNames(booting)} waiting for a VM.` : ''
+  const state = { summary: count + waiting + remaining, obstacles }
   if (isRolledOut && goal.pods === 0 && !hasEnded) return describeIdle(expected, [])
   if (key.kind === 'missing' && (isUp || key.refusals.length > 0))
     return { ...state, status: 'no-key' }
