@@ -119,6 +119,7 @@ function describeContainer(
     id: `${idOf(pod)}/container/${name}`,
     cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why ?? '')}`}`,
     text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
+    ...(isSlow && !isPull && { next: SLOW_START }),
     patienceSeconds:
       isDown && !isFinished(pod) && (isPull || !isSlow) ? RETRY_SECONDS : UNTIL_TIMEOUT,
   }

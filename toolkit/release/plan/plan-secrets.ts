@@ -147,7 +147,7 @@ function compareClaims(
     .filter(({ action, name }) => action !== 'remove' && versionsByName(old).has(name))
     .map(({ name }) => name)
     .filter((name) => !relate(name).follows && !reverted.includes(name))
-  if (unseen.length > 0 && !isUnordered) {
+  if (unseen.length > 0 && !isUnordered && secrets.isUnverified !== true) {
     const cause = `this would overwrite a change of ${[...new Set(unseen)].join(', ')} that this folder has not seen. Pull the commit that was deployed`
     changes.push({ ...stale(cause), ...needs('unseen-release') })
   }
