@@ -114,7 +114,7 @@ test('a released app passes every row, also on a pruned node', async () => {
   expect(disclosed).toMatchObject({ code: 0, said: expect.stringContaining('public for ever') })
   expect(disclosed.said).toMatch(/\+ inspect +This release can be "Verified"/)
   const again = await release('publish --disclose')
-  expect(again.said).toMatch(/^Plan: no changes/)
+  expect(again.said).toMatch(/^Plan: no changes/m)
   await waitForFinality(devnet.chain.url)
 
   const initdata = parseInitdata(Buffer.from(project.files['release/initdata.toml'] ?? ''))

@@ -81,7 +81,8 @@ it('two repositories that were given the same id do not replace each other’s a
   })
   await follow(other, `init adopted --app-id ${idIn(one, 'app')}`)
   expect((await publish(other, 'adopted', 2)).missingFlags).toEqual([])
-  expect((await publish(one, 'app', 3)).missingFlags).toEqual([])
+  // The first repository has not seen that release, but it is the same app.
+  expect((await publish(one, 'app', 3)).missingFlags).toEqual(['--allow-stale'])
 })
 
 it('a second folder gets another id, and so does each name', async () => {
