@@ -31,6 +31,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/stops.',
     'boot/volume.',
     'cluster/disk-server.',
+    'cluster/rollouts.',
     'helper/containers/restarts.',
     'samples/servers.',
     'tools/evidence/every-byte.',

@@ -1,5 +1,8 @@
 /** The confirmations and obstacles, as `deploy` and `release publish` apply them. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
+import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { describeBriefPlan } from '../../../toolkit/release/publish/first-plan.ts'
 import { describeRestart } from '../../../toolkit/release/publish/secret-warnings.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
@@ -75,4 +78,18 @@ test('deploy applies no manifest while the release is timelocked', async () => {
   chain.ending = 'timelocked'
   const result = await deployFiles(checkout({ 'pod.yaml': manifestOf() }).files)
   expect(result).toMatchObject({ status: 'timelocked', starts: 0 })
+})
+
+test.each([
+  ['PUBLIC', '--allow-plain-credentials'],
+  [DISCLOSURE, undefined],
+])('base64 in %s that has the form of a key needs %s', (name, flag) => {
+  const publicEnv = { [name]: `H4sI/5${'Kx9'.repeat(17).slice(1)}/A==` }
+  const content = { publicEnv, registry: '', imageDigest: '' } as ReleaseContent
+  const { changes } = explainPod(
+    { content, changes: [{ subject: 'variable', action: 'add', name }] },
+    undefined,
+    [],
+  )
+  expect(changes[0]?.requires).toBe(flag)
 })

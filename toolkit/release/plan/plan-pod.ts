@@ -13,7 +13,7 @@ import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
 import { parseDisclosedFiles } from '../../chain/disclosed-files.ts'
 import { pinItems } from '../../chain/pins.ts'
-import { DISCLOSED_FILES, DISCLOSURE } from '../../chain/release-info.ts'
+import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
@@ -72,10 +72,9 @@ export function explainPod(
 }
 
 /** A line about an entry of `[public_env]`, which every release publishes. */
-function isPublicCredential(
-  { subject, name = '' }: Change,
-  { publicEnv }: ReleaseContent,
-): boolean {
+function isPublicCredential({ subject, name = '' }: Change, content: ReleaseContent): boolean {
+  // What publishing adds is compressed, so parts of it look like keys by chance.
+  const publicEnv = declaredEnv(content)
   const isOwn =
     subject === 'variable' && Object.hasOwn(publicEnv, name) && !name.startsWith('EIGENX_TEE_')
   return isOwn && holdsCredential(name, publicEnv[name] ?? '')
