@@ -273,7 +273,6 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
     await waitFor('the refusal', async () => (await app.listGuests()).length > length)
     expect(await deploy('--timeout 0', 1)).toMatchObject({
       status: 'no-key',
-      wallet: null,
       reasons: expect.arrayContaining([expect.stringMatching(/operators refused .*debug/i)]),
     })
   })

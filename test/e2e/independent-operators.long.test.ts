@@ -48,6 +48,7 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
     const terminal = openTerminal({
       PATH: path,
       HOME: home,
+      XDG_CONFIG_HOME: join(home, '.config'),
       EIGENX_RPC_URLS: chain.url,
     })
     cleanup.add(async () => {
@@ -108,6 +109,8 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
     )
 
   await follow(main, 'network update')
+  // The production guide keeps the app's owner key where the commands look for it.
+  await main.run('install -D -m 600 owner.key ~/.config/eigenx-tee/owner.key')
   await follow(main, 'init')
   await follow(main, 'release publish')
   const config = parseEigenxToml(readFileSync(join(home, 'eigenx.toml'), 'utf8'))
