@@ -20,7 +20,7 @@ const SAMPLE_SIZE = 4
  * simulations of the epoch protocol (`*.twin.test.ts`).
  */
 export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', readonly string[]>> = {
-  // Further boots of a kind of guest, and further variants of what another tier covers.
+  // Further boots of a kind of guest, further variants of what another tier covers, and the slowest walkthroughs.
   extended: [
     ...PROTOCOL_SIMULATIONS,
     'boot/firmware.',
@@ -30,10 +30,19 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/podvm/gcp.',
     'boot/stops.',
     'boot/volume.',
+    'cluster/chart.',
     'cluster/disk-server.',
+    'cluster/production.',
     'cluster/rollouts.',
+    'cluster/specs.',
+    'e2e/change-guest.',
+    'e2e/independent-operators.',
+    'e2e/platforms.',
+    'e2e/pruned.',
     'helper/containers/restarts.',
     'samples/servers.',
+    'toolkit/image/image.',
+    'toolkit/release/model.',
     'tools/evidence/every-byte.',
   ],
   // Programs that `.ci/install-*` installs.
