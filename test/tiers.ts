@@ -87,7 +87,6 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'toolkit/cli/',
     'toolkit/release/chain.',
     'toolkit/release/init.',
-    'toolkit/release/model.',
     'toolkit/release/team-deploys.',
     'toolkit/sim/',
     'upgrade/',
