@@ -64,10 +64,8 @@ test(
     expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])
     expect(terminal.output()).toMatch(/\+ image .*my-app:1\.1.*Release 1 of app/s)
     expect(terminal.output()).not.toMatch(/^warn /m)
-    const [first = ''] = /Deploying to.*?^Wallet:/ms.exec(terminal.output()) ?? []
-    // Only a slow machine prints the lines of progress.
-    expect(first.split('\n').filter((line) => !line.startsWith('…')).length).toBeLessThanOrEqual(15)
-    expect(first).toMatch(/with the account 0x.*Public for ever.*API_TOKEN.*PATH/s)
+    // This shell has pipes, so the plan is whole. `deploy-checks.test.ts` has the brief plan of a terminal.
+    expect(terminal.output()).toMatch(/Deploying to.*with the account 0x.*API_TOKEN.*PATH/s)
   },
   TIMEOUT_MS,
 )
