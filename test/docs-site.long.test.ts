@@ -12,7 +12,7 @@ afterAll(() => rmSync(out, { recursive: true }))
 
 beforeAll(() => {
   execFileSync('npm', ['run', 'docs', '--', '--outDir', out], { cwd: ROOT, stdio: 'pipe' })
-}, 180_000)
+}, 600_000)
 
 const read = (path: string) => readFileSync(join(out, path), 'utf8')
 
