@@ -4,6 +4,8 @@ import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
 import { setByName } from '../release/prepare/env/by-name.ts'
 import { importEnvFile } from '../release/prepare/env/import.ts'
+import { readOwners } from '../release/prepare/env/owners.ts'
+import { holdsKeyOf } from '../secrets/account-keys.ts'
 import { mergeSecrets, type NewSecret, resealSecrets, type SecretsFiles } from '../secrets/edit.ts'
 import {
   checkName,
@@ -36,6 +38,11 @@ export async function setSecret(
   file: string,
   options: SetOptions & { raw?: boolean },
 ): Promise<void> {
+  // A name is public, and stays in the file's history after "secrets rm".
+  if (holdsKeyOf(name, await readOwners(io, options.config)))
+    throw new UsageError(
+      'the name holds the key that controls the app’s releases. Pass a name such as API_TOKEN, and the value on standard input.',
+    )
   checkName(name)
   const bytes = await readInput(io, file, VALUE)
   const value = options.raw === true || !isVariableName(name) ? bytes : cleanValue(name, bytes)

@@ -43,6 +43,18 @@ test('import skips the owner’s key under any name, and seals other keys', asyn
   expect(app.variables()).toEqual(['HOT_KEY'])
 })
 
+test.each([devKey(1), `K${devKey(1).slice(2)}`, `KEY=${devKey(1)}`])(
+  'the owner’s key cannot become a secret’s name: %#',
+  async (name) => {
+    const app = newApp()
+    const before = Object.keys(app.files)
+    const { said } = await app.run(`secrets set ${name}`, 'value')
+    expect(said).toContain('the name holds the key')
+    expect(said).not.toMatch(/[0-9a-f]{64}/i)
+    expect(Object.keys(app.files)).toEqual(before)
+  },
+)
+
 test('import names a runtime setting, and seals it only if the manifest asks for that', async () => {
   const app = newApp(formatDeployment('app', ['JAVA_OPTS']))
   const { said } = await app.load('PYTHONUNBUFFERED=1\nHTTPS_PROXY=x\nJAVA_OPTS=y\nURL_PUBLIC=z')
