@@ -5,7 +5,8 @@ import { quote } from './quote.ts'
 
 const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing']
 const PULL_FAILURES: readonly string[] = ['ErrImagePull', 'ImagePullBackOff']
-const TIMED_OUT = /deadline ?exceeded|create container timeout|Request timed out/i
+/** Kata's runtime has given up on a container, in the words of its versions. */
+export const TIMED_OUT: RegExp = /deadline ?exceeded|create container timeout|Request timed out/i
 const SLOW_START =
   'The guest may still be pulling the image: run this command again to keep waiting. See docs/how-to/troubleshooting-a-pod.md#a-large-image.'
 /** The kubelet repeats a container's state in these events. */

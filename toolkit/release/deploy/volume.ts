@@ -14,6 +14,7 @@ import {
   isTerminating,
   latestOfEachReason,
   listPodObstacles,
+  TIMED_OUT,
 } from './pods.ts'
 import { quote } from './quote.ts'
 import type { PodOutcome } from './target.ts'
@@ -23,8 +24,8 @@ const GUIDE = 'docs/how-to/use-a-persistent-volume.md'
 const REFUSAL = /its volume is not open \(([a-z-]{1,32})\): .*/
 /** The guest keeps trying, and the server may be waiting for its disk or for another guest's lease. */
 const PASSING: readonly string[] = ['unreachable', 'in-use', 'opening']
-/** kata-agent's error, and the runtime's if its own timeout is the shorter one. */
-const TIMEOUT = /CDI timeout|CreateContainerRequest timed out|context deadline exceeded/
+/** kata-agent has waited in vain for the volume's device. The runtime's own timeout may come first. */
+const NO_DEVICE = 'CDI timeout'
 const SILENT_PODVM =
   'If the image is large, see docs/how-to/troubleshooting-a-pod.md#a-large-image. Otherwise the podVM may be of 0.6.0 or earlier, which opens no volume: have it built again.'
 
@@ -118,7 +119,8 @@ export function explainContainer(obstacle: Obstacle, pod: Pod, hasServer: boolea
       next: 'Correct the cause, and deploy again. See docs/reference/volume-format.md#refusals.',
       patienceSeconds: PASSING.includes(code) ? UNTIL_TIMEOUT : RETRY_SECONDS,
     }
-  return hasServer && TIMEOUT.test(message) ? { ...obstacle, next: SILENT_PODVM } : obstacle
+  const isSilent = message.includes(NO_DEVICE) || TIMED_OUT.test(message)
+  return hasServer && isSilent ? { ...obstacle, next: SILENT_PODVM } : obstacle
 }
 
 /** No container of a volume starts before its disk is formatted. */

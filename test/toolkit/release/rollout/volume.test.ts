@@ -35,8 +35,12 @@ it('the guest’s refusal is quoted alone, and deploy waits only for one that ca
   expect(refused('in-use')).toMatchObject([{ patienceSeconds: Number.POSITIVE_INFINITY }])
 })
 
-it('a guest that gives no reason is taken for an older one', () => {
-  const message = 'failed to inject devices after CDI timeout of 100 seconds'
+it.each([
+  'failed to inject devices after CDI timeout of 100 seconds',
+  'CreateContainerRequest timed out',
+  'rpc error: code = DeadlineExceeded',
+  'create container timeout',
+])('a guest that gives no reason may be an older one: %s', (message) => {
   expect(explain({ waiting: { reason: 'RunContainerError', message } })).toMatchObject([
     { next: expect.stringContaining('podVM may be of 0.6.0') },
   ])
