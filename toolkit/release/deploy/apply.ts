@@ -1,4 +1,5 @@
 /** Server-side apply of a release's manifest. The check before publishing takes the same steps. @module */
+import { INITDATA_ANNOTATION } from '../../../policy/initdata/parse.ts'
 import {
   type ManifestEdit,
   type ManifestFile,
@@ -7,6 +8,7 @@ import {
 } from '../../../policy/prepare/pod.ts'
 import { asRecord, listObjects } from '../../../policy/prepare/resources.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
+import { isSameInitdata } from './expected.ts'
 import type { Kubectl, KubectlResult } from './kubectl.ts'
 import { referenceOf } from './observe.ts'
 import {
@@ -46,7 +48,7 @@ export async function applyManifest(
   mode: ApplyMode,
 ): Promise<KubectlResult> {
   const isAdopted = mode !== 'dry-run' && (await adoptObjects(run, yaml, live))
-  const file = parseManifestFile(yaml)
+  const file = parseManifestFile(keepLiveInitdata(yaml, live))
   const replicas = await listReplicaEdits(run, file, live)
   const apply = (
     flags: readonly string[],
@@ -66,6 +68,23 @@ export async function applyManifest(
     file.objects.flatMap((one) => dropRollingUpdate(one, live)),
   )
   return second.isOk ? second : result
+}
+
+/** Another build of Node.js may compress the same initdata differently, which would replace every pod. */
+function keepLiveInitdata(yaml: string, live: readonly LiveObject[]): string {
+  const file = parseManifestFile(yaml)
+  const edits = file.workloads.flatMap(({ object, path: template }): ManifestEdit[] => {
+    const path = [...template, 'metadata', 'annotations', INITDATA_ANNOTATION]
+    const read = (from: unknown): unknown =>
+      path.slice(object.path.length).reduce((value, key) => asRecord(value)[key], from)
+    const [wanted, value] = [
+      read(object.value),
+      read(live.find((one) => isSame(object.value, one))),
+    ]
+    const isKept = wanted !== value && isSameInitdata(wanted, value)
+    return isKept ? [{ document: object.document, path, value }] : []
+  })
+  return edits.length === 0 ? yaml : formatManifest(file, edits)
 }
 
 function formatManifest({ documents }: ManifestFile, edits: readonly ManifestEdit[]): string {

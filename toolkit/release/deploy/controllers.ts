@@ -5,9 +5,9 @@
  */
 import type { Expected } from './expected.ts'
 import type { Event, Pod, Workload } from './objects.ts'
-import { causeOf, type Obstacle, RETRY_SECONDS } from './obstacle.ts'
+import { causeOf, type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
 import { wasAutoscaled } from './ownership.ts'
-import { isReady, latestOfEachReason, listPodObstacles } from './pods.ts'
+import { hasRunningContainer, isReady, latestOfEachReason, listPodObstacles } from './pods.ts'
 import { quote } from './quote.ts'
 
 /** A crashing pod may be ready for a moment, in which its StatefulSet replaces it. */
@@ -144,7 +144,7 @@ export function listHeldPods(
         id: `held ${why}`,
         text: `${listNames(names)} outdated, and Kubernetes does not replace ${names.length > 1 ? 'them' : 'it'}: ${why}.`,
         next: `${remedy ?? `Run "${kubectl(`delete pod ${names.slice(0, MAX_NAMED).join(' ')}`)}"`}, then deploy again.`,
-        patienceSeconds: patience ?? (isLast ? 0 : Number.POSITIVE_INFINITY),
+        patienceSeconds: patience ?? (isLast ? 0 : UNTIL_TIMEOUT),
       },
     ]
   }
@@ -160,11 +160,13 @@ export function listHeldPods(
   const partition = spec.updateStrategy?.rollingUpdate?.partition ?? 0
   const firstUpdated = (spec.ordinals?.start ?? 0) + partition
   const isBelow = (pod: Pod): boolean => Number(pod.metadata.name.split('-').at(-1)) < firstUpdated
-  const failing = outdated.filter(
-    (pod) => !isBelow(pod) && !isReady(pod) && listPodObstacles(pod, events).length > 0,
-  )
+  const unready = outdated.filter((pod) => !isBelow(pod) && !isReady(pod))
+  const failing = unready.filter((pod) => listPodObstacles(pod, events).length > 0)
+  // A readiness gate reports no cause.
+  const stuck = failing.length > 0 ? failing : unready.filter(hasRunningContainer)
   // With Parallel, the controller replaces some pods that are not ready, depending on maxUnavailable.
-  const patience = spec.podManagementPolicy === 'Parallel' ? RETRY_SECONDS : STUCK_SECONDS
+  const isCertain = spec.podManagementPolicy !== 'Parallel' && failing.length > 0
+  const patience = isCertain ? STUCK_SECONDS : RETRY_SECONDS
   return [
     ...hold(
       outdated.filter(isBelow),
@@ -172,7 +174,7 @@ export function listHeldPods(
       undefined,
       'Lower the partition',
     ),
-    ...hold(failing, 'a StatefulSet waits until its pods are ready', patience),
+    ...hold(stuck, 'a StatefulSet waits until its pods are ready', patience),
   ]
 }
 
@@ -188,14 +190,14 @@ export function listNames(names: readonly string[]): string {
 /**
  * What the controller itself reports.
  * @param lacksPods - Warnings outlive their cause, so they count only while a pod is missing.
- * @param createdAt - When the controller last created a pod, which ended the cause of earlier warnings.
+ * @param newest - The pod that the controller created last, which ended the cause of earlier warnings.
  */
 export function listControllerObstacles(
   expected: Expected,
   workload: Workload,
   events: readonly Event[],
   lacksPods: boolean,
-  createdAt = 0,
+  newest?: Pod,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
   const { spec, status } = workload
@@ -228,13 +230,18 @@ export function listControllerObstacles(
     return [{ id: 'scaled down', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
   const refusal = hasCondition(workload, 'ReplicaFailure')
-  if (refusal !== undefined) return [report(refusal, RETRY_SECONDS)]
-  const since = Math.max(changedAtOf(workload), createdAt + 1)
+  // Under a quota, the next pod fits only once the newest is ready and has replaced an old one.
+  const reportRefusal = (cause: Pick<Event, 'reason' | 'message'>): Obstacle =>
+    newest !== undefined && !isReady(newest)
+      ? { ...report(cause, UNTIL_TIMEOUT), id: `deferred ${cause.reason}` }
+      : report(cause, RETRY_SECONDS)
+  if (refusal !== undefined) return [reportRefusal(refusal)]
+  const since = Math.max(changedAtOf(workload), (newest?.metadata.creationTimestamp ?? 0) + 1)
   const recent = events.filter(({ involvedObject: its, reason, time = since }) => {
     const isOwn = INDIRECT.includes(kind)
       ? its.kind === 'ReplicaSet' && its.name.replace(/-[^-]+$/, '') === name
       : its.kind === kind && its.name === name
     return isOwn && reason === 'FailedCreate' && time >= since
   })
-  return latestOfEachReason(recent).map((one) => report(one, RETRY_SECONDS))
+  return latestOfEachReason(recent).map(reportRefusal)
 }

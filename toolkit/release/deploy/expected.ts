@@ -51,6 +51,11 @@ export function expectManifest(
   }
 }
 
+export function isSameInitdata(a: unknown, b: unknown): boolean {
+  const hash = readIdentity(a)?.hash
+  return hash !== undefined && hash === readIdentity(b)?.hash
+}
+
 /** By hash, because two versions of zlib may compress one initdata differently. */
 type Identity = { app: string; hash: string }
 

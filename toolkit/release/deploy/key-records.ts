@@ -10,6 +10,7 @@ import { isEigenxError } from '../../../sdk/errors.ts'
 import { type AppChain, readChainConfig, readKey, withAppChain } from '../../chain/app-chain.ts'
 import { parseReleaseInfo } from '../../chain/release-info.ts'
 import { type Io, UsageError } from '../../io.ts'
+import { timeOf, versionsByName } from '../../secrets/lineage.ts'
 import type { ReleaseJson } from '../folder/folder.ts'
 import { queryGrants, signWith } from '../grants/query.ts'
 import { readPredecessors } from '../publish/predecessors.ts'
@@ -88,7 +89,11 @@ function cacheSuccess<T>(compute: () => Promise<T>): () => Promise<T> {
 }
 
 /** A rollback repeats an earlier release, whose pods keep running. */
-async function compareReleases(chain: AppChain, own: ReleaseJson, now: Date): Promise<Comparison> {
+export async function compareReleases(
+  chain: AppChain,
+  own: ReleaseJson,
+  now: Date,
+): Promise<Comparison> {
   const { current, latest } = await readAppReleases(chain.reader, chain, chain.app)
   const releases = current
     ? [current, ...(await readPredecessors(chain, current, MAX_COMPARED))]
@@ -104,9 +109,18 @@ async function compareReleases(chain: AppChain, own: ReleaseJson, now: Date): Pr
     isDeepStrictEqual(secretsOf(one), secretsOf(deployed))
   const isSameRelease = new Map(releases.map((one) => [String(one.block.number), isSame(one)]))
   const first = releases.findLast(isSame)
-  const mayBeOlder = first === releases.at(-1) && first?.publicEnv[PREVIOUS_RELEASE] !== undefined
-  if (first === undefined || mayBeOlder) return { isSameRelease }
+  if (first === undefined) return { isSameRelease }
   // A development chain's clock may be ahead.
   const aheadMs = Math.max(0, 1000 * latest.timestamp - now.getTime())
-  return { isSameRelease, releasedAt: 1000 * first.block.timestamp - aheadMs - CLOCK_SKEW_MS }
+  const publishedAt = 1000 * first.block.timestamp - aheadMs
+  const mayBeOlder = first === releases.at(-1) && first.publicEnv[PREVIOUS_RELEASE] !== undefined
+  // A release that the providers no longer have cannot hold a secret that was set later.
+  const releasedAt = mayBeOlder ? Math.min(publishedAt, secretsChangedAt(first)) : publishedAt
+  return { isSameRelease, releasedAt: releasedAt - CLOCK_SKEW_MS }
+}
+
+function secretsChangedAt(release: Release): number {
+  const summary = parseReleaseInfo(release)?.secrets
+  const versions = summary ? [...versionsByName(summary).values()] : []
+  return Math.max(0, ...versions.map((version) => timeOf(version) ?? 0))
 }

@@ -89,7 +89,8 @@ function unite(a: FieldSet, b: FieldSet): FieldSet {
 
 const ownsReplicas = ({ fieldsV1 }: Entry): boolean => 'f:replicas' in asRecord(fieldsV1['f:spec'])
 
-const AUTOSCALERS = /^(?:kube-controller-manager|keda.*)$/
+/** A field manager is named after its program. On GKE, `vpa-recommender` runs the HorizontalPodAutoscalers. */
+const AUTOSCALERS = /^(?:kube-controller-manager|vpa-recommender|k3s|keda.*)$/
 
 type Writer = Pick<Entry, 'manager' | 'subresource'>
 

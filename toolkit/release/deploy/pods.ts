@@ -33,6 +33,9 @@ export const containersOf = ({ status }: Pod): ContainerStatus[] => [
   ...status.containerStatuses,
 ]
 
+export const hasRunningContainer = (pod: Pod): boolean =>
+  containersOf(pod).some(({ state }) => state.running !== undefined)
+
 /** Only a pod with a sandbox has a guest, which can request a key. */
 export const hasSandbox = (pod: Pod): boolean =>
   isFinished(pod) ||
@@ -48,6 +51,7 @@ export type ReadyPeriod = {
   id: string
   /** Unix milliseconds of the node's clock. */
   since: number
+  hasRestarted: boolean
 }
 
 export function readyPeriodOf(pod: Pod): ReadyPeriod | undefined {
@@ -57,7 +61,8 @@ export function readyPeriodOf(pod: Pod): ReadyPeriod | undefined {
     conditionOf(pod, 'Ready')?.lastTransitionTime ?? pod.metadata.creationTimestamp,
     ...containers.map(({ state }) => state.running?.startedAt ?? 0),
   )
-  return { id: [idOf(pod), since, ...containers.map((one) => one.restartCount)].join(), since }
+  const restarts = containers.map(({ restartCount }) => restartCount)
+  return { id: [idOf(pod), since, ...restarts].join(), since, hasRestarted: restarts.some(Boolean) }
 }
 
 /** @returns Why a pod is not up, or why it restarted last. */
@@ -117,7 +122,8 @@ function describeContainer(
   // The guest goes on pulling a large image after Kata's timeout, and a later attempt starts it.
   const isSlow = (exit === undefined || exit.reason === 'StartError') && TIMED_OUT.test(why ?? '')
   return {
-    id: `${idOf(pod)}/container/${name}`,
+    // The time of a slow pull does not count against the container's first crash.
+    id: `${idOf(pod)}/container/${name}/${isSlow && !isPull ? 'slow' : 'down'}`,
     cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why ?? '')}`}`,
     text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
     ...(isSlow && !isPull && { next: SLOW_START }),

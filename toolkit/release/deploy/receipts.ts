@@ -10,7 +10,6 @@ import {
   completeSinceOf,
   countOperators,
   describeReason,
-  mergeGrants,
   mergeRefusals,
   type OperatorHistory,
 } from '../grants/history.ts'
@@ -27,8 +26,6 @@ export type KeyRecords = Published & {
   histories: readonly OperatorHistory[]
   /** The operators whose records could not be read. */
   failures: readonly OperatorRefusal[]
-  /** An earlier response stands in for a failed query, and may lack a grant. */
-  isStale?: boolean
   /**
    * By a release's block, whether the release has this initdata and these secrets. A release that
    * the RPC providers no longer have is absent.
@@ -97,13 +94,22 @@ export function matchReceipts(
   return { kind: 'unknown', cause, refusals }
 }
 
-/** A pod may reach each operator from another address, which must not split its start. */
+/**
+ * For each start of a pod that a threshold of operators has served, the threshold-th latest receipt.
+ * So no single operator's clock dates a start.
+ */
 function listStarts({ histories, threshold }: KeyRecords): AuditRecord[] {
-  const grants = histories
-    .flatMap((one) => one.grants)
-    .map((one) => ({ ...one, caller: '', marks: [] }))
-  return mergeGrants(grants).filter(({ operators }) => new Set(operators).size >= threshold)
+  const starts = new Map<string, Map<string, AuditRecord>>()
+  for (const grant of histories.flatMap((one) => one.grants).sort(byTime)) {
+    const { operator, machine = grant.method, release, recipient = grant.time } = grant
+    const key = [recipient, machine, release?.block].join()
+    const receipts = starts.get(key) ?? new Map<string, AuditRecord>()
+    if (!receipts.has(operator)) starts.set(key, receipts.set(operator, grant))
+  }
+  return [...starts.values()].flatMap((receipts) => [...receipts.values()].at(-threshold) ?? [])
 }
+
+const byTime = (a: AuditRecord, b: AuditRecord): number => Date.parse(a.time) - Date.parse(b.time)
 
 function describeRefusals(
   histories: readonly OperatorHistory[],

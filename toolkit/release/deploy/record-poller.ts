@@ -7,27 +7,30 @@ const QUERY_SECONDS = 5
 /** For this long, an operator's last response stands in for one that fails. */
 const STALE_SECONDS = 60
 
+type Responses = Map<string, { at: number; history: OperatorHistory }>
+
 type RecordPoller = {
   refresh: () => void
   latest: () => KeyRecords | NoRecords
   readAnew: () => Promise<KeyRecords | NoRecords>
+  /** A pod has started, so no earlier response can show that a pod got no key. */
+  expire: () => void
 }
 
 export function pollRecords(
   readRecords: () => Promise<KeyRecords | NoRecords>,
   seconds: () => number,
 ): RecordPoller {
-  const responses = new Map<string, { at: number; history: OperatorHistory }>()
-  const bridgeFailures = (records: KeyRecords | NoRecords): KeyRecords | NoRecords => {
-    if ('unavailable' in records) return records
-    for (const history of records.histories)
-      responses.set(history.operator, { at: seconds(), history })
-    const recent = [...responses.values()].filter(({ at }) => seconds() - at <= STALE_SECONDS)
+  let responses: Responses = new Map()
+  /** @param known - The responses since the last `expire` before the query began. */
+  const bridgeFailures = (records: KeyRecords, known: Responses): KeyRecords => {
+    for (const history of records.histories) known.set(history.operator, { at: seconds(), history })
+    const recent = [...known.values()].filter(({ at }) => seconds() - at <= STALE_SECONDS)
     const histories = recent.map(({ history }) => history)
     const failures = records.failures.filter(
       (one) => !histories.some(({ operator }) => operator === one.operator),
     )
-    return { ...records, histories, failures, isStale: failures.length < records.failures.length }
+    return { ...records, histories, failures }
   }
   let askedAt = Number.NEGATIVE_INFINITY
   let latest: KeyRecords | NoRecords = { unavailable: 'the operators have not responded yet' }
@@ -36,7 +39,9 @@ export function pollRecords(
     const number = ++started
     running++
     askedAt = seconds()
-    const result = bridgeFailures(await readRecords().finally(() => running--))
+    const known = responses
+    const records = await readRecords().finally(() => running--)
+    const result = 'unavailable' in records ? records : bridgeFailures(records, known)
     if (number > applied) [latest, applied] = [result, number]
     return result
   }
@@ -48,5 +53,8 @@ export function pollRecords(
     },
     latest: () => latest,
     readAnew,
+    expire() {
+      responses = new Map()
+    },
   }
 }

@@ -25,6 +25,7 @@ import type { Event, Pod, Workload } from './objects.ts'
 import { type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
 import {
   awaitsVm,
+  hasRunningContainer,
   hasSandbox,
   hasSucceeded,
   isFinished,
@@ -96,19 +97,13 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const isFailing = ofPods.some(({ patienceSeconds }) => patienceSeconds < UNTIL_TIMEOUT)
   const ofKey = listKeyObstacles(expected, key, {
     isStable,
-    hasEnded: hasEnded && !('isStale' in facts.records && facts.records.isStale),
-    isFailing: isFailing || isUp,
+    hasEnded,
+    hasStarted: isFailing || isUp || running.some(hasRunningContainer),
   })
   const ofWorkload = goal.isObserved
     ? [
         ...listHeldPods(expected, workload, outdated, events, isRestUp),
-        ...listControllerObstacles(
-          expected,
-          workload,
-          events,
-          lacksPods,
-          current[0]?.metadata.creationTimestamp,
-        ),
+        ...listControllerObstacles(expected, workload, events, lacksPods, current[0]),
         ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
       ]
     : []
@@ -142,7 +137,11 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   return {
     status: 'applied',
     summary: hasEnded ? summary.replace('Their', 'Its') : summary,
-    obstacles: [],
+    obstacles: key.refusals.map(({ code, text }) => ({
+      id: code,
+      text,
+      patienceSeconds: UNTIL_TIMEOUT,
+    })),
   }
 }
 
@@ -240,7 +239,7 @@ function describeStrays({ kubectl }: Expected, strays: readonly Pod[]): Obstacle
 function listKeyObstacles(
   expected: Expected,
   { kind, refusals }: KeyState,
-  { isStable, hasEnded, isFailing }: Record<'isStable' | 'hasEnded' | 'isFailing', boolean>,
+  { isStable, hasEnded, hasStarted }: Record<'isStable' | 'hasEnded' | 'hasStarted', boolean>,
 ): Obstacle[] {
   const { kubectl, name } = expected
   if (kind === 'earlier') {
@@ -258,7 +257,7 @@ function listKeyObstacles(
     return isStable || !isReplaced ? [obstacle] : []
   }
   if (kind !== 'missing') return []
-  const patience = isFailing ? RETRY_SECONDS : UNTIL_TIMEOUT
+  const patience = hasStarted ? RETRY_SECONDS : UNTIL_TIMEOUT
   const next = 'Correct the cause, and deploy again: see docs/how-to/troubleshooting-a-pod.md.'
   if (refusals.length > 0)
     return refusals.map(({ code, text }) => ({

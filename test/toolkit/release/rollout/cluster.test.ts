@@ -1,6 +1,8 @@
 /** What `deploy` sends to kubectl, and what it leaves alone. */
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { INITDATA_ANNOTATION } from '../../../../policy/initdata/parse.ts'
 import type { Io } from '../../../../toolkit/io.ts'
 import { openCluster } from '../../../../toolkit/release/deploy/cluster.ts'
 import type { Kubectl } from '../../../../toolkit/release/deploy/kubectl.ts'
@@ -49,6 +51,8 @@ test('a Job that cannot change is refused before publishing, with the command to
 
 test.each([
   ['kube-controller-manager', undefined],
+  ['vpa-recommender', undefined],
+  ['k3s', undefined],
   ['kubectl', 2],
 ])(
   'if autoscalers cannot be listed and %s has scaled, replicas is %s',
@@ -75,6 +79,21 @@ test.each([
   })
   expect((await start()).status).toBe(expected)
 })
+
+test.each(['new', 'old'] as const)(
+  'only the same initdata keeps its live compression: %s',
+  async (release) => {
+    const annotationsOf = (object: unknown) => Object(object).spec.template.metadata.annotations
+    const [wanted, live] = [manifestOf('Deployment'), manifestOf('Deployment', { release })]
+    const toml = gunzipSync(Buffer.from(annotationsOf(live)[INITDATA_ANNOTATION], 'base64'))
+    annotationsOf(live)[INITDATA_ANNOTATION] = gzipSync(toml, { level: 0 }).toString('base64')
+    const { applied, check } = await open([wanted], { 'get -f': live })
+    await check()
+    expect(applied.flat().map(annotationsOf)).toEqual([
+      annotationsOf(release === 'new' ? live : wanted),
+    ])
+  },
+)
 
 test('pods that cannot be read are not ready, and kubectl’s error is quoted', async () => {
   const { start } = await open([manifestOf('Deployment')], { 'get pods': 'denied\nWallet: 0x11' })

@@ -220,12 +220,109 @@ test('a Job that ends while the operators cannot be queried is applied, whatever
   const failures = ['a', 'b', 'c'].map((operator) => ({ operator, code: 'TIMEOUT', message: '' }))
   const none = recordsOf('none', running.at)
   let seconds = 0
-  const { status } = await ended.run({
+  const { status, seconds: waited } = await ended.run({
     stateAt(at) {
       seconds = at
       return at < 10 ? running : ended.state
     },
     readRecords: async () => (seconds < 3 ? none : { ...none, histories: [], failures }),
   })
-  expect(status).toBe('applied')
+  // The Job's ttlSecondsAfterFinished may soon remove it.
+  expect([status, waited < 12]).toEqual(['applied', true])
+})
+
+const makeUnready = (pod: Json): void => {
+  for (const one of pod.status.conditions) if (one.type === 'Ready') one.status = 'False'
+}
+
+test('refusals of a running pod that never becomes ready end the wait after 90 s', async () => {
+  const { edit, run } = open('Deployment, refused by operators')
+  const state = edit(({ pods }) => makeUnready(pods[0]))
+  const { status, seconds } = await run({ stateAt: () => state })
+  expect([status, seconds < 95]).toEqual(['no-key', true])
+})
+
+test('applied names the refusals that are known', async () => {
+  const { state, run } = open('Deployment, refused by operators')
+  const { histories, ...records } = recordsOf('refusals', state.at)
+  const failures = ['b', 'c'].map((operator) => ({ operator, code: 'TIMEOUT', message: '' }))
+  const { status, reasons } = await run({
+    readRecords: async () => ({ ...records, histories: histories.slice(0, 1), failures }),
+  })
+  expect([status, reasons.join()]).toEqual(['applied', expect.stringContaining('TCB_TOO_OLD')])
+})
+
+test.each([
+  [[-120, 0, 0], 'deployed'],
+  [[-120, -120, 0], 'no-key'],
+])('a start whose receipts are off by %j seconds is %s', async (offsets, expected) => {
+  const { state, run } = open('Deployment, healthy')
+  const histories = offsets.flatMap(
+    (offset, index) => recordsOf(undefined, state.at + 1000 * offset, 1).histories[index] ?? [],
+  )
+  const readRecords = async () => ({ ...recordsOf('none', state.at), histories })
+  expect((await run({ readRecords })).status).toBe(expected)
+})
+
+test('a crash loop is not deployed because our clock is ahead', async () => {
+  const { state, edit, run } = open('Deployment, healthy')
+  const stateAt = (at: number) =>
+    edit(({ pods }) => {
+      pods[0].status.containerStatuses[0].restartCount = 5
+      if (at >= 8) makeUnready(pods[0])
+    })
+  const now = () => new Date(state.at + 45_000)
+  expect((await run({ stateAt, now, timeout: 60 })).status).toBe('not-ready')
+})
+
+test('a rollout under a quota without room for a further pod goes on', async () => {
+  const { state, edit, run } = open('Deployment, healthy')
+  // Three replicas, 100 s for each VM.
+  const stateAt = (at: number) =>
+    edit((parts) => {
+      const count = Math.min(3, 1 + Math.floor(at / 100))
+      parts.workload.spec.replicas = 3
+      parts.workload.status.updatedReplicas = count
+      parts.pods = Array.from({ length: count }, (_, index) => {
+        const pod = structuredClone(parts.pods[0])
+        const creationTimestamp = iso(state.at + 100_000 * index)
+        const name = `${pod.metadata.name}${index}`
+        Object.assign(pod.metadata, { name, uid: `u${index}`, creationTimestamp })
+        if (at < 100 * (index + 1)) pod.status = { phase: 'Pending', conditions: [] }
+        return pod
+      })
+      const quota = { type: 'ReplicaFailure', status: 'True', reason: 'FailedCreate' }
+      if (count < 3) parts.workload.status.conditions.push({ ...quota, message: 'exceeded quota' })
+    })
+  const readRecords = async () => recordsOf(undefined, state.at + 300_000, 3)
+  expect((await run({ stateAt, readRecords })).status).toBe('deployed')
+})
+
+test('a StatefulSet’s old pod that a readiness gate keeps unready is named', async () => {
+  const { edit, run } = open('StatefulSet, left on the old release')
+  const state = edit((parts) => {
+    parts.workload.spec.updateStrategy = { type: 'RollingUpdate' }
+    makeUnready(parts.pods[0])
+    parts.events = []
+  })
+  const { seconds, reasons } = await run({ stateAt: () => state })
+  expect([seconds < 95, reasons.at(-1)]).toEqual([
+    true,
+    expect.stringContaining('delete pod app-0'),
+  ])
+})
+
+test('one crash after a slow pull does not end the wait', async () => {
+  const { edit, run } = open('Deployment, healthy')
+  const timeout = { reason: 'StartError', exitCode: 128, message: 'context deadline exceeded' }
+  const stateAt = (at: number) =>
+    edit(({ pods }) => {
+      if (at >= 210) return
+      makeUnready(pods[0])
+      Object.assign(pods[0].status.containerStatuses[0], {
+        state: { waiting: { reason: 'CrashLoopBackOff' } },
+        lastState: { terminated: at < 200 ? timeout : { reason: 'Error', exitCode: 1 } },
+      })
+    })
+  expect((await run({ stateAt })).status).toBe('deployed')
 })
