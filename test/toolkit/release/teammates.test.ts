@@ -5,18 +5,26 @@ import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import type { Release } from '../../../sdk/chain/types.ts'
 import { readSender } from '../../../toolkit/chain/app-chain.ts'
 import { findDefaultSigner } from '../../../toolkit/cli/default-signer.ts'
-import type { Io } from '../../../toolkit/io.ts'
 import * as open from '../../../toolkit/network/open.ts'
-import { publishFolder, rollBack } from '../../../toolkit/release/publish/publish.ts'
-import * as rollback from '../../../toolkit/release/publish/rollback.ts'
+import { publishFolder } from '../../../toolkit/release/publish/publish.ts'
 import { SECRETS_KEY } from '../../../toolkit/secrets/keys.ts'
 import * as replaced from '../../../toolkit/secrets/replaced.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, imageOf, manifestOf } from './deploy-kit.ts'
 import { APP, checkout, configOf, type Files, readerOf } from './kit.ts'
+import {
+  at,
+  draft,
+  edited,
+  image,
+  ioOf,
+  OFFLINE,
+  released,
+  STALE,
+  STRICT,
+} from './teammates-kit.ts'
 
 let chain: FakeChain
 beforeEach(() => {
@@ -26,53 +34,6 @@ afterEach(() => {
   vi.restoreAllMocks()
   vi.unstubAllEnvs()
 })
-
-const STALE = ['--allow-stale']
-const STRICT = 'strict = "0.7"\n'
-const OFFLINE = { probe: false, timeout: 0 }
-const image = (version: number) => ({ image: [imageOf(version)] })
-
-const draft = (settings = STRICT, pod = manifestOf({ LEVEL: 'info' })): Files =>
-  checkout({ 'pod.yaml': pod, 'eigenx.release.toml': settings }).files
-
-/** @returns What git holds after the first release. */
-async function released(files = draft()): Promise<Files> {
-  expect((await deployFiles(files)).starts).toBe(1)
-  return files
-}
-
-/** A copy with an edited manifest. */
-function edited(files: Files, from: string, to: string): Files {
-  expect(String(files['pod.yaml'])).toContain(from)
-  return { ...files, 'pod.yaml': String(files['pod.yaml']).replace(from, to) }
-}
-
-/** A clean checkout of the commit `head` of a linear history. */
-const at = (head: number): Pick<Io, 'git'> => ({
-  git: async ([command, ...args]) => {
-    if (command === 'status') return ''
-    if (command === 'rev-parse') return String(head).padStart(40, '0')
-    const [older = 0, newer = 0] = args.slice(1).map((one) => (one === 'HEAD' ? head : Number(one)))
-    return older <= newer ? '' : undefined
-  },
-})
-
-function ioOf(files: Files, more: Partial<Io> = {}): Io {
-  const write: Io['writeFile'] = async (path, content) => {
-    files[path] = content
-  }
-  return {
-    ...readerOf(files),
-    err: () => {},
-    writeFile: write,
-    rewriteFile: write,
-    makeFolder: async () => {},
-    withLock: (_, work) => work(),
-    now: () => new Date('2028-01-01'),
-    interrupted: () => new Promise(() => {}),
-    ...more,
-  }
-}
 
 describe('a team', () => {
   test('a key file that is a pipe serves every step of a command', async () => {
@@ -106,26 +67,24 @@ describe('a team', () => {
     expect((await deployFiles(edited(main, 'info', 'debug'), three, at(1))).flags).toEqual(STALE)
   })
 
-  test('after a rollback of a job’s release, its bad setting needs the flag', async () => {
+  test('an older checkout stays refused after the command has edited its manifest', async () => {
     const main = await released()
-    const good = chain.current as Release
-    await deployFiles(edited(main, 'info', 'bad'), {}, at(1))
-    const own = edited(main, 'info', 'bad')
-    vi.spyOn(rollback, 'chooseRollback').mockResolvedValue(good)
-    expect((await rollBack(ioOf(own, at(1)), 'release', OFFLINE)).status).toBe('final')
-    expect((await deployFiles(own, {}, at(1))).flags).toEqual(STALE)
+    await deployFiles(edited(main, 'info', 'debug'), image(1), at(1))
+    await deployFiles({ ...main }, image(2), at(2))
+    expect(
+      (await deployFiles(edited(main, 'info', 'debug'), image(3), at(1, ' M pod.yaml'))).flags,
+    ).toEqual(STALE)
   })
 
-  test('a rollback is noticed also if the job has published twice since the base', async () => {
-    const main = await released()
-    await deployFiles({ ...main }, image(1), at(1))
-    const good = chain.current as Release
-    await deployFiles(edited(main, 'info', 'bad'), image(1), at(2))
-    const own = edited(main, 'info', 'bad')
-    vi.spyOn(rollback, 'chooseRollback').mockResolvedValue(good)
-    await rollBack(ioOf(own, at(2)), 'release', OFFLINE)
-    expect((await deployFiles(own, image(1), at(2))).flags).toEqual(STALE)
-  })
+  test.each([{}, image(1)])(
+    'an old folder does not begin disclosure again: %j',
+    async (options) => {
+      const main = await released(draft(`disclose = true\n${STRICT}`))
+      const ended = { ...main, 'eigenx.release.toml': STRICT }
+      expect((await deployFiles(ended, { ...options, allowUnverifiable: true })).starts).toBe(1)
+      expect((await deployFiles({ ...main }, image(2))).flags).toEqual(STALE)
+    },
+  )
 
   test('a secret that was once removed does not excuse dropping a plain variable', async () => {
     const app = checkout(draft())
@@ -219,10 +178,10 @@ describe('keys and secrets', () => {
 
   test('the signer’s key does not reach the chain as a secret’s name', async () => {
     const key = 'cd'.repeat(32)
-    vi.stubEnv('ECLOUD_PRIVATE_KEY', key)
     const app = checkout(draft())
     for (const line of ['set KEPT', `set ${key}`, `rm ${key}`])
       await app.run(`secrets ${line}`, 'x')
+    vi.stubEnv('ECLOUD_PRIVATE_KEY', key)
     await deployFiles(app.files).catch(() => undefined)
     expect(JSON.stringify(chain.current?.publicEnv ?? {})).not.toContain(key)
   })

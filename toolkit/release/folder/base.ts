@@ -16,6 +16,9 @@ import { RELEASE_INFO } from '../../chain/release-info.ts'
 export const Settings = z.record(z.string(), z.string())
 export type Settings = z.infer<typeof Settings>
 
+/** The setting that says whether a release is disclosed. */
+export const DISCLOSE = 'disclose'
+
 /** Releases are named by their `workloadId`. */
 export const Base = z.object({
   /** In lower case. A folder may be a copy of another app's. */
@@ -28,8 +31,8 @@ export const Base = z.object({
   proposed: z.string().optional(),
   /** The release to which this folder's own `rollback` or `cancel` returned. */
   withdrawnTo: z.string().optional(),
-  /** Those of the release that was withdrawn, which a job may have published. */
-  withdrawn: Settings.optional(),
+  /** Those of each release that was withdrawn, which a job may have published. */
+  withdrawn: z.union([z.array(Settings), Settings.transform((one) => [one])]).optional(),
 })
 export type Base = z.infer<typeof Base>
 
@@ -40,6 +43,8 @@ const SettingsRecord = z.object({
     .string()
     .regex(/^[0-9a-f]{40,64}$/)
     .optional(),
+  /** The base of the folder that published. */
+  base: z.string().optional(),
   /** The containers whose image came from `--image`, and not from that commit. */
   requested: z.array(z.string()).default([]),
 })

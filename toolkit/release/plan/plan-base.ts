@@ -7,7 +7,13 @@ import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { type Change, differences, stale } from '../../chain/changes.ts'
 import { type Confirmation, needs } from '../../chain/confirmations.ts'
 import { parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
-import { type Base, hasRecord, type Settings, type SettingsRecord } from '../folder/base.ts'
+import {
+  type Base,
+  DISCLOSE,
+  hasRecord,
+  type Settings,
+  type SettingsRecord,
+} from '../folder/base.ts'
 
 const MAX_NAMED = 12
 const PULL = 'Pull the commit that was deployed'
@@ -36,61 +42,72 @@ export type Sides = {
   requested: readonly string[] | undefined
 }
 
+/** What it means that the command would change a setting, which the chain has with another value. */
+type Conflict = 'reverts' | 'overwrites' | 'chooses-image' | 'predates' | 'restores-withdrawn'
+
+/** An image that the user has chosen needs no flag. */
+const LINES: readonly [Conflict, Confirmation, (names: string) => string][] = [
+  ['reverts', 'stale-folder', (names) => `undo the chain’s later change of ${names}`],
+  ['overwrites', 'unseen-release', (names) => `overwrite the chain’s later change of ${names}`],
+  [
+    'predates',
+    'unseen-release',
+    (names) => `change ${names} from an older commit than the chain’s`,
+  ],
+  ['restores-withdrawn', 'undone-rollback', (names) => `undo your rollback of ${names}`],
+]
+
 /** @returns `undefined` if the folder or the release has no record to compare. */
 export function compareWithBase(sides: Sides): BaseComparison | undefined {
-  const { head, record, base, settings, requested } = sides
-  const id = workloadId(head)
+  const { head, record, base, settings } = sides
   const own = differences(record?.settings ?? base.settings ?? {}, settings)
   const removesOnlySecrets = own.length > 0 && own.every(({ name }) => isRemovedSecret(name, sides))
-  const isChosen = (name: string): boolean => {
-    const container = containerOf(name)
-    return container !== undefined && (requested?.includes(container) ?? true)
-  }
-  // The base cannot show a later commit that has restored one of its values.
-  const overwritten =
-    sides.isOlder && id !== base.withdrawnTo
-      ? own.map(({ name }) => name).filter((name) => !isChosen(name))
-      : []
-  const undone = differences(base.withdrawn ?? {}, record?.settings ?? {})
-    .filter(
-      ({ name, old }) =>
-        id === base.withdrawnTo && record && base.withdrawn && settings[name] === old,
-    )
-    .map(({ name }) => name)
-  if (overwritten.length + undone.length === 0 && (id === base.release || id === base.proposed))
-    return { isBehind: false, removesOnlySecrets, changes: [] }
-  if (base.settings === undefined || !hasRecord(head)) return undefined
+  const isSeen = [base.release, base.proposed].includes(workloadId(head))
+  if (!isSeen && (base.settings === undefined || !hasRecord(head))) return undefined
   if (record === undefined) {
+    if (isSeen) return { isBehind: false, removesOnlySecrets, changes: [] }
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
     return { isBehind: true, changes: [line('unseen-release', cause)] }
   }
-  const theirs = differences(base.settings, record.settings)
+  const theirs = differences(base.settings ?? record.settings, record.settings)
+    .map(({ name }) => name)
+    // The id of a release leaves its disclosure out.
+    .filter((name) => !isSeen || (name === DISCLOSE && workloadId(head) === base.release))
+  const conflicts = own.flatMap(({ name }) => {
+    const kind = findConflict(name, theirs.includes(name), record, sides)
+    return kind === undefined ? [] : [{ name, kind }]
+  })
   // The chain has changed something that is no setting, such as a Kubernetes Secret.
-  if (theirs.length + overwritten.length + undone.length === 0 && !sides.hasCommit) return undefined
-  const unseen = theirs.filter(
-    ({ name, next }) => settings[name] !== next && !isAccountedFor(name, record, sides),
-  )
-  const reverted = unseen.filter(({ name, old }) => settings[name] === old).map(({ name }) => name)
-  const replaced = [...new Set([...unseen.map(({ name }) => name), ...overwritten])].filter(
-    (name) => !reverted.includes(name) && !isChosen(name),
-  )
-  const describe = (confirmation: Confirmation, verb: string, names: string[]): Change[] => {
+  if (!isSeen && theirs.length + conflicts.length === 0 && !sides.hasCommit) return undefined
+  const changes = LINES.flatMap(([kind, confirmation, describe]) => {
+    const names = conflicts.flatMap((one) => (one.kind === kind ? one.name : []))
+    if (names.length === 0) return []
     const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
-    const cause = `this would ${verb} the chain’s later change of ${names.slice(0, MAX_NAMED).join(', ')}${more}. ${advise(names, sides)}`
-    return names.length === 0 ? [] : [line(confirmation, cause)]
-  }
-  const changes =
-    id === base.withdrawnTo
-      ? describe('undone-rollback', 'undo', [...new Set([...reverted, ...undone])])
-      : [
-          ...describe('stale-folder', 'undo', reverted),
-          ...describe('unseen-release', 'overwrite', replaced),
-        ]
-  return {
-    isBehind: unseen.length + overwritten.length > 0 && id !== base.withdrawnTo,
-    removesOnlySecrets,
-    changes,
-  }
+    const effect = describe(names.slice(0, MAX_NAMED).join(', ') + more)
+    return [line(confirmation, `this would ${effect}. ${advise(kind, names, sides)}`)]
+  })
+  const isBehind = conflicts.some(({ kind }) => kind !== 'restores-withdrawn')
+  return { isBehind, removesOnlySecrets, changes }
+}
+
+/** @param isChanged - The chain's value is not the base's. */
+function findConflict(
+  name: string,
+  isChanged: boolean,
+  record: SettingsRecord,
+  sides: Sides,
+): Conflict | undefined {
+  const { head, base, settings, requested } = sides
+  const withdrawn = workloadId(head) === base.withdrawnTo ? (base.withdrawn ?? []) : []
+  const wasWithdrawn = (value?: string): boolean => withdrawn.some((one) => one[name] === value)
+  if (wasWithdrawn(settings[name])) return 'restores-withdrawn'
+  const container = containerOf(name)
+  const isChosen = container !== undefined && (requested?.includes(container) ?? true)
+  const ofBase = base.settings?.[name]
+  if (isChanged && !wasWithdrawn(ofBase) && !isAccountedFor(name, record, sides))
+    return settings[name] === ofBase ? 'reverts' : isChosen ? 'chooses-image' : 'overwrites'
+  // The base cannot show a later commit that has restored one of its values.
+  return sides.isOlder && !isChosen ? 'predates' : undefined
 }
 
 const line = (confirmation: Confirmation, cause: string): Change => ({
@@ -114,8 +131,8 @@ function isAccountedFor(name: string, record: SettingsRecord, sides: Sides): boo
   return sides.hasCommit && !isFromFlag
 }
 
-function advise(names: readonly string[], { head, base, requested }: Sides): string {
-  if (workloadId(head) === base.withdrawnTo) return 'Restore the sources of the release on chain'
+function advise(kind: Conflict, names: readonly string[], { head, requested }: Sides): string {
+  if (kind === 'restores-withdrawn') return 'Restore the sources of the release on chain'
   const containers = names.flatMap((name) => containerOf(name) ?? [])
   if (containers.length < names.length) return PULL
   const images = parseReleaseInfo(head)?.images ?? []

@@ -42,6 +42,7 @@ import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { readFolderConfig, readPublishableFolder, readStrict } from '../folder/folder.ts'
+import { DISCLOSE } from '../folder/base.ts'
 import { checkSources, listSourcePaths, writeBase } from '../folder/sources.ts'
 import type { Plan } from '../plan/plan.ts'
 import { planRollback } from '../plan/plan-app.ts'
@@ -124,23 +125,19 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const base = await openBase(io, path, chain.app)
     const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
     const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
+    const disclosure = (options.disclose || folder.disclose) && { [DISCLOSE]: 'true' }
+    const settings = folder.settings && { ...folder.settings, ...disclosure }
     const { plan, bootstrap } = await reviewFolder(
       io,
-      {
-        path,
-        folder,
-        base,
-        isOutdated: sources.warning !== undefined,
-        isClean: clean !== undefined,
-      },
+      { path, folder: { ...folder, settings }, base, isOutdated: sources.warning !== undefined },
       { chain, releases },
       options,
     )
-    const { settings } = folder
     // A release that overrides the chain's changes does not follow from the commits before it.
     const head = releases.pending ?? releases.current
     const commit = options.allowStale && !(await hasCommitOf(io, head, base)) ? undefined : clean
-    const record = settings && { settings, commit, requested: [...(options.requested ?? [])] }
+    const requested = [...(options.requested ?? [])]
+    const record = settings && { settings, commit, base: base.release, requested }
     const content = record ? withSettingsRecord(plan.content, record, base) : plan.content
     // The release's record names each secret, also a removed one.
     refuseOwnKey(

@@ -56,7 +56,7 @@ export async function reviewFolder(
     path,
     folder,
     ...own
-  }: { path: string; folder: ReleaseFolder; base: Base; isOutdated: boolean; isClean: boolean },
+  }: { path: string; folder: ReleaseFolder; base: Base; isOutdated: boolean },
   { chain, releases }: { chain: AppChain; releases: AppReleases },
   options: ReviewOptions,
 ): Promise<{ plan: Plan; bootstrap: readonly ProbedUrl[] }> {

@@ -23,8 +23,6 @@ type Own = {
   requested: readonly string[] | undefined
   /** The folder was prepared from other sources than the checkout has now. */
   isOutdated: boolean
-  /** git holds the folder's sources as they are, so none of their settings is a new edit. */
-  isClean: boolean
 }
 
 export async function hasCommitOf(
@@ -41,16 +39,17 @@ export async function readBaseComparison(
   io: Io,
   head: ReleaseContent | undefined,
   { settings, secrets }: ReleaseFolder,
-  { base, requested, isOutdated, isClean }: Own,
+  { base, requested, isOutdated }: Own,
 ): Promise<BaseComparison | undefined> {
   if (head === undefined || settings === undefined) return undefined
   const { superseded = [], secrets: onChain } = parseReleaseInfo(head) ?? {}
   const record = openRecord(head, base)
   // After a rollback, the chain has a release of an old commit, which every checkout contains.
-  const followsBase = superseded.includes(base.release ?? '') || superseded.length >= MAX_SUPERSEDED
+  const followsBase =
+    [...superseded, record?.base].some((id) => id !== undefined && id === base.release) ||
+    superseded.length >= MAX_SUPERSEDED
   const hasCommit = followsBase && !isOutdated && (await hasCommitOf(io, head, base))
-  const isOlder =
-    isClean && record?.commit !== undefined && (await precedesCommit(io, record.commit))
+  const isOlder = record?.commit !== undefined && (await precedesCommit(io, record.commit))
   // Once the chain has lost a secret too, a variable of that name is somebody's setting.
   const removedSecrets = Object.keys(onChain?.entries ?? {})
     .map(nameOfEntry)
@@ -87,6 +86,17 @@ export async function recordWithdrawal(
   const base = await readBase(io, path).catch(() => undefined)
   if (base === undefined) return
   const withdrawnTo = workloadId(to)
-  const record = from && workloadId(from) !== withdrawnTo ? openRecord(from, base) : undefined
-  await writeBase(io, path, { ...base, withdrawnTo, withdrawn: record?.settings ?? base.withdrawn })
+  // A repeated command withdraws nothing more.
+  if (from === undefined || workloadId(from) === withdrawnTo)
+    return await writeBase(io, path, { ...base, withdrawnTo })
+  const follows = (release: ReleaseContent): boolean =>
+    [workloadId(release), ...(parseReleaseInfo(release)?.superseded ?? [])].includes(
+      base.release ?? '',
+    )
+  const withdrawn = [
+    workloadId(from) === base.withdrawnTo ? base.withdrawn : undefined,
+    follows(from) && !follows(to) ? base.settings : undefined,
+    openRecord(from, base)?.settings,
+  ].flatMap((one) => one ?? [])
+  await writeBase(io, path, { ...base, withdrawnTo, withdrawn: withdrawn.slice(-MAX_SUPERSEDED) })
 }
