@@ -52,6 +52,8 @@ export function listClaims({ pod, workload, claims }: Manifest): ReadonlyMap<str
 export type ClaimRecord = {
   /** `NAMESPACE/NAME`, with `N` in place of a replica's number. */
   id: string
+  /** The manifest names the namespace. */
+  hasNamespace?: boolean | undefined
   /** The request, if the manifest has the claim. */
   bytes?: number | undefined
   /** The pod's containers, in the order in which `[volume]` numbers them. */
@@ -60,11 +62,12 @@ export type ClaimRecord = {
 
 /** @param owner - The StatefulSet that has the claim templates: the app's, or its disk server. */
 export function recordClaim({ workload, pod }: Manifest, claim: Claim, owner: string): ClaimRecord {
-  const namespace = asRecord(workload.value.metadata).namespace || 'default'
+  const { namespace } = asRecord(workload.value.metadata)
   const { requests } = asRecord(specOf(claim).resources)
   const { start } = asRecord(asRecord(workload.value.spec).ordinals)
   return {
-    id: `${namespace}/${claim.claimName ?? `${claim.volume}-${owner}-N${start ? `+${start}` : ''}`}`,
+    id: `${namespace || 'default'}/${claim.claimName ?? `${claim.volume}-${owner}-N${start ? `+${start}` : ''}`}`,
+    hasNamespace: Boolean(namespace),
     containers: allContainers(pod).map(({ name }) => name),
     bytes: parseQuantity(asRecord(requests).storage),
   }

@@ -4,15 +4,16 @@ import { CDI_VARIABLE, volumeCdiDevice } from '../../policy/volume-device.ts'
 import type { Container } from './policy-data.ts'
 import type { Detail } from './verdict.ts'
 
-/**
- * Replaces each placeholder with the mount that takes its place. A volume that 0.6.0 could release
- * keeps its placeholders, because users have stored the hashes of reviews that show them.
- */
+/** Whether 0.6.0 could release the volume. Users have stored the hashes of reviews that show its placeholders. */
+export const isReviewedAsPlaceholder = (volume?: VolumeConfig): boolean =>
+  volume !== undefined && !volume.server && !volume.mounts.some(({ subPath }) => subPath)
+
+/** Replaces each placeholder with the mount that takes its place. */
 export function applyVolume(
   containers: readonly Container[],
   volume?: VolumeConfig,
 ): readonly Container[] {
-  if (!volume || !(volume.server || volume.mounts.some(({ subPath }) => subPath))) return containers
+  if (volume === undefined) return containers
   const written = new Set(
     containers.flatMap(({ mounts }) => mounts.flatMap((one) => (one.read_only ? [] : one.volume))),
   )

@@ -28,7 +28,12 @@ import { type Label, type Line, PHRASES } from './labels.ts'
 import { BoundedPolicyData, type Container, type PolicyData } from './policy-data.ts'
 import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
-import { applyVolume, describeDiskServer, groupVolumePaths } from './volume.ts'
+import {
+  applyVolume,
+  describeDiskServer,
+  groupVolumePaths,
+  isReviewedAsPlaceholder,
+} from './volume.ts'
 
 /** An initdata document without its inflated text, of which a long history would hold too much. */
 export type Workload = {
@@ -92,8 +97,10 @@ export function toWorkload(
   const table = findings.some(({ code }) => code === 'GUARDED_START')
     ? readGuardTable(data)
     : undefined
-  const mounted = applyVolume(policy?.containers ?? [], config?.volume)
-  const containers = applyGuard(markFillable(mounted), table, files)
+  const withVolume = (volume: EigenxConfig['volume']): readonly Container[] =>
+    applyGuard(markFillable(applyVolume(policy?.containers ?? [], volume)), table, files)
+  const shown = withVolume(config?.volume)
+  const containers = isReviewedAsPlaceholder(config?.volume) ? withVolume(undefined) : shown
   const isFilterKept =
     table && policy?.containers.every(({ capabilities }) => !capabilities.some(canRemoveFilter))
   const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
@@ -123,7 +130,7 @@ export function toWorkload(
     logRecipients: listLogRecipients(data),
     runs: [
       ...(policy
-        ? containers.flatMap((container) => describeContainer(container, pod))
+        ? shown.flatMap((container) => describeContainer(container, pod))
         : listed.flatMap(({ image, args, env }): Detail[] => [
             ['image', image?.reference ?? 'not named'],
             ['command', JSON.stringify(args)],

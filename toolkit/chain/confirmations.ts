@@ -30,7 +30,7 @@ const TABLE = {
     flag: '--remove-volume',
     since: '0.7',
     optIns: [],
-    warning: 'pods get another claim, without the files of their volume',
+    warning: 'a container no longer finds the files of its volume',
   },
   'other-wallet': { flag: '--change-wallet', since: '0.2' },
   'other-app': { flag: '--replace-app', since: '0.3' },

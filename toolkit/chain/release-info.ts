@@ -50,11 +50,13 @@ const VolumeRecord = z.object({
   generations: z.array(z.number()),
   /** Fingerprint of the claim's namespace and name. */
   claim: z.string().optional(),
+  /** Otherwise kubectl's context chooses the namespace, although `claim` has `default`. */
+  hasNamespace: z.boolean().optional(),
   /** Fingerprint of a peer pod's disk server. */
   server: z.string().optional(),
   /** Fingerprints of the folders that pods write, if a mount has a `subPath`. */
   folders: z.array(z.string()).optional(),
-  /** For a peer pod or a `subPath`: by container, the folder at each path. All three are fingerprints. */
+  /** By container, the folder at each path. All three are fingerprints. */
   mounts: z.record(z.string(), z.record(z.string(), z.string())).optional(),
 })
 export type VolumeRecord = z.infer<typeof VolumeRecord>
@@ -147,4 +149,6 @@ export function isSame(a: ReleaseContent | undefined, b: ReleaseContent | undefi
 }
 
 export const isOtherClaim = (a?: VolumeRecord, b?: VolumeRecord): boolean =>
-  a?.claim !== undefined && b?.claim !== undefined && a.claim !== b.claim
+  (['claim', 'hasNamespace'] as const).some(
+    (key) => a?.[key] !== undefined && b?.[key] !== undefined && a[key] !== b[key],
+  )

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import type { Release } from '../../../sdk/chain/types.ts'
+import { toWorkload } from '../../../toolkit/assessment/workload.ts'
 import { applyStrictness, missingFlags } from '../../../toolkit/chain/changes.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { planPublication } from '../../../toolkit/release/plan/plan-app.ts'
@@ -13,9 +14,9 @@ const mount = (path: string, more = '') =>
   `{ name: data, mountPath: ${path}${more && `, ${more}`} }`
 const box = (name: string, ...mounts: string[]) =>
   `{ name: ${name}, image: "${IMAGE}", volumeMounts: [${mounts.join(', ')}] }`
-const set = (boxes: string[], { init = '', spec = '' } = {}) => `apiVersion: apps/v1
+const set = (boxes: string[], { init = '', spec = '', meta = '' } = {}) => `apiVersion: apps/v1
 kind: StatefulSet
-metadata: { name: web }
+metadata: { ${meta} name: web }
 spec:
   ${spec}
   selector: { matchLabels: { app: web } }
@@ -43,12 +44,16 @@ async function prepare(yaml: string, runtimeClass = 'kata-remote', flags = '') {
     objects: parseAllDocuments(prepared).map((one) => one.toJS()),
   }
 }
-function plan(folder: Awaited<ReturnType<typeof prepare>>['folder'], current?: Release) {
+function plan(
+  folder: Awaited<ReturnType<typeof prepare>>['folder'],
+  current?: Release,
+  strict = '0.7',
+) {
   const { content, changes: all } = planPublication(
     { status: current ? 'STARTED' : 'NONE', current, pending: undefined },
     folder,
   )
-  const { changes } = applyStrictness(all, { strict: '0.7', optIns: [] }, {})
+  const { changes } = applyStrictness(all, { strict, optIns: [] }, {})
   const text = changes
     .filter((one) => one.subject === 'volume')
     .map((one) => one.detail)
@@ -81,6 +86,19 @@ describe('needs --remove-volume', () => {
       ]),
     ],
     ['only the backup sidecar keeps its mount', set([APP, backup]), set([box('app'), backup])],
+    [
+      'a renamed container gains a subPath',
+      set([APP], { init }),
+      set([box('server', sub('/data', 'a'))], { init }),
+    ],
+    ['a renamed container loses its mount', set([APP, backup]), set([box('server'), backup])],
+    [
+      'a renamed container swaps subPaths',
+      set([box('app', sub('/a', 'a'), sub('/b', 'b'))]),
+      set([box('server', sub('/a', 'b'), sub('/b', 'a'))]),
+    ],
+    ['the namespace default is added', set([APP]), set([APP], { meta: 'namespace: default,' })],
+    ['the namespace default is removed', set([APP], { meta: 'namespace: default,' }), set([APP])],
     ['ordinals.start changes', set([APP]), set([APP], { spec: 'ordinals: { start: 1 }' })],
   ])('%s', async (_, before, after) => {
     const { release } = plan((await prepare(before)).folder)
@@ -89,13 +107,35 @@ describe('needs --remove-volume', () => {
   })
 })
 
-it('a block claim’s first subPath needs --remove-volume, also beside an init container', async () => {
+describe('on a block claim', () => {
   const init = box('chown', mount('/data'))
   const block = async (app: string) =>
     (await prepare(set([app], { init }), 'kata-qemu-snp', ' --convert-volumes')).folder
-  const { release } = plan(await block(APP))
-  const { flags } = plan(await block(box('app', mount('/data', 'subPath: a'))), release)
-  expect(flags).toContain('--remove-volume data')
+
+  it.each([
+    ['a first subPath', [mount('/data', 'subPath: a')], 1, 1],
+    ['a lost mount', [], 1, 0],
+    ['a further folder', [mount('/data'), mount('/logs', 'subPath: logs')], 0, 0],
+  ])('%s', async (_, mounts, ...flagsNeeded) => {
+    const { release } = plan(await block(APP))
+    const next = await block(box('app', ...mounts))
+    expect(['0.7', '0.6'].map((strict) => plan(next, release, strict).flags.length)).toEqual(
+      flagsNeeded,
+    )
+  })
+
+  it('inspect shows a writable volume as writable', async () => {
+    const { runs } = toWorkload((await block(APP)).initdata)
+    const lines = runs.flatMap(([label, text]) => (label === 'persistent volume' ? text : []))
+    expect(lines).toHaveLength(2)
+    expect(lines.join()).not.toMatch(/read-only|in memory|placeholder/)
+  })
+})
+
+it('a renamed container that keeps its folder needs no flag', async () => {
+  const { release } = plan((await prepare(set([APP]))).folder)
+  const { folder } = await prepare(set([box('server', mount('/data')), box('metrics')]))
+  expect(plan(folder, release).flags).toEqual([])
 })
 
 it('removing a container, or moving a folder to another path, needs no flag', async () => {

@@ -23,6 +23,7 @@ export const Baseline = z.object({
   claim: z
     .object({
       id: z.string(),
+      hasNamespace: z.boolean().optional(),
       bytes: z.number().optional(),
       containers: z.array(z.string()).optional(),
     })

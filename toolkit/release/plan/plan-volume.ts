@@ -47,9 +47,10 @@ export function recordVolume(
     paths: idOf(JSON.stringify([...paths].sort())),
     generations: listed.filter((one) => one === activeOf(content) || inherited.includes(one)),
     claim: claim ? idOf(claim.id) : undefined,
+    hasNamespace: claim?.hasNamespace,
     server: server && idOf(server.name),
     folders: hasFolders ? [...folders].sort() : undefined,
-    mounts: byContainer && (server || hasFolders) ? Object.fromEntries(byContainer) : undefined,
+    mounts: byContainer && Object.fromEntries(byContainer),
   }
 }
 
@@ -79,21 +80,31 @@ export function compareVolumes(
   const changes = dropped.map((one) =>
     loss(`disks that were formatted under key generation ${one} no longer open`),
   )
+  // 0.6.0 had only block claims without a subPath, and its scripts pass no flag for these two losses.
+  const lossOfClaim = (detail: string, isNewKind: unknown): Change => ({
+    ...loss(detail),
+    ...needs(isNewKind ? 'lost-volume' : 'other-block-claim', name),
+  })
+  const isServed = old.server ?? next.server
   if (isOtherClaim(old, next))
-    changes.push({
-      ...loss(
+    changes.push(
+      lossOfClaim(
         'pods get another claim, and the files stay in the old one. Has a claim, StatefulSet or namespace been renamed?',
+        isServed,
       ),
-      ...needs((old.server ?? next.server) ? 'lost-volume' : 'other-block-claim', name),
-    })
+    )
   else if (old.server !== next.server) changes.push(loss(describeOtherServer(old, next)))
   if (foldersOf(old).some((one) => !foldersOf(next).includes(one)))
     changes.push(
       loss('a subPath changes, so pods no longer write a folder; its files stay on the disk'),
     )
-  // A block claim without a subPath has no record of its mounts.
-  else if (losesFolder(old, next) || (!old.server && !old.folders !== !next.folders))
-    changes.push(loss('a container no longer finds its folder; the files stay on the disk'))
+  else if (losesFolder(old, next))
+    changes.push(
+      lossOfClaim(
+        'a container no longer finds its folder; the files stay on the disk',
+        isServed ?? old.folders ?? next.folders,
+      ),
+    )
   if (activeOf(before) !== activeOf(after) && kept.length > 0)
     changes.push(
       note(`existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`),
@@ -105,18 +116,21 @@ export function compareVolumes(
   return changes
 }
 
-/** Whether a container that stays no longer mounts one of its folders, or finds another folder at a path. */
-function losesFolder(
-  { mounts: old = {} }: VolumeRecord,
-  { mounts: next = {} }: VolumeRecord,
-): boolean {
+/** Whether a container no longer mounts one of its folders, or finds another folder at a path. */
+function losesFolder(from: VolumeRecord, to: VolumeRecord): boolean {
+  const [old, next] = [from.mounts, to.mounts]
+  // A release without that record has no subPath.
+  if (old === undefined || next === undefined) return (from.folders ?? to.folders) !== undefined
+  const added = Object.entries(next).flatMap(([container, own]) => (container in old ? [] : [own]))
   return Object.entries(old).some(([container, before]) => {
-    const after = next[container]
-    if (after === undefined) return false
-    return Object.entries(before).some(
-      ([path, folder]) =>
-        (after[path] ?? folder) !== folder || !Object.values(after).includes(folder),
-    )
+    // A container that is gone may have one of the new names.
+    const successors = next[container] ? [next[container]] : added
+    const keepsFolders = (after: Record<string, string>): boolean =>
+      Object.entries(before).every(
+        ([path, folder]) =>
+          (after[path] ?? folder) === folder && Object.values(after).includes(folder),
+      )
+    return successors.length > 0 && !successors.some(keepsFolders)
   })
 }
 
