@@ -88,7 +88,7 @@ export async function recordWithdrawal(
   const withdrawnTo = workloadId(to)
   // A repeated command withdraws nothing more.
   if (from === undefined || workloadId(from) === withdrawnTo)
-    return await writeBase(io, path, { ...base, withdrawnTo })
+    return void (await writeBase(io, path, { ...base, withdrawnTo }))
   const follows = (release: ReleaseContent): boolean =>
     [workloadId(release), ...(parseReleaseInfo(release)?.superseded ?? [])].includes(
       base.release ?? '',
