@@ -190,14 +190,16 @@ export function listNames(names: readonly string[]): string {
 /**
  * What the controller itself reports.
  * @param lacksPods - Warnings outlive their cause, so they count only while a pod is missing.
- * @param newest - The pod that the controller created last, which ended the cause of earlier warnings.
+ * @param createdAt - When the controller last created a pod, which ended the cause of earlier warnings.
+ * @param isMoving - A pod is starting or ending. Under a quota, the next pod fits only after that.
  */
 export function listControllerObstacles(
   expected: Expected,
   workload: Workload,
   events: readonly Event[],
   lacksPods: boolean,
-  newest?: Pod,
+  createdAt = 0,
+  isMoving = false,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
   const { spec, status } = workload
@@ -230,13 +232,12 @@ export function listControllerObstacles(
     return [{ id: 'scaled down', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
   const refusal = hasCondition(workload, 'ReplicaFailure')
-  // Under a quota, the next pod fits only once the newest is ready and has replaced an old one.
   const reportRefusal = (cause: Pick<Event, 'reason' | 'message'>): Obstacle =>
-    newest !== undefined && !isReady(newest)
+    isMoving
       ? { ...report(cause, UNTIL_TIMEOUT), id: `deferred ${cause.reason}` }
       : report(cause, RETRY_SECONDS)
   if (refusal !== undefined) return [reportRefusal(refusal)]
-  const since = Math.max(changedAtOf(workload), (newest?.metadata.creationTimestamp ?? 0) + 1)
+  const since = Math.max(changedAtOf(workload), createdAt + 1)
   const recent = events.filter(({ involvedObject: its, reason, time = since }) => {
     const isOwn = INDIRECT.includes(kind)
       ? its.kind === 'ReplicaSet' && its.name.replace(/-[^-]+$/, '') === name

@@ -98,12 +98,19 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const ofKey = listKeyObstacles(expected, key, {
     isStable,
     hasEnded,
-    hasStarted: isFailing || isUp || running.some(hasRunningContainer),
+    hasStarted: isFailing || isUp || (running.length > 0 && running.every(hasRunningContainer)),
   })
   const ofWorkload = goal.isObserved
     ? [
         ...listHeldPods(expected, workload, outdated, events, isRestUp),
-        ...listControllerObstacles(expected, workload, events, lacksPods, current[0]),
+        ...listControllerObstacles(
+          expected,
+          workload,
+          events,
+          lacksPods,
+          current[0]?.metadata.creationTimestamp,
+          unsettled.length + leaving.length > 0,
+        ),
         ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
       ]
     : []

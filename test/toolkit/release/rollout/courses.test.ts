@@ -326,3 +326,38 @@ test('one crash after a slow pull does not end the wait', async () => {
     })
   expect((await run({ stateAt })).status).toBe('deployed')
 })
+
+test('one operator’s refusal of a served pod does not end the wait for a slow pod', async () => {
+  const { state, edit, run } = open('Deployment, healthy')
+  let isPulled = false
+  const stateAt = (at: number) =>
+    edit(({ workload, pods }) => {
+      isPulled = at >= 200
+      workload.spec.replicas = 2
+      workload.status.updatedReplicas = 2
+      const slow = structuredClone(pods[0])
+      Object.assign(slow.metadata, { name: `${slow.metadata.name}2`, uid: 'u2' })
+      if (!isPulled) slow.status = { phase: 'Pending', conditions: [] }
+      pods.push(slow)
+    })
+  const refusing = recordsOf('refusals', state.at).histories.slice(2)
+  const readRecords = async () => {
+    const { histories, ...records } = recordsOf(undefined, state.at, isPulled ? 2 : 1)
+    return { ...records, histories: [...histories.slice(0, 2), ...refusing] }
+  }
+  expect((await run({ stateAt, readRecords })).status).toBe('deployed')
+})
+
+test('an old pod that holds the quota while it ends fails no rollout', async () => {
+  const { edit, run } = open('Deployment, old pod terminating')
+  const stateAt = (at: number) =>
+    edit((parts) => {
+      const quota = { type: 'ReplicaFailure', status: 'True', reason: 'FailedCreate' }
+      if (at >= 120) parts.pods = parts.pods.filter((pod) => !pod.metadata.deletionTimestamp)
+      else {
+        parts.workload.spec.replicas = 2
+        parts.workload.status.conditions.push({ ...quota, message: 'exceeded quota' })
+      }
+    })
+  expect((await run({ stateAt })).status).toBe('deployed')
+})
