@@ -76,15 +76,36 @@ describe('a team', () => {
     ).toEqual(STALE)
   })
 
-  test.each([{}, image(1)])(
+  test.each([{ envFile: '.env' }, image(1)])(
     'an old folder does not begin disclosure again: %j',
     async (options) => {
       const main = await released(draft(`disclose = true\n${STRICT}`))
-      const ended = { ...main, 'eigenx.release.toml': STRICT }
+      const ended = { ...main, 'eigenx.release.toml': STRICT, '.env': 'TOKEN=new' }
       expect((await deployFiles(ended, { ...options, allowUnverifiable: true })).starts).toBe(1)
-      expect((await deployFiles({ ...main }, image(2))).flags).toEqual(STALE)
+      const { publication } = await deployFiles({ ...main }, image(2))
+      expect(publication?.changes).toContainEqual(
+        expect.objectContaining({
+          requires: '--allow-stale',
+          detail: expect.stringContaining('disclose'),
+        }),
+      )
     },
   )
+
+  test('an old folder does not disclose the release that a teammate kept private', async () => {
+    const own = edited(await released(draft(`disclose = true\n${STRICT}`)), 'info', 'debug')
+    const ended = { ...own, 'eigenx.release.toml': STRICT }
+    expect((await deployFiles(ended, { allowUnverifiable: true })).starts).toBe(1)
+    expect((await deployFiles(own)).flags).toEqual(STALE)
+  })
+
+  test('a folder that ends disclosure only with its next change is not stale', async () => {
+    const own = { ...(await released(draft('disclose = true'))), 'eigenx.release.toml': '' }
+    expect((await deployFiles(own)).flags).toEqual([])
+    expect((await deployFiles(edited(own, 'info', 'debug'))).flags).toEqual([
+      '--allow-unverifiable',
+    ])
+  })
 
   test('a secret that was once removed does not excuse dropping a plain variable', async () => {
     const app = checkout(draft())

@@ -99,6 +99,16 @@ describe('needs --remove-volume', () => {
     ],
     ['the namespace default is added', set([APP]), set([APP], { meta: 'namespace: default,' })],
     ['the namespace default is removed', set([APP], { meta: 'namespace: default,' }), set([APP])],
+    [
+      'a new sidecar has the folder of a renamed container',
+      set([APP]),
+      set([box('server', sub('/data', 'a')), box('backup', mount('/data'))]),
+    ],
+    [
+      'two containers are renamed, and one loses its mount',
+      set([APP, backup]),
+      set([box('server'), box('copy', mount('/data'))]),
+    ],
     ['ordinals.start changes', set([APP]), set([APP], { spec: 'ordinals: { start: 1 }' })],
   ])('%s', async (_, before, after) => {
     const { release } = plan((await prepare(before)).folder)
@@ -134,7 +144,7 @@ describe('on a block claim', () => {
 
 it('a renamed container that keeps its folder needs no flag', async () => {
   const { release } = plan((await prepare(set([APP]))).folder)
-  const { folder } = await prepare(set([box('server', mount('/data')), box('metrics')]))
+  const { folder } = await prepare(set([box('server', mount('/data'))]))
   expect(plan(folder, release).flags).toEqual([])
 })
 

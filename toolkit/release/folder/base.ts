@@ -19,6 +19,12 @@ export type Settings = z.infer<typeof Settings>
 /** The setting that says whether a release is disclosed. */
 export const DISCLOSE = 'disclose'
 
+export const withDisclosureSetting = (
+  settings: Settings | undefined,
+  isDisclosed: boolean | undefined,
+): Settings | undefined =>
+  settings && isDisclosed ? { ...settings, [DISCLOSE]: 'true' } : settings
+
 /** Releases are named by their `workloadId`. */
 export const Base = z.object({
   /** In lower case. A folder may be a copy of another app's. */

@@ -101,7 +101,7 @@ export function compareVolumes(
   else if (losesFolder(old, next))
     changes.push(
       lossOfClaim(
-        'a container no longer finds its folder; the files stay on the disk',
+        'a container no longer finds its folder; the files stay on the disk. Rename only one container in a release, and add no other',
         isServed ?? old.folders ?? next.folders,
       ),
     )
@@ -123,14 +123,14 @@ function losesFolder(from: VolumeRecord, to: VolumeRecord): boolean {
   if (old === undefined || next === undefined) return (from.folders ?? to.folders) !== undefined
   const added = Object.entries(next).flatMap(([container, own]) => (container in old ? [] : [own]))
   return Object.entries(old).some(([container, before]) => {
-    // A container that is gone may have one of the new names.
+    // A container that is gone may have any of the new names, so each of them must have its folders.
     const successors = next[container] ? [next[container]] : added
     const keepsFolders = (after: Record<string, string>): boolean =>
       Object.entries(before).every(
         ([path, folder]) =>
           (after[path] ?? folder) === folder && Object.values(after).includes(folder),
       )
-    return successors.length > 0 && !successors.some(keepsFolders)
+    return !successors.every(keepsFolders)
   })
 }
 

@@ -41,7 +41,7 @@ import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
-import { DISCLOSE } from '../folder/base.ts'
+import { withDisclosureSetting } from '../folder/base.ts'
 import { readFolderConfig, readPublishableFolder, readStrict } from '../folder/folder.ts'
 import { checkSources, listSourcePaths, writeBase } from '../folder/sources.ts'
 import type { Plan } from '../plan/plan.ts'
@@ -125,16 +125,22 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const base = await openBase(io, path, chain.app)
     const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
     const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
-    const disclosure = (options.disclose || folder.disclose) && { [DISCLOSE]: 'true' }
-    const settings = folder.settings && { ...folder.settings, ...disclosure }
+    const wanted = withDisclosureSetting(folder.settings, options.disclose || folder.disclose)
     const { plan, bootstrap } = await reviewFolder(
       io,
-      { path, folder: { ...folder, settings }, base, isOutdated: sources.warning !== undefined },
+      {
+        path,
+        folder: { ...folder, settings: wanted },
+        base,
+        isOutdated: sources.warning !== undefined,
+      },
       { chain, releases },
       options,
     )
-    // A release that overrides the chain's changes does not follow from the commits before it.
     const head = releases.pending ?? releases.current
+    // An unchanged release is not sent again, and so stays disclosed.
+    const settings = withDisclosureSetting(wanted, isSame(head, plan.content) && isDisclosed(head))
+    // A release that overrides the chain's changes does not follow from the commits before it.
     const commit = options.allowStale && !(await hasCommitOf(io, head, base)) ? undefined : clean
     const requested = [...(options.requested ?? [])]
     const record = settings && { settings, commit, base: base.release, requested }

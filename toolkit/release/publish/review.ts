@@ -79,7 +79,14 @@ export async function reviewFolder(
     ? await checkNeighbours(io, path, { app: chain.app, head, mayBeNew })
     : []
   const disclosure = describeDisclosure(head, content, isNew)
-  const changes = [...copied, ...planned, ...disclosure]
+  // The plan of an unchanged release is empty, but disclosure sends that release again.
+  const stale = !isNew && disclosure.length > 0 ? (unseen?.changes ?? []) : []
+  const changes = [
+    ...copied,
+    ...planned,
+    ...disclosure,
+    ...stale.filter((one) => !planned.includes(one)),
+  ]
   if (isDisclosed(content) && !isDisclosed(head) && (head || !options.isBrief))
     note(DISCLOSURE_WARNING)
   if (disclosure[0]?.action === 'remove') warn(END_OF_DISCLOSURE_WARNING)
