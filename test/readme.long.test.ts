@@ -10,6 +10,9 @@ import { samplesIn } from './samples/kit.ts'
 import { selectedTiers } from './tiers.ts'
 
 const TIMEOUT_MS = 900_000
+const FIRST_DEPLOY = 'eigenx-tee deploy --env-file .env'
+/** This test's shell has pipes. */
+const AT_A_TERMINAL = `script -qec '${FIRST_DEPLOY}' /dev/null </dev/null | tee screen.txt`
 let home = ''
 let terminal: Terminal
 
@@ -55,8 +58,9 @@ test(
           join(home, 'first-app/app.mjs'),
           `${sample}console.log('mnemonic:', mnemonic)`,
         )
+      const typed = text.replace(FIRST_DEPLOY, AT_A_TERMINAL)
       if (text.includes('sim -- bash')) await terminal.run(text, expected)
-      else said = await terminal.run(`${text}echo "exit code $?"`, `${expected}exit code 0`)
+      else said = await terminal.run(`${typed}echo "exit code $?"`, `${expected}exit code 0`)
     }
     expect(said).toMatch(/^mnemonic:( [a-z]+){24}$/m)
     expect(terminal.output()).toMatch(/Verified.*All \d checks passed/s)
@@ -64,11 +68,27 @@ test(
     expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])
     expect(terminal.output()).toMatch(/\+ image .*my-app:1\.1.*Release 1 of app/s)
     expect(terminal.output()).not.toMatch(/^warn /m)
-    // This shell has pipes, so the plan is whole. `deploy-checks.test.ts` has the brief plan of a terminal.
-    expect(terminal.output()).toMatch(/Deploying to.*with the account 0x.*API_TOKEN.*PATH/s)
   },
   TIMEOUT_MS,
 )
+
+const readOutput = async (name: string) =>
+  (await readFile(join(home, 'first-app', name), 'utf8')).replaceAll('\r', '').trimEnd()
+
+test('at a terminal, the first deploy has at most 15 lines, with all that becomes public', async () => {
+  // A slow machine adds lines of progress.
+  const screen = (await readOutput('screen.txt')).replace(/^… \d+ s: .*\n/gm, '')
+  expect(screen).toMatch(/Deploying to.*with the account 0x/s)
+  for (const text of ['my-app', 'API_TOKEN', 'PATH']) expect(screen).toContain(text)
+  expect(screen.split('\n').length, screen).toBeLessThanOrEqual(15)
+})
+
+test('the review fits one screen', async () => {
+  const [review = ''] =
+    /^Review for.*?^Needs review.*?$/ms.exec(await readOutput('review.txt')) ?? []
+  expect(review).toContain('--accept')
+  expect(review.split('\n').length, review).toBeLessThanOrEqual(24)
+})
 
 test(
   'inspect names a hash that is not the review’s',
@@ -101,6 +121,14 @@ test(
     expect(
       await run('echo "# edited" >> pod.yaml; eigenx-tee release publish --dry-run'),
     ).toContain('older than its sources: pod.yaml changed')
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'the simulator says when its own app takes the place of the deployed one',
+  async () => {
+    expect(await run('eigenx-tee sim upgrade')).toMatch(/simulator’s own app.*another wallet/)
   },
   TIMEOUT_MS,
 )

@@ -6,10 +6,19 @@
 
 import { join, resolve } from 'node:path'
 import { formatNetwork } from '../../kms/network/file.ts'
+import { bytesToHex } from '../../sdk/bytes.ts'
 import { shellExports, shellWord } from '../../sdk/node/shell.ts'
 import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
-import { type ExitCode, type Io, systemReason, UsageError, writeOutput } from '../io.ts'
+import {
+  type ExitCode,
+  type Io,
+  readIfThere,
+  systemReason,
+  UsageError,
+  writeOutput,
+} from '../io.ts'
 import { readPublishableFolder } from '../release/folder/folder.ts'
+import { GUEST_FILE } from '../release/prepare/prepare.ts'
 import type { PublishInput } from './app.ts'
 import { openControl, openPage } from './control.ts'
 import { type Devnet, type DevnetProgress, startDevnet } from './devnet.ts'
@@ -18,7 +27,7 @@ import { openKeyFolder } from './key-folder.ts'
 import { releasePod } from './pod-release.ts'
 import { methodOf, updateReleaseSettings } from './release-settings.ts'
 import { runCommand } from './run.ts'
-import { createSimulator, describeWarnings } from './simulator.ts'
+import { createSimulator, describeWarnings, OWN_APP } from './simulator.ts'
 import { chooseFiles, readSource, type SimSource, saveChoice } from './source.ts'
 import { openStateFolder } from './state-folder.ts'
 import { interruptSignal } from './story.ts'
@@ -139,6 +148,7 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     for (const line of describeWarnings(devnet.app)) io.err(line)
     if (first.pod.yaml.includes('ETH_RPC_URL'))
       io.err('note: commands get the simulator’s chain as ETH_RPC_URL, in place of your value')
+    if (await hasAppOf(io, devnet)) io.err(`note: ${OWN_APP}`)
     const use = hasCommand
       ? [`Status page: ${page.url}`]
       : describeUse(folder, keyFolder, socketPath, page.url)
@@ -159,6 +169,12 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     await control.close()
   }
   return status as ExitCode
+}
+
+/** Whether the working directory has an app that `init` made for this simulator's network. */
+async function hasAppOf(io: Io, { genesis }: Devnet): Promise<boolean> {
+  const toml = await readIfThere(io, 'eigenx.toml', GUEST_FILE).catch(() => undefined)
+  return toml?.includes(bytesToHex(genesis.masterPublicKey)) === true
 }
 
 /** Prints one line for each finished step, and for each that takes long. */

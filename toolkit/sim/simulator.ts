@@ -30,6 +30,9 @@ const WALLET_BALANCE = `0x${(100n * 10n ** 18n).toString(16)}`
  */
 const BLOCK_TIMES = { upgrade: 1, rest: 4 }
 
+export const OWN_APP =
+  'The pod now runs the simulator’s own app, which has another wallet than your app. To run your app again: eigenx-tee deploy'
+
 type PodPlace = {
   socketPath: string
   volumes: string
@@ -120,7 +123,7 @@ export async function createSimulator(
   }
   const commands: SimCommands = {
     upgrade: async () => {
-      const before = app.initdata.toml
+      const { appId, initdata: before } = app
       const { masterPublicKey } = genesis
       await pace('upgrade')
       const bootstrapUrls = operators.map(({ url }) => url)
@@ -134,9 +137,10 @@ export async function createSimulator(
       const { flags, ...published } = await release(input).finally(() => pace('rest'))
       app = published
       await devnet.save()
-      const isSame = equalBytes(before, app.initdata.toml)
+      const isSame = equalBytes(before.toml, app.initdata.toml)
       return boot(
         ...describeWarnings(published),
+        ...(appId.toLowerCase() === app.appId.toLowerCase() ? [] : [OWN_APP]),
         `The release is on chain. Initdata ${isSame ? 'unchanged' : 'changed'}.`,
         ...(flags.length === 0 ? [] : [`"release upgrade" would need: ${flags.join(' ')}`]),
       )
