@@ -7,6 +7,7 @@ import type { Target } from './kit.ts'
 import { AWS_TARGETS } from './targets-aws.ts'
 import { CHAIN_TARGETS } from './targets-chain.ts'
 import { CRYPTO_TARGETS } from './targets-crypto.ts'
+import { DEPLOY_TARGETS } from './targets-deploy.ts'
 import { DISK_TARGETS } from './targets-disk.ts'
 import { GCP_TARGETS } from './targets-gcp.ts'
 import { HELPER_TARGETS } from './targets-helper.ts'
@@ -41,5 +42,6 @@ export const TARGETS: readonly Target[] = [
   ...WIRE_TARGETS,
   ...HELPER_TARGETS,
   ...RELEASE_TARGETS,
+  ...DEPLOY_TARGETS,
   ...UPGRADE_TARGETS,
 ]
