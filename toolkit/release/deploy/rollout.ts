@@ -100,6 +100,8 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
     hasEnded,
     hasStarted: isFailing || isUp || (running.length > 0 && running.every(hasRunningContainer)),
   })
+  const isEnding = (pod: Pod): boolean =>
+    isTerminating(pod) && !isFinished(pod) && owns(expected, workload, pod)
   const ofWorkload = goal.isObserved
     ? [
         ...listHeldPods(expected, workload, outdated, events, isRestUp),
@@ -109,7 +111,7 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
           events,
           lacksPods,
           current[0]?.metadata.creationTimestamp,
-          unsettled.length + leaving.length > 0,
+          unsettled.length > 0 || facts.pods.some(isEnding),
         ),
         ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
       ]
@@ -268,7 +270,8 @@ function listKeyObstacles(
   const next = 'Correct the cause, and deploy again: see docs/how-to/troubleshooting-a-pod.md.'
   if (refusals.length > 0)
     return refusals.map(({ code, text }) => ({
-      ...{ id: `refusal ${code}`, text, next },
+      // The time before the pods' start does not count.
+      ...{ id: `refusal ${code} ${hasStarted}`, cause: `refusal ${code}`, text, next },
       patienceSeconds: hasEnded ? 0 : patience,
     }))
   const silence = {

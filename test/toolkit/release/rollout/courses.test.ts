@@ -329,20 +329,20 @@ test('one crash after a slow pull does not end the wait', async () => {
 
 test('one operator’s refusal of a served pod does not end the wait for a slow pod', async () => {
   const { state, edit, run } = open('Deployment, healthy')
-  let isPulled = false
+  let isServed = false
   const stateAt = (at: number) =>
     edit(({ workload, pods }) => {
-      isPulled = at >= 200
+      isServed = at >= 210
       workload.spec.replicas = 2
       workload.status.updatedReplicas = 2
       const slow = structuredClone(pods[0])
       Object.assign(slow.metadata, { name: `${slow.metadata.name}2`, uid: 'u2' })
-      if (!isPulled) slow.status = { phase: 'Pending', conditions: [] }
+      if (at < 200) slow.status = { phase: 'Pending', conditions: [] }
       pods.push(slow)
     })
   const refusing = recordsOf('refusals', state.at).histories.slice(2)
   const readRecords = async () => {
-    const { histories, ...records } = recordsOf(undefined, state.at, isPulled ? 2 : 1)
+    const { histories, ...records } = recordsOf(undefined, state.at, isServed ? 2 : 1)
     return { ...records, histories: [...histories.slice(0, 2), ...refusing] }
   }
   expect((await run({ stateAt, readRecords })).status).toBe('deployed')
@@ -358,6 +358,17 @@ test('an old pod that holds the quota while it ends fails no rollout', async () 
         parts.workload.spec.replicas = 2
         parts.workload.status.conditions.push({ ...quota, message: 'exceeded quota' })
       }
+    })
+  expect((await run({ stateAt })).status).toBe('deployed')
+})
+
+test('nor does an ending pod of the same release', async () => {
+  const { state, edit, run } = open('Deployment, healthy')
+  const stateAt = (at: number) =>
+    edit(({ workload, pods }) => {
+      if (at >= 120) return
+      Object.assign(pods[0].metadata, { uid: 'old', deletionTimestamp: iso(state.at) })
+      workload.status.conditions.push({ type: 'ReplicaFailure', status: 'True', reason: 'Quota' })
     })
   expect((await run({ stateAt })).status).toBe('deployed')
 })
