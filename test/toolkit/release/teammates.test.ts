@@ -8,7 +8,9 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { readSender } from '../../../toolkit/chain/app-chain.ts'
 import { findDefaultSigner } from '../../../toolkit/cli/default-signer.ts'
 import * as open from '../../../toolkit/network/open.ts'
+import { isDisclosed } from '../../../toolkit/release/publish/disclosure.ts'
 import { publishFolder } from '../../../toolkit/release/publish/publish.ts'
+import { releaseSteps } from '../../../toolkit/release/publish/transactions.ts'
 import { SECRETS_KEY } from '../../../toolkit/secrets/keys.ts'
 import * as replaced from '../../../toolkit/secrets/replaced.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
@@ -105,6 +107,20 @@ describe('a team', () => {
     expect((await deployFiles(edited(own, 'info', 'debug'))).flags).toEqual([
       '--allow-unverifiable',
     ])
+  })
+
+  test('an unchanged deploy does not hide a teammate’s disclosure', async () => {
+    const own = await released()
+    await released({ ...own, 'eigenx.release.toml': `disclose = true\n${STRICT}` })
+    await released(own)
+    const { flags } = await deployFiles(edited(own, 'info', 'debug'), { allowUnverifiable: true })
+    expect(flags).toEqual(STALE)
+  })
+
+  test('closing the window keeps a release disclosed', async () => {
+    const own = await released(draft(`disclose = true\n${STRICT}`))
+    await deployFiles({ ...own, 'eigenx.release.toml': STRICT }, { keepPrevious: 0 })
+    expect(isDisclosed(vi.mocked(releaseSteps).mock.lastCall?.[2].content)).toBe(true)
   })
 
   test('a secret that was once removed does not excuse dropping a plain variable', async () => {

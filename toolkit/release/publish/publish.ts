@@ -126,7 +126,7 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
     const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
     const wanted = withDisclosureSetting(folder.settings, options.disclose || folder.disclose)
-    const { plan, bootstrap } = await reviewFolder(
+    const { plan, bootstrap, isBehind } = await reviewFolder(
       io,
       {
         path,
@@ -138,8 +138,7 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
       options,
     )
     const head = releases.pending ?? releases.current
-    // An unchanged release is not sent again, and so stays disclosed.
-    const settings = withDisclosureSetting(wanted, isSame(head, plan.content) && isDisclosed(head))
+    const settings = withDisclosureSetting(wanted, isDisclosed(plan.content))
     // A release that overrides the chain's changes does not follow from the commits before it.
     const commit = options.allowStale && !(await hasCommitOf(io, head, base)) ? undefined : clean
     const requested = [...(options.requested ?? [])]
@@ -171,7 +170,9 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
       check,
       beforeSending,
     })
-    const published = { app: base.app, recordKey: base.recordKey, release, settings }
+    // A disclosure that the folder has not seen must not become part of its base.
+    const seen = isBehind ? wanted : settings
+    const published = { app: base.app, recordKey: base.recordKey, release, settings: seen }
     if (settings && wasSent(outcome) && !(await writeBase(io, path, published)))
       warn(
         options,

@@ -59,7 +59,7 @@ export async function reviewFolder(
   }: { path: string; folder: ReleaseFolder; base: Base; isOutdated: boolean },
   { chain, releases }: { chain: AppChain; releases: AppReleases },
   options: ReviewOptions,
-): Promise<{ plan: Plan; bootstrap: readonly ProbedUrl[] }> {
+): Promise<{ plan: Plan; bootstrap: readonly ProbedUrl[]; isBehind: boolean }> {
   const note = (text: string): void => options.onNotice?.({ level: 'note', text })
   const warn = (text: string): void => options.onNotice?.({ level: 'warning', text })
   const { current, pending } = releases
@@ -71,8 +71,10 @@ export async function reviewFolder(
     requested: options.requested,
   })
   const { content: bare, changes: planned } = planPublication(releases, folder, earlier, unseen)
-  const content = options.disclose || folder.disclose ? withDisclosure(bare, folder) : bare
-  const isNew = !isSame(head, content)
+  const isNew = !isSame(head, bare)
+  // An unchanged release stays disclosed, also if it is sent again to close its window.
+  const discloses = options.disclose || folder.disclose || (!isNew && isDisclosed(head))
+  const content = discloses ? withDisclosure(bare, folder) : bare
   const isSuspect = head && isNew && !planned.some(({ subject }) => subject === 'app')
   const mayBeNew = options.mayBeNew === true
   const copied = isSuspect
@@ -103,5 +105,5 @@ export async function reviewFolder(
   if (isNew) await checkGenerationsServed(folder.config, options)
   if (isNew) await checkPinsKnown(folder.config, content.publicEnv, options)
   const plan = explainPod({ content, changes }, current, [folder, options.earlier ?? {}])
-  return { plan, bootstrap }
+  return { plan, bootstrap, isBehind: unseen?.isBehind === true }
 }
