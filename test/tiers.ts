@@ -40,6 +40,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'e2e/platforms.',
     'e2e/pruned.',
     'helper/containers/restarts.',
+    'samples/other-languages.',
     'samples/servers.',
     'toolkit/image/image.',
     'toolkit/release/model.',
