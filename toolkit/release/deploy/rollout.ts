@@ -100,6 +100,8 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
     hasEnded,
     hasStarted: isFailing || isUp || (running.length > 0 && running.every(hasRunningContainer)),
   })
+  const isStarting = (pod: Pod): boolean =>
+    !isReady(pod) || upSecondsOf(pod) < (workload.spec.minReadySeconds ?? 0)
   const isEnding = (pod: Pod): boolean =>
     isTerminating(pod) && !isFinished(pod) && owns(expected, workload, pod)
   const ofWorkload = goal.isObserved
@@ -111,7 +113,7 @@ export function decideRollout(facts: RolloutFacts): RolloutVerdict {
           events,
           lacksPods,
           current[0]?.metadata.creationTimestamp,
-          unsettled.length > 0 || facts.pods.some(isEnding),
+          running.some(isStarting) || facts.pods.some(isEnding),
         ),
         ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
       ]
