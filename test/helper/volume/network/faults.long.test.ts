@@ -1,13 +1,12 @@
 /** Seeded kills, cuts and takeovers of a peer pod's disk: see `world.ts`. */
-import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import { readEnvironment } from '../../../../sdk/environment.ts'
-import { createWorld, type Sabotage, type SimulatedGuest } from './world.ts'
+import { createWorld, type Sabotage, type SimulatedGuest, useWorld } from './world.ts'
 
 const SEED = Number(readEnvironment('EIGENX_TEE_TEST_SEED') ?? 1)
 const FAULTS = 300
 
-beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }))
-afterEach(() => void vi.useRealTimers())
+useWorld()
 
 /** Ends at the first violation. */
 async function injectFaults(sabotage: Sabotage) {

@@ -1,9 +1,8 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { GIVE_UP_MS } from '../../../../helper/volume/network/link.ts'
-import { createWorld } from './world.ts'
+import { createWorld, useWorld } from './world.ts'
 
-beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }))
-afterEach(() => void vi.useRealTimers())
+useWorld()
 
 async function start() {
   const world = createWorld(1)

@@ -1,18 +1,20 @@
 /**
  * The real disk server and the real link of several guests, over a simulated claim, network and kernel.
- * A run is a pure function of its seed. The test must fake `setTimeout`.
+ * A run is a pure function of its seed. The test must call `useWorld`.
  * @module
  */
 import { constants } from 'node:fs'
 import { basename } from 'node:path'
 import { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { vi } from 'vitest'
+import { afterEach, beforeEach, vi } from 'vitest'
 import { createLink, type LinkState } from '../../../../helper/volume/network/link.ts'
 import { receive } from '../../../../helper/volume/network/receive.ts'
+import { REPLY_BYTES } from '../../../../helper/volume/network/wire.ts'
 import { encodeHolder, HOLDER_FILE, noHolder } from '../../../../helper/volume/server/holder.ts'
 import { createDiskServer, type DiskServer } from '../../../../helper/volume/server/serve.ts'
 import { DISK_FILE, openStore, type StoredFile } from '../../../../helper/volume/server/store.ts'
+import * as transmit from '../../../../helper/volume/server/transmit.ts'
 import type { VolumeRefusal } from '../../../../helper/volume/status.ts'
 import { DISK, encodeRequest, MIB, SIGNERS } from './kit.ts'
 
@@ -27,6 +29,21 @@ const ROUNDS_PER_TICK = 4
 export type Sabotage = { ignoresDsync?: boolean; sharesSession?: boolean }
 export type World = ReturnType<typeof createWorld>
 export type SimulatedGuest = ReturnType<World['addGuest']>
+
+export function useWorld(): void {
+  // A run restarts the server hundreds of times, and each 8 MiB of buffers would cost a garbage collection.
+  const { length } = transmit.allocateBuffers()
+  beforeEach(() => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    vi.spyOn(transmit, 'allocateBuffers').mockImplementation(() =>
+      Array.from({ length }, () => Buffer.alloc(REPLY_BYTES + BLOCK)),
+    )
+  })
+  afterEach(() => {
+    vi.useRealTimers()
+    vi.restoreAllMocks()
+  })
+}
 
 export function createWorld(seed: number, sabotage: Sabotage = {}) {
   let state = seed
