@@ -219,7 +219,7 @@ describe('the plan', () => {
     const renamed = await prepare(manifestOf(true).replaceAll('web-data', 'new'), LOCAL)
     expect(await plan(renamed, release, '0.6')).toMatchObject({
       flags: [],
-      warnings: [expect.stringContaining('another claim')],
+      warnings: [expect.stringContaining('no longer finds the files')],
     })
     expect((await plan(renamed, release, '0.7')).flags).toEqual(REMOVE)
   })
