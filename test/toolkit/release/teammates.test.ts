@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { readSender } from '../../../toolkit/chain/app-chain.ts'
+import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import { findDefaultSigner } from '../../../toolkit/cli/default-signer.ts'
 import * as open from '../../../toolkit/network/open.ts'
 import { isDisclosed } from '../../../toolkit/release/publish/disclosure.ts'
@@ -121,6 +122,14 @@ describe('a team', () => {
     const own = await released(draft(`disclose = true\n${STRICT}`))
     await deployFiles({ ...own, 'eigenx.release.toml': STRICT }, { keepPrevious: 0 })
     expect(isDisclosed(vi.mocked(releaseSteps).mock.lastCall?.[2].content)).toBe(true)
+  })
+
+  test('closing the window discloses only what the chain has, which may be another pinned initdata', async () => {
+    const own = await released(draft(`disclose = true\n${STRICT}`))
+    const current = chain.current ?? expect.unreachable()
+    chain.current = { ...current, publicEnv: { ...current.publicEnv, [DISCLOSURE]: 'another' } }
+    await deployFiles({ ...own, 'eigenx.release.toml': STRICT }, { keepPrevious: 0 })
+    expect(vi.mocked(releaseSteps).mock.lastCall?.[2].content.publicEnv[DISCLOSURE]).toBe('another')
   })
 
   test('a secret that was once removed does not excuse dropping a plain variable', async () => {

@@ -10,7 +10,7 @@ import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
 import { discloseFiles } from '../../chain/disclosed-files.ts'
-import { DISCLOSURE } from '../../chain/release-info.ts'
+import { DISCLOSED_FILES, DISCLOSURE, isSame } from '../../chain/release-info.ts'
 import { UsageError } from '../../io.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 
@@ -45,6 +45,15 @@ export function withDisclosure(
     ...discloseFiles(initdata.data, podYaml, workload),
   }
   return { ...content, publicEnv }
+}
+
+/** An unchanged release stays disclosed, also if it is sent again to close its window. Nothing new becomes public. */
+export function keepDisclosure(content: ReleaseContent, head?: ReleaseContent): ReleaseContent {
+  if (head === undefined || !isSame(head, content)) return content
+  const disclosed = Object.entries(head.publicEnv).filter(
+    ([name]) => name === DISCLOSURE || name === DISCLOSED_FILES,
+  )
+  return { ...content, publicEnv: { ...content.publicEnv, ...Object.fromEntries(disclosed) } }
 }
 
 /** The line of the plan, if `content` begins or ends disclosure. */

@@ -25,6 +25,7 @@ import {
   describeDisclosure,
   END_OF_DISCLOSURE_WARNING,
   isDisclosed,
+  keepDisclosure,
   withDisclosure,
 } from './disclosure.ts'
 import { readPredecessors } from './predecessors.ts'
@@ -72,9 +73,8 @@ export async function reviewFolder(
   })
   const { content: bare, changes: planned } = planPublication(releases, folder, earlier, unseen)
   const isNew = !isSame(head, bare)
-  // An unchanged release stays disclosed, also if it is sent again to close its window.
-  const discloses = options.disclose || folder.disclose || (!isNew && isDisclosed(head))
-  const content = discloses ? withDisclosure(bare, folder) : bare
+  const content =
+    options.disclose || folder.disclose ? withDisclosure(bare, folder) : keepDisclosure(bare, head)
   const isSuspect = head && isNew && !planned.some(({ subject }) => subject === 'app')
   const mayBeNew = options.mayBeNew === true
   const copied = isSuspect
