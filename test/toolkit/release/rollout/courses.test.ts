@@ -362,7 +362,7 @@ test('an old pod that holds the quota while it ends fails no rollout', async () 
   expect((await run({ stateAt })).status).toBe('deployed')
 })
 
-test('nor does an ending pod of the same release', async () => {
+test('a terminating pod of the same release that holds the quota fails no rollout', async () => {
   const { state, edit, run } = open('Deployment, healthy')
   const stateAt = (at: number) =>
     edit(({ workload, pods }) => {
