@@ -50,6 +50,7 @@ export default defineConfig({
         test: {
           name: 'real',
           include: ['test/**/!(*.twin|*.mocked).test.ts'],
+          setupFiles: ['test/kit/engines.ts'],
         },
       },
       {

@@ -15,7 +15,6 @@ import type {
 import { encodeTdxCollateral, type TdxCollateral } from '../../certs/intel/collateral-bundle.ts'
 import { encodeCertificatePem } from '../../certs/x509/pem.ts'
 import { bytesToHex, toBase64Url, utf8ToBytes } from '../../sdk/bytes.ts'
-import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import {
   type AzureFields,
   encodeHcl,
@@ -29,6 +28,7 @@ import {
 import type { SnpAuthority } from './evidence/snp.ts'
 import type { SnpReportFields } from './evidence/snp-report.ts'
 import type { TdxAuthority, TdxIssueOptions } from './evidence/tdx.ts'
+import { createTestRsaKeys } from './rsa-keys.ts'
 
 const MICROSOFT_ID_KEY = new Uint8Array(48).fill(0x1d)
 
@@ -104,8 +104,8 @@ export function createAzureTdxMachine(authority: TdxAuthority): AzureTdxMachine 
 let endorsement: KeyObject | undefined
 
 function createVtpm(): Vtpm {
-  endorsement ??= createKeyPair('rsa', { modulusLength: 2048 }).publicKey
-  return { ...createKeyPair('rsa', { modulusLength: 2048 }), endorsement }
+  endorsement ??= createTestRsaKeys().publicKey
+  return { ...createTestRsaKeys(), endorsement }
 }
 
 function describe(vtpm: Vtpm, changes: Partial<AzureFields>, options: AzureIssueOptions) {

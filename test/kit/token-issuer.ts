@@ -6,7 +6,7 @@ import { createHash, createPublicKey, type KeyObject } from 'node:crypto'
 import { CompactSign } from 'jose'
 import type { TokenProvider } from '../../certs/tokens/claims.ts'
 import { TOKEN_ISSUERS } from '../../certs/tokens/verify.ts'
-import { createKeyPair } from '../../sdk/node/key-pair.ts'
+import { createTestRsaKeys } from './rsa-keys.ts'
 
 export type Json =
   string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json | undefined }
@@ -29,7 +29,7 @@ export type TokenRequest = {
 }
 
 export function makeIssuerKey(kid: string, alg = 'RS256', bits = 2048): IssuerKey {
-  return { kid, alg, privateKey: createKeyPair('rsa', { modulusLength: bits }).privateKey }
+  return { kid, alg, privateKey: createTestRsaKeys(bits).privateKey }
 }
 
 export function publicJwk({ kid, alg, privateKey }: IssuerKey): JsonObject {

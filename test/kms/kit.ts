@@ -23,11 +23,11 @@ import type { Address, Hash32, Release } from '../../sdk/chain/types.ts'
 import { operatorX, publicShareOf, thresholdOf } from '../../sdk/crypto/bls.ts'
 import { blsGroup } from '../../sdk/crypto/group.ts'
 import { sharingOver } from '../../sdk/crypto/shamir.ts'
-import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { DEVNET_ADMISSION } from '../../sdk/protocol/admission.ts'
 import type { Domain, Output } from '../../sdk/protocol/types.ts'
 import type { IssueOptions, SnpAuthority } from '../kit/evidence/snp.ts'
 import type { SnpReportFields } from '../kit/evidence/snp-report.ts'
+import { createTestRsaKeys } from '../kit/rsa-keys.ts'
 import { NOW } from '../kit/snp-authority.ts'
 
 const { evaluatePolynomial, randomPolynomial } = sharingOver(blsGroup)
@@ -47,7 +47,7 @@ export const DOMAIN: Domain = {
 export type RsaPair = { pem: Uint8Array; spkiDer: Uint8Array; privateKey: KeyObject }
 
 export function makeRsa(bits = 2048): RsaPair {
-  const { publicKey, privateKey } = createKeyPair('rsa', { modulusLength: bits })
+  const { publicKey, privateKey } = createTestRsaKeys(bits)
   return {
     pem: utf8ToBytes(publicKey.export({ type: 'spki', format: 'pem' }).toString()),
     spkiDer: new Uint8Array(publicKey.export({ type: 'spki', format: 'der' })),

@@ -7,7 +7,6 @@ import { verifyKeyProof } from '../../../sdk/browser.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { createClient } from '../../../sdk/client/client.ts'
 import { partialSign } from '../../../sdk/crypto/bls.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import type { HttpExchange } from '../../../sdk/http/node-http.ts'
 import { parseRsaPublicKeyPem, wrapPartial } from '../../../sdk/wire/rsa-oaep.ts'
 import { encodeSecretsResponse, hashResponse } from '../../../sdk/wire/secrets.ts'
@@ -21,7 +20,6 @@ const { masterPublicKey } = cluster
 const keyOf = (generation: number) => partialSign(SECRET, APP_ID, generation)
 
 describe('a quorum round for generations 1 and 0', async () => {
-  await startMcl()
   const key = await createRequestKey()
   const recipient = parseRsaPublicKeyPem(key.publicPem)
   type Sent = { generations: number[]; unbound?: number; replayed?: number }

@@ -11,14 +11,12 @@ import { createQuorumViewer } from '../../../helper/quorum/read-chain.ts'
 import { createQuorumCache } from '../../../helper/quorum/round.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { partialSign } from '../../../sdk/crypto/bls.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import { type HttpExchange, requestBytes } from '../../../sdk/http/node-http.ts'
 import { encodeView, MAX_VIEW_BYTES, type OperatorView } from '../../../sdk/wire/view.ts'
 import { createAgedLog, EPOCHS_A_YEAR } from '../../kit/aged-log.ts'
 import { type Reply, startPodNetwork } from '../../kit/pod-network.ts'
 import { APP_ID, makeInitdata } from '../kit.ts'
 
-await startMcl()
 const EPOCH = 3
 const log = createAgedLog({ secret: 7n })
 const network = await startPodNetwork(log, EPOCH)

@@ -7,7 +7,6 @@ import type { KeyTable } from '../../../helper/quorum/types.ts'
 import { toHex, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { partialSign } from '../../../sdk/crypto/bls.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import type { HttpResponse } from '../../../sdk/http/node-http.ts'
 import { parseRsaPublicKeyPem, wrapPartial } from '../../../sdk/wire/rsa-oaep.ts'
 import { encodeSecretsResponse, hashResponse } from '../../../sdk/wire/secrets.ts'
@@ -15,7 +14,6 @@ import { hostileVariants } from '../../kit/hostile-json.ts'
 import { DOMAIN } from '../../kms/kit.ts'
 import { APP_ID, makeCluster } from '../kit.ts'
 
-await startMcl()
 const VERSION = 1_700_000_000
 const ENVIRONMENT = { encryptedEnv: 'aa', publicEnv: '{"A":"1"}' }
 const cluster = makeCluster(4)

@@ -1,11 +1,10 @@
 /** The round's decisions, without sockets or RSA. `round.long.test.ts` has real servers and more attacks. */
-import { beforeAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { runQuorumRound } from '../../../helper/quorum/round.ts'
 import { isTransient } from '../../../helper/quorum/transient.ts'
 import type { QuorumRequest, QuorumResult } from '../../../helper/quorum/types.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { partialSign } from '../../../sdk/crypto/bls.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import type { HttpResponse } from '../../../sdk/http/node-http.ts'
 import { encodeSecretsResponse, hashResponse } from '../../../sdk/wire/secrets.ts'
 import { APP_ID, makeCluster } from '../kit.ts'
@@ -15,7 +14,6 @@ const PARTIAL_BYTES = 48
 const ON_CHAIN = { encryptedEnv: '', publicEnv: '{"A":"on chain"}' }
 const GO_SET = { tables: [], environment: ON_CHAIN }
 const cluster = makeCluster(4)
-beforeAll(startMcl)
 
 type Respond = (share: bigint) => HttpResponse | Promise<HttpResponse>
 

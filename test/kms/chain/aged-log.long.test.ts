@@ -1,11 +1,10 @@
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import type { LogProgress } from '../../../sdk/chain/follow-log.ts'
 import { readHeldKey } from '../../../sdk/chain/held-key.ts'
 import { createLogStream } from '../../../sdk/chain/log-stream.ts'
 import { RATE_LIMITED } from '../../../sdk/chain/provider.ts'
 import { unavailable } from '../../../sdk/chain/quorum.ts'
 import type { ChainReader } from '../../../sdk/chain/reader.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import { epochSetId } from '../../../sdk/protocol/digest.ts'
 import { lastWinner } from '../../../sdk/protocol/log.ts'
 import { encodeCertifiedBody } from '../../../sdk/protocol/output.ts'
@@ -30,7 +29,6 @@ import {
 const FIVE_YEARS = 5 * EPOCHS_A_YEAR
 const log = createAgedLog()
 const strangers = createAgedLog({ signers: 2, secret: 99n })
-beforeAll(startMcl)
 
 async function chainAt(
   epoch: number,

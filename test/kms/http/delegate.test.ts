@@ -1,6 +1,6 @@
 /** The quotas of delegation tenants, and their isolation from other clients. */
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
-import { afterAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import type { KmsAppDeps } from '../../../kms/http/app.ts'
 import { keyQuery } from '../../../kms/peer/transport.ts'
 import {
@@ -13,8 +13,6 @@ import {
   utf8ToBytes,
 } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
-import { createSecp256k1 } from '../../../sdk/crypto/mcl.ts'
-import { setSecp256k1Engine } from '../../../sdk/crypto/secp256k1-sums.ts'
 import { encryptForKey } from '../../../sdk/delegation.ts'
 import {
   DELEGATE_PATH,
@@ -28,10 +26,6 @@ import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
 import { shareAmong } from '../../sdk/delegation-kit.ts'
 import { APP, DOMAIN, keyServiceOf, keyVersionOf, makeBody, makeRsa, makeSharing } from '../kit.ts'
 import { makeWorld, PROBLEM, post, type World } from '../world.ts'
-
-// As in an operator, which recovers each signer with mcl.
-setSecp256k1Engine(await createSecp256k1())
-afterAll(() => setSecp256k1Engine(undefined))
 
 const gateway = privateKeyToAccount(generatePrivateKey())
 const otherGateway = privateKeyToAccount(generatePrivateKey())

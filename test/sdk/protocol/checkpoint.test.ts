@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { equalBytes } from '../../../sdk/bytes.ts'
 import type { OperatorInfo } from '../../../sdk/chain/types.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import {
   activeIndex,
   type Checkpoint,
@@ -19,7 +18,6 @@ import type { LogState } from '../../../sdk/protocol/log.ts'
 import { AGED_DOMAIN, blockAt, blockOfEpoch, createAgedLog } from '../../kit/aged-log.ts'
 import { seededRng } from '../../kms/epoch/sim-ports.ts'
 
-await startMcl()
 const honest = createAgedLog()
 /** Has every signing key of the set, but none of its shares. */
 const thief = createAgedLog({ secret: 99n })

@@ -2,7 +2,6 @@
 import { beforeAll, expect, it } from 'vitest'
 import type { OperatorSet } from '../../../sdk/chain/types.ts'
 import { thresholdOf } from '../../../sdk/crypto/bls.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import { sortByAddress } from '../../../sdk/protocol/codec.ts'
 import { signStatement } from '../../../sdk/protocol/digest.ts'
 import { outputStatement } from '../../../sdk/protocol/messages.ts'
@@ -16,7 +15,6 @@ type Members = AgedLog['members']
 let log: AgedLog
 let strangers: Members
 beforeAll(async () => {
-  await startMcl()
   log = createAgedLog({ n: 7 })
   strangers = createAgedLog({ n: 3, signers: 2 }).members
 })

@@ -8,7 +8,6 @@ import { toHex } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { operatorX, partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import { blsGroup } from '../../../sdk/crypto/group.ts'
-import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import { sharingOver } from '../../../sdk/crypto/shamir.ts'
 import { parseRsaPublicKeyPem, wrapPartial } from '../../../sdk/wire/rsa-oaep.ts'
 import {
@@ -61,7 +60,6 @@ describe('a command line', () => {
 })
 
 describe('a set of Go operators, of which the first is Byzantine', async () => {
-  await startMcl()
   const polynomial = [11n, 22n, 33n]
   const addresses = ['1', '2', '3', '4'].map((digit): Address => `0x${digit.repeat(40)}`)
   const partialOf = (operator: Address, appId: string) => {

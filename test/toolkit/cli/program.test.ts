@@ -58,9 +58,11 @@ test('the help of every command and group names the exit codes, that of a comman
   for (const path of all) {
     const { help } = await helpOf(path)
     expect(help).toMatch(new RegExp(`^ {2}\\$ (.*\\| )?eigenx-tee ${path.join(' ')}\\b`, 'm'))
-    for (const group of path.map((_, depth) => path.slice(0, depth)).concat([path]))
-      expect((await helpOf(group)).help.match(/^Exit codes: 0 /gm)).toHaveLength(1)
+    expect(help.match(/^Exit codes: 0 /gm)).toHaveLength(1)
   }
+  const groups = all.flatMap((path) => path.map((_, depth) => path.slice(0, depth)))
+  for (const group of new Map(groups.map((path) => [path.join(' '), path])).values())
+    expect((await helpOf(group)).help.match(/^Exit codes: 0 /gm)).toHaveLength(1)
 })
 
 test.each([
