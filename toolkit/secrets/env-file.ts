@@ -14,6 +14,8 @@ const ASSIGNMENT = /^(?:export[ \t]+)?([\w.-]+)[ \t]*=[ \t]*/
 const BLANK_OR_COMMENT = /^\s*(?:#|$)/
 /** `${NAME}`, `${NAME:-default}` or `$NAME`. Inside a word, as in a password hash, `$` is data. */
 const REFERENCE = /\$\{\w+[-:?+}]|(?<![\w$])\$[A-Za-z_]\w*(?![\w$])/
+const WRAPPED =
+  'this looks like the end of the base64 value above, and would become a public name; join the two lines, or put an empty line between them'
 
 /**
  * @param warn - Called where dotenv may parse a line differently than intended. Never gets a value.
@@ -34,6 +36,11 @@ export function parseEnvFile(
     if (BLANK_OR_COMMENT.test(line)) continue
     const place = `${path}, line ${index + 1}`
     const refusal = (cause: string): Error => configInvalid(path, `${place}: ${cause}`)
+    if (mayEndWrappedValue(line.trimEnd(), lines[index - 1] ?? '')) {
+      // `VERBOSE=` has that form too.
+      if (/[a-z]|==/.test(line)) throw refusal(WRAPPED)
+      warn(`warning: ${place}: ${WRAPPED}`)
+    }
     const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
     if (/[.-]/.test(name))
       throw refusal(
@@ -62,6 +69,13 @@ export function parseEnvFile(
     values.set(name, value)
   }
   return Object.fromEntries(values)
+}
+
+/** `base64` and `openssl` wrap their output, and the padding makes its last line an assignment. */
+function mayEndWrappedValue(line: string, above: string): boolean {
+  const value = above.trim().replace(ASSIGNMENT, '')
+  const isFullLine = /^[\w+/-]{60,76}$/.test(value) && !/^(?:0x)?[\da-f]+$/i.test(value)
+  return isFullLine && /^\w+=+$/.test(line) && line.length % 4 === 0
 }
 
 /**

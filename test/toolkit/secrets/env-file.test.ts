@@ -70,3 +70,25 @@ it.each([String.raw`A="a\nb"`, String.raw`A='{"a":"$B\n"}'`, 'A=$2b$10$abc'])(
 it('says which characters a name may have', () => {
   expect(() => parseEnvFile('a.b=1', '.env')).toThrow('only letters, digits and _')
 })
+
+const BASE64 = btoa('0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ01')
+
+it.each([
+  ['openssl, with two padding characters', `${BASE64.slice(0, 64)}\n${BASE64.slice(64)}`],
+  ['base64, with CRLF', `${BASE64.slice(0, 76)}\r\n${BASE64.slice(76)}\r\n`],
+  ['one padding character', `${BASE64.slice(0, 64)}\nTU5PUFFSU1RVVldYWVo=`],
+  ['base32', `${'MZXW6YTB'.repeat(8)}\nMZXW6===`],
+])('the last line of a wrapped value does not become a name: %s', (_, value) => {
+  expect(() => parseEnvFile(`KEY=${value}`, '.env')).toThrow(
+    /line 2: this looks like the end of the base64 value above, [a-z ,;]+$/,
+  )
+})
+
+it('an empty variable after a long value is read, with a warning if it could be base64', () => {
+  const key = `KEY=${BASE64.slice(0, 64)}\n`
+  for (const text of [`${key}MNEMONIC=`, `${key}\nverbose=`, `KEY=${'ab'.repeat(32)}\nverbose=`])
+    expect(Object.keys(parseEnvFile(text, '.env', expect.unreachable))).toHaveLength(2)
+  const warnings: string[] = []
+  const values = parseEnvFile(`${key}VERBOSE=`, '.env', (message) => warnings.push(message))
+  expect([values.VERBOSE, warnings]).toEqual(['', [expect.stringContaining('line 2: this looks')]])
+})
