@@ -1,9 +1,13 @@
 /** What the next `deploy` needs after `release rollback`. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
+import { sendSteps } from '../../../toolkit/chain/send.ts'
 import { Base } from '../../../toolkit/release/folder/base.ts'
-import { rollBack } from '../../../toolkit/release/publish/publish.ts'
+import type { CancelChoice } from '../../../toolkit/release/publish/ownership.ts'
+import { cancelPending, rollBack } from '../../../toolkit/release/publish/publish.ts'
 import * as rollback from '../../../toolkit/release/publish/rollback.ts'
+import { releaseSteps } from '../../../toolkit/release/publish/transactions.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles } from './deploy-kit.ts'
 import type { Files } from './kit.ts'
@@ -34,9 +38,9 @@ async function publish(...args: Parameters<typeof deployFiles>): Promise<Release
   return chain.current as Release
 }
 
-async function back(files: Files, to: Release): Promise<void> {
+async function back(files: Files, to: Release, flags = {}): Promise<void> {
   vi.spyOn(rollback, 'chooseRollback').mockResolvedValue(to)
-  expect((await rollBack(ioOf(files), 'release', OFFLINE)).status).toBe('final')
+  expect((await rollBack(ioOf(files), 'release', { ...OFFLINE, ...flags })).status).toBe('final')
 }
 
 test('a job’s bad setting needs the flag, also after a repeated and a second rollback', async () => {
@@ -61,6 +65,76 @@ test('a rollback across the folder’s own release withdraws that release too', 
   await back(own, first)
   expect((await deployFiles({ ...own }, image(1))).flags).toEqual(STALE)
   await publish(edited(own, 'bad', 'fixed'))
+})
+
+/** A job has deployed a bad setting, and `own` has rolled that back. */
+async function rollBackJob() {
+  const main = await released()
+  const first = chain.current as Release
+  const good = await publish({ ...main }, image(1), at(1))
+  const own = edited(main, 'info', 'bad')
+  const bad = await publish({ ...own }, image(2), at(2))
+  await back(own, good)
+  const redeploy = async () => (await deployFiles({ ...own }, image(3), at(2))).flags
+  return { main, own, first, good, bad, redeploy }
+}
+
+async function cancel(files: Files, state: object, choice: CancelChoice): Promise<void> {
+  const timelock = { version: 2, pending: { state: 'waiting' } }
+  const releases = Object({ status: 'STARTED', timelock, ...state })
+  vi.mocked(readAppReleases).mockResolvedValueOnce(releases)
+  expect((await cancelPending(ioOf(files), 'release', choice)).status).toBe('cancelled')
+}
+
+test('a bad setting still needs the flag after a later upgrade was cancelled', async () => {
+  const { main, own, good, redeploy } = await rollBackJob()
+  const pending = await publish({ ...main }, image(4), at(3))
+  chain.current = good
+  await cancel(own, { current: good, pending }, {})
+  expect(await redeploy()).toEqual(STALE)
+})
+
+test('cancelling a transfer does not withdraw a pending rollback', async () => {
+  const { own, good, bad } = await rollBackJob()
+  const before = own['release/sources.json']
+  await cancel(own, { current: bad, pending: good }, { transfer: true })
+  expect(own['release/sources.json']).toEqual(before)
+})
+
+test('a bad setting still needs the flag after a second rollback was not sent', async () => {
+  const { own, first, redeploy } = await rollBackJob()
+  for (const attempt of ['first', 'second']) {
+    vi.mocked(releaseSteps).mockRejectedValueOnce(new Error(attempt))
+    await expect(back(own, first)).rejects.toThrow(attempt)
+    expect(await redeploy()).toEqual(STALE)
+  }
+})
+
+test('a rollback of a secret does not expose a teammate’s setting to an old withdrawal', async () => {
+  const main: Files = { ...draft(), '.env': 'TOKEN=a\n' }
+  const first = await publish(main, { envFile: '.env' })
+  const own = { ...main }
+  await publish(own, image(1))
+  await back(own, first)
+  const other = edited(main, 'info', 'warn')
+  const good = await publish(other)
+  await publish({ ...other, '.env': 'TOKEN=b\n' }, { envFile: '.env' })
+  await back(own, good, { allowStale: true, replaceSecrets: true })
+  own['pod.yaml'] = main['pod.yaml'] ?? ''
+  expect((await deployFiles(edited(own, 'info', 'debug'))).flags).toEqual(STALE)
+})
+
+test('a folder that proposed a release does not undo a teammate’s end of disclosure', async () => {
+  const main: Files = { ...draft(`disclose = true\n${STRICT}`), '.env': 'TOKEN=a\n' }
+  await publish(main, { envFile: '.env' })
+  const own = edited(main, 'info', 'debug')
+  vi.mocked(sendSteps).mockResolvedValueOnce({ status: 'unsigned', batch: {} })
+  await deployFiles(own)
+  const other: Files = { ...own, 'eigenx.release.toml': STRICT, '.env': 'TOKEN=b\n' }
+  await publish(other, { envFile: '.env', allowUnverifiable: true })
+  const secrets = Object.entries(other).filter(([name]) => /secrets.jwe|encryptedEnv/.test(name))
+  const pulled = { ...own, ...Object.fromEntries(secrets) }
+  expect((await deployFiles(pulled, image(2))).flags).toEqual(STALE)
 })
 
 test.each(['', STRICT])('the job’s good image stays protected: %j', async (settings) => {

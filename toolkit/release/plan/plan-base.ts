@@ -11,6 +11,7 @@ import {
   type Base,
   DISCLOSE,
   hasRecord,
+  listWithdrawn,
   type Settings,
   type SettingsRecord,
 } from '../folder/base.ts'
@@ -72,7 +73,7 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
   const theirs = differences(base.settings ?? record.settings, record.settings)
     .map(({ name }) => name)
     // The id of a release leaves its disclosure out.
-    .filter((name) => !isSeen || (name === DISCLOSE && workloadId(head) === base.release))
+    .filter((name) => !isSeen || name === DISCLOSE)
   const conflicts = own.flatMap(({ name }) => {
     const kind = findConflict(name, theirs.includes(name), record, sides)
     return kind === undefined ? [] : [{ name, kind }]
@@ -98,7 +99,7 @@ function findConflict(
   sides: Sides,
 ): Conflict | undefined {
   const { head, base, settings, requested } = sides
-  const withdrawn = workloadId(head) === base.withdrawnTo ? (base.withdrawn ?? []) : []
+  const withdrawn = listWithdrawn(base, workloadId(head))
   const wasWithdrawn = (value?: string): boolean => withdrawn.some((one) => one[name] === value)
   if (wasWithdrawn(settings[name])) return 'restores-withdrawn'
   const container = containerOf(name)

@@ -27,17 +27,20 @@ export function transferSteps(
   return [registryStep(chain, offered, { functionName: 'transferApp', args: [app, to] })]
 }
 
+/** Without a flag, `release cancel` cancels both. */
+export const cancels = (choice: CancelChoice, what: keyof CancelChoice): boolean =>
+  choice[what] === true || (choice.upgrade !== true && choice.transfer !== true)
+
 /** @throws UsageError if an upgrade is pending in a registry that cannot cancel it */
 export function cancelSteps(
   chain: AppChain,
   releases: AppReleases,
   choice: CancelChoice,
 ): ChainStep[] {
-  const isBoth = choice.upgrade !== true && choice.transfer !== true
   const none = (what: string): ChainStep[] => [{ name: what, text: `no ${what} is pending` }]
   return [
-    ...(isBoth || choice.transfer ? (withdrawSteps(chain, releases) ?? none('transfer')) : []),
-    ...(isBoth || choice.upgrade ? (cancelUpgradeSteps(chain, releases) ?? none('upgrade')) : []),
+    ...(cancels(choice, 'transfer') ? (withdrawSteps(chain, releases) ?? none('transfer')) : []),
+    ...(cancels(choice, 'upgrade') ? (cancelUpgradeSteps(chain, releases) ?? none('upgrade')) : []),
   ]
 }
 

@@ -52,7 +52,7 @@ import { isDisclosed } from './disclosure.ts'
 import { readCleanCommit } from './git.ts'
 import type { KeyService } from './key-service.ts'
 import { refuseOwnKey } from './own-key.ts'
-import { type CancelChoice, cancelSteps, transferSteps } from './ownership.ts'
+import { type CancelChoice, cancelSteps, cancels, transferSteps } from './ownership.ts'
 import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
 import { type ReviewOptions, reviewFolder } from './review.ts'
 import { chooseRollback } from './rollback.ts'
@@ -353,7 +353,7 @@ export async function cancelPending(
     const unsigned = await send(io, chain, releases, options, async (now) =>
       cancelSteps(chain, now, options),
     )
-    if (releases.pending && releases.current)
+    if (cancels(options, 'upgrade') && releases.pending && releases.current)
       await recordWithdrawal(io, path, releases.pending, releases.current)
     return { app: chain.app, ...(unsigned ?? { status: 'cancelled' }) }
   })

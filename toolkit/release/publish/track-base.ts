@@ -4,7 +4,13 @@ import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
 import type { Io } from '../../io.ts'
 import { nameOfEntry } from '../../secrets/entries.ts'
-import { type Base, openRecord, type SettingsRecord, withRecord } from '../folder/base.ts'
+import {
+  type Base,
+  listWithdrawn,
+  openRecord,
+  type SettingsRecord,
+  withRecord,
+} from '../folder/base.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { readBase, writeBase } from '../folder/sources.ts'
 import { MAX_SUPERSEDED } from '../plan/plan.ts'
@@ -84,19 +90,25 @@ export async function recordWithdrawal(
   to: ReleaseContent,
 ): Promise<void> {
   const base = await readBase(io, path).catch(() => undefined)
-  if (base === undefined) return
   const withdrawnTo = workloadId(to)
-  // A repeated command withdraws nothing more.
-  if (from === undefined || workloadId(from) === withdrawnTo)
-    return void (await writeBase(io, path, { ...base, withdrawnTo }))
+  // A repeated command withdraws nothing more, and neither does a rollback of secrets alone.
+  if (base === undefined || from === undefined || workloadId(from) === withdrawnTo) return
   const follows = (release: ReleaseContent): boolean =>
     [workloadId(release), ...(parseReleaseInfo(release)?.superseded ?? [])].includes(
       base.release ?? '',
     )
-  const withdrawn = [
-    workloadId(from) === base.withdrawnTo ? base.withdrawn : undefined,
+  // The transaction may never arrive, and then the chain keeps `from`.
+  const earlierWithdrawal = {
+    to: workloadId(from),
+    withdrawn: listWithdrawn(base, workloadId(from)),
+  }
+  const all = [
+    listWithdrawn(base, withdrawnTo),
+    earlierWithdrawal.withdrawn,
     follows(from) && !follows(to) ? base.settings : undefined,
     openRecord(from, base)?.settings,
   ].flatMap((one) => one ?? [])
-  await writeBase(io, path, { ...base, withdrawnTo, withdrawn: withdrawn.slice(-MAX_SUPERSEDED) })
+  const distinct = new Map(all.map((settings) => [JSON.stringify(settings), settings]))
+  const withdrawn = [...distinct.values()].slice(-MAX_SUPERSEDED)
+  await writeBase(io, path, { ...base, withdrawnTo, withdrawn, earlierWithdrawal })
 }
