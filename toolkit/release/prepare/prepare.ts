@@ -48,7 +48,6 @@ import {
 import { settingsPath } from '../../settings/settings.ts'
 import { toBaseline } from '../folder/baseline.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
-import { NO_IMAGE_SWAP, UNGUARDED } from '../folder/host-access.ts'
 import { checkPlainSecrets } from '../folder/plain-values.ts'
 import { checkGuardSecrets, checkSecretUse, explainUnopened } from '../folder/secret-use.ts'
 import {
@@ -68,6 +67,7 @@ import { readImages } from './images.ts'
 import { listSettings } from './list-settings.ts'
 import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
+import { listAllowHost, toPolicyOptions } from './policy-options.ts'
 import { checkPodRuntimeClass } from './runtime-class.ts'
 import { readSealedLogin } from './sealed-login.ts'
 import { checkMovedTags, recordTags } from './tags.ts'
@@ -124,7 +124,7 @@ export async function preparePod(
     resolveTags: flags.isFromStdin === true,
     ...withSettings(flags, settings.prepare, path),
   }
-  const { out, check, workload, appContainer, allowLogs, withHelper, runtimeClass } = options
+  const { out, check, withHelper, runtimeClass } = options
   const guardedStart = options.guardedStart === true
   const folder = out ?? check ?? DEFAULT_FOLDER
   const files = await readGuestFiles(io, toml, options)
@@ -148,17 +148,10 @@ export async function preparePod(
     files,
     ...images,
     resources: Object.keys(secrets.listing?.summary.entries ?? {}),
-    allowExecProbes: options.allowExecProbes === true,
-    allowImageSwap: options.allowImageSwap === true,
+    ...toPolicyOptions(options),
     logsTo: logReaders.recipients.map(checkLogRecipient),
-    requireGuard: options.requireGuard === true,
-    guardedStart,
     secretOf: envelopes.secretOf,
-    declaredPortsOnly: options.declaredPortsOnly === true,
-    volumeCreate: options.volumeCreate !== false,
-    convertVolumes: options.convertVolumes === true,
     ...(await readVolumeInput(manifest, config, options)),
-    pinHosts: options.pinHosts === true,
     editPod: (pod) =>
       fillPod(pod, {
         resolved,
@@ -166,10 +159,6 @@ export async function preparePod(
         manifest,
         runtimeClass,
       }),
-    ...(workload !== undefined && { workload }),
-    ...(appContainer !== undefined && { appContainer }),
-    ...(allowLogs !== undefined && { allowLogs }),
-    ...(withHelper !== undefined && { helperImage: withHelper }),
   })
   const initdata = parseInitdata(utf8ToBytes(prepared.initdataToml))
   const { data } = initdata
@@ -177,11 +166,7 @@ export async function preparePod(
     checkUsable(folder, secrets, config)
   const pinned = { ...prepared, pins: { ...prepared.pins, ...generationsPin(config) } }
   const composed = composeRelease(pinned, settings, earlier, config?.appId)
-  const allowHost = [
-    ...(options.allowImageSwap === false ? [NO_IMAGE_SWAP] : []),
-    ...(options.volumeCreate === true ? ['BLANK_VOLUME'] : []),
-    ...(options.requireGuard === false ? [UNGUARDED] : []),
-  ]
+  const allowHost = listAllowHost(options)
   const release = {
     ...composed.release,
     workload: `${manifest.kind}/${manifest.name}`,
