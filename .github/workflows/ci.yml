@@ -39,7 +39,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # The upgrade tests build earlier releases.
+          # The upgrade tests build earlier versions.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v6
@@ -59,7 +59,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # The upgrade tests build earlier releases.
+          # The upgrade tests build earlier versions.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v6

@@ -64,7 +64,7 @@ export const MAX_CONVICTIONS = 255
 /** Honest entries skip none. Without a limit, one forged entry could take the last number. */
 const MAX_SKIPPED_EPOCHS = 1024
 /**
- * A repudiation is recorded as a conviction of this address. Checkpoints of every release carry it,
+ * A repudiation is recorded as a conviction of this address. Checkpoints of every version carry it,
  * and their readers then do not resume before it (`isReachedBy`).
  */
 const NOBODY: Address = `0x${'00'.repeat(20)}`

@@ -4,7 +4,7 @@
  *
  * A smaller committee has a lower threshold, so a registrar could otherwise remove honest members
  * until a few colluding ones hold the key. Dealers apply the limit before they deal. It is no rule
- * of the log: an output that breaks it is still valid, as it is for earlier releases.
+ * of the log: an output that breaks it is still valid, as it is for earlier versions.
  * @module
  */
 import type { Address } from '../chain/types.ts'

@@ -70,7 +70,7 @@ export type AgedChain = {
   hasMulticall: boolean
   /** The log whose operators are registered at a block. */
   registeredAt(block: number): AgedLog
-  /** The log whose checkpoints the operators serve. `undefined`: 404, as from an older release. */
+  /** The log whose checkpoints the operators serve. `undefined`: 404, as from an older version. */
   endorsing: AgedLog | undefined
   /** Posts of unregistered senders, in chain order. */
   junk: RawPost[]

@@ -43,7 +43,7 @@ export async function certifiedOutputV1(
   return then !== undefined && vouches(then) ? output : undefined
 }
 
-/** @param entry - A certified output of another codec version than this release's. */
+/** @param entry - A certified output of another codec version than this program's. */
 export function isNewerEntryOfOperator({ operators }: OperatorSet, entry: LogEntry): boolean {
   const accounts = operators.flatMap(({ address, signingKey }): Address[] =>
     signingKey.curve === 'ecdsa' ? [address, signingKey.address] : [address],

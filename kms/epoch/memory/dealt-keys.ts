@@ -1,7 +1,7 @@
 /**
  * Stores each member's newest encryption key record of the proposals that this node accepted. An
  * output names keys but not their sequence numbers, so without this record a restarted dealer could
- * not tell an erased key from a new one. It is beside the head, so that an earlier release still
+ * not tell an erased key from a new one. It is beside the head, so that an earlier version still
  * opens the store.
  *
  * A replaced record stays while an output or an open attempt names its key, so that a member that is

@@ -1,6 +1,6 @@
 /**
  * Stores the recent removals of each winner. They are a record beside the head, written in the same
- * commit, so that an earlier release still opens the store. It is sealed because an attacker who could
+ * commit, so that an earlier version still opens the store. It is sealed because an attacker who could
  * change it could lift the removal limit.
  * @module
  */
@@ -27,7 +27,7 @@ export function removalWrites(before: LogState, after: LogState): Write[] {
 }
 
 /**
- * A store of an earlier release has no such record: the limit then counts from the upgrade.
+ * A store of an earlier version has no such record: the limit then counts from the upgrade.
  * @param log - As the head has it.
  * @throws STORE_CORRUPT, STORE_UNAVAILABLE
  */

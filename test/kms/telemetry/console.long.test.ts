@@ -55,7 +55,7 @@ describe.skipIf(chromium === undefined)('the operator console in Chromium', () =
       'pods were refused for a fault that is not theirs.',
       'a year of epochs costs it 6.00 ETH now: LOW',
       'epoch 7, 3 of 4',
-      'Serving https://kms-1.example older release 4 s ago AMD SEV-SNP',
+      'Serving https://kms-1.example older version 4 s ago AMD SEV-SNP',
       'https://kms-2.example 0.2.0 4 s ago Late in this reshare, attestation rejected: no evidence',
       'Not ready https://kms-3.example 0.2.0 4 s ago &lt;b&gt;is&lt;/b&gt; broken',
       'Some operators get no share',
