@@ -14,8 +14,11 @@ const ASSIGNMENT = /^(?:export[ \t]+)?([\w.-]+)[ \t]*=[ \t]*/
 const BLANK_OR_COMMENT = /^\s*(?:#|$)/
 /** `${NAME}`, `${NAME:-default}` or `$NAME`. Inside a word, as in a password hash, `$` is data. */
 const REFERENCE = /\$\{\w+[-:?+}]|(?<![\w$])\$[A-Za-z_]\w*(?![\w$])/
-const WRAPPED =
-  'this looks like the end of the base64 value above, and would become a public name; join the two lines, or put an empty line between them'
+const MIN_WRAP_WIDTH = 60
+/** 20 bytes in base64. */
+const MIN_KEY_LENGTH = 28
+const BASE64_LINE =
+  'this line looks like base64, and would become a public name; write each value on one line after NAME=, and an empty value as NAME=""'
 
 /**
  * @param warn - Called where dotenv may parse a line differently than intended. Never gets a value.
@@ -36,11 +39,9 @@ export function parseEnvFile(
     if (BLANK_OR_COMMENT.test(line)) continue
     const place = `${path}, line ${index + 1}`
     const refusal = (cause: string): Error => configInvalid(path, `${place}: ${cause}`)
-    if (mayEndWrappedValue(line.trimEnd(), lines[index - 1] ?? '')) {
-      // `VERBOSE=` has that form too.
-      if (/[a-z]|==/.test(line)) throw refusal(WRAPPED)
-      warn(`warning: ${place}: ${WRAPPED}`)
-    }
+    const likeness = rateAsBase64(line, lines[index - 1] ?? '')
+    if (likeness === 'likely') throw refusal(BASE64_LINE)
+    if (likeness === 'possible') warn(`warning: ${place}: ${BASE64_LINE}`)
     const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
     if (/[.-]/.test(name))
       throw refusal(
@@ -71,11 +72,21 @@ export function parseEnvFile(
   return Object.fromEntries(values)
 }
 
-/** `base64` and `openssl` wrap their output, and the padding makes its last line an assignment. */
-function mayEndWrappedValue(line: string, above: string): boolean {
-  const value = above.trim().replace(ASSIGNMENT, '')
-  const isFullLine = /^[\w+/-]{60,76}$/.test(value) && !/^(?:0x)?[\da-f]+$/i.test(value)
-  return isFullLine && /^\w+=+$/.test(line) && line.length % 4 === 0
+/**
+ * Its padding makes a line of base64 an assignment: a key on a line of its own, or the last line of a
+ * value that `base64` or `openssl` has wrapped. Names such as `VERBOSE=` and `dbHosts=` are base64 too.
+ */
+function rateAsBase64(line: string, above: string): 'likely' | 'possible' | undefined {
+  const [, text = ''] = /^(\w+=+)\s*(?:#|$)/.exec(line) ?? []
+  if (text === '' || text.length % 4 !== 0) return undefined
+  if (text.endsWith('==')) return 'likely'
+  if (`${Buffer.from(text, 'base64url').toString('base64url')}=` !== text) return undefined
+  const end = above.trimEnd().replace(/\\$/, '').slice(-MIN_WRAP_WIDTH)
+  const isAfterFullLine =
+    /^[\w+/-]*$/.test(end) && end.length === MIN_WRAP_WIDTH && /[^\da-f]/i.test(end)
+  const isMixedCase = /[a-z]/.test(text) && /[A-Z]/.test(text)
+  if (isMixedCase && (isAfterFullLine || text.length >= MIN_KEY_LENGTH)) return 'likely'
+  return isAfterFullLine ? 'possible' : undefined
 }
 
 /**

@@ -73,22 +73,33 @@ it('says which characters a name may have', () => {
 
 const BASE64 = btoa('0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ01')
 
+const FULL = BASE64.slice(0, 64)
+const SHORT_END = btoa('mnopqrst')
+
 it.each([
-  ['openssl, with two padding characters', `${BASE64.slice(0, 64)}\n${BASE64.slice(64)}`],
-  ['base64, with CRLF', `${BASE64.slice(0, 76)}\r\n${BASE64.slice(76)}\r\n`],
-  ['one padding character', `${BASE64.slice(0, 64)}\nTU5PUFFSU1RVVldYWVo=`],
-  ['base32', `${'MZXW6YTB'.repeat(8)}\nMZXW6===`],
-])('the last line of a wrapped value does not become a name: %s', (_, value) => {
-  expect(() => parseEnvFile(`KEY=${value}`, '.env')).toThrow(
-    /line 2: this looks like the end of the base64 value above, [a-z ,;]+$/,
+  ['wrapped by openssl', `KEY=${FULL}\n${BASE64.slice(64)}`],
+  ['wrapped by base64, with CRLF', `KEY=${BASE64.slice(0, 76)}\r\n${BASE64.slice(76)}\r\n`],
+  ['with one padding character', `KEY=${FULL}\n${SHORT_END}`],
+  ['after a prefix', `KEY=base64:${FULL}\n${SHORT_END}`],
+  ['after a backslash', `KEY=${FULL}\\\n${SHORT_END}`],
+  ['before a comment', `KEY=${FULL}\n${SHORT_END} # session`],
+  ['whose first line is a comment', `# KEY=${FULL}\n${SHORT_END}`],
+  ['on a line of its own', `KEY=\n${btoa('0123456789abcdefghijklmnopqrstuv')}`],
+  ['in base32', `KEY=${'MZXW6YTB'.repeat(8)}\nMZXW6===`],
+])('does not take a key for a name: %s', (_, text) => {
+  expect(() => parseEnvFile(text, '.env')).toThrow(
+    /line 2: this line looks like base64, [a-z ,;]+NAME=, [a-z ]+NAME=""$/,
   )
 })
 
-it('an empty variable after a long value is read, with a warning if it could be base64', () => {
-  const key = `KEY=${BASE64.slice(0, 64)}\n`
-  for (const text of [`${key}MNEMONIC=`, `${key}\nverbose=`, `KEY=${'ab'.repeat(32)}\nverbose=`])
-    expect(Object.keys(parseEnvFile(text, '.env', expect.unreachable))).toHaveLength(2)
-  const warnings: string[] = []
-  const values = parseEnvFile(`${key}VERBOSE=`, '.env', (message) => warnings.push(message))
-  expect([values.VERBOSE, warnings]).toEqual(['', [expect.stringContaining('line 2: this looks')]])
+it('reads an empty variable, with a warning if it could end the value above', () => {
+  const key = `KEY=${FULL}\n`
+  const hex = `KEY=${'ab'.repeat(32)}\n`
+  for (const text of [`${key}MNEMONIC=`, `${key}api_key=`, `${key}dbHosts=""`, `${hex}dbHosts=`])
+    expect(Object.values(parseEnvFile(text, '.env', expect.unreachable))[1]).toBe('')
+  for (const name of ['VERBOSE', 'db_pass']) {
+    const warnings: string[] = []
+    const values = parseEnvFile(`${key}${name}=`, '.env', (message) => warnings.push(message))
+    expect([values[name], warnings]).toEqual(['', [expect.stringContaining('looks like base64')]])
+  }
 })
