@@ -124,17 +124,49 @@ test('a rollback of a secret does not expose a teammate’s setting to an old wi
   expect((await deployFiles(edited(own, 'info', 'debug'))).flags).toEqual(STALE)
 })
 
-test('a folder that proposed a release does not undo a teammate’s end of disclosure', async () => {
-  const main: Files = { ...draft(`disclose = true\n${STRICT}`), '.env': 'TOKEN=a\n' }
+test('a bad setting still needs the flag after a rollback past a pending release was not sent', async () => {
+  const { main, own, first, good, redeploy } = await rollBackJob()
+  const pending = await publish({ ...main }, image(4), at(3))
+  chain.current = good
+  const releases = Object({
+    status: 'STARTED',
+    current: good,
+    pending,
+    creator: `0x${'07'.repeat(20)}`,
+  })
+  vi.mocked(readAppReleases).mockResolvedValueOnce(releases)
+  vi.mocked(releaseSteps).mockRejectedValueOnce(new Error('no gas'))
+  await expect(back(own, first)).rejects.toThrow('no gas')
+  expect(await redeploy()).toEqual(STALE)
+})
+
+const DISCLOSED = `disclose = true\n${STRICT}`
+
+/** Publishes with `before`, and then hands a release with `after` to a Safe, which executes it. */
+async function propose(before: string, after: string): Promise<Files> {
+  const main: Files = { ...draft(before), '.env': 'TOKEN=a\n' }
   await publish(main, { envFile: '.env' })
-  const own = edited(main, 'info', 'debug')
+  const own = { ...edited(main, 'info', 'debug'), 'eigenx.release.toml': after }
   vi.mocked(sendSteps).mockResolvedValueOnce({ status: 'unsigned', batch: {} })
-  await deployFiles(own)
-  const other: Files = { ...own, 'eigenx.release.toml': STRICT, '.env': 'TOKEN=b\n' }
-  await publish(other, { envFile: '.env', allowUnverifiable: true })
-  const secrets = Object.entries(other).filter(([name]) => /secrets.jwe|encryptedEnv/.test(name))
-  const pulled = { ...own, ...Object.fromEntries(secrets) }
-  expect((await deployFiles(pulled, image(2))).flags).toEqual(STALE)
+  expect((await deployFiles(own, { allowUnverifiable: true })).flags).toEqual([])
+  return own
+}
+
+test.each([DISCLOSED, STRICT])(
+  'a proposal does not undo a teammate’s end of disclosure: %j',
+  async (before) => {
+    const own = await propose(before, DISCLOSED)
+    const other: Files = { ...own, 'eigenx.release.toml': STRICT, '.env': 'TOKEN=b\n' }
+    await publish(other, { envFile: '.env', allowUnverifiable: true })
+    const secrets = Object.entries(other).filter(([name]) => /secrets.jwe|encryptedEnv/.test(name))
+    const pulled = { ...own, ...Object.fromEntries(secrets) }
+    expect((await deployFiles(pulled, image(2))).flags).toEqual(STALE)
+  },
+)
+
+test('a folder is not stale because its own proposal ended disclosure', async () => {
+  const own = await propose(DISCLOSED, STRICT)
+  await publish({ ...own, 'eigenx.release.toml': DISCLOSED }, image(2))
 })
 
 test.each(['', STRICT])('the job’s good image stays protected: %j', async (settings) => {

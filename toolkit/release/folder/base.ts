@@ -35,19 +35,20 @@ export const Base = z.object({
   settings: Settings.optional(),
   /** A release that this folder has begun to send, or has handed to another wallet. */
   proposed: z.string().optional(),
+  isProposalDisclosed: z.boolean().optional(),
   /** The release to which this folder's own `rollback` or `cancel` returned. */
   withdrawnTo: z.string().optional(),
   /** Those of each release that was withdrawn, which a job may have published. */
   withdrawn: z.union([z.array(Settings), Settings.transform((one) => [one])]).optional(),
-  /** The withdrawal before that one, which holds for as long as the chain has not left its release. */
-  earlierWithdrawal: z.object({ to: z.string(), withdrawn: z.array(Settings) }).optional(),
+  /** The same for the releases that the chain had then, because a withdrawal may never reach the chain. */
+  withdrawnBefore: z.record(z.string(), z.array(Settings)).optional(),
 })
 export type Base = z.infer<typeof Base>
 
 /** The settings that the folder's own `rollback` or `cancel` withdrew when it returned to this release. */
 export function listWithdrawn(base: Base, release: string): Settings[] {
   if (release === base.withdrawnTo) return base.withdrawn ?? []
-  return release === base.earlierWithdrawal?.to ? base.earlierWithdrawal.withdrawn : []
+  return base.withdrawnBefore?.[release] ?? []
 }
 
 const SettingsRecord = z.object({

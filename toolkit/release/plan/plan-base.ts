@@ -70,10 +70,9 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
     return { isBehind: true, changes: [line('unseen-release', cause)] }
   }
-  const theirs = differences(base.settings ?? record.settings, record.settings)
-    .map(({ name }) => name)
-    // The id of a release leaves its disclosure out.
-    .filter((name) => !isSeen || name === DISCLOSE)
+  const theirs = isSeen
+    ? listChangedDisclosure(record, sides)
+    : differences(base.settings ?? record.settings, record.settings).map(({ name }) => name)
   const conflicts = own.flatMap(({ name }) => {
     const kind = findConflict(name, theirs.includes(name), record, sides)
     return kind === undefined ? [] : [{ name, kind }]
@@ -89,6 +88,16 @@ export function compareWithBase(sides: Sides): BaseComparison | undefined {
   })
   const isBehind = conflicts.some(({ kind }) => kind !== 'restores-withdrawn')
   return { isBehind, removesOnlySecrets, changes }
+}
+
+/** The id of a release leaves its disclosure out, so others can change that in a release that the folder has seen. */
+function listChangedDisclosure(record: SettingsRecord, { head, base }: Sides): string[] {
+  const wasDisclosed =
+    workloadId(head) === base.proposed
+      ? base.isProposalDisclosed
+      : base.settings && DISCLOSE in base.settings
+  const isDisclosed = DISCLOSE in record.settings
+  return wasDisclosed === undefined || wasDisclosed === isDisclosed ? [] : [DISCLOSE]
 }
 
 /** @param isChanged - The chain's value is not the base's. */

@@ -164,7 +164,11 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const strictness = strictnessOf(io, folder, options)
     const beforeSending = async (): Promise<void> => {
       if (settings && release !== base.release)
-        await writeBase(io, path, { ...base, proposed: release })
+        await writeBase(io, path, {
+          ...base,
+          proposed: release,
+          isProposalDisclosed: isDisclosed(content),
+        })
     }
     const outcome = await apply(io, named, releases, { ...plan, content, strictness }, options, {
       check,
@@ -281,8 +285,7 @@ export async function rollBack(
     )
     const strict = await readStrict(io, path, initdata).catch(() => undefined)
     const strictness = strictnessOf(io, { config, strict }, options)
-    const beforeSending = (): Promise<void> =>
-      recordWithdrawal(io, path, releases.pending ?? releases.current, content)
+    const beforeSending = (): Promise<void> => recordWithdrawal(io, path, releases, content)
     return apply(io, chain, releases, { ...plan, changes, strictness }, options, { beforeSending })
   })
 }
@@ -354,7 +357,7 @@ export async function cancelPending(
       cancelSteps(chain, now, options),
     )
     if (cancels(options, 'upgrade') && releases.pending && releases.current)
-      await recordWithdrawal(io, path, releases.pending, releases.current)
+      await recordWithdrawal(io, path, releases, releases.current)
     return { app: chain.app, ...(unsigned ?? { status: 'cancelled' }) }
   })
 }

@@ -1,6 +1,6 @@
 /** Reads and moves a folder's base around a publication. @module */
 import { randomBytes } from 'node:crypto'
-import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
 import type { Io } from '../../io.ts'
 import { nameOfEntry } from '../../secrets/entries.ts'
@@ -86,10 +86,11 @@ export function withSettingsRecord(
 export async function recordWithdrawal(
   io: Io,
   path: string,
-  from: ReleaseContent | undefined,
+  { current, pending }: Pick<AppReleases, 'current' | 'pending'>,
   to: ReleaseContent,
 ): Promise<void> {
   const base = await readBase(io, path).catch(() => undefined)
+  const from = pending ?? current
   const withdrawnTo = workloadId(to)
   // A repeated command withdraws nothing more, and neither does a rollback of secrets alone.
   if (base === undefined || from === undefined || workloadId(from) === withdrawnTo) return
@@ -97,18 +98,15 @@ export async function recordWithdrawal(
     [workloadId(release), ...(parseReleaseInfo(release)?.superseded ?? [])].includes(
       base.release ?? '',
     )
-  // The transaction may never arrive, and then the chain keeps `from`.
-  const earlierWithdrawal = {
-    to: workloadId(from),
-    withdrawn: listWithdrawn(base, workloadId(from)),
-  }
+  const onChain = [current, pending].flatMap((release) => (release ? workloadId(release) : []))
+  const withdrawnBefore = Object.fromEntries(onChain.map((id) => [id, listWithdrawn(base, id)]))
   const all = [
     listWithdrawn(base, withdrawnTo),
-    earlierWithdrawal.withdrawn,
+    ...Object.values(withdrawnBefore),
     follows(from) && !follows(to) ? base.settings : undefined,
     openRecord(from, base)?.settings,
   ].flatMap((one) => one ?? [])
   const distinct = new Map(all.map((settings) => [JSON.stringify(settings), settings]))
   const withdrawn = [...distinct.values()].slice(-MAX_SUPERSEDED)
-  await writeBase(io, path, { ...base, withdrawnTo, withdrawn, earlierWithdrawal })
+  await writeBase(io, path, { ...base, withdrawnTo, withdrawn, withdrawnBefore })
 }
