@@ -8,9 +8,11 @@ import { setEngine } from '../../sdk/crypto/bls.ts'
 import { setSecp256k1Engine } from '../../sdk/crypto/secp256k1-sums.ts'
 import { MCL } from './mcl.ts'
 
-/** What apps and browsers compute with @noble/curves. All other files get mcl, as operators do. */
-const WITHOUT_MCL = /\/test\/sdk\/(?!chain\/|protocol\/|crypto\/(recombine|shamir)\.)/
+/** What apps and browsers compute with @noble/curves. All other files get mcl, as operators and helpers do. */
+const BLS_WITHOUT_MCL = /\/test\/sdk\/(?!chain\/|protocol\/|crypto\/(recombine|shamir)\.)/
+/** The only programs that start this engine. */
+const SECP256K1_WITH_MCL = /\/test\/(kms|toolkit\/manager)\//
 
-const engines = WITHOUT_MCL.test(expect.getState().testPath ?? '') ? undefined : MCL
-setEngine(engines?.bls)
-setSecp256k1Engine(engines?.secp256k1)
+const { testPath = '' } = expect.getState()
+setEngine(BLS_WITHOUT_MCL.test(testPath) ? undefined : MCL.bls)
+setSecp256k1Engine(SECP256K1_WITH_MCL.test(testPath) ? MCL.secp256k1 : undefined)

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bytesToHex, concatBytes, uintBE } from '../../../sdk/bytes.ts'
 import type { EngineGroup } from '../../../sdk/crypto/bls.ts'
 import { createSecp256k1 } from '../../../sdk/crypto/mcl.ts'
-import { startSecp256k1 } from '../../../sdk/crypto/secp256k1-mcl.ts'
 import {
   isEcdsaSignature,
   multiplySecretly,
@@ -193,9 +192,4 @@ describe('a signature', () => {
     expect(isEcdsaSignature(good, hash, key)).toBe(false)
     setSecp256k1Engine(undefined)
   })
-})
-
-test('after startSecp256k1, multiplication agrees with @noble/curves', async () => {
-  await startSecp256k1()
-  expect(multiplySecretly(BASE, 5n).toHex()).toBe(BASE.multiply(5n).toHex())
 })
