@@ -1,7 +1,8 @@
 /** Starts the slowest test files first, so that none of them runs alone at the end. @module */
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-const SLOWEST = /\/test\/(boot\/.*|package|cluster\/production)\.long\./
+const SLOWEST =
+  /\/test\/(boot\/.*|package|cluster\/production|upgrade\/rolling|tools\/soak\/soak)\.long\./
 
 export class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
