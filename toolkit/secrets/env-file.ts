@@ -83,10 +83,12 @@ function rateAsBase64(line: string, above: string): 'likely' | 'possible' | unde
   if (`${Buffer.from(text, 'base64url').toString('base64url')}=` !== text) return undefined
   const end = above.trimEnd().replace(/\\$/, '').slice(-MIN_WRAP_WIDTH)
   const isAfterFullLine =
-    /^[\w+/-]*$/.test(end) && end.length === MIN_WRAP_WIDTH && /[^\da-f]/i.test(end)
+    /^[\w+/-]*$/.test(end) && end.length === MIN_WRAP_WIDTH && /[g-z]/i.test(end)
   const isMixedCase = /[a-z]/.test(text) && /[A-Z]/.test(text)
-  if (isMixedCase && (isAfterFullLine || text.length >= MIN_KEY_LENGTH)) return 'likely'
-  return isAfterFullLine ? 'possible' : undefined
+  if (isAfterFullLine) return isMixedCase ? 'likely' : 'possible'
+  if (!isMixedCase || text.length < MIN_KEY_LENGTH) return undefined
+  // .NET nests settings with two underscores.
+  return text.includes('__') ? 'possible' : 'likely'
 }
 
 /**

@@ -103,3 +103,9 @@ it('reads an empty variable, with a warning if it could end the value above', ()
     expect([values[name], warnings]).toEqual(['', [expect.stringContaining('looks like base64')]])
   }
 })
+
+it('reads empty variables below a ruler, and the nested names of .NET', () => {
+  const ruled = `# ${'-'.repeat(70)}\ndbHosts=`
+  expect(parseEnvFile(ruled, '.env', expect.unreachable)).toEqual({ dbHosts: '' })
+  expect(Object.values(parseEnvFile('ConnectionStrings__Postgres=', '.env'))).toEqual([''])
+})
