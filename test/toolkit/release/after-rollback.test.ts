@@ -164,6 +164,14 @@ test.each([DISCLOSED, STRICT])(
   },
 )
 
+test('a folder is not stale because its own disclosure was not sent', async () => {
+  const own = { ...(await propose(STRICT, STRICT)), 'eigenx.release.toml': DISCLOSED }
+  vi.mocked(releaseSteps).mockResolvedValueOnce([])
+  vi.mocked(sendSteps).mockResolvedValueOnce({ status: 'unsigned', batch: {} })
+  expect((await deployFiles(own)).status).toBe('unsigned')
+  expect((await deployFiles(own)).flags).toEqual([])
+})
+
 test('a folder is not stale because its own proposal ended disclosure', async () => {
   const own = await propose(DISCLOSED, STRICT)
   await publish({ ...own, 'eigenx.release.toml': DISCLOSED }, image(2))

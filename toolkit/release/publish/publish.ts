@@ -163,12 +163,10 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const named = { ...chain, name: folder.label.name }
     const strictness = strictnessOf(io, folder, options)
     const beforeSending = async (): Promise<void> => {
-      if (settings && release !== base.release)
-        await writeBase(io, path, {
-          ...base,
-          proposed: release,
-          isProposalDisclosed: isDisclosed(content),
-        })
+      if (!settings || release === base.release) return
+      // If the chain has this id already, its disclosure holds until the transaction arrives.
+      const isProposalDisclosed = isDisclosed(head && workloadId(head) === release ? head : content)
+      await writeBase(io, path, { ...base, proposed: release, isProposalDisclosed })
     }
     const outcome = await apply(io, named, releases, { ...plan, content, strictness }, options, {
       check,
