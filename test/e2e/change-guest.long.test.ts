@@ -1,7 +1,7 @@
 /** Follows docs/how-to/change-the-guest.md on a devnet, and restarts a pod after every step. */
 import { execFile } from 'node:child_process'
 import { createHash, createPrivateKey } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { p384 } from '@noble/curves/nist.js'
@@ -120,10 +120,12 @@ test('a timelocked app moves from guest A to guest B, and its pod gets the same 
     '/image.json': '{"architecture":"amd64","os":"linux","config":{}}',
     '/pod.yaml': `{ apiVersion: v1, kind: Pod, metadata: { name: wallet }, spec: { runtimeClassName: kata-qemu-snp-runtime-rs, containers: [{ name: wallet, image: "${IMAGE}", command: [/app] }] } }`,
   })
-  await writeFile(join(team, 'app.key'), devKey(1).slice(2), { mode: 0o600 })
+  const keys = join(devnet.folder, '.config/eigenx-tee')
+  mkdirSync(keys, { recursive: true })
+  await writeFile(join(keys, 'owner.key'), devKey(1).slice(2), { mode: 0o600 })
   await expectRun(`network export --config ${configs[0]}`, 0)
   await expectRun(prepareOffline, 0)
-  await expectRun('release publish release/ --key-file app.key --delay 4s', 0)
+  await expectRun('release publish release/ --delay 4s', 0)
   const mnemonic = await restartPod()
   expect(mnemonic).toMatch(/^([a-z]+ ){11,}[a-z]+$/)
 
