@@ -307,7 +307,7 @@ it.each([
     await follow(project, `init app --name strict-${strict}`)
     const settings = 'app/eigenx.release.toml'
     project.files[settings] = String(project.files[settings]).replace(
-      'strict = "0.7"',
+      'strict = "0.8"',
       `strict = ${strict}`,
     )
     await publish(project, 'app', 1)
