@@ -1,18 +1,18 @@
-/** Locks a claim's folder, and creates the disk in it once. @module */
-import { spawnSync } from 'node:child_process'
+/** Locks a claim's folder, creates the disk in it once, and grows that disk. @module */
+import { execFile, spawnSync } from 'node:child_process'
 import { openSync } from 'node:fs'
-import { open, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises'
+import { open, readdir, rename, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { encodeHolder, HOLDER_FILE, noHolder } from './holder.ts'
 import { ServerRefusal } from './refusal.ts'
-import { DISK_FILE } from './store.ts'
+import { chooseGrowth, chooseSize, MIB } from './size.ts'
+import { DISK_FILE, type Store } from './store.ts'
 
-const MIB = 2 ** 20
-/** The smallest disk that a guest formats. */
-const MIN_DISK_BYTES = 16 * MIB
 const DRAFT = '.new'
 const LOCK_RETRY_MS = 500
+const execute = promisify(execFile)
 
 /**
  * Node.js has no flock(2). The lock belongs to the open folder, which `flock` shares with this
@@ -51,33 +51,40 @@ export async function prepareClaim(folder: string, requested: number | undefined
     await publish(folder, disk)
   }
   if (!names.includes(HOLDER_FILE)) {
-    await writeFile(holder + DRAFT, encodeHolder(noHolder((await stat(disk)).size)))
+    // An interrupted growth may have left a part of a block.
+    const bytes = Math.floor((await stat(disk)).size / MIB) * MIB
+    await writeFile(holder + DRAFT, encodeHolder(noHolder(bytes)))
     await publish(folder, holder)
   }
   // A killed server may have renamed a file without syncing.
   await sync(folder)
 }
 
-type Space = { bsize: number; blocks: number; bfree: number; bavail: number }
-
-/** A claim's file system is smaller than its request, unless it is shared. @throws ServerRefusal */
-export function chooseSize(requested: number | undefined, space: Space): number {
-  const [total, free] = [space.blocks * space.bsize, space.bavail * space.bsize]
-  if (requested === undefined && total - space.bfree * space.bsize > 128 * MIB + 0.03 * total)
-    throw new ServerRefusal(
-      'size-unknown',
-      'the claim shares its file system, and has no known size',
-    )
-  // The rest is for the holder, and for the file system's map of the disk's blocks.
-  const usable = Math.min(requested ?? free, free - Math.max(4 * MIB, free / 100))
-  const bytes = Math.floor(usable / MIB) * MIB
-  // The disk cannot grow later.
-  if (bytes < Math.max(MIN_DISK_BYTES, (requested ?? 0) / 2))
-    throw new ServerRefusal(
-      'claim-too-small',
-      `the claim has room for ${Math.max(0, bytes / MIB)} MiB`,
-    )
-  return bytes
+/**
+ * Extends the disk as far as the request and the claim allow. Guests see only the holder's size, which
+ * changes last. So a kill leaves at most a longer file, and the next call finishes the work.
+ * @returns Whether the disk has grown. @throws ServerRefusal if the disk keeps its size
+ */
+export async function growDisk(
+  folder: string,
+  requested: number | undefined,
+  store: Store,
+): Promise<boolean> {
+  const [disk, { diskBytes }] = [join(folder, DISK_FILE), store.holder()]
+  const { size } = await stat(disk)
+  const bytes = chooseGrowth(requested, await statfs(folder), { fileBytes: size, diskBytes })
+  if (bytes <= diskBytes) return false
+  try {
+    await execute('fallocate', ['-o', `${diskBytes}`, '-l', `${bytes - diskBytes}`, disk])
+    await sync(disk)
+  } catch (error) {
+    // A failed fallocate keeps the blocks that it got, and so fills the claim.
+    await truncate(disk, size)
+    const reason = String(error).trim().split('\n').at(-1)
+    throw new ServerRefusal('io-failed', `cannot grow to ${bytes / MIB} MiB: ${reason}`)
+  }
+  await store.setHolder({ diskBytes: bytes })
+  return true
 }
 
 async function publish(folder: string, path: string): Promise<void> {

@@ -8,14 +8,16 @@ import { writeSync } from 'node:fs'
 import { createServer, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DISK_SERVER_PORT } from '../../../policy/volume-device.ts'
-import { lockClaim, prepareClaim } from './claim.ts'
+import { growDisk, lockClaim, prepareClaim } from './claim.ts'
 import { addGarbage, CONNECTION_BYTES, countingGarbage } from './garbage.ts'
 import { describeFailure, ServerRefusal } from './refusal.ts'
 import { createDiskServer } from './serve.ts'
-import { openStore } from './store.ts'
+import { openStore, type Store } from './store.ts'
 
 /** A refused guest asks again every second. */
 const REPEAT_LOG_MS = 10_000
+/** Kubernetes expands a claim's file system some time after its request has changed. */
+const GROW_MS = 5000
 
 function log(event: string, fields: object): void {
   process.stdout.write(`${JSON.stringify({ time: new Date().toISOString(), event, ...fields })}\n`)
@@ -26,14 +28,32 @@ function fail(error: unknown): never {
   process.exit(1)
 }
 
+async function keepGrowing(grow: () => Promise<boolean>, store: Store): Promise<never> {
+  let lastFailure = ''
+  for (;;) {
+    await sleep(GROW_MS)
+    try {
+      if (await grow()) log('grown', { bytes: store.holder().diskBytes })
+    } catch (error) {
+      const failure = describeFailure(error)
+      if (failure !== lastFailure) log('not-grown', { failure })
+      lastFailure = failure
+    }
+  }
+}
+
 async function main([folder, name, size, ...others]: readonly string[]): Promise<void> {
   if (!folder || !name || !/^\d{1,15}$/.test(size ?? '0') || others.length > 0)
     throw new ServerRefusal('usage', 'the arguments are not FOLDER NAME [BYTES]')
   // A container's first process ignores a signal for which it has no listener.
   const stopped = once(process, 'SIGTERM')
   await lockClaim(folder)
-  await prepareClaim(folder, size === undefined ? undefined : Number(size))
+  const requested = size === undefined ? undefined : Number(size)
+  await prepareClaim(folder, requested)
   const store = countingGarbage(await openStore(folder))
+  const grow = (): Promise<boolean> => growDisk(folder, requested, store)
+  // A failure is reported by the next attempt.
+  await grow().catch(() => undefined)
   const loggedMs = new Map<string, number>()
   const server = await createDiskServer({
     name,
@@ -52,6 +72,7 @@ async function main([folder, name, size, ...others]: readonly string[]): Promise
   listener.on('connection', () => addGarbage(CONNECTION_BYTES))
   await once(listener, 'listening')
   log('listening', { name, bytes: store.holder().diskBytes })
+  void keepGrowing(grow, store)
   await stopped
   server.stop()
   // An app that is stopped together with its server still has to write its files.

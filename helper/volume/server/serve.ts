@@ -79,7 +79,7 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
     }
     const { diskBytes, counter } = store.holder()
     if (verdict === 'ok') {
-      await store.setHolder({ ...hello, diskBytes, counter: counter + 1 })
+      await store.setHolder({ ...hello, counter: counter + 1 })
       heardMs = now()
     }
     onHello(hello, verdict, socket)

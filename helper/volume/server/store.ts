@@ -22,7 +22,8 @@ export type StoredFile = {
 
 export type Store = {
   holder(): Holder
-  setHolder(holder: Holder): Promise<void>
+  /** Changes are applied in turn, so a hello cannot undo a growth. After a failure, all fail. */
+  setHolder(change: Partial<Holder>): Promise<void>
   isLabelled(): Promise<boolean>
   read(into: Buffer, at: number): Promise<void>
   write(bytes: Buffer, at: number): Promise<void>
@@ -41,16 +42,22 @@ export async function openStore(
   await record.read(stored, 0, stored.length, 0)
   let holder = parseHolder(stored)
   const { size } = await disk.stat()
-  if (size !== holder.diskBytes)
+  // A longer file is an interrupted growth.
+  if (size < holder.diskBytes)
     throw new ServerRefusal(
       'disk-resized',
-      `${DISK_FILE} has ${size} bytes, but was created with ${holder.diskBytes}`,
+      `${DISK_FILE} has ${size} bytes, but had ${holder.diskBytes}`,
     )
+  let written = Promise.resolve()
   return {
     holder: () => holder,
-    async setHolder(next) {
-      await write(record, encodeHolder(next), 0)
-      holder = next
+    setHolder(change) {
+      written = written.then(async () => {
+        const next = { ...holder, ...change }
+        await write(record, encodeHolder(next), 0)
+        holder = next
+      })
+      return written
     },
     async isLabelled() {
       const start = Buffer.alloc(8)

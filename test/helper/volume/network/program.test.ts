@@ -21,3 +21,17 @@ it('after SIGTERM, the server serves its guest until that guest has left', async
   guest.socket.destroy()
   expect(await exitCode).toBe(0)
 })
+
+it('a server that restarts with a larger request serves a larger disk, with its data', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'eigenx-server-'))
+  let server = await startDiskServer(folder, 16 * MIB)
+  onTestFinished(async () => {
+    await server.kill()
+    await rm(folder, { recursive: true })
+  })
+  await (await dial(connect(server.socket), 1)).write(MIB, 'kept')
+  await server.kill()
+  server = await startDiskServer(folder, 32 * MIB)
+  const guest = await dial(connect(server.socket), 1, { purpose: 'resume', counter: 1 })
+  expect([guest.bytes, String(await guest.read(MIB, 4))]).toEqual([32 * MIB, 'kept'])
+})

@@ -7,6 +7,7 @@ import {
   readdir,
   readFile,
   rm,
+  stat,
   truncate,
   writeFile,
 } from 'node:fs/promises'
@@ -14,7 +15,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { receive } from '../../../../helper/volume/network/receive.ts'
 import {
   encodeGreeting,
@@ -23,7 +24,7 @@ import {
   MAX_DATA_BYTES,
   parseAnswer,
 } from '../../../../helper/volume/network/wire.ts'
-import { chooseSize, lockClaim, prepareClaim } from '../../../../helper/volume/server/claim.ts'
+import { growDisk, lockClaim, prepareClaim } from '../../../../helper/volume/server/claim.ts'
 import { encodeHolder, parseHolder } from '../../../../helper/volume/server/holder.ts'
 import { createDiskServer, LEASE_MS, MAX_WAITING } from '../../../../helper/volume/server/serve.ts'
 import { openStore } from '../../../../helper/volume/server/store.ts'
@@ -69,9 +70,10 @@ async function open(folder: string) {
 async function serve(name = DISK) {
   const folder = await makeClaim()
   let nowMs = 0
+  const store = await open(folder)
   const server = await createDiskServer({
     name,
-    store: await open(folder),
+    store,
     now: () => nowMs,
     onHello: () => undefined,
     onFailure: (error) => expect.unreachable(String(error)),
@@ -79,7 +81,7 @@ async function serve(name = DISK) {
   const expireLease = (): void => {
     nowMs += LEASE_MS
   }
-  return { folder, server, expireLease, connect: await listen(server.accept) }
+  return { folder, store, server, expireLease, connect: await listen(server.accept) }
 }
 
 // The server's programs are Linux's.
@@ -212,13 +214,66 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
     expect(await (await open(folder)).isLabelled()).toBe(false)
   })
 
-  it('keeps the disk and its size if the holder is deleted or the request changes', async () => {
+  it('keeps the disk if the holder is deleted', async () => {
     const folder = await makeClaim()
     await (await open(folder)).write(Buffer.from('EIGENXV1'), 0)
     await rm(`${folder}/eigenx-holder`)
     await prepareClaim(folder, 2 * BYTES)
     const store = await open(folder)
     expect([await store.isLabelled(), store.holder().diskBytes]).toEqual([true, BYTES])
+  })
+
+  it('grows under its guest, and tells it at the next renewal', async () => {
+    const { folder, store, connect } = await serve()
+    const guest = await dial(connect(), 1)
+    await guest.write(BYTES - 4, 'last')
+    expect(await growDisk(folder, 3 * BYTES, store)).toBe(true)
+    expect((await dial(connect(), 1, { purpose: 'renew' })).bytes).toBe(3 * BYTES)
+    await guest.write(3 * BYTES - 4, 'more')
+    expect(String(await guest.read(BYTES - 4, 4))).toBe('last')
+    expect(await growDisk(folder, BYTES, store)).toBe(false)
+    // 0.7.0 opens a claim only if these two sizes are equal.
+    const { size, blocks } = await stat(`${folder}/eigenx-disk`)
+    expect([size, (await open(folder)).holder().diskBytes]).toEqual([3 * BYTES, 3 * BYTES])
+    expect(512 * blocks).toBeGreaterThanOrEqual(size)
+  })
+
+  it.each([
+    ['the same request', 3 * BYTES, false, 3 * BYTES],
+    ['the earlier request', BYTES, false, 2 * BYTES + MIB],
+    ['a deleted holder', BYTES, true, 2 * BYTES + MIB],
+  ])('finishes an interrupted growth, with %s', async (_, requested, isDeleted, bytes) => {
+    const folder = await makeClaim()
+    await (await open(folder)).write(Buffer.from('last'), BYTES - 4)
+    await truncate(`${folder}/eigenx-disk`, 2 * BYTES + 1024)
+    if (isDeleted) await rm(`${folder}/eigenx-holder`)
+    const store = await open(folder)
+    expect(store.holder().diskBytes).toBe(isDeleted ? 2 * BYTES : BYTES)
+    await growDisk(folder, requested, store)
+    const file = await readFile(`${folder}/eigenx-disk`)
+    expect([store.holder().diskBytes, file.length]).toEqual([bytes, bytes])
+    expect(String(file.subarray(BYTES - 4, BYTES))).toBe('last')
+  })
+
+  it('keeps its size, and frees the space, if the allocation fails halfway', async () => {
+    const [{ folder, store }, programs] = [await serve(), await makeClaim()]
+    const script = '#!/bin/sh\necho half >>"$5"; echo No space left on device >&2; exit 1'
+    await writeFile(`${programs}/fallocate`, script, { mode: 0o755 })
+    vi.stubEnv('PATH', programs)
+    onTestFinished(() => void vi.unstubAllEnvs())
+    await expect(growDisk(folder, 3 * BYTES, store)).rejects.toThrow(
+      'cannot grow to 48 MiB: No space left on device',
+    )
+    const { size } = await stat(`${folder}/eigenx-disk`)
+    expect([size, store.holder().diskBytes]).toEqual([BYTES, BYTES])
+  })
+
+  it('stores both a hello and a growth that overlap', async () => {
+    const folder = await makeClaim()
+    const store = await open(folder)
+    await truncate(`${folder}/eigenx-disk`, 2 * BYTES)
+    await Promise.all([store.setHolder({ diskBytes: 2 * BYTES }), store.setHolder({ counter: 7 })])
+    expect((await open(folder)).holder()).toMatchObject({ diskBytes: 2 * BYTES, counter: 7 })
   })
 
   it('gets no byte from the guest of another replica', async () => {
@@ -232,27 +287,6 @@ it('a guest sends nothing to a service that does not greet it', async () => {
   const socket = (await listen((other) => other.end('220 mail ready\r\n')))()
   await expect(dial(socket, 1)).rejects.toThrow('closed the connection')
   expect(socket.bytesWritten).toBe(0)
-})
-
-describe('the size of a new disk', () => {
-  const space = (total: number, free: number) => ({
-    bsize: MIB,
-    blocks: total,
-    bfree: free,
-    bavail: free,
-  })
-
-  it('fits into the claim’s file system, and into its request', () => {
-    expect(chooseSize(1024 * MIB, space(974, 958))).toBe(948 * MIB)
-    expect(chooseSize(undefined, space(974, 958))).toBe(948 * MIB)
-    expect(chooseSize(1024 * MIB, space(100_000, 50_000))).toBe(1024 * MIB)
-  })
-
-  it('is never a small part of the request, or all of a shared file system', () => {
-    expect(() => chooseSize(1024 * MIB, space(100_000, 400))).toThrow('room for 396 MiB')
-    expect(() => chooseSize(8 * MIB, space(974, 958))).toThrow('room for 8 MiB')
-    expect(() => chooseSize(undefined, space(100_000, 90_000))).toThrow('shares its file system')
-  })
 })
 
 /** Computed with Python's hashlib and cryptography, by docs/reference/volume-format.md. */
