@@ -49,9 +49,25 @@ const PinnedMount = z.strictObject({
 })
 export type PinnedMount = z.infer<typeof PinnedMount>
 
+/** The helper never serves these to the CDH, and the guard fills them into no text. */
+export const isMnemonicName = (name: string): boolean => /^MNEMONIC(?:_\d+)?$/.test(name)
+
+const variable = z.string().regex(/^[\w.-]{1,256}$/)
+const secrets = z
+  .array(secret.refine((name) => !isMnemonicName(name), 'expected no mnemonic'))
+  .min(1)
+  .max(MAX_VARIABLES)
+
+/** A variable, or a pinned file by its path in the container, with the secrets that it names. */
+const FilledText = z.union([
+  z.strictObject({ variable, secrets }),
+  z.strictObject({ file: z.string().max(2 * MAX_PATH + 1), secrets }),
+])
+export type FilledText = z.infer<typeof FilledText>
+
 export const GuardedContainer = z.strictObject({
   variables: z
-    .array(z.strictObject({ name: z.string().regex(/^[\w.-]{1,256}$/), secret }))
+    .array(z.strictObject({ name: variable, secret }))
     .max(MAX_VARIABLES)
     .default([]),
   mounts: z
@@ -62,6 +78,8 @@ export const GuardedContainer = z.strictObject({
       'expected distinct destinations',
     )
     .default([]),
+  /** Absent unless used, because guests before 0.8.0 refuse a table with this field. */
+  filled: z.array(FilledText).max(MAX_VARIABLES).optional(),
 })
 export type GuardedContainer = z.infer<typeof GuardedContainer>
 
@@ -82,11 +100,22 @@ export function readGuardTable(data: Initdata['data']): GuardTable | undefined {
   return new Map(Object.entries(GuardedContainers.parse(containers)))
 }
 
-/** The names of the secrets that a container gets, as variables or as files. */
-export function listSecretsOf({ variables, mounts }: GuardedContainer): string[] {
+/** The names of the secrets that a container gets, as variables, as files, or inside them. */
+export function listSecretsOf({ variables, mounts, filled = [] }: GuardedContainer): string[] {
   const uses = [...variables, ...mounts.flatMap(({ files }) => files)]
-  return [...new Set(uses.flatMap((use) => ('secret' in use ? use.secret : [])))]
+  const whole = uses.flatMap((use) => ('secret' in use ? use.secret : []))
+  return [...new Set([...whole, ...filled.flatMap(({ secrets }) => secrets)])]
 }
+
+export const listFilledVariables = ({
+  filled = [],
+}: GuardedContainer): Extract<FilledText, { variable: string }>[] =>
+  filled.filter((entry) => 'variable' in entry)
+
+export const listFilledFiles = ({
+  filled = [],
+}: GuardedContainer): Extract<FilledText, { file: string }>[] =>
+  filled.filter((entry) => 'file' in entry)
 
 /** The file's path in the container. */
 export const pathInContainer = ({ destination }: PinnedMount, { path }: PinnedFile): string =>

@@ -4,6 +4,7 @@
  *
  * The copies are not in the container's bundle, which kata-agent empties after a failed request for
  * the same id. A restart reuses the verified copy, because the host may have the next release's file by then.
+ * For a file with placeholders, that copy is the template, which lies outside the mounted folder.
  * @module
  */
 import { createHash } from 'node:crypto'
@@ -22,11 +23,13 @@ import {
 } from 'node:fs'
 import { dirname, join } from 'node:path'
 import {
+  type FilledText,
   MAX_PINNED_FILE_BYTES,
   type PinnedMount,
   pathInContainer,
 } from '../../policy/guard-table.ts'
 import { formatHosts, HOSTS_FILE } from '../../policy/hosts.ts'
+import { fillText } from './fill.ts'
 import { requireSecret, type Secrets } from './marked.ts'
 import type { OciSpec } from './messages.ts'
 import { Refusal } from './refusal.ts'
@@ -45,6 +48,8 @@ export type PinOptions = {
   /** For the copies of this container alone. */
   folder: string
   secrets: Secrets
+  /** The pinned files that have placeholders. */
+  filled?: readonly Extract<FilledText, { file: string }>[]
   hostFiles?: string | undefined
 }
 
@@ -52,15 +57,16 @@ export type PinOptions = {
 export function pinMounts(
   mounts: Mounts,
   pins: readonly PinnedMount[],
-  { folder, secrets, hostFiles = HOST_FILES }: PinOptions,
+  options: PinOptions,
 ): Mounts {
+  const { folder, hostFiles = HOST_FILES } = options
   const copies = new Map<string, string>()
   for (const [index, pin] of pins.entries()) {
     const mount = mounts.find(({ destination }) => destination === pin.destination)
     if (!mount?.source.startsWith(hostFiles))
       throw new Refusal('it has no volume of the host at', [pin.destination])
     const copy = join(folder, String(index))
-    writeCopy(copy, mount.source, pin, secrets)
+    writeCopy(copy, mount.source, pin, options)
     copies.set(pin.destination, copy)
   }
   for (const [destination, copy] of copies) addMountPoints(copy, destination, mounts)
@@ -89,17 +95,31 @@ export function pinHosts(
   ]
 }
 
-function writeCopy(copy: string, source: string, pin: PinnedMount, secrets: Secrets): void {
+function writeCopy(copy: string, source: string, pin: PinnedMount, options: PinOptions): void {
+  const { secrets, filled = [] } = options
   if (pin.files.length === 0) makeFolder(copy)
   for (const file of pin.files) {
+    const write = (content: string | Buffer): void =>
+      writeFile(copy, file.path, content, file.mode, pin.group)
+    if ('secret' in file) {
+      write(requireSecret(secrets, file.secret))
+      continue
+    }
+    const path = pathInContainer(pin, file)
+    const entry = filled.find((one) => one.file === path)
+    const kept = entry === undefined ? copy : `${copy}-templates`
     const content =
-      'secret' in file
-        ? requireSecret(secrets, file.secret)
-        : (readVerified(join(copy, file.path), file.sha256) ??
-          readVerified(join(source, file.path), file.sha256))
+      readVerified(join(kept, file.path), file.sha256) ??
+      readVerified(join(source, file.path), file.sha256)
     if (content === undefined)
-      throw new Refusal('the host did not supply the released file', [pathInContainer(pin, file)])
-    writeFile(copy, file.path, content, file.mode, pin.group)
+      throw new Refusal('the host did not supply the released file', [path])
+    if (entry === undefined) {
+      write(content)
+      continue
+    }
+    writeFile(kept, file.path, content, 0o600, 0)
+    // Latin-1 keeps every byte, and a value that fits is ASCII.
+    write(Buffer.from(fillText(content.toString('latin1'), entry, secrets), 'latin1'))
   }
 }
 

@@ -1,7 +1,12 @@
 /** What the container guard reads from a marked container's spec, and changes in its process. Pure. @module */
 import { markerOf } from '../../policy/container-guard.ts'
-import type { GuardedContainer, GuardTable } from '../../policy/guard-table.ts'
+import {
+  type GuardedContainer,
+  type GuardTable,
+  listFilledVariables,
+} from '../../policy/guard-table.ts'
 import { splitPolicy } from '../../policy/read/rego.ts'
+import { fillText } from './fill.ts'
 import type { OciProcess, OciSpec } from './messages.ts'
 import { Refusal } from './refusal.ts'
 
@@ -16,19 +21,28 @@ export function findMarked(table: GuardTable | undefined, { process }: OciSpec):
   throw new Refusal('its command has no marker that the release lists')
 }
 
-/** Removes the marker, and fills the variables that the policy pins as empty. @throws Refusal */
+/** Removes the marker, and fills the variables that the policy pins as empty or with placeholders. @throws Refusal */
 export function unmarkProcess(
   process: OciProcess,
-  { name: container, variables }: MarkedContainer,
+  marked: MarkedContainer,
   secrets: Secrets,
 ): OciProcess {
+  const { name: container, variables } = marked
   const [marker, ...args] = process.args
   if (marker !== markerOf(container) || args.length === 0)
     throw new Refusal('a command lacks the marker of', [container])
   const env = [...process.env]
+  // The last entry of a name counts. Only what the agent sent is read, so no secret is searched.
+  const indexOf = (name: string): number =>
+    process.env.findLastIndex((variable) => variable.startsWith(`${name}=`))
+  for (const entry of listFilledVariables(marked)) {
+    const [prefix, at] = [`${entry.variable}=`, indexOf(entry.variable)]
+    const template = process.env[at]?.slice(prefix.length)
+    if (template === undefined) throw new Refusal('it has no variable', [entry.variable])
+    env[at] = prefix + fillText(template, entry, secrets)
+  }
   for (const { name, secret } of variables) {
-    // The last entry of a name counts.
-    const at = env.findLastIndex((variable) => variable.startsWith(`${name}=`))
+    const at = indexOf(name)
     if (env[at] !== `${name}=`) throw new Refusal('it has no empty variable', [name])
     const value = requireSecret(secrets, secret)
     // kata-agent would log such a variable with its value.

@@ -14,7 +14,7 @@ import { Socket } from 'node:net'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { GUARD_TABLE } from '../../policy/container-guard.ts'
-import { readGuardTable } from '../../policy/guard-table.ts'
+import { listFilledFiles, readGuardTable } from '../../policy/guard-table.ts'
 import { HOSTS_FILE, HostAliases } from '../../policy/hosts.ts'
 import { readHelperConfig } from '../../policy/judge/helper-config.ts'
 import { readOpenPorts } from '../../policy/open-ports.ts'
@@ -128,7 +128,8 @@ async function editSpec(
 ): Promise<OciSpec> {
   const policy = data['policy.rego'] ?? ''
   const copies = join(folder, FILES_FOLDER, container.name)
-  const pinned = pinMounts(spec.mounts, container.mounts, { folder: copies, secrets })
+  const filled = listFilledFiles(container)
+  const pinned = pinMounts(spec.mounts, container.mounts, { folder: copies, secrets, filled })
   const { hosts } = Object(readHelperConfig(data)[GUARD_TABLE])
   const mounts =
     hosts === undefined || container.mounts.some(({ destination }) => destination === HOSTS_FILE)

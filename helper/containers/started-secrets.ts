@@ -5,6 +5,7 @@
  */
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { listFilledVariables } from '../../policy/guard-table.ts'
 import type { MarkedContainer, Secrets } from './marked.ts'
 
 const pathOf = (folder: string, { name }: MarkedContainer): string =>
@@ -12,7 +13,10 @@ const pathOf = (folder: string, { name }: MarkedContainer): string =>
 
 export function saveSecrets(folder: string, container: MarkedContainer, secrets: Secrets): void {
   const path = pathOf(folder, container)
-  const values = container.variables.map(({ secret }) => [secret, secrets.get(secret)])
+  const values = [
+    ...container.variables.map(({ secret }) => secret),
+    ...listFilledVariables(container).flatMap((entry) => entry.secrets),
+  ].map((secret) => [secret, secrets.get(secret)])
   writeFileSync(`${path}.${process.pid}`, JSON.stringify(values), { mode: 0o600 })
   renameSync(`${path}.${process.pid}`, path)
 }

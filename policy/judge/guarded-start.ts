@@ -1,12 +1,13 @@
 /** Whether a pod's policy enforces its guarded start, and which findings the guard then resolves. @module */
 import { GUARD_TABLE, MARKER_ROOT, markerOf } from '../container-guard.ts'
 import { createFindings, finding, quote } from '../findings.ts'
-import { type GuardTable, readGuardTable } from '../guard-table.ts'
+import { type GuardTable, listFilledVariables, readGuardTable } from '../guard-table.ts'
 import { findCovered, findMisnested, findReplaceable, isUnmountable } from '../mount-path.ts'
 import { hostFiles } from '../read/eigenx-data.ts'
 import { type PodPolicyContainer as Container, readPodPolicy } from '../read/policy-data.ts'
 import { DATA_PATH } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
+import { nameOf } from '../variable.ts'
 
 const PATH = `eigenx.toml#${GUARD_TABLE}.containers`
 /** The first of our rule sets that pins the whole image annotation, which the guard pulls. */
@@ -70,7 +71,7 @@ function readContainers(
 function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTable): boolean {
   const entry = table.get(name)
   if (entry === undefined) return false
-  const variables = new Set(env)
+  const [variables, names] = [new Set(env), new Set(env.map(nameOf))]
   const copied = new Set(
     mounts.flatMap(({ kind, destination }) =>
       kind === 'files' || kind === 'file' ? destination : [],
@@ -81,6 +82,7 @@ function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTab
   return (
     [args, ...exec].every(([first]) => first === markerOf(name)) &&
     entry.variables.every((variable) => variables.has(`${variable.name}=`)) &&
+    listFilledVariables(entry).every(({ variable }) => names.has(variable)) &&
     pinned.every((destination) => copied.has(destination)) &&
     (pinned.length === 0 ||
       (!destinations.some(isUnmountable) &&

@@ -7,6 +7,7 @@
  */
 
 import { quote } from '../findings.ts'
+import { countPlaceholders } from '../placeholders.ts'
 import type { BootShape, VariableShape } from '../read/eigenx-data.ts'
 import { isPaddedName } from '../read/eigenx-data.ts'
 import { splitVariable } from '../variable.ts'
@@ -39,6 +40,8 @@ export type Environment = {
    * them with the address of a Service of that name.
    */
   restated: readonly { name: string; value: string }[]
+  /** The manifest's variables in which `${sealed.NAME}` was written without an escape. */
+  templates: ReadonlyMap<string, Value>
   /** Expands one argument of the manifest's command. */
   expand: (text: string, path: string) => string
   /**
@@ -50,9 +53,16 @@ export type Environment = {
   otherShapes: () => Readonly<Record<string, VariableShape>>
 }
 
-/** `holes` counts the references to boot values in `text`. */
-type Value = { text: string; holes: number }
+/** `holes` counts the references to boot values in `text`, and `placeholders` its `${sealed.NAME}`. */
+type Value = { text: string; holes: number; placeholders: number }
 type Variable = Value | ClusterValue
+
+/** A value that kubelet does not expand. */
+const verbatim = (text: string): Value => ({
+  text,
+  holes: 0,
+  placeholders: countPlaceholders(text),
+})
 
 export const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 const REFERENCE = /\$\(([\w.-]+)\)/g
@@ -70,7 +80,7 @@ export function makeEnvironment(
   const { expand, spend, used } = createExpander(manifest, own, refuse)
   for (const [name, text] of readEnvFrom(manifest, container, refuse)) {
     if (!spend(name.length + text.length + 1)) break
-    own.set(name, { text, holes: 0 })
+    own.set(name, verbatim(text))
   }
   const written = container.env ?? []
   const isNumbered =
@@ -96,6 +106,7 @@ export function makeEnvironment(
     .filter(([name]) => !own.has(name) && isServiceLink(manifest, name))
     .map(([name, text]) => ({ name, value: text.replaceAll('$', () => '$$') }))
   const open = new Map<string, ClusterValue>()
+  const templates = new Map<string, Value>()
   let holes = 0
   for (const [name, variable] of own)
     if ('shape' in variable) {
@@ -104,6 +115,7 @@ export function makeEnvironment(
     } else {
       fixed.set(name, variable.text)
       holes += variable.holes
+      if (variable.placeholders > 0) templates.set(name, variable)
       if (variable.holes > 0 && isSealed(variable.text)) refuse('sealed-at-boot', `env.${name}`)
     }
   for (const [name, text] of fixed)
@@ -118,6 +130,7 @@ export function makeEnvironment(
     open: [...open.keys()].sort(),
     overridden: findOverridden(ofImage, [...own.keys(), ...restated.map(({ name }) => name)]),
     restated,
+    templates,
     expand: (word, path) => {
       const value = expand(word, path)
       holes += value.holes
@@ -151,12 +164,14 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
   }
   const expand = (written: string, path: string): Value => {
     let holes = 0
+    let placeholders = countPlaceholders(written.replaceAll('$$', '\0'))
     const lookUp = (name: string): string | undefined => {
       const variable = own.get(name)
       if (variable !== undefined && 'text' in variable) {
         const isWhole = path.startsWith('env.') && written === `$(${name})`
         if (isSealed(variable.text) && !isWhole) refuse('sealed-in-text', path, name)
         holes += variable.holes
+        placeholders += variable.placeholders
         return variable.text
       }
       if (variable?.asReference !== undefined && /^[\w.-]+$/.test(name)) {
@@ -170,7 +185,7 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
     }
     const text = room < 0 ? '' : expandReferences(written, lookUp, MAX_POLICY_LINE)
     if (text === undefined) refuse('line-too-long', path, MAX_POLICY_LINE)
-    return text !== undefined && spend(text.length) ? { text, holes } : { text: '', holes: 0 }
+    return text !== undefined && spend(text.length) ? { text, holes, placeholders } : verbatim('')
   }
   return { expand, spend, used }
 }
@@ -254,14 +269,14 @@ function readKey(
   if (configMapKeyRef === undefined) {
     const { name, key } = asRecord(secretKeyRef)
     const text = String(manifest.secrets.get(String(name))?.[String(key)])
-    if (isSealed(text)) return { text, holes: 0 }
+    if (isSealed(text)) return verbatim(text)
     refuse('value-of-host', path)
     return undefined
   }
   const { name, key, optional } = configMapKeyRef
   const data = manifest.configMaps.get(name)
   if (data === undefined) refuse('config-map-missing', path, quote(name))
-  else if (Object.hasOwn(data, key)) return { text: data[key] ?? '', holes: 0 }
+  else if (Object.hasOwn(data, key)) return verbatim(data[key] ?? '')
   else if (optional !== true) refuse('config-map-key', path, quote(name))
   return undefined
 }

@@ -1,6 +1,9 @@
 /** Plans the guarded start of a pod: its marked containers, and the guard's table. @module */
-import type { GuardTable } from '../guard-table.ts'
+import type { FilledText, GuardedContainer, GuardTable } from '../guard-table.ts'
+import type { Template } from '../placeholders.ts'
 import type { ImageConfig, PreparedContainer } from './container.ts'
+import { makeEnvironment } from './environment.ts'
+import { createFileFinder, findFilledVariables } from './filled.ts'
 import {
   findSecretVariables,
   markContainer,
@@ -29,23 +32,46 @@ export function planGuardedStart(
   secretOf: SecretNamer = nameOfPlaceholder,
 ): GuardedStart {
   const variables = new Map<string, ReturnType<typeof findSecretVariables>>()
+  const filledVariables = new Map<string, FilledText[]>()
   const pod = mapContainers(manifest.pod, (container) => {
     const own = unmarked
       .filter(({ name }) => name === container.name)
       .flatMap((prepared) => findSecretVariables(prepared, configOf(container), secretOf))
     variables.set(container.name, own)
+    filledVariables.set(container.name, findFilledVariables(manifest, container, refuse))
     return markContainer(container, configOf(container), own, refuse)
   })
-  const pin = createPinner(manifest, refuse, secretOf)
-  const tableOf = (deployed: Pod): GuardTable =>
-    new Map(
-      allContainers(deployed).map(({ name, volumeMounts = [] }) => [
-        name,
-        {
-          variables: variables.get(name) ?? [],
-          mounts: volumeMounts.flatMap((mount) => pin(mount) ?? []),
-        },
-      ]),
+  const pinner = createPinner(manifest, refuse, secretOf)
+  const findFilledFiles = createFileFinder(pinner, refuse)
+  const entryOf = (container: PodContainer): GuardedContainer => {
+    const { name, volumeMounts = [] } = container
+    // An entry has no secret only after a refusal.
+    const filled = [...(filledVariables.get(name) ?? []), ...findFilledFiles(container)].filter(
+      ({ secrets }) => secrets.length > 0,
     )
-  return { pod, pin, tableOf }
+    return {
+      variables: variables.get(name) ?? [],
+      mounts: volumeMounts.flatMap((mount) => pinner.pin(mount) ?? []),
+      ...(filled.length > 0 && { filled }),
+    }
+  }
+  const tableOf = (deployed: Pod): GuardTable =>
+    new Map(allContainers(deployed).map((container) => [container.name, entryOf(container)]))
+  return { pod, pin: pinner.pin, tableOf }
+}
+
+/** The texts that the guard would fill. It needs no image, and refuses nothing. */
+export function listManifestTemplates(manifest: Manifest): Template[] {
+  const { listTemplates } = createPinner(manifest, () => {}, nameOfPlaceholder)
+  return allContainers(manifest.pod).flatMap((one) => {
+    const container = one.name
+    const variables = [...makeEnvironment(manifest, one, [], () => {}).templates]
+    const files = (one.volumeMounts ?? []).flatMap(listTemplates)
+    return [
+      ...variables.map(
+        ([name, { text }]): Template => ({ container, kind: 'variable', name, text }),
+      ),
+      ...files.map((file): Template => ({ container, kind: 'file', ...file })),
+    ]
+  })
 }

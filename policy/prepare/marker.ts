@@ -95,11 +95,12 @@ export function formatGuardTable(table: GuardTable, refuse: Refuse): string {
     if (issue !== undefined) refuse('guard-entry', name, issue.path.join('.'), issue.message)
     const header = `${GUARD_TABLE}.containers.${name}`
     const variables = entry.variables.length === 0 ? '' : formatList('variables', entry.variables)
+    const filled = entry.filled === undefined ? '' : formatList('filled', entry.filled)
     const mounts = entry.mounts.map(
       ({ files, ...mount }) =>
         `[[${header}.mounts]]\n${formatPairs(mount).join('\n')}\n${formatList('files', files)}`,
     )
-    return `[${header}]\n${variables}${mounts.join('')}`
+    return `[${header}]\n${variables}${filled}${mounts.join('')}`
   })
   return sections.join('')
 }

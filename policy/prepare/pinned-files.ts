@@ -7,7 +7,13 @@
  */
 import { createHash } from 'node:crypto'
 import { quote } from '../findings.ts'
-import { MAX_PINNED_FILE_BYTES, type PinnedFile, type PinnedMount } from '../guard-table.ts'
+import {
+  MAX_PINNED_FILE_BYTES,
+  type PinnedFile,
+  type PinnedMount,
+  pathInContainer,
+} from '../guard-table.ts'
+import { countPlaceholders } from '../placeholders.ts'
 import type { SecretNamer } from './marker.ts'
 import type { Manifest } from './pod.ts'
 import type { PodContainer } from './pod-spec.ts'
@@ -21,13 +27,20 @@ const DEFAULT_MODE = 0o644
 const GROUP_READABLE = 0o440
 
 type VolumeMount = NonNullable<PodContainer['volumeMounts']>[number]
-type Content = { sha256: string } | { secret: string }
+/** `template` is the text of a file that has placeholders. */
+type Content = { sha256: string; template?: string | undefined } | { secret: string }
 /** `content` is absent if the host chooses it. An empty path stands for files of unknown names. */
 type VolumeFile = { path: string; mode: number; content?: Content | undefined }
 const UNKNOWN: VolumeFile = { path: '', mode: 0 }
 
 /** @returns `undefined` for a mount that has any file of the host's choice. */
 export type PinMount = (mount: VolumeMount) => PinnedMount | undefined
+
+export type Pinner = {
+  pin: PinMount
+  /** The mount's pinned files that have placeholders, each by its path in the container. */
+  listTemplates: (mount: VolumeMount) => { name: string; text: string }[]
+}
 
 export const hashFile = (bytes: Uint8Array): string =>
   createHash('sha256').update(bytes).digest('hex')
@@ -39,7 +52,7 @@ const cleanPath = (path: string): string =>
     .filter((step) => step !== '' && step !== '.')
     .join('/')
 
-export function createPinner(manifest: Manifest, refuse: Refuse, secretOf: SecretNamer): PinMount {
+export function createPinner(manifest: Manifest, refuse: Refuse, secretOf: SecretNamer): Pinner {
   const { volumes = [], securityContext: { fsGroup } = {} } = manifest.pod
   const unpinned: string[] =
     String(manifest.annotations[UNPINNED_VOLUMES] ?? '').match(/[^\s,]+/g) ?? []
@@ -52,9 +65,9 @@ export function createPinner(manifest: Manifest, refuse: Refuse, secretOf: Secre
       .filter(({ name }) => !unpinned.includes(name))
       .map((volume) => [volume.name, listFiles(volume, contents)]),
   )
-  return ({ name, mountPath, subPath = '' }) => {
+  const select = ({ name, mountPath, subPath = '' }: VolumeMount) => {
     const part = cleanPath(subPath)
-    const files: PinnedFile[] = []
+    const files: (PinnedFile & { template?: string | undefined })[] = []
     for (const { path, mode, content } of listed.get(name) ?? [UNKNOWN]) {
       if (path !== '' && part !== '' && !`${path}/`.startsWith(`${part}/`)) continue
       if (content === undefined) return undefined
@@ -66,6 +79,19 @@ export function createPinner(manifest: Manifest, refuse: Refuse, secretOf: Secre
     }
     files.sort((a, b) => (a.path < b.path ? -1 : 1))
     return { destination: mountPath, group: fsGroup ?? 0, files }
+  }
+  return {
+    pin: (mount) => {
+      const pin = select(mount)
+      return pin && { ...pin, files: pin.files.map(({ template: _, ...file }) => file) }
+    },
+    listTemplates: (mount) => {
+      const pin = select(mount)
+      if (pin === undefined) return []
+      return pin.files.flatMap(({ template: text, ...file }) =>
+        text === undefined ? [] : { name: pathInContainer(pin, file), text },
+      )
+    },
   }
 }
 
@@ -96,11 +122,11 @@ function createContentReader(
     const secret = secretOf(text.trim())
     return secret === undefined ? undefined : { secret }
   }
-  const describe = (key: string, bytes: Buffer): Content | undefined => {
+  const describe = (key: string, bytes: Buffer, template?: string): Content | undefined => {
     if (bytes.length > MAX_PINNED_FILE_BYTES)
       refuse('pinned-file-size', WHOLE_FILE, quote(key), MAX_PINNED_FILE_BYTES)
     const text = bytes.toString()
-    return secretIn(text) ?? (isSealed(text) ? undefined : { sha256: hashFile(bytes) })
+    return secretIn(text) ?? (isSealed(text) ? undefined : { sha256: hashFile(bytes), template })
   }
   const cache = new Map<string, Contents>()
   return (kind, name) => {
@@ -110,7 +136,16 @@ function createContentReader(
     }
     if (resources.configMaps.has(name) && !cache.has(name)) {
       const files = [...readConfigMap(resources, name)]
-      cache.set(name, new Map(files.map(([key, bytes]) => [key, describe(key, bytes)])))
+      // `binaryData` is never searched for placeholders.
+      const texts = new Map(
+        Object.entries(resources.configMaps.get(name) ?? {}).filter(
+          ([, text]) => countPlaceholders(text) > 0,
+        ),
+      )
+      cache.set(
+        name,
+        new Map(files.map(([key, bytes]) => [key, describe(key, bytes, texts.get(key))])),
+      )
     }
     return cache.get(name)
   }

@@ -305,7 +305,30 @@ const REFUSALS = {
   'sealed-in-text': (name: string) =>
     text(
       `$(${name}) would stay sealed: the guest opens only the whole value of a variable.`,
-      `Seal the whole value, or let the program or its shell read $${name}.`,
+      `Let the program or its shell read $${name}, or seal the whole value. With guarded_start = true, a variable can also contain \${sealed.NAME}.`,
+    ),
+  'placeholder-at-boot': fixed(
+    'The host would choose a part of the text around a secret.',
+    'Write this value without a $(NAME) that the cluster fills in.',
+  ),
+  'placeholder-ambiguous': fixed(
+    'The value has a placeholder for a secret, and also such a text that is escaped or made by $(NAME).',
+    'Move one of the two into another variable.',
+  ),
+  'placeholder-in-command': (name: string) =>
+    text(
+      `$(${name}) would keep its placeholder: the guard fills secrets into variables and files, not into commands.`,
+      `Let the program or its shell read $${name}.`,
+    ),
+  'placeholder-of-mnemonic': (name: string, secret: string) =>
+    text(
+      `${name} would have the mnemonic inside other text.`,
+      `Write sealed.${secret} as a whole variable or file.`,
+    ),
+  'placeholder-after-escape': (name: string, placeholder: string) =>
+    text(
+      `In ${name}, ${placeholder} continues an escape or a reference that begins with \\, %, & or $, so the secret could stand for any character.`,
+      'Seal the whole value. To keep that text as it is, write $$ for its $ in a variable, or put the file into binaryData.',
     ),
   'sealed-in-volume': fixed(
     'Others write files into this volume, and the guest would open sealed values there.',

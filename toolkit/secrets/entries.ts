@@ -6,9 +6,12 @@
  */
 
 import { KEY_RESOURCE, VARIABLES } from '../../helper/broker/resources.ts'
+import { isMnemonicName } from '../../policy/guard-table.ts'
 import { parseUtf8, toBase64, utf8ToBytes } from '../../sdk/bytes.ts'
 import { isMnemonic } from '../../sdk/crypto/mnemonic.ts'
 import { UsageError } from '../io.ts'
+
+export { isMnemonicName }
 
 /** Replaces the derived mnemonic. */
 export const MNEMONIC = 'MNEMONIC'
@@ -22,9 +25,6 @@ export type Provider = 'kbs' | 'eigenx'
 export type Delivery = Provider | 'app-only' | 'resource'
 
 export const isVariableName = (name: string): boolean => VARIABLE.test(name) && name !== '__proto__'
-
-/** The helper never serves these to the CDH. */
-export const isMnemonicName = (name: string): boolean => /^MNEMONIC(?:_\d+)?$/.test(name)
 
 export const nameOfEntry = (entry: string): string =>
   entry.startsWith(VARIABLES) ? entry.slice(VARIABLES.length) : entry

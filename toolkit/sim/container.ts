@@ -4,6 +4,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { listenOnSocket, prepareSocket } from '../../helper/socket/serve.ts'
+import { countPlaceholders } from '../../policy/placeholders.ts'
 import { HELPER_SOCKET, SIMULATOR_ENDPOINT } from '../../sdk/client/endpoint.ts'
 import { readEnvironment, runCommand } from './run.ts'
 
@@ -30,7 +31,9 @@ export async function runContainer(
   const variables = Object.entries({ ...given, [SIMULATOR_ENDPOINT]: HELPER_SOCKET })
   const secrets = Object.fromEntries(
     variables.flatMap(([name, value]) =>
-      value.startsWith('sealed.') ? [[name, opened[name] ?? '']] : [],
+      value.startsWith('sealed.') || countPlaceholders(value) > 0
+        ? [[name, opened[name] ?? '']]
+        : [],
     ),
   )
   const open = new Set<Socket>()

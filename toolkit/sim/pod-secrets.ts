@@ -18,6 +18,9 @@ export function openReference(pod: RunningPod, reference: string): Promise<strin
   )
 }
 
+export const asUsageError = (error: unknown): unknown =>
+  error instanceof Refusal ? new UsageError(error.message) : error
+
 /** The secrets that the container guard gets for a container, by name. @throws UsageError */
 export async function readGuardSecrets(
   { socketPath, initdata }: RunningPod,
@@ -26,6 +29,6 @@ export async function readGuardSecrets(
   const entry = readGuardTable(initdata.data)?.get(name)
   if (entry === undefined) return new Map()
   return await requestSecrets(socketPath, { ...entry, name }).catch((error: unknown) => {
-    throw error instanceof Refusal ? new UsageError(error.message) : error
+    throw asUsageError(error)
   })
 }

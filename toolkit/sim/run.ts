@@ -2,13 +2,14 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
+import { fillText } from '../../helper/containers/fill.ts'
 import { trimVariable } from '../../helper/containers/marked.ts'
-import { readGuardTable } from '../../policy/guard-table.ts'
+import { listFilledVariables, readGuardTable } from '../../policy/guard-table.ts'
 import { readPodPolicy } from '../../policy/read/policy-data.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { systemReason, UsageError } from '../io.ts'
 import { callSimulator, type EnvironmentRoute } from './control.ts'
-import { openReference, type RunningPod, readGuardSecrets } from './pod-secrets.ts'
+import { asUsageError, openReference, type RunningPod, readGuardSecrets } from './pod-secrets.ts'
 
 /** A container's values of these would be wrong on this machine. */
 export const LOCAL: readonly string[] = ['PATH', 'HOME']
@@ -37,7 +38,15 @@ export async function containerEnvironment(
     variables[name] = pod && value.startsWith('sealed.') ? await openReference(pod, value) : value
   }
   const secrets = pod && (await readGuardSecrets(pod, found.name))
-  for (const { name, secret } of readGuardTable(initdata.data)?.get(found.name)?.variables ?? [])
+  const guarded = readGuardTable(initdata.data)?.get(found.name)
+  try {
+    if (guarded && secrets)
+      for (const entry of listFilledVariables(guarded))
+        variables[entry.variable] = fillText(variables[entry.variable] ?? '', entry, secrets)
+  } catch (error) {
+    throw asUsageError(error)
+  }
+  for (const { name, secret } of guarded?.variables ?? [])
     variables[name] = secrets?.get(secret) ?? `sealed.${secret}`
   // kata-agent trims the value of every variable.
   return Object.fromEntries(

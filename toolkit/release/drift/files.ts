@@ -12,7 +12,7 @@ export function* comparePinnedFiles(manifest: Manifest, { data }: Initdata): Gen
   const table = readGuardTable(data)
   if (table === undefined) return
   // The guard does not read the annotation that unpins a volume.
-  const pin = createPinner({ ...manifest, annotations: {} }, () => {}, secretForGuard)
+  const { pin } = createPinner({ ...manifest, annotations: {} }, () => {}, secretForGuard)
   for (const { name, volumeMounts = [] } of allContainers(manifest.pod))
     for (const mount of volumeMounts) {
       const released = table.get(name)?.mounts.find((one) => one.destination === mount.mountPath)

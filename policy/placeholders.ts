@@ -1,0 +1,120 @@
+/**
+ * `${sealed.NAME}` inside a variable or a pinned file. A reviewer reads the text around a placeholder,
+ * so the secret must not be able to change what that text means. Released pods rely on these rules:
+ * never allow less. Pure, and linear in the text.
+ *
+ * The rules name only ASCII characters, so a file gives the same result as UTF-8 and as Latin-1.
+ * @module
+ */
+
+export type TextKind = 'variable' | 'file'
+
+/** A variable or a pinned file with placeholders. `name` is the variable, or the file's path. */
+export type Template = { container: string; kind: TextKind; name: string; text: string }
+
+export type Place = {
+  secret: string
+  start: number
+  end: number
+  /** `base64` only outside a URL, where the password `443/` would change the host. */
+  allows: 'nothing' | 'word' | 'base64'
+}
+
+/** Linux refuses a longer `NAME=value`, and Kubernetes a larger ConfigMap. */
+export const MAX_FILLED_LENGTH: Readonly<Record<TextKind, number>> = {
+  variable: 127 * 1024,
+  file: 1024 * 1024,
+}
+
+const PLACEHOLDER = /\$\{sealed\.(\w{1,128})\}/g
+const VALUES: Readonly<Record<Place['allows'], RegExp | undefined>> = {
+  nothing: undefined,
+  word: /^\w[\w-]*$/,
+  base64: /^[\w.+/=][\w.+/=-]*$/,
+}
+
+/**
+ * The secret would finish `\u0022`, `%2F`, `&quot;`, `$HOME` or `${HOME}`, and so write any character.
+ * Only `\n`, `\r`, `\t` and a `%` with two digits are known to be finished.
+ */
+const OPEN_ESCAPE = /(?:\\(?![nrt])\w*(?:\{\w*)?|%(?:\w?|u\w+)|&#?\w*|\$[{(]?\w*)$/
+/** The placeholder is a whole value or word, in quotes or not: `key=`, `"key":"`, `Bearer `, `<key>`. */
+const VALUE_START = /(?:[ \t=>(,[]["']?|:["'])$/
+const VALUE_END = /^["']?(?:$|[ \t\r\n;,)\]}<])/
+/** A URL may contain spaces and quotes, and may lack its scheme, so these count anywhere on the line. */
+const URL_SIGN_BEFORE = /[/\\?%&]/
+const URL_SIGNS_AFTER = ['@', '\\']
+/** A backslash continues a line. */
+const LINE_END = /(?<!\\|\\\r)\n/
+
+export const placeholderOf = (secret: string): string => `\${sealed.${secret}}`
+
+export const countPlaceholders = (text: string): number => text.match(PLACEHOLDER)?.length ?? 0
+
+export const withoutPlaceholders = (text: string, instead = ' '): string =>
+  text.replace(PLACEHOLDER, instead)
+
+/** The secrets that a text names, each once. */
+export const listPlaceholders = (text: string): string[] => [
+  ...new Set(Array.from(text.matchAll(PLACEHOLDER), ([, secret = '']) => secret)),
+]
+
+/** @param text - As the container would get it without the guard. */
+export function findPlaces(text: string, kind: TextKind): Place[] {
+  const places: Place[] = []
+  let offset = 0
+  // URL parsers drop the line ends of a variable.
+  for (const line of kind === 'file' ? text.split(LINE_END) : [text]) {
+    const isOnlyLine = offset === 0 && line.length + 1 >= text.length
+    if (line.includes('{sealed.'))
+      for (const place of findPlacesInLine(line, isOnlyLine))
+        places.push({ ...place, start: offset + place.start, end: offset + place.end })
+    offset += line.length + 1
+  }
+  return places
+}
+
+function findPlacesInLine(line: string, isOnlyLine: boolean): Place[] {
+  const firstSign = `${line}/`.search(URL_SIGN_BEFORE)
+  const lastSign = Math.max(...URL_SIGNS_AFTER.map((sign) => line.lastIndexOf(sign)))
+  const firstWord = line.search(/[^ \t"']/)
+  let end = 0
+  return Array.from(line.matchAll(PLACEHOLDER), ({ 0: whole, 1: secret = '', index: start }) => {
+    const before = line.slice(end, start)
+    end = start + whole.length
+    // The first word of a line may be a key, or may continue the line above.
+    const isValue =
+      start === firstWord
+        ? isOnlyLine && line.replace(/\r$/, '') === whole
+        : VALUE_START.test(before) && VALUE_END.test(line.slice(end, end + 2))
+    const isOutsideUrl = isValue && firstSign > start && lastSign < start
+    const allows = OPEN_ESCAPE.test(before) ? 'nothing' : isOutsideUrl ? 'base64' : 'word'
+    return { secret, start, end, allows }
+  })
+}
+
+export const fitsPlace = ({ allows }: Place, value: string): boolean =>
+  VALUES[allows]?.test(value) === true
+
+export type Filled = { text: string } | { misfit: Place } | { isTooLong: true }
+
+/**
+ * Replaces each placeholder once. A filled value is never searched again.
+ * @param readValue - A secret without a value fits nowhere.
+ */
+export function fillPlaces(
+  template: string,
+  kind: TextKind,
+  readValue: (secret: string) => string | undefined,
+): Filled {
+  let [text, done] = ['', 0]
+  for (const place of findPlaces(template, kind)) {
+    const value = readValue(place.secret)
+    if (value === undefined || !fitsPlace(place, value)) return { misfit: place }
+    text += template.slice(done, place.start) + value
+    done = place.end
+    if (text.length > MAX_FILLED_LENGTH[kind]) break
+  }
+  text += template.slice(done)
+  return text.length > MAX_FILLED_LENGTH[kind] ? { isTooLong: true } : { text }
+}
