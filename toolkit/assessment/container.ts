@@ -10,7 +10,7 @@ import {
   pathsIn,
   splitWords,
 } from '../../policy/prepare/host-scripts.ts'
-import { listWalletVariables } from './guarded.ts'
+import { listWalletVariables, variablesOf } from './guarded.ts'
 import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
 import { isCommit, isNameOfData, parseVariable, powerOf, type Variable } from './variables.ts'
@@ -49,9 +49,10 @@ export type PodContext = {
   isWalletDerived?: boolean
 }
 
-const variablesOf = ({ env }: Container): Variable[] => env.map(parseVariable)
-const lineOf = ({ name, value, isSealed }: Variable): Line =>
-  isSealed ? ['sealed', name] : ['variable', `${name}=${value}`]
+export const lineOf = ({ name, value, isSealed, isFilled }: Variable): Line =>
+  isSealed
+    ? ['sealed', name]
+    : [isFilled ? 'variable with secrets' : 'variable', `${name}=${value}`]
 const hostMounts = ({ mounts }: Container): Container['mounts'] =>
   mounts.filter(({ kind }) => kind === 'files' || kind === 'file')
 const hostPaths = (container: Container): string[] => [
@@ -145,6 +146,9 @@ export function findHiddenCode(container: Container): string | undefined {
   const loaders = variables.filter(({ name }) => powerOf(name) === 'loads')
   const sealed = loaders.find(({ isSealed }) => isSealed)
   if (sealed) return `seals ${sealed.name}, through which the owner can load any code`
+  const filled = loaders.find(({ isFilled }) => isFilled)
+  if (filled)
+    return `fills a secret into ${filled.name}, through which the owner can load other code`
   const chosen = open.find((name) => powerOf(name) === 'loads')
   if (chosen) return `lets the host set ${chosen}, through which it can load code`
   if (usesBootValue(container, args[0] ?? '')) return 'lets the host choose the program'
@@ -153,6 +157,8 @@ export function findHiddenCode(container: Container): string | undefined {
   const program = { commands: [args, ...exec], cwd, path }
   const hidden = findHostCode(program, container.guarded?.hiddenFiles ?? [])?.path
   if (hidden) return `runs code from ${hidden}, which the release does not disclose`
+  const template = findHostCode(program, container.guarded?.filledFiles ?? [])?.path
+  if (template) return `runs code from ${template}, into which the owner fills secrets`
   const script = findHostCode(program, ofHost)?.path
   return script && `runs code from ${script}, which the host writes`
 }
@@ -184,8 +190,9 @@ export function listAccess(container: Container, pod: PodContext): Line[] {
       .map(({ kind, destination }): Line => [MOUNT_LABELS[kind], destination]),
     ...args.filter(namesHostFile).map((word): Line => ['names a file of the host', word]),
     ...variables
-      .filter(({ name, value, isSealed }) =>
-        isSealed ? !isNameOfData(name) : namesHostFile(value),
+      .filter(
+        ({ name, value, isSealed, isFilled }) =>
+          ((isSealed || isFilled) && !isNameOfData(name)) || (!isSealed && namesHostFile(value)),
       )
       .map(lineOf),
     ...container.open_env

@@ -15,17 +15,18 @@ import {
   describeMount,
   hasOwnCommand,
   hasOwnDirectory,
+  lineOf,
   listAccess,
   ownVariables,
   type PodContext,
   shapeOf,
   usesBootValue,
 } from './container.ts'
-import { findWallets } from './guarded.ts'
+import { findWallets, variablesOf } from './guarded.ts'
 import { type Label, type Line, PHRASES } from './labels.ts'
 import type { Container } from './policy-data.ts'
 import { type Assessed, SECRETS_LINE } from './release.ts'
-import { isCommit, parseVariable, type Variable } from './variables.ts'
+import { isCommit, type Variable } from './variables.ts'
 import { uniqueLines, withoutLines } from './verdict.ts'
 import type { Workload } from './workload.ts'
 
@@ -86,7 +87,8 @@ export function compareContainer(
 ): Section {
   const { name, stage, image, args, cwd } = container
   const config = attested?.config
-  const { guarded, ...unguarded } = container
+  const { guarded } = container
+  const unguarded = guarded ? { ...container, guarded: { ...guarded, lines: [] } } : container
   const candidates: (Line | false)[] = [
     !hasOwnCommand(container, config) && ['command', JSON.stringify(args)],
     !hasOwnDirectory(container, config) && ['directory', normalise(cwd)],
@@ -122,7 +124,7 @@ const describeCommit = (name: string, value: string): string => `${name} (${valu
 
 function compareVariables(container: Container, pod: PodContext, image?: AttestedImage): Line[] {
   const own = ownVariables(image?.config)
-  const variables = container.env.map(parseVariable)
+  const variables = variablesOf(container)
   const counts = new Map<string, number>()
   for (const name of [...variables.map((one) => one.name), ...container.open_env])
     counts.set(name, (counts.get(name) ?? 0) + 1)
@@ -135,6 +137,7 @@ function compareVariables(container: Container, pod: PodContext, image?: Atteste
     ...variables.flatMap((variable): Line[] => {
       const { name, value, isSealed } = variable
       if (isSealed) return [['sealed', describeSealed(variable)]]
+      if (variable.isFilled) return [lineOf(variable)]
       if (isOwn(variable)) return []
       return isCommit(value, image?.commit)
         ? [['set to the commit', describeCommit(name, value)]]

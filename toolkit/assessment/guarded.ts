@@ -3,11 +3,14 @@ import { isUtf8 } from 'node:buffer'
 import {
   type GuardedContainer,
   type GuardTable,
+  listFilledFiles,
+  listFilledVariables,
   type PinnedMount,
   pathInContainer,
 } from '../../policy/guard-table.ts'
 import type { FileContents } from '../chain/disclosed-files.ts'
 import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
+import { isNamedLikeAddress, listHostPlaceholders } from './addresses.ts'
 import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
 import { parseVariable, type Variable } from './variables.ts'
@@ -15,6 +18,23 @@ import { parseVariable, type Variable } from './variables.ts'
 /** Of one pod, which can mount one file many times. Further files count as not disclosed. */
 export const MAX_SHOWN_LINES = 10_000
 const MAX_SHOWN_BYTES = 512 * 1024
+
+/** A container's variables. Only the guard's table makes one filled, whatever its text is. */
+export function variablesOf({ env, guarded }: Container): Variable[] {
+  const filled = new Set(guarded?.filledVariables)
+  return env
+    .map(parseVariable)
+    .map((one) => (filled.has(one.name) ? { ...one, isFilled: true } : one))
+}
+
+/** The sealed variables that are named like addresses, and the placeholders in or beside a host. */
+export const listSecretAddresses = (container: Container): string[] => [
+  ...variablesOf(container).flatMap(({ name, value, isSealed, isFilled }) => {
+    if (isSealed) return isNamedLikeAddress(name) ? name : []
+    return isFilled ? listHostPlaceholders(value, 'variable', name) : []
+  }),
+  ...(container.guarded?.hostPlaceholders ?? []),
+]
 
 export const listWalletVariables = ({ guarded }: Container): string[] =>
   (guarded?.lines ?? []).flatMap(([label, name]) => (label === 'wallet in variable' ? name : []))
@@ -54,14 +74,12 @@ export function applyGuard(
   })
 }
 
-function unmark(
-  container: Container,
-  { variables, mounts }: GuardedContainer,
-  show: Show,
-): Container {
+function unmark(container: Container, entry: GuardedContainer, show: Show): Container {
+  const { variables, mounts } = entry
+  const filledFiles = new Set(listFilledFiles(entry).map(({ file }) => file))
   const secrets = new Map(variables.map(({ name, secret }) => [`${name}=`, secret]))
   const pinned = new Set(mounts.map(({ destination }) => destination))
-  const described = mounts.map((mount) => describePinned(mount, show))
+  const described = mounts.map((mount) => describePinned(mount, filledFiles, show))
   // The owner does not know a derived wallet, but could put it into a variable that the app reveals.
   const wallets = variables.filter(({ secret }) => isMnemonicName(secret))
   return {
@@ -84,13 +102,19 @@ function unmark(
         ...described.flatMap(({ lines }) => lines),
       ],
       hiddenFiles: described.flatMap(({ hiddenFiles }) => hiddenFiles),
+      filledVariables: listFilledVariables(entry).map(({ variable }) => variable),
+      filledFiles: [...filledFiles],
+      hostPlaceholders: described.flatMap(({ hostPlaceholders }) => hostPlaceholders),
     },
   }
 }
 
-function describePinned(mount: PinnedMount, show: Show): NonNullable<Container['guarded']> {
+type Described = { lines: Line[]; hiddenFiles: string[]; hostPlaceholders: string[] }
+
+function describePinned(mount: PinnedMount, filled: ReadonlySet<string>, show: Show): Described {
   const lines: Line[] = [['pinned mount', `${mount.destination} (group ${mount.group})`]]
   const hiddenFiles: string[] = []
+  const hostPlaceholders: string[] = []
   for (const file of mount.files) {
     const path = pathInContainer(mount, file)
     const mode = `mode ${file.mode.toString(8)}`
@@ -107,9 +131,13 @@ function describePinned(mount: PinnedMount, show: Show): NonNullable<Container['
     if (content === undefined) hiddenFiles.push(path)
     const label = content === undefined ? 'undisclosed file' : 'pinned file'
     lines.push([label, `${path} (${mode}, SHA-256 ${file.sha256})`])
+    if (filled.has(path)) {
+      lines.push(['file with secrets', `${path} (the owner chooses the value of each placeholder)`])
+      hostPlaceholders.push(...listHostPlaceholders(content?.join('\n') ?? '', 'file', path))
+    }
     // The path and number keep equal lines apart, since a review lists each line once.
     for (const [index, line] of (content ?? []).entries())
       lines.push(['content', `${path}:${index + 1}: ${line}`])
   }
-  return { lines, hiddenFiles }
+  return { lines, hiddenFiles, hostPlaceholders }
 }

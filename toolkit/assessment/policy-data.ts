@@ -56,6 +56,11 @@ export type Container = z.infer<typeof Container> & {
     lines: readonly Line[]
     /** Sealed and undisclosed files, whose contents only the owner knows. */
     hiddenFiles: readonly string[]
+    /** The variables and the files into which the guard fills secrets. */
+    filledVariables?: readonly string[]
+    filledFiles?: readonly string[]
+    /** The placeholders in or beside a host. */
+    hostPlaceholders?: readonly string[]
   }
 }
 

@@ -7,7 +7,13 @@
 import { CODE_VARIABLES } from '../../policy/judge/container.ts'
 import { splitVariable } from '../../policy/variable.ts'
 
-export type Variable = { name: string; value: string; isSealed: boolean }
+export type Variable = {
+  name: string
+  value: string
+  isSealed: boolean
+  /** The guard fills secrets into the value's placeholders. */
+  isFilled?: boolean
+}
 
 const FURTHER_LOADERS =
   /^(?:PATH|SHELL|PS4|CDPATH|LOCPATH|NLSPATH|TCLLIBPATH|PGOPTIONS|SPRING_APPLICATION_JSON)$|^(?:NODE_(?:REPL_|COMPILE_CACHE|DEBUG|TLS_|USE_|V8_|ICU_|REDIRECT_)|JULIA_|R_|GUILE_|GST_|GIO_|MONO_|ELIXIR_|PHP_|RUBY|LOADER_|SPRING_CONFIG_|ASPNETCORE_HOSTING)|_CA_BUNDLE$/

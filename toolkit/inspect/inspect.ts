@@ -9,6 +9,7 @@ import type { Network } from '../../kms/network/file.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
+import { listSecretAddresses } from '../assessment/guarded.ts'
 import type { ReadImageConfig } from '../assessment/overrides.ts'
 import { keysOf } from '../assessment/release.ts'
 import { activeOf } from '../chain/generations.ts'
@@ -30,7 +31,14 @@ import { type CoverageOptions, checkCoverage } from './coverage.ts'
 import { createEvidenceVerifier } from './evidence.ts'
 import { type LiveResult, liveRows, unverifiedRows, type Visit } from './live-rows.ts'
 import { readApp, readSet } from './read-chain.ts'
-import { type AppFacts, type Assessed, allHoldersOf, type Workload } from './releases.ts'
+import {
+  type AppFacts,
+  type Assessed,
+  allHoldersOf,
+  comingOf,
+  runningOf,
+  type Workload,
+} from './releases.ts'
 import {
   type AppState,
   conclude,
@@ -122,6 +130,9 @@ export async function evaluateApp(
   // With --repo, exit code 0 says that nothing but that source ran, so no review may be open.
   const isDue = options.repositories.length > 0 && source.reviews.some((one) => !one.isAccepted)
   const due = (one: Row): Row => ({ ...one, required: one.required || isDue })
+  const containers = [...runningOf(app), ...comingOf(app)].flatMap(({ workloads }) =>
+    workloads.flatMap((workload) => workload.containers),
+  )
   return {
     rows: [
       operatorsRow(set),
@@ -142,6 +153,7 @@ export async function evaluateApp(
     unreviewed: source.unreviewed,
     unattested: source.unattested,
     trustedClouds: listTrustedClouds(holders, set.methods ?? []),
+    secretAddresses: [...new Set(containers.flatMap(listSecretAddresses))],
     isOwnerRegistrar: [app.owner, ...(app.admins ?? [])].some(
       (account) => account.toLowerCase() === set.registrar?.toLowerCase(),
     ),

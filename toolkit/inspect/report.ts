@@ -14,6 +14,7 @@ import {
 
 /** The length limit of a text, except in a review. Nearly all texts quote untrusted input. */
 const MAX_TEXT = 4096
+const LISTED_ADDRESSES = 20
 /** Invisible characters, blanks other than the space, and combining marks that pile up over other lines. */
 const HIDDEN = /[\p{Default_Ignorable_Code_Point}\p{C}\u2800]|(?! )\p{Z}|\p{M}(?<=\p{M}{3})/gu
 
@@ -139,6 +140,8 @@ export type Findings = Subject & {
   unattested?: readonly string[]
   /** The companies whose attestation method a holder admits, such as `Google`. */
   trustedClouds?: readonly string[]
+  /** Sealed variables that are named like addresses, and placeholders in or beside a host. */
+  secretAddresses?: readonly string[]
   /** The app's owner, or one of its admins, also admits and removes the operators. */
   isOwnerRegistrar?: boolean
   /** The release whose pod served the URL, if that was verified. */
@@ -250,12 +253,22 @@ export function listCaveats(report: Report): string[] {
     ),
     isOwnerRegistrar === true &&
       'The app’s owner is also the registrar, who chooses the operators. With operators of its own, the owner can obtain the app key.',
+    describeSecretAddresses(report),
     unattested.length > 0 &&
       `${count(unattested.length, 'image')} without provenance: ${PHRASES.sourceUnknown}.`,
     unreviewed.length > 0 &&
       `Nobody reviewed ${count(unreviewed.length, 'setting')} that no provenance covers.`,
     !report.isStrict && 'Pass --strict to review every setting, with one hash to accept.',
   ].filter((caveat) => caveat !== false)
+}
+
+function describeSecretAddresses({ secretAddresses = [] }: Report): string | false {
+  const hidden = secretAddresses.length - LISTED_ADDRESSES
+  const names = secretAddresses.slice(0, LISTED_ADDRESSES).join(', ')
+  return (
+    names !== '' &&
+    `Secrets choose these addresses, so the owner can change them without a new review: ${names}${hidden > 0 ? `, and ${hidden} more (see --json)` : ''}.`
+  )
 }
 
 /** Says why a review is still open despite `--accept`. */

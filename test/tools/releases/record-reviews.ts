@@ -5,6 +5,7 @@
  */
 import { gzipSync } from 'node:zlib'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
+import { placeholderOf } from '../../../policy/placeholders.ts'
 import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
 import { DISCLOSED_FILES } from '../../../toolkit/chain/release-info.ts'
 import { claim, DATA, VOLUMES } from '../../policy/prepare/volume-kit.ts'
@@ -66,6 +67,12 @@ const pinned = withDocument(
   [mount('/conf')],
   [{ name: 'v', configMap: { name: 'app' } }],
   `---\n${JSON.stringify({ ...HEAD, kind: 'ConfigMap', data: { site: FILE, seed: 'sealed.MNEMONIC', token: 'sealed.TOKEN' } })}`,
+  { guardedStart },
+)
+const filled = withDocument(
+  [mount('/conf')],
+  [{ name: 'v', configMap: { name: 'app' } }],
+  `---\n${JSON.stringify({ ...HEAD, kind: 'ConfigMap', data: { site: `token ${placeholderOf('TOKEN')}` } })}`,
   { guardedStart },
 )
 const unguarded = releaseOf(
@@ -169,6 +176,10 @@ await writeAnswers(version, {
       'base64',
     ),
   }),
+  'a secret inside a file': withSecrets(filled),
+  'a secret inside a variable': withSecrets(
+    releaseOf([variables({ AUTH: `Bearer ${placeholderOf('TOKEN')}` })], {}, { guardedStart }),
+  ),
   'undisclosed files': withSecrets(pinned),
   'a persistent volume': of(withDocument([DATA], VOLUMES, claim())),
   'settings of the CDH and the attestation agent': of(
