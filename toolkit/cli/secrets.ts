@@ -5,6 +5,7 @@ import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
 import { setByName } from '../release/prepare/env/by-name.ts'
 import { importEnvFile } from '../release/prepare/env/import.ts'
 import { readOwners } from '../release/prepare/env/owners.ts'
+import { warnOfMisfits } from '../release/prepare/env/places.ts'
 import { holdsKeyOf } from '../secrets/account-keys.ts'
 import { mergeSecrets, type NewSecret, resealSecrets, type SecretsFiles } from '../secrets/edit.ts'
 import {
@@ -77,6 +78,7 @@ export async function listSecrets(
 export async function reseal(io: Io, files: SecretsFiles): Promise<void> {
   const { summary, target } = (await resealSecrets(io, files)).index
   io.err(`Secrets sealed to ${target.appId}: ${Object.keys(summary.entries).length}`)
+  await warnOfMisfits(io, files)
 }
 
 export async function merge(io: Io, files: SecretsFiles): Promise<ExitCode> {
@@ -84,6 +86,7 @@ export async function merge(io: Io, files: SecretsFiles): Promise<ExitCode> {
   const { length } = team.members
   const shared = length > 1 ? `, recipients: ${length}` : ''
   io.err(`Secrets in ${files.release}: ${Object.keys(index.summary.entries).length}${shared}`)
+  await warnOfMisfits(io, files)
   const { conflicts } = index.lineage
   if (conflicts.length > 0) io.err(printable(describeConflicts(conflicts)))
   return conflicts.length > 0 ? 1 : 0

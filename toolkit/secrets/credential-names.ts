@@ -1,4 +1,5 @@
 /** Whether a variable, flag or setting holds a credential, judging by its name and its value's shape. Pure. @module */
+import { countPlaceholders, withoutPlaceholders } from '../../policy/placeholders.ts'
 
 /** Whatever such a name holds is a credential. Words may be joined, as in PGPASSWORD. */
 const SECRET =
@@ -49,7 +50,8 @@ export const looksRandom = (text: string): boolean =>
   )
 
 export const isReference = (value: string): boolean =>
-  REFERENCE.test(value) && !/:-[^}]/.test(value)
+  (REFERENCE.test(value) && !/:-[^}]/.test(value)) ||
+  (countPlaceholders(value) > 0 && !looksRandom(withoutPlaceholders(value)))
 
 /**
  * @param isVariable - A variable such as `APP_KEY` holds a credential whatever its value looks like. In

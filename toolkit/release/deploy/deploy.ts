@@ -135,6 +135,7 @@ async function prepareSources(
       release: FOLDER,
       owner,
       requireVariables: true,
+      disclose: options.disclose,
       ...(trust && { trust }),
     })
   else if ((await io.listFolder('.').catch(() => undefined))?.includes(DEFAULT_ENV_FILE))

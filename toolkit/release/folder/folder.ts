@@ -32,6 +32,7 @@ import { checkUsable, hasEntry, opensReference } from '../../secrets/listing.ts'
 import { findReferences } from '../../secrets/references.ts'
 import { readSecrets, type StoredSecrets } from '../../secrets/store.ts'
 import { Baseline } from './baseline.ts'
+import { refuseMisfits } from './filled-values.ts'
 import { type HostAccess, listHostAccess } from './host-access.ts'
 import { listPermissions, type Permission } from './host-consent.ts'
 import { imageNameOf } from './plan-workload.ts'
@@ -213,6 +214,7 @@ export async function readPublishableFolder(io: Io, folder: string): Promise<Rel
     )
   for (const { name, isCertain } of findMissingSecrets(initdata.data, secrets))
     if (isCertain) throw lacking(name)
+  await refuseMisfits(io, folder, release)
   if (brokerPort(initdata.data) === undefined) return release
   for (const reference of findReferences(initdata.data['policy.rego'] ?? ''))
     if ((await opensReference(secrets, reference)) === false) throw lacking('a sealed value')

@@ -2,8 +2,10 @@
 
 import { makeFinding } from '../../../policy/findings.ts'
 import { listSecretsOf, pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
+import { placeholderOf, type Template, withoutPlaceholders } from '../../../policy/placeholders.ts'
 import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { PLACEHOLDER } from '../../../policy/prepare/marker.ts'
+import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { isSealed } from '../../../policy/prepare/resources.ts'
 import { type PodPolicy, readPodPolicy } from '../../../policy/read/policy-data.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
@@ -12,7 +14,8 @@ import { entryOf, isMnemonicName, MNEMONIC } from '../../secrets/entries.ts'
 import { hasEntry, listStored } from '../../secrets/listing.ts'
 import { secretNamedBy } from '../../secrets/references.ts'
 import type { StoredSecrets } from '../../secrets/store.ts'
-import { checkCommandPlaceholders } from './placeholders.ts'
+import { listTemplates } from './filled.ts'
+import { checkCommandPlaceholders, checkUnfilledFiles, findShellReference } from './placeholders.ts'
 
 export const OPT_IN = 'guarded_start = true under [prepare] in eigenx.release.toml'
 /** Two attestations, and Azure's attester waits three seconds for each report. */
@@ -33,9 +36,11 @@ export type SecretUse = {
   images: readonly ImageConfig[]
   /** The files of the manifest's ConfigMaps. */
   files: FileContents
+  manifest: Manifest
 }
 
-export function checkSecretUse({ data, secrets, methods, images, files }: SecretUse): Finding[] {
+export function checkSecretUse(use: SecretUse): Finding[] {
+  const { data, secrets, methods, images, files, manifest } = use
   const imageVariables = images.flatMap(({ env = [] }) => env)
   const imageWords = images.flatMap(({ entrypoint = [], cmd = [] }) => [...entrypoint, ...cmd])
   const containers = readContainers(data)
@@ -43,10 +48,15 @@ export function checkSecretUse({ data, secrets, methods, images, files }: Secret
   const written = variables.filter(
     ({ name, value }) => !imageVariables.includes(`${name}=${value}`),
   )
+  const names = new Set(listStored(secrets).map(({ name }) => name))
+  const pinned = listPinnedTexts(data, files)
+  const templates = listTemplates(data, files)
   return [
-    ...written.flatMap(checkPlaceholder),
+    ...written.flatMap((variable) => checkPlaceholder(variable, names)),
+    ...pinned.flatMap((file) => checkPinnedFile(file, names, variables)),
+    ...checkUnfilledFiles(manifest, readGuardTable(data)),
     ...containers.flatMap((one) => checkCommandPlaceholders(one, imageWords)),
-    ...checkEmbedded(listPublicTexts(data, written, files), secrets),
+    ...checkEmbedded(listPublicTexts(data, written, pinned, templates), names),
     ...checkUnused(data, variables, secrets),
     ...(methods.some(isAzure) ? checkUnsealingTime(variables) : []),
   ]
@@ -99,55 +109,90 @@ function listVariables(containers: Containers): Variable[] {
   )
 }
 
-function checkPlaceholder({ container, name, value }: Variable): Finding[] {
-  const [, braced, wanted = braced] = SHELL_PLACEHOLDER.exec(value) ?? []
+function checkPlaceholder(
+  { container, name, value }: Variable,
+  secrets: ReadonlySet<string>,
+): Finding[] {
+  const [, braced, whole = braced] = SHELL_PLACEHOLDER.exec(value) ?? []
+  const wanted = whole ?? findShellReference(value, (one) => secrets.has(one))
   if (wanted === undefined) return []
-  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. For a secret, write sealed.${wanted} as the whole value.`
+  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. For a secret, write sealed.${wanted} as the whole value, or ${placeholderOf(wanted)} inside it.`
   return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)]
 }
 
-type PublicText = { path: string; subject: string; text: string; hint: string }
+/** A pinned file, by its path in the container. */
+type PinnedText = { container: string; name: string; text: string }
 
-/** The values, commands and pinned files that reach a container as they are written. */
-function listPublicTexts(
-  data: Data,
-  variables: readonly Variable[],
-  files: FileContents,
-): PublicText[] {
-  const values = variables
-    .filter(({ value }) => !isSealed(value))
-    .map(({ container, name, value }) => ({
-      path: `${container}.env.${name}`,
-      subject: name,
-      text: value,
-      hint: 'Store the whole value as one secret.',
-    }))
-  const hint = 'Pass the secret in a variable.'
-  const commands = readContainers(data).flatMap(({ name, args, exec }) => [
-    { path: `${name}.command`, subject: 'The command', text: args.join(' '), hint },
-    { path: name, subject: 'A probe or hook', text: exec.flat().join(' '), hint },
-  ])
-  const pinned = [...(readGuardTable(data) ?? [])].flatMap(([container, { mounts }]) =>
+function listPinnedTexts(data: Data, files: FileContents): PinnedText[] {
+  return [...(readGuardTable(data) ?? [])].flatMap(([container, { mounts }]) =>
     mounts.flatMap((mount) =>
       mount.files.map((file) => ({
-        path: `${container}.volumeMounts`,
-        subject: pathInContainer(mount, file),
+        container,
+        name: pathInContainer(mount, file),
         text: 'sha256' in file ? String(files.get(file.sha256) ?? '') : '',
-        hint: 'Store the whole file as one secret.',
       })),
     ),
   )
-  return [...values, ...commands, ...pinned]
+}
+
+/** A script reads its container's variables, and so does Caddy's `{$NAME}`. */
+function checkPinnedFile(
+  { container, name, text }: PinnedText,
+  secrets: ReadonlySet<string>,
+  variables: readonly Variable[],
+): Finding[] {
+  const isScript = text.startsWith('#!') || name.endsWith('.sh')
+  const own = new Set(variables.flatMap((one) => (one.container === container ? one.name : [])))
+  const wanted = findShellReference(
+    text,
+    (one, before) => secrets.has(one) && !(own.has(one) && (isScript || before === '{')),
+  )
+  if (wanted === undefined) return []
+  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. For the secret, write ${placeholderOf(wanted)} in the file.`
+  return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.volumeMounts`, message)]
+}
+
+type PublicText = { path: string; subject: string; text: string; hint: (secret: string) => string }
+
+/** The values, commands and pinned files, without the placeholders that the guard fills. */
+function listPublicTexts(
+  data: Data,
+  variables: readonly Variable[],
+  pinned: readonly PinnedText[],
+  templates: readonly Template[],
+): PublicText[] {
+  const filled = new Set(templates.map(({ container, name }) => `${container} ${name}`))
+  const isGuarded = readGuardTable(data) !== undefined
+  const describe = (path: string, { container, name, text }: PinnedText): PublicText => ({
+    path,
+    subject: name,
+    text: filled.has(`${container} ${name}`) ? withoutPlaceholders(text) : text,
+    hint: (secret) =>
+      `To put the secret inside other text, write exactly ${placeholderOf(secret)}${isGuarded ? '' : `, and ${OPT_IN}`}.`,
+  })
+  const hint = (): string => 'The guard fills no command: pass the secret in a variable.'
+  return [
+    ...variables
+      .filter(({ value }) => !isSealed(value))
+      .map((one) => describe(`${one.container}.env.${one.name}`, { ...one, text: one.value })),
+    ...readContainers(data).flatMap(({ name, args, exec }) => [
+      { path: `${name}.command`, subject: 'The command', text: args.join(' '), hint },
+      { path: name, subject: 'A probe or hook', text: exec.flat().join(' '), hint },
+    ]),
+    ...pinned.map((file) => describe(`${file.container}.volumeMounts`, file)),
+  ]
 }
 
 /** Finds `sealed.NAME` inside a longer text, such as `postgres://app:sealed.PASSWORD@db`. */
-function checkEmbedded(texts: readonly PublicText[], secrets: StoredSecrets): Finding[] {
-  const names = [MNEMONIC, ...listStored(secrets).map(({ name }) => name)]
-  const placeholders = new Set(names.map((name) => `sealed.${name}`))
+function checkEmbedded(texts: readonly PublicText[], secrets: ReadonlySet<string>): Finding[] {
   return texts.flatMap(({ path, subject, text, hint }) => {
-    const found = text.match(/\bsealed\.\w+/g)?.find((word) => placeholders.has(word))
+    const found = text
+      .match(/(?<=\bsealed\.)\w+/g)
+      ?.find((name) => name === MNEMONIC || secrets.has(name))
     if (found === undefined) return []
-    const message = `${subject} holds the public text ${found}, because only a whole variable or file becomes a secret. ${hint}`
+    const advice =
+      found === MNEMONIC ? 'The mnemonic must be a whole variable or file.' : hint(found)
+    const message = `${subject} holds the public text sealed.${found}, which is not replaced. ${advice}`
     return makeFinding('warn', 'VARIABLE_PLACEHOLDER', path, message)
   })
 }

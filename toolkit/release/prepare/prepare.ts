@@ -47,6 +47,7 @@ import {
 } from '../../settings/prepare-options.ts'
 import { settingsPath } from '../../settings/settings.ts'
 import { toBaseline } from '../folder/baseline.ts'
+import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
 import { checkPlainSecrets } from '../folder/plain-values.ts'
 import { checkGuardSecrets, checkSecretUse, explainUnopened } from '../folder/secret-use.ts'
@@ -222,7 +223,9 @@ export async function preparePod(
       ],
       files: pinnedFiles ?? new Map(),
       images: Object.values(images.imageConfigs),
+      manifest: deployed,
     }),
+    ...(await checkFilledValues(io, { release: folder, key: options.key }, data, pinnedFiles)),
     ...(await checkSealed(io, { ...options, out: folder }, secrets, prepared)),
     ...(check === undefined ? [] : await checkAgainst(io, check, prepared)),
   ]

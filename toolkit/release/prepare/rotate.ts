@@ -22,6 +22,7 @@ import { listStored } from '../../secrets/listing.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { exposedGenerations } from '../plan/history.ts'
 import { readPredecessors } from '../publish/predecessors.ts'
+import { warnOfMisfits } from './env/places.ts'
 import { readEarlierInitdata } from './output.ts'
 
 export type RotateOptions = SecretsFiles &
@@ -54,6 +55,7 @@ export async function rotateKey(io: Io, options: RotateOptions): Promise<Rotatio
   const hasSecrets = stored.jwe !== undefined || stored.encryptedEnv !== '' || wallet !== undefined
   const edited = hasSecrets ? await rotateSecrets(io, options, { before, toml, wallet }) : toml
   await rewriteEigenxToml(io, options.config, [text, edited])
+  await warnOfMisfits(io, options)
   const names = listStored(stored).map(({ name }) => name)
   return { generations, exposed: names.filter((name) => !isMnemonicName(name)), volume }
 }

@@ -13,6 +13,7 @@ import { explainCredential, findCredentials } from './env-rules.ts'
 import { readSecretNames } from './import.ts'
 import { followNewSecret, followRemoval } from './manifest.ts'
 import { readOwners } from './owners.ts'
+import { checkPlacesOf } from './places.ts'
 
 export async function setByName(
   io: Io,
@@ -24,6 +25,7 @@ export async function setByName(
   const isNewVariable =
     isGuarded && delivery !== 'app-only' && !(await readSecretNames(io, files)).has(name)
   const owners = await readOwners(io, files.config)
+  await checkPlacesOf(io, files, [secret])
   const sealed = await setSecrets(io, files, [secret], { isByName: true, isGuarded })
   if (findCredentials({ [name]: parseUtf8(value) ?? '' }, owners).length > 0)
     io.err(`warning: ${explainCredential(name)} To undo this, run "secrets rm ${name}".`)

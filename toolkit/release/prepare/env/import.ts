@@ -18,6 +18,8 @@ import {
 } from './env-rules.ts'
 import { type AppManifest, addToContainer, readAppManifest } from './manifest.ts'
 import { readOwners } from './owners.ts'
+import { checkPlacesOf } from './places.ts'
+import { noteSealedUrls } from './sealed-urls.ts'
 
 export type ImportOptions = SecretsFiles & {
   /** The address of the account that publishes the app. */
@@ -27,6 +29,8 @@ export type ImportOptions = SecretsFiles & {
   allowEmpty?: boolean
   /** A file without variables is an error. */
   requireVariables?: boolean
+  /** The next release is published with `--disclose`. */
+  disclose?: boolean | undefined
 }
 
 /**
@@ -74,6 +78,7 @@ export async function importEnvFile(
       value: utf8ToBytes(values[name] ?? ''),
       delivery: isMnemonicName(name) ? undefined : delivery,
     }))
+  await checkPlacesOf(io, options, secrets)
   const mayErase = options.allowEmpty === true
   const sealed =
     secrets.length === 0
@@ -82,6 +87,8 @@ export async function importEnvFile(
   const variables = names.filter((name) => !isRuntimeSetting(name))
   if (manifest) await addToContainer(io, manifest, variables)
   for (const line of describeResult(source, values, stored, sealed)) io.err(line)
+  const added = secrets.filter(({ name }) => !stored.has(name))
+  await noteSealedUrls(io, options, added)
   return sealed
 }
 

@@ -1,11 +1,12 @@
 /** The secrets that the containers of a manifest get, before it is prepared. Pure. @module */
+import { listPlaceholders } from '../../../../policy/placeholders.ts'
 import { parseManifestFile } from '../../../../policy/prepare/pod.ts'
 import { asRecord, isSealed, readResources } from '../../../../policy/prepare/resources.ts'
 import { unlessRefused } from '../../../../sdk/errors.ts'
 import { secretNamedBy } from '../../../secrets/references.ts'
 import { listSealedNames } from '../deployment.ts'
 
-/** As a variable or a file, directly or through a ConfigMap or Secret. A template is only searched. */
+/** As or inside a variable or a file, directly or through a ConfigMap or Secret. A template is only searched. */
 export const listUsedSecrets = (yaml: string): Set<string> =>
   unlessRefused(() => listInPods(yaml)) ?? listSealedNames(yaml)
 
@@ -22,7 +23,9 @@ function listInPods(yaml: string): Set<string> {
     },
   )
   return new Set(
-    [...texts, ...inherited].filter(isSealed).map((text) => secretNamedBy(text.trim())),
+    [...texts, ...inherited].flatMap((text) =>
+      isSealed(text) ? secretNamedBy(text.trim()) : listPlaceholders(text),
+    ),
   )
 }
 
