@@ -152,7 +152,7 @@ describe('a placeholder that nothing fills', () => {
 
 describe('an import of URLs', () => {
   const ENV =
-    'PRICE_API_URL=https://prices.example.org/feedpath\nDB=postgres://app:hunter2hunter2@dbhostname/app\nTOKEN=example-value\n'
+    'PRICE_API_URL=https://prices.example/feedpath\nDB=postgres://app:hunter2hunter2@dbhostname/app\nTOKEN=example-value\n'
 
   it('names each new one for a disclosed app, prints no part of a value, and seals them all', async () => {
     const app = appWith(podOf(0), `disclose = true\n${SETTINGS}`)
