@@ -130,6 +130,8 @@ async function putSdk(
     name: 'eigenx-tee-sdk',
     description,
     ...{ version, license, type, sideEffects, engines },
+    // npm compares this field with the provenance. Only the workflow that publishes sets it.
+    repository: Object(manifest).repository,
     exports: { ...JSON.parse(exports), './package.json': './package.json' },
     peerDependencies: peers,
     peerDependenciesMeta: Object.fromEntries(

@@ -1,7 +1,7 @@
 /**
  * `npm run release`: tests the commit with the genuine evidence samples, and builds the files of a
- * release in dist/release. `--verify SHA256SUMS` only builds them and compares them with published
- * sums, for which it needs no samples. It publishes nothing.
+ * release in dist/release. `--build` only builds them, and `--verify SHA256SUMS` also compares them
+ * with published sums. Neither needs the samples. The script publishes nothing.
  * @module
  */
 import { spawnSync } from 'node:child_process'
@@ -17,9 +17,11 @@ import { collectRelease } from './release-files.ts'
 const SAMPLE_FOLDERS = ['evidence', 'policy', 'measure', 'nitrotpm', 'gcp-vtpm']
 
 try {
-  const { values } = parseArgs({ options: { verify: { type: 'string' } } })
-  if (values.verify === undefined) release()
-  else verify(values.verify)
+  const options = { verify: { type: 'string' }, build: { type: 'boolean' } } as const
+  const { values } = parseArgs({ options })
+  if (values.verify !== undefined) verify(values.verify)
+  else if (values.build) build()
+  else release()
 } catch (error) {
   process.stderr.write(`${error instanceof Error ? error.message : error}\n`)
   process.exitCode = 1
@@ -44,7 +46,7 @@ function verify(file: string): void {
     .map((line) => line.split('  ')[1])
   if (different.length > 0)
     throw new Error(
-      `Different from ${file}: ${different.join(', ')}. Use the release's commit, and its versions of Node and npm.`,
+      `Different from ${file}: ${different.join(', ')}. Use the release's commit, its versions of Node and npm, and the repository that its notes name.`,
     )
   process.stdout.write(`Every file matches ${file}.\n`)
 }

@@ -20,15 +20,13 @@ jobs:
       matrix:
         node: ${{ fromJSON(github.event_name == 'schedule' && '["latest"]' || '[20, 26]') }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: ${{ matrix.node }}
-      - run: npm ci
-      - run: npm run lint && npm run typecheck && npm run unused
-      - run: npm test
+      - run: .ci/run unit
 
   long:
     runs-on: ubuntu-latest
@@ -37,34 +35,31 @@ jobs:
       matrix:
         tier: [simulation, devnet]
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           # The upgrade tests build earlier versions.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 20
-      - run: npm ci
-      - run: npm run test:long
-        env:
-          EIGENX_TEE_TEST_TIERS: ${{ matrix.tier }}
+      - run: .ci/run ${{ matrix.tier }}
 
   # The system tier needs Debian, root, cgroup v1 and micromamba, which GitHub's own runners do not
   # offer. Pull requests do not start this job, because it runs their code as root on our machine.
-  all:
+  system:
     if: github.event_name != 'pull_request'
     runs-on: [self-hosted, linux, x64]
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           # The upgrade tests build earlier versions.
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 20
-      - run: .ci/run
-      - run: npm run test:extended
+      - run: .ci/run system
+      - run: .ci/run extended
         if: github.event_name != 'push'

@@ -1,7 +1,7 @@
 /** docs/examples as their page describes them, with the simulator and a real S3 server. */
 import { execFile } from 'node:child_process'
 import { createHmac } from 'node:crypto'
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { cp, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -32,6 +32,12 @@ const step = (name: string): string =>
 
 test.runIf(runsWith('actionlint'))('the workflow passes actionlint', async () => {
   expect(await promisify(execFile)('actionlint', [WORKFLOW])).toEqual({ stdout: '', stderr: '' })
+})
+
+test.runIf(runsWith('actionlint'))('our own workflows pass actionlint', async () => {
+  const folder = new URL('../../.github/workflows/', import.meta.url).pathname
+  const files = (await readdir(folder)).map((name) => folder + name)
+  expect(await promisify(execFile)('actionlint', files)).toEqual({ stdout: '', stderr: '' })
 })
 
 test('the workflow names only commands and options that exist', () => {
