@@ -27,6 +27,7 @@ import manifest from '../package.json' with { type: 'json' }
 import { bundleCli, bundleGuest, bundleSdk, bundleTesting, PROGRAMS } from './bundle.ts'
 import { allPackages, type Contents, withLibsql } from './contents.ts'
 import { bundleDeclarations, writeDeclarations } from './declarations.ts'
+import { HTTPS_SIDECAR } from './https-sidecar.ts'
 import { assembleImage } from './images.ts'
 import { GUEST_FILE } from './release-files.ts'
 import { SBOM_FILE, sbomOf } from './sbom.ts'
@@ -69,10 +70,12 @@ async function buildPackages(): Promise<void> {
   const programs = await putCli()
   const operator = await measureContents('kms')
   const manager = await measureContents('toolkit/manager')
+  const sidecar = await measureContents(HTTPS_SIDECAR)
   const sbom = sbomOf([
     { name: 'eigenx-tee-helper', type: 'application', packages: allPackages(guest) },
     { name: 'eigenx-tee-operator', type: 'application', packages: operator.packages },
     { name: 'eigenx-tee-manager', type: 'application', packages: manager.packages },
+    { name: 'eigenx-tee-https-sidecar', type: 'application', packages: sidecar.packages },
     { name: 'eigenx-tee-cli', type: 'application', packages: withLibsql(programs.packages) },
     { name: 'eigenx-tee-sdk', type: 'library', packages: sdk.packages },
   ])

@@ -8,6 +8,7 @@ import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type BuildOptions, type BuildResult, build, type Plugin } from 'esbuild'
 import { allPackages, type Contents, readContents } from './contents.ts'
+import { SIDECAR_OPTIONS, sidecarImports } from './https-sidecar.ts'
 import { asComment, NOTICES_FILE, noticesOf } from './notices.ts'
 
 const at = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url))
@@ -148,7 +149,15 @@ export async function bundleCli(folder: string): Promise<Contents> {
     ],
   })
   await writeFile(join(folder, 'disk-server.cjs'), await bundleDiskServer())
+  await writeFile(join(folder, 'https-sidecar.cjs'), (await bundleHttpsSidecar()).program)
   return contents
+}
+
+/** The HTTPS sidecar for a ConfigMap. `inspect` knows this text by its hash. */
+export async function bundleHttpsSidecar(): Promise<{ program: string; contents: Contents }> {
+  const result = await bundle({ ...SIDECAR_OPTIONS, plugins: [sidecarImports, quickStart] })
+  const contents = readContents([result])
+  return { program: textOf(result) + asComment(noticesOf(contents.packages)), contents }
 }
 
 /** A peer pod's disk server. Users find this text in their manifests, so its names stay. */

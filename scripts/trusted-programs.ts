@@ -2,8 +2,15 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { bundleGuest, bundleManager, bundleOperator, contentsOfModules } from './bundle.ts'
+import {
+  bundleGuest,
+  bundleHttpsSidecar,
+  bundleManager,
+  bundleOperator,
+  contentsOfModules,
+} from './bundle.ts'
 import { type Contents, idOf, withLibsql } from './contents.ts'
+import { HTTPS_SIDECAR } from './https-sidecar.ts'
 
 const SHARE_CORE = 'kms/epoch'
 /** The modules through which the operator reaches its shares. */
@@ -16,8 +23,14 @@ const SHARE_CORE_ENTRIES = [
   'kms/chain/epoch-log-port.ts',
 ]
 
-/** The folder of each program's `main.ts`, and that of the operator's share core. */
-export const TRUSTED_PROGRAMS = ['helper', 'kms', 'toolkit/manager', SHARE_CORE] as const
+/** The folder of each program's entry point, and that of the operator's share core. */
+export const TRUSTED_PROGRAMS = [
+  'helper',
+  'kms',
+  'toolkit/manager',
+  HTTPS_SIDECAR,
+  SHARE_CORE,
+] as const
 export type TrustedProgram = (typeof TRUSTED_PROGRAMS)[number]
 
 /** Bundles the program as a release does, and keeps only the list. */
@@ -26,6 +39,7 @@ export async function measureContents(program: TrustedProgram): Promise<Contents
   try {
     if (program === 'helper') return await bundleGuest(join(folder, 'helper.mjs'))
     if (program === 'toolkit/manager') return await bundleManager(folder)
+    if (program === HTTPS_SIDECAR) return (await bundleHttpsSidecar()).contents
     const { files, packages } = await (program === SHARE_CORE
       ? contentsOfModules(SHARE_CORE_ENTRIES)
       : bundleOperator(folder))
@@ -38,8 +52,8 @@ export async function measureContents(program: TrustedProgram): Promise<Contents
 export const listPath = (program: TrustedProgram): string => `${program}/contents.txt`
 
 export function formatList(program: TrustedProgram, contents: Contents): string {
-  const subject =
-    program === SHARE_CORE ? 'the share core of kms/main.ts' : `the program ${program}/main.ts`
+  const entry = `${program}/${program === HTTPS_SIDECAR ? 'volume-sidecar.mjs' : 'main.ts'}`
+  const subject = program === SHARE_CORE ? 'the share core of kms/main.ts' : `the program ${entry}`
   const own = linesOf(contents)
   const ofChild = contents.child ? linesOf(contents.child).filter((one) => !own.includes(one)) : []
   return [

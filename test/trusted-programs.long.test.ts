@@ -4,16 +4,11 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { rewrite } from '../scripts/bundle.ts'
 import { type Contents, ROOT, readPackage } from '../scripts/contents.ts'
 import { asComment, noticesOf } from '../scripts/notices.ts'
-import {
-  formatList,
-  listPath,
-  measureContents,
-  TRUSTED_PROGRAMS,
-} from '../scripts/trusted-programs.ts'
+import { formatList, listPath, measureContents } from '../scripts/trusted-programs.ts'
 
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 
-describe.each(TRUSTED_PROGRAMS.filter((one) => one !== 'kms/epoch'))('%s/main.ts', (program) => {
+describe.each(['helper', 'kms', 'toolkit/manager'] as const)('%s/main.ts', (program) => {
   let contents: Contents
   beforeAll(async () => {
     contents = await measureContents(program)

@@ -26,6 +26,13 @@ export function readDiskServer(): Promise<string> {
   return diskServer
 }
 
+let httpsSidecar: Promise<{ program: string }> | undefined
+
+export async function readHttpsSidecar(): Promise<string> {
+  httpsSidecar ??= import('../bundle.ts').then(({ bundleHttpsSidecar }) => bundleHttpsSidecar())
+  return (await httpsSidecar).program
+}
+
 /** Lies below node_modules, so that a bundle finds libsql. Its caller removes it. */
 export function makeBuildFolder(): string {
   const cache = fileURLToPath(new URL('../../node_modules/.cache/eigenx-tee/', import.meta.url))

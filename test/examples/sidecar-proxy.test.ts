@@ -22,7 +22,7 @@ async function start() {
     socket.write(`HTTP/1.1 101 Switching Protocols\r\n${WEBSOCKET}\r\n\r\n`)
     socket.once('data', (frame) => socket.end(`echo ${frame}`))
   })
-  const proxy = createProxy(await listen(app))
+  const proxy = createProxy(await listen(app), 'app.test')
   const port = await listen(createServer(proxy.forward).on('upgrade', proxy.forwardWebSocket))
   const send = async (target: string, headers: string, body = '') => {
     const socket = connect(port, '127.0.0.1')
@@ -91,3 +91,65 @@ test.each(['8006', '8009', '8010', '0x1f4a', '73546', '', undefined])(
   'APP_PORT=%s is refused',
   (port) => expect(() => createProxy(port)).toThrow('APP_PORT'),
 )
+
+test.each([
+  'forwarded',
+  'x-forwarded-host',
+  'x_forwarded_proto',
+  'x.forwarded.for',
+  'x-original-forwarded-for',
+  'x-client-ip',
+  'true-client-ip',
+  'cf-connecting-ip',
+  'x-original-url',
+  'x-scheme',
+  'proxy',
+])('a client cannot set %s, also for a WebSocket', async (name) => {
+  const { app, send } = await start()
+  const seen = once(app, 'upgrade')
+  expect(await send('GET /', `host: a\r\n${name}: forged`)).toMatch(/^HTTP\/1.1 200(?!.*forged)/s)
+  await send('GET /', `host: a\r\n${name}: forged\r\n${WEBSOCKET}`, 'ping')
+  expect(JSON.stringify((await seen)[0].headers)).not.toContain('forged')
+})
+
+test('Connection cannot remove the forwarded headers', async () => {
+  const { send } = await start()
+  expect(await send('GET /', 'host: a\r\nconnection: x-forwarded-for')).toContain('"127.0.0.1"')
+})
+
+test.each([
+  ['app.test', 'app.test'],
+  ['app.test:8443', 'app.test:8443'],
+  ['localhost', 'app.test'],
+  ['app.test:1@localhost', 'app.test'],
+])('the app sees the Host %s as %s', async (host, seen) => {
+  const { send } = await start()
+  expect(await send('GET /', `host: ${host}`)).toContain(`"host":"${seen}"`)
+})
+
+test.each([
+  ['an unknown transfer coding', 'transfer-encoding: gzip, chunked', '0\r\n\r\n'],
+  ['two lengths', 'transfer-encoding: chunked\r\ncontent-length: 5', '0\r\n\r\n'],
+  ['a WebSocket with a body', `content-length: 4\r\n${WEBSOCKET}`, 'ping'],
+])('%s is refused', async (_, headers, body) => {
+  const { send } = await start()
+  expect(await send('GET /', `host: a\r\n${headers}`, body)).toMatch(/^HTTP\/1.1 400/)
+})
+
+test('only requests without a body or an effect share a connection to the app', async () => {
+  const { app, send } = await start()
+  let connections = 0
+  app.on('connection', () => connections++)
+  for (const _ of [1, 2]) await send('GET /', 'host: a')
+  expect(connections).toBe(1)
+  await send('GET /', 'host: a\r\ntransfer-encoding: chunked', '1\r\na\r\n0\r\n\r\n')
+  await send('DELETE /', 'host: a')
+  expect(connections).toBe(3)
+})
+
+test('a request is repeated if the app closes the shared connection', async () => {
+  const { app, send } = await start()
+  await send('GET /', 'host: a')
+  app.prependOnceListener('request', ({ socket }) => socket.destroy())
+  expect(await send('GET /', 'host: a')).toContain(' 200 ')
+})

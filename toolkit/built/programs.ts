@@ -22,3 +22,8 @@ export async function locateGuestBundle(): Promise<string> {
 export function readDiskServer(): Promise<string> {
   return readFile(inDist('helper/cli/disk-server.cjs'), 'utf8')
 }
+
+/** The text of the HTTPS sidecar, for its ConfigMap. */
+export function readHttpsSidecar(): Promise<string> {
+  return readFile(inDist('helper/cli/https-sidecar.cjs'), 'utf8')
+}

@@ -1,0 +1,49 @@
+/** How the HTTPS sidecar of docs/examples becomes one file, and the record of that file's hashes. @module */
+import { createHash } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { BuildOptions, Plugin } from 'esbuild'
+import { VERSION } from '../sdk/version.ts'
+import known from '../toolkit/built/https-sidecars.json' with { type: 'json' }
+import { ROOT } from './contents.ts'
+
+export const HTTPS_SIDECAR = 'docs/examples/https-sidecar'
+
+/** acme-client's deprecated interface, the file types of multipart forms, and a terminal's colours. */
+const UNUSED = /(acme-client\/src\/crypto\/forge|\/(mime-db|supports-color)\/index)\.js$/
+
+export const sidecarImports: Plugin = {
+  name: 'sidecar imports',
+  setup: ({ onLoad, onResolve }) => {
+    onResolve({ filter: /^eigenx-tee-sdk/ }, ({ path }) => ({
+      path: join(ROOT, `sdk/${path.split('/')[1] ?? 'index'}.ts`),
+      sideEffects: false,
+    }))
+    onLoad({ filter: UNUSED }, () => ({ contents: '' }))
+  },
+}
+
+/**
+ * `inspect` knows the text by its hash, so the text must be all the code that runs. Its `require`
+ * therefore loads only Node's own modules, and no file that a pod could mount beside it.
+ */
+const ONLY_BUILTINS =
+  '"use strict";require=(name)=>{const found=process.getBuiltinModule(name);if(found)return found;throw new Error(name+" is not bundled")};'
+
+export const SIDECAR_OPTIONS: BuildOptions = {
+  entryPoints: [`${HTTPS_SIDECAR}/volume-sidecar.mjs`],
+  format: 'cjs',
+  banner: { js: ONLY_BUILTINS },
+  minify: true,
+  lineLimit: 120,
+  legalComments: 'none',
+  write: false,
+}
+
+/** Earlier hashes stay, because apps were released with them. */
+export function recordSidecar(program: string): void {
+  const sha256 = createHash('sha256').update(program).digest('hex')
+  if (known.some((one) => one.sha256 === sha256)) return
+  const text = JSON.stringify([...known, { version: VERSION, sha256 }], null, 2)
+  writeFileSync(join(ROOT, 'toolkit/built/https-sidecars.json'), `${text}\n`)
+}

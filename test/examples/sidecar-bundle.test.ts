@@ -1,0 +1,35 @@
+import { readFileSync } from 'node:fs'
+import { runInNewContext } from 'node:vm'
+import { expect, test } from 'vitest'
+import { MAX_PINNED_FILE_BYTES } from '../../policy/guard-table.ts'
+import { hashFile } from '../../policy/prepare/pinned-files.ts'
+import { bundleHttpsSidecar } from '../../scripts/bundle.ts'
+import { HTTPS_SIDECAR } from '../../scripts/https-sidecar.ts'
+import { formatList, listPath } from '../../scripts/trusted-programs.ts'
+import { findSidecarVersion } from '../../toolkit/built/https-sidecar.ts'
+import { ROOT } from '../kit/child.ts'
+
+const { program, contents } = await bundleHttpsSidecar()
+
+test('the HTTPS sidecar’s hash and contents are recorded (npm run contents)', () => {
+  const advice = 'The sidecar has changed, so every app gets a new one. Run "npm run contents".'
+  expect(findSidecarVersion(hashFile(Buffer.from(program))), advice).toBeDefined()
+  expect(readFileSync(ROOT + listPath(HTTPS_SIDECAR), 'utf8')).toBe(
+    formatList(HTTPS_SIDECAR, contents),
+  )
+})
+
+test('the HTTPS sidecar fits a ConfigMap, and names neither its folder nor a version', () => {
+  expect(Buffer.byteLength(program)).toBeLessThan(MAX_PINNED_FILE_BYTES)
+  expect(program).not.toContain(ROOT)
+  expect(contents.files).not.toContain('sdk/version.ts')
+})
+
+test('the HTTPS sidecar can load no file', () => {
+  const banner = program.slice(0, program.indexOf('\n'))
+  const load = (name: string) =>
+    runInNewContext(`${banner}require(name)`, { process, name, require: () => 'a file' })
+  expect(load('node:os').EOL).toBe('\n')
+  expect(() => load('./other.cjs')).toThrow('is not bundled')
+  expect(program).not.toMatch(/(?<![.}])\bimport\(|createRequire/)
+})

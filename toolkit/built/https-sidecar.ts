@@ -1,0 +1,13 @@
+/**
+ * Every build of the HTTPS sidecar that a version of eigenx-tee has shipped. `npm run contents` adds
+ * the current build, and no entry is ever removed. Pure.
+ * @module
+ */
+import known from './https-sidecars.json' with { type: 'json' }
+
+/** Where the setting `https` mounts the program. The path says nothing about a file's content. */
+export const SIDECAR_PATH = '/eigenx-https/sidecar.cjs'
+
+/** @returns The version that first shipped the file, or `undefined` for any other file. */
+export const findSidecarVersion = (sha256: string): string | undefined =>
+  known.find((one) => one.sha256 === sha256)?.version
