@@ -5,6 +5,7 @@ import {
   type GuardTable,
   listFilledFiles,
   listFilledVariables,
+  type PinnedFile,
   type PinnedMount,
   pathInContainer,
 } from '../../policy/guard-table.ts'
@@ -13,6 +14,7 @@ import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
 import { isNamedLikeAddress, listHostPlaceholders } from './addresses.ts'
 import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
+import { describeSidecar } from './sidecar.ts'
 import { parseVariable, type Variable } from './variables.ts'
 
 /** Of one pod, which can mount one file many times. Further files count as not disclosed. */
@@ -79,7 +81,8 @@ function unmark(container: Container, entry: GuardedContainer, show: Show): Cont
   const filledFiles = new Set(listFilledFiles(entry).map(({ file }) => file))
   const secrets = new Map(variables.map(({ name, secret }) => [`${name}=`, secret]))
   const pinned = new Set(mounts.map(({ destination }) => destination))
-  const described = mounts.map((mount) => describePinned(mount, filledFiles, show))
+  const sidecar = describeSidecar(container, entry)
+  const described = mounts.map((mount) => describePinned(mount, filledFiles, show, sidecar?.file))
   // The owner does not know a derived wallet, but could put it into a variable that the app reveals.
   const wallets = variables.filter(({ secret }) => isMnemonicName(secret))
   return {
@@ -100,6 +103,7 @@ function unmark(container: Container, entry: GuardedContainer, show: Show): Cont
               : ['sealed', `${name} (the secret ${secret})`],
         ),
         ...described.flatMap(({ lines }) => lines),
+        ...(sidecar ? [sidecar.line] : []),
       ],
       hiddenFiles: described.flatMap(({ hiddenFiles }) => hiddenFiles),
       filledVariables: listFilledVariables(entry).map(({ variable }) => variable),
@@ -111,7 +115,13 @@ function unmark(container: Container, entry: GuardedContainer, show: Show): Cont
 
 type Described = { lines: Line[]; hiddenFiles: string[]; hostPlaceholders: string[] }
 
-function describePinned(mount: PinnedMount, filled: ReadonlySet<string>, show: Show): Described {
+/** @param known - A file that needs no disclosure. */
+function describePinned(
+  mount: PinnedMount,
+  filled: ReadonlySet<string>,
+  show: Show,
+  known: PinnedFile | undefined,
+): Described {
   const lines: Line[] = [['pinned mount', `${mount.destination} (group ${mount.group})`]]
   const hiddenFiles: string[] = []
   const hostPlaceholders: string[] = []
@@ -127,7 +137,7 @@ function describePinned(mount: PinnedMount, filled: ReadonlySet<string>, show: S
       )
       continue
     }
-    const content = show(file.sha256)
+    const content = file === known ? [] : show(file.sha256)
     if (content === undefined) hiddenFiles.push(path)
     const label = content === undefined ? 'undisclosed file' : 'pinned file'
     lines.push([label, `${path} (${mode}, SHA-256 ${file.sha256})`])

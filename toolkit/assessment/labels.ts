@@ -14,7 +14,7 @@ export const LABELS = [
   ...(['file of the host', 'files of the host', 'names a file of the host'] as const),
   ...(['empty volume', 'persistent volume', 'volume over code', 'one volume at'] as const),
   ...(['pinned mount', 'pinned file', 'undisclosed file', 'sealed file', 'content'] as const),
-  ...(['variable with secrets', 'file with secrets'] as const),
+  ...(['variable with secrets', 'file with secrets', 'known file'] as const),
   ...(['wallet', 'wallet in variable', 'wallet in file'] as const),
   ...(['wallet replaced in', 'wallet not yet in', 'RPC provider', 'EpochLog'] as const),
   ...(['rule set', 'sysctl', 'logs', 'container guard'] as const),

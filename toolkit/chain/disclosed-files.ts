@@ -1,7 +1,7 @@
 /**
  * The contents of a release's pinned files. The initdata has only their hashes, so a disclosed release
  * carries them in its public environment: a JSON list of Latin-1 strings, in gzip and base64. Readers
- * compute the hashes themselves. Pure.
+ * compute the hashes themselves. The HTTPS sidecar is left out, because readers know it by its hash. Pure.
  * @module
  */
 import { gunzipSync, gzipSync } from 'node:zlib'
@@ -11,6 +11,7 @@ import { hashFile, readConfigMap } from '../../policy/prepare/pinned-files.ts'
 import { parsePod } from '../../policy/prepare/pod.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { tryJson } from '../../sdk/bytes.ts'
+import { findSidecarVersion } from '../built/https-sidecar.ts'
 import { UsageError } from '../io.ts'
 import { DISCLOSED_FILES } from './release-info.ts'
 
@@ -21,14 +22,21 @@ const Contents = z.array(z.string()).max(1024)
 /** By SHA-256. */
 export type FileContents = ReadonlyMap<string, Buffer>
 
+const needsDisclosure = (sha256: string): boolean => findSidecarVersion(sha256) === undefined
+
 export function listPinnedHashes(data: Initdata['data']): string[] {
   const mounts = [...(readGuardTable(data)?.values() ?? [])].flatMap((entry) => entry.mounts)
   const files = mounts.flatMap((mount) => mount.files)
-  return [...new Set(files.flatMap((file) => ('sha256' in file ? file.sha256 : [])))].sort()
+  const hashes = files.flatMap((file) => ('sha256' in file ? file.sha256 : []))
+  return [...new Set(hashes)].filter(needsDisclosure).sort()
 }
 
 const byHash = (files: readonly Buffer[]): FileContents =>
-  new Map(files.map((bytes) => [hashFile(bytes), bytes]))
+  new Map(
+    files
+      .map((bytes) => [hashFile(bytes), bytes] as const)
+      .filter(([hash]) => needsDisclosure(hash)),
+  )
 
 /**
  * @param podYaml - The prepared manifest.

@@ -13,6 +13,7 @@ import { encodePublicEnv } from '../../sdk/wire/secrets.ts'
 import { activeOf } from '../chain/generations.ts'
 import { refusesUnhardenedBoot } from '../chain/pins.ts'
 import { declaredEnv } from '../chain/release-info.ts'
+import { describeCaaRecord } from './caa.ts'
 import type { Signer, VerifyEvidence } from './evidence.ts'
 import type { AppFacts, Assessed } from './releases.ts'
 import { type Detail, type Row, row } from './report.ts'
@@ -218,8 +219,11 @@ function connectionRow({ visit, isAppClaimed }: LiveInput, kindOf: KindOf): Row 
   const { host, spki, certificateProblem, document } = visit
   const toRow = (result: Row['result'], reason: string): Row =>
     required('Connection', result, reason, {
-      details: (result === 'passed' ? (document.acmeAccounts ?? []) : []).map(
-        ({ generation, url }): Detail => ['ACME account', `${url} (key generation ${generation})`],
+      details: (result === 'passed' ? (document.acmeAccounts ?? []) : []).flatMap(
+        ({ generation, url }): Detail[] => [
+          ['ACME account', `${url} (key generation ${generation})`],
+          describeCaaRecord(host, url),
+        ],
       ),
       warnings: certificateProblem
         ? [`Browsers refuse this certificate (${certificateProblem}).`]

@@ -36,6 +36,10 @@ export type SourceOptions = ImageOptions & {
   volumeCreate?: boolean
   convertVolumes?: boolean
   diskServerImage?: string
+  https?: string
+  httpsPort?: number
+  httpsImage?: string
+  acmeDirectory?: string
   pinHosts?: boolean
   stripComments?: boolean
 }
@@ -44,8 +48,18 @@ const Text = z.string().min(1)
 const File = Text.refine((path) => path !== '-', 'expected a file, not standard input')
 const listOf = (item: z.ZodType<string>): z.ZodType<string[]> =>
   z.preprocess((value) => [value].flat(), z.array(item))
+const PinnedImage = Text.refine(
+  (image) => parseImageReference(image)?.digest !== undefined,
+  'expected an image with its digest, name@sha256:…',
+)
 
-/** The flags of `release prepare` in snake case, `disk_server_image` and `vcpus`. */
+/** A name for which a CA can issue a certificate by HTTP-01: no wildcard, and no IP address. */
+export const isHttpsDomain = (name: string): boolean =>
+  name.length <= 253 &&
+  /\.[a-z][^.]*$/.test(name) &&
+  name.split('.').every((label) => /^(?!-)[a-z0-9-]{1,63}(?<!-)$/.test(label))
+
+/** The flags of `release prepare` in snake case, and the settings that have no flag. */
 export const PrepareTable = z
   .strictObject({
     aa: File,
@@ -66,10 +80,13 @@ export const PrepareTable = z
     declared_ports_only: z.boolean(),
     convert_volumes: z.boolean(),
     volume_create: z.boolean(),
-    disk_server_image: Text.refine(
-      (image) => parseImageReference(image)?.digest !== undefined,
-      'expected an image with its digest, name@sha256:…',
-    ),
+    disk_server_image: PinnedImage,
+    https: z
+      .string()
+      .refine(isHttpsDomain, 'expected a domain in lower case, such as app.example.com'),
+    https_port: z.int().min(1).max(65_535),
+    https_image: PinnedImage,
+    acme_directory: z.url({ protocol: /^https$/, error: 'expected an https:// URL' }),
     with_helper: Text,
     pin_hosts: z.boolean(),
     strip_comments: z.boolean(),

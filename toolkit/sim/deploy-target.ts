@@ -7,6 +7,7 @@ import { isListening } from '../../helper/socket/serve.ts'
 import { printableLines } from '../../sdk/node/printable.ts'
 import { type Io, UsageError } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
+import { describeDomain } from '../release/deploy/domain.ts'
 import type { Target } from '../release/deploy/target.ts'
 import { readWallet, type WalletResult } from '../release/folder/wallet.ts'
 import { callSimulator, SOCKET } from './control.ts'
@@ -36,12 +37,13 @@ export async function findSimulator(
     throw new UsageError(
       `this app belongs to the simulator in ${state}, which does not run: start it with "eigenx-tee sim -- bash"`,
     )
-  const start: Target['start'] = async (_, signal) => {
+  const start: Target['start'] = async (release, signal) => {
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
     const { isOk, text } = await callSimulator(state, 'apply', resolve(folder))
     if (!isOk) return { status: 'no-key', reasons: text.split('\n') }
     if (!isBrief) io.err(printableLines(text))
-    return { status: 'deployed', reasons: [], wallet: await proveWallet(io, state, folder) }
+    const reasons = await describeDomain(release)
+    return { status: 'deployed', reasons, wallet: await proveWallet(io, state, folder) }
   }
   return {
     target: { name: { kind: 'simulator' }, check: async () => [], start },

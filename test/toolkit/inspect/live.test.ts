@@ -184,6 +184,9 @@ test('an ACME account is shown only if the connection ends inside the app', asyn
   const shown = async (spki: Uint8Array) =>
     JSON.stringify(await rowsOf({ visit: { ...visit, document, spki } }))
   expect(await shown(visit.spki)).toContain('https://ca.test/acct/1 (key generation 0)')
+  expect(await shown(visit.spki)).toMatch(
+    /\. CAA 0 issue .+; accounturi=https:\/\/ca.test\/acct\/1/,
+  )
   expect(await shown(new Uint8Array(91))).not.toContain('ca.test')
 })
 

@@ -54,8 +54,8 @@ test('the hashes of 0.5.0 stay unless they hid something, and cover every label'
       for (const [label] of report.reviews?.flatMap(({ lines }) => lines) ?? [])
         unseen.delete(label)
     }
-  // Later labels: `filled.test.ts` has their known answer.
-  expect([...unseen]).toEqual(['variable with secrets', 'file with secrets'])
+  // Later labels: `filled.test.ts` and `release/https.test.ts` have their known answers.
+  expect([...unseen]).toEqual(['variable with secrets', 'file with secrets', 'known file'])
 })
 
 test('the hashes of 0.6.0 stay', async () => {

@@ -8,6 +8,7 @@ import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
 import { applyManifest, readLiveObjects } from './apply.ts'
 import { replacesPods } from './controllers.ts'
+import { describeDomain } from './domain.ts'
 import { type Expected, expectManifest } from './expected.ts'
 import { openKeyRecords } from './key-records.ts'
 import { IN_CLUSTER, type Kubectl } from './kubectl.ts'
@@ -113,6 +114,8 @@ export async function openCluster(
     const own = pods.filter(({ metadata }) => expected.originOf(metadata.annotations) === 'current')
     const wallet = await findWallet(io, scoped, own, folder, options)
     const reasons = [...outcome.reasons, ...adviseOnBlankDisks(release.prepared, outcome, own)]
+    if (outcome.status === 'deployed' || outcome.status === 'applied')
+      reasons.push(...(await describeDomain(release, { ...expected, run: scoped })))
     return { ...outcome, reasons, ...(wallet && { wallet }) }
   }
   return { name: { kind: 'kubernetes', context }, check, start }

@@ -17,6 +17,7 @@ import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-in
 import { holdsCredential } from '../../secrets/detector.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
+import { compareSidecars } from './plan-https.ts'
 
 const MAX_SHOWN = 200
 const HIDDEN = '[looks like a credential]'
@@ -68,7 +69,8 @@ export function explainPod(
       : current === undefined
         ? []
         : describeIncomparable(next)
-  return { content, changes: [...named, ...values] }
+  const sidecar = before || current === undefined ? compareSidecars(before, after) : []
+  return { content, changes: [...named, ...sidecar, ...values] }
 }
 
 /** A line about an entry of `[public_env]`, which every release publishes. */

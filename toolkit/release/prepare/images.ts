@@ -9,6 +9,7 @@ import { describeInvalidJson } from '../../../sdk/node/documents.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { parseImageConfig } from '../../oci/image-config.ts'
 import type { ImageOptions } from '../../settings/prepare-options.ts'
+import type { HttpsPlan } from './https.ts'
 import { tagOf } from './tags.ts'
 
 export const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 1024 * 1024 }
@@ -23,15 +24,21 @@ export type PodImages = {
   tagDigests: Record<string, string>
 }
 
+/** @param added - A container that the manifest's text lacks. */
 export async function readImages(
   io: Io,
   podYaml: string,
   options: ImageOptions,
+  added?: Pick<HttpsPlan, 'editPod' | 'imageConfigs'>,
 ): Promise<PodImages> {
-  const imageConfigs = await readGivenConfigs(io, options.imageConfig ?? [])
+  const imageConfigs = {
+    ...added?.imageConfigs,
+    ...(await readGivenConfigs(io, options.imageConfig ?? [])),
+  }
   // `prepareRelease` reports the faults of the manifest, all at once.
-  const manifest = parsePod(podYaml, options.workload, () => {})
-  const { pod } = manifest
+  const written = parsePod(podYaml, options.workload, () => {})
+  const pod = added?.editPod(written.pod) ?? written.pod
+  const manifest = { ...written, pod }
   const tagDigests: Record<string, string> = {}
   const resolved = new Map<string, string>()
   const containers = [...(pod.initContainers ?? []), ...pod.containers]

@@ -64,6 +64,7 @@ import { checkFits } from '../publish/transactions.ts'
 import { diffInitdata } from './diff.ts'
 import { openEnvelopes } from './envelopes.ts'
 import { fillPod } from './fill-pod.ts'
+import { planHttps } from './https.ts'
 import { readImages } from './images.ts'
 import { listSettings } from './list-settings.ts'
 import { openSettings } from './open-settings.ts'
@@ -134,7 +135,8 @@ export async function preparePod(
   const earlier = out === undefined ? {} : await readEarlierOutput(io, out)
   if (config && earlier.config)
     checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
-  const { manifest, resolved, ...images } = await readImages(io, podYaml, options)
+  const https = await planHttps(podYaml, options, config, path)
+  const { manifest, resolved, ...images } = await readImages(io, https.podYaml, options, https)
   const secretsVersion = ROLLING_KINDS.includes(manifest.kind)
     ? secretsVersionOf(secrets)
     : undefined
@@ -144,7 +146,7 @@ export async function preparePod(
     claim,
     ...prepared
   } = prepareWithManifest({
-    podYaml: podYaml.replace(/^# Edit this file.*/, GENERATED),
+    podYaml: https.podYaml.replace(/^# Edit this file.*/, GENERATED),
     annotations: secretsVersion ? { [SECRETS_ANNOTATION]: secretsVersion } : {},
     files,
     ...images,
@@ -154,7 +156,7 @@ export async function preparePod(
     secretOf: envelopes.secretOf,
     ...(await readVolumeInput(manifest, config, options)),
     editPod: (pod) =>
-      fillPod(pod, {
+      fillPod(https.editPod(pod), {
         resolved,
         secrets: guardedStart ? [] : listStored(secrets),
         manifest,
@@ -181,6 +183,7 @@ export async function preparePod(
   const findings = [
     ...logReaders.review(prepared.findings),
     ...settings.findings,
+    ...https.findings,
     ...(out === undefined ? [] : checkUnsavedFlags(flags, settings.prepare, path)),
     ...checkManifest(manifest, resolved),
     ...checkMovedTags(resolved, earlier),

@@ -1,0 +1,254 @@
+/** The setting `https` in `init`, `prepare`, the plan, the assessment and the end of `deploy`. */
+import { describe, expect, test } from 'vitest'
+import { parseAllDocuments } from 'yaml'
+import type { GuardedContainer } from '../../../policy/guard-table.ts'
+import { readGuardTable } from '../../../policy/guard-table.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { readOpenPorts } from '../../../policy/open-ports.ts'
+import { hashFile } from '../../../policy/prepare/pinned-files.ts'
+import { applyGuard } from '../../../toolkit/assessment/guarded.ts'
+import { Container } from '../../../toolkit/assessment/policy-data.ts'
+import { toWorkload } from '../../../toolkit/assessment/workload.ts'
+import { SIDECAR_PATH } from '../../../toolkit/built/https-sidecar.ts'
+import known from '../../../toolkit/built/https-sidecars.json' with { type: 'json' }
+import { readHttpsSidecar } from '../../../toolkit/built/programs.ts'
+import { missingFlags } from '../../../toolkit/chain/changes.ts'
+import { discloseFiles } from '../../../toolkit/chain/disclosed-files.ts'
+import { describeCaaRecord } from '../../../toolkit/inspect/caa.ts'
+import { describeDomain } from '../../../toolkit/release/deploy/domain.ts'
+import { compareSidecars } from '../../../toolkit/release/plan/plan-https.ts'
+import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
+import { SIDECAR_IMAGE } from '../../../toolkit/release/prepare/https.ts'
+import { parseHttpsFlag, planInitHttps } from '../../../toolkit/release/prepare/init-https.ts'
+import { APP, checkout } from './kit.ts'
+
+const IMAGE = `registry.example.com/web@sha256:${'ab'.repeat(32)}`
+const DOMAIN = 'app.example.com'
+const SETTINGS = `guarded_start = true\ndeclared_ports_only = true\nhttps = "${DOMAIN}"\n`
+const PLAIN = formatDeployment(IMAGE, [], { ports: ['3000/tcp'] })
+const withVolume = (more = {}) =>
+  formatDeployment(IMAGE, [], {
+    ports: ['3000/tcp'],
+    volume: { path: '/data', isBlock: false, ...more },
+  })
+const withLines = (lines: string) =>
+  PLAIN.replace(/ports: .*/, lines.replaceAll('\n', '\n          '))
+
+async function prepare(yaml: string, settings = SETTINGS, runtimeClass = 'kata-remote') {
+  const app = checkout({
+    'pod.yaml': yaml,
+    'image.json': '{"config":{"Entrypoint":["/app"]}}',
+    'eigenx.release.toml': `disclose = true\n[prepare]\nruntime_class = "${runtimeClass}"\n${settings}`,
+  })
+  const pairs = [IMAGE, SIDECAR_IMAGE].map((image) => `${image}=image.json`).join(' ')
+  const { code, text, said } = await app.prepare(`--image-config ${pairs}`)
+  const [podYaml = '', initdataToml = ''] = ['pod.yaml', 'initdata.toml'].map((name) =>
+    String(app.files[`release/${name}`] ?? ''),
+  )
+  const objects = parseAllDocuments(podYaml).map((one) => one.toJS())
+  const all = (kind: string) => objects.filter((one) => one.kind === kind)
+  return {
+    ...{ code, said: `${text}\n${said}`, podYaml, initdataToml, all },
+    initdata: () => parseInitdata(Buffer.from(initdataToml)),
+    containers: all('Deployment')[0]?.spec.template.spec.containers,
+  }
+}
+
+const first = await prepare(PLAIN)
+const HASH = hashFile(Buffer.from(await readHttpsSidecar()))
+
+describe('prepare', () => {
+  test('opens only the sidecar’s ports, and adds a Service, a claim and the program', async () => {
+    expect(first.code, first.said).toBe(0)
+    expect(readOpenPorts(first.initdata().data)).toEqual(['28443/tcp', '28880/tcp'])
+    expect(first.all('Service')[0].spec).toMatchObject({
+      selector: { app: 'web' },
+      ports: [
+        { port: 443, targetPort: 28443 },
+        { port: 80, targetPort: 28880 },
+      ],
+    })
+    expect(first.all('PersistentVolumeClaim')).toMatchObject([{ metadata: { name: 'web-https' } }])
+    const program = Buffer.from(first.all('ConfigMap')[0].binaryData['sidecar.cjs'], 'base64')
+    expect(hashFile(program)).toBe(HASH)
+    expect(first.containers[1]).toMatchObject({
+      image: expect.stringMatching(/^docker.io\/library\/node@sha256:/),
+      env: expect.arrayContaining([{ name: 'APP_PORT', value: '3000' }]),
+      securityContext: { runAsUser: 65532 },
+    })
+  })
+
+  test('leaves out what would open the app’s port, and keeps the other ports', async () => {
+    const { said, initdata } = await prepare(
+      withLines(`ports: [{ name: web, containerPort: 3000 }, { containerPort: 9090 }]
+readinessProbe: { httpGet: { port: web } }
+startupProbe: { tcpSocket: { port: 3000 } }
+livenessProbe: { tcpSocket: { port: 9090 } }
+lifecycle: { preStop: { httpGet: { port: 3000 } } }`),
+      `${SETTINGS}https_port = 3000`,
+    )
+    expect(readOpenPorts(initdata().data)).toEqual(['9090/tcp', '28443/tcp', '28880/tcp'])
+    expect(said.match(/Left out/g)).toHaveLength(3)
+  })
+
+  test('uses a folder of the app’s volume, and warns if the app sees that folder', async () => {
+    const [apart, whole] = [
+      await prepare(withVolume().replace('"/data"', '/data, subPath: app')),
+      await prepare(withVolume()),
+    ]
+    expect(apart.all('PersistentVolumeClaim')).toHaveLength(1)
+    expect(apart.initdataToml).toContain('.eigenx-https')
+    expect(apart.said).not.toContain('VOLUME_NOT_EMPTY')
+    expect(whole.said).toContain('VOLUME_NOT_EMPTY')
+    expect(whole.containers[1].securityContext.capabilities.add).toEqual(['DAC_OVERRIDE'])
+  })
+
+  test('keeps the user’s own Service, and gives the sidecar a block claim on own hosts', async () => {
+    const service = '---\n{ apiVersion: v1, kind: Service, metadata: { name: web-https } }'
+    const { all, said } = await prepare(PLAIN + service, SETTINGS, 'kata-qemu-snp')
+    expect(all('Service'), said).toHaveLength(1)
+    expect(all('PersistentVolumeClaim')[0].spec.volumeMode).toBe('Block')
+  })
+
+  test.each([
+    ['no port', withLines(''), SETTINGS, 'no TCP port, so name .*https_port = 3000'],
+    [
+      'two ports',
+      withLines('ports: [{ containerPort: 1 }, { containerPort: 2 }]'),
+      SETTINGS,
+      '1, 2',
+    ],
+    ['a port of the guest', PLAIN, `${SETTINGS}https_port = 8010`, 'publish the app’s keys'],
+    ['a port of the sidecar', PLAIN, `${SETTINGS}https_port = 28880`, 'needs port 28880'],
+    ['replicas', PLAIN.replace('replicas: 1', 'replicas: 2'), SETTINGS, 'replicas .* bucket'],
+    ['no packet filter', PLAIN, SETTINGS.replace('only = true', 'only = false'), 'without TLS'],
+    ['a wildcard', PLAIN, SETTINGS.replace('app.', '*.'), 'expected a domain'],
+    ['a port without a domain', PLAIN, 'https_port = 1', 'need the domain'],
+    ['a container named https', PLAIN.replace('name: app', 'name: https'), SETTINGS, 'rename'],
+  ])('refuses %s', async (_, yaml, settings, reason) => {
+    expect((await prepare(yaml, settings)).said).toMatch(new RegExp(reason))
+  })
+
+  test('names the bucket for a volume on own hosts', async () => {
+    const { said } = await prepare(withVolume({ isBlock: true }), SETTINGS, 'kata-qemu-snp')
+    expect(said).toMatch(/only one container can mount the volume.*bucket/)
+  })
+})
+
+describe('the assessment', () => {
+  const entry = readGuardTable(first.initdata().data)?.get('https') ?? expect.unreachable()
+  const [mount = expect.unreachable()] = entry.mounts
+  const other = { path: '', mode: 0o644, sha256: 'f'.repeat(64) }
+  function isKnown(change: Partial<GuardedContainer>, mounts: object[] = []): boolean {
+    const { guarded: _, ...fields } = toWorkload(first.initdata()).containers[1] ?? {}
+    const container = Container.parse({
+      ...fields,
+      mounts: [{ kind: 'files', destination: mount.destination, read_only: true }, ...mounts],
+    })
+    const [result] = applyGuard(
+      [container],
+      new Map([['https', { ...entry, ...change }]]),
+      new Map(),
+    )
+    const isNamed = result?.guarded?.lines.some(([label]) => label === 'known file')
+    expect(result?.guarded?.hiddenFiles.length === 0).toBe(isNamed)
+    return isNamed === true
+  }
+
+  test('knows the program without a disclosure, and keeps the container in the review', () => {
+    expect(discloseFiles(first.initdata().data, first.podYaml, undefined)).toEqual({})
+    const { problem, reviews } = toWorkload(first.initdata())
+    expect(problem).toBeUndefined()
+    const version = known.find(({ sha256 }) => sha256 === HASH)?.version
+    expect(reviews.flatMap(({ lines }) => lines)).toEqual(
+      expect.arrayContaining([
+        ['command', expect.stringContaining(SIDECAR_PATH)],
+        ['pinned file', `${SIDECAR_PATH} (mode 644, SHA-256 ${HASH})`],
+        ['known file', `${SIDECAR_PATH} (the HTTPS sidecar of eigenx-tee ${version})`],
+      ]),
+    )
+  })
+
+  test('fails another program in its place, as a version that does not know the hash does', () => {
+    const changed = parseInitdata(Buffer.from(first.initdataToml.replace(HASH, other.sha256)))
+    expect(toWorkload(changed).problem).toMatchObject({
+      result: 'failed',
+      reason: expect.stringContaining('does not disclose'),
+    })
+  })
+
+  test.each(known)('knows the sidecar of version $version', ({ sha256 }) => {
+    const files = [{ ...other, path: 'sidecar.cjs', sha256 }]
+    expect(isKnown({ mounts: [{ ...mount, files }] })).toBe(true)
+  })
+
+  test('does not know a program that is moved, covered or filled', () => {
+    expect(isKnown({ mounts: [{ ...mount, destination: '/eigenx-https ' }] })).toBe(false)
+    const cover = { destination: '/eigenx-https/./sidecar.cjs', group: 0, files: [other] }
+    expect(isKnown({ mounts: [mount, cover] })).toBe(false)
+    expect(isKnown({}, [{ kind: 'file', destination: SIDECAR_PATH, read_only: true }])).toBe(false)
+    expect(isKnown({ filled: [{ file: SIDECAR_PATH, secrets: ['A'] }] })).toBe(false)
+  })
+})
+
+test('the plan names a changed sidecar, and needs a flag to replace one that it does not know', () => {
+  const own = first.initdata()
+  const newer = parseInitdata(Buffer.from(first.initdataToml.replace(HASH, 'f'.repeat(64))))
+  expect(compareSidecars(own, own)).toEqual([])
+  expect(compareSidecars(undefined, own)).toMatchObject([{ action: 'add', name: 'HTTPS sidecar' }])
+  expect(missingFlags(compareSidecars(own, newer), {})).toEqual([])
+  const downgrade = compareSidecars(newer, own)
+  expect(downgrade[0]?.detail).toContain('update eigenx-tee')
+  expect(missingFlags(downgrade, {})).toEqual(['--allow-stale'])
+})
+
+describe('init', () => {
+  const io = { err: () => {} } as never
+  const plan = (flag: string, draft: string) =>
+    planInitHttps(io, parseHttpsFlag(flag, true) ?? expect.unreachable(), {
+      ...{ folder: '.', draft, runtimeClass: 'kata-remote' },
+    })
+  const serviceOf = (...ports: number[]) =>
+    `---\nkind: Service\nspec:\n  ports: [${ports.map((port) => `{ port: 8${port}, targetPort: ${port} }`)}]\n`
+
+  test('writes the domain and the port, and publishes that port no longer', async () => {
+    expect(await plan('App.Example.com.', PLAIN + serviceOf(3000))).toEqual({
+      settings: { https: DOMAIN, https_port: 3000 },
+      draft: PLAIN,
+    })
+    const { draft } = await plan(`${DOMAIN}=22`, PLAIN + serviceOf(22, 23))
+    expect(draft?.match(/targetPort: \d+/g)).toEqual(['targetPort: 23'])
+  })
+
+  test('says how to name a port that is not obvious', async () => {
+    await expect(plan(DOMAIN, withLines(''))).rejects.toThrow(`--https ${DOMAIN}=3000`)
+  })
+
+  test.each(['https://a.example', 'a.example:443', '*.a.example', '192.0.2.1', 'a', 'a.example=0'])(
+    'refuses --https %s',
+    (value) => expect(() => parseHttpsFlag(value, true)).toThrow('expected one domain'),
+  )
+})
+
+test.each([
+  [{ ip: '192.0.2.1' }, `${DOMAIN}. A 192.0.2.1`],
+  [{ ip: '2001:db8::1' }, `${DOMAIN}. AAAA 2001:db8::1`],
+  [{ hostname: 'lb.example.net' }, `${DOMAIN}. CNAME lb.example.net.`],
+  [{ hostname: 'a.example\nCAA 0 issue "forged"' }, 'kubectl get service/web-https --watch'],
+  [{}, 'kubectl get service/web-https --watch'],
+])('deploy prints the records for the load balancer %j', async (address, line) => {
+  const out = JSON.stringify({ status: { loadBalancer: { ingress: [address] } } })
+  const lines = await describeDomain({ options: { https: DOMAIN }, prepared: first } as never, {
+    name: 'web',
+    run: async () => ({ isOk: true, out, err: '' }),
+    kubectl: (text) => `kubectl ${text}`,
+  })
+  expect(lines).toContain(`  ${line}`)
+  expect(lines.at(-1)).toContain(`inspect https://${DOMAIN} --app ${APP} `)
+})
+
+test('the CAA record names Let’s Encrypt only for its own accounts', () => {
+  const recordOf = (host: string) => describeCaaRecord(DOMAIN, ['https:/', host, '1'].join('/'))[1]
+  expect(recordOf('acme.letsencrypt.org')).toContain('CAA 0 issue "letsencrypt.org; accounturi=')
+  expect(recordOf('letsencrypt.org.example')).toContain('"DOMAIN-OF-THE-CA;')
+})

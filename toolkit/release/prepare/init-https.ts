@@ -1,0 +1,76 @@
+/** `init --https DOMAIN[=PORT]`: the settings, and what the new manifest needs for them. @module */
+import { join } from 'node:path'
+import { domainToASCII } from 'node:url'
+import { isPeerPod } from '../../../policy/prepare/persistent-volume.ts'
+import { parseManifestFile, parsePod } from '../../../policy/prepare/pod.ts'
+import { asRecord } from '../../../policy/prepare/resources.ts'
+import { type Io, readTextInput, UsageError } from '../../io.ts'
+import { isHttpsDomain, type PrepareTable } from '../../settings/prepare-options.ts'
+import { DEFAULT_MANIFEST } from './deployment.ts'
+import { findHttpsObstacle } from './https.ts'
+import { chooseAppPort } from './https-port.ts'
+import { MANIFEST } from './prepare.ts'
+import { isSimulatedClass } from './volume.ts'
+
+export type HttpsFlag = { domain: string; port: number | undefined }
+
+/** @throws UsageError */
+export function parseHttpsFlag(
+  value: string | undefined,
+  hasImage: boolean,
+): HttpsFlag | undefined {
+  if (value === undefined) return undefined
+  if (!hasImage)
+    throw new UsageError(
+      '--https: pass --image or --compose too. For an existing app, write https = "DOMAIN" under [prepare] in eigenx.release.toml',
+    )
+  const [, name = '', digits] = /^([^=/:\s]+)(?:=(\d{1,5}))?$/.exec(value) ?? []
+  const [domain, port] = [domainToASCII(name).replace(/\.$/, ''), Number(digits ?? 1)]
+  if (!isHttpsDomain(domain) || port < 1 || port > 65_535)
+    throw new UsageError(
+      '--https: expected one domain, such as app.example.com, or with the app’s own port, app.example.com=3000',
+    )
+  return { domain, port: digits === undefined ? undefined : port }
+}
+
+/**
+ * @param draft - The manifest that `init` is about to write. Without it, the folder has its own.
+ * @throws UsageError, for a pod that `deploy` would refuse
+ */
+export async function planInitHttps(
+  io: Io,
+  { domain, port: named }: HttpsFlag,
+  {
+    folder,
+    draft,
+    runtimeClass,
+  }: { folder: string; draft: string | undefined; runtimeClass: string | undefined },
+): Promise<{ settings: PrepareTable; draft: string | undefined }> {
+  const text = draft ?? (await readTextInput(io, join(folder, DEFAULT_MANIFEST), MANIFEST))
+  const manifest = parsePod(text, undefined, () => {})
+  const pod = { ...manifest.pod, ...(runtimeClass && { runtimeClassName: runtimeClass }) }
+  // Without a class, `deploy` decides.
+  const isServed = isSimulatedClass(pod.runtimeClassName) || isPeerPod(pod)
+  const port =
+    findHttpsObstacle(manifest, isServed) ??
+    chooseAppPort(pod, named, (one) => `--https ${domain}=${one}`)
+  if (typeof port === 'string') throw new UsageError(`--https: ${port}`)
+  io.err(
+    `"deploy" closes port ${port}, and serves it as https://${domain} through a load balancer. The certificate is kept on a volume. It comes from Let’s Encrypt, whose terms you accept by deploying.`,
+  )
+  return { settings: { https: domain, https_port: port }, draft: draft && unpublish(draft, port) }
+}
+
+/** Takes the port out of the manifest's Services, and drops a Service that has no other. */
+function unpublish(manifest: string, port: number): string {
+  const texts = parseManifestFile(manifest).documents.map((document) => {
+    const { kind, spec } = asRecord(document.value)
+    const ports = [asRecord(spec).ports ?? []].flat().map(asRecord)
+    const kept = ports.filter(
+      (one) => (one.targetPort ?? one.port) !== port || (one.protocol ?? 'TCP') !== 'TCP',
+    )
+    if (kind !== 'Service' || kept.length === ports.length) return document.write([])
+    return kept.length === 0 ? '' : document.write([[['spec', 'ports'], kept]])
+  })
+  return texts.filter(Boolean).join('---\n')
+}
