@@ -2,6 +2,7 @@
  * Every setting of a release that is not its attested images' own. No name exempts a setting. Pure.
  * @module
  */
+
 import { VARIABLES } from '../../helper/broker/resources.ts'
 import { repositoryOf } from '../../policy/image.ts'
 import { resolvePath, resolveSteps } from '../../policy/mount-path.ts'
@@ -10,6 +11,7 @@ import { ALWAYS_OF_HOST } from '../../policy/prepare/host-scripts.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { isPin } from '../chain/pins.ts'
 import { declaredEnv } from '../chain/release-info.ts'
+import { nameInEnvelope } from '../secrets/references.ts'
 import {
   DEFAULT_CAPABILITIES,
   describeMount,
@@ -160,6 +162,9 @@ function describeSealed({ name, value }: Variable): string {
     tryJson(Buffer.from(payload, 'base64url')),
   )
   if (typeof secret !== 'string') return name
+  // A plugin before 0.8.0 reads only `name`, so both names are shown.
+  const key = nameInEnvelope(value) ?? secret
+  if (key !== secret) return `${name} (the secret ${key} of ${secret})`
   if (typeof provider === 'string' && !['kbs', 'eigenx'].includes(provider))
     return `${name} (the secret ${secret} of the provider ${provider})`
   const own = [name, `kbs:///${VARIABLES}${name}`, `kbs+eigenx:///${name}`]

@@ -23,7 +23,20 @@ export type VerificationKey = z.infer<typeof VerificationKey>
 /** By the entry from which the CDH takes each. Every author signs references with their own. */
 export type VerificationKeys = Record<string, VerificationKey>
 
-const Payload = z.object({ name: z.string(), provider: z.enum(['kbs', 'eigenx']) })
+/**
+ * `name` becomes the secret's. In an envelope of eigenx-kms-go, `name` is the app, and `annotations.key`
+ * is the secret. Our CDH plugin (helper/deploy/hub/eigenx.rs) has the same rule.
+ */
+const Payload = z
+  .object({
+    name: z.string(),
+    provider: z.enum(['kbs', 'eigenx']),
+    annotations: z.object({ key: z.string() }).optional().catch(undefined),
+  })
+  .transform(({ name, provider, annotations }) => ({
+    name: provider === 'eigenx' ? (annotations?.key ?? name) : name,
+    provider,
+  }))
 
 export const verificationKeyOf = ({
   signing: { kty, crv, x, y },
@@ -102,7 +115,7 @@ export const providerOf = (reference: string): Provider | undefined =>
   Payload.safeParse(tryJson(Buffer.from(reference.split('.')[2] ?? '', 'base64url'))).data?.provider
 
 /**
- * The name in an envelope: a reference with the provider eigenx. Verifies nothing, because the agent
+ * The secret's name in an envelope: a reference with the provider eigenx. Verifies nothing, because the agent
  * policy pins the name.
  */
 export function nameInEnvelope(value: string): string | undefined {

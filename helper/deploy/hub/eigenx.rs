@@ -19,7 +19,7 @@ use std::io::{Error as IoError, Write};
 use std::process::{Command, Output, Stdio};
 
 use async_trait::async_trait;
-use serde_json::json;
+use serde_json::{json, Value};
 
 use crate::{Annotations, Error, Getter, Result};
 
@@ -31,8 +31,9 @@ pub struct Helper;
 #[async_trait]
 impl Getter for Helper {
     /// The attested initdata decides which app and operators are used, so nothing but the name of
-    /// the secret is passed on.
-    async fn get_secret(&self, name: &str, _annotations: &Annotations) -> Result<Vec<u8>> {
+    /// the secret is passed on. The helper refuses the mnemonic's name.
+    async fn get_secret(&self, name: &str, annotations: &Annotations) -> Result<Vec<u8>> {
+        let name = secret_name(name, annotations);
         let request = json!({ "key": name }).to_string();
         // The operators may take seconds, and the CDH has other callers.
         let output = tokio::task::spawn_blocking(move || run(&request))
@@ -44,6 +45,11 @@ impl Getter for Helper {
         }
         Err(refused(name, &String::from_utf8_lossy(&output.stderr)))
     }
+}
+
+/// In an envelope of eigenx-kms-go, `name` is the app, and `annotations.key` is the secret.
+fn secret_name<'a>(name: &'a str, annotations: &'a Annotations) -> &'a str {
+    annotations.get("key").and_then(Value::as_str).unwrap_or(name)
 }
 
 fn run(request: &str) -> std::result::Result<Output, IoError> {

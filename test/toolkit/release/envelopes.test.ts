@@ -2,15 +2,19 @@
 import { gunzipSync } from 'node:zlib'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
+import { nameInEnvelope, secretNamedBy } from '../../../toolkit/secrets/references.ts'
 import { type Checkout, checkout, podOf } from './kit.ts'
 
 const GUARDED = '[prepare]\nguarded_start = true\n'
 const IMAGE = `registry.example.com/app@sha256:${'0'.repeat(64)}`
 
-const unsigned = (name: string): string => {
-  const payload = { version: '0.1.0', type: 'vault', name, provider: 'eigenx' }
+const unsigned = (name: string, annotations?: unknown): string => {
+  const payload = { version: '0.1.0', type: 'vault', name, provider: 'eigenx', annotations }
   return `sealed.fakejwsheader.${Buffer.from(JSON.stringify(payload)).toString('base64url')}.fakesignature`
 }
+
+/** As eigenx-kms-go has it. */
+const ofGo = (key: string): string => unsigned(`0x${'a1'.repeat(20)}`, { key })
 
 const asVariable = (value: string): string => podOf(0, `{ name: A, value: ${value} }`)
 const asFile = (
@@ -55,7 +59,7 @@ test.each([asVariable, asFile, fromSecret])(
   async (podWith) => {
     const expected = await prepare(podWith('sealed.PASSWORD'))
     expect(expected.initdata).toMatch(/secret = ."PASSWORD/)
-    for (const value of [ENVELOPE, unsigned('PASSWORD')]) {
+    for (const value of [ENVELOPE, unsigned('PASSWORD'), ofGo('PASSWORD')]) {
       const { code, initdata, text } = await prepare(podWith(value))
       expect([code, initdata]).toEqual([0, expected.initdata])
       expect(text).not.toContain('CDH_PLUGIN_NEEDED')
@@ -68,10 +72,28 @@ test.each([
   ['MNEMONIC', 'names the app’s mnemonic'],
   ['MNEMONIC_1', 'names the app’s mnemonic'],
 ])('an envelope of %s is refused', async (name, cause) => {
-  const { code, text } = await prepare(asVariable(unsigned(name)))
-  expect([code, text.replace(/\s+/g, ' ')]).toEqual([1, expect.stringContaining(cause)])
-  const inFile = await prepare(asFile(unsigned(name)))
-  expect([inFile.code > 0, inFile.files.size]).toEqual([true, 0])
+  for (const value of [unsigned(name), ofGo(name), unsigned('PASSWORD', { key: name })]) {
+    const { code, text } = await prepare(asVariable(value))
+    expect([code, text.replace(/\s+/g, ' ')]).toEqual([1, expect.stringContaining(cause)])
+    const inFile = await prepare(asFile(value))
+    expect([inFile.code > 0, inFile.files.size]).toEqual([true, 0])
+  }
+})
+
+test('an envelope that leaves the mnemonic to the CDH is refused too', async () => {
+  const { text } = await prepare(asVariable(ofGo('MNEMONIC')), { 'eigenx.release.toml': '' })
+  expect(text.replace(/\s+/g, ' ')).toContain('names the app’s mnemonic')
+})
+
+test.each([null, {}, [], 'key', { key: 1 }, { other: 'B' }])(
+  'with the annotations %j, the name is the secret',
+  (annotations) => expect(nameInEnvelope(unsigned('A', annotations))).toBe('A'),
+)
+
+test('annotations do not count for the provider kbs', () => {
+  const payload = { name: 'kbs:///eigenx/env/A', provider: 'kbs', annotations: { key: 'B' } }
+  const encoded = Buffer.from(JSON.stringify(payload)).toString('base64url')
+  expect(secretNamedBy(`sealed.header.${encoded}.signature`)).toBe('A')
 })
 
 test('an image’s envelope requests nothing from the guard', async () => {
