@@ -12,7 +12,7 @@ import type { Hosts } from './podvm/clouds.ts'
 
 type PodInput = {
   runtimeClass: string
-  /** With its digest. It needs BusyBox's `sh`, `wget`, `sed`, `grep` and `cat`. */
+  /** With its digest. It needs BusyBox's `sh`, `wget`, `sed`, `grep`, `cat` and `nslookup`. */
   image: string
   imageConfig: ImageConfig
 }
@@ -119,6 +119,14 @@ fi
 # Only an app with a volume needs these, so their absence fails nothing.
 echo "$report" | sed 's/{"subject":"/\n/g' |
   sed -n 's/^volumes","state":"ok","text":"\([^"]*\)".*/ok    \1/p; s/^volumes","state":"warn","text":"\([^"]*\)".*/WARN  \1/p'
+domain=$(sed -n 's/^search [^. ]*\.svc\.\([^ ]*\).*/\1/p' /etc/resolv.conf)
+[ -n "$domain" ] || domain=cluster.local
+if nslookup "kubernetes.default.svc.$domain." 2>&1 | grep -q '^Name:'; then
+  echo 'ok    the cluster DNS resolves kubernetes.default.svc'
+else
+  echo 'WARN  the cluster DNS does not resolve kubernetes.default.svc in a podVM, so an app finds no Service and no disk server'
+  show 'See docs/how-to/use-a-persistent-volume.md#the-disk-server.'
+fi
 if [ "$PARAVISOR" = true ]; then
   key=$(echo "$findings" | sed -n 's/^ok evidence: .*, id key \([0-9a-f]*\)$/\1/p')
   [ -n "$key" ]

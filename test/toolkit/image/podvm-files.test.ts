@@ -4,9 +4,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { GUARD_FOLDER } from '../../../helper/containers/paths.ts'
-import { guestFiles } from '../../../toolkit/image/podvm/guest-files.ts'
+import { CLOUD_NAMES, CLOUDS } from '../../../toolkit/image/podvm/clouds.ts'
+import { guestFiles, RUNTIME_UNITS } from '../../../toolkit/image/podvm/guest-files.ts'
 import { initrdFiles } from '../../../toolkit/image/podvm/initrd.ts'
 import type { Programs } from '../../../toolkit/image/podvm/programs.ts'
+import { DROP_IN } from '../../../toolkit/image/podvm-drop-ins.ts'
 
 const PROGRAM = Buffer.from('(a program)\n')
 const GCP: Programs = {
@@ -37,6 +39,15 @@ test('a podVM has the text files of the snapshot', async () => {
     ...changedBy({ attestationAgent: PROGRAM }),
   ]
   await expect(text.join('\n')).toMatchFileSnapshot('podvm-files.txt')
+})
+
+test('only a podVM for Google Cloud leaves the metadata service’s address to the cluster', () => {
+  const dropIn = `${RUNTIME_UNITS}/setup-nat-for-imds.service.d/${DROP_IN}`
+  expect(CLOUD_NAMES.map((cloud) => guestFiles(GCP, CLOUDS[cloud])[dropIn])).toEqual([
+    undefined,
+    undefined,
+    expect.stringMatching(/\[Service\]\nExecStart=\nExecStart=\/bin\/true\n$/),
+  ])
 })
 
 test('the guard’s installation fails the second time, so kata-agent cannot restart with a fresh policy state', () => {

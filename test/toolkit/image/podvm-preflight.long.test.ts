@@ -54,6 +54,12 @@ test.each(CLOUD_NAMES)(
       hasParavisor ? [SIMULATED_ID_KEY] : undefined,
     )
 
+    expect(stdout).toContain('ok    the cluster DNS resolves')
+    expect(await runPreflight(cloud, out, 'dns')).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining('WARN  the cluster DNS does not resolve'),
+    })
+
     const refused = await runPreflight(cloud, out, 'roots')
     expect([refused.status, refused.stdout.match(/FAIL.*/g)]).toEqual([
       1,

@@ -21,9 +21,13 @@ import { writeFiles } from './kit.ts'
 
 /**
  * @param guest - The output of `image podvm`.
- * @param changed - A PCR that differs in the VM, or `roots` for evidence that the doctor refuses.
+ * @param changed - A PCR that differs in the VM, `roots` for evidence that the doctor refuses, or `dns`.
  */
-export async function runPreflight(cloud: Cloud, guest: string, changed?: number | 'roots') {
+export async function runPreflight(
+  cloud: Cloud,
+  guest: string,
+  changed?: number | 'roots' | 'dns',
+) {
   const read = (name: string): string => readFileSync(join(guest, name), 'utf8')
   const { metadata, spec } = parse(read('preflight/templates/pods.yaml'))
   const initdata = parseInitdata(
@@ -57,7 +61,13 @@ export async function runPreflight(cloud: Cloud, guest: string, changed?: number
     gcp: vendor.google?.anchors,
     ...(vendor.nitroTpm && { aws: parseAwsRoots(read('aws-roots.pem')) }),
   })
+  // As BusyBox prints them.
+  const lookup =
+    changed === 'dns'
+      ? "echo ';; connection timed out; no servers could be reached'; exit 1"
+      : String.raw`printf 'Server:\t\t10.96.0.10\n\nName:\t%s\nAddress: 10.96.0.1\n' "$1"`
   writeFiles(guest, {
+    '/bin/nslookup': `#!/bin/sh\n${lookup}\n`,
     '/bin/wget': `#!/bin/sh\ncat <<'END'\n${JSON.stringify({ findings })}\nEND\n`,
   })
   const { command, env }: { command: string[]; env: { name: string; value: string }[] } =

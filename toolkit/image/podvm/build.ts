@@ -11,7 +11,7 @@ import { encodeCpio } from './cpio.ts'
 import { type Disk, damaged, piecesOf, unknownLayout } from './disk.ts'
 import { encodeEsp, readBootFile } from './fat.ts'
 import { readPartitions } from './gpt.ts'
-import { guestFiles, PODVM_TARGET } from './guest-files.ts'
+import { type CloudNetwork, guestFiles, PODVM_TARGET } from './guest-files.ts'
 import { INIT, initrdFiles } from './initrd.ts'
 import { isKnownParameter, REQUIRED_PARAMETERS, splitParameters } from './launcher.ts'
 import { checkPrograms, type Programs } from './programs.ts'
@@ -41,7 +41,12 @@ export type PodVm = {
 }
 
 /** @throws EigenxError CONFIG_INVALID */
-export function buildPodVm(base: Disk, bank: CloudProfile['bank'], programs: Programs): PodVm {
+export function buildPodVm(
+  base: Disk,
+  bank: CloudProfile['bank'],
+  programs: Programs,
+  network?: CloudNetwork,
+): PodVm {
   checkPrograms(programs)
   const { esp, root, hashes } = readPartitions(base)
   const stock = parseUki(readBootFile(esp))
@@ -54,7 +59,8 @@ export function buildPodVm(base: Disk, bank: CloudProfile['bank'], programs: Pro
   const [major = 0, minor = 0] = kernel.split('.').map((part) => Number.parseInt(part, 10))
   const stopsOnFailedRead = major > 6 || (major === 6 && minor >= 12)
 
-  const archive = encodeCpio(initrdFiles(guestFiles(programs), { table, stopsOnFailedRead }))
+  const files = guestFiles(programs, network)
+  const archive = encodeCpio(initrdFiles(files, { table, stopsOnFailedRead }))
   const uki = extendUki(stock, cmdline, archive)
   const partition = encodeEsp(esp.size, encodeUki(uki))
   function* pieces(): Generator<[Uint8Array, number]> {

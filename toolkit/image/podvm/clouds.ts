@@ -25,6 +25,8 @@ export type CloudProfile = {
   hasNitroTpm: boolean
   /** Operators must also list the paravisor's ID key, which the preflight prints. */
   hasParavisor: boolean
+  /** A pod's resolver can have the metadata service's address, so that address must stay in the cluster. */
+  hasDnsAtMetadata: boolean
   /** `providerConfigs.CLOUD` of the Cloud API Adaptor's chart. */
   provider: Readonly<Record<string, string>>
   /** The provider's settings for the default instance type, and for the list of all. */
@@ -57,6 +59,7 @@ export const CLOUDS = {
     ...fromTable(PLATFORMS['aws-snp-nitrotpm']),
     entry: {},
     hasNitroTpm: true,
+    hasDnsAtMetadata: false,
     provider: { DISABLECVM: 'false' },
     typeSettings: ['PODVM_INSTANCE_TYPE', 'PODVM_INSTANCE_TYPES'],
     hosts: [
@@ -71,6 +74,7 @@ export const CLOUDS = {
     ...fromTable(PLATFORMS['az-snp-vtpm']),
     entry: { require_secure_boot: false },
     hasNitroTpm: false,
+    hasDnsAtMetadata: false,
     provider: {
       DISABLECVM: 'false',
       ENABLE_SECURE_BOOT: 'false',
@@ -94,6 +98,7 @@ export const CLOUDS = {
     ...fromTable(PLATFORMS['gcp-snp-vtpm']),
     entry: {},
     hasNitroTpm: false,
+    hasDnsAtMetadata: true,
     provider: {
       DISABLECVM: 'false',
       GCP_CONFIDENTIAL_TYPE: 'SEV_SNP',

@@ -24,6 +24,7 @@ import {
   POWER_OFF,
   requirePcr8,
 } from '../podvm-drop-ins.ts'
+import type { CloudProfile } from './clouds.ts'
 import { SYSCTL_FILE, SYSCTL_TEXT } from './launcher.ts'
 import type { Programs } from './programs.ts'
 
@@ -79,8 +80,22 @@ StandardError=journal+console
 ExecStart=/usr/bin/env LD_LIBRARY_PATH=${LIBRARIES} ${FOLDER}/node --version
 ${programs.map((name) => `ExecStart=/lib64/ld-linux-x86-64.so.2 --list ${FOLDER}/${name}\n`).join('')}`
 
+const METADATA_NAT_UNIT = 'setup-nat-for-imds.service'
+const NO_METADATA_NAT = `\
+# With Cloud DNS, a pod's resolver is 169.254.169.254, which this unit would divert to the podVM's own
+# metadata server. The unit is not masked, because it also starts the forwarder.
+[Service]
+ExecStart=
+ExecStart=/bin/true
+`
+
+export type CloudNetwork = Pick<CloudProfile, 'hasDnsAtMetadata'>
+
 /** @returns Contents by path in the guest. */
-export function guestFiles(programs: Programs): Record<string, Buffer | string> {
+export function guestFiles(
+  programs: Programs,
+  network?: CloudNetwork,
+): Record<string, Buffer | string> {
   const { node, attestationAgent, nitroTpmAttest } = programs
   const guestNode = { path: `${FOLDER}/node`, version: versionIn(node) }
   const helper = helperCommand(guestNode, `${FOLDER}/helper.mjs`)
@@ -109,6 +124,9 @@ export function guestFiles(programs: Programs): Record<string, Buffer | string> 
     ...below(LIBRARIES, Object.fromEntries(programs.libraries)),
     ...below(RUNTIME_UNITS, { ...units, [VOLUME_UNIT]: volume.service }),
     ...below(RUNTIME_UNITS, dropIns(programs, helper), `.d/${DROP_IN}`),
+    ...(network?.hasDnsAtMetadata && {
+      [`${RUNTIME_UNITS}/${METADATA_NAT_UNIT}.d/${DROP_IN}`]: NO_METADATA_NAT,
+    }),
     [`${RUNTIME_UNITS}/${PODVM_TARGET}`]: `[Unit]\nRequires=${BOOT_TARGET.podvm}\nWants=${Object.keys(units).join(' ')}\nAllowIsolate=yes\n`,
     [`/run/${VOLUME_RULES_FILE}`]: VOLUME_RULES,
     [`/run/${SYSCTL_FILE}`]: SYSCTL_TEXT,

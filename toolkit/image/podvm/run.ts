@@ -79,7 +79,7 @@ async function build(
   const expected =
     expect === undefined ? undefined : parsePodVmRecipe(readText('--expect', expect), expect)
   const busybox = preflight === undefined ? undefined : await readPreflightImage(io, preflight)
-  const guest = buildPodVm(base, CLOUDS[cloud].bank, programs)
+  const guest = buildPodVm(base, CLOUDS[cloud].bank, programs, CLOUDS[cloud])
   const recipe = recipeOf(cloud, base, programs, guest)
   const difference = expected && comparePodVmRecipes(recipe, expected)
   if (difference !== undefined) {
