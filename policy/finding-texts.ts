@@ -95,6 +95,10 @@ export const FINDING_TEXTS = {
     (name: string) =>
       `The StatefulSet ${name} is added. It mounts the claim, and serves the encrypted disk to the pod, which needs a podVM of 0.7.0 or later (docs/how-to/use-a-persistent-volume.md).`,
   ),
+  'DISK_SERVER:autoscaled': info(
+    (count: number) =>
+      `The autoscaler may start ${count} replicas, so ${count} disk servers run at all times, each with its own claim. For fewer, lower the autoscaler’s maximum.`,
+  ),
   ENV_DIFFERS: refuse(
     (field: string, names: string) =>
       `These variables of the release's ContainerPolicy.${field} are missing or have another value: ${names}.`,
@@ -418,6 +422,10 @@ export const FINDING_TEXTS = {
   ),
   VOLUME_NEEDS: info(
     `A persistent volume needs Kata 3.32 or later, ${CDI_KERNEL_PARAMETER}, and a guest image that supports volumes (docs/how-to/use-a-persistent-volume.md).`,
+  ),
+  VOLUME_SUB_PATH: warn(
+    (folder: string, writer: string) =>
+      `The guest binds the subPath ${folder} before any container starts. If the container ${writer} renames, deletes or replaces that folder, this container writes to the old folder, and the next pod lacks those files. Let ${writer} change only the files inside ${folder}.`,
   ),
   VOLUME_NOT_WRITABLE: warn(
     (uid: number, gid: number) =>

@@ -1,5 +1,5 @@
 /**
- * The disk server of a peer pod's persistent volume. No disk can be attached to a podVM, so an
+ * The disk server of a peer pod's persistent volume. Our podVM takes no attached disk, so an
  * ordinary pod mounts the claim, and serves one encrypted file of it to the guest. That pod is not
  * trusted, and is no part of the release.
  * @module
@@ -9,8 +9,14 @@ import { createHash } from 'node:crypto'
 import { DISK_SERVER_PORT } from '../volume-device.ts'
 import type { Separation } from './claims.ts'
 import { DISK_SERVER_LABEL, type Manifest } from './pod.ts'
-import type { Pod } from './pod-spec.ts'
 import { asRecord } from './resources.ts'
+import {
+  autoscalersOf,
+  countServers,
+  readDisruptionBudget,
+  readEvictionAnnotations,
+  spreadServers,
+} from './server-placement.ts'
 
 /** The image that helper/deploy/Dockerfile pins. */
 export const DISK_SERVER_IMAGE =
@@ -23,6 +29,20 @@ const DEFAULT_GRACE_SECONDS = 30
 /** The guest flushes the volume after the app's last container has ended. */
 const EXTRA_GRACE_SECONDS = 45
 const PROGRAM = 'server.cjs'
+/** A ResourceQuota can require limits. The server has one busy thread, and needs under 70 MiB. */
+const RESOURCES = {
+  requests: { cpu: '100m', memory: '128Mi' },
+  limits: { cpu: '1', memory: '256Mi' },
+}
+/** The guest is in no mesh, and a proxy that detects protocols waits for the client, as the guest waits for the server. */
+const NO_MESH = {
+  labels: {
+    'sidecar.istio.io/inject': 'false',
+    'istio.io/dataplane-mode': 'none',
+    'kuma.io/sidecar-injection': 'disabled',
+  },
+  annotations: { 'linkerd.io/inject': 'disabled', 'consul.hashicorp.com/connect-inject': 'false' },
+}
 
 export type DiskServer = {
   /** One file for Node.js. */
@@ -50,7 +70,7 @@ export function nameDiskServer(workload: string): string {
   return [...words, hash].join('-')
 }
 
-/** @returns A ConfigMap with the program, a headless Service and a StatefulSet. */
+/** @returns A PodDisruptionBudget if the app has one, a ConfigMap with the program, a headless Service and a StatefulSet. */
 export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: ServedDisk): Fields[] {
   const name = nameDiskServer(manifest.name)
   const labels = { [DISK_SERVER_LABEL]: name }
@@ -63,7 +83,16 @@ export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: Ser
   // Another program gets another name, so that the StatefulSet replaces its pods.
   const program = `${name}-${createHash('sha256').update(server.program).digest('hex').slice(0, 10)}`
   const { replicas, ordinals } = asRecord(spec)
+  const podLabels = { ...labels, ...disk.apart?.labels, ...NO_MESH.labels }
+  const annotations = { ...NO_MESH.annotations, ...readEvictionAnnotations(manifest) }
+  const budgets = [readDisruptionBudget(manifest, podLabels) ?? []].flat().map((limits) => ({
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: named(name),
+    spec: { ...limits, selector: { matchLabels: labels } },
+  }))
   return [
+    ...budgets,
     {
       apiVersion: 'v1',
       kind: 'ConfigMap',
@@ -81,7 +110,7 @@ export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: Ser
         // A terminating server still has to take the guest's last writes.
         publishNotReadyAddresses: true,
         selector: labels,
-        ports: [{ name: 'disk', port: DISK_SERVER_PORT }],
+        ports: [{ name: 'disk', port: DISK_SERVER_PORT, appProtocol: 'tcp' }],
       },
     },
     {
@@ -93,7 +122,7 @@ export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: Ser
         // The app's persistentVolumeClaimRetentionPolicy is not copied, so every claim is kept.
         ...('template' in disk.source
           ? {
-              replicas: replicas ?? undefined,
+              replicas: countServers(replicas, autoscalersOf(manifest)),
               ordinals: ordinals ?? undefined,
               volumeClaimTemplates: [disk.source.template],
             }
@@ -102,24 +131,32 @@ export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: Ser
         podManagementPolicy: 'Parallel',
         selector: { matchLabels: labels },
         template: {
-          metadata: { labels: { ...labels, ...disk.apart?.labels } },
-          spec: makeServerPod(manifest.pod, { image: server.image, program }, disk),
+          metadata: { labels: podLabels, annotations },
+          spec: makeServerPod(manifest, { image: server.image, program, labels }, disk),
         },
       },
     },
   ]
 }
 
+const unlessEmpty = <T extends object>(value: T): T | undefined =>
+  Object.values(value).some(Boolean) ? value : undefined
+
 function makeServerPod(
-  app: Pod,
-  { image, program }: { image: string; program: string },
+  manifest: Manifest,
+  { image, program, labels }: { image: string; program: string; labels: Fields },
   { bytes, source, apart }: ServedDisk,
 ): Fields {
   const claim = 'template' in source ? String(asRecord(source.template.metadata).name) : 'claim'
   const programVolume = claim === 'program' ? 'server' : 'program'
+  const app = manifest.pod
+  const { preferred, constraints } = spreadServers(manifest, labels)
   const affinity = {
     nodeAffinity: asRecord(app.affinity).nodeAffinity,
-    podAntiAffinity: apart && { requiredDuringSchedulingIgnoredDuringExecution: [apart.term] },
+    podAntiAffinity: unlessEmpty({
+      requiredDuringSchedulingIgnoredDuringExecution: apart && [apart.term],
+      preferredDuringSchedulingIgnoredDuringExecution: unlessEmpty(preferred),
+    }),
   }
   const field = (name: string, fieldPath: string): Fields => ({
     name,
@@ -128,7 +165,8 @@ function makeServerPod(
   return {
     // Every request of the disk crosses the app's node, so the server keeps to the same nodes.
     nodeSelector: app.nodeSelector,
-    affinity: Object.values(affinity).some(Boolean) ? affinity : undefined,
+    affinity: unlessEmpty(affinity),
+    topologySpreadConstraints: unlessEmpty(constraints),
     tolerations: app.tolerations,
     priorityClassName: app.priorityClassName,
     imagePullSecrets: app.imagePullSecrets,
@@ -158,7 +196,7 @@ function makeServerPod(
         ports: [{ name: 'disk', containerPort: DISK_SERVER_PORT }],
         readinessProbe: { tcpSocket: { port: 'disk' } },
         terminationMessagePolicy: 'FallbackToLogsOnError',
-        resources: { requests: { cpu: '100m', memory: '128Mi' } },
+        resources: RESOURCES,
         securityContext: {
           allowPrivilegeEscalation: false,
           readOnlyRootFilesystem: true,

@@ -263,5 +263,17 @@ export function describeVolume(
       .filter(({ user }) => ![0, ownerOf(folder)].includes(user.uid) && !user.groups.includes(gid))
       .map((one) => finding('VOLUME_NOT_WRITABLE', `pod.yaml#${one.name}`, ownerOf(folder), gid)),
   )
-  return { toml: `\n${lines.join('\n')}\n`, findings }
+  return { toml: `\n${lines.join('\n')}\n`, findings: [...findings, ...checkSubPaths(mounts)] }
+}
+
+/** Kubernetes resolves a `subPath` at each start of its container, but the guest only once. */
+function checkSubPaths(mounts: readonly Mount[]): Finding[] {
+  const findings = mounts.flatMap(({ container, subPath }) => {
+    const isParent = (one: Mount): boolean =>
+      subPath !== '' && (one.subPath === '' || subPath.startsWith(`${one.subPath}/`))
+    const writer = mounts.find((one) => !one.readOnly && isParent(one))
+    if (writer === undefined) return []
+    return finding('VOLUME_SUB_PATH', `pod.yaml#${container}`, quote(subPath), writer.container)
+  })
+  return [...new Map(findings.map((one) => [one.path + one.message, one])).values()]
 }

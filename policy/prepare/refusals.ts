@@ -75,6 +75,11 @@ const REFUSALS = {
       `The claim ${name} has a file system, which the host can read, and its ${field} refers to existing data.`,
       'Create a new claim with volumeMode: Block, and restore a dump into it.',
     ),
+  'claim-host-file': (file: string) =>
+    text(
+      `The guest finds its disk server through the cluster’s DNS and the pod’s own ${file}, and would read this file instead.`,
+      'Remove this mount, or give the file another name.',
+    ),
   'claim-helper-sidecar': fixed(
     'A helper sidecar cannot mount a persistent volume.',
     `Put the helper into the guest image and omit --with-helper, or ${USE_STORAGE}.`,
@@ -123,7 +128,7 @@ const REFUSALS = {
   'claim-size': (name: string, mebibytes: number) =>
     text(
       `The claim ${name} must request at least ${mebibytes}Mi.`,
-      'Set resources.requests.storage, such as 10Gi. The volume cannot grow later.',
+      'Set resources.requests.storage, such as 10Gi.',
     ),
   'claim-sub-path': fixed(
     'This is no folder of the persistent volume.',

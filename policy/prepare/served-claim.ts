@@ -1,5 +1,6 @@
 /** Moves a peer pod's claim to its disk server. @module */
 
+import { posix } from 'node:path'
 import { finding, quote } from '../findings.ts'
 import {
   type Claim,
@@ -13,8 +14,11 @@ import {
 } from './claims.ts'
 import { type DiskServer, makeDiskServer, nameDiskServer } from './disk-server.ts'
 import type { Manifest, ManifestEdit } from './pod.ts'
-import { allContainers } from './pod-spec.ts'
+import { allContainers, type VolumeMount } from './pod-spec.ts'
+import type { Refuse } from './refusals.ts'
 import { asRecord } from './resources.ts'
+import { autoscalersOf, countServers } from './server-placement.ts'
+import { pathOf } from './volumes.ts'
 
 /** The disk server refuses a smaller claim. */
 const MIN_CLAIM_MIB = 64
@@ -38,6 +42,7 @@ export function planServedClaim(
   else if (object !== undefined && (bytes ?? 0) < MIN_CLAIM_MIB * 2 ** 20)
     refuse('claim-size', path, nameOf(claim), MIN_CLAIM_MIB)
   if (OTHER_DNS.includes(manifest.pod.dnsPolicy)) refuse('claim-dns', 'spec.dnsPolicy')
+  refuseHostFiles(manifest, claim, refuse)
   for (const { value } of manifest.neighbours)
     if (
       ['Service', 'StatefulSet'].includes(String(value.kind)) &&
@@ -52,6 +57,9 @@ export function planServedClaim(
     ({ livenessProbe, volumeMounts }) =>
       livenessProbe !== undefined && volumeMounts?.some((mount) => mount.name === claim.volume),
   )
+  const { replicas } = asRecord(manifest.workload.value.spec)
+  const servers = countServers(replicas, claimName === undefined ? autoscalersOf(manifest) : [])
+  const hasSpares = servers !== undefined && servers > Number(replicas ?? 1)
   return {
     pod: { ...plan.pod, volumes: plan.pod.volumes?.filter((one) => one.name !== claim.volume) },
     edits: [
@@ -60,6 +68,7 @@ export function planServedClaim(
     ],
     findings: [
       finding('DISK_SERVER', `pod.yaml#${path}`, name),
+      ...(hasSpares ? [finding('DISK_SERVER:autoscaled', `pod.yaml#${path}`, servers)] : []),
       ...(object ? [] : [finding('CLAIM_NOT_CHECKED:served', `pod.yaml#${path}`, nameOf(claim))]),
       ...plan.findings,
       ...probed.map((one) => finding('VOLUME_LIVENESS', `pod.yaml#${one.name}.livenessProbe`)),
@@ -70,6 +79,38 @@ export function planServedClaim(
       objects: diskServer ? makeDiskServer(manifest, diskServer, disk) : [],
     },
   }
+}
+
+/** Kata names its copy of a file after the last step of the mount's path, and the guest picks a copy by that name. */
+function refuseHostFiles(manifest: Manifest, claim: Claim, refuse: Refuse): void {
+  const namespace = asRecord(manifest.workload.value.metadata).namespace
+  for (const container of allContainers(manifest.pod))
+    for (const mount of container.volumeMounts ?? []) {
+      const file = posix.basename(mount.mountPath)
+      const hidesServer =
+        file === 'hostname'
+          ? claim.claimName === undefined
+          : file === 'resolv.conf' && !usesClusterDns(readFile(manifest, mount), namespace)
+      if (hidesServer && mount.subPath && mount.name !== claim.volume)
+        refuse('claim-host-file', pathOf(container, mount), file)
+    }
+}
+
+/** @returns Nothing unless the manifest's ConfigMap has the file. */
+function readFile({ pod, configMaps }: Manifest, { name, subPath }: VolumeMount): string {
+  const source = asRecord(asRecord(pod.volumes?.find((one) => one.name === name)).configMap)
+  const item = [source.items].flat().find((one) => asRecord(one).path === subPath)
+  return configMaps.get(String(source.name))?.[String(asRecord(item).key ?? subPath)] ?? ''
+}
+
+/** The guest takes its namespace from the first search domain (helper/volume/network/locate.ts). */
+function usesClusterDns(resolvConf: string, namespace: unknown): boolean {
+  const lines = String(resolvConf)
+    .split('\n')
+    .map((line) => line.trim().split(/\s+/))
+  const first = (key: string): string => lines.find(([one]) => one === key)?.[1] ?? ''
+  const [own, svc] = first('search').split('.')
+  return svc === 'svc' && own === (namespace ?? own) && first('nameserver') !== ''
 }
 
 function dropTemplate({ workload }: Manifest, { object }: Claim): ManifestEdit {

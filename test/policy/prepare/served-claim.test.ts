@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { parseAllDocuments, stringify } from 'yaml'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import { nameServer } from '../../../helper/volume/network/locate.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { DISK_SERVER_IMAGE, nameDiskServer } from '../../../policy/prepare/disk-server.ts'
 import { parsePod } from '../../../policy/prepare/pod.ts'
@@ -89,7 +90,7 @@ describe('a Deployment’s claim', () => {
     expect(serverPod.containers[0].args).toEqual(['/claim', '$(POD).$(NAMESPACE)', '1073741824'])
     const { labels } = server.spec.template.metadata
     const [term] = serverPod.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution
-    expect(labels).toEqual({ ...service.spec.selector, ...term.labelSelector.matchLabels })
+    expect(labels).toMatchObject({ ...service.spec.selector, ...term.labelSelector.matchLabels })
     expect(labels.app).toBeUndefined()
     expect(service.spec).toMatchObject({ clusterIP: 'None', publishNotReadyAddresses: true })
   })
@@ -151,6 +152,143 @@ it('the server keeps to the app’s nodes, and outlives the app', () => {
   expect(serverPod.affinity.podAntiAffinity).toBeUndefined()
 })
 
+it('the server has limits, and stays out of service meshes', () => {
+  const { server, serverPod, service } = release(deployment())
+  expect(serverPod.containers[0].resources.limits).toEqual({ cpu: '1', memory: '256Mi' })
+  expect(server.spec.template.metadata).toMatchObject({
+    labels: { 'sidecar.istio.io/inject': 'false', 'istio.io/dataplane-mode': 'none' },
+    annotations: { 'linkerd.io/inject': 'disabled' },
+  })
+  expect(service.spec.ports[0].appProtocol).toBe('tcp')
+})
+
+describe('the servers of a StatefulSet', () => {
+  const own = { matchLabels: { app: 'web' } }
+  const labelSelector = { matchLabels: { 'eigenx.dev/disk-server': 'web-disk' } }
+  const set = (spec: Manifest, pod: Manifest = {}, ...others: Manifest[]) => {
+    const first = workload(
+      'StatefulSet',
+      { volumeClaimTemplates: [template('data')], ...spec },
+      pod,
+    )
+    return release([first, ...others.map((one) => stringify(one))].join('---\n'))
+  }
+  const scaler = (kind: string, spec: Manifest, name = 'web') => ({
+    ...{ kind, metadata: { name: 'scaler' } },
+    spec: { scaleTargetRef: { kind: 'StatefulSet', name }, ...spec },
+  })
+  const hpa = scaler('HorizontalPodAutoscaler', { minReplicas: 3, maxReplicas: 6 })
+  const budget = (spec: Manifest) => ({
+    ...{ kind: 'PodDisruptionBudget', metadata: { name: 'web' } },
+    spec: { selector: own, ...spec },
+  })
+
+  it.each([
+    [2, hpa, 6],
+    [undefined, hpa, 6],
+    [8, hpa, 8],
+    [0, hpa, 0],
+    [0, scaler('ScaledObject', { maxReplicaCount: 5 }), 5],
+    [1, scaler('ScaledObject', {}), 100],
+    [2, scaler('HorizontalPodAutoscaler', { maxReplicas: 6 }, 'other'), 2],
+  ])('are as many as its autoscaler may start (%#)', (replicas, autoscaler, count) => {
+    const { server, made } = set({ replicas }, {}, autoscaler)
+    expect(server.spec.replicas).toBe(count)
+    expect(made.findings.some(({ message }) => message.includes(`${count} disk servers`))).toBe(
+      count > (replicas ?? 1),
+    )
+  })
+
+  it('prefer to keep apart as the app’s replicas do', () => {
+    const expression = { matchExpressions: [{ key: 'app', operator: 'In', values: ['web'] }] }
+    const other = { matchExpressions: [{ key: 'app', operator: 'NotIn', values: ['web'] }] }
+    const podAntiAffinity = {
+      requiredDuringSchedulingIgnoredDuringExecution: [
+        { topologyKey: 'host', labelSelector: expression },
+        { topologyKey: 'rack', labelSelector: other },
+      ],
+      preferredDuringSchedulingIgnoredDuringExecution: [
+        { weight: 7, podAffinityTerm: { topologyKey: 'zone', labelSelector: own } },
+      ],
+    }
+    const zones = { topologyKey: 'zone', maxSkew: 1, labelSelector: own }
+    const topologySpreadConstraints = [
+      { ...zones, whenUnsatisfiable: 'DoNotSchedule', minDomains: 3 },
+      { ...zones, whenUnsatisfiable: 'ScheduleAnyway' },
+    ]
+    const { serverPod } = set({}, { affinity: { podAntiAffinity }, topologySpreadConstraints })
+    expect(serverPod.affinity.podAntiAffinity).toEqual({
+      preferredDuringSchedulingIgnoredDuringExecution: [
+        { weight: 100, podAffinityTerm: { topologyKey: 'host', labelSelector } },
+        { weight: 7, podAffinityTerm: { topologyKey: 'zone', labelSelector } },
+      ],
+    })
+    expect(serverPod.topologySpreadConstraints).toEqual([
+      { ...zones, whenUnsatisfiable: 'ScheduleAnyway', labelSelector },
+    ])
+  })
+
+  it.each([
+    [[budget({ maxUnavailable: 1 })], { maxUnavailable: 1 }],
+    [[budget({ minAvailable: '50%' })], { minAvailable: '50%' }],
+    [[budget({ minAvailable: 2 }), hpa], { maxUnavailable: 1 }],
+    [[budget({ maxUnavailable: '50%' }), hpa], { maxUnavailable: 2 }],
+    [[budget({ minAvailable: 1, selector: { matchLabels: { app: 'other' } } })], undefined],
+    [[budget({ minAvailable: 1, selector: {} })], undefined],
+  ])('get the app’s disruption budget, unless it covers them already (%#)', (others, limits) => {
+    const added = set({ replicas: 3 }, {}, ...others).objects.find(
+      ({ kind, metadata }) => kind === 'PodDisruptionBudget' && metadata.name === 'web-disk',
+    )
+    expect(added?.spec).toEqual(limits && { ...limits, selector: labelSelector })
+  })
+
+  it('take the app’s protections against eviction, and no other annotation', () => {
+    const kept = { 'cluster-autoscaler.kubernetes.io/safe-to-evict': 'false' }
+    const annotations = { ...kept, 'karpenter.sh/do-not-disrupt': 'false', other: 'x' }
+    const pod = { runtimeClassName: 'kata-remote', containers: [app()] }
+    const { server } = set({ template: { metadata: { annotations }, spec: pod } })
+    expect(server.spec.template.metadata.annotations).toEqual({
+      ...release(deployment()).server.spec.template.metadata.annotations,
+      ...kept,
+    })
+  })
+})
+
+describe('a mounted file that the guest could take for the pod’s own', () => {
+  const mounting = (mountPath: string, text: string, isPerReplica = false) => {
+    const mount = { name: 'own', mountPath, subPath: 'file' }
+    const containers = [app({ volumeMounts: [DATA, mount] })]
+    const own = { name: 'own', configMap: { name: 'own', items: [{ key: 'k', path: 'file' }] } }
+    const yaml = isPerReplica
+      ? workload(
+          'StatefulSet',
+          { volumeClaimTemplates: [template('data')] },
+          { containers, volumes: [own] },
+        )
+      : deployment({ containers, volumes: [...VOLUMES, own] })
+    const map = { kind: 'ConfigMap', metadata: { name: 'own' }, data: { k: text } }
+    return () => release(`${yaml}---\n${stringify(map)}`)
+  }
+  const resolvConf = (namespace: string) =>
+    `search ${namespace}.svc.cluster.local\nnameserver 10.96.0.10\n`
+
+  it.each([
+    ['/etc/resolv.conf', 'nameserver 192.0.2.53\n', false],
+    ['/app/resolv.conf', resolvConf('other'), false],
+    ['/etc/resolv.conf', 'search shop.svc.cluster.local\n', false],
+    ['/etc/hostname', 'web-0', true],
+  ])('is refused if it would hide the server: %s with %j', (...args) => {
+    expect(mounting(...args)).toThrow(/finds its disk server/)
+  })
+
+  it('is accepted if the guest finds its server with it', () => {
+    const files = { hostname: 'web', resolvConf: resolvConf('shop') }
+    expect(nameServer({ name: 'web-disk', perReplica: false }, files).disk).toBe('web-disk-0.shop')
+    expect(mounting('/etc/resolv.conf', files.resolvConf)).not.toThrow()
+    expect(mounting('/etc/hostname', files.hostname)).not.toThrow()
+  })
+})
+
 it('the server’s image is the helper’s base image', () => {
   const file = readFileSync(new URL('../../../helper/deploy/Dockerfile', import.meta.url), 'utf8')
   expect(file).toContain(`\nFROM ${DISK_SERVER_IMAGE.replace('docker.io/library/', '')}\n`)
@@ -192,6 +330,20 @@ describe('several containers and folders', () => {
     const other = user('other', 7, { subPath: 'db' }, { livenessProbe: { tcpSocket: { port: 1 } } })
     const { warnings } = release(deployment({ containers: [...services, other] }))
     expect(warnings).toEqual(expect.arrayContaining(['VOLUME_NOT_WRITABLE', 'VOLUME_LIVENESS']))
+  })
+
+  it.each([
+    [{}, true],
+    [{ subPath: 'a' }, true],
+    [{ readOnly: true }, false],
+    [{ subPath: 'a/db' }, false],
+    [{ subPath: 'a/d' }, false],
+  ])('get a warning if a container with the mount %j can replace a subPath: %s', (mount, warns) => {
+    const containers = [user('db', 0, { subPath: 'a/db' })]
+    const { warnings } = release(
+      deployment({ containers, initContainers: [user('restore', 0, mount)] }),
+    )
+    expect(warnings.includes('VOLUME_SUB_PATH')).toBe(warns)
   })
 
   it('are shown by inspect as the guest mounts them, with what the cluster can do', () => {

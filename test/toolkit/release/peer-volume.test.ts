@@ -85,10 +85,11 @@ describe('prepare', () => {
     expect((await setting('mirror/node:26')).said).toContain('expected an image with its digest')
   })
 
-  it('says that a volume keeps its size, unless the claim is a new one', async () => {
+  it('says that a volume grows and never shrinks, unless the claim is a new one', async () => {
     const again = async (yaml: string) => (await prepare(yaml, undefined, '', first.files)).said
     const larger = DEPLOYMENT.replace('10Gi', '20Gi')
-    expect(await again(larger)).toContain('from 10Gi to 20Gi, but a volume keeps the size')
+    expect(await again(larger)).toContain('from 10Gi to 20Gi. The volume grows')
+    expect(await again(DEPLOYMENT.replace('10Gi', '5Gi'))).toContain('never shrinks')
     expect(await again(larger.replaceAll('web-data', 'new'))).not.toContain('VOLUME_SIZE')
   })
 

@@ -75,7 +75,7 @@ kind: PersistentVolumeClaim
 metadata: { name: ${name} }
 spec:
   accessModes: [ReadWriteOnce]${isBlock ? '\n  volumeMode: Block' : ''}
-  # Choose the size before the first deployment: the volume cannot grow.
+  # For more room, raise this request and deploy again. A volume never shrinks.
   resources: { requests: { storage: 10Gi } }
 ---
 `

@@ -80,7 +80,7 @@ export async function draftDeployment(
   io.err(
     volume
       ? printable(
-          `Only the files in ${volume.path} last, in an encrypted volume. It cannot grow, so check its size in ${path} before you deploy.`,
+          `Only the files in ${volume.path} last, in an encrypted volume. Its size is in ${path}.`,
         )
       : `note: the pod’s files end with the pod, including a database in an emptyDir. To keep a folder, add a volume: ${VOLUME_GUIDE}`,
   )

@@ -58,8 +58,14 @@ function checkApp(earlier?: EigenxConfig, config?: EigenxConfig): Finding[] {
 function checkSize(before?: ClaimRecord, after?: ClaimRecord): Finding[] {
   if (!before?.bytes || !after?.bytes || before.id !== after.id || before.bytes === after.bytes)
     return []
-  const message = `The claim’s request changes from ${formatSize(before.bytes)} to ${formatSize(after.bytes)}, but a volume keeps the size that it was formatted with. For another size, restore a dump into a new claim.`
-  return [makeFinding('warn', 'VOLUME_SIZE', 'pod.yaml#resources.requests.storage', message)]
+  const change = `The claim’s request changes from ${formatSize(before.bytes)} to ${formatSize(after.bytes)}`
+  const path = 'pod.yaml#resources.requests.storage'
+  if (after.bytes < before.bytes) {
+    const message = `${change}, but a volume never shrinks. For a smaller size, restore a dump into a new claim.`
+    return [makeFinding('warn', 'VOLUME_SIZE', path, message)]
+  }
+  const message = `${change}. The volume grows once Kubernetes has expanded the claim, unless a version before 0.8.0 formatted it. A StatefulSet’s claims need commands, which "deploy" prints (docs/how-to/use-a-persistent-volume.md#grow-a-volume).`
+  return [makeFinding('warn', 'VOLUME_SIZE', path, message)]
 }
 
 const formatSize = (bytes: number): string =>
