@@ -14,7 +14,7 @@ import {
 } from './claims.ts'
 import { type DiskServer, makeDiskServer, nameDiskServer } from './disk-server.ts'
 import type { Manifest, ManifestEdit } from './pod.ts'
-import { allContainers, type VolumeMount } from './pod-spec.ts'
+import { allContainers, type PodContainer } from './pod-spec.ts'
 import type { Refuse } from './refusals.ts'
 import { asRecord } from './resources.ts'
 import { autoscalersOf, countServers } from './server-placement.ts'
@@ -24,6 +24,8 @@ import { pathOf } from './volumes.ts'
 const MIN_CLAIM_MIB = 64
 /** With these, the pod's resolv.conf does not name the cluster's DNS. */
 const OTHER_DNS: readonly unknown[] = ['Default', 'None']
+
+type VolumeMount = NonNullable<PodContainer['volumeMounts']>[number]
 
 export type ServedClaim = ClaimPlan & {
   server: { name: string; isPerReplica: boolean; objects: readonly object[] }
