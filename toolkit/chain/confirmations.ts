@@ -22,6 +22,9 @@ type Row = {
     }
 )
 
+/** What `strict` turns on without a flag to confirm it. */
+type Rule = { since: string; optIns: readonly OptIn[] }
+
 const TABLE = {
   'lost-secret': { flag: '--remove-secret', since: '0.2' },
   'unknown-secrets': { flag: '--replace-secrets', since: '0.2' },
@@ -81,10 +84,23 @@ const TABLE = {
     optIns: [],
     warning: 'this release undoes your rollback',
   },
-} as const satisfies Record<string, Row>
+  'unseen-change': {
+    flag: '--allow-stale',
+    since: '0.8',
+    optIns: [],
+    warning: 'this release may undo a change or a rollback that this folder has not seen',
+  },
+  // No flag permits a secret that holds the signer's key.
+  'sealed-owner': { since: '0.7', optIns: ['deploy'] },
+  // Otherwise every return to an earlier release needs --allow-stale, and no other flag. Scripts rely on both.
+  'return-by-base': { since: '0.7', optIns: [] },
+} as const satisfies Record<string, Row | Rule>
 
-export type Confirmation = keyof typeof TABLE
-export const CONFIRMATIONS: Readonly<Record<Confirmation, Row>> = TABLE
+type Check = keyof typeof TABLE
+export type Confirmation = { [K in Check]: (typeof TABLE)[K] extends Row ? K : never }[Check]
+export const CONFIRMATIONS = Object.fromEntries(
+  Object.entries(TABLE).filter(([, row]) => 'flag' in row),
+) as Readonly<Record<Confirmation, Row>>
 
 /** `confirmation` names the row, and `requires` is the flag as the user types it. */
 export type Requirement = { confirmation: Confirmation; requires: string }
@@ -118,8 +134,8 @@ export const formatStrict = (version: string): string =>
 
 export type Strictness = { strict: string | undefined; optIns: readonly OptIn[] }
 
-export function isEnforced(confirmation: Confirmation, { strict, optIns }: Strictness): boolean {
-  const row = CONFIRMATIONS[confirmation]
+export function isEnforced(check: Check, { strict, optIns }: Strictness): boolean {
+  const row: Row | Rule = TABLE[check]
   if (row.optIns === undefined || isStrictSince(strict, row.since)) return true
   return row.optIns.some((one) => optIns.includes(one))
 }

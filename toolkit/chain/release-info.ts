@@ -22,6 +22,9 @@ export const DISCLOSURE = 'EIGENX_RELEASE_INITDATA'
 /** Beside it, the contents of the pinned files: see `disclosed-files.ts`. */
 export const DISCLOSED_FILES = 'EIGENX_RELEASE_FILES'
 
+/** How many earlier releases a record or a base lists. */
+export const MAX_SUPERSEDED = 32
+
 export const SecretsSummary = z.object({
   /** Fingerprint of the ciphertext that this describes. */
   revision: z.string(),
@@ -95,12 +98,21 @@ export const fingerprint = (text: string): string =>
 /** Identifies a folder by its name, which is the same in every checkout. */
 export const homeOf = (folder: string): string => fingerprint(basename(resolve(folder))).slice(0, 8)
 
+/** The record's fields, unchecked. Each is valid alone, because a rollback adds some to a release without a record. */
+export const fieldsOf = (release?: Pick<ReleaseContent, 'publicEnv'>): Record<string, unknown> =>
+  Object(tryJson(release?.publicEnv[RELEASE_INFO] ?? ''))
+
+export function withFields(content: ReleaseContent, fields: object): ReleaseContent {
+  const text = JSON.stringify({ ...fieldsOf(content), ...fields })
+  return { ...content, publicEnv: { ...content.publicEnv, [RELEASE_INFO]: text } }
+}
+
 /** @returns `undefined` if the release has no valid record. */
 export function parseReleaseInfo({
   publicEnv,
   encryptedEnv,
 }: Pick<ReleaseContent, 'publicEnv' | 'encryptedEnv'>): ReleaseInfo | undefined {
-  const { data } = ReleaseInfo.safeParse(tryJson(publicEnv[RELEASE_INFO] ?? ''))
+  const { data } = ReleaseInfo.safeParse(fieldsOf({ publicEnv }))
   // Another tool may have copied publicEnv beside other secrets.
   const isCurrent = data?.secrets?.revision === fingerprint(encryptedEnv)
   return data && (isCurrent ? data : { ...data, secrets: undefined })
@@ -134,10 +146,11 @@ export function declaredEnv({
   return declared
 }
 
-/** Identifies a release apart from its secrets. */
+/** Identifies a release apart from its secrets and its disclosure. A rollback repeats an id. */
 export const workloadId = (release: Pick<ReleaseContent, 'imageDigest' | 'publicEnv'>): string =>
   fingerprint(JSON.stringify([release.imageDigest, Object.entries(declaredEnv(release)).sort()]))
 
+/** Whether pods cannot tell the releases apart. */
 export function isSame(a: ReleaseContent | undefined, b: ReleaseContent | undefined): boolean {
   const essence = (release: ReleaseContent): unknown[] => {
     const { imageDigest, registry, encryptedEnv, containerPolicy } = release

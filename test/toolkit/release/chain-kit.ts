@@ -4,11 +4,8 @@ import * as appReleases from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import * as forecast from '../../../toolkit/assessment/forecast.ts'
 import * as masterKey from '../../../toolkit/chain/master-key.ts'
-import { isSame } from '../../../toolkit/chain/release-info.ts'
 import * as send from '../../../toolkit/chain/send.ts'
 import * as features from '../../../toolkit/network/operator-features.ts'
-import { recordsNewRemoval } from '../../../toolkit/release/plan/plan-team.ts'
-import { isDisclosed } from '../../../toolkit/release/publish/disclosure.ts'
 import * as predecessors from '../../../toolkit/release/publish/predecessors.ts'
 import * as transactions from '../../../toolkit/release/publish/transactions.ts'
 import * as wait from '../../../toolkit/release/publish/wait.ts'
@@ -28,10 +25,8 @@ export function fakeChain(): FakeChain {
       creator: `0x${'07'.repeat(20)}`,
     }),
   )
-  vi.spyOn(transactions, 'releaseSteps').mockImplementation(async (_, __, { content }) => {
-    const { current } = chain
-    const isThere = isSame(current, content) && (isDisclosed(current) || !isDisclosed(content))
-    if (!isThere || recordsNewRemoval(current, content)) chain.current = makeRelease(content)
+  vi.spyOn(transactions, 'releaseSteps').mockImplementation(async (_, __, wanted) => {
+    if (wanted.mustSend) chain.current = makeRelease(wanted.content)
     return []
   })
   vi.spyOn(send, 'sendSteps').mockImplementation(async (_, __, { account }) =>

@@ -37,9 +37,11 @@ test.each<[Confirmation, string, OptIn[], boolean]>([
   expect([settled.isRefused, settled.warnings.length]).toEqual([isRefused, isRefused ? 0 : 1])
 })
 
-test('strict = "0.7" enforces every row up to that version', () => {
+test.each(['0.7', '0.8'])('strict = "%s" enforces every row up to that version', (version) => {
   const rows = Object.keys(CONFIRMATIONS) as Confirmation[]
-  expect(rows.filter((row) => !settle(row, '"0.7"').isRefused)).toEqual([])
+  expect(rows.filter((row) => !settle(row, `"${version}"`).isRefused)).toEqual(
+    rows.filter((row) => CONFIRMATIONS[row].since > version),
+  )
 })
 
 test('a warning names the setting, unless the command has the flag', () => {

@@ -10,7 +10,7 @@ import { gcmsiv } from '@noble/ciphers/aes.js'
 import * as z from 'zod'
 import { tryJson } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
-import { RELEASE_INFO } from '../../chain/release-info.ts'
+import { fieldsOf, withFields } from '../../chain/release-info.ts'
 
 /** A fingerprint of each setting, by a name such as `app.image` or `app.env.PORT`. */
 export const Settings = z.record(z.string(), z.string())
@@ -19,13 +19,12 @@ export type Settings = z.infer<typeof Settings>
 /** The setting that says whether a release is disclosed. */
 export const DISCLOSE = 'disclose'
 
-export const withDisclosureSetting = (
-  settings: Settings | undefined,
-  isDisclosed: boolean | undefined,
-): Settings | undefined =>
-  settings && isDisclosed ? { ...settings, [DISCLOSE]: 'true' } : settings
+export function withDisclosureSetting(settings: Settings, isDisclosed: boolean): Settings {
+  const { [DISCLOSE]: _, ...others } = settings
+  return isDisclosed ? { ...others, [DISCLOSE]: 'true' } : others
+}
 
-/** Releases are named by their `workloadId`. */
+/** Releases are named by their `workloadId`, and records by their `id`. */
 export const Base = z.object({
   /** In lower case. A folder may be a copy of another app's. */
   app: z.string(),
@@ -33,23 +32,23 @@ export const Base = z.object({
   /** The last release that this folder published, or found on chain unchanged. */
   release: z.string().optional(),
   settings: Settings.optional(),
-  /** A release that this folder has begun to send, or has handed to another wallet. */
+  /** The records that had last changed those settings, and those of this folder's later rollbacks. */
+  seen: z.array(z.string()).optional(),
+  /** The records that this folder has begun to send, or has handed to another wallet. */
+  proposals: z.array(z.string()).optional(),
+  /** The last such release, for a record without an id. */
   proposed: z.string().optional(),
   isProposalDisclosed: z.boolean().optional(),
-  /** The release to which this folder's own `rollback` or `cancel` returned. */
-  withdrawnTo: z.string().optional(),
-  /** Those of each release that was withdrawn, which a job may have published. */
-  withdrawn: z.union([z.array(Settings), Settings.transform((one) => [one])]).optional(),
-  /** The same for the releases that the chain had then, because a withdrawal may never reach the chain. */
+  /** By the release to which this folder's own `rollback` or `cancel` returned, the settings that it withdrew. */
   withdrawnBefore: z.record(z.string(), z.array(Settings)).optional(),
+  /** Version 0.7 kept the newest of those entries apart. */
+  withdrawnTo: z.string().optional(),
+  withdrawn: z.union([z.array(Settings), Settings.transform((one) => [one])]).optional(),
 })
 export type Base = z.infer<typeof Base>
 
-/** The settings that the folder's own `rollback` or `cancel` withdrew when it returned to this release. */
-export function listWithdrawn(base: Base, release: string): Settings[] {
-  if (release === base.withdrawnTo) return base.withdrawn ?? []
-  return base.withdrawnBefore?.[release] ?? []
-}
+export const listWithdrawn = (base: Base, release: string): Settings[] =>
+  (release === base.withdrawnTo ? base.withdrawn : base.withdrawnBefore?.[release]) ?? []
 
 const SettingsRecord = z.object({
   settings: Settings,
@@ -62,6 +61,13 @@ const SettingsRecord = z.object({
   base: z.string().optional(),
   /** The containers whose image came from `--image`, and not from that commit. */
   requested: z.array(z.string()).default([]),
+  /** Follows from the settings and the record before, so a return to earlier settings has a new id. */
+  id: z.string().optional(),
+  /** By setting, the record that last changed it, and the values that rollbacks withdrew. '' is no value. */
+  changes: z
+    .record(z.string(), z.object({ by: z.string(), withdrawn: z.array(z.string()).optional() }))
+    .optional(),
+  isRollback: z.boolean().optional(),
 })
 export type SettingsRecord = z.infer<typeof SettingsRecord>
 
@@ -69,10 +75,7 @@ const MAX_RECORD = { maxOutputLength: 1024 * 1024 }
 /** AES-GCM-SIV tolerates a fixed nonce (RFC 8452), and a repeated command prints the same transaction. */
 const cipherOf = ({ recordKey }: Base) => gcmsiv(Buffer.from(recordKey, 'hex'), new Uint8Array(12))
 
-const infoOf = ({ publicEnv }: ReleaseContent): Record<string, unknown> =>
-  Object(tryJson(publicEnv[RELEASE_INFO] ?? ''))
-
-export const hasRecord = (release: ReleaseContent): boolean => 'settings' in infoOf(release)
+export const hasRecord = (release: ReleaseContent): boolean => 'settings' in fieldsOf(release)
 
 export function withRecord(
   content: ReleaseContent,
@@ -80,17 +83,16 @@ export function withRecord(
   base: Base,
 ): ReleaseContent {
   const sealed = cipherOf(base).encrypt(deflateRawSync(JSON.stringify(record)))
-  const text = JSON.stringify({
-    ...infoOf(content),
-    settings: Buffer.from(sealed).toString('base64'),
-  })
-  return { ...content, publicEnv: { ...content.publicEnv, [RELEASE_INFO]: text } }
+  return withFields(content, { settings: Buffer.from(sealed).toString('base64') })
 }
 
 /** @returns `undefined` if the release has none, or a folder with another key wrote it. */
-export function openRecord(release: ReleaseContent, base: Base): SettingsRecord | undefined {
+export function openRecord(
+  release: ReleaseContent | undefined,
+  base: Base,
+): SettingsRecord | undefined {
   try {
-    const sealed = Buffer.from(String(infoOf(release).settings), 'base64')
+    const sealed = Buffer.from(String(fieldsOf(release).settings), 'base64')
     const json = inflateRawSync(cipherOf(base).decrypt(sealed), MAX_RECORD)
     return SettingsRecord.safeParse(tryJson(json.toString())).data
   } catch {

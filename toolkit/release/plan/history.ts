@@ -6,12 +6,11 @@
 
 import * as z from 'zod'
 import { GENERATIONS_PIN } from '../../../policy/judge/generations.ts'
-import { tryJson } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
 import { activeOf, generationsOf } from '../../chain/generations.ts'
-import { parseReleaseInfo, RELEASE_INFO, workloadId } from '../../chain/release-info.ts'
+import { fieldsOf, parseReleaseInfo, withFields, workloadId } from '../../chain/release-info.ts'
 import { MNEMONIC } from '../../secrets/entries.ts'
 import { timeOf, versionsByName } from '../../secrets/lineage.ts'
 
@@ -23,11 +22,8 @@ const History = z.object({
 })
 type History = z.infer<typeof History>
 
-/** Parsed apart from the rest of the record, which a rollback to a release without one lacks. */
-function historyOf({ publicEnv }: ReleaseContent): History {
-  const { history } = Object(tryJson(publicEnv[RELEASE_INFO] ?? ''))
-  return History.safeParse(history).data ?? { dropped: {}, walletAt: 0 }
-}
+const historyOf = (release: ReleaseContent): History =>
+  History.safeParse(fieldsOf(release).history).data ?? { dropped: {}, walletAt: 0 }
 
 /** @param served - The current release and those before it, newest first. */
 export function withHistory(
@@ -37,9 +33,7 @@ export function withHistory(
   const dropped = droppedGenerations([content, ...served])
   const walletAt = Math.max(0, ...served.map(walletChangedAt))
   if (walletAt === 0 && Object.keys(dropped).length === 0) return content
-  const record = Object(tryJson(content.publicEnv[RELEASE_INFO] ?? ''))
-  const text = JSON.stringify({ ...record, history: { dropped, walletAt } })
-  return { ...content, publicEnv: { ...content.publicEnv, [RELEASE_INFO]: text } }
+  return withFields(content, { history: { dropped, walletAt } })
 }
 
 export function walletChangedAt(release: ReleaseContent): number {

@@ -14,14 +14,15 @@ import {
   listWithdrawn,
   type Settings,
   type SettingsRecord,
+  withDisclosureSetting,
 } from '../folder/base.ts'
 
 const MAX_NAMED = 12
 const PULL = 'Pull the commit that was deployed'
 
 export type BaseComparison = {
-  /** The chain has changes that the folder lacks. */
-  isBehind: boolean
+  /** The chain has values that the folder lacks. Absent if the records cannot tell. */
+  isBehind?: boolean
   /** The folder differs from the chain only by the variables of secrets that it has removed. */
   removesOnlySecrets?: boolean
   changes: readonly Change[]
@@ -43,81 +44,85 @@ export type Sides = {
   requested: readonly string[] | undefined
 }
 
-/** What it means that the command would change a setting, which the chain has with another value. */
-type Conflict = 'reverts' | 'overwrites' | 'chooses-image' | 'predates' | 'restores-withdrawn'
+/** What it can mean that the command changes a setting. An image that the user has chosen needs no flag. */
+const CONFLICTS = {
+  reverts: ['stale-folder', 'undo the chain’s later change of NAMES'],
+  overwrites: ['unseen-release', 'overwrite the chain’s later change of NAMES'],
+  predates: ['unseen-release', 'change NAMES from an older commit than the chain’s'],
+  'undoes-own-rollback': ['undone-rollback', 'undo your rollback of NAMES'],
+  'undoes-rollback': ['unseen-change', 'undo a rollback of NAMES'],
+  unseen: ['unseen-change', 'overwrite a change of NAMES that this folder has not seen'],
+} as const satisfies Record<string, [Confirmation, string]>
+type Conflict = keyof typeof CONFLICTS | 'chooses-image'
+const BEHIND: readonly Conflict[] = ['reverts', 'overwrites', 'predates', 'chooses-image']
 
-/** An image that the user has chosen needs no flag. */
-const LINES: readonly [Conflict, Confirmation, (names: string) => string][] = [
-  ['reverts', 'stale-folder', (names) => `undo the chain’s later change of ${names}`],
-  ['overwrites', 'unseen-release', (names) => `overwrite the chain’s later change of ${names}`],
-  [
-    'predates',
-    'unseen-release',
-    (names) => `change ${names} from an older commit than the chain’s`,
-  ],
-  ['restores-withdrawn', 'undone-rollback', (names) => `undo your rollback of ${names}`],
-]
-
-/** @returns `undefined` if the folder or the release has no record to compare. */
-export function compareWithBase(sides: Sides): BaseComparison | undefined {
+export function compareWithBase(sides: Sides): BaseComparison {
   const { head, record, base, settings } = sides
-  const own = differences(record?.settings ?? base.settings ?? {}, settings)
-  const removesOnlySecrets = own.length > 0 && own.every(({ name }) => isRemovedSecret(name, sides))
+  const own = differences(record?.settings ?? base.settings ?? {}, settings).map(({ name }) => name)
+  const removesOnlySecrets = own.length > 0 && own.every((name) => isRemovedSecret(name, sides))
   const isSeen = [base.release, base.proposed].includes(workloadId(head))
-  if (!isSeen && (base.settings === undefined || !hasRecord(head))) return undefined
-  if (record === undefined) {
+  if (record === undefined || (!isSeen && base.settings === undefined)) {
     if (isSeen) return { isBehind: false, removesOnlySecrets, changes: [] }
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
-    return { isBehind: true, changes: [line('unseen-release', cause)] }
+    if (base.settings && hasRecord(head))
+      return { isBehind: true, changes: [line('unseen-release', cause)] }
+    // With neither, a folder takes over an app that another tool has published.
+    return { changes: base.settings || hasRecord(head) ? [line('unseen-change', cause)] : [] }
   }
-  const theirs = isSeen
-    ? listChangedDisclosure(record, sides)
-    : differences(base.settings ?? record.settings, record.settings).map(({ name }) => name)
-  const conflicts = own.flatMap(({ name }) => {
-    const kind = findConflict(name, theirs.includes(name), record, sides)
-    return kind === undefined ? [] : [{ name, kind }]
-  })
-  // The chain has changed something that is no setting, such as a Kubernetes Secret.
-  if (!isSeen && theirs.length + conflicts.length === 0 && !sides.hasCommit) return undefined
-  const changes = LINES.flatMap(([kind, confirmation, describe]) => {
-    const names = conflicts.flatMap((one) => (one.kind === kind ? one.name : []))
+  const known = isSeen ? settingsWhenSeen(record, sides) : (base.settings ?? {})
+  const theirs = differences(known, record.settings).map(({ name }) => name)
+  const kinds = own.map((name) => findConflict(name, theirs.includes(name), record, sides))
+  const changes = Object.entries(CONFLICTS).flatMap(([kind, [confirmation, effect]]) => {
+    const names = own.filter((_, index) => kinds[index] === kind)
     if (names.length === 0) return []
     const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
-    const effect = describe(names.slice(0, MAX_NAMED).join(', ') + more)
-    return [line(confirmation, `this would ${effect}. ${advise(kind, names, sides)}`)]
+    const text = effect.split('NAMES').join(names.slice(0, MAX_NAMED).join(', ') + more)
+    return [line(confirmation, `this would ${text}. ${advise(kind as Conflict, names, sides)}`)]
   })
-  const isBehind = conflicts.some(({ kind }) => kind !== 'restores-withdrawn')
-  return { isBehind, removesOnlySecrets, changes }
+  const isBehind = kinds.some((kind) => kind && BEHIND.includes(kind))
+  // Otherwise the chain has changed something that is no setting, such as a Kubernetes Secret.
+  const isExplained = isSeen || theirs.length > 0 || isBehind || sides.hasCommit
+  return isExplained ? { isBehind, removesOnlySecrets, changes } : { changes }
 }
 
 /** The id of a release leaves its disclosure out, so others can change that in a release that the folder has seen. */
-function listChangedDisclosure(record: SettingsRecord, { head, base }: Sides): string[] {
+function settingsWhenSeen({ settings }: SettingsRecord, { head, base }: Sides): Settings {
   const wasDisclosed =
     workloadId(head) === base.proposed
       ? base.isProposalDisclosed
       : base.settings && DISCLOSE in base.settings
-  const isDisclosed = DISCLOSE in record.settings
-  return wasDisclosed === undefined || wasDisclosed === isDisclosed ? [] : [DISCLOSE]
+  return withDisclosureSetting(settings, wasDisclosed ?? DISCLOSE in settings)
 }
 
-/** @param isChanged - The chain's value is not the base's. */
+/** @param differs - The chain's value is not the base's. */
 function findConflict(
   name: string,
-  isChanged: boolean,
+  differs: boolean,
   record: SettingsRecord,
   sides: Sides,
 ): Conflict | undefined {
-  const { head, base, settings, requested } = sides
-  const withdrawn = listWithdrawn(base, workloadId(head))
-  const wasWithdrawn = (value?: string): boolean => withdrawn.some((one) => one[name] === value)
-  if (wasWithdrawn(settings[name])) return 'restores-withdrawn'
+  const { head, base, settings, requested, hasCommit } = sides
+  const { by = '', withdrawn } = record.changes?.[name] ?? {}
+  const isOwnWithdrawn = (value?: string): boolean =>
+    listWithdrawn(base, workloadId(head)).some((one) => one[name] === value)
+  if (isOwnWithdrawn(settings[name])) return 'undoes-own-rollback'
   const container = containerOf(name)
   const isChosen = container !== undefined && (requested?.includes(container) ?? true)
+  // Flags supply options and images, so a commit need not hold them.
+  const isCommitted =
+    hasCommit && !name.startsWith('option ') && !record.requested.includes(container ?? '')
+  const isOwn = base.proposals?.includes(by) === true || isRemovedSecret(name, sides)
   const ofBase = base.settings?.[name]
-  if (isChanged && !wasWithdrawn(ofBase) && !isAccountedFor(name, record, sides))
-    return settings[name] === ofBase ? 'reverts' : isChosen ? 'chooses-image' : 'overwrites'
-  // The base cannot show a later commit that has restored one of its values.
-  return sides.isOlder && !isChosen ? 'predates' : undefined
+  const isTheirs = differs && !isOwn && !isCommitted && !isOwnWithdrawn(ofBase)
+  if (isTheirs && settings[name] === ofBase) return 'reverts'
+  if (isTheirs && !isChosen) return 'overwrites'
+  if (sides.isOlder && !isChosen) return 'predates'
+  if (withdrawn?.includes(settings[name] ?? '')) return 'undoes-rollback'
+  if (isChosen) return isTheirs ? 'chooses-image' : undefined
+  // Values cannot show a change that was changed back, and no commit holds a rollback.
+  const isSeen =
+    by === '' || isOwn || base.seen?.includes(by) || (isCommitted && !record.isRollback)
+  return isSeen ? undefined : 'unseen'
 }
 
 const line = (confirmation: Confirmation, cause: string): Change => ({
@@ -132,17 +137,9 @@ function isRemovedSecret(name: string, { settings, removedSecrets }: Sides): boo
   return settings[name] === undefined && removedSecrets.includes(variable)
 }
 
-/** Whether the folder's developer knew of the chain's value, although the base lacks it. */
-function isAccountedFor(name: string, record: SettingsRecord, sides: Sides): boolean {
-  if (isRemovedSecret(name, sides)) return true
-  // Flags supply options and images, so a commit need not hold them.
-  const isFromFlag =
-    name.startsWith('option ') || record.requested.includes(containerOf(name) ?? '')
-  return sides.hasCommit && !isFromFlag
-}
-
 function advise(kind: Conflict, names: readonly string[], { head, requested }: Sides): string {
-  if (kind === 'restores-withdrawn') return 'Restore the sources of the release on chain'
+  if (kind === 'undoes-own-rollback' || kind === 'undoes-rollback')
+    return 'Restore the sources of the release on chain'
   const containers = names.flatMap((name) => containerOf(name) ?? [])
   if (containers.length < names.length) return PULL
   const images = parseReleaseInfo(head)?.images ?? []

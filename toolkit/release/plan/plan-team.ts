@@ -4,11 +4,10 @@
  * @module
  */
 
-import { tryJson } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
-import { RELEASE_INFO } from '../../chain/release-info.ts'
+import { fieldsOf, withFields } from '../../chain/release-info.ts'
 import type { StoredSecrets } from '../../secrets/store.ts'
 import { digestOf, historyOf, lastChange, type Team } from '../../secrets/team.ts'
 import {
@@ -21,12 +20,8 @@ import {
 
 const NO_TEAM: KnownTeam = { roots: [], members: [], former: {}, unsigned: [] }
 
-const recordOf = (release: ReleaseContent | undefined): Record<string, unknown> =>
-  Object(tryJson(release?.publicEnv[RELEASE_INFO] ?? ''))
-
-/** Parsed apart from the rest of the record, which a rollback to a release without one lacks. */
 export const teamOf = (release: ReleaseContent | undefined): KnownTeam | undefined =>
-  KnownTeam.safeParse(recordOf(release).team).data
+  KnownTeam.safeParse(fieldsOf(release).team).data
 
 /** Records the team of `secrets`, or else carries that of `head` forward, as a rollback must. */
 export function withTeam(
@@ -36,9 +31,7 @@ export function withTeam(
 ): ReleaseContent {
   const known = teamOf(head)
   const team = secrets?.team ? learnTeam(secrets.team, secrets.index?.unsigned ?? [], known) : known
-  if (team === undefined) return content
-  const text = JSON.stringify({ ...recordOf(content), team })
-  return { ...content, publicEnv: { ...content.publicEnv, [RELEASE_INFO]: text } }
+  return team === undefined ? content : withFields(content, { team })
 }
 
 /** The removed recipients of `team` whose signatures a plan against `head` would still accept. */

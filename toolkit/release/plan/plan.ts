@@ -15,7 +15,7 @@ import {
   walletChange,
   withoutFlag,
 } from '../../chain/changes.ts'
-import { isStrictSince, needs } from '../../chain/confirmations.ts'
+import { isEnforced, needs } from '../../chain/confirmations.ts'
 import { describeGenerationChanges } from '../../chain/generations.ts'
 import { isPin, isWeaker, pinItems } from '../../chain/pins.ts'
 import {
@@ -23,10 +23,11 @@ import {
   describeKeyChange,
   isSame,
   keySourceOf,
+  MAX_SUPERSEDED,
   parseReleaseInfo,
-  RELEASE_INFO,
   type ReleaseInfo,
   type SecretsSummary,
+  withFields,
   workloadId,
 } from '../../chain/release-info.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
@@ -43,8 +44,6 @@ import {
 } from './plan-secrets.ts'
 import { compareTeams, findUnrecordedRemovals, withTeam } from './plan-team.ts'
 import { compareVolumes, recordVolume } from './plan-volume.ts'
-
-export const MAX_SUPERSEDED = 32
 
 export type Plan = { content: ReleaseContent; changes: readonly Change[] }
 
@@ -66,8 +65,7 @@ export function planUpgrade(
   const { changes: team } = compareTeams(head, folder.secrets)
   if (head === undefined) return { content, changes: [...describeFirst(content, folder), ...team] }
   const before = parseReleaseInfo(head)
-  // Before 0.7, every return to an earlier release needed --allow-stale, and no other flag. Scripts rely on both.
-  const trustsBase = isStrictSince(folder.strict, '0.7')
+  const trustsBase = isEnforced('return-by-base', { strict: folder.strict, optIns: [] })
   const isIntended = base?.isBehind === false && (trustsBase || base.removesOnlySecrets === true)
   const isStale = !isIntended && before?.superseded.includes(workloadId(content)) === true
   const returning = isStale && !trustsBase && !base?.isBehind && needs('stale-folder')
@@ -132,8 +130,7 @@ function withRecord(head: ReleaseContent | undefined, folder: ReleaseFolder): Re
     volume: folder.config.volume && recordVolume(folder.config.volume, folder, head),
     superseded: superseded.filter((id) => id !== workloadId(prepared)).slice(-MAX_SUPERSEDED),
   }
-  const publicEnv = { ...declaredEnv(prepared), [RELEASE_INFO]: JSON.stringify(info) }
-  return { ...prepared, publicEnv }
+  return withFields({ ...prepared, publicEnv: declaredEnv(prepared) }, info)
 }
 
 function describeFirst(content: ReleaseContent, folder: ReleaseFolder): Change[] {

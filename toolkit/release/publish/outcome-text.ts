@@ -4,9 +4,9 @@ import { type Approvals, type Change, missingFlags } from '../../chain/changes.t
 import { describeView } from '../../chain/status.ts'
 import type { ExitCode } from '../../io.ts'
 import { adviseSettings } from '../../settings/advice.ts'
+import type { Notice } from './checks.ts'
 import type { KeyService } from './key-service.ts'
 import type { Outcome } from './publish.ts'
-import type { Notice } from './review.ts'
 
 const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' } as const
 const REPEAT = 'The transactions stay on chain; run the command again to keep waiting.'

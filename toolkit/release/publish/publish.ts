@@ -10,7 +10,6 @@ import type { ChainStep } from '../../../kms/chain/steps.ts'
 import {
   type AppReleases,
   type ReleaseContent,
-  readAppReleases,
   readPreviousRelease,
 } from '../../../sdk/chain/app-releases.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
@@ -24,42 +23,33 @@ import {
   type SignerOptions,
   withAppChain,
 } from '../../chain/app-chain.ts'
-import {
-  type Approvals,
-  applyStrictness,
-  type Change,
-  missingFlags,
-  withoutFlag,
-} from '../../chain/changes.ts'
-import { isStrictSince, type OptIn, type Strictness } from '../../chain/confirmations.ts'
+import { type Approvals, applyStrictness, type Change, missingFlags } from '../../chain/changes.ts'
+import { isEnforced, type OptIn, type Strictness } from '../../chain/confirmations.ts'
 import { checkDelay, pendingWindow } from '../../chain/delay.ts'
-import { windowAfterRotation } from '../../chain/generations.ts'
 import { checkPublicEnv } from '../../chain/limits.ts'
-import { isSame, RELEASE_INFO, workloadId } from '../../chain/release-info.ts'
+import { isSame, RELEASE_INFO } from '../../chain/release-info.ts'
+import { checkFits } from '../../chain/release-size.ts'
 import { sendSteps, type Unsigned } from '../../chain/send.ts'
 import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
-import { withDisclosureSetting } from '../folder/base.ts'
 import { readFolderConfig, readPublishableFolder, readStrict } from '../folder/folder.ts'
-import { checkSources, listSourcePaths, writeBase } from '../folder/sources.ts'
-import type { Plan } from '../plan/plan.ts'
-import { planRollback } from '../plan/plan-app.ts'
-import { explainPod } from '../plan/plan-pod.ts'
+import { checkSources, readBase, writeBase } from '../folder/sources.ts'
+import { type Decision, decideRelease, type Publication } from '../plan/decide.ts'
+import { decideSending } from '../plan/must-send.ts'
 import { isUnreachable, type ProbedUrl } from './bootstrap-probe.ts'
+import { type CheckOptions, checkDecision } from './checks.ts'
 import { isDisclosed } from './disclosure.ts'
-import { readCleanCommit } from './git.ts'
+import { type FolderOptions, readFacts, readLiveApp, readSurroundings } from './facts.ts'
 import type { KeyService } from './key-service.ts'
 import { refuseOwnKey } from './own-key.ts'
 import { type CancelChoice, cancelSteps, cancels, transferSteps } from './ownership.ts'
 import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
-import { type ReviewOptions, reviewFolder } from './review.ts'
 import { chooseRollback } from './rollback.ts'
 import { findSealedOwner } from './sealed-owner.ts'
 import { describeRestart, needsRestart } from './secret-warnings.ts'
-import { hasCommitOf, openBase, recordWithdrawal, withSettingsRecord } from './track-base.ts'
-import { checkFits, confirmSteps, releaseSteps, statusStep } from './transactions.ts'
+import { confirmSteps, releaseSteps, statusStep } from './transactions.ts'
 import { type OnWait, releaseFinal, statusReached, type WaitResult, waitFor } from './wait.ts'
 
 export type SendOptions = ChainOptions &
@@ -72,17 +62,17 @@ export type SendOptions = ChainOptions &
 
 export type PublishOptions = SendOptions &
   Approvals &
-  ReviewOptions & {
+  CheckOptions &
+  FolderOptions &
+  Pick<Publication, 'disclose' | 'earlier' | 'requested'> & {
     dryRun?: boolean
-    /** Whether the command is `deploy`, which opts in to some confirmations. */
-    isDeploy?: boolean
     /** `sim` signs with a public development key, which a pod may hold too. */
     isSimulated?: boolean
-    /** For `deploy`: the git commit that held all sources before the command edited them. */
-    commit?: string | undefined
     onWait?: OnWait
     /** Called before anything is sent. */
     onPlan?: (changes: readonly Change[]) => void
+    /** Called once nothing refuses the release, and before it is sent. */
+    onAccept?: () => Promise<void>
   }
 
 export type Outcome = Omit<WaitResult, 'status'> & {
@@ -111,7 +101,8 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
   const sources = await checkSources(io, path, folder)
   if (sources.warning !== undefined) warn(options, sources.warning)
   return withAppChain(folder.config, options, async (chain) => {
-    const releases = await readLiveApp(chain)
+    const facts = await readFacts(chain, await readBase(io, path))
+    const { releases } = facts
     if (options.replaceSecrets !== true) requireReadable(releases)
     const owners = options.isSimulated ? [] : listOwners(releases, options)
     refuseOwnKey(folder.content, owners, folder)
@@ -119,37 +110,16 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const sealed = options.isDeploy
       ? undefined
       : await findSealedOwner(io, { release: path, trust: options.trust }, folder.config, owners)
-    // A sealed key is not public, so a script that is older than this check gets only a warning.
-    if (sealed !== undefined && isStrictSince(folder.strict, '0.7')) throw new UsageError(sealed)
+    const strictness = strictnessOf(io, folder, options)
+    if (sealed !== undefined && isEnforced('sealed-owner', strictness)) throw new UsageError(sealed)
     if (sealed !== undefined) warn(options, sealed)
-    const base = await openBase(io, path, chain.app)
-    const paths = sources.warning ? undefined : await listSourcePaths(io, path, folder.initdata)
-    const clean = options.isDeploy ? options.commit : await readCleanCommit(io, paths ?? [path])
-    const wanted = withDisclosureSetting(folder.settings, options.disclose || folder.disclose)
-    const { plan, bootstrap, isBehind } = await reviewFolder(
-      io,
-      {
-        path,
-        folder: { ...folder, settings: wanted },
-        base,
-        isOutdated: sources.warning !== undefined,
-      },
-      { chain, releases },
-      options,
-    )
-    const head = releases.pending ?? releases.current
-    const settings = withDisclosureSetting(wanted, isDisclosed(plan.content))
-    // A release that overrides the chain's changes does not follow from the commits before it.
-    const commit = options.allowStale && !(await hasCommitOf(io, head, base)) ? undefined : clean
-    const requested = [...(options.requested ?? [])]
-    const record = settings && { settings, commit, base: base.release, requested }
-    const content = record ? withSettingsRecord(plan.content, record, base) : plan.content
+    const own = { path, folder, isOutdated: sources.warning !== undefined }
+    const surroundings = await readSurroundings(io, chain, facts, own, options)
+    const decision = decideRelease(facts, { ...options, ...own, ...surroundings, kind: 'publish' })
+    const { content, base } = decision
+    const bootstrap = await checkDecision(chain, releases, folder, decision, options)
     // The release's record names each secret, also a removed one.
-    refuseOwnKey(
-      { publicEnv: { [RELEASE_INFO]: plan.content.publicEnv[RELEASE_INFO] ?? '' } },
-      owners,
-    )
-    const release = workloadId(content)
+    refuseOwnKey({ publicEnv: { [RELEASE_INFO]: content.publicEnv[RELEASE_INFO] ?? '' } }, owners)
     if (needsRestart(releases.current, content) && !sources.restartsPods)
       warn(options, describeRestart(folder.workload))
     const pod = await readReleasedPod(io, path, folder)
@@ -161,21 +131,8 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
       if (service.refusal !== undefined) throw service.refusal
     }
     const named = { ...chain, name: folder.label.name }
-    const strictness = strictnessOf(io, folder, options)
-    const beforeSending = async (): Promise<void> => {
-      if (!settings || release === base.release) return
-      // If the chain has this id already, its disclosure holds until the transaction arrives.
-      const isProposalDisclosed = isDisclosed(head && workloadId(head) === release ? head : content)
-      await writeBase(io, path, { ...base, proposed: release, isProposalDisclosed })
-    }
-    const outcome = await apply(io, named, releases, { ...plan, content, strictness }, options, {
-      check,
-      beforeSending,
-    })
-    // A disclosure that the folder has not seen must not become part of its base.
-    const seen = isBehind ? wanted : settings
-    const published = { app: base.app, recordKey: base.recordKey, release, settings: seen }
-    if (settings && wasSent(outcome) && !(await writeBase(io, path, published)))
+    const outcome = await apply(io, named, releases, decision, options, { path, strictness, check })
+    if (base && wasSent(outcome) && !(await writeBase(io, path, base.sent)))
       warn(
         options,
         `${path} cannot be written, so it does not record that it has seen this release.`,
@@ -256,7 +213,9 @@ export async function rollBack(
   // The folder's secrets only add detail to the plan: damaged ones must not block a rollback.
   const secrets = await readSecrets(io, path).catch(() => undefined)
   return withAppChain(config, options, async (chain) => {
-    const releases = await readLiveApp(chain)
+    const stored = await readBase(io, path).catch(() => undefined)
+    const facts = await readFacts(chain, stored)
+    const { releases } = facts
     requireReadable(releases)
     // Under a timelock, the copy that withdrew an upgrade stays pending if nobody confirms it.
     const isLeftOver =
@@ -276,15 +235,11 @@ export async function rollBack(
     const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
     await measure({ delaySeconds: secondsUntilEffect(releases, content) })
     if (needsRestart(releases.current, content)) warn(options, describeRestart())
-    const plan = planRollback(releases, content, secrets?.index?.base)
-    // The values of an earlier disclosed release are public already.
-    const changes = explainPod(plan, releases.current, [{ initdata }]).changes.map((change) =>
-      change.requires === '--allow-plain-credentials' ? withoutFlag(change) : change,
-    )
+    const intent = { ...options, to: content, initdata, secrets: secrets?.index?.base }
+    const decision = decideRelease(facts, { ...intent, kind: 'rollback' })
     const strict = await readStrict(io, path, initdata).catch(() => undefined)
     const strictness = strictnessOf(io, { config, strict }, options)
-    const beforeSending = (): Promise<void> => recordWithdrawal(io, path, releases, content)
-    return apply(io, chain, releases, { ...plan, changes, strictness }, options, { beforeSending })
+    return apply(io, chain, releases, decision, options, { path: stored && path, strictness })
   })
 }
 
@@ -347,49 +302,46 @@ export async function cancelPending(
 ): Promise<Outcome> {
   const { config } = await readFolderConfig(io, path)
   return withAppChain(config, options, async (chain) => {
-    const releases = await readLiveApp(chain)
+    const stored = await readBase(io, path).catch(() => undefined)
+    const facts = await readFacts(chain, stored)
+    const { releases } = facts
     if (releases.timelock === undefined)
       throw new UsageError('this AppController cannot cancel anything: use "release rollback"')
     if (releases.status === 'NONE') throw new UsageError(`there is no app ${chain.app}`)
+    const to = cancels(options, 'upgrade') ? releases.current : undefined
+    const { mustSend, base } = (to && decideRelease(facts, { kind: 'cancel', to })) ?? {}
     const unsigned = await send(io, chain, releases, options, async (now) =>
       cancelSteps(chain, now, options),
     )
-    if (cancels(options, 'upgrade') && releases.pending && releases.current)
-      await recordWithdrawal(io, path, releases, releases.current)
+    if (stored && base && mustSend) await writeBase(io, path, base.sent)
     return { app: chain.app, ...(unsigned ?? { status: 'cancelled' }) }
   })
 }
 
-async function readLiveApp(chain: AppChain): Promise<AppReleases> {
-  const releases = await readAppReleases(chain.reader, chain, chain.app)
-  if (releases.status === 'TERMINATED') throw new UsageError(`the app ${chain.app} is terminated`)
-  return releases
-}
-
-type Hooks = {
+type Context = {
+  /** The folder that records the release, if one does. */
+  path: string | undefined
+  strictness: Strictness
   /** Throws to stop the publication, or its confirmation after the wait. */
   check?: (releases: AppReleases) => Promise<void>
-  beforeSending: () => Promise<void>
 }
 
 async function apply(
   io: Io,
   chain: AppChain,
   releases: AppReleases,
-  plan: Plan & { strictness: Strictness },
+  decision: Decision,
   options: PublishOptions,
-  { check, beforeSending }: Hooks,
+  { path, strictness, check }: Context,
 ): Promise<Outcome> {
-  const { content, strictness } = plan
+  const { content, changes: lines, keepPrevious, base } = decision
   checkFits(content)
   checkPublicEnv(content.publicEnv)
-  const isForecast = isDisclosed(content) && plan.changes.length > 0
+  const isForecast = isDisclosed(content) && lines.length > 0
   const forecast = isForecast ? await forecastChanges(chain, releases, content) : []
-  const { changes, warnings } = applyStrictness([...plan.changes, ...forecast], strictness, options)
+  const { changes, warnings } = applyStrictness([...lines, ...forecast], strictness, options)
   const { delay, timeout } = options
-  const windowFor = (now: AppReleases): number | undefined =>
-    options.keepPrevious ?? pendingWindow(now, content) ?? windowAfterRotation(now, content)
-  warnings.push(...checkDelay(releases, content, { delay, keepPrevious: windowFor(releases) }))
+  warnings.push(...checkDelay(releases, content, { delay, keepPrevious }))
   if (options.keepPrevious === undefined && pendingWindow(releases, content) === 0)
     warnings.push('As with the pending release, the current one gets no window.')
   options.onPlan?.(changes)
@@ -398,15 +350,13 @@ async function apply(
   if (planned.missingFlags.length > 0) return { status: 'refused', ...planned }
   await check?.(releases)
   if (options.dryRun === true) return { status: 'planned', ...planned }
-  await beforeSending()
-  const unsigned = await send(io, chain, releases, options, (now, sender) =>
-    releaseSteps(chain, now, {
-      sender,
-      content,
-      delay,
-      keepPrevious: windowFor(now),
-    }),
-  )
+  await options.onAccept?.()
+  if (path !== undefined && base) await writeBase(io, path, base.proposed)
+  const unsigned = await send(io, chain, releases, options, (now, sender) => {
+    const { mustSend, keepPrevious } =
+      now === releases ? decision : decideSending(now, content, options)
+    return releaseSteps(chain, now, { sender, content, delay, mustSend, keepPrevious })
+  })
   if (unsigned !== undefined) return { ...unsigned, ...planned }
   const sentAt = performance.now()
   const result = await waitFor(

@@ -29,40 +29,20 @@ import type { AppChain } from '../../chain/app-chain.ts'
 import { findSalt } from '../../chain/app-id.ts'
 import { DEFAULT_KEEP_HOURS, formatDuration, type Timing, waitSeconds } from '../../chain/delay.ts'
 import { isSame } from '../../chain/release-info.ts'
-import { publishable, windowEnd } from '../../chain/status.ts'
+import { publishable } from '../../chain/status.ts'
 import { UsageError } from '../../io.ts'
-import { recordsNewRemoval } from '../plan/plan-team.ts'
-import { isDisclosed } from './disclosure.ts'
-
-/** Nodes accept transactions of 128 KiB (geth, `txMaxSize`); the rest is for ABI and signature. */
-const MAX_RELEASE_BYTES = 127 * 1024
+import { hasLongerWindow } from '../plan/must-send.ts'
 
 const REGISTRY_ABI = [...appRegistryAbi, ...appRegistryV2Abi] as const
-
-type Sized = Pick<ReleaseContent, 'encryptedEnv' | 'publicEnv' | 'registry'>
-
-const sizeOf = ({ encryptedEnv, publicEnv, registry }: Sized): number =>
-  encryptedEnv.length / 2 + Buffer.byteLength(JSON.stringify(publicEnv) + registry)
-
-export const fitsTransaction = (content: Sized): boolean => sizeOf(content) <= MAX_RELEASE_BYTES
-
-/** @throws UsageError */
-export function checkFits(content: Sized): void {
-  const bytes = sizeOf(content)
-  if (bytes > MAX_RELEASE_BYTES)
-    throw new UsageError(
-      `the release has ${bytes} bytes, and only ${MAX_RELEASE_BYTES} fit into a transaction: store large files elsewhere and seal their key`,
-    )
-}
 
 /** @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED; UsageError */
 export async function releaseSteps(
   chain: AppChain,
   releases: AppReleases,
-  wanted: Timing & { sender: Address; content: ReleaseContent },
+  wanted: Timing & { sender: Address; content: ReleaseContent; mustSend: boolean },
 ): Promise<ChainStep[]> {
-  const { status, current, pending, abi, timelock } = releases
-  const { sender, delay = 0 } = wanted
+  const { status, abi, timelock } = releases
+  const { sender, mustSend, delay = 0, keepPrevious = 0 } = wanted
   const content = publishable(wanted.content, abi)
   const to = chain.appController
   const offer = await readAdminOffer(chain.reader, chain, sender)
@@ -81,26 +61,22 @@ export async function releaseSteps(
     return timelock === undefined ? [creation, accepting] : [creation]
   }
   const isRaising = delay > (timelock?.delaySeconds ?? 0)
-  const state = timelock?.pending?.state
-  // Raising the delay restarts it, and the previous release's window has to move with it.
-  const isStale = state === 'expired' || (state === 'waiting' && isRaising)
-  const isThere =
-    isSame(pending ?? current, content) &&
-    (isDisclosed(pending ?? current) || !isDisclosed(content)) &&
-    !recordsNewRemoval(pending ?? current, content) &&
-    !shortensWindow(releases, wanted.keepPrevious) &&
-    (!isStale || isSame(current, content))
+  const isCurrent = releases.pending === undefined && isSame(releases.current, content)
+  if (isCurrent && keepPrevious > 0 && hasLongerWindow(releases, keepPrevious))
+    throw new UsageError(
+      'this release is current with a longer window, which only --keep-previous 0 can close',
+    )
   const publicEnv = { ...content.publicEnv, ...previousPin(releases, content, wanted) }
   const data = encode(abi, 'upgradeApp', chain.app, { ...content, publicEnv })
   const upgrade: ChainStep = {
     name: 'release',
     text: `release published for app ${chain.app}`,
-    ...(!isThere && { transaction: { to, data, call: 'AppController.upgradeApp' } }),
+    ...(mustSend && { transaction: { to, data, call: 'AppController.upgradeApp' } }),
   }
   return [
     ...(offer.isOpen ? [accepting] : []),
     upgrade,
-    ...(isThere ? confirmSteps(chain, releases, content) : []),
+    ...(mustSend ? [] : confirmSteps(chain, releases, content)),
     // After the release: the one whose pins make a first delay effective must not wait for it.
     ...(isRaising ? [delayStep(chain, delay)] : []),
     // No release of an app that was never started can be confirmed.
@@ -176,22 +152,6 @@ export function statusStep(
     text: `app ${wanted.toLowerCase()}`,
     ...(status !== wanted && { transaction }),
   }
-}
-
-/** A pending release can get any shorter window; that of a current one can only be closed. */
-function shortensWindow(releases: AppReleases, keepHours: number | undefined): boolean {
-  const { pending, latest, timelock } = releases
-  if (keepHours === undefined) return false
-  const from = Math.max(latest.timestamp, timelock?.pending?.readyAt ?? 0)
-  const limit = from + 3600 * keepHours
-  if (pending !== undefined)
-    return (parsePreviousPin(pending.publicEnv[PREVIOUS_RELEASE] ?? '')?.until ?? 0) > limit
-  const isLonger = (windowEnd(releases) ?? 0) > limit
-  if (isLonger && keepHours > 0)
-    throw new UsageError(
-      'this release is current with a longer window, which only --keep-previous 0 can close',
-    )
-  return isLonger
 }
 
 function encode(

@@ -1,0 +1,256 @@
+/**
+ * The one decision of `deploy`, `release publish`, `upgrade`, `rollback` and `cancel`: what to send, what
+ * the user must confirm, and what the folder has seen afterwards. Pure.
+ * @module
+ */
+import type { Initdata } from '../../../policy/types.ts'
+import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
+import type { Release } from '../../../sdk/chain/types.ts'
+import { type Change, withoutFlag } from '../../chain/changes.ts'
+import { needs } from '../../chain/confirmations.ts'
+import type { Timing } from '../../chain/delay.ts'
+import {
+  DISCLOSED_FILES,
+  DISCLOSURE,
+  isSame,
+  MAX_SUPERSEDED,
+  parseReleaseInfo,
+  type SecretsSummary,
+  workloadId,
+} from '../../chain/release-info.ts'
+import { fitsTransaction } from '../../chain/release-size.ts'
+import { nameOfEntry } from '../../secrets/entries.ts'
+import {
+  type Base,
+  openRecord,
+  type SettingsRecord,
+  withDisclosureSetting,
+  withRecord,
+} from '../folder/base.ts'
+import type { ReleaseFolder } from '../folder/folder.ts'
+import { isDisclosed, withDisclosure } from '../publish/disclosure.ts'
+import { append, follow, moveBase, returnTo, withdraw } from './lineage.ts'
+import { decideSending, type Sending } from './must-send.ts'
+import type { Plan } from './plan.ts'
+import { planPublication, planRollback } from './plan-app.ts'
+import { type BaseComparison, compareWithBase } from './plan-base.ts'
+import { explainPod, type KnownPod } from './plan-pod.ts'
+
+export type Facts = {
+  releases: AppReleases
+  /** The newest release, if it was cancelled. */
+  cancelled?: ReleaseContent | undefined
+  /** A folder that has none gets an empty base with a new key. */
+  base: Base
+}
+
+export type GitFacts = {
+  /** The commit that holds all of the folder's sources. */
+  commit: string | undefined
+  /** The checkout contains the commit from which the newest release was published. */
+  hasCommit: boolean
+  /** The checkout is of an earlier commit than that. */
+  isOlder: boolean
+}
+
+export type Publication = Timing & {
+  kind: 'publish'
+  folder: ReleaseFolder
+  git: GitFacts
+  /** The folder was prepared from other sources than the checkout has now. */
+  isOutdated?: boolean
+  /** For a key rotation: the releases before the current one, newest first. */
+  predecessors?: readonly ReleaseContent[]
+  /** The plan's line if a nearby folder has published the newest release. */
+  neighbour?: readonly Change[]
+  /** What the folder held before it was prepared again. */
+  earlier?: KnownPod | undefined
+  /** For `deploy`: the containers that `--image` names. */
+  requested?: readonly string[] | undefined
+  disclose?: boolean | undefined
+  allowStale?: boolean | undefined
+}
+
+type Return = Timing & {
+  kind: 'rollback' | 'cancel'
+  to: Release
+  /** The folder's, which only add detail to the plan. */
+  initdata?: Initdata
+  secrets?: SecretsSummary | undefined
+}
+
+export type Decision = Plan &
+  Sending & {
+    /** Absent if the release is disclosed, or not, as the newest one is. */
+    disclosure?: 'begins' | 'ends' | undefined
+    /** The next base, to write before sending and after it. Absent if the folder cannot record one. */
+    base?: { proposed: Base; sent: Base }
+    /** The release would not fit into a transaction with its settings, and goes without them. */
+    isUnrecorded?: boolean
+  }
+
+/** @throws UsageError if disclosure would publish an API key */
+export function decideRelease(facts: Facts, intent: Publication | Return): Decision {
+  const { releases, cancelled } = facts
+  const head = releases.pending ?? releases.current
+  const stored = openRecord(head, facts.base)
+  // A cancellation publishes nothing, so each reader derives the record that it would have.
+  const record = cancelled ? returnTo(openRecord(cancelled, facts.base), stored) : stored
+  const isOwn = head && record?.id && facts.base.proposals?.includes(record.id)
+  const base = isOwn ? moveBase(facts.base, head, record.settings, record) : facts.base
+  const state = { releases, head, record, base }
+  return intent.kind === 'publish' ? decidePublication(state, intent) : decideReturn(state, intent)
+}
+
+type State = Facts & { head: Release | undefined; record: SettingsRecord | undefined }
+
+function decidePublication(state: State, intent: Publication): Decision {
+  const { releases, head, base } = state
+  const { folder, git } = intent
+  const discloses = intent.disclose === true || folder.disclose === true
+  const wanted = folder.settings && withDisclosureSetting(folder.settings, discloses)
+  const comparison = compare(state, { ...intent, folder: { ...folder, settings: wanted } })
+  const plan = planPublication(releases, folder, intent.predecessors, comparison)
+  const isNew = !isSame(head, plan.content)
+  const bare = discloses
+    ? withDisclosure(plan.content, folder)
+    : keepDisclosure(plan.content, isNew ? undefined : head)
+  const disclosure = compareDisclosure(head, bare)
+  const changes = new Set([
+    ...(isNew && !plan.changes.some(({ subject }) => subject === 'app')
+      ? (intent.neighbour ?? [])
+      : []),
+    ...plan.changes,
+    ...(disclosure ? [DISCLOSURE_LINES[disclosure]] : []),
+    // The plan of an unchanged release is empty, but disclosure sends that release again.
+    ...((disclosure && comparison?.changes) || []),
+  ])
+  const known = [folder, intent.earlier ?? {}]
+  const decision = {
+    ...explainPod({ content: bare, changes: [...changes] }, releases.current, known),
+    ...decideSending(releases, bare, intent),
+    disclosure,
+  }
+  if (wanted === undefined) return decision
+
+  const record = follow(state.record, {
+    settings: withDisclosureSetting(wanted, isDisclosed(bare)),
+    // A release that overrides the chain's changes does not follow from the commits before it.
+    commit: intent.allowStale && !git.hasCommit ? undefined : git.commit,
+    base: base.release,
+    requested: [...(intent.requested ?? [])],
+  })
+  const release = workloadId(bare)
+  const proposal = decision.mustSend && {
+    proposals: append(base.proposals, record.id).slice(-MAX_SUPERSEDED),
+    ...(release !== base.release && {
+      proposed: release,
+      // If the chain has this id already, its disclosure holds until the transaction arrives.
+      isProposalDisclosed: isDisclosed(head && workloadId(head) === release ? head : bare),
+    }),
+  }
+  // A disclosure that the folder has not seen must not become part of its base.
+  const seen = comparison?.isBehind ? wanted : record.settings
+  const sent = moveBase(base, bare, seen, decision.mustSend ? record : state.record)
+  return {
+    ...decision,
+    ...attach(bare, record, base),
+    base: { proposed: { ...base, ...proposal }, sent },
+  }
+}
+
+function decideReturn({ releases, head, record: before, base }: State, intent: Return): Decision {
+  const { current, pending } = releases
+  const plan = planRollback(releases, intent.to, intent.secrets)
+  // The values of an earlier disclosed release are public already.
+  const changes = explainPod(plan, current, [intent]).changes.map((change) =>
+    change.confirmation === 'plain-credential' || change.confirmation === 'other-credential'
+      ? withoutFlag(change)
+      : change,
+  )
+  const sending = decideSending(releases, plan.content, intent)
+  const mustSend = intent.kind === 'cancel' ? pending !== undefined : sending.mustSend
+  const isPastCurrent = pending !== undefined && !isSame(current, intent.to)
+  const from = isPastCurrent ? returnTo(before, openRecord(current, base)) : before
+  const record = mustSend && from ? returnTo(from, openRecord(intent.to, base)) : undefined
+  const next = {
+    ...withdraw(base, releases, intent.to),
+    ...(record && { seen: append(base.seen, record.id) }),
+  }
+  return {
+    ...(record ? attach(plan.content, record, base) : plan),
+    ...sending,
+    changes,
+    mustSend,
+    disclosure: compareDisclosure(head, plan.content),
+    base: { proposed: next, sent: next },
+  }
+}
+
+function compare(
+  { head, record, base }: State,
+  { folder: { settings, secrets }, git, isOutdated, requested }: Publication,
+): BaseComparison | undefined {
+  if (head === undefined || settings === undefined) return undefined
+  const { superseded = [], secrets: onChain } = parseReleaseInfo(head) ?? {}
+  // After a rollback, the chain has a release of an old commit, which every checkout contains.
+  const followsBase =
+    [...superseded, record?.base].some((id) => id !== undefined && id === base.release) ||
+    superseded.length >= MAX_SUPERSEDED
+  // Once the chain has lost a secret too, a variable of that name is somebody's setting.
+  const removedSecrets = Object.keys(onChain?.entries ?? {})
+    .map(nameOfEntry)
+    .filter((name) => Object.hasOwn(secrets.listing?.summary.removed ?? {}, name))
+  const hasCommit = git.hasCommit && followsBase && !isOutdated
+  return compareWithBase({
+    ...git,
+    hasCommit,
+    head,
+    record,
+    base,
+    settings,
+    removedSecrets,
+    requested,
+  })
+}
+
+function attach(
+  content: ReleaseContent,
+  record: SettingsRecord,
+  base: Base,
+): Pick<Decision, 'content' | 'isUnrecorded'> {
+  const recorded = withRecord(content, record, base)
+  return fitsTransaction(recorded) ? { content: recorded } : { content, isUnrecorded: true }
+}
+
+/** An unchanged release stays disclosed, also if it is sent again to close its window. Nothing new becomes public. */
+function keepDisclosure(content: ReleaseContent, same: ReleaseContent | undefined): ReleaseContent {
+  const disclosed = Object.entries(same?.publicEnv ?? {}).filter(
+    ([name]) => name === DISCLOSURE || name === DISCLOSED_FILES,
+  )
+  return { ...content, publicEnv: { ...content.publicEnv, ...Object.fromEntries(disclosed) } }
+}
+
+function compareDisclosure(
+  head: ReleaseContent | undefined,
+  next: ReleaseContent,
+): Decision['disclosure'] {
+  if (isDisclosed(head) === isDisclosed(next)) return undefined
+  return isDisclosed(next) ? 'begins' : 'ends'
+}
+
+const DISCLOSURE_LINES: Readonly<Record<'begins' | 'ends', Change>> = {
+  begins: {
+    subject: 'variable',
+    name: DISCLOSURE,
+    action: 'add',
+    detail: 'discloses the initdata',
+  },
+  ends: {
+    subject: 'variable',
+    name: DISCLOSURE,
+    action: 'remove',
+    detail: 'without --disclose, users cannot see what this release runs',
+    ...needs('end-of-disclosure'),
+  },
+}
