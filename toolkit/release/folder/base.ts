@@ -50,26 +50,39 @@ export type Base = z.infer<typeof Base>
 export const listWithdrawn = (base: Base, release: string): Settings[] =>
   (release === base.withdrawnTo ? base.withdrawn : base.withdrawnBefore?.[release]) ?? []
 
+const Commit = z.string().regex(/^[0-9a-f]{40,64}$/)
+
+const LastChange = z.object({
+  /** The record that made it. */
+  by: z.string(),
+  /** The git commit that made it, if the commit's history also holds the value before. */
+  commit: Commit.optional(),
+  /** The values that rollbacks withdrew. An absent setting is ''. */
+  withdrawn: z.array(z.string()).optional(),
+})
+export type LastChange = z.infer<typeof LastChange>
+
 const SettingsRecord = z.object({
   settings: Settings,
   /** The git commit that holds these settings, if none was uncommitted. */
-  commit: z
-    .string()
-    .regex(/^[0-9a-f]{40,64}$/)
-    .optional(),
+  commit: Commit.optional(),
   /** The base of the folder that published. */
   base: z.string().optional(),
   /** The containers whose image came from `--image`, and not from that commit. */
   requested: z.array(z.string()).default([]),
   /** Follows from the settings and the record before, so a return to earlier settings has a new id. */
   id: z.string().optional(),
-  /** By setting, the record that last changed it, and the values that rollbacks withdrew. '' is no value. */
-  changes: z
-    .record(z.string(), z.object({ by: z.string(), withdrawn: z.array(z.string()).optional() }))
-    .optional(),
-  isRollback: z.boolean().optional(),
+  /** Of each setting that has changed since the first record. */
+  changes: z.record(z.string(), LastChange).optional(),
 })
 export type SettingsRecord = z.infer<typeof SettingsRecord>
+
+export const containerOf = (setting: string): string | undefined =>
+  /^([^. ]+)\.image$/.exec(setting)?.[1]
+
+/** Flags supply options and images, so the record's commit need not hold them. */
+export const isFromFlag = (setting: string, record: SettingsRecord | undefined): boolean =>
+  setting.startsWith('option ') || record?.requested.includes(containerOf(setting) ?? '') === true
 
 const MAX_RECORD = { maxOutputLength: 1024 * 1024 }
 /** AES-GCM-SIV tolerates a fixed nonce (RFC 8452), and a repeated command prints the same transaction. */

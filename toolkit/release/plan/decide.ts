@@ -22,7 +22,9 @@ import { fitsTransaction } from '../../chain/release-size.ts'
 import { nameOfEntry } from '../../secrets/entries.ts'
 import {
   type Base,
+  isFromFlag,
   openRecord,
+  type Settings,
   type SettingsRecord,
   withDisclosureSetting,
   withRecord,
@@ -47,9 +49,11 @@ export type Facts = {
 export type GitFacts = {
   /** The commit that holds all of the folder's sources. */
   commit: string | undefined
-  /** The checkout contains the commit from which the newest release was published. */
-  hasCommit: boolean
-  /** The checkout is of an earlier commit than that. */
+  /** That commit also holds the folder's base. */
+  hasBase: boolean
+  /** Of the commits that the newest record names, those that the checkout contains. */
+  contained: readonly string[]
+  /** The checkout is of an earlier commit than the newest release. */
   isOlder: boolean
 }
 
@@ -89,13 +93,16 @@ export type Decision = Plan &
     isUnrecorded?: boolean
   }
 
+/** A cancellation publishes nothing, so each reader derives the record that it would have. */
+export function newestRecord({ releases, cancelled, base }: Facts): SettingsRecord | undefined {
+  const stored = openRecord(releases.pending ?? releases.current, base)
+  return cancelled ? returnTo(openRecord(cancelled, base), stored) : stored
+}
+
 /** @throws UsageError if disclosure would publish an API key */
 export function decideRelease(facts: Facts, intent: Publication | Return): Decision {
-  const { releases, cancelled } = facts
-  const head = releases.pending ?? releases.current
-  const stored = openRecord(head, facts.base)
-  // A cancellation publishes nothing, so each reader derives the record that it would have.
-  const record = cancelled ? returnTo(openRecord(cancelled, facts.base), stored) : stored
+  const { releases } = facts
+  const [head, record] = [releases.pending ?? releases.current, newestRecord(facts)]
   const isOwn = head && record?.id && facts.base.proposals?.includes(record.id)
   const base = isOwn ? moveBase(facts.base, head, record.settings, record) : facts.base
   const state = { releases, head, record, base }
@@ -133,13 +140,7 @@ function decidePublication(state: State, intent: Publication): Decision {
   }
   if (wanted === undefined) return decision
 
-  const record = follow(state.record, {
-    settings: withDisclosureSetting(wanted, isDisclosed(bare)),
-    // A release that overrides the chain's changes does not follow from the commits before it.
-    commit: intent.allowStale && !git.hasCommit ? undefined : git.commit,
-    base: base.release,
-    requested: [...(intent.requested ?? [])],
-  })
+  const record = recordOf(state, intent, withDisclosureSetting(wanted, isDisclosed(bare)))
   const release = workloadId(bare)
   const proposal = decision.mustSend && {
     proposals: append(base.proposals, record.id).slice(-MAX_SUPERSEDED),
@@ -157,6 +158,21 @@ function decidePublication(state: State, intent: Publication): Decision {
     ...attach(bare, record, base),
     base: { proposed: { ...base, ...proposal }, sent },
   }
+}
+
+function recordOf(
+  { record: before, base }: State,
+  { git, allowStale, requested = [] }: Publication,
+  settings: Settings,
+): SettingsRecord {
+  const hasCommit = git.contained.includes(before?.commit ?? '')
+  // A release that overrides the chain's changes does not follow from the commits before it.
+  const commit = allowStale && !hasCommit ? undefined : git.commit
+  const next = { settings, commit, base: base.release, requested: [...requested] }
+  return follow(before, next, (name) => {
+    const holdsOld = (git.hasBase && !allowStale) || (hasCommit && !isFromFlag(name, before))
+    return holdsOld && !isFromFlag(name, next) ? { commit } : {}
+  })
 }
 
 function decideReturn({ releases, head, record: before, base }: State, intent: Return): Decision {
@@ -201,17 +217,10 @@ function compare(
   const removedSecrets = Object.keys(onChain?.entries ?? {})
     .map(nameOfEntry)
     .filter((name) => Object.hasOwn(secrets.listing?.summary.removed ?? {}, name))
-  const hasCommit = git.hasCommit && followsBase && !isOutdated
-  return compareWithBase({
-    ...git,
-    hasCommit,
-    head,
-    record,
-    base,
-    settings,
-    removedSecrets,
-    requested,
-  })
+  const commits = isOutdated ? [] : git.contained
+  const hasCommit = followsBase && commits.includes(record?.commit ?? '')
+  const own = { base, settings, removedSecrets, requested }
+  return compareWithBase({ ...own, head, record, commits, hasCommit, isOlder: git.isOlder })
 }
 
 function attach(

@@ -9,6 +9,7 @@ import {
 } from '../../chain/release-info.ts'
 import {
   type Base,
+  type LastChange,
   listWithdrawn,
   openRecord,
   type Settings,
@@ -16,21 +17,28 @@ import {
 } from '../folder/base.ts'
 
 /** Gives `next` its id, and names it as the last change of each setting that differs from `before`. */
-export function follow(before: SettingsRecord | undefined, next: SettingsRecord): SettingsRecord {
+export function follow(
+  before: SettingsRecord | undefined,
+  next: SettingsRecord,
+  describe: (name: string, old: string) => Omit<LastChange, 'by'>,
+): SettingsRecord {
   const id = fingerprint(JSON.stringify([before?.id, Object.entries(next.settings).sort()]))
   const changes = { ...before?.changes }
-  for (const { name, old = '' } of differences(before?.settings ?? next.settings, next.settings)) {
-    const values = [...(changes[name]?.withdrawn ?? []), old].slice(-MAX_SUPERSEDED)
-    changes[name] = { by: id, ...(next.isRollback && { withdrawn: values }) }
-  }
+  for (const { name, old = '' } of differences(before?.settings ?? next.settings, next.settings))
+    changes[name] = { by: id, ...describe(name, old) }
   return { ...next, id, changes }
 }
 
 /** The record of a return to `to`. Without both records, `to` keeps its own. */
-export const returnTo = (
+export function returnTo(
   before: SettingsRecord | undefined,
   to: SettingsRecord | undefined,
-): SettingsRecord | undefined => (before && to ? follow(before, { ...to, isRollback: true }) : to)
+): SettingsRecord | undefined {
+  if (before === undefined || to === undefined) return to
+  return follow(before, to, (name, old) => ({
+    withdrawn: append(before.changes?.[name]?.withdrawn, old).slice(-MAX_SUPERSEDED),
+  }))
+}
 
 /** The base of a folder that has these settings, when the chain has this release and this record. */
 export function moveBase(

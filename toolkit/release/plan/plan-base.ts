@@ -9,8 +9,10 @@ import { type Confirmation, needs } from '../../chain/confirmations.ts'
 import { parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
 import {
   type Base,
+  containerOf,
   DISCLOSE,
   hasRecord,
+  isFromFlag,
   listWithdrawn,
   type Settings,
   type SettingsRecord,
@@ -34,7 +36,9 @@ export type Sides = {
   record: SettingsRecord | undefined
   /** The checkout contains the commit from which the head was published. */
   hasCommit: boolean
-  /** The checkout is of an earlier commit than that. */
+  /** The commits of the record's changes that the checkout contains. */
+  commits: readonly string[]
+  /** The checkout is of an earlier commit than the head's. */
   isOlder: boolean
   base: Base
   settings: Settings
@@ -101,36 +105,31 @@ function findConflict(
   record: SettingsRecord,
   sides: Sides,
 ): Conflict | undefined {
-  const { head, base, settings, requested, hasCommit } = sides
-  const { by = '', withdrawn } = record.changes?.[name] ?? {}
+  const { head, base, settings, requested, hasCommit, commits } = sides
+  const { by, commit = '', withdrawn } = record.changes?.[name] ?? {}
   const isOwnWithdrawn = (value?: string): boolean =>
     listWithdrawn(base, workloadId(head)).some((one) => one[name] === value)
   if (isOwnWithdrawn(settings[name])) return 'undoes-own-rollback'
   const container = containerOf(name)
   const isChosen = container !== undefined && (requested?.includes(container) ?? true)
-  // Flags supply options and images, so a commit need not hold them.
-  const isCommitted =
-    hasCommit && !name.startsWith('option ') && !record.requested.includes(container ?? '')
-  const isOwn = base.proposals?.includes(by) === true || isRemovedSecret(name, sides)
+  const isKnown =
+    base.proposals?.includes(by ?? '') || commits.includes(commit) || isRemovedSecret(name, sides)
   const ofBase = base.settings?.[name]
-  const isTheirs = differs && !isOwn && !isCommitted && !isOwnWithdrawn(ofBase)
+  const isCommitted = hasCommit && !isFromFlag(name, record)
+  const isTheirs = differs && !isKnown && !isCommitted && !isOwnWithdrawn(ofBase)
   if (isTheirs && settings[name] === ofBase) return 'reverts'
   if (isTheirs && !isChosen) return 'overwrites'
   if (sides.isOlder && !isChosen) return 'predates'
   if (withdrawn?.includes(settings[name] ?? '')) return 'undoes-rollback'
   if (isChosen) return isTheirs ? 'chooses-image' : undefined
-  // Values cannot show a change that was changed back, and no commit holds a rollback.
-  const isSeen =
-    by === '' || isOwn || base.seen?.includes(by) || (isCommitted && !record.isRollback)
-  return isSeen ? undefined : 'unseen'
+  // Values cannot show a change that was changed back.
+  return by === undefined || isKnown || base.seen?.includes(by) ? undefined : 'unseen'
 }
 
 const line = (confirmation: Confirmation, cause: string): Change => ({
   ...stale(cause),
   ...needs(confirmation),
 })
-
-const containerOf = (name: string): string | undefined => /^([^. ]+)\.image$/.exec(name)?.[1]
 
 function isRemovedSecret(name: string, { settings, removedSecrets }: Sides): boolean {
   const variable = /^[^. ]+\.env\.(.*)/.exec(name)?.[1] ?? ''

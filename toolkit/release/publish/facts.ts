@@ -1,5 +1,6 @@
 /** Reads what `decideRelease` needs from the chain, the folder and git. @module */
 import { randomBytes } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import { type AppReleases, readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { readRelease } from '../../../sdk/chain/release.ts'
 import { readRecordAt } from '../../../sdk/chain/release-record.ts'
@@ -8,12 +9,12 @@ import { refusalAsNothing } from '../../../sdk/errors.ts'
 import type { AppChain } from '../../chain/app-chain.ts'
 import { activeOf } from '../../chain/generations.ts'
 import { type Io, UsageError } from '../../io.ts'
-import { type Base, openRecord } from '../folder/base.ts'
+import type { Base } from '../folder/base.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { checkNeighbours } from '../folder/neighbours.ts'
-import { listSourcePaths } from '../folder/sources.ts'
-import type { Facts, Publication } from '../plan/decide.ts'
-import { containsCommit, precedesCommit, readCleanCommit } from './git.ts'
+import { listSourcePaths, readBase } from '../folder/sources.ts'
+import { type Facts, newestRecord, type Publication } from '../plan/decide.ts'
+import { atCommit, containsCommit, precedesCommit, readCleanCommit } from './git.ts'
 import { readPredecessors } from './predecessors.ts'
 
 export async function readLiveApp(chain: AppChain): Promise<AppReleases> {
@@ -53,20 +54,24 @@ export type FolderOptions = {
 export async function readSurroundings(
   io: Io,
   chain: AppChain,
-  { releases: { current, pending }, base }: Facts,
+  facts: Facts,
   { path, folder, isOutdated }: { path: string; folder: ReleaseFolder; isOutdated: boolean },
-  { isDeploy, commit, mayBeNew = false }: FolderOptions,
+  { isDeploy, commit: given, mayBeNew = false }: FolderOptions,
 ): Promise<Pick<Publication, 'git' | 'predecessors' | 'neighbour'>> {
-  const head = pending ?? current
-  const recorded = openRecord(head, base)?.commit
+  const { current, pending } = facts.releases
+  const [head, record] = [pending ?? current, newestRecord(facts)]
+  const named = [record, ...Object.values(record?.changes ?? {})].flatMap(
+    (one) => one?.commit ?? [],
+  )
+  const contained: string[] = []
+  for (const one of new Set(named)) if (await containsCommit(io, one)) contained.push(one)
   const paths = isOutdated ? undefined : await listSourcePaths(io, path, folder.initdata)
   const isRotation = current !== undefined && activeOf(current) !== activeOf(folder.content)
+  const commit = isDeploy ? given : await readCleanCommit(io, paths ?? [path])
+  const committed = commit && (await readBase(atCommit(io, commit), path).catch(() => undefined))
+  const isOlder = record?.commit !== undefined && (await precedesCommit(io, record.commit))
   return {
-    git: {
-      commit: isDeploy ? commit : await readCleanCommit(io, paths ?? [path]),
-      hasCommit: recorded !== undefined && (await containsCommit(io, recorded)),
-      isOlder: recorded !== undefined && (await precedesCommit(io, recorded)),
-    },
+    git: { commit, hasBase: isDeepStrictEqual(committed, facts.base), contained, isOlder },
     predecessors: isRotation ? await readPredecessors(chain, current) : [],
     neighbour: head ? await checkNeighbours(io, path, { app: chain.app, head, mayBeNew }) : [],
   }

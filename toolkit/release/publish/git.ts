@@ -1,4 +1,5 @@
 /** A job that commits nothing cannot move the folder's base, but git knows which commits a checkout has. @module */
+import { relative } from 'node:path'
 import type { Io } from '../../io.ts'
 
 /** @returns The current commit, if it holds these files and folders exactly as they are. */
@@ -18,3 +19,13 @@ export const containsCommit = async ({ git }: Io, commit: string): Promise<boole
 export const precedesCommit = async (io: Io, commit: string): Promise<boolean> =>
   (await io.git?.(['merge-base', '--is-ancestor', 'HEAD', commit])) !== undefined &&
   !(await containsCommit(io, commit))
+
+/** Reads the files of a commit instead of the checkout's. */
+export const atCommit = (io: Io, commit: string): Io => ({
+  ...io,
+  readFile: async (path) => {
+    const text = await io.git?.(['cat-file', 'blob', `${commit}:./${relative('.', path)}`])
+    if (text !== undefined) return Buffer.from(text)
+    throw Object.assign(new Error('not in this commit'), { code: 'ENOENT' })
+  },
+})
