@@ -113,7 +113,7 @@ type State = Facts & { head: Release | undefined; record: SettingsRecord | undef
 
 function decidePublication(state: State, intent: Publication): Decision {
   const { releases, head, base } = state
-  const { folder, git } = intent
+  const { folder } = intent
   const discloses = intent.disclose === true || folder.disclose === true
   const wanted = folder.settings && withDisclosureSetting(folder.settings, discloses)
   const comparison = compare(state, { ...intent, folder: { ...folder, settings: wanted } })
