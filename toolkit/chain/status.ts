@@ -31,6 +31,8 @@ export type ReleaseView = {
   releases: AppReleases
   /** As operators decide now. */
   served: AppDecision | EigenxError
+  /** The release that stays valid beside the current one, if the command has read it. */
+  previous?: Release | undefined
 }
 
 export async function readView({ reader, appController, app }: AppPlace): Promise<ReleaseView> {
@@ -49,7 +51,7 @@ export async function readView({ reader, appController, app }: AppPlace): Promis
  * @param service - What the operators said about the release in effect, if they were queried.
  */
 export function describeView(
-  { releases, served }: ReleaseView,
+  { releases, served, previous }: ReleaseView,
   service = 'To check whether the operators serve it, run "release status" on its folder.',
 ): string[] {
   if (releases.unavailable !== undefined)
@@ -63,11 +65,12 @@ export function describeView(
     return [`No pod gets its key at a start: ${served.shortMessage}. ${served.hint ?? ''}`.trim()]
   const isFinal = served.release.block.number === releases.current?.block.number
   const until = isFinal ? windowEnd(releases) : undefined
+  const before = previous ? `Release ${previous.rmsReleaseId}` : 'The release before'
   return [
     `Release ${nameOf(served.release)} is in effect.`,
     service,
     ...(isFinal ? [] : ['The newer release takes effect once its confirmation is final.']),
-    ...(until === undefined ? [] : [`The release before stays valid until ${formatTime(until)}.`]),
+    ...(until === undefined ? [] : [`${before} stays valid until ${formatTime(until)}.`]),
     'Pods of all other releases are refused when they start again. While they run, they keep their key.',
   ]
 }

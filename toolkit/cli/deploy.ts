@@ -15,7 +15,7 @@ import { openKubectl } from '../release/deploy/kubectl.ts'
 import { fold } from '../release/deploy/quote.ts'
 import { describeWallet } from '../release/folder/wallet.ts'
 import { describeBriefPlan } from '../release/publish/first-plan.ts'
-import { describePlan, ENDINGS, jsonNameOf } from '../release/publish/outcome-text.ts'
+import { describeMissingFlags, describePlan, jsonNameOf } from '../release/publish/outcome-text.ts'
 import { findSimulator } from '../sim/deploy-target.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
@@ -28,7 +28,7 @@ const SUCCESSES: readonly Deployment['status'][] = ['deployed', 'applied', 'plan
 const NOT_APPLIED = 'The release is on chain, but its manifest was not applied.'
 const SENTENCES: Readonly<Partial<Record<Deployment['status'], string>>> = {
   planned: 'Dry run: no file was changed, and nothing was sent.',
-  refused: 'The release is refused. Nothing was sent or applied.',
+  refused: 'The release is refused. No file was changed, and nothing was sent or applied.',
   unsigned: 'Not deployed yet. Send these transactions with your wallet, then run this again.',
   timelocked: 'Not deployed yet. Run this command again after the delay.',
   timeout: 'Timed out. Run this command again to continue.',
@@ -90,8 +90,8 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   // A failure ends with its reason.
   if (!isSuccess && wallet?.kind === 'verified') say(describeWallet(wallet))
   say(
-    missingFlags.length > 0
-      ? printable([ENDINGS.refused[1], ...missingFlags].join(' '))
+    publication?.status === 'refused'
+      ? `No file was changed. ${describeMissingFlags(publication)}`
       : (SENTENCES[status] ?? done),
   )
   for (const reason of lock ? [describeTimelock(lock)] : reasons)
@@ -100,16 +100,14 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   if (flags.envFile === undefined && findings.some(({ code }) => code === 'SEALED_VALUE_UNKNOWN'))
     io.err('To seal the secrets of a .env file, pass --env-file .env')
   const json = {
-    ...{
-      status: jsonNameOf(status),
-      app,
-      target: name,
-      findings: adviseFindings(findings),
-      changes,
-      missingFlags,
-      reasons,
-      batch,
-    },
+    status: jsonNameOf(status),
+    app,
+    target: name,
+    findings: adviseFindings(findings),
+    changes,
+    missingFlags,
+    reasons,
+    batch,
     release: release ?? null,
     readyAt: lock?.readyAt ?? null,
     wallet: wallet?.kind === 'verified' ? wallet.evm : null,

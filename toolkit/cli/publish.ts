@@ -41,6 +41,7 @@ import {
 import type { KeyService } from '../release/publish/key-service.ts'
 import { type LookupOptions, listApps, withRegistry } from '../release/publish/lookup.ts'
 import {
+  describeMissingFlags,
   describeNotice,
   describeOutcome,
   describePlan,
@@ -73,7 +74,8 @@ export async function changeApp(
 ): Promise<ExitCode> {
   const options = {
     ...given,
-    ...(command === 'publish' && (await announceSigner(io, folder, given))),
+    ...((command === 'publish' || command === 'rollback') &&
+      (await announceSigner(io, folder, given))),
   }
   const text = options.json ? { ...io, out: io.err } : io
   const onPlan = (changes: readonly Change[]): void =>
@@ -124,12 +126,14 @@ export async function cancel(
 }
 
 function report(io: Io, whole: Outcome, { json }: Json): ExitCode {
-  const { view, service, ...outcome } = whole
+  const { view, service, nextSteps = [], ...outcome } = whole
   const [, ending] = ENDINGS[outcome.status]
   const lock = outcome.status === 'timelocked' && view?.releases.timelock?.pending
   for (const line of describeOutcome(whole)) (json ? io.err : io.out)(line)
   if (lock) io.err(`The release is pending. ${describeTimelock(lock)}`)
-  if (ending !== undefined) io.err(printable([ending, ...(outcome.missingFlags ?? [])].join(' ')))
+  if (outcome.status === 'refused') io.err(describeMissingFlags(whole))
+  if (ending !== undefined) io.err(ending)
+  for (const line of nextSteps) io.err(printable(line))
   const result = json
     ? {
         ...outcome,

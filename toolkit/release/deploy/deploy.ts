@@ -1,6 +1,6 @@
 /**
  * `deploy`: imports, prepares, publishes and applies. Each step compares what exists with what the
- * sources say, so a repeated command continues, and needs no state of its own.
+ * sources say, so a repeated command continues. No file changes until the release is accepted.
  * @module
  */
 
@@ -65,8 +65,9 @@ export async function deploy(
   options: DeployOptions,
 ): Promise<Deployment> {
   const interruption = new AbortController()
+  const { save, ...unsaved } = withUnsavedFiles(given)
   const io: Io = {
-    ...(options.dryRun ? withUnsavedFiles(given) : given),
+    ...unsaved,
     out: given.err,
     // A Ctrl-C that arrives between two waits must still prevent the next step.
     interrupted: () => given.interrupted().then(() => interruption.abort()),
@@ -93,6 +94,7 @@ export async function deploy(
     isDeploy: true,
     onNotice: (notice) => io.err(describeNotice(notice)),
     earlier,
+    onAccept: save,
     onWait: (view, seconds) => showProgress(seconds, describeFinality(view)),
   })
   const outcome =
@@ -107,7 +109,6 @@ async function prepareSources(
   options: DeployOptions,
 ): Promise<Pick<PublishOptions, 'commit' | 'requested'> & { release: Preparation }> {
   const { key, envFile, image = [], changeWallet = false } = options
-  // A missing account key is reported before any file changes.
   const owner = options.dryRun ? undefined : (await readSender(options)).sender
   const { prepare } = await openSettings(io, settingsPath(CONFIG), config, undefined)
   const readReleased = (): Promise<string[] | undefined> =>

@@ -32,7 +32,7 @@ export const Base = z.object({
   /** The last release that this folder published, or found on chain unchanged. */
   release: z.string().optional(),
   settings: Settings.optional(),
-  /** The records that had last changed those settings, and those of this folder's later rollbacks. */
+  /** Its record, those that had last changed its settings, and those of this folder's later rollbacks. */
   seen: z.array(z.string()).optional(),
   /** The records that this folder has begun to send, or has handed to another wallet. */
   proposals: z.array(z.string()).optional(),

@@ -32,6 +32,7 @@ import { checkUsable, hasEntry, opensReference } from '../../secrets/listing.ts'
 import { findReferences } from '../../secrets/references.ts'
 import { readSecrets, type StoredSecrets } from '../../secrets/store.ts'
 import { Baseline } from './baseline.ts'
+import { decodeGenerated, refuseConflict } from './conflicts.ts'
 import { refuseMisfits } from './filled-values.ts'
 import { type HostAccess, listHostAccess } from './host-access.ts'
 import { listPermissions, type Permission } from './host-consent.ts'
@@ -79,7 +80,7 @@ export type ReleaseFolder = {
   secrets: StoredSecrets
   /** Digests of all containers' images. */
   images: readonly string[]
-  /** `imageNameOf` each. */
+  /** Each image's repository name, without its registry. */
   imageNames: readonly string[]
   tags?: Sources['tags'] | undefined
   /** Absent if a version before 0.7 prepared the folder. */
@@ -103,7 +104,7 @@ export type ReleaseFolder = {
 /** @returns `undefined` if the folder has none. @throws UsageError */
 export async function readReleaseJson(io: Io, folder: string): Promise<ReleaseJson | undefined> {
   const path = join(folder, 'release.json')
-  const text = await readIfThere(io, path, RELEASE_FILE)
+  const text = await readIfThere(io, path, RELEASE_FILE, decodeGenerated)
   if (text === undefined) return undefined
   const { data = FirstReleaseJson.safeParse(tryJson(text)).data, problem } = readJsonDocument(
     ReleaseJson,
@@ -131,7 +132,8 @@ export async function readFolderConfig(
   io: Io,
   folder: string,
 ): Promise<Pick<ReleaseFolder, 'config' | 'initdata'>> {
-  const initdata = parseInitdata(await readInput(io, join(folder, 'initdata.toml'), RELEASE_FILE))
+  const path = join(folder, 'initdata.toml')
+  const initdata = parseInitdata(refuseConflict(await readInput(io, path, RELEASE_FILE), path))
   const toml = initdata.data['eigenx.toml']
   if (toml === undefined)
     throw new UsageError(`${folder} has no eigenx.toml: give it to "release prepare" with --config`)

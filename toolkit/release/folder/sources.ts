@@ -6,9 +6,10 @@ import * as z from 'zod'
 import type { Initdata } from '../../../policy/types.ts'
 import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
 import { fingerprint } from '../../chain/release-info.ts'
-import { type Io, readIfThere, UsageError } from '../../io.ts'
+import { type Io, readIfThere } from '../../io.ts'
 import { type StoredSecrets, withFolderLock } from '../../secrets/store.ts'
 import { Base, Settings } from './base.ts'
+import { decodeGenerated, skipConflict } from './conflicts.ts'
 
 const SOURCE = { field: 'a source of the release', maxBytes: 8 * 1024 * 1024 }
 
@@ -37,19 +38,22 @@ export async function readSources(
   folder: string,
   initdata: Initdata | undefined,
 ): Promise<Sources | undefined> {
-  const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE)
+  const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE, decodeGenerated)
   const { data } = Sources.safeParse(tryJson(text ?? ''))
   return initdata && data?.initdataSha384 === bytesToHex(initdata.sha384) ? data : undefined
 }
 
 const readRecord = async (io: Io, folder: string): Promise<Record<string, unknown> | undefined> => {
-  const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE)
-  if (/^<{7} /m.test(text ?? ''))
-    throw new UsageError(
-      `${join(folder, SOURCES_FILE)} has a git conflict: take the side that was deployed last, and run the command again`,
-    )
+  const text = await readIfThere(io, join(folder, SOURCES_FILE), SOURCE, decodeGenerated)
   return z.record(z.string(), z.unknown()).safeParse(tryJson(text ?? '')).data
 }
+
+/** `prepare` generates all of the file again but the base. @throws UsageError */
+export const skipSourcesConflict = (io: Io, folder: string): Promise<Io> =>
+  skipConflict(io, join(folder, SOURCES_FILE), SOURCE, {
+    of: (text) => Object(tryJson(text)).base,
+    advice: 'Both sides record a deployment: keep the side that was deployed last.',
+  })
 
 export const formatSources = (record: object): string => `${JSON.stringify(record, null, 2)}\n`
 

@@ -219,8 +219,10 @@ function compare(
     .filter((name) => Object.hasOwn(secrets.listing?.summary.removed ?? {}, name))
   const commits = isOutdated ? [] : git.contained
   const hasCommit = followsBase && commits.includes(record?.commit ?? '')
+  const hasSeenHead = base.release === workloadId(head) && base.seen?.includes(record?.id ?? '')
+  const isOlder = git.isOlder && !hasSeenHead
   const own = { base, settings, removedSecrets, requested }
-  return compareWithBase({ ...own, head, record, commits, hasCommit, isOlder: git.isOlder })
+  return compareWithBase({ ...own, head, record, commits, hasCommit, isOlder })
 }
 
 function attach(

@@ -47,9 +47,10 @@ export function moveBase(
   settings: Settings,
   record: SettingsRecord | undefined,
 ): Base {
-  const seen = [...new Set(Object.values(record?.changes ?? {}).map(({ by }) => by))]
+  const authors = Object.values(record?.changes ?? {}).map(({ by }) => by)
+  const seen = append([...new Set(authors)], record?.id)
   // A Safe can execute a proposal after a later release.
-  const open = proposals.filter((id) => id !== record?.id && !seen.includes(id))
+  const open = proposals.filter((id) => !seen.includes(id))
   const lists = { ...(seen.length > 0 && { seen }), ...(open.length > 0 && { proposals: open }) }
   return { app, recordKey, release: workloadId(release), settings, ...lists }
 }
@@ -57,7 +58,7 @@ export function moveBase(
 export const append = (ids: readonly string[] = [], id?: string): string[] =>
   id === undefined || ids.includes(id) ? [...ids] : [...ids, id]
 
-export const descendsFrom = (release: ReleaseContent, { release: id = '' }: Base): boolean =>
+const descendsFrom = (release: ReleaseContent, { release: id = '' }: Base): boolean =>
   workloadId(release) === id || parseReleaseInfo(release)?.superseded.includes(id) === true
 
 /** Notes what the folder's own `rollback` or `cancel` withdraws, also from releases without a record. */

@@ -53,11 +53,15 @@ export function listSettings({ manifest, resolved, files, env, options }: Choice
     }),
   ]
   return Object.fromEntries(
-    entries.flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, fingerprint(JSON.stringify(value, sortKeys)).slice(0, 8)]],
-    ),
+    entries.flatMap(([name, value]) => (value === undefined ? [] : [[name, fingerprintOf(value)]])),
   )
 }
+
+const fingerprintOf = (value: unknown): string =>
+  fingerprint(JSON.stringify(value, sortKeys)).slice(0, 8)
+
+/** The setting of a container that runs this image. */
+export const imageSetting = (image: string): string => fingerprintOf(withoutTag(image) ?? null)
 
 function withoutTag(image: string): unknown {
   const { domain, path, digest } = parseImageReference(image) ?? {}

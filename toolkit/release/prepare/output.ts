@@ -6,12 +6,13 @@ import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import type { PreparedRelease } from '../../../policy/prepare/prepare.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
-import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { bytesToHex, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { describeKeyChange, keySourceOf } from '../../chain/release-info.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../../io.ts'
 import { type StoredSecrets, settleSecrets, withFolderLock } from '../../secrets/store.ts'
+import { skipConflict } from '../folder/conflicts.ts'
 import { RELEASE_FILE, type ReleaseJson, readReleaseJson } from '../folder/folder.ts'
 import {
   formatSources,
@@ -19,6 +20,7 @@ import {
   readSources,
   SOURCES_FILE,
   type Sources,
+  skipSourcesConflict,
 } from '../folder/sources.ts'
 
 const MAX_SAME_APP_ID = 16
@@ -32,7 +34,18 @@ export type EarlierOutput = {
   initdataSha384?: string | undefined
 }
 
-export async function readEarlierOutput(io: Io, folder: string): Promise<EarlierOutput> {
+/** Also after a merge conflict, since the caller generates these files again. @throws UsageError */
+export async function readEarlierOutput(given: Io, folder: string): Promise<EarlierOutput> {
+  const io = await skipConflict(
+    await skipSourcesConflict(given, folder),
+    join(folder, 'release.json'),
+    RELEASE_FILE,
+    {
+      of: (text) => addedByHand(Object(tryJson(text))),
+      advice:
+        'Its sides have different pins or variables that were added by hand: move those to eigenx.release.toml.',
+    },
+  )
   const earlier = await readEarlierInitdata(io, folder)
   const sources = await readSources(io, folder, earlier.initdata)
   return { ...earlier, tags: sources?.tags, json: await readReleaseJson(io, folder) }
@@ -42,7 +55,8 @@ export async function readEarlierInitdata(
   io: Io,
   folder: string,
 ): Promise<Omit<EarlierOutput, 'json'>> {
-  const text = await readIfThere(io, join(folder, 'initdata.toml'), RELEASE_FILE)
+  const path = join(folder, 'initdata.toml')
+  const text = await readIfThere(await skipConflict(io, path, RELEASE_FILE), path, RELEASE_FILE)
   const initdata = unlessRefused(() => parseInitdata(utf8ToBytes(text ?? '')))
   return {
     config: unlessRefused(() => parseStoredEigenxToml(initdata?.data['eigenx.toml'] ?? '')),
@@ -142,7 +156,7 @@ export function writeRelease(
     await writeOutput(io, join(folder, 'initdata.toml'), prepared.initdataToml)
     await writeOutput(io, join(folder, 'policy.rego'), prepared.policyRego)
     await writeOutput(io, join(folder, 'pod.yaml'), prepared.podYaml)
-    const base = await readBase(io, folder)
+    const base = await readBase(await skipSourcesConflict(io, folder), folder)
     await writeOutput(io, join(folder, SOURCES_FILE), formatSources({ ...sources, base }))
     await writeOutput(io, join(folder, 'release.json'), `${JSON.stringify(release, null, 2)}\n`)
   })
@@ -160,6 +174,9 @@ function authoredEntries({ json, initdataSha384 }: EarlierOutput): Record<string
   const further = hashes.filter((hash) => hash !== own)
   return { ...others, ...(further.length > 0 && { [PIN_KEYS.initdata]: further.join(',') }) }
 }
+
+const addedByHand = (json: ReleaseJson): [string, string][] =>
+  Object.entries(authoredEntries({ json })).filter(([name]) => !json.fromSettings?.includes(name))
 
 function sameSpelling({ json, config, initdataSha384 }: EarlierOutput, appId: string): string[] {
   if (appId === appId.toLowerCase() || config?.appId !== appId || !initdataSha384) return []

@@ -25,7 +25,7 @@ export const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, str
     0,
     'Nothing was sent. Run this again after your wallet has: it then waits for the effect.',
   ],
-  refused: [1, 'Nothing was sent. Update your sources, or confirm these changes with:'],
+  refused: [1],
   inactive: [1],
   timelocked: [1, 'Do not deploy it yet. Run this command again after the delay to confirm it.'],
   timeout: [1, `Timed out. ${REPEAT}`],
@@ -60,6 +60,18 @@ export function describePlan(
     return printable(`  ${SIGNS[action]} ${subject.padEnd(8)} ${parts.join('  ')}`)
   })
   return lines.length === 0 ? 'Plan: no changes.' : [heading, ...lines].join('\n')
+}
+
+/** The last line of a refusal. The flags of a stale folder would also confirm the loss of what it has not seen. */
+export function describeMissingFlags({ changes = [], missingFlags = [] }: Outcome): string {
+  const isStale = changes.some(
+    ({ subject, requires }) => subject === 'folder' && requires && missingFlags.includes(requires),
+  )
+  return isStale
+    ? 'Nothing was sent. This folder is stale: pull, or do what the plan’s line "folder" says, and run the command again.'
+    : printable(
+        `Nothing was sent. Update your sources, or confirm these changes with: ${missingFlags.join(' ')}`,
+      )
 }
 
 export const exitCodeOf = ({ status, service }: Outcome): ExitCode =>

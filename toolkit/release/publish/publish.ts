@@ -13,7 +13,7 @@ import {
   readPreviousRelease,
 } from '../../../sdk/chain/app-releases.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
-import { isEigenxError } from '../../../sdk/errors.ts'
+import { isEigenxError, refusalAsNothing } from '../../../sdk/errors.ts'
 import { forecastChanges } from '../../assessment/forecast.ts'
 import {
   type AppChain,
@@ -46,6 +46,7 @@ import type { KeyService } from './key-service.ts'
 import { refuseOwnKey } from './own-key.ts'
 import { type CancelChoice, cancelSteps, cancels, transferSteps } from './ownership.ts'
 import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
+import { describeRestore } from './restore.ts'
 import { chooseRollback } from './rollback.ts'
 import { findSealedOwner } from './sealed-owner.ts'
 import { describeRestart, needsRestart } from './secret-warnings.ts'
@@ -93,6 +94,8 @@ export type Outcome = Omit<WaitResult, 'status'> & {
   service?: KeyService | undefined
   /** With `from`: the transactions for the Safe Transaction Builder. */
   batch?: unknown
+  /** After a rollback: how to put that release into the cluster. */
+  nextSteps?: readonly string[]
 }
 
 export async function publishFolder(io: Io, path: string, given: PublishOptions): Promise<Outcome> {
@@ -226,10 +229,11 @@ export async function rollBack(
       options.to,
     )
     refuseOwnKey(content, listOwners(releases, options))
+    const left = releases.pending ?? releases.current
     io.err(
-      releases.pending === undefined && isSame(content, releases.current)
+      releases.pending === undefined && isSame(content, left)
         ? `Already rolled back: release ${nameOf(content)} is current.`
-        : `Back to release ${nameOf(content)}. Deploy its pod.yaml. Then revert your manifest and secrets, so that the next upgrade does not undo this rollback.`,
+        : `Back to release ${nameOf(content)} from release ${left?.rmsReleaseId}. Its copy gets a new number.`,
     )
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
     const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
@@ -239,7 +243,20 @@ export async function rollBack(
     const decision = decideRelease(facts, { ...intent, kind: 'rollback' })
     const strict = await readStrict(io, path, initdata).catch(() => undefined)
     const strictness = strictnessOf(io, { config, strict }, options)
-    return apply(io, chain, releases, decision, options, { path: stored && path, strictness })
+    const context = { path: stored && path, strictness }
+    const outcome = await apply(io, chain, releases, decision, options, context)
+    const { status, view } = outcome
+    // The pods never ran an upgrade that was only pending.
+    if (status === 'refused' || (releases.pending && isSame(content, releases.current)))
+      return outcome
+    const served = view && 'release' in view.served ? view.served : undefined
+    const previous = await served?.previous?.().catch(refusalAsNothing())
+    const place = { path, initdata, base: stored }
+    const nextSteps = await describeRestore(io, place, content, {
+      ...options,
+      isFinal: status === 'final',
+    })
+    return { ...outcome, ...(view && { view: { ...view, previous } }), nextSteps }
   })
 }
 
