@@ -2,7 +2,7 @@
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
-import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { EMPTY_POLICY } from '../../../sdk/chain/release-event.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
@@ -16,6 +16,10 @@ import type { Command, OnChain, Result, Rules, Values } from './model.ts'
 
 const EMPTY_BASE: Base = { app: APP, recordKey: '00'.repeat(32) }
 const config = parseEigenxToml(configOf(APP))
+/** No release pins it, which spares each plan the analysis of a pod. */
+const initdata = parseInitdata(
+  utf8ToBytes('version = "0.1.0"\nalgorithm = "sha384"\n[data]\npod = ""\n'),
+)
 
 function memoize<A extends unknown[], R>(work: (...args: A) => R): (...args: A) => R {
   const results = new Map<string, R>()
@@ -27,10 +31,8 @@ function memoize<A extends unknown[], R>(work: (...args: A) => R): (...args: A) 
 }
 
 function folderOf({ level, image, disclose }: Values, strict: string): ReleaseFolder {
-  const toml = `version = "0.1.0"\nalgorithm = "sha384"\n[data]\npod = "${level} ${image}"\n`
-  const initdata = parseInitdata(utf8ToBytes(toml))
   const imageDigest = `sha256:${String(image).padStart(64, '0')}`
-  const publicEnv = { [PIN_KEYS.initdata]: bytesToHex(initdata.sha384), LEVEL: String(level) }
+  const publicEnv = { [PIN_KEYS.initdata]: `${level}a${image}`.padStart(96, 'f'), LEVEL: String(level) }
   const registry = 'registry.example.com/app'
   return {
     config,

@@ -39,7 +39,13 @@ export type World = {
 }
 
 export type Step = { text: string; fault?: Fault | undefined; world?: (() => World) | undefined }
-export type Setup = { rules: Rules; owner: Owner; idOf: (text: string) => string }
+export type Setup = {
+  rules: Rules
+  owner: Owner
+  idOf: (text: string) => string
+  /** Steps are only judged. */
+  isLast?: boolean
+}
 
 const MAX_PROPOSALS = 2
 const EDITS: readonly [string, (values: Values) => Values][] = [
@@ -77,10 +83,8 @@ export function listSteps(world: World, setup: Setup): Step[] {
       const values = change(own.values)
       if (values.level < 0) continue
       steps.push(...deploy(world, setup, { who: who + edit, own, values, keep }))
-      steps.push({
-        text: `${who}${edit} pushes`,
-        world: push(world, { ...own, values }, keep, setup),
-      })
+      const pushed = push(world, { ...own, values }, keep, setup)
+      if (pushed) steps.push({ text: `${who}${edit} pushes`, world: pushed })
     }
     const values = { ...own.values, image }
     steps.push(...deploy(world, setup, { who, own, values, keep, hasImage: true }))
@@ -117,7 +121,7 @@ const isEqual = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.
 
 function deploy(
   world: World,
-  { rules, owner, idOf }: Setup,
+  { rules, owner, idOf, isLast }: Setup,
   { who, own, keep, values, hasImage = false }: Actor & { values: Values; hasImage?: boolean },
 ): Step[] {
   const head = world.pending ?? world.current
@@ -137,7 +141,7 @@ function deploy(
   const plain = run(false)
   const fault = judgeDeploy({ ...world, head, notes: own.notes }, command, plain)
   const text = `${who} ${owner === 'safe' ? 'proposes' : 'deploys'}${hasImage ? ' a new --image' : ''}`
-  if (fault) return [{ text, fault }]
+  if (fault || isLast) return [{ text, fault }]
   const { sent, base } = plain.isStale ? run(true) : plain
 
   const finish = (isExecuted: boolean): World => {

@@ -86,7 +86,8 @@ function findInitdata(
   { publicEnv }: ReleaseContent,
   known: readonly KnownPod[],
 ): Initdata | undefined {
-  const disclosed = unlessRefused(() => parseInitdata(utf8ToBytes(publicEnv[DISCLOSURE] ?? '')))
+  const text = publicEnv[DISCLOSURE]
+  const disclosed = text ? unlessRefused(() => parseInitdata(utf8ToBytes(text))) : undefined
   const pins = pinItems(publicEnv[PIN_KEYS.initdata])
   return [disclosed, ...known.map(({ initdata }) => initdata)].find(
     (one) => one && pins.includes(bytesToHex(one.sha384)),
