@@ -9,15 +9,25 @@ import type { Recording } from './record-network.ts'
 /** Accepts any manifest, and reports no pod. */
 const KUBECTL = '#!/bin/sh\n[ "$1" != apply ] || /bin/cat > ../applied.yaml\n'
 
+/** Runs `deploy` in a folder of the devnet, with a cluster that starts no pod. */
+export function deployIn(
+  { devnet, cli }: Recording,
+  folder: string,
+  flags: string,
+): Promise<unknown> {
+  const target = `--context test --timeout 20 --rpc-url ${devnet.chain.url}`
+  return cli(`deploy ${flags} ${target} --key-file ../owner.key`, folder).catch(
+    (error) => /not ready|no pod/i.test(error.stderr) || Promise.reject(error),
+  )
+}
+
 /** Two disclosed releases with open ports and a replaced secret, and the wallet line of the pod's log. */
-export async function recordDeployedApp({ devnet, write, cli }: Recording): Promise<void> {
+export async function recordDeployedApp(recording: Recording): Promise<void> {
+  const { devnet, write, cli } = recording
   const at = (path: string): string => join(devnet.folder, path)
   const read = (path: string): string => readFileSync(at(path), 'utf8')
   const rpc = `--rpc-url ${devnet.chain.url}`
-  const deploy = (flags: string): Promise<unknown> =>
-    cli(`deploy ${flags} --context test --timeout 20 ${rpc} --key-file ../owner.key`, 'deployed')
-      // The cluster starts no pod.
-      .catch((error) => error.stderr.includes('pods are not ready') || Promise.reject(error))
+  const deploy = (flags: string): Promise<unknown> => deployIn(recording, 'deployed', flags)
   mkdirSync(at('bin'))
   write('bin/kubectl', KUBECTL)
   chmodSync(at('bin/kubectl'), 0o700)

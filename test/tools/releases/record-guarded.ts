@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Recording } from './record-network.ts'
 
 /** Imports a file of the release's checkout. */
-type Load = (path: string) => Promise<Record<string, CallableFunction>>
+export type Load = (path: string) => Promise<Record<string, CallableFunction>>
 
 const IMAGE = `registry.example/app@sha256:${'25'.repeat(32)}`
 const MANIFEST = `apiVersion: v1

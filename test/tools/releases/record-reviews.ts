@@ -56,9 +56,10 @@ function withDocument(
   volumeMounts: object[],
   volumes: object[],
   document: string,
-  options = {},
+  { runtimeClassName, ...options }: Record<string, unknown> = {},
 ): Env {
-  const spec = { volumes, containers: [{ name: 'app', image: imageOf(1), volumeMounts }] }
+  const containers = [{ name: 'app', image: imageOf(1), volumeMounts }]
+  const spec = { runtimeClassName, volumes, containers }
   const podYaml = `${JSON.stringify({ ...HEAD, kind: 'Pod', spec }, null, 1)}\n${document}`
   return releaseOfPod({}, { podYaml, ...options })
 }
@@ -182,6 +183,13 @@ await writeAnswers(version, {
   ),
   'undisclosed files': withSecrets(pinned),
   'a persistent volume': of(withDocument([DATA], VOLUMES, claim())),
+  'folders of a volume on a disk server': of(
+    withDocument([{ ...DATA, subPath: 'db' }], VOLUMES, claim({ volumeMode: 'Filesystem' }), {
+      guardedStart,
+      runtimeClassName: 'kata-remote',
+      diskServer: { program: '', image: imageOf(2) },
+    }),
+  ),
   'settings of the CDH and the attestation agent': of(
     editFiles(envOf(workloadOf(FEATURES['a CDH that logs secrets'] ?? {})), (files) => {
       files['aa.toml'] += '\n[log]\nlevel = "debug"\n'

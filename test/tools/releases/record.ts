@@ -33,6 +33,7 @@ import { recordDeployedApp } from './record-deployed.ts'
 import { recordGuardedApp, recordMemberLists, recordPodVms } from './record-guarded.ts'
 import { recordBranches, recordExtension, recordVolumeRelease } from './record-guest.ts'
 import { IMAGE_CONFIG, recordNetwork, recordRotatedApp, recordSimulator } from './record-network.ts'
+import { recordClaim, recordServedApp } from './record-served.ts'
 import { recordEncryptedLogs, recordRepudiation, recordTeam } from './record-signed.ts'
 
 const [checkout = '', name = ''] = process.argv.slice(2)
@@ -52,6 +53,8 @@ const hasSignedSecrets = has('helper/logs')
 const hasGuardedStart = has('policy/guard-table.ts')
 /** From 7872362b on. */
 const hasDeploy = has('toolkit/release/deploy')
+/** From 3c7061ca on. */
+const hasDiskServer = has('helper/volume/server')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -83,6 +86,7 @@ try {
   if (hasSignedSecrets) await recordSignedFormats()
   if (hasGuardedStart) await recordGuardedFormats()
   if (hasDeploy) await recordDeployedApp({ devnet, write, cli })
+  if (hasDiskServer) await recordServedFormats()
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
@@ -128,6 +132,12 @@ async function recordGuardedFormats(): Promise<void> {
   await recordGuardedApp(recording)
   await recordPodVms(recording, load)
   await recordMemberLists(recording, recipient)
+}
+
+async function recordServedFormats(): Promise<void> {
+  const recording = { devnet, write, cli }
+  await recordServedApp(recording)
+  await recordClaim(recording, load)
 }
 
 async function recordCertificateEntry(): Promise<void> {
