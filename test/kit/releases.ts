@@ -18,6 +18,7 @@ export const RELEASES = [
   '0f117196',
   '2531a494',
   '7872362b',
+  '3c7061ca',
 ] as const
 export type Release = (typeof RELEASES)[number]
 

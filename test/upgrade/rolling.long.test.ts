@@ -120,7 +120,7 @@ describe.each(STARTS)('from %s', (from) => {
     TIMEOUT_MS,
   )
 
-  test.runIf(from === '7872362b')(
+  test.runIf(RELEASES.indexOf(from) >= RELEASES.indexOf('7872362b'))(
     'an old operator serves a peer pod with a volume',
     () => expectVolumeServed(previous),
     TIMEOUT_MS,

@@ -143,6 +143,7 @@ describe.each(RELEASES)('data of %s', (release) => {
     ...(since('0f117196') ? ['guarded/release'] : []),
     ...(since('2531a494') ? ['marked/release'] : []),
     ...(since('7872362b') ? ['deployed/release'] : []),
+    ...(since('3c7061ca') ? ['served/release'] : []),
   ]
   test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
     const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))

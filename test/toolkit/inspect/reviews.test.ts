@@ -58,8 +58,8 @@ test('the hashes of 0.5.0 stay unless they hid something, and cover every label'
   expect([...unseen]).toEqual(['variable with secrets', 'file with secrets', 'known file'])
 })
 
-test('the hashes of 0.6.0 stay', async () => {
-  for (const [name, input, known] of readAnswers('7872362b'))
+test.each(['7872362b', '3c7061ca'])('the hashes of %s stay', async (version) => {
+  for (const [name, input, known] of readAnswers(version))
     for (const mode of ['strict', 'default'] as const) {
       const { title, hashes } = await inspectInput(input, mode === 'strict', known[mode])
       expect.soft([title, hashes], `${name}, ${mode}`).toEqual(['Verified', known[mode]])
