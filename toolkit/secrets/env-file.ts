@@ -5,6 +5,7 @@
  */
 import dotenv from 'dotenv'
 import { configInvalid } from '../../sdk/errors.ts'
+import { rateEmptyName } from './empty-names.ts'
 import { isVariableName } from './entries.ts'
 import { findEncryption } from './review.ts'
 
@@ -14,20 +15,21 @@ const ASSIGNMENT = /^(?:export[ \t]+)?([\w.-]+)[ \t]*=[ \t]*/
 const BLANK_OR_COMMENT = /^\s*(?:#|$)/
 /** `${NAME}`, `${NAME:-default}` or `$NAME`. Inside a word, as in a password hash, `$` is data. */
 const REFERENCE = /\$\{\w+[-:?+}]|(?<![\w$])\$[A-Za-z_]\w*(?![\w$])/
-const MIN_WRAP_WIDTH = 60
-/** 20 bytes in base64. */
-const MIN_KEY_LENGTH = 28
-const BASE64_LINE =
+/** No value, but perhaps more padding, or what follows a key in a list, a connection string or a URL. */
+const NO_VALUE = /^(?:$|[#=,;&@]|\\$)/
+const MAYBE_KEY =
   'this line looks like base64, and would become a public name; write each value on one line after NAME=, and an empty value as NAME=""'
 
 /**
  * @param warn - Called where dotenv may parse a line differently than intended. Never gets a value.
+ * @param known - Names that the app has already, which need no check.
  * @throws EigenxError CONFIG_INVALID with the file, the line and the cause, never the content
  */
 export function parseEnvFile(
   text: string,
   path: string,
   warn: (message: string) => void = () => {},
+  known: ReadonlySet<string> = new Set(),
 ): Record<string, string> {
   const tool = findEncryption(text)
   if (tool !== undefined)
@@ -39,16 +41,18 @@ export function parseEnvFile(
     if (BLANK_OR_COMMENT.test(line)) continue
     const place = `${path}, line ${index + 1}`
     const refusal = (cause: string): Error => configInvalid(path, `${place}: ${cause}`)
-    const likeness = rateAsBase64(line, lines[index - 1] ?? '')
-    if (likeness === 'likely') throw refusal(BASE64_LINE)
-    if (likeness === 'possible') warn(`warning: ${place}: ${BASE64_LINE}`)
     const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
+    const start = line.slice(head.length).trimStart()
+    if (name !== '' && NO_VALUE.test(start) && !known.has(name)) {
+      const rating = rateEmptyName(name, start, lineAbove(lines, index))
+      if (rating === 'unknown') throw refusal(MAYBE_KEY)
+      if (rating === 'unsure') warn(`warning: ${place}: ${MAYBE_KEY}`)
+    }
     if (/[.-]/.test(name))
       throw refusal(
         'a secret’s name has only letters, digits and _; rename it, and give the variable its name in pod.yaml',
       )
     if (!isVariableName(name)) throw refusal('expected NAME=value')
-    const start = line.slice(head.length).trimStart()
     const isQuoted = /^["'`]/.test(start)
     const parts = isQuoted ? quotedLines(start, lines, index) : [start]
     if (parts === undefined) throw refusal('the quote is not closed at the end of the value')
@@ -72,23 +76,10 @@ export function parseEnvFile(
   return Object.fromEntries(values)
 }
 
-/**
- * Its padding makes a line of base64 an assignment: a key on a line of its own, or the last line of a
- * value that `base64` or `openssl` has wrapped. Names such as `VERBOSE=` and `dbHosts=` are base64 too.
- */
-function rateAsBase64(line: string, above: string): 'likely' | 'possible' | undefined {
-  const [, text = ''] = /^(\w+=+)\s*(?:#|$)/.exec(line) ?? []
-  if (text === '' || text.length % 4 !== 0) return undefined
-  if (text.endsWith('==')) return 'likely'
-  if (`${Buffer.from(text, 'base64url').toString('base64url')}=` !== text) return undefined
-  const end = above.trimEnd().replace(/\\$/, '').slice(-MIN_WRAP_WIDTH)
-  const isAfterFullLine =
-    /^[\w+/-]*$/.test(end) && end.length === MIN_WRAP_WIDTH && /[g-z]/i.test(end)
-  const isMixedCase = /[a-z]/.test(text) && /[A-Z]/.test(text)
-  if (isAfterFullLine) return isMixedCase ? 'likely' : 'possible'
-  if (!isMixedCase || text.length < MIN_KEY_LENGTH) return undefined
-  // .NET nests settings with two underscores.
-  return text.includes('__') ? 'possible' : 'likely'
+function lineAbove(lines: readonly string[], index: number): string {
+  let above = index - 1
+  while (lines[above]?.trim() === '') above--
+  return lines[above]?.trimEnd() ?? ''
 }
 
 /**

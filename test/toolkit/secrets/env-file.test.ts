@@ -1,7 +1,9 @@
 import dotenv from 'dotenv'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import { readEnvironment } from '../../../sdk/environment.ts'
 import { parseEnvFile } from '../../../toolkit/secrets/env-file.ts'
+import { listPastedKeys } from './pasted-keys.ts'
 
 it.each([
   ['A=1\n  \nB=2\n  # a note\nC=3\nD= \nE=5\n', { A: '1', B: '2', C: '3', D: '', E: '5' }],
@@ -108,4 +110,57 @@ it('reads empty variables below a ruler, and the nested names of .NET', () => {
   const ruled = `# ${'-'.repeat(70)}\ndbHosts=`
   expect(parseEnvFile(ruled, '.env', expect.unreachable)).toEqual({ dbHosts: '' })
   expect(Object.values(parseEnvFile('ConnectionStrings__Postgres=', '.env'))).toEqual([''])
+})
+
+function read(text: string, known?: Set<string>) {
+  const warnings: string[] = []
+  try {
+    parseEnvFile(text, '.env', (message) => warnings.push(message), known)
+  } catch {
+    return 'refused'
+  }
+  return warnings.some((one) => one.includes('public name')) ? 'warned' : 'silent'
+}
+
+// EIGENX_TEE_TEST_KEYS=2000 repeats the measurement of docs/reference/plain-credentials.md.
+it('passes no wrapped or pasted key silently', () => {
+  const count = Number(readEnvironment('EIGENX_TEE_TEST_KEYS') ?? 120)
+  for (const [way, files] of listPastedKeys(
+    count,
+    readEnvironment('EIGENX_TEE_TEST_SEED') ?? '1',
+  )) {
+    const isWhole = /below its name|without a name/.test(way)
+    const passing = files.filter((text) =>
+      isWhole ? read(text) !== 'refused' : read(text) === 'silent',
+    )
+    expect(passing, way).toEqual([])
+  }
+})
+
+it('refuses the end of a line that a terminal broke at column 80, and does not quote it', () => {
+  const line = `SESSION_SECRET=${btoa('an example of a session secret, made up for this case: 64 bytes.')}`
+  expect(() => parseEnvFile(`${line.slice(0, 80)}\n${line.slice(80)}`, '.env')).toThrow(
+    /^\.env, line 2: this line looks like base64, [a-z ,;]+NAME=, [a-z ]+NAME=""$/,
+  )
+})
+
+it.each([
+  'S3_BUCKET',
+  'K8S_E2E_HOST',
+  'OAUTH2CLIENTID',
+  'http_proxy',
+  'LuisAPIKey',
+  'QnAKnowledgebaseId',
+  'GITEA__server__ROOT_URL',
+  'OPENAI_API_KEY',
+  'DB_USERNAME',
+])('reads the empty variable %s without a warning, also below a key', (name) => {
+  expect([read(`${name}=`), read(`KEY=${FULL}\n${name}= # optional`)]).toEqual(['silent', 'silent'])
+})
+
+it('checks only a new name without a value', () => {
+  const name = 'aB3xY9kQ2mZw'
+  expect(read(`${name}=`)).toBe('refused')
+  for (const value of ['""', "''", 'x']) expect(read(`${name}=${value}`)).toBe('silent')
+  expect(read(`${name}=`, new Set([name]))).toBe('silent')
 })

@@ -114,3 +114,11 @@ test.each([
   const app = newApp(formatDeployment('app', []) + line)
   expect((await app.load('NODE_OPTIONS=y')).said).toContain(advice)
 })
+
+test('import refuses an odd name without a value only while the name is new', async () => {
+  const app = newApp()
+  expect((await app.load('aB3xY9kQ2mZw=')).said).toContain('would become a public name')
+  await app.load('aB3xY9kQ2mZw=""')
+  expect(await app.load('aB3xY9kQ2mZw=')).toMatchObject({ code: 0 })
+  expect(app.secrets()).toEqual({ aB3xY9kQ2mZw: '' })
+})

@@ -45,11 +45,12 @@ export async function importEnvFile(
 ): Promise<ListedSecret[]> {
   const { config, delivery } = options
   const source = file === '-' ? 'standard input' : printable(file)
-  const values = parseEnvFile(await readTextInput(io, file, ENV_FILE), file, io.err)
+  const text = await readTextInput(io, file, ENV_FILE)
+  const stored = await readSecretNames(io, options)
+  const values = parseEnvFile(text, file, io.err, stored)
   if (options.requireVariables && Object.keys(values).length === 0)
     throw new UsageError(`${file} has no variables`)
   const isGuarded = await hasGuardedStart(io, config)
-  const stored = await readSecretNames(io, options)
   const isForContainer = delivery !== 'app-only'
   const manifest = isGuarded && isForContainer ? await readAppManifest(io, config) : undefined
 
