@@ -11,8 +11,6 @@ import { isKnownMnemonic } from './known-mnemonics.ts'
 
 const PHRASE_ACCOUNTS = 10
 const PHRASE_LENGTHS = [24, 21, 18, 15, 12]
-/** A longer run of BIP-39 words is a word list, in which every sixteenth window has a right checksum. */
-const MAX_WORD_RUN = 32
 const WORDS: ReadonlySet<string> = new Set(wordlists.english)
 /** SEC 1's version and the head of the key's octet string, which PKCS #8 wraps too. */
 const DER_KEY = /0201010420([0-9a-f]{64})/g
@@ -30,7 +28,7 @@ export function holdsKeyOf(
   const wanted = new Set(accounts.map((account) => account.toLowerCase()))
   const views = listReadings(text)
   const keys = new Set(views.flatMap(listKeys))
-  const phrases = [...new Set(views.flatMap(listSeedPhrases))].filter(
+  const phrases = [...new Set(views.flatMap((one) => [...findSeedPhrases(one)]))].filter(
     (one) => countsKnown || !isKnownMnemonic(one),
   )
   return (
@@ -111,17 +109,23 @@ export const listByteArrays = (text: string): Buffer[] =>
     Buffer.from((list.match(/\d+/g) ?? []).map(Number)),
   )
 
-/** English BIP-39 phrases with a right checksum, in any case and with any separators. */
-export function listSeedPhrases(text: string): string[] {
-  const phrases = [text, ...text.split('\n')]
-    .flatMap(listWordRuns)
-    .flatMap((run) =>
-      PHRASE_LENGTHS.flatMap((length) =>
-        run.slice(length - 1).map((_, at) => run.slice(at, at + length).join(' ')),
-      ),
-    )
-  return [...new Set(phrases)].filter(isMnemonic)
+/** English BIP-39 phrases with a right checksum, in any case, with any separators, and next to each other. */
+export function* findSeedPhrases(text: string): Generator<string> {
+  const tried = new Set<string>()
+  for (const run of listWordRuns(text))
+    for (const length of PHRASE_LENGTHS)
+      for (let at = 0; at + length <= run.length; at++) {
+        const words = run.slice(at, at + length)
+        const phrase = words.join(' ')
+        if (tried.has(phrase) || isInListOrder(words)) continue
+        tried.add(phrase)
+        if (isMnemonic(phrase)) yield phrase
+      }
 }
+
+/** In the word list itself, every sixteenth window of 12 words has a right checksum. */
+const isInListOrder = (words: readonly string[]): boolean =>
+  words.every((word, at) => (words[at - 1] ?? '') < word)
 
 function listWordRuns(text: string): string[][] {
   const runs: string[][] = [[]]
@@ -129,5 +133,5 @@ function listWordRuns(text: string): string[][] {
     if (WORDS.has(word)) runs.at(-1)?.push(word)
     else if (runs.at(-1)?.length) runs.push([])
   }
-  return runs.filter(({ length }) => length >= 12 && length <= MAX_WORD_RUN)
+  return runs.filter(({ length }) => length >= 12)
 }

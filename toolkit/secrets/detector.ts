@@ -5,13 +5,13 @@
  */
 import { ed25519 } from '@noble/curves/ed25519.js'
 import { base58 } from '@scure/base'
-import { holdsKeyOf, listByteArrays, listReadings, listSeedPhrases } from './account-keys.ts'
+import { findSeedPhrases, holdsKeyOf, listByteArrays, listReadings } from './account-keys.ts'
 import { isNamedCredential, isReference, isUuid, looksRandom } from './credential-names.ts'
 
 /** PEM, age, BIP-32, Nostr, Sui, the wallet import format, and a JSON Web Key. */
 const PRIVATE_KEY =
   /PRIVATE KEY(?: BLOCK)?-----|AGE-SECRET-KEY-(?:PQ-)?1[A-Z\d]{58}|\b(?:[xyzt]prv\w{107}|nsec1\w{58}|suiprivkey1\w{59}|[5KL][1-9A-HJ-NP-Za-km-z]{50,51})\b|"d" ?: ?"[\w-]{43}/
-/** Their issuers give them these prefixes so that scanners find them. Then Telegram's, and a JWT. */
+/** Known API token prefixes, Telegram bot tokens, and JWTs. */
 const API_TOKEN =
   /(?<![\w-])(?:sk-|[sr]k_(?:live|test)_|gh[opsur]_|github_pat_|glpat-|xox[abeprs]-|hf_|npm_|AIza|SG\.|\d{8,10}:AA|(?:Bearer|Basic) |eyJ[\w-]{8,512}\.eyJ)([\w+/.-]{20,512})/g
 const PASSWORD_IN_URL =
@@ -45,7 +45,7 @@ export function holdsCredential(
   accounts: readonly string[] = [],
 ): boolean {
   const isFoundIn = (one: string): boolean =>
-    listSeedPhrases(one).length > 0 ||
+    !findSeedPhrases(one).next().done ||
     hasPrivateKey(one) ||
     hasApiToken(one) ||
     hasUrlCredential(name, one) ||

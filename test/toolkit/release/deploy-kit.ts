@@ -34,6 +34,7 @@ export async function deployFiles(
   files: Files,
   options: DeployOptions = {},
   more: Partial<Io> = {},
+  steps: Partial<Target> = {},
 ): Promise<Deployment & { flags: readonly string[]; said: string; starts: number }> {
   const said: string[] = []
   const write: Io['writeFile'] = async (path, content) => {
@@ -57,7 +58,7 @@ export async function deployFiles(
     starts++
     return { status: 'applied', reasons: [] }
   }
-  const target = { check: async () => [], start } as Partial<Target> as Target
+  const target = { check: async () => [], start, ...steps } as Partial<Target> as Target
   const all = { probe: false, timeout: 0, ...options }
   const result = await deploy(io, await readAppConfig(io), target, all)
   return { ...result, flags: result.publication?.missingFlags ?? [], said: said.join('\n'), starts }

@@ -1,5 +1,7 @@
-/** The key that controls an app must not be part of its release. No flag permits that. Pure. @module */
+/** The key that controls an app must not be part of its release or its manifest. No flag permits that. Pure. @module */
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { parseManifestFile } from '../../../policy/prepare/pod.ts'
+import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Initdata } from '../../../policy/types.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
@@ -46,6 +48,7 @@ export function refuseOwnKey(
       name: entry[0],
       text: entry.join(' '),
     })),
+    ...(pod?.podYaml === undefined ? [] : listManifestTexts(pod.podYaml)),
   ]
   const found = texts.find(({ text }) => holdsKeyOf(text, accounts, true))
   if (found === undefined) return
@@ -56,3 +59,24 @@ export function refuseOwnKey(
     ),
   )
 }
+
+type Text = { subject: string; name: string; text: string }
+
+/** The cluster gets every object, pinned or not. The file itself, which users commit, also has comments. */
+function listManifestTexts(podYaml: string): Text[] {
+  const objects = unlessRefused(() => parseManifestFile(podYaml).objects) ?? []
+  return [
+    ...objects.map(({ value }) => ({
+      subject: String(value.kind),
+      name: String(asRecord(value.metadata).name),
+      // No encoding continues across this separator.
+      text: listStrings(value).join(' ; '),
+    })),
+    { subject: 'text of', name: 'the manifest', text: podYaml },
+  ]
+}
+
+const listStrings = (value: unknown): string[] =>
+  typeof value === 'object' && value !== null
+    ? Object.entries(value).flatMap(([key, one]) => [key, ...listStrings(one)])
+    : [String(value)]

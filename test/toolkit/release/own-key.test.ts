@@ -1,0 +1,61 @@
+/** The key that signs a release, in the places from which it would reach the cluster, git or the chain. */
+import { createHash } from 'node:crypto'
+import { entropyToMnemonic, wordlists } from 'bip39'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { evmAccount } from '../../../sdk/crypto/wallets.ts'
+import { holdsKeyOf } from '../../../toolkit/secrets/account-keys.ts'
+import { holdsCredential } from '../../../toolkit/secrets/detector.ts'
+import { type FakeChain, fakeChain } from './chain-kit.ts'
+import { deployFiles, manifestOf } from './deploy-kit.ts'
+import { checkout } from './kit.ts'
+
+let chain: FakeChain
+beforeEach(() => {
+  chain = fakeChain()
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+})
+
+const phraseOf = (byte: number, length: number) =>
+  entropyToMnemonic(createHash('sha256').update(`${byte}`).digest().subarray(0, length))
+
+test.each([
+  [32, 2, ','],
+  [32, 3, ' '],
+  [16, 3, ';'],
+  [16, 4, '" "'],
+])('a phrase is found among others: %i bytes, %i phrases, between them %j', (size, count, gap) => {
+  const phrases = Array.from({ length: count }, (_, at) => phraseOf(at, size))
+  const text = `wallet ${phrases.join(gap)} end`
+  expect(holdsCredential('WALLETS', text)).toBe(true)
+  expect(holdsKeyOf(text, [evmAccount(phrases[1] ?? '', 0).address])).toBe(true)
+})
+
+test('the word list is no phrase, and hides none', () => {
+  const list = (wordlists.english ?? []).join(' ')
+  expect(holdsCredential('', list)).toBe(false)
+  expect(holdsCredential('', `${list} ${phraseOf(0, 16)}`)).toBe(true)
+})
+
+/** The account of `fakeChain`. */
+const KEY = '07'.repeat(32)
+const neighbour = (kind: string, fields: string) =>
+  `${manifestOf()}---\napiVersion: v1\nkind: ${kind}\nmetadata: { name: keys }\n${fields}\n`
+
+test.each([
+  ['the variable app.env.SIGNER', manifestOf({ SIGNER: KEY })],
+  ['the Secret keys', neighbour('Secret', `stringData: { signer.key: "0x${KEY}" }`)],
+  ['the Secret keys', neighbour('Secret', `data: { key: ${btoa(`KEY=0x${KEY}\n`)} }`)],
+  ['the Secret keys', neighbour('Secret', `data: { key: ${btoa('\x07'.repeat(32))} }`)],
+  ['the ConfigMap keys', neighbour('ConfigMap', `data: { key: "\\x30${KEY.slice(1)}" }`)],
+  ['the text of the manifest', `${manifestOf()}# signer: ${KEY}\n`],
+])('deploy shows the cluster no manifest with the signer’s key in %s: %#', async (place, yaml) => {
+  const { files } = checkout({ 'pod.yaml': yaml })
+  const target = { check: () => expect.unreachable('the cluster got the manifest') }
+  const error = await deployFiles(files, {}, {}, target).catch((one) => one)
+  expect(error.message).toContain(`${place} holds the key`)
+  expect(error.message).not.toContain(KEY)
+  expect(chain.current).toBeUndefined()
+})
