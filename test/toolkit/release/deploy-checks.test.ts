@@ -93,3 +93,17 @@ test.each([
   )
   expect(changes[0]?.requires).toBe(flag)
 })
+
+test('the plan finds a credential in a pinned file, and deploy does not disclose it', async () => {
+  const { files } = checkout({
+    'eigenx.release.toml': 'strict = "0.7"\ndisclose = true\n[prepare]\nguarded_start = true\n',
+    'pod.yaml': `${manifestOf()}          volumeMounts: [{ name: own, mountPath: /etc/app }]
+      volumes: [{ name: own, configMap: { name: own } }]
+---
+{ apiVersion: v1, kind: ConfigMap, metadata: { name: own }, data: { conf: password=correct-horse } }
+`,
+  })
+  const { flags, publication } = await deployFiles(files)
+  expect([flags, chain.current]).toEqual([['--allow-plain-credentials'], undefined])
+  expect(publication?.changes?.find(({ requires }) => requires)?.name).toBe('app:/etc/app/conf')
+})

@@ -1,8 +1,10 @@
-/** Since when a release with these secrets can have existed. */
+/** Which releases have this pod's secrets, and since when they can have existed. */
 import { afterEach, expect, test, vi } from 'vitest'
+import { PIN_KEYS } from '../../../../policy/judge/release.ts'
 import * as appReleases from '../../../../sdk/chain/app-releases.ts'
 import { PREVIOUS_RELEASE } from '../../../../sdk/chain/previous-release.ts'
 import { compareReleases } from '../../../../toolkit/release/deploy/key-records.ts'
+import * as predecessors from '../../../../toolkit/release/publish/predecessors.ts'
 import { fakeChain } from '../chain-kit.ts'
 import { deployFiles } from '../deploy-kit.ts'
 import { draft } from '../teammates-kit.ts'
@@ -26,4 +28,21 @@ test('if the providers have pruned the earlier releases, the newest secret dates
   vi.mocked(appReleases.readAppReleases).mockResolvedValue(Object({ current, latest: block }))
   const { releasedAt } = await compareReleases(Object({}), Object(sent), new Date('2028-01-01'))
   expect(releasedAt).toBe(setAt.getTime() - 2000)
+})
+
+test('a receipt for the same initdata with other secrets does not count', async () => {
+  const chain = fakeChain()
+  const files = draft()
+  const publish = async (value: string, number: bigint) => {
+    files['.env'] = `TOKEN=${value}\n`
+    await deployFiles(files, { envFile: '.env' })
+    return { ...(chain.current ?? expect.unreachable()), block: { number, timestamp: 0 } }
+  }
+  const [old, current] = [await publish('old', 6n), await publish('new', 7n)]
+  expect(old.publicEnv[PIN_KEYS.initdata]).toBe(current.publicEnv[PIN_KEYS.initdata])
+  const latest = current.block
+  vi.mocked(appReleases.readAppReleases).mockResolvedValue(Object({ current, latest }))
+  vi.mocked(predecessors.readPredecessors).mockResolvedValue([Object(old)])
+  const { isSameRelease } = await compareReleases(Object({}), Object(current), new Date())
+  expect(Object.fromEntries(isSameRelease)).toEqual({ 6: false, 7: true })
 })
