@@ -47,7 +47,13 @@ export async function decryptLogs(
     return 1
   }
   if (decrypted > 0) return 0
-  io.err('The input has no encrypted line. Was the release prepared with --logs-to?')
+  const { readEarlierInitdata } = await import('../release/prepare/output.ts')
+  const { config } = await readEarlierInitdata(io, release)
+  io.err(
+    config?.containerGuard?.logsTo?.length
+      ? 'The input has no encrypted line. The container may be starting or restarting: try again, with and without --previous.'
+      : 'The input has no encrypted line. Was the release prepared with --logs-to?',
+  )
   return plain > 0 ? 1 : 0
 }
 

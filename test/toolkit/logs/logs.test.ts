@@ -127,3 +127,13 @@ it('inspect names the recipients, and --since a new one, also after an earlier v
       `+ log recipient ${recipient}`,
     )
 })
+
+it('logs asks about --logs-to only if the release has no recipient', async () => {
+  const input = join(folder, 'error')
+  writeFileSync(input, 'unable to retrieve container logs\n')
+  const app = checkout({ key: identity })
+  const say = async () => (await app.run(`logs ${input} --key key`)).said
+  expect(await say()).toContain('--logs-to?')
+  await app.prepare(`--logs-to ${recipient}`)
+  expect(await say()).toMatch(/^The input has no encrypted line\. The container may be starting/)
+})

@@ -1,7 +1,7 @@
 /** For how long something has been present in every poll of a rollout. @module */
 import type { Pod } from './objects.ts'
 import { hasSucceeded, readyPeriodOf } from './pods.ts'
-import type { ClusterState } from './rollout.ts'
+import type { ClusterState } from './rollout-progress.ts'
 
 type Ages = {
   /**

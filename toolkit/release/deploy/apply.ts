@@ -63,8 +63,9 @@ export async function applyManifest(
   // Only client-side apply takes a list with two entries of one name, such as a repeated variable.
   const hasDuplicates = result.err.includes('duplicate entries for key')
   if (!hasDuplicates && (isAdopted || listAdoptions(yaml, live).length === 0)) return result
+  // A kuberc file may make server-side apply the default.
   const second = await apply(
-    [],
+    ['--server-side=false'],
     file.objects.flatMap((one) => dropRollingUpdate(one, live)),
   )
   return second.isOk ? second : result

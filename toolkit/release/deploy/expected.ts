@@ -19,6 +19,8 @@ export type Expected = {
   name: string
   /** The manifest's, if it has that field. */
   replicas?: unknown
+  /** The guest encrypts the containers' output. */
+  hasLogRecipient?: boolean
   originOf: (annotations: Readonly<Record<string, unknown>>) => Origin
   /** A command line for the user, with the deployment's context and namespace. */
   kubectl: (args: string) => string
@@ -40,6 +42,7 @@ export function expectManifest(
     kind,
     name,
     replicas: asRecord(workload.value.spec).replicas,
+    hasLogRecipient: own?.hasLogRecipient === true,
     originOf(annotations) {
       const its = identify(annotations[INITDATA_ANNOTATION])
       if (its === undefined || its.app !== own?.app) return 'foreign'
@@ -57,14 +60,15 @@ export function isSameInitdata(a: unknown, b: unknown): boolean {
 }
 
 /** By hash, because two versions of zlib may compress one initdata differently. */
-type Identity = { app: string; hash: string }
+type Identity = { app: string; hash: string; hasLogRecipient: boolean }
 
 function readIdentity(annotation: unknown): Identity | undefined {
   if (typeof annotation !== 'string') return undefined
   try {
     const { data, sha384 } = parseInitdata(utf8ToBytes(annotation))
-    const { appId } = parseStoredEigenxToml(data['eigenx.toml'] ?? '')
-    return { app: appId.toLowerCase(), hash: bytesToHex(sha384) }
+    const { appId, containerGuard } = parseStoredEigenxToml(data['eigenx.toml'] ?? '')
+    const hasLogRecipient = Boolean(containerGuard?.logsTo?.length)
+    return { app: appId.toLowerCase(), hash: bytesToHex(sha384), hasLogRecipient }
   } catch (error) {
     if (isEigenxError(error)) return undefined
     throw error

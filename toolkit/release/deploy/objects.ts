@@ -5,9 +5,13 @@
  */
 import * as z from 'zod'
 import { tryJson } from '../../../sdk/bytes.ts'
+import { cutMiddle } from './quote.ts'
 
 const Name = z.string().regex(/^[\w.-]{1,253}$/)
-const Text = z.string().catch('')
+const Text = z
+  .string()
+  .catch('')
+  .transform((text) => cutMiddle(text))
 const Count = z.int().min(0).optional().catch(undefined)
 /** Unix milliseconds. Kubernetes rounds most times down to a second. */
 const Time = z.iso.datetime().transform(Date.parse)

@@ -59,12 +59,12 @@ async function readClaims(
 ): Promise<Claim[]> {
   if (pods.length === 0) return []
   const { shared, templates } = listClaimNames(server)
-  const names = [
+  const names = new Set([
     ...shared,
     ...templates.flatMap((one) => pods.map((pod) => `${one}-${pod.metadata.name}`)),
-  ]
+  ])
   const { out } = await run(['get', 'persistentvolumeclaims', '-o', 'json'])
-  return (parseList(Claim, out) ?? []).filter(({ metadata }) => names.includes(metadata.name))
+  return (parseList(Claim, out) ?? []).filter(({ metadata }) => names.has(metadata.name))
 }
 
 async function observeWorkload(

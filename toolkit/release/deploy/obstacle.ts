@@ -13,6 +13,10 @@ export type Obstacle = {
   text: string
   /** What the user can do. */
   next?: string
+  /** The name of a container whose program ran, and failed. */
+  crashed?: string
+  /** How to read that container's log. */
+  log?: string
   /** `deploy` gives up once the obstacle has lasted this long. 0: only the user can remove it. */
   patienceSeconds: number
 }

@@ -43,7 +43,8 @@ export const hasSandbox = (pod: Pod): boolean =>
     (type) => conditionOf(pod, type)?.status !== 'False',
   )
 
-export const awaitsVm = (pod: Pod): boolean =>
+/** The kubelet reports the sandbox only after the first container's start, which under Kata may take minutes. */
+export const isBooting = (pod: Pod): boolean =>
   conditionOf(pod, 'PodScheduled')?.status === 'True' && !hasSandbox(pod)
 
 /** A time in which a pod is ready, and none of its containers restarts. */
@@ -85,9 +86,8 @@ export function listPodObstacles(pod: Pod, events: readonly Event[]): Obstacle[]
     (reason === 'FailedScheduling' && scheduled !== undefined) ||
     (CONTAINER_EVENTS.includes(reason) && containers.length > 0) ||
     (SANDBOX_EVENTS.includes(reason) && wasTried)
-  const own = events.filter(
-    ({ involvedObject: { kind, name: its, uid } }) =>
-      kind === 'Pod' && its === name && (uid ?? idOf(pod)) === idOf(pod),
+  const own = eventsOf(events, 'Pod', name).filter(
+    ({ involvedObject: { uid } }) => (uid ?? idOf(pod)) === idOf(pod),
   )
   const warnings = isReady(pod) ? [] : latestOfEachReason(own).filter((one) => !isKnown(one))
   return [
@@ -98,6 +98,24 @@ export function listPodObstacles(pod: Pod, events: readonly Event[]): Obstacle[]
   ]
 }
 
+const eventIndexes = new WeakMap<readonly Event[], Map<string, Event[]>>()
+
+/** The events of one object. Each list is indexed once, so that many objects cost one pass over the list. */
+export function eventsOf(events: readonly Event[], kind: string, name: string): readonly Event[] {
+  let index = eventIndexes.get(events)
+  if (index === undefined) {
+    index = new Map()
+    for (const event of events) {
+      const key = `${event.involvedObject.kind}/${event.involvedObject.name}`
+      const own = index.get(key) ?? []
+      own.push(event)
+      index.set(key, own)
+    }
+    eventIndexes.set(events, index)
+  }
+  return index.get(`${kind}/${name}`) ?? []
+}
+
 export function latestOfEachReason(events: readonly Event[]): Event[] {
   const oldestFirst = events.toSorted((a, b) => (a.time ?? 0) - (b.time ?? 0))
   return [...new Map(oldestFirst.map((one) => [one.reason, one])).values()]
@@ -105,7 +123,7 @@ export function latestOfEachReason(events: readonly Event[]): Event[] {
 
 function describeContainer(
   pod: Pod,
-  { name, state, lastState }: ContainerStatus,
+  { name, state, lastState, restartCount = 0 }: ContainerStatus,
 ): Obstacle | undefined {
   const { waiting, running, terminated } = state
   const isStuck = waiting !== undefined && !STARTING.includes(waiting.reason)
@@ -113,20 +131,26 @@ function describeContainer(
   // Any other waiting state has a newer cause than the last exit.
   const showsExit = !isStuck || ['CrashLoopBackOff', 'RunContainerError'].includes(waiting.reason)
   const exit = showsExit ? (terminated ?? lastState.terminated) : undefined
+  // `lastState` is empty if the kubelet removed the last attempt while Kata was creating the next.
+  const hasRestarted = restartCount > 0 || lastState.terminated !== undefined
   // Between two attempts of a crash loop, the container is up, or has ended without an error.
-  if (!isDown && (lastState.terminated === undefined || isFinished(pod))) return undefined
+  if (!isDown && (!hasRestarted || isFinished(pod))) return undefined
   const what = waiting?.reason ?? (running ? 'restarted' : exit?.reason) ?? ''
   const killed = exit?.reason === 'OOMKilled' && what !== exit.reason ? ' (OOMKilled)' : ''
-  const why = exit ? `exit code ${exit.exitCode}${killed} ${exit.message}` : waiting?.message
+  const why = exit
+    ? `exit code ${exit.exitCode}${killed} ${exit.message}`
+    : waiting?.message || (hasRestarted ? `attempt ${restartCount + 1}` : '')
   const isPull = PULL_FAILURES.includes(what)
   // The guest goes on pulling a large image after Kata's timeout, and a later attempt starts it.
-  const isSlow = (exit === undefined || exit.reason === 'StartError') && TIMED_OUT.test(why ?? '')
+  const isSlow = (exit === undefined || exit.reason === 'StartError') && TIMED_OUT.test(why)
+  const hasCrashed = exit ? exit.reason !== 'StartError' : hasRestarted && showsExit && !isSlow
   return {
     // The time of a slow pull does not count against the container's first crash.
     id: `${idOf(pod)}/container/${name}/${isSlow && !isPull ? 'slow' : 'down'}`,
-    cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why ?? '')}`}`,
+    cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why)}`}`,
     text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
     ...(isSlow && !isPull && { next: SLOW_START }),
+    ...(hasCrashed && { crashed: name }),
     patienceSeconds:
       isDown && !isFinished(pod) && (isPull || !isSlow) ? RETRY_SECONDS : UNTIL_TIMEOUT,
   }

@@ -7,23 +7,26 @@ import { printable } from '../../../sdk/node/printable.ts'
 
 const AUTHOR = 'kubectl: '
 const MAX_QUOTED_CHARACTERS = 2048
+/** No pattern runs over more of a message, and no more of kubectl's output is shown. */
+const MAX_READ_CHARACTERS = 65_536
 const MIN_COLUMNS = 20
 
 /** kata-agent appends a backtrace to each of its errors. */
 const dropBacktrace = (text: string): string => text.split('Stack backtrace:', 1)[0] ?? ''
 
+/** Keeps both ends, because the innermost cause is at the end of a Go error. */
+export const cutMiddle = (text: string, limit = MAX_READ_CHARACTERS): string =>
+  text.length <= limit ? text : `${text.slice(0, limit / 2)} … ${text.slice(-limit / 2)}`
+
 /** A message of the cluster as one line of limited length. */
 export function quote(text: string): string {
-  const line = printable(dropBacktrace(text).replace(/\s+/g, ' ').trim())
-  if (line.length <= MAX_QUOTED_CHARACTERS) return AUTHOR + line
-  // The innermost cause is at the end of a Go error.
-  const half = MAX_QUOTED_CHARACTERS / 2
-  return `${AUTHOR}${line.slice(0, half)} … ${line.slice(-half)}`
+  const line = printable(cutMiddle(dropBacktrace(text)).replace(/\s+/g, ' ').trim())
+  return AUTHOR + cutMiddle(line, MAX_QUOTED_CHARACTERS)
 }
 
 /** kubectl's output, without its empty lines. */
 export const quoteLines = (text: string): string[] =>
-  text
+  cutMiddle(text)
     .split('\n')
     .filter((line) => line.trim() !== '')
     .map(quote)

@@ -58,14 +58,11 @@ export function matchReceipts(
   const newestFirst = createdAt.toSorted((a, b) => b - a)
   const lacking = (isCovered: (since: number, count: number) => boolean): number[] =>
     newestFirst.filter((since, index) => !isCovered(since, index + 1))
-  const countSince = (grants: readonly AuditRecord[], since: number): number =>
-    grants.filter(({ time }) => Date.parse(time) >= since).length
   const isSame = ({ release }: AuditRecord): boolean | undefined =>
     isSameRelease.get(release?.block ?? '')
 
   const starts = listStarts(records)
-  const own = starts.filter(isSame)
-  const oldest = lacking((since, count) => countSince(own, since) >= count).at(-1)
+  const oldest = lacking(coverageOf(starts.filter(isSame))).at(-1)
   if (oldest === undefined) return { kind: 'confirmed', refusals: [] }
   const refusals = describeRefusals(histories, oldest)
 
@@ -73,16 +70,16 @@ export function matchReceipts(
   const hasGap = (one: OperatorHistory, since: number): boolean =>
     Date.parse(completeSinceOf(one) ?? '') > Math.max(since, releasedAt)
   const mayBeOwn = (grant: AuditRecord): boolean => isSame(grant) !== false
+  const mayCover = coverageOf(starts.filter(mayBeOwn))
+  const operators = histories.map((one) => [one, coverageOf(one.grants.filter(mayBeOwn))] as const)
   const isPossible = (since: number, count: number): boolean => {
-    if (countSince(starts.filter(mayBeOwn), since) >= count) return true
+    if (mayCover(since, count)) return true
     const unsure = failures.length + histories.filter((one) => hasGap(one, since)).length
-    const granted = histories.filter(
-      (one) => !hasGap(one, since) && countSince(one.grants.filter(mayBeOwn), since) >= count,
-    )
+    const granted = operators.filter(([one, covers]) => !hasGap(one, since) && covers(since, count))
     return unsure > 0 && unsure + granted.length >= threshold
   }
   if (lacking(isPossible).length > 0) {
-    const isEarlier = lacking((since, count) => countSince(starts, since) >= count).length === 0
+    const isEarlier = lacking(coverageOf(starts)).length === 0
     return { kind: isEarlier ? 'earlier' : 'missing', refusals }
   }
   const [failure] = failures
@@ -92,6 +89,15 @@ export function matchReceipts(
       ? 'they are older than the operators’ records'
       : 'the RPC providers no longer have the release that the receipts name'
   return { kind: 'unknown', cause, refusals }
+}
+
+/** @returns Whether at least `count` of the grants were made since a time. */
+function coverageOf(grants: readonly AuditRecord[]): (since: number, count: number) => boolean {
+  const newestFirst = grants
+    .map(({ time }) => Date.parse(time))
+    .filter(Number.isFinite)
+    .sort((a, b) => b - a)
+  return (since, count) => (newestFirst[count - 1] ?? Number.NEGATIVE_INFINITY) >= since
 }
 
 /**

@@ -5,7 +5,8 @@ import type { Pod } from './objects.ts'
 import type { Obstacle } from './obstacle.ts'
 import type { KeyRecords, NoRecords } from './receipts.ts'
 import { pollRecords } from './record-poller.ts'
-import { type ClusterState, decideRollout, type RolloutVerdict } from './rollout.ts'
+import { decideRollout, type RolloutVerdict } from './rollout.ts'
+import type { ClusterState } from './rollout-progress.ts'
 import type { PodOutcome } from './target.ts'
 
 const POLL_SECONDS = 1.5
@@ -99,7 +100,7 @@ const isSuccess = ({ status }: RolloutVerdict): boolean =>
 const isLate = ({ settlesWithinSeconds: more }: RolloutVerdict, sinceTimeout: number): boolean =>
   sinceTimeout >= (more === undefined ? 0 : more + 2 * POLL_SECONDS)
 
-/** The state, each cause once, and the next step. */
+/** The state, each cause once, the next step, and how to read the log of a container that crashed. */
 function explain(verdict: RolloutVerdict, isOverdue: (one: Obstacle) => boolean): string[] {
   const { status, summary, obstacles } = verdict
   if (status === 'deployed') return []
@@ -108,9 +109,7 @@ function explain(verdict: RolloutVerdict, isOverdue: (one: Obstacle) => boolean)
   const ordered = [...obstacles.filter((one) => !isOverdue(one)), ...obstacles.filter(isOverdue)]
   const causes = new Map(ordered.map((one) => [one.cause ?? one.id, one.text]))
   const next = ordered.findLast((one) => one.next !== undefined)?.next
-  return [
-    summary,
-    ...[...causes.values()].slice(-MAX_REASONS),
-    next ?? (obstacles.length > 0 ? NEXT_STEP : KEEP_WAITING),
-  ]
+  const log = ordered.flatMap((one) => one.log ?? []).slice(-1)
+  const step = next ?? (obstacles.length > 0 ? NEXT_STEP : KEEP_WAITING)
+  return [summary, ...[...causes.values()].slice(-MAX_REASONS), [step, ...log].join(' ')]
 }

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { INITDATA_ANNOTATION } from '../../../../policy/initdata/parse.ts'
 import type { Io } from '../../../../toolkit/io.ts'
+import { applyManifest } from '../../../../toolkit/release/deploy/apply.ts'
 import { openCluster } from '../../../../toolkit/release/deploy/cluster.ts'
 import type { Kubectl } from '../../../../toolkit/release/deploy/kubectl.ts'
 import type { Preparation } from '../../../../toolkit/release/prepare/prepare.ts'
@@ -153,4 +154,13 @@ test('a failed list of the namespace does not rule out pods of an earlier releas
     'get pods': { items: [] },
   })
   expect((await start()).status).toBe('not-ready')
+})
+
+test('a repeated variable is applied on the client’s side, also if a kuberc file prefers the server’s', async () => {
+  const run: Kubectl['run'] = async (args) => {
+    const isOk = args.includes('--server-side=false')
+    return { isOk, out: '', err: isOk ? '' : '.env: duplicate entries for key [name="LEVEL"]' }
+  }
+  const result = await applyManifest(run, toYaml(manifestOf('Deployment')), [], 'apply')
+  expect(result.isOk).toBe(true)
 })

@@ -1,6 +1,8 @@
 /** Rollouts over time, and a cluster that lies: recorded states with a few fields changed. */
 import { expect, test } from 'vitest'
-import { manifestOf } from './manifests.ts'
+import { parsePod } from '../../../../policy/prepare/pod.ts'
+import { expectManifest } from '../../../../toolkit/release/deploy/expected.ts'
+import { manifestOf, toYaml } from './manifests.ts'
 import { readRecording, type State } from './recording.ts'
 import { recordsOf, replay } from './replay.ts'
 import { SITUATIONS } from './situations.ts'
@@ -371,4 +373,54 @@ test('a terminating pod of the same release that holds the quota fails no rollou
       workload.status.conditions.push({ type: 'ReplicaFailure', status: 'True', reason: 'Quota' })
     })
   expect((await run({ stateAt })).status).toBe('deployed')
+})
+
+/** The times of a peer pod's crash loop on Kubernetes 1.34. While the container is up, `lastState` is empty. */
+function crashUnderKata() {
+  const { edit, run } = open('Deployment, crashing')
+  const starts = [-10, 12, 50, 111, 173]
+  const stateAt = (at: number) =>
+    edit(({ pods }) => {
+      const restartCount = starts.findLastIndex((start) => start <= at)
+      const isUp = at - (starts[restartCount] ?? 0) < 6
+      Object.assign(pods[0].status.containerStatuses[0], {
+        restartCount,
+        state: isUp ? { running: {} } : { waiting: { reason: 'CrashLoopBackOff' } },
+        lastState: isUp ? {} : { terminated: { reason: 'Error', exitCode: 7 } },
+      })
+    })
+  return (options = {}) => run({ stateAt, ...options })
+}
+
+test('a crash loop ends after 90 s, although the kubelet removes the crashed containers', async () => {
+  const { seconds, reasons, notices } = await crashUnderKata()()
+  expect([seconds < 95, reasons.join()]).toEqual([true, expect.stringContaining('exit code 7')])
+  expect(notices.join()).not.toContain('undefined')
+  expect(reasons.at(-1)).toMatch(/log: kubectl logs app-[\w-]+ -c app --context=test$/)
+})
+
+test('the command for a crashed container’s log decrypts it if the release has a recipient', async () => {
+  const recipient = 'age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p'
+  const tables = `\n[container_guard]\nlogs_to = ["${recipient}"]\n`
+  const manifest = parsePod(toYaml(manifestOf('Deployment', { tables })))
+  const expected = { ...expectManifest(manifest, []), originOf: () => 'current' }
+  const { reasons } = await crashUnderKata()({ expected })
+  expect(reasons.at(-1)).toMatch(/run: kubectl logs app-[\w-]+ -c app \| eigenx-tee logs$/)
+})
+
+test('a pod whose first container is being started is not said to wait for a VM', async () => {
+  const { edit, run } = open('Deployment, healthy')
+  const state = edit(({ pods }) => {
+    pods[0].status = {
+      phase: 'Pending',
+      conditions: [
+        { type: 'PodScheduled', status: 'True' },
+        { type: 'PodReadyToStartContainers', status: 'False' },
+      ],
+      containerStatuses: [{ name: 'app', state: { waiting: { reason: 'ContainerCreating' } } }],
+    }
+  })
+  const { reasons } = await run({ stateAt: () => state, timeout: 5 })
+  expect(reasons[0]).toMatch(/ is starting \(VM, volume, image or key\)\.$/)
+  expect(reasons.join()).not.toContain('kubectl logs')
 })

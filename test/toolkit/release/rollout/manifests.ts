@@ -14,6 +14,8 @@ export type Variant = {
   /** Default: `new`. */
   release?: 'old' | 'new'
   appId?: string
+  /** Tables to append to eigenx.toml. */
+  tables?: string
   script?: string
   labels?: object
   container?: object
@@ -21,8 +23,8 @@ export type Variant = {
   spec?: object
 }
 
-function initdataOf(release: string, appId: string): string {
-  const data = { 'eigenx.toml': configOf(appId), 'policy.rego': `# ${release}` }
+function initdataOf(release: string, appId: string, tables = ''): string {
+  const data = { 'eigenx.toml': configOf(appId) + tables, 'policy.rego': `# ${release}` }
   return encodeInitdata(Buffer.from(stringify({ algorithm: 'sha384', version: '0.1.0', data })))
 }
 
@@ -32,7 +34,7 @@ export function manifestOf(kind: Kind, variant: Variant = {}): object {
   const template = {
     metadata: {
       labels: { app: 'app', release, ...variant.labels },
-      annotations: { [INITDATA_ANNOTATION]: initdataOf(release, appId) },
+      annotations: { [INITDATA_ANNOTATION]: initdataOf(release, appId, variant.tables) },
     },
     spec: {
       automountServiceAccountToken: false,
