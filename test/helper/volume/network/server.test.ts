@@ -99,6 +99,33 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
     expect(server.hasGuest()).toBe(false)
   })
 
+  it('admits the next guest only after the last guest’s write has landed', async () => {
+    const { store, connect, expireLease } = await serve()
+    const [first, { write }] = [await dial(connect(), 1), store]
+    const closed = once(first.socket, 'close')
+    const isWriting = new Promise<void>((resolve) => {
+      store.write = async (...args) => {
+        resolve()
+        await closed
+        // A slow disk: a server that did not wait would save its new holder meanwhile.
+        for (let turn = 0; turn < 50; turn++) await store.isLabelled()
+        await write(...args)
+        order.push('write')
+      }
+    })
+    const order: string[] = []
+    const { setHolder } = store
+    store.setHolder = (holder) => {
+      order.push('holder')
+      return setHolder(holder)
+    }
+    first.write(MIB, 'late').catch(() => undefined)
+    await isWriting
+    expireLease()
+    const second = await dial(connect(), 2)
+    expect([order, String(await second.read(MIB, 4))]).toEqual([['write', 'holder'], 'late'])
+  })
+
   it('belongs to an app only once it has a label', async () => {
     const { connect, expireLease } = await serve()
     const other = signersOf([0], 9)
