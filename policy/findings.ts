@@ -22,6 +22,11 @@ export const refusal = (code: string, path: string, message: string): Finding =>
   makeFinding('refuse', code, path, message)
 
 type Texts = typeof FINDING_TEXTS
+/** The fields from which a message was made. */
+type Origin = { kind: keyof Texts; values: readonly unknown[] }
+
+/** Beside the findings, whose form is public. */
+const origins = new WeakMap<Finding, Origin>()
 
 /** A finding of `finding-texts.ts`, with the values that its text takes. */
 export function finding<Kind extends keyof Texts>(
@@ -31,7 +36,17 @@ export function finding<Kind extends keyof Texts>(
 ): Finding {
   const { severity, message } = FINDING_TEXTS[kind]
   const code = kind.includes(':') ? kind.slice(0, kind.indexOf(':')) : kind
-  return makeFinding(severity, code, path, Reflect.apply(message, undefined, values))
+  const found = makeFinding(severity, code, path, Reflect.apply(message, undefined, values))
+  origins.set(found, { kind, values })
+  return found
+}
+
+export const originOf = (found: Finding): Origin | undefined => origins.get(found)
+
+export function withSeverity(found: Finding, severity: Severity): Finding {
+  const [copy, origin] = [{ ...found, severity }, origins.get(found)]
+  if (origin !== undefined) origins.set(copy, origin)
+  return copy
 }
 
 /** The maximum number of listed findings with the same code and severity. */

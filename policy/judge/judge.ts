@@ -26,7 +26,7 @@
  */
 
 import { bytesToHex } from '../../sdk/bytes.ts'
-import { finding } from '../findings.ts'
+import { finding, withSeverity } from '../findings.ts'
 import { analysePolicyOf } from '../read/analyse.ts'
 import { findRuleSet } from '../rule-sets/known.ts'
 import type {
@@ -49,7 +49,7 @@ import { applyGuardedStart } from './guarded-start.ts'
 import { checkGuestFiles } from './guest-files.ts'
 import { opensSecrets } from './guest-settings.ts'
 import { PIN_KEYS } from './release.ts'
-import { checkVolume } from './volume.ts'
+import { checkVolume, nameVolumeMounts } from './volume.ts'
 
 export type JudgeInput = {
   initdata: Initdata
@@ -90,7 +90,9 @@ export function analyseFiles(
     ...checkGuestFiles(data),
     ...checkVolume(data),
     ...checkContainerGuard(data),
-    ...(analysis?.findings ?? [finding('POLICY_MISSING', `${INITDATA_PATH}#data`)]),
+    ...(analysis
+      ? nameVolumeMounts(data, analysis)
+      : [finding('POLICY_MISSING', `${INITDATA_PATH}#data`)]),
   ]
   // Sealed values are public in the manifest. A host that can set a variable or upload a file to
   // the app could have one unsealed there.
@@ -198,7 +200,7 @@ const isRefusal = (found: Finding) => found.severity === 'refuse'
 
 function downgradeToWarning(found: Finding): Finding {
   if (!isRefusal(found) || UNPINNABLE.has(found.code)) return found
-  return { ...found, severity: 'warn' }
+  return withSeverity(found, 'warn')
 }
 
 /**

@@ -15,7 +15,14 @@
  * @module
  */
 
-import { createFindings, type FindingSink, finding, quote, quoteList } from '../findings.ts'
+import {
+  createFindings,
+  type FindingSink,
+  finding,
+  quote,
+  quoteList,
+  withSeverity,
+} from '../findings.ts'
 import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
 import {
@@ -279,7 +286,7 @@ const VOLUME_NAME = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
 
 export function hostFiles(path: string, destination: string): Finding {
   const found = finding('HOST_FILES', path, quote(destination))
-  return destination === SERVICE_ACCOUNT ? { ...found, severity: 'info' } : found
+  return destination === SERVICE_ACCOUNT ? withSeverity(found, 'info') : found
 }
 
 export function scratch(path: string, destination: string): Finding {

@@ -1,6 +1,6 @@
 /**
  * Findings and errors of `release prepare` advise its flags. A command without those flags, such as
- * `deploy`, names the setting instead. The texts cannot simply change: releases record their fingerprints. Pure.
+ * `deploy`, names the setting instead. Only the wording changes: no decision reads the result. Pure.
  * @module
  */
 import { PrepareTable } from './prepare-options.ts'

@@ -1,6 +1,7 @@
 /** Changes of a manifest after which a container would find an empty or a wrong folder. */
 import { describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { analyseFiles } from '../../../policy/judge/judge.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { toWorkload } from '../../../toolkit/assessment/workload.ts'
 import { applyStrictness, missingFlags } from '../../../toolkit/chain/changes.ts'
@@ -160,4 +161,26 @@ it('removing a container, or moving a folder to another path, needs no flag', as
 it('--convert-volumes still makes a block claim on kata-qemu-coco-dev', async () => {
   const { objects } = await prepare(set([APP]), 'kata-qemu-coco-dev', ' --convert-volumes')
   expect(objects.map((one) => `${one.kind}/${one.metadata.name}`)).toEqual(['StatefulSet/web'])
+})
+
+describe('no line says that a lasting folder is lost', () => {
+  it('in the plan, when a new container mounts the volume at another path', async () => {
+    const { release } = plan((await prepare(set([APP]))).folder)
+    const { text } = plan((await prepare(set([APP, box('backup', mount('/b'))]))).folder, release)
+    expect(text).toBe('its mounts change; every earlier path stays on the volume')
+  })
+
+  it('in a peer pod’s findings, although another container has an emptyDir at that path', async () => {
+    const yaml = set([APP, box('cache', '{ name: tmp, mountPath: /data }')]).replace(
+      '      containers:',
+      '      volumes: [{ name: tmp, emptyDir: { medium: Memory } }]\n      containers:',
+    )
+    const { findings } = analyseFiles((await prepare(yaml)).folder.initdata.data)
+    expect(findings.flatMap(({ message }) => (message.includes('"/data"') ? message : []))).toEqual(
+      [
+        'The guest mounts the persistent volume at "/data".',
+        'An empty volume made in the guest covers "/data".',
+      ],
+    )
+  })
 })

@@ -9,14 +9,16 @@ import type { PolicyVerdict } from '../../../policy/types.ts'
 import type { Change } from '../../chain/changes.ts'
 import type { Requirement } from '../../chain/confirmations.ts'
 import { fingerprint } from '../../chain/release-info.ts'
+import { execIdText, idTextOf, LOGS_ID_TEXT } from './host-access-ids.ts'
 
 /** `id` is the code of a policy finding, a colon and a fingerprint. */
 export type HostAccess = {
   id: string
   text: string
-  /** Those of its finding. */
+  /** That of its finding. */
   path: string
-  message: string
+  /** What `id` hashes, without the container's number. */
+  idText: string
 }
 
 /** Not a finding: the release stops requiring the container guard. */
@@ -54,11 +56,13 @@ const UNRELATED = ['RULES_SUPERSEDED', 'MORE_FINDINGS']
 const CONTAINER = /containers\[(\d+)\]/
 
 export function listHostAccess({ findings, analysis }: PolicyVerdict): HostAccess[] {
-  const logs = analysis?.logsReadable ? [accessOf('LOGS_READABLE', '')] : []
+  const logs = analysis?.logsReadable
+    ? [accessOf('LOGS_READABLE', '', LOGS_ID_TEXT, KINDS.get('LOGS_READABLE'))]
+    : []
   // The finding names only the first command.
   const commands = (analysis?.containers ?? []).flatMap(({ path, execCommands }) =>
     execCommands.map((one) =>
-      accessOf('EXEC_ALLOWED', path, `The host may run ${one} at any time.`),
+      accessOf('EXEC_ALLOWED', path, execIdText(one), `The host may run ${one} at any time.`),
     ),
   )
   const others = findings
@@ -66,7 +70,7 @@ export function listHostAccess({ findings, analysis }: PolicyVerdict): HostAcces
       ({ code, severity }) => KINDS.has(code) || (severity === 'warn' && !UNRELATED.includes(code)),
     )
     .filter(({ code, path }) => code !== 'EXEC_ALLOWED' || !CONTAINER.test(path))
-    .map(({ code, path, message }) => accessOf(code, path, message))
+    .map((one) => accessOf(one.code, one.path, idTextOf(one), one.message))
   return [...new Map([...logs, ...commands, ...others].map((one) => [one.id, one])).values()]
 }
 
@@ -116,13 +120,14 @@ export function compareHostAccess(
 export const codeOf = (id: string): string => id.replace(/:.*/, '')
 
 /** The ids that this access has in the pod as a whole, and in each place of its containers. */
-export function idsInAnyContainer({ id, message }: HostAccess): string[] {
+export function idsInAnyContainer({ id, idText }: HostAccess): string[] {
   const paths = Array.from({ length: MAX_CONTAINERS }, (_, index) => `containers[${index}]`)
-  return ['', ...paths].map((path) => accessOf(codeOf(id), path, message).id)
+  return ['', ...paths].map((path) => accessOf(codeOf(id), path, idText).id)
 }
 
-function accessOf(code: string, path: string, message = KINDS.get(code) ?? code): HostAccess {
+function accessOf(code: string, path: string, idText: string, message = idText): HostAccess {
   const container = CONTAINER.exec(path)?.[1]
-  const text = container === undefined ? message : `Container ${Number(container) + 1}: ${message}`
-  return { id: `${code}:${fingerprint(text).slice(0, 8)}`, text, path, message }
+  const prefix = container === undefined ? '' : `Container ${Number(container) + 1}: `
+  const id = `${code}:${fingerprint(prefix + idText).slice(0, 8)}`
+  return { id, text: prefix + message, path, idText }
 }

@@ -109,11 +109,20 @@ export function compareVolumes(
     changes.push(
       note(`existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`),
     )
-  if (old.paths !== next.paths)
-    changes.push(note('its mount paths change; what the app writes to an old path is not kept'))
+  if (old.paths !== next.paths) changes.push(note(describePaths(old, next)))
   if (old.owner !== next.owner)
     changes.push(note(`${old.owner} -> ${next.owner} as owner; existing files keep their owner`))
   return changes
+}
+
+/** A path that is gone may lie inside another mount, which the record's fingerprints cannot show. */
+function describePaths(from: VolumeRecord, to: VolumeRecord): string {
+  const [old, next] = [from, to].map(
+    ({ mounts }) => mounts && new Set(Object.values(mounts).flatMap(Object.keys)),
+  )
+  return old && next && [...old].every((path) => next.has(path))
+    ? 'its mounts change; every earlier path stays on the volume'
+    : 'its mount paths change; only files below the new paths last'
 }
 
 /** Whether a container no longer mounts one of its folders, or finds another folder at a path. */
