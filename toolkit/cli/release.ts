@@ -15,6 +15,7 @@ import {
   type PrepareOptions,
   preparePod,
 } from '../release/prepare/prepare.ts'
+import { openStandingWarnings, readAppId } from './standing-warnings.ts'
 import { createPaint, describeFindings, needsAttention, type Paint } from './terminal.ts'
 
 const DEFAULT_CONFIG = 'eigenx.toml'
@@ -61,15 +62,20 @@ export async function prepareReleaseFiles(
   const paint = createPaint(io.color)
   report(`${paint('bold', 'Image')}  ${release.imageDigest}`)
   const isBrief = io.isTerminal === true && input.verbose !== true
+  const appId = readAppId(prepared.initdataToml)
+  const standing =
+    isBrief && appId !== undefined ? await openStandingWarnings(io, appId) : undefined
+  const describe = standing?.describe ?? describeFindings
   for (const line of [
     ...(isBrief ? [] : describeEnv(release.publicEnv, paint)),
-    ...describeFindings(isBrief ? findings.filter(needsAttention) : findings, paint),
+    ...describe(isBrief ? findings.filter(needsAttention) : findings, paint),
   ])
     report(line)
   if (isRefused) {
     io.err('The pod is refused; nothing was written.')
     return 1
   }
+  if (!isFilter) await standing?.save()
   if (input.out !== undefined)
     report(`\nWrote pod.yaml, policy.rego, initdata.toml and release.json to ${input.out}`)
   if (isBrief && hasConfig && input.out !== undefined)
