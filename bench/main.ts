@@ -23,6 +23,7 @@ import { generationRows } from './generations.ts'
 import { guardRows } from './guard.ts'
 import { helperMemoryRows } from './helper-memory.ts'
 import { herdModelRows, herdRows } from './herd.ts'
+import { httpsRows } from './https.ts'
 import { initdataWaitRows } from './initdata-wait.ts'
 import { inspectRows, OWN_CONTRACTS } from './inspect.ts'
 import { logRows } from './log.ts'
@@ -79,6 +80,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   podvm: alone(podVmRows),
   volume: alone(volumeRows),
   'disk-server': alone(diskServerRows),
+  https: alone(httpsRows),
   thirty: alone(largeSetRows),
 }
 

@@ -15,6 +15,7 @@ import { readHttpsSidecar } from '../../../toolkit/built/programs.ts'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import { discloseFiles } from '../../../toolkit/chain/disclosed-files.ts'
 import { describeCaaRecord } from '../../../toolkit/inspect/caa.ts'
+import { applyManifest } from '../../../toolkit/release/deploy/apply.ts'
 import { describeDomain } from '../../../toolkit/release/deploy/domain.ts'
 import { compareSidecars } from '../../../toolkit/release/plan/plan-https.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
@@ -251,4 +252,19 @@ test('the CAA record names Let’s Encrypt only for its own accounts', () => {
   const recordOf = (host: string) => describeCaaRecord(DOMAIN, ['https:/', host, '1'].join('/'))[1]
   expect(recordOf('acme.letsencrypt.org')).toContain('CAA 0 issue "letsencrypt.org; accounturi=')
   expect(recordOf('letsencrypt.org.example')).toContain('"DOMAIN-OF-THE-CA;')
+})
+
+test('deploy applies the program on the server’s side, also if the rest needs the client’s', async () => {
+  const applied: boolean[][] = []
+  const run = async (args: readonly string[], yaml = '') => {
+    const isServerSide = args.includes('--server-side')
+    const isOk = !(isServerSide && yaml.includes('kind: Deployment'))
+    if (isOk) applied.push([isServerSide, yaml.includes('sidecar.cjs:')])
+    return { isOk, out: '', err: isOk ? '' : 'duplicate entries for key' }
+  }
+  expect((await applyManifest(run, first.podYaml, [], 'apply')).isOk).toBe(true)
+  expect(applied).toEqual([
+    [false, false],
+    [true, true],
+  ])
 })

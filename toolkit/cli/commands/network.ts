@@ -268,6 +268,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'with --image: keep this folder in an encrypted persistent volume',
       collect,
     )
+    .option(
+      '--https <domain>',
+      'serve the app’s port as HTTPS from inside the pod; DOMAIN=PORT names that port',
+    )
     .option('--disclose', 'put every release’s settings on chain, so that users can verify the app')
     .option(
       '--no-disclose',

@@ -1,11 +1,13 @@
 /** Server-side apply of a release's manifest. The check before publishing takes the same steps. @module */
 import { INITDATA_ANNOTATION } from '../../../policy/initdata/parse.ts'
+import { MAX_ANNOTATIONS } from '../../../policy/prepare/limits.ts'
 import {
   type ManifestEdit,
   type ManifestFile,
   type ManifestObject,
   parseManifestFile,
 } from '../../../policy/prepare/pod.ts'
+import type { YamlDocument } from '../../../policy/prepare/pod-yaml.ts'
 import { asRecord, listObjects } from '../../../policy/prepare/resources.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
 import { isSameInitdata } from './expected.ts'
@@ -53,10 +55,11 @@ export async function applyManifest(
   const apply = (
     flags: readonly string[],
     edits: readonly ManifestEdit[],
+    isWanted?: (document: YamlDocument) => boolean,
   ): Promise<KubectlResult> =>
     run(
       ['apply', ...flags, ...(mode === 'apply' ? [] : ['--dry-run=server']), '-f', '-'],
-      formatManifest(file, [...replicas, ...edits]),
+      formatManifest(file, [...replicas, ...edits], isWanted),
     )
   const result = await apply(SERVER_SIDE, file.objects.flatMap(keepLastApplied))
   if (result.isOk) return result
@@ -67,9 +70,16 @@ export async function applyManifest(
   const second = await apply(
     ['--server-side=false'],
     file.objects.flatMap((one) => dropRollingUpdate(one, live)),
+    (document) => !isLargeConfigMap(document),
   )
-  return second.isOk ? second : result
+  if (!second.isOk || !file.documents.some(isLargeConfigMap)) return second.isOk ? second : result
+  const large = await apply(SERVER_SIDE, [], isLargeConfigMap)
+  return large.isOk ? { ...second, out: second.out + large.out } : large
 }
+
+/** Client-side apply copies each object into an annotation, which cannot hold the HTTPS sidecar. */
+const isLargeConfigMap = ({ value }: YamlDocument): boolean =>
+  asRecord(value).kind === 'ConfigMap' && JSON.stringify(value).length > MAX_ANNOTATIONS
 
 /** Another build of Node.js may compress the same initdata differently, which would replace every pod. */
 function keepLiveInitdata(yaml: string, live: readonly LiveObject[]): string {
@@ -88,13 +98,19 @@ function keepLiveInitdata(yaml: string, live: readonly LiveObject[]): string {
   return edits.length === 0 ? yaml : formatManifest(file, edits)
 }
 
-function formatManifest({ documents }: ManifestFile, edits: readonly ManifestEdit[]): string {
-  const texts = documents.map((one, index) =>
-    one.write(
-      edits.flatMap(({ document, path, value }) =>
-        document === index ? [[path, value] as const] : [],
-      ),
-    ),
+function formatManifest(
+  { documents }: ManifestFile,
+  edits: readonly ManifestEdit[],
+  isWanted: (document: YamlDocument) => boolean = () => true,
+): string {
+  const texts = documents.flatMap((one, index) =>
+    !isWanted(one)
+      ? []
+      : one.write(
+          edits.flatMap(({ document, path, value }) =>
+            document === index ? [[path, value] as const] : [],
+          ),
+        ),
   )
   // kubectl up to 1.32 reads a file that begins with a brace as JSON.
   return `---\n${texts.join('---\n')}`

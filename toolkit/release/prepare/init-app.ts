@@ -30,6 +30,7 @@ import { readSecrets } from '../../secrets/store.ts'
 import { parseSettings, readSettingsText, settingsPath } from '../../settings/settings.ts'
 import { findNeighbours } from '../folder/neighbours.ts'
 import { formatOwnerLine } from './env/owners.ts'
+import { parseHttpsFlag, planInitHttps } from './init-https.ts'
 import { draftDeployment, safeSettings } from './init-image.ts'
 import { chooseMethods, helperMethod, pinsOf, projectPin } from './init-pins.ts'
 import { askDisclosure, requireNetworkFile, warnOfKeyInProject } from './init-prompts.ts'
@@ -43,6 +44,7 @@ export type InitAppOptions = NetworkOptions &
     name?: string
     image?: string
     volume?: readonly string[]
+    https?: string
     method?: readonly string[]
     project?: readonly string[]
     logsTo?: readonly string[]
@@ -115,10 +117,14 @@ export async function initApp(
   if (options.keyFile !== undefined) await warnOfKeyInProject(io, options.keyFile)
   const hasImage = image !== undefined
   const runtimeClass = runtimeClassFor(network, methods)
+  const httpsFlag = parseHttpsFlag(options.https, hasImage)
   const volume = chooseVolume(options.volume, { hasImage, runtimeClass, methods })
   const manifest =
     hasImage &&
     (await draftDeployment(io, folder, { image, name, owner: account, neighbours, volume }))
+  const draftText = manifest ? manifest.text : undefined
+  const https =
+    httpsFlag && (await planInitHttps(io, httpsFlag, { folder, draft: draftText, runtimeClass }))
   const disclose =
     options.disclose ?? (hasImage ? await askDisclosure(io, options.json === true) : undefined)
   if (!hasImage && !hasSettings) io.err(WITHOUT_IMAGE)
@@ -152,6 +158,7 @@ export async function initApp(
     ...(runtimeClass !== undefined && { runtime_class: runtimeClass }),
     ...(logsTo && { logs_to: logsTo }),
     ...(hasImage && (await safeSettings(io, logsTo, secrets?.team !== undefined))),
+    ...https?.settings,
   }
   const sections = { pins, ...(Object.keys(prepare).length > 0 && { prepare }) }
   const draft = [
@@ -173,7 +180,7 @@ export async function initApp(
       `warning: ${settings} pins ${length} measurements, and a release can pin ${MAX_ITEMS}. Delete those of the guests that your pod does not use.`,
     )
   await makeOutputFolder(io, folder)
-  if (manifest) await writeOutput(io, manifest.path, manifest.text)
+  if (manifest) await writeOutput(io, manifest.path, https?.draft ?? manifest.text)
   // eigenx.toml comes last: an interrupted run can be repeated.
   if (!hasSettings) await writeOutput(io, settings, settingsText)
   const origin = randomBytes(8).toString('hex')
