@@ -3,23 +3,40 @@ import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'no
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { placeholderOf } from '../policy/placeholders.ts'
 import { bundleGuest } from '../scripts/bundle.ts'
 import { startMarkedProcess } from '../test/boot/marked-agent.ts'
 import { createGuest } from '../test/helper/containers/kit.ts'
-import { specOf, startMarkedGuest } from '../test/helper/containers/marked-kit.ts'
-import { prepare } from '../test/policy/prepare/kit.ts'
+import { PROXY_IMAGE, specOf, startMarkedGuest } from '../test/helper/containers/marked-kit.ts'
+import { container, podYaml, prepare } from '../test/policy/prepare/kit.ts'
 import { type Row, treeCpuMs } from './row.ts'
 
 const RUNS = 10
+const URL = `postgres://app:${placeholderOf('PASSWORD')}@localhost/app`
+const ENV = [
+  { name: 'API_TOKEN', value: 'sealed.TOKEN' },
+  { name: 'URL', value: URL },
+]
+const POD = podYaml({}, [container({ env: ENV }), container({ name: 'proxy', image: PROXY_IMAGE })])
+
+function specWithUrl(args: string[]): ReturnType<typeof specOf> {
+  const spec = specOf(args)
+  spec.process.env.push(`URL=${URL}`)
+  return spec
+}
 
 export async function guardRows(): Promise<Row[]> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'guard-')))
   const program = join(folder, 'helper.mjs')
   await bundleGuest(program)
   const plain = createGuest(join(folder, 'plain'), program, prepare().initdataToml)
-  const marked = await startMarkedGuest(join(folder, 'marked'), program, { allowLogs: true })
+  const marked = await startMarkedGuest(join(folder, 'marked'), program, {
+    allowLogs: true,
+    podYaml: POD,
+  })
+  marked.state.environment.set('PASSWORD', { value: 'example-value', sealed: true })
   try {
-    const spec = specOf(['/bin/true'])
+    const spec = specWithUrl(['/bin/true'])
     const before = await measureCpuMs(() =>
       startMarkedProcess({
         agent: plain.path('agent'),
@@ -29,11 +46,11 @@ export async function guardRows(): Promise<Row[]> {
     )
     const after = await measureCpuMs(() => marked.start(spec))
     const probe = await measureCpuMs(() => marked.start(spec, { exec: spec.process }))
-    const running = await marked.start(specOf(['/bin/sleep', '2']))
+    const running = await marked.start(specWithUrl(['/bin/sleep', '2']))
     await sleep(1000)
     const kept = anonymousMibOf(program)
     await running.output
-    const note = `a secret and a second pull; ${Math.round(before)} ms without guarded start`
+    const note = `a secret, a placeholder and a second pull; ${Math.round(before)} ms without guarded start`
     return [
       {
         name: 'guarded start, added CPU time',

@@ -6,6 +6,7 @@
  * The rules name only ASCII characters, so a file gives the same result as UTF-8 and as Latin-1.
  * @module
  */
+import { MAX_PINNED_FILE_BYTES } from './guard-table.ts'
 
 export type TextKind = 'variable' | 'file'
 
@@ -20,10 +21,11 @@ export type Place = {
   allows: 'nothing' | 'word' | 'base64'
 }
 
-/** Linux refuses a longer `NAME=value`, and Kubernetes a larger ConfigMap. */
+/** Linux refuses a `NAME=value` of more than 128 KiB. */
+const MAX_FILLED_VARIABLE = 127 * 1024
 export const MAX_FILLED_LENGTH: Readonly<Record<TextKind, number>> = {
-  variable: 127 * 1024,
-  file: 1024 * 1024,
+  variable: MAX_FILLED_VARIABLE,
+  file: MAX_PINNED_FILE_BYTES,
 }
 
 const PLACEHOLDER = /\$\{sealed\.(\w{1,128})\}/g
