@@ -1,6 +1,6 @@
 /** Follows a cloud's guide with the packed package: builds the podVM, lists it, and releases a pod. @module */
 
-import { readFile } from 'node:fs/promises'
+import { appendFile, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
@@ -13,7 +13,7 @@ import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
 import { devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { SIMULATED_GCE } from '../../../toolkit/sim/gcp.ts'
 import { install, pack } from '../../kit/installed.ts'
-import { writeFiles } from '../../toolkit/image/kit.ts'
+import { type Files, writeFiles } from '../../toolkit/image/kit.ts'
 import { runPreflight } from '../../toolkit/image/podvm-preflight.ts'
 import { startReferrersRegistry } from '../../toolkit/inspect/sigstore-kit.ts'
 import { PASSWORD } from '../release.ts'
@@ -34,7 +34,18 @@ case "$1 $2" in
   logs*) cat pod.log ;;
 esac`)
 
-export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup) {
+/** An app in place of the guide's single image. */
+export type GuideApp = {
+  /** Writes the images' files into the base image of the podVM. */
+  addImages(rootfs: string): Promise<void>
+  /**
+   * @param store - Puts an image with this `config` into the registry, and returns its name.
+   * @returns The flags that replace `init`'s `--image`, the project's files, and lines to append to eigenx.release.toml.
+   */
+  describe(store: (config: object) => string): { source: string; files: Files; settings?: string }
+}
+
+export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup, app?: GuideApp) {
   const project = join(folder, 'project')
   await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
   const variables = [
@@ -51,13 +62,12 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
 
   const registry = await startReferrersRegistry()
   cleanup.add(registry.stop)
-  const config = {
-    architecture: 'amd64',
-    os: 'linux',
-    config: { Cmd: ['/run/test/bin/app'], ExposedPorts: { [APP_PORT]: {} } },
+  const store = (config: object): string => {
+    const digest = registry.store('blobs', { architecture: 'amd64', os: 'linux', config })
+    return `${registry.name}@${registry.store('manifests', { config: { digest }, layers: [] })}`
   }
-  const manifest = { config: { digest: registry.store('blobs', config) }, layers: [] }
-  const image = `${registry.name}@${registry.store('manifests', manifest)}`
+  const image = store({ Cmd: ['/run/test/bin/app'], ExposedPorts: { [APP_PORT]: {} } })
+  const { source = `--image ${image}`, files = {}, settings = '' } = app?.describe(store) ?? {}
   writeFiles(project, {
     'attestation-agent': ATTESTATION_AGENT,
     '/bin/kubectl': KUBECTL,
@@ -65,11 +75,13 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
     'owner.key': devKey(0).slice(2),
     '../.config/eigenx-tee/owner.key': devKey(0).slice(2),
     '.env': `DB_PASSWORD="${PASSWORD}"\n`,
+    ...files,
   })
   await type(
     'chmod 600 owner.key ~/.config/eigenx-tee/owner.key; tar -cJf attestation-agent.tar.xz attestation-agent',
   )
-  await copyRootfs(folder, STAND_INS)
+  const rootfs = await copyRootfs(folder, STAND_INS)
+  await app?.addImages(rootfs)
   await type(
     fromGuide('image podvm')
       .replace('podvm.tar.xz', await assembleBase(folder))
@@ -100,8 +112,13 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   }
   await apply()
 
-  await type(fromGuide('init').replace(/--image \S+/, `--image ${image}`))
-  expect(await type(`${fromGuide('deploy')} 2>&1 || true`)).toContain(NO_POD)
+  await type(fromGuide('init').replace(/--image \S+/, source))
+  await appendFile(join(project, 'eigenx.release.toml'), settings)
+  /** The guide's `deploy`, up to the manifest that it applies. */
+  const publishRelease = async (): Promise<void> => {
+    expect(await type(`${fromGuide('deploy')} 2>&1 || true`)).toContain(NO_POD)
+  }
+  await publishRelease()
   /** Repeats the guide's `deploy`, once the podVM runs the pod. */
   const deploy = async (): Promise<string> => {
     const { metadata, spec } = parse(await readFile(join(project, 'applied.yaml'), 'utf8')).spec
@@ -115,5 +132,5 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
     return await type(fromGuide('deploy'))
   }
   const initdata = parseInitdata(await readFile(join(project, 'release/initdata.toml')))
-  return { project, devnet, initdata, type, apply, deploy }
+  return { project, devnet, initdata, type, apply, deploy, publish: publishRelease }
 }

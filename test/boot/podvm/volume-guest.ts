@@ -42,7 +42,7 @@ echo postgres:x:999:999::/tmp:/bin/sh > etc/passwd`,
 }
 
 /** The namespace `node` stands in for the worker node, and reaches GATEWAY through the VM's own interface. */
-const TUNNEL = `ip netns add node
+export const TUNNEL = `ip netns add node
 ip link add uplink type veth peer name uplink netns node
 ip address add 203.0.113.2/24 dev uplink; ip link set uplink up
 ip link add tunnel type vxlan id 1 remote 203.0.113.1 dstport 4789; ip link set tunnel netns podns
