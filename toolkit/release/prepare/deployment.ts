@@ -19,7 +19,7 @@ const MAX_NAME = 52
 const scalar = (text: string): string => stringify(text, { version: '1.1', lineWidth: 0 }).trimEnd()
 
 /** A folder to keep. A guest on the node needs a block claim, and a peer pod an ordinary one. */
-export type NewVolume = { path: string; isBlock: boolean }
+export type NewVolume = { path: string; isBlock: boolean; subPath?: string }
 
 /**
  * @param variables - The names of the secrets that the container gets.
@@ -41,6 +41,7 @@ export function formatDeployment(
   const label = withAppName(nameOf(image), app)
   const [name, claim] = [scalar(label), `${label}-data`]
   const ifVolume = (lines: string): string => (volume ? lines : '')
+  const subPath = volume?.subPath ? `, subPath: ${volume.subPath}` : ''
   const entries = variables.filter(canBeVariable).map((one) => `- ${formatVariable(one)}`)
   return `# Edit this file, then run "eigenx-tee deploy", which applies a prepared copy from release/.
 ${volume ? formatClaim(claim, volume) : ''}apiVersion: apps/v1
@@ -60,7 +61,7 @@ spec:
       enableServiceLinks: false${ifVolume(`\n      volumes: [{ name: data, persistentVolumeClaim: { claimName: ${claim} } }]`)}
       containers:
         - name: app
-          image: ${scalar(image)}${ifVolume(`\n          volumeMounts: [{ name: data, mountPath: ${JSON.stringify(volume?.path)} }]`)}
+          image: ${scalar(image)}${ifVolume(`\n          volumeMounts: [{ name: data, mountPath: ${JSON.stringify(volume?.path)}${subPath} }]`)}
           # Only declared ports can be reached from outside the pod.
           ${ports.length > 0 ? `ports: [${ports.map(formatPort).join(', ')}]` : '# ports: [{ containerPort: 3000 }]'}
           # sealed.NAME is the secret NAME, and sealed.${MNEMONIC} is the app's wallet.

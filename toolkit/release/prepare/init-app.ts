@@ -121,7 +121,14 @@ export async function initApp(
   const volume = chooseVolume(options.volume, { hasImage, runtimeClass, methods })
   const manifest =
     hasImage &&
-    (await draftDeployment(io, folder, { image, name, owner: account, neighbours, volume }))
+    (await draftDeployment(io, folder, {
+      image,
+      name,
+      owner: account,
+      neighbours,
+      volume,
+      hasHttps: httpsFlag !== undefined,
+    }))
   const draftText = manifest ? manifest.text : undefined
   const https =
     httpsFlag && (await planInitHttps(io, httpsFlag, { folder, draft: draftText, runtimeClass }))

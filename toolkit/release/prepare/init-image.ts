@@ -29,6 +29,8 @@ type NewApp = {
   /** The folders of the repository's other apps. */
   neighbours: readonly string[]
   volume?: NewVolume | undefined
+  /** The HTTPS sidecar closes one of the ports, and has its own folder in the volume. */
+  hasHttps?: boolean
 }
 
 /**
@@ -39,7 +41,7 @@ type NewApp = {
 export async function draftDeployment(
   io: Io,
   folder: string,
-  { image, name, owner, neighbours, volume }: NewApp,
+  { image, name, owner, neighbours, volume, hasHttps = false }: NewApp,
 ): Promise<Draft | undefined> {
   const [path, envPath] = [join(folder, DEFAULT_MANIFEST), join(folder, DEFAULT_ENV_FILE)]
   const existing = await readIfThere(io, path, MANIFEST)
@@ -65,12 +67,12 @@ export async function draftDeployment(
   const text = formatDeployment(image, Object.keys(env).filter(isSecret), {
     app,
     ports: ports ?? [],
-    volume,
+    volume: volume && hasHttps ? { ...volume, subPath: 'app' } : volume,
   })
   const others = Object.keys(env).filter((one) => !isSecret(one))
   if (others.length > 0)
     io.err(`Left out of ${path}: ${others.join(', ')}. Importing ${envPath} says why.`)
-  io.err(describeOpenPorts(path, ports))
+  if (!hasHttps || (ports ?? []).length > 1) io.err(describeOpenPorts(path, ports))
   if (exposed !== undefined && exposed.length > MAX_OPEN_PORTS)
     io.err(
       `warning: the image exposes ${exposed.length} ports, and a pod can open ${MAX_OPEN_PORTS}. ${path} has the lowest, so check that it has those that the app needs.`,
