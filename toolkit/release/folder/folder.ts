@@ -11,7 +11,7 @@ import {
   parseEigenxToml,
   parseStoredEigenxToml,
 } from '../../../helper/config/eigenx-toml.ts'
-import { repositoryOf } from '../../../policy/image.ts'
+import { parseImageReference, repositoryOf } from '../../../policy/image.ts'
 import { MAX_INITDATA_ENCODED, parseInitdata } from '../../../policy/initdata/parse.ts'
 import { brokerPort } from '../../../policy/judge/guest-settings.ts'
 import { judgePolicy } from '../../../policy/judge/judge.ts'
@@ -36,7 +36,6 @@ import { decodeGenerated, refuseConflict } from './conflicts.ts'
 import { refuseMisfits } from './filled-values.ts'
 import { type HostAccess, listHostAccess } from './host-access.ts'
 import { listPermissions, type Permission } from './host-consent.ts'
-import { imageNameOf } from './plan-workload.ts'
 import { findMissingSecrets } from './secret-use.ts'
 import { readSources, type Sources } from './sources.ts'
 
@@ -227,3 +226,7 @@ export async function readPublishableFolder(io: Io, folder: string): Promise<Rel
     if (hasEntry(secrets, entry) === false && !isPublic(entry)) throw lacking(entry)
   return release
 }
+
+/** The last part of the repository, which a move to another registry or organisation keeps. */
+export const imageNameOf = (reference: string): string | undefined =>
+  parseImageReference(reference)?.path.split('/').at(-1)

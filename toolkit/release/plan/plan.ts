@@ -33,7 +33,6 @@ import {
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { type Consents, compareHostAccess } from '../folder/host-access.ts'
 import { findUnasked } from '../folder/host-consent.ts'
-import { compareWorkload, recordWorkload } from '../folder/plan-workload.ts'
 import type { BaseComparison } from './plan-base.ts'
 import { comparePorts } from './plan-ports.ts'
 import {
@@ -44,6 +43,7 @@ import {
 } from './plan-secrets.ts'
 import { compareTeams, findUnrecordedRemovals, withTeam } from './plan-team.ts'
 import { compareVolumes, recordVolume } from './plan-volume.ts'
+import { compareWorkload, recordWorkload } from './plan-workload.ts'
 
 export type Plan = { content: ReleaseContent; changes: readonly Change[] }
 

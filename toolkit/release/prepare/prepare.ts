@@ -50,6 +50,7 @@ import { settingsPath } from '../../settings/settings.ts'
 import { toBaseline } from '../folder/baseline.ts'
 import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
+import { checkMethod } from '../folder/method.ts'
 import { checkPlainSecrets } from '../folder/plain-values.ts'
 import { checkGuardSecrets, checkSecretUse, explainUnopened } from '../folder/secret-use.ts'
 import {
@@ -60,7 +61,6 @@ import {
   teamOf,
 } from '../folder/sources.ts'
 import { checkGuest } from '../folder/vcpus.ts'
-import { checkMethod } from '../publish/method.ts'
 import { diffInitdata } from './diff.ts'
 import { openEnvelopes } from './envelopes.ts'
 import { fillPod } from './fill-pod.ts'

@@ -24,6 +24,7 @@ import {
   findHostConflict,
   findMissingCollateral,
 } from '../../network/served-hosts.ts'
+import { usablePlatforms } from '../folder/method.ts'
 import {
   type Candidate,
   listCandidates,
@@ -31,7 +32,6 @@ import {
   type ReleasedPod,
   whyPodIsRefused,
 } from './guest-refusals.ts'
-import { usablePlatforms } from './method.ts'
 
 export const ONLY_WITH_SECURE_BOOT =
   'The operators serve the Azure image only with Secure Boot, which a peer pod lacks by default. Build the image with "image podvm": docs/how-to/azure.md.'

@@ -1,10 +1,10 @@
 /** Whether a release continues the app's workload, or puts another one in its place. Pure. @module */
 
-import { parseImageReference } from '../../../policy/image.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Change } from '../../chain/changes.ts'
 import type { Requirement } from '../../chain/confirmations.ts'
 import { fingerprint, parseReleaseInfo } from '../../chain/release-info.ts'
+import { imageNameOf } from '../folder/folder.ts'
 
 type Candidate = {
   workload: string | undefined
@@ -33,7 +33,3 @@ export function compareWorkload(
   const detail = `would replace the workload that runs ${head.registry}, and get its keys. An app is one workload: for a second one, use "init FOLDER --name NAME"`
   return [{ ...change, detail, ...requirement }]
 }
-
-/** The last part of the repository, which a move to another registry or organisation keeps. */
-export const imageNameOf = (reference: string): string | undefined =>
-  parseImageReference(reference)?.path.split('/').at(-1)
