@@ -100,6 +100,9 @@ export const healthResponse = z.strictObject({
       code: z.string().optional(),
       message: z.string().optional(),
       hint: z.string().optional(),
+      usedBytes: z.int().optional(),
+      totalBytes: z.int().optional(),
+      warning: z.string().optional(),
     })
     .optional(),
 })

@@ -7,6 +7,7 @@ import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
 import { findSealedVariables } from '../../sdk/client/sealed-variables.ts'
 import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import { type HealthResponse, healthResponse } from '../schemas.ts'
+import { describeUsage } from '../volume/usage.ts'
 import type { DoctorFinding } from './finding.ts'
 
 /** A remedy for each mark (warning flag) that a grant on hardware evidence can carry. */
@@ -74,8 +75,14 @@ export function describeHealth(health: HealthResponse): DoctorFinding[] {
 function describeVolume(volume: NonNullable<HealthResponse['volume']>): DoctorFinding {
   const subject = 'volume'
   switch (volume.state) {
-    case 'open':
-      return { subject, state: 'ok', text: 'it is mounted' }
+    case 'open': {
+      const { usedBytes, totalBytes, warning } = volume
+      const usage = totalBytes ? `: ${describeUsage(usedBytes ?? 0, totalBytes)}` : ''
+      const text = `it is mounted${usage}`
+      return warning
+        ? { subject, state: 'warn', text, hint: warning }
+        : { subject, state: 'ok', text }
+    }
     case 'waiting':
       return { subject, state: 'warn', text: 'it is not mounted: no disk has been opened yet' }
     case 'closing':

@@ -10,9 +10,11 @@ import { closeSync, constants, openSync, readdirSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { readVolumeStatus } from '../volume/status.ts'
 import { readRecipient } from './age.ts'
 import { FIFO_SUFFIX, LOG_SOCKET } from './paths.ts'
 import { readPipe, startRelay } from './relay.ts'
+import { createVolumeNotes } from './volume.ts'
 
 const { O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 
@@ -46,7 +48,9 @@ function relay(folder: string, { pid, recipients }: RelayRequest): string {
   try {
     const output = openSync(`/proc/${pid}/fd/1`, O_WRONLY | O_NONBLOCK)
     const onInputEnd = (): void => rmSync(path, { force: true })
-    startRelay({ stream, recipients: keys, input, output, onInputEnd })
+    const noteOf = createVolumeNotes()
+    const takeNote = (): string | undefined => noteOf(readVolumeStatus(), performance.now())
+    startRelay({ stream, recipients: keys, input, output, onInputEnd, takeNote })
     return path
   } catch (error) {
     closeSync(input)

@@ -12,8 +12,14 @@ export const MOUNT_POINT = `${VOLUME_FOLDER}/mount`
 /** Containers get this folder, because PostgreSQL refuses one with `lost+found`. */
 export const DATA_FOLDER = `${MOUNT_POINT}/data`
 
+/**
+ * A tmpfs covers this folder, which every volume has and no container sees. So mount points need no
+ * room on the volume, and yet exist only while the volume is mounted.
+ */
+export const BOUND_FOLDERS = `${MOUNT_POINT}/lost+found`
+
 /** Where the mount with this position in `volume.mounts` has its `sub_path` bound. */
-export const boundFolder = (index: number): string => `${MOUNT_POINT}/bound/${index}`
+export const boundFolder = (index: number): string => `${BOUND_FOLDERS}/${index}`
 
 /** A hook inherits no environment, and by default is killed after 10 seconds. */
 const HOOK = { hookName: 'poststop', path: '/bin/sh', env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'] }

@@ -60,7 +60,7 @@ function chooseLabelled(disk: Disk, verdict: LabelVerdict): Choice {
       if (sectors < label.diskSectors)
         return refuse(
           'short-disk',
-          `${name} has ${sectors} sectors, but was formatted with ${label.diskSectors}`,
+          `${name} has ${sectors} sectors, but its volume needs ${label.diskSectors}`,
         )
       return disk.isReadOnly ? refuseReadOnly(disk) : { type: 'open', disk, label, dataKey }
     }

@@ -1,6 +1,6 @@
 /** Formats, opens and closes the volume: ext4 on dm-crypt on dm-integrity. @module */
 import { randomBytes } from 'node:crypto'
-import { type FileHandle, mkdir, open, rm } from 'node:fs/promises'
+import { mkdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isZero } from '../../sdk/bytes.ts'
 import { replaceFile } from '../../sdk/node/files.ts'
@@ -9,13 +9,17 @@ import { describeCdi, MOUNT_POINT } from './cdi.ts'
 import type { Disk } from './choose.ts'
 import {
   CRYPT_NAME,
+  countErrors,
+  ERRORS_FILE,
   findMapping,
+  GROWTH_NAME,
   INTEGRITY_NAME,
   isMounted,
   LOCAL_DISKS,
   openUnused,
   readExactly,
 } from './disks.ts'
+import { BLOCK_BYTES, listBackupSuperblocks } from './ext4.ts'
 import { prepareFolders } from './folders.ts'
 import {
   deriveDataKey,
@@ -28,14 +32,9 @@ import {
   SUPERBLOCK_BYTES,
   SUPERBLOCK_OFFSET,
 } from './label.ts'
+import { createMapping, readCapacity, removeMapping, withDevice, writeDurably } from './mappings.ts'
 import { runProgram } from './programs.ts'
-import {
-  cryptTable,
-  integrityTable,
-  mke2fsArguments,
-  PROBE_SECTORS,
-  parseCapacity,
-} from './tables.ts'
+import { cryptTable, integrityTable, mke2fsArguments, PROBE_SECTORS } from './tables.ts'
 
 /** Leaves the disk closed. The label comes last, so an interrupted format leaves a blank disk. */
 export async function formatVolume(
@@ -47,16 +46,18 @@ export async function formatVolume(
     writeDurably(file, new Uint8Array(SUPERBLOCK_BYTES), [SUPERBLOCK_OFFSET]),
   )
   await createMapping(INTEGRITY_NAME, integrityTable(`/dev/${disk.name}`, PROBE_SECTORS))
-  const sectors = parseCapacity(await runProgram('dmsetup', ['status', INTEGRITY_NAME]))
+  const sectors = await readCapacity()
   await removeMapping(INTEGRITY_NAME)
-  if (sectors === undefined) throw new Error('dm-integrity did not report its capacity')
 
   const salt = randomBytes(SALT_BYTES)
   const plaintext = await mapVolume(disk, sectors, deriveDataKey(volumeKey, salt))
-  // Programs look for signatures at both ends, and could not read unwritten sectors.
-  await withDevice(plaintext, (file) =>
-    writeDurably(file, new Uint8Array(MIB), [0, sectors * SECTOR_BYTES - MIB]),
-  )
+  const bytes = sectors * SECTOR_BYTES
+  const backups = listBackupSuperblocks(bytes / BLOCK_BYTES).map((block) => block * BLOCK_BYTES)
+  await withDevice(plaintext, async (file) => {
+    // Programs look for signatures at both ends, and could not read unwritten sectors.
+    await writeDurably(file, new Uint8Array(MIB), [0, bytes - MIB])
+    if (backups.length > 0) await writeDurably(file, new Uint8Array(BLOCK_BYTES), backups)
+  })
   await runProgram('mke2fs', mke2fsArguments(`/dev/${plaintext}`, sectors))
   await removeMapping(CRYPT_NAME)
   await removeMapping(INTEGRITY_NAME)
@@ -70,15 +71,20 @@ export async function formatVolume(
   })
 }
 
+/** @param afterMount - Runs before a folder needs room. */
 export async function openVolume(
   { disk, label, dataKey }: { disk: Disk; label: Label; dataKey: Uint8Array },
   config: VolumeConfig,
   { published } = LOCAL_DISKS,
+  afterMount?: () => Promise<void>,
 ): Promise<void> {
-  const device = `/dev/${await mapVolume(disk, label.sectors, dataKey)}`
+  const plaintext = await mapVolume(disk, label.sectors, dataKey)
   await mkdir(MOUNT_POINT, { recursive: true })
-  const options = 'nodev,nosuid,errors=remount-ro'
-  await runProgram('mount', ['-n', '-t', 'ext4', '-o', options, device, MOUNT_POINT])
+  // With noinit_itable, the kernel writes the inode tables of new groups before anything can read them.
+  const options = 'nodev,nosuid,errors=remount-ro,noinit_itable'
+  await runProgram('mount', ['-n', '-t', 'ext4', '-o', options, `/dev/${plaintext}`, MOUNT_POINT])
+  await replaceFile(ERRORS_FILE, `${countErrors(plaintext)}`, 0o644)
+  await afterMount?.()
   await prepareFolders(config)
   await mkdir(dirname(published), { recursive: true })
   await replaceFile(published, describeCdi(config), 0o644)
@@ -92,7 +98,7 @@ export async function closeVolume({ published } = LOCAL_DISKS): Promise<boolean>
     await runProgram('mount', ['-n', '-o', 'remount,ro', MOUNT_POINT]).catch(() => undefined)
     await runProgram('umount', ['-n', '-l', MOUNT_POINT])
   }
-  for (const name of [CRYPT_NAME, INTEGRITY_NAME]) {
+  for (const name of [GROWTH_NAME, CRYPT_NAME, INTEGRITY_NAME]) {
     const device = findMapping(name)
     if (device === undefined) continue
     const unused = await openUnused(device)
@@ -107,36 +113,4 @@ export async function closeVolume({ published } = LOCAL_DISKS): Promise<boolean>
 async function mapVolume(disk: Disk, sectors: number, dataKey: Uint8Array): Promise<string> {
   const lower = await createMapping(INTEGRITY_NAME, integrityTable(`/dev/${disk.name}`, sectors))
   return await createMapping(CRYPT_NAME, cryptTable(`/dev/${lower}`, sectors, dataKey))
-}
-
-async function createMapping(name: string, table: string): Promise<string> {
-  await runProgram('dmsetup', ['--noudevsync', '--noudevrules', 'create', name], table)
-  const device = findMapping(name)
-  if (device === undefined) throw new Error(`dmsetup did not create ${name}`)
-  return device
-}
-
-async function removeMapping(name: string): Promise<void> {
-  await runProgram('dmsetup', ['--noudevsync', '--noudevrules', '--retry', 'remove', name])
-}
-
-async function withDevice(name: string, use: (file: FileHandle) => Promise<void>): Promise<void> {
-  const file = await open(`/dev/${name}`, 'r+')
-  try {
-    await use(file)
-  } finally {
-    await file.close()
-  }
-}
-
-async function writeDurably(
-  file: FileHandle,
-  bytes: Uint8Array,
-  offsets: readonly number[],
-): Promise<void> {
-  for (const at of offsets) {
-    const { bytesWritten } = await file.write(bytes, 0, bytes.length, at)
-    if (bytesWritten !== bytes.length) throw new Error('a write to the disk was cut short')
-  }
-  await file.sync()
 }

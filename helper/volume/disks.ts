@@ -3,6 +3,7 @@
 import { constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { errorCode } from '../../sdk/error-code.ts'
+import { VOLUME_FOLDER } from '../containers/paths.ts'
 import { CDI_FILE, MOUNT_POINT } from './cdi.ts'
 import type { Disk } from './choose.ts'
 import { HEAD_BYTES, SECTOR_BYTES } from './label.ts'
@@ -10,6 +11,10 @@ import type { Observation } from './step.ts'
 
 export const INTEGRITY_NAME = 'eigenx-volume-integrity'
 export const CRYPT_NAME = 'eigenx-volume'
+/** Exists only while a step of growth zeroes blocks. */
+export const GROWTH_NAME = 'eigenx-volume-growth'
+/** How many errors the file system had recorded when it was mounted. */
+export const ERRORS_FILE = `${VOLUME_FOLDER}/errors`
 
 const BLOCK = '/sys/block'
 
@@ -30,6 +35,7 @@ export function observe({ isDisk, published } = LOCAL_DISKS): Observation {
   const names = readdirSync(BLOCK)
   const disks = names.filter(isDisk)
   const integrity = findMapping(INTEGRITY_NAME, names)
+  const plaintext = findMapping(CRYPT_NAME, names)
   // A disk that is plugged in again can get its old name, but never its old inode in sysfs.
   const identify = (name: string): string =>
     `${name}:${statSync(`${BLOCK}/${name}`, { throwIfNoEntry: false })?.ino}:${readAttribute(name, 'size')}`
@@ -42,7 +48,13 @@ export function observe({ isDisk, published } = LOCAL_DISKS): Observation {
       disks.some((name) => existsSync(`${BLOCK}/${name}/holders/${integrity}`)),
     isMounted: isMounted(),
     isPublished: existsSync(published),
+    hasFailed: plaintext !== undefined && countErrors(plaintext) > Number(readText(ERRORS_FILE)),
   }
+}
+
+/** Each error stops all writes, but only some kernels then list the mount as read-only. */
+export function countErrors(plaintext: string): number {
+  return Number(readText(`/sys/fs/ext4/${plaintext}/errors_count`))
 }
 
 export function isMounted(): boolean {
@@ -90,8 +102,12 @@ export async function readExactly(file: FileHandle, at: number, length: number):
 
 /** Empty if the device has vanished. */
 export function readAttribute(device: string, attribute: string): string {
+  return readText(`${BLOCK}/${device}/${attribute}`)
+}
+
+function readText(path: string): string {
   try {
-    return readFileSync(`${BLOCK}/${device}/${attribute}`, 'latin1').trim()
+    return readFileSync(path, 'latin1').trim()
   } catch {
     return ''
   }

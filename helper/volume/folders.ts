@@ -3,10 +3,21 @@
  * asynchronous, because a peer pod's disk can wait for this process to reconnect it.
  * @module
  */
-import { chmod, chown, lstat, mkdir, rename } from 'node:fs/promises'
+import {
+  chmod,
+  chown,
+  lstat,
+  mkdir,
+  readFile,
+  realpath,
+  rename,
+  stat,
+  writeFile,
+} from 'node:fs/promises'
+import { basename } from 'node:path'
 import { errorCode } from '../../sdk/error-code.ts'
 import type { VolumeConfig } from '../config/volume.ts'
-import { boundFolder, DATA_FOLDER } from './cdi.ts'
+import { BOUND_FOLDERS, boundFolder, DATA_FOLDER, MOUNT_POINT } from './cdi.ts'
 import { runProgram } from './programs.ts'
 import { VolumeError } from './status.ts'
 
@@ -16,6 +27,9 @@ const DRAFT = `${DATA_FOLDER}.new`
 export async function prepareFolders({ uid, gid, mounts }: VolumeConfig): Promise<void> {
   if (!(await ensureFolder(DATA_FOLDER, uid, gid)))
     throw new Error('its data folder is not a folder')
+  if (mounts.every(({ subPath }) => subPath === undefined)) return
+  await mkdir(BOUND_FOLDERS, { recursive: true })
+  await runProgram('mount', ['-n', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs', BOUND_FOLDERS])
   const ownerOf = (subPath: string): number =>
     mounts.find((one) => one.subPath === subPath && one.uid !== undefined)?.uid ?? uid
   for (const [index, { subPath }] of mounts.entries()) {
@@ -31,7 +45,6 @@ export async function prepareFolders({ uid, gid, mounts }: VolumeConfig): Promis
 }
 
 /**
- * The rename keeps a crash from leaving the folder without its owner.
  * @returns `false` for a file or a link. The agent would follow a link into the guest's own files.
  */
 async function ensureFolder(path: string, uid: number, gid: number): Promise<boolean> {
@@ -40,9 +53,39 @@ async function ensureFolder(path: string, uid: number, gid: number): Promise<boo
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error
   }
-  await mkdir(DRAFT, { recursive: true })
+  const create = (): Promise<void> => createFolder(path, uid, gid)
+  await create().catch((error) => {
+    if (errorCode(error) !== 'ENOSPC') throw error
+    return withReserve(create)
+  })
+  return true
+}
+
+/** The rename keeps a crash from leaving the folder without its owner. */
+async function createFolder(path: string, uid: number, gid: number): Promise<void> {
+  // A recursive mkdir would report a full volume as ENOENT.
+  await mkdir(DRAFT).catch((error) => {
+    if (errorCode(error) !== 'EEXIST') throw error
+  })
   await chown(DRAFT, uid, gid)
   await chmod(DRAFT, 0o2775)
   await rename(DRAFT, path)
-  return true
+}
+
+/** ext4 withholds up to 16 MiB even from root. Source: Linux `Documentation/admin-guide/ext4.rst`. */
+async function withReserve(act: () => Promise<void>): Promise<void> {
+  const { dev } = await stat(MOUNT_POINT)
+  const number = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}`
+  const device = basename(await realpath(`/sys/dev/block/${number}`))
+  const setting = `/sys/fs/ext4/${device}/reserved_clusters`
+  const reserved = await readFile(setting, 'latin1')
+  await writeFile(setting, '0')
+  try {
+    await act()
+  } catch (error) {
+    if (errorCode(error) !== 'ENOSPC') throw error
+    throw new Error('the volume has no inode or block left for a new subPath: request more storage')
+  } finally {
+    await writeFile(setting, reserved)
+  }
 }

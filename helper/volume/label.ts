@@ -30,7 +30,7 @@ export type Label = {
   /** The size of the plaintext device. */
   sectors: number
   salt: Uint8Array
-  /** The size of the disk when it was formatted. */
+  /** The size of the disk when it was formatted, or when the volume last grew. */
   diskSectors: number
 }
 
@@ -80,6 +80,37 @@ export function verifyLabels(head: Uint8Array, keys: VolumeKeys): LabelVerdict {
   return LABEL_OFFSETS.map((at) =>
     verifyCopy(head.subarray(at, at + LABEL_BYTES), superblock, keys),
   ).reduce((a, b) => (PRECEDENCE.indexOf(b.type) < PRECEDENCE.indexOf(a.type) ? b : a))
+}
+
+/** Unverified, so only good for deciding that the labels need no change. One number for each copy. */
+export function peekDiskSectors(head: Uint8Array): number[] {
+  return LABEL_OFFSETS.map((at) =>
+    Number(fromUintBE(head.subarray(at + MAC_END, at + MAC_END + 8))),
+  )
+}
+
+export type Relabel = {
+  /** Write and sync one copy at a time, in this order: a torn write must leave a valid copy. */
+  offsets: readonly number[]
+  encode(sizes: Pick<Label, 'sectors' | 'diskSectors'>): Uint8Array
+}
+
+/** @throws unless a label is valid, so that no changed superblock gets a MAC */
+export function planRelabel(head: Uint8Array, keys: VolumeKeys): Relabel {
+  const superblock = head.subarray(SUPERBLOCK_OFFSET, HEAD_BYTES)
+  for (const at of LABEL_OFFSETS) {
+    const verdict = verifyCopy(head.subarray(at, at + LABEL_BYTES), superblock, keys)
+    const volumeKey = verdict.type === 'valid' && keys.get(verdict.label.generation)
+    if (verdict.type !== 'valid' || !volumeKey) continue
+    return {
+      offsets: [...LABEL_OFFSETS.filter((other) => other !== at), at],
+      encode(sizes) {
+        if (sizes.sectors < verdict.label.sectors) throw new Error('the disk has shrunk')
+        return encodeLabel({ ...verdict.label, ...sizes }, volumeKey, superblock)
+      },
+    }
+  }
+  throw new Error('the disk no longer has a valid label')
 }
 
 function verifyCopy(copy: Uint8Array, superblock: Uint8Array, keys: VolumeKeys): LabelVerdict {

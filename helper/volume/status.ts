@@ -15,7 +15,8 @@ export const VOLUME_REMEDIES = {
   'unlisted-generation': 'List that generation in key_generations, and publish that release.',
   'newer-format': 'Boot a guest image with a newer helper.',
   'superblock-changed': 'Restore the disk from a snapshot, or the data from a backup.',
-  'short-disk': 'Restore the disk to a claim that is at least as large as the original.',
+  'short-disk':
+    'Restore the disk to a claim that is at least as large as the claim that it came from.',
   'too-small': 'Request more storage in the claim.',
   'read-only': 'Attach the claim for writing. A container can still mount it read-only.',
   'several-disks': 'Attach only the pod’s claim.',
@@ -24,7 +25,8 @@ export const VOLUME_REMEDIES = {
   'missing-module': 'Add it to the guest image: see docs/how-to/custom-guests.md.',
   'bad-folder': 'Mount the whole claim and move that entry away, or choose another subPath.',
   'no-server': 'Give the pod a runtime class whose name starts with kata-remote, and deploy again.',
-  unreachable: 'Check the disk server’s pod, its claim, and any NetworkPolicy for port 10809.',
+  unreachable:
+    'Check the disk server’s pod, its claim, the cluster’s DNS for podVMs, and any NetworkPolicy for port 10809.',
   'in-use': 'Stop the other pod. This one gets the disk 30 seconds later.',
   opening: 'The container starts at a later attempt.',
   superseded: 'Delete this pod. Its successor opens the disk if no other pod uses it.',
@@ -59,9 +61,19 @@ export const statusOf = ({
   hint: VOLUME_REMEDIES[code],
 })
 
+/** The host must not learn the figures or the warning. */
+export type OpenStatus = {
+  state: 'open'
+  usedBytes?: number
+  totalBytes?: number
+  warning?: string
+}
+
 /** A refusal stands until a disk opens: the runtime unplugs a disk whose container did not start. */
 export type VolumeStatus =
-  { state: 'waiting' | 'open' | 'closing' } | ({ state: 'refused'; hint: string } & VolumeRefusal)
+  | OpenStatus
+  | { state: 'waiting' | 'closing' }
+  | ({ state: 'refused'; hint: string } & VolumeRefusal)
 
 export function readVolumeStatus(path = STATUS_FILE): VolumeStatus {
   try {

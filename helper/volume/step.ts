@@ -23,6 +23,8 @@ export type Observation = {
   isAttached: boolean
   isMounted: boolean
   isPublished: boolean
+  /** An error has made the file system read-only since it was mounted. */
+  hasFailed: boolean
 }
 
 /** These disks are left alone until then. */

@@ -4,6 +4,7 @@
  * @module
  */
 import { bytesToHex } from '../../sdk/bytes.ts'
+import { BLOCK_BYTES, FLEX_GROUPS, GROUP_BLOCKS } from './ext4.ts'
 import { MIB, SECTOR_BYTES } from './label.ts'
 
 export const MIN_DISK_MIB = 16
@@ -15,6 +16,8 @@ const MAX_INODES = 1_000_000
 const MAX_JOURNAL_MIB = 64
 const MIN_JOURNAL_MIB = 4
 const BYTES_PER_INODE = 16_384
+/** The kernel grows a mounted file system only without sparse_super2. */
+const FEATURES = 'meta_bg,^resize_inode,^sparse_super2,sparse_super,flex_bg,metadata_csum,64bit'
 
 export function integrityTable(disk: string, sectors: number): string {
   return `0 ${sectors} integrity ${disk} 2048 48 J 2 block_size:4096 fix_padding\n`
@@ -38,8 +41,11 @@ export function mke2fsArguments(device: string, sectors: number): string[] {
   const inodes = Math.min(MAX_INODES, Math.ceil(bytes / BYTES_PER_INODE))
   const journalMiB = Math.floor(bytes / MIB / 32)
   return [
-    ...'-q -F -t ext4 -b 4096 -I 256 -m 0 -O sparse_super2,^resize_inode'.split(' '),
-    ...['-E', 'num_backup_sb=0,nodiscard,lazy_itable_init=0,lazy_journal_init=0'],
+    ...`-q -F -t ext4 -b ${BLOCK_BYTES} -g ${GROUP_BLOCKS} -G ${FLEX_GROUPS} -I 256 -m 0`.split(
+      ' ',
+    ),
+    ...['-O', FEATURES],
+    ...['-E', 'nodiscard,lazy_itable_init=0,lazy_journal_init=0'],
     ...['-N', `${inodes}`],
     ...['-J', `size=${Math.min(MAX_JOURNAL_MIB, Math.max(MIN_JOURNAL_MIB, journalMiB))}`],
     device,

@@ -122,11 +122,12 @@ function startClient(socket: Socket, device: string, bytes: number) {
 
 const sectorsOf = (device: string): number => Number(readAttribute(device, 'size'))
 
-/** @param disk - The existing device, which keeps its size whatever the server says now. */
+/** @param disk - The existing device, which never shrinks, whatever the server says now. */
 async function route(device: string, disk: string | undefined): Promise<void> {
   // NBD sleeps while it sends, which the default, request-based mode does not allow.
   const target = `multipath 3 queue_if_no_path queue_mode bio 0 1 1 round-robin 0 1 1 /dev/${device} 1`
-  const table = ['--table', `0 ${sectorsOf(disk ?? device)} ${target}`]
+  const sectors = Math.max(sectorsOf(device), sectorsOf(disk ?? device))
+  const table = ['--table', `0 ${sectors} ${target}`]
   if (disk === undefined) return void (await dmsetup('create', DISK_NAME, ...table))
   await dmsetup('reload', DISK_NAME, ...table)
   await dmsetup('resume', ...KEEP_REQUESTS, DISK_NAME)

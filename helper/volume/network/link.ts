@@ -52,7 +52,7 @@ export function createLink<Socket extends Duplex>(
   ports: LinkPorts<Socket>,
 ): () => Promise<void> {
   let state = initial
-  let live: { server: Server; connection: Connection; sinceMs: number } | undefined
+  let live: { server: Server; connection: Connection; bytes: number; sinceMs: number } | undefined
   let [askedMs, acceptedMs] = [-Infinity, -Infinity]
   let outageMs = state.held && ports.now()
 
@@ -89,7 +89,7 @@ export function createLink<Socket extends Duplex>(
     const signers = await ports.prepare()
     const server = await ports.locate()
     const { socket, bytes } = await ask(server, state.held ? 'resume' : 'take', signers)
-    live = { server, connection: await ports.attach(socket, bytes), sinceMs: ports.now() }
+    live = { server, connection: await ports.attach(socket, bytes), bytes, sinceMs: ports.now() }
     ports.report(undefined)
   }
 
@@ -100,12 +100,14 @@ export function createLink<Socket extends Duplex>(
     await connection?.close()
   }
 
-  async function maintain({ server, connection, sinceMs }: NonNullable<typeof live>) {
+  async function maintain({ server, connection, bytes, sinceMs }: NonNullable<typeof live>) {
     if (!(await connection.isUsable()) || ports.now() - acceptedMs > SILENCE_MS)
       return await disconnect()
     if (ports.now() - sinceMs > STABLE_MS) outageMs = undefined
     if (!isDue(RENEW_MS)) return
-    await ask(server, 'renew', await ports.prepare()).catch(() => undefined)
+    const renewed = await ask(server, 'renew', await ports.prepare()).catch(() => undefined)
+    // The kernel learns the disk's size with each connection.
+    if (renewed !== undefined && renewed.bytes > bytes) await disconnect()
   }
 
   function isDue(intervalMs: number): boolean {

@@ -1,8 +1,14 @@
 /** The volume's I/O in a mocked guest. test/boot/volume.long.test.ts runs it on a real kernel. */
 import { describe, expect, it, vi } from 'vitest'
-import { CDI_FILE, DATA_FOLDER, describeCdi, MOUNT_POINT } from '../../../helper/volume/cdi.ts'
+import {
+  BOUND_FOLDERS,
+  CDI_FILE,
+  DATA_FOLDER,
+  describeCdi,
+  MOUNT_POINT,
+} from '../../../helper/volume/cdi.ts'
 import { closeVolume, formatVolume, openVolume } from '../../../helper/volume/device.ts'
-import { observe, readUnusedDisks } from '../../../helper/volume/disks.ts'
+import { ERRORS_FILE, observe, readUnusedDisks } from '../../../helper/volume/disks.ts'
 import { HEAD_BYTES, MIB, verifyLabels } from '../../../helper/volume/label.ts'
 import { findMissingPrograms } from '../../../helper/volume/programs.ts'
 import { cryptTable, integrityTable } from '../../../helper/volume/tables.ts'
@@ -156,8 +162,8 @@ describe('formatting', () => {
 })
 
 describe('opening', () => {
-  const MOUNT = `mount -n -t ext4 -o nodev,nosuid,errors=remount-ro /dev/dm-2 ${MOUNT_POINT}`
-  const START = [...CREATE, `mkdir ${MOUNT_POINT} recursive`, MOUNT]
+  const MOUNT = `mount -n -t ext4 -o nodev,nosuid,errors=remount-ro,noinit_itable /dev/dm-2 ${MOUNT_POINT}`
+  const START = [...CREATE, `mkdir ${MOUNT_POINT} recursive`, MOUNT, `publish ${ERRORS_FILE}`]
   const END = ['mkdir /run/cdi recursive', `publish ${CDI_FILE}`]
 
   it('lets containers start only once the encrypted disk is mounted and has its folder', async () => {
@@ -166,7 +172,7 @@ describe('opening', () => {
     const draft = `${DATA_FOLDER}.new`
     expect(guest.acts).toEqual([
       ...START,
-      ...[`mkdir ${draft} recursive`, `chown ${draft} 5 6`, `chmod ${draft} ${0o2775}`],
+      ...[`mkdir ${draft}`, `chown ${draft} 5 6`, `chmod ${draft} ${0o2775}`],
       ...[`rename ${draft} ${DATA_FOLDER}`, ...END],
     ])
     expect([...guest.tables, guest.files.get(CDI_FILE)]).toEqual([
@@ -174,6 +180,16 @@ describe('opening', () => {
       cryptTable('/dev/dm-1', 24_576, dataKey),
       describeCdi(config),
     ])
+  })
+
+  it('counts only a new error of the file system as a failure', async () => {
+    boot()
+    const errors = '/sys/fs/ext4/dm-2/errors_count'
+    guest.files.set(errors, '2\n')
+    await open()
+    expect(observe().hasFailed).toBe(false)
+    guest.files.set(errors, '3\n')
+    expect(observe().hasFailed).toBe(true)
   })
 
   it('leaves an existing data folder alone, and mounts no link in its place', async () => {
@@ -198,8 +214,11 @@ describe('opening', () => {
       boot()
       guest.files.set(DATA_FOLDER, '')
       await openWithFolder()
-      const [draft, bound] = [`${DATA_FOLDER}.new`, `${MOUNT_POINT}/bound/1`]
-      expect(guest.acts.filter((act) => /^(chown|rename|mount -n --bind)/.test(act))).toEqual([
+      const [draft, bound] = [`${DATA_FOLDER}.new`, `${BOUND_FOLDERS}/1`]
+      expect(
+        guest.acts.filter((act) => /^(chown|rename|mount -n (--bind|-t tmpfs))/.test(act)),
+      ).toEqual([
+        `mount -n -t tmpfs -o mode=700 tmpfs ${BOUND_FOLDERS}`,
         ...[`chown ${draft} 5 6`, `rename ${draft} ${DATA_FOLDER}/a`],
         ...[`chown ${draft} 70 6`, `rename ${draft} ${DATA_FOLDER}/a/b`],
         `mount -n --bind ${DATA_FOLDER}/a/b ${bound}`,
@@ -214,7 +233,7 @@ describe('opening', () => {
       boot()
       guest.files.set(`${DATA_FOLDER}/${part}`, 'link')
       await expect(openWithFolder()).rejects.toMatchObject({ code: 'bad-folder' })
-      expect(guest.acts.join()).not.toMatch(/--bind|publish/)
+      expect(guest.acts.join()).not.toMatch(/--bind|publish \/run\/cdi/)
     })
   })
 

@@ -4,6 +4,12 @@ import { createKeeper, type Guest } from '../../../helper/volume/keeper.ts'
 import { HEAD_BYTES } from '../../../helper/volume/label.ts'
 import type { VolumeStatus } from '../../../helper/volume/status.ts'
 import { LONGEST_RETRY_MS as RETRY_MS, UNPLUG_WAIT_MS } from '../../../helper/volume/step.ts'
+import {
+  LONGEST_GROWTH_RETRY_MS,
+  MAX_RECOVERIES,
+  MEASURE_MS,
+  RECOVERY_WINDOW_MS,
+} from '../../../helper/volume/upkeep.ts'
 import { FIXTURE, readFixtureDisk } from './disk-image.ts'
 
 const volume = readFixtureDisk().subarray(0, HEAD_BYTES)
@@ -13,7 +19,13 @@ const keys = new Map([
   [3, new Uint8Array(32)],
   [0, Buffer.from(FIXTURE.volumeKey, 'hex')],
 ])
-const CLOSED = { isMapped: false, isAttached: false, isMounted: false, isPublished: false }
+const CLOSED = {
+  isMapped: false,
+  isAttached: false,
+  isMounted: false,
+  isPublished: false,
+  hasFailed: false,
+}
 
 /** A guest with at most one disk. `acts` lists what was done to it. */
 function setUp(changes: Partial<Guest> = {}) {
@@ -33,12 +45,22 @@ function setUp(changes: Partial<Guest> = {}) {
       acts.push(`format with generation ${generation}`)
       formatted.head = volume
     },
-    open: async () => {
+    grow: async () => 'complete',
+    measure: () => Promise.reject(new Error('EIO')),
+    killContainers: () => {
+      acts.push('kill')
+      world.isHeld = false
+    },
+    open: async (_choice, _config, afterMount) => {
+      await afterMount()
       acts.push('open')
       Object.assign(world, { isMapped: true, isAttached: true, isMounted: true, isPublished: true })
     },
     close: async () => {
-      Object.assign(world, CLOSED, { isMapped: world.isHeld })
+      Object.assign(world, CLOSED, {
+        isMapped: world.isHeld,
+        hasFailed: world.isHeld && world.hasFailed,
+      })
       if (!world.isHeld) acts.push('close')
       return !world.isHeld
     },
@@ -250,5 +272,80 @@ describe('helper volume', () => {
     expect(pod.acts).toEqual(['close'])
     pod.guest.open = open
     expect(await pod.run(RETRY_MS)).toEqual({ state: 'open' })
+  })
+})
+
+describe('an open volume', () => {
+  it('grows by two steps before containers start, and by the rest afterwards', async () => {
+    const pod = setUp()
+    let left = 4
+    pod.guest.grow = async () => {
+      pod.acts.push(`grow while ${pod.reports.at(-1)?.state}`)
+      return left-- > 0 ? 'grew' : 'complete'
+    }
+    await pod.run()
+    pod.plug(volume)
+    await pod.run()
+    await pod.run(LONGEST_GROWTH_RETRY_MS)
+    const [before, after] = ['grow while waiting', 'grow while open']
+    expect(pod.acts.splice(0)).toEqual([before, before, 'open', after, after, after])
+    pod.world.disks += ':larger'
+    await pod.run()
+    expect(pod.acts).toEqual([after])
+  })
+
+  it('opens if growth fails, says why, and tries again ever less often', async () => {
+    const times: number[] = []
+    const pod = setUp({
+      grow: () => {
+        times.push(pod.world.nowMs)
+        return Promise.reject(new Error('no perl'))
+      },
+    })
+    pod.plug(volume)
+    expect(await pod.run()).toEqual({
+      state: 'open',
+      warning: expect.stringContaining(': no perl.'),
+    })
+    for (let steps = 0; steps < 8; steps++) await pod.run(1000)
+    expect(times).toEqual([0, 1000, 3000, 7000])
+    pod.guest.grow = async () => 'complete'
+    expect(await pod.run(LONGEST_GROWTH_RETRY_MS)).toEqual({ state: 'open' })
+  })
+
+  it('reports its use as the use changes', async () => {
+    const pod = await opened()
+    for (const free of [50, 40]) {
+      const space = { bsize: 1, blocks: 100, bfree: free, bavail: free, files: 9, ffree: 9 }
+      pod.guest.measure = async () => space
+      expect(await pod.run(MEASURE_MS)).toEqual({
+        state: 'open',
+        usedBytes: 100 - free,
+        totalBytes: 100,
+      })
+    }
+  })
+
+  it('stops its containers and opens again after an error, unless errors keep coming', async () => {
+    const pod = await opened()
+    const fail = async () => {
+      Object.assign(pod.world, { hasFailed: true, isHeld: true })
+      await pod.run()
+      return [await pod.run(UNPLUG_WAIT_MS), pod.acts.splice(0)]
+    }
+    const reopened = [
+      { warning: expect.stringContaining('opened the volume again') },
+      ['kill', 'close', 'open'],
+    ]
+    expect(await fail()).toMatchObject(reopened)
+    expect(await pod.run(RECOVERY_WINDOW_MS)).toEqual({ state: 'open' })
+    for (let count = 0; count < MAX_RECOVERIES; count++)
+      expect(await fail()).toMatchObject(reopened)
+    expect(await fail()).toMatchObject([
+      { warning: expect.stringContaining('Repeated errors') },
+      [],
+    ])
+    await pod.run(RECOVERY_WINDOW_MS)
+    expect(pod.acts).toEqual([])
   })
 })

@@ -106,6 +106,24 @@ describe('the app’s API', () => {
     }
   })
 
+  it('/health shows how full the volume is, and the doctor repeats a warning', async () => {
+    const volume = {
+      state: 'open',
+      usedBytes: 95 << 20,
+      totalBytes: 100 << 20,
+      warning: 'Grow it.',
+    } as const
+    const { app } = makeHelper(identityOf({ ...cluster, appKey }), { volumeStatus: () => volume })
+    const health = healthResponse.parse(await (await app.request('/health')).json())
+    expect(health.volume).toEqual(volume)
+    expect(describeHealth(health)).toContainEqual({
+      subject: 'volume',
+      state: 'warn',
+      text: 'it is mounted: 95.0 MiB of 100.0 MiB used (95%)',
+      hint: 'Grow it.',
+    })
+  })
+
   it('/health shows a refused volume, and the doctor reports it as a fault', async () => {
     const volume = { state: 'refused', code: 'not-blank', message: 'why', hint: 'remedy' } as const
     const { app } = makeHelper(identityOf({ ...cluster, appKey }), { volumeStatus: () => volume })

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { requireOpenVolume } from '../../../../helper/containers/volume.ts'
 import { DATA_FOLDER, describeCdi } from '../../../../helper/volume/cdi.ts'
+import { isContainerOf } from '../../../../helper/volume/containers.ts'
 import { announce, PATIENCE_MS } from '../../../../helper/volume/network/announce.ts'
-import { isContainerOf } from '../../../../helper/volume/network/containers.ts'
 import { mayConnectTo, mayResolveAt, nameServer } from '../../../../helper/volume/network/locate.ts'
 
 const SERVER = { name: 'db-disk', perReplica: true }

@@ -1,7 +1,7 @@
-/** Stops the containers of a volume whose disk is gone. Their apps would otherwise serve stale data. @module */
+/** Stops the containers of a volume that has failed. Their apps would otherwise serve stale data. @module */
 import { readdirSync, readFileSync } from 'node:fs'
-import { VOLUME_FOLDER } from '../../containers/paths.ts'
-import { CRYPT_NAME, findMapping, readAttribute } from '../disks.ts'
+import { VOLUME_FOLDER } from '../containers/paths.ts'
+import { CRYPT_NAME, findMapping, readAttribute } from './disks.ts'
 
 /**
  * The guest's own units see the volume only in its folder. Pure.
