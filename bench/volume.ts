@@ -23,12 +23,14 @@ import {
   serveVolumeKey,
   startLiveGuest,
 } from '../test/boot/live-guest.ts'
+import { untilGrown } from '../test/boot/volume-unit.ts'
 import { readProgram } from '../toolkit/image/input.ts'
 import type { Row } from './row.ts'
 
 const MIB = 2 ** 20
 const DISK_BYTES = 512 * MIB
 const FILE_MIB = 16
+const GROWTH_BYTES = 10 * 1024 * MIB
 const COMMITS = 200
 /** Sparse files. The larger one has as many inodes and as large a journal as a volume gets. */
 const SIZES = { '512 MiB': DISK_BYTES, '4 TiB': 4 * 2 ** 40 }
@@ -96,9 +98,7 @@ mount -t ext4 /dev/mapper/luks /mnt`)
     disk = await plugBlank(bytes)
     await guest.until(`grep -qs '"open"' ${STATUS_FILE}`)
     const { console: log } = await guest.output()
-    const seconds = (event: string): number =>
-      Number([...log.matchAll(new RegExp(`"volume-${event}".*"ms":(\\d+)`, 'g'))].at(-1)?.[1]) /
-      1000
+    const seconds = (event: string): number => secondsOf(event, log).at(-1) ?? Number.NaN
     rows.push(
       { name: `volume, format ${size}`, value: seconds('formatted'), unit: 's', budget: 30 },
       { name: `volume, open ${size}`, value: seconds('mounted'), unit: 's', budget: 2 },
@@ -108,11 +108,46 @@ mount -t ext4 /dev/mapper/luks /mnt`)
       rows.push(await measureMemory(guest))
       local = await measureCpu(guest)
     }
-    await guest.sh(`mount -o remount,ro ${MOUNT_POINT}`)
-    await disk.unplug()
-    await guest.until(`! grep -q '"open"' ${STATUS_FILE}`)
+    await unplug(guest, disk)
+    if (bytes === DISK_BYTES)
+      rows.push(...(await measureGrowth(guest, join(folder, `disk${disks}`))))
   }
   return [...rows, ...(local === undefined ? [] : await measureNetwork(guest, folder, local))]
+}
+
+async function unplug(guest: LiveGuest, disk: Disk): Promise<void> {
+  await guest.sh(`mount -o remount,ro ${MOUNT_POINT}`)
+  await disk.unplug()
+  await guest.until(`! grep -q '"open"' ${STATUS_FILE}`)
+}
+
+/** A volume of this size has the most inodes for each GiB, and so costs the most to grow. */
+async function measureGrowth(guest: LiveGuest, path: string): Promise<Row[]> {
+  await truncate(path, DISK_BYTES + GROWTH_BYTES)
+  const disk = await guest.plug(path)
+  await untilGrown(guest, DISK_BYTES + GROWTH_BYTES)
+  const { console: log } = await guest.output()
+  const steps = secondsOf('grew', log)
+  const written = (await disk.bytesWritten()) / MIB
+  await unplug(guest, disk)
+  const name = 'volume, grow by 10 GiB'
+  const total = steps.reduce((sum, seconds) => sum + seconds, 0)
+  return [
+    { name, value: total, unit: 's', note: `${steps.length} steps` },
+    {
+      name: `${name}, until containers start`,
+      value: secondsOf('mounted', log).at(-1) ?? Number.NaN,
+      unit: 's',
+      budget: 30,
+    },
+    { name: `${name}, bytes written to the disk`, value: written, unit: 'MiB' },
+  ]
+}
+
+/** The durations that the unit has logged for this event. */
+function secondsOf(event: string, log: string): number[] {
+  const lines = log.matchAll(new RegExp(`"volume-${event}".*"ms":(\\d+)`, 'g'))
+  return [...lines].map(([, ms]) => Number(ms) / 1000)
 }
 
 async function measureNetwork(guest: LiveGuest, folder: string, local: CpuSeconds): Promise<Row[]> {
