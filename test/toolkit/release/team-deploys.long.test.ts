@@ -204,3 +204,18 @@ it('no deployment without a flag undoes another’s change, and an up-to-date fo
   })
   expect(Math.min(...Object.values(counts))).toBeGreaterThan(0)
 }, 600_000)
+
+it('a job does not repeat the upgrade that a developer cancelled', async () => {
+  const draft = checkout({ 'eigenx.toml': configOf(APP, devnet) })
+  const label = (await draft.run('release app-id --name cancelled')).text
+  const main: Files = {
+    'eigenx.toml': configOf(APP, devnet).replace(/^app_id.*/, label),
+    'eigenx.release.toml': 'strict = "0.8"\n[pins]\nmethods = "eigenx-snp"\nmin_binding = "launch"',
+    'pod.yaml': manifestOf({ A: 'good' }),
+  }
+  await deployFiles(main, { delay: 3600 })
+  const job = () => deployFiles({ ...main, 'pod.yaml': manifestOf({ A: 'bad' }) })
+  expect((await job()).status).toBe('timelocked')
+  expect((await checkout(main).run('release cancel')).code).toBe(0)
+  expect((await job()).flags).toEqual(['--allow-stale'])
+}, 120_000)

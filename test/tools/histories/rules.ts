@@ -32,7 +32,10 @@ function memoize<A extends unknown[], R>(work: (...args: A) => R): (...args: A) 
 
 function folderOf({ level, image, disclose }: Values, strict: string): ReleaseFolder {
   const imageDigest = `sha256:${String(image).padStart(64, '0')}`
-  const publicEnv = { [PIN_KEYS.initdata]: `${level}a${image}`.padStart(96, 'f'), LEVEL: String(level) }
+  const publicEnv = {
+    [PIN_KEYS.initdata]: `${level}a${image}`.padStart(96, 'f'),
+    LEVEL: String(level),
+  }
   const registry = 'registry.example.com/app'
   return {
     config,

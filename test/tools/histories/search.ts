@@ -32,7 +32,10 @@ export function search(rules: Rules, owner: Owner, depth: number): Findings {
   for (let left = depth; left > 0; left--) {
     const next: Node[] = []
     for (const parent of level)
-      for (const { text, fault, world: reach } of listSteps(parent.world, { ...setup, isLast: left === 1 })) {
+      for (const { text, fault, world: reach } of listSteps(parent.world, {
+        ...setup,
+        isLast: left === 1,
+      })) {
         findings.steps++
         if (fault) {
           findings.faults[fault] ??= { count: 0, history: [...historyOf(parent), text] }

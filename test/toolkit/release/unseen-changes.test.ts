@@ -1,0 +1,139 @@
+/** What `strict = "0.8"` adds, through the commands and their files. `histories.test.ts` searches the rule itself. */
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import type { Release } from '../../../sdk/chain/types.ts'
+import * as size from '../../../toolkit/chain/release-size.ts'
+import { sendSteps } from '../../../toolkit/chain/send.ts'
+import { runGit } from '../../../toolkit/cli/git.ts'
+import { rollBack } from '../../../toolkit/release/publish/publish.ts'
+import * as rollback from '../../../toolkit/release/publish/rollback.ts'
+import { releaseSteps } from '../../../toolkit/release/publish/transactions.ts'
+import { type FakeChain, fakeChain } from './chain-kit.ts'
+import { deployFiles, imageOf } from './deploy-kit.ts'
+import { checkout, type Files } from './kit.ts'
+import { draft, edited, image, ioOf, OFFLINE, released, STALE } from './teammates-kit.ts'
+
+let chain: FakeChain
+beforeEach(() => {
+  chain = fakeChain()
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+})
+
+const STRICT = 'strict = "0.8"\n'
+
+async function propose(files: Files, { isExecuted = true, ...options }): Promise<void> {
+  if (!isExecuted) vi.mocked(releaseSteps).mockResolvedValueOnce([])
+  vi.mocked(sendSteps).mockResolvedValueOnce({ status: 'unsigned', batch: {} })
+  expect((await deployFiles(files, options)).status).toBe('unsigned')
+}
+
+/** A real repository, into which `commit` copies a checkout. */
+function repository() {
+  const folder = mkdtempSync(join(tmpdir(), 'eigenx-git-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  vi.stubEnv('GIT_CONFIG_GLOBAL', '/dev/null')
+  const git = (line: string) =>
+    execFileSync('git', `-c user.name=T -c user.email=t@example.com ${line}`.split(' '), {
+      cwd: folder,
+      encoding: 'utf8',
+      stdio: 'pipe',
+    }).trim()
+  git('init')
+  const commit = (files: Files): string => {
+    for (const [path, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(folder, path)), { recursive: true })
+      writeFileSync(join(folder, path), content)
+    }
+    for (const line of ['add -A', 'commit -m work']) git(line)
+    return git('rev-parse HEAD')
+  }
+  return { commit, io: { git: (args: readonly string[]) => runGit(args, folder) } }
+}
+
+async function back(files: Files, to: Release | undefined, io = {}): Promise<string> {
+  vi.spyOn(rollback, 'chooseRollback').mockResolvedValue(to ?? expect.unreachable())
+  return (await rollBack(ioOf(files, io), 'release', OFFLINE)).nextSteps?.join('\n') ?? ''
+}
+
+test.each([
+  [STRICT, STALE],
+  ['strict = "0.7"\n', []],
+])('with %j, a disclosure that a Safe began and a teammate ended needs %j', async (line, flags) => {
+  const own = edited(await released(draft(line)), 'info', 'debug')
+  await propose(own, {})
+  own['eigenx.release.toml'] = `disclose = true\n${line}`
+  await propose(own, {})
+  const other = { ...own, 'eigenx.release.toml': line }
+  expect((await deployFiles(other, { ...image(1), allowUnverifiable: true })).starts).toBe(1)
+  const result = await deployFiles(own, image(2))
+  expect([result.flags, result.said.includes('strict = "0.8"')]).toEqual([flags, line !== STRICT])
+})
+
+test('a folder is not stale for a proposal whose execution it has not waited for', async () => {
+  const first = edited(await released(draft(STRICT)), 'info', 'debug')
+  await propose(first, {})
+  const second = edited(first, 'debug', 'warn')
+  await propose(second, { isExecuted: false })
+  expect((await deployFiles(second)).flags).toEqual([])
+})
+
+test('a folder without the app’s sources.json is stale', async () => {
+  await released(draft(STRICT))
+  expect((await deployFiles(draft(STRICT), image(1))).flags).toEqual(STALE)
+})
+
+test('a release that is too large for its record says so', async () => {
+  vi.spyOn(size, 'fitsTransaction').mockReturnValue(false)
+  expect((await deployFiles(draft(STRICT))).said).toContain('too large to record')
+})
+
+test('a job follows its commits, but does not undo a rollback, which names the job’s commands', async () => {
+  const { commit, io } = repository()
+  const main = await released(draft(STRICT))
+  const job = async (level: string, version: number) =>
+    (await deployFiles(edited(main, 'info', level), image(version), io)).flags
+  const good = commit(edited(main, 'info', 'good'))
+  expect(await job('good', 1)).toEqual([])
+  const { current } = chain
+  commit(edited(main, 'info', 'bad'))
+  expect(await job('bad', 2)).toEqual([])
+  const commands = await back(edited(main, 'info', 'bad'), current, io)
+  expect(commands).toContain(`git worktree add --detach "$old" ${good}`)
+  expect(commands).toContain(`eigenx-tee deploy --image 'app=${imageOf(1)}'`)
+  expect(await job('bad', 3)).toEqual(STALE)
+})
+
+test('a commit does not vouch for the end of a change that never was in git', async () => {
+  const { commit, io } = repository()
+  const main = await released(draft(STRICT))
+  commit(main)
+  const own = await released(edited(main, 'info', 'debug'))
+  const other = await released(edited(main, 'info', 'debug'))
+  expect((await deployFiles(edited(other, 'debug', 'info'), {}, io)).starts).toBe(1)
+  expect((await deployFiles(own, image(1), io)).flags).toEqual(STALE)
+})
+
+test('a rollback takes the manifest from the folder or from git, or says that neither has it', async () => {
+  const { commit, io } = repository()
+  const main = await released(draft(STRICT))
+  const { current } = chain
+  const next = await released(edited(main, 'info', 'bad'))
+  expect(await back({ ...main }, current)).toMatch(/^ {2}eigenx-tee deploy$/m)
+  expect(await back(next, current, io)).toContain('No commit')
+  const edit = commit(edited(main, 'info', 'unprepared'))
+  expect(await back(next, current, io)).toContain(`git show ${edit}:./release/pod.yaml | kubectl`)
+  const whole = commit({ ...main, 'release/other': '' })
+  expect(await back(next, current, io)).toContain(`"$old" ${whole}`)
+})
+
+test('rollback signs with the key that deploy would use', async () => {
+  const app = checkout(await released(draft(STRICT)))
+  vi.spyOn(rollback, 'chooseRollback').mockResolvedValue(chain.current ?? expect.unreachable())
+  expect((await app.run('release rollback')).said).toContain('Publishing with the account')
+})
