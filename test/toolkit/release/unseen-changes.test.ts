@@ -137,3 +137,13 @@ test('rollback signs with the key that deploy would use', async () => {
   vi.spyOn(rollback, 'chooseRollback').mockResolvedValue(chain.current ?? expect.unreachable())
   expect((await app.run('release rollback')).said).toContain('Publishing with the account')
 })
+
+test('an unchanged deploy after a rollback does not hide a teammate’s disclosure', async () => {
+  const main = await released(draft(STRICT))
+  const { current } = chain
+  const bad = await released(edited(main, 'info', 'bad'))
+  await back(bad, current)
+  await released({ ...main, 'eigenx.release.toml': `disclose = true\n${STRICT}` })
+  const own = await released(edited(bad, 'bad', 'info'))
+  expect((await deployFiles(own, { ...image(1), allowUnverifiable: true })).flags).toEqual(STALE)
+})

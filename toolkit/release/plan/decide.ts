@@ -150,9 +150,11 @@ function decidePublication(state: State, intent: Publication): Decision {
       isProposalDisclosed: isDisclosed(head && workloadId(head) === release ? head : bare),
     }),
   }
-  // A disclosure that the folder has not seen must not become part of its base.
+  // An unchanged release is never refused, but a disclosure that the folder has not seen must not enter its base.
   const seen = comparison?.isBehind ? wanted : record.settings
-  const sent = moveBase(base, bare, seen, decision.mustSend ? record : state.record)
+  const isUnchecked = !isNew && !disclosure && !comparison?.isBehind && comparison?.changes.length
+  const newest = decision.mustSend ? record : state.record
+  const sent = isUnchecked ? base : moveBase(base, bare, seen, newest)
   return {
     ...decision,
     ...attach(bare, record, base),
