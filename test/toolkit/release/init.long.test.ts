@@ -189,7 +189,7 @@ until = "2020-01-31"
   expect((await project.run('init app --logs-to age1wrong')).said).toContain('--logs-to: expected')
   await follow(project, `init app --logs-to ${recipient}`)
   expect(parseToml(String(project.files['app/eigenx.release.toml']))).toMatchObject({
-    strict: '0.7',
+    strict: '0.8',
     pins: { measurements: [MEASUREMENT, current] },
     prepare: { runtime_class: 'kata-b', logs_to: [recipient], vcpus: [1, 3] },
   })

@@ -132,9 +132,12 @@ function decidePublication(state: State, intent: Publication): Decision {
     // The plan of an unchanged release is empty, but disclosure sends that release again.
     ...((disclosure && comparison?.changes) || []),
   ])
+  // The folder of another app has nothing to pull.
+  const isForeign = !state.record && [...changes].some((one) => one.confirmation === 'other-app')
+  const lines = [...changes].filter((one) => !isForeign || one.confirmation !== 'unseen-change')
   const known = [folder, intent.earlier ?? {}]
   const decision = {
-    ...explainPod({ content: bare, changes: [...changes] }, releases.current, known),
+    ...explainPod({ content: bare, changes: lines }, releases.current, known),
     ...decideSending(releases, bare, intent),
     disclosure,
   }
