@@ -40,9 +40,13 @@ const VALUES: Readonly<Record<Place['allows'], RegExp | undefined>> = {
  * Only `\n`, `\r`, `\t` and a `%` with two digits are known to be finished.
  */
 const OPEN_ESCAPE = /(?:\\(?![nrt])\w*(?:\{\w*)?|%(?:\w?|u\w+)|&#?\w*|\$[{(]?\w*)$/
-/** The placeholder is a whole value or word, in quotes or not: `key=`, `"key":"`, `Bearer `, `<key>`. */
-const VALUE_START = /(?:[ \t=>(,[]["']?|:["'])$/
-const VALUE_END = /^["']?(?:$|[ \t\r\n;,)\]}<])/
+/**
+ * The placeholder is a whole value after a key, in quotes or not: `key=`, `"key":"`, `Bearer `, `<key>`.
+ * The first word of a line may itself be a key, and `+` or `.` may join two texts.
+ */
+const VALUE_START = /(?:(?:[\w:=>,([{"'-][ \t]+|[=>,([])["']?|:["'])$/
+const VALUE_END = /^["']?(?:$|[\r\n;,)\]}<]|[ \t]+(?![ \t+.]))/
+const VALUE_END_WINDOW = 256
 /** A URL may contain spaces and quotes, and may lack its scheme, so these count anywhere on the line. */
 const URL_SIGN_BEFORE = /[/\\?%&]/
 const URL_SIGNS_AFTER = ['@', '\\']
@@ -73,22 +77,20 @@ export function findPlaces(text: string, kind: TextKind): Place[] {
         places.push({ ...place, start: offset + place.start, end: offset + place.end })
     offset += line.length + 1
   }
-  return places
+  // In UTF-16 or a binary format, a value's length would change how the rest is read.
+  return text.includes('\0') ? places.map((place) => ({ ...place, allows: 'nothing' })) : places
 }
 
 function findPlacesInLine(line: string, isOnlyLine: boolean): Place[] {
   const firstSign = `${line}/`.search(URL_SIGN_BEFORE)
   const lastSign = Math.max(...URL_SIGNS_AFTER.map((sign) => line.lastIndexOf(sign)))
-  const firstWord = line.search(/[^ \t"']/)
   let end = 0
   return Array.from(line.matchAll(PLACEHOLDER), ({ 0: whole, 1: secret = '', index: start }) => {
     const before = line.slice(end, start)
     end = start + whole.length
-    // The first word of a line may be a key, or may continue the line above.
     const isValue =
-      start === firstWord
-        ? isOnlyLine && line.replace(/\r$/, '') === whole
-        : VALUE_START.test(before) && VALUE_END.test(line.slice(end, end + 2))
+      (isOnlyLine && line.replace(/\r$/, '') === whole) ||
+      (VALUE_START.test(before) && VALUE_END.test(line.slice(end, end + VALUE_END_WINDOW)))
     const isOutsideUrl = isValue && firstSign > start && lastSign < start
     const allows = OPEN_ESCAPE.test(before) ? 'nothing' : isOutsideUrl ? 'base64' : 'word'
     return { secret, start, end, allows }

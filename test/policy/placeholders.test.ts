@@ -55,6 +55,9 @@ describe.each(['variable', 'file'] as const)('a placeholder in a %s', (kind) => 
     'host = §.example.com',
     'host = §:443',
     'db:§',
+    'url = base + "§"',
+    'host = "§"  . ".example.com"',
+    'a = 1\r  §',
     String.raw`"a\n§"`,
     'root /data/§',
     'a = 1\n§\nb = 2',
@@ -62,6 +65,10 @@ describe.each(['variable', 'file'] as const)('a placeholder in a %s', (kind) => 
     'comment = §*',
   ])('may be inside a URL, or change its neighbours, in %j', (text) => {
     expect(allowsOf(text, kind)).toEqual(['word'])
+  })
+
+  it('allows no value in UTF-16', () => {
+    expect(allowsOf('a\0=\0 §\n\0', kind)).toEqual(['nothing'])
   })
 
   it('that touches another placeholder allows only a word', () => {

@@ -17,7 +17,7 @@ import type { FileContents } from '../../chain/disclosed-files.ts'
 type ReadValue = (secret: string) => string | undefined
 
 const RULES: Readonly<Record<Place['allows'], string>> = {
-  nothing: 'No value is allowed after an unfinished escape.',
+  nothing: 'That place allows no value.',
   word: 'That place may be inside a URL, so it allows only letters, digits, _ and -, with no - at the start, and no empty value.',
   base64:
     'That place allows only letters, digits and _-.+/=, with no - at the start, and no empty value.',
