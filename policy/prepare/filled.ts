@@ -14,14 +14,19 @@ import type { Manifest } from './pod.ts'
 import { type PodContainer, PROBES } from './pod-spec.ts'
 import type { Refuse } from './refusals.ts'
 
+/** Whether the guard is to fill a text that has placeholders. Otherwise the text stays as it is. */
+export type IsTemplate = (text: string) => boolean
+
 /** Only the manifest's own variables count: an image cannot request a secret. */
 export function findFilledVariables(
   manifest: Manifest,
   container: PodContainer,
+  isTemplate: IsTemplate,
   refuse: Refuse,
 ): FilledText[] {
   const { templates } = makeEnvironment(manifest, container, [], () => {})
-  return [...templates].map(([variable, { text, holes, placeholders }]) => {
+  const filled = [...templates].filter(([, { text }]) => isTemplate(text))
+  return filled.map(([variable, { text, holes, placeholders }]) => {
     const path = `${container.name}.env.${variable}`
     if (holes > 0) refuse('placeholder-at-boot', path)
     // The guard would also fill one that was escaped, or that $(NAME) put together.
@@ -35,13 +40,15 @@ export function findFilledVariables(
 /** Reads each text once, however many containers mount it. */
 export function createFileFinder(
   { listTemplates }: Pinner,
+  isTemplate: IsTemplate,
   refuse: Refuse,
 ): (container: PodContainer) => FilledText[] {
   const secretsIn = new Map<string, string[]>()
   return ({ name: container, volumeMounts = [] }) =>
     volumeMounts.flatMap(listTemplates).map(({ name, text }) => {
       const place = { path: `${container}.volumeMounts`, name }
-      const secrets = secretsIn.get(text) ?? checkPlaces(text, 'file', place, refuse)
+      const secrets =
+        secretsIn.get(text) ?? (isTemplate(text) ? checkPlaces(text, 'file', place, refuse) : [])
       secretsIn.set(text, secrets)
       return { file: name, secrets }
     })

@@ -3,7 +3,7 @@ import type { FilledText, GuardedContainer, GuardTable } from '../guard-table.ts
 import type { Template } from '../placeholders.ts'
 import type { ImageConfig, PreparedContainer } from './container.ts'
 import { makeEnvironment } from './environment.ts'
-import { createFileFinder, findFilledVariables } from './filled.ts'
+import { createFileFinder, findFilledVariables, type IsTemplate } from './filled.ts'
 import {
   findSecretVariables,
   markContainer,
@@ -30,6 +30,7 @@ export function planGuardedStart(
   configOf: (container: PodContainer) => ImageConfig | undefined,
   refuse: Refuse,
   secretOf: SecretNamer = nameOfPlaceholder,
+  isTemplate: IsTemplate = () => true,
 ): GuardedStart {
   const variables = new Map<string, ReturnType<typeof findSecretVariables>>()
   const filledVariables = new Map<string, FilledText[]>()
@@ -38,14 +39,17 @@ export function planGuardedStart(
       .filter(({ name }) => name === container.name)
       .flatMap((prepared) => findSecretVariables(prepared, configOf(container), secretOf))
     variables.set(container.name, own)
-    filledVariables.set(container.name, findFilledVariables(manifest, container, refuse))
+    filledVariables.set(
+      container.name,
+      findFilledVariables(manifest, container, isTemplate, refuse),
+    )
     return markContainer(container, configOf(container), own, refuse)
   })
   const pinner = createPinner(manifest, refuse, secretOf)
-  const findFilledFiles = createFileFinder(pinner, refuse)
+  const findFilledFiles = createFileFinder(pinner, isTemplate, refuse)
   const entryOf = (container: PodContainer): GuardedContainer => {
     const { name, volumeMounts = [] } = container
-    // An entry has no secret only after a refusal.
+    // A file that stays as it is has no secret.
     const filled = [...(filledVariables.get(name) ?? []), ...findFilledFiles(container)].filter(
       ({ secrets }) => secrets.length > 0,
     )

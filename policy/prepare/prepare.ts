@@ -44,6 +44,7 @@ import {
   requestGuardDevice,
 } from './container-guard.ts'
 import { inlineVariables } from './environment.ts'
+import type { IsTemplate } from './filled.ts'
 import { planGuardedStart } from './guarded-start.ts'
 import {
   checkCredentials,
@@ -158,7 +159,8 @@ export function prepareRelease(input: PrepareInput): PreparedRelease {
   return prepared
 }
 
-type ToolkitInput = PrepareInput & Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>>
+type ToolkitInput = PrepareInput &
+  Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>> & { isTemplate?: IsTemplate }
 
 /** `prepareRelease`, which also returns the manifest with the pod as `podYaml` has it, and its claim. */
 export function prepareWithManifest(
@@ -268,7 +270,14 @@ function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Dr
   const unmarked = makeContainers(pod, refuse)
   for (const container of unmarked) refuseMarked(container, refuse)
   const start = isMarked
-    ? planGuardedStart({ ...parsed, pod }, unmarked, configOf, refuse, input.secretOf)
+    ? planGuardedStart(
+        { ...parsed, pod },
+        unmarked,
+        configOf,
+        refuse,
+        input.secretOf,
+        input.isTemplate,
+      )
     : undefined
   // Refusals are about the manifest as it was written.
   const containers = start ? makeContainers(start.pod, () => {}) : unmarked

@@ -16,6 +16,7 @@ import { getBlock, getContractEvents, readContract } from 'viem/actions'
 import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { parseImageReference } from '../../policy/image.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
+import { listPlaceholders } from '../../policy/placeholders.ts'
 import { parsePod } from '../../policy/prepare/pod.ts'
 import { allContainers } from '../../policy/prepare/pod-spec.ts'
 import { type PreparedRelease, prepareWithManifest } from '../../policy/prepare/prepare.ts'
@@ -122,6 +123,7 @@ export function checkSource({ secrets, ...manifest }: PodSource): void {
     // The result is discarded, so the server needs no program.
     diskServer: { program: '', image: '' },
     isSimulated: isSimulatedClass(pod.runtimeClassName),
+    isTemplate: (text) => listPlaceholders(text).some((name) => Object.hasOwn(secrets, name)),
     ...which,
     podYaml,
     imageConfigs,

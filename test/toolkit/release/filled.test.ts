@@ -38,7 +38,7 @@ describe.each([
   )
 
   it('must exist, is then used without a warning, and stays out of the folder', async () => {
-    const app = appWith(pod, `disclose = true\n${SETTINGS}`)
+    const app = appWith(pod, `strict = "0.8"\ndisclose = true\n${SETTINGS}`)
     expect((await app.prepare()).text).toContain('no secret for sealed.TOKEN')
     expect((await app.run('secrets import -', 'TOKEN=example-value')).said).not.toContain(
       'no container',
@@ -112,6 +112,21 @@ it('a token with dots fits outside a URL, and its placeholder is no plain creden
     API_TOKEN: 'Bearer ${sealed.TOKEN}',
   })
 })
+
+it.each([variable('CODE', 'n = ${sealed.length}'), withFile('price = `$${sealed.length}`')])(
+  'a text whose placeholder names no secret stays as in 0.7.0 with a warning, unless the folder is strict, case %#',
+  async (pod) => {
+    const app = appWith(pod, `strict = "0.7"\n${SETTINGS}`)
+    await app.run('secrets set TOKEN', 'example-value')
+    expect(await app.prepare()).toMatchObject({
+      code: 0,
+      text: expect.stringContaining('the app has no secret length'),
+    })
+    const { data } = parseInitdata(Buffer.from(app.files['release/initdata.toml'] ?? ''))
+    expect(data['eigenx.toml']).not.toContain('filled')
+    expect((await appWith(pod, `strict = "0.8"\n${SETTINGS}`).prepare()).code).not.toBe(0)
+  },
+)
 
 describe('a placeholder that nothing fills', () => {
   const HAS_TOKEN = variable('TOKEN', 'sealed.TOKEN')

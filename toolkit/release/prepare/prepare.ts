@@ -50,6 +50,7 @@ import { settingsPath } from '../../settings/settings.ts'
 import { toBaseline } from '../folder/baseline.ts'
 import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
+import { checkLiteralPlaceholders, chooseTemplates } from '../folder/literal-placeholders.ts'
 import { checkMethod } from '../folder/method.ts'
 import { checkPlainSecrets } from '../folder/plain-values.ts'
 import { checkGuardSecrets, checkSecretUse, explainUnopened } from '../folder/secret-use.ts'
@@ -140,6 +141,7 @@ export async function preparePod(
   const secretsVersion = ROLLING_KINDS.includes(manifest.kind)
     ? secretsVersionOf(secrets)
     : undefined
+  const isTemplate = chooseTemplates(secrets, settings.strict)
   const envelopes = await openEnvelopes(io, out === undefined && guardedStart ? folder : undefined)
   const {
     manifest: deployed,
@@ -154,6 +156,7 @@ export async function preparePod(
     ...toPolicyOptions(options),
     logsTo: logReaders.recipients.map(checkLogRecipient),
     secretOf: envelopes.secretOf,
+    isTemplate,
     ...(await readVolumeInput(manifest, config, options)),
     editPod: (pod) =>
       fillPod(https.editPod(pod), {
@@ -228,6 +231,7 @@ export async function preparePod(
       images: Object.values(images.imageConfigs),
       manifest: deployed,
     }),
+    ...(guardedStart ? checkLiteralPlaceholders(manifest, isTemplate) : []),
     ...(await checkFilledValues(io, { release: folder, key: options.key }, data, pinnedFiles)),
     ...(await checkSealed(io, { ...options, out: folder }, secrets, prepared)),
     ...(check === undefined ? [] : await checkAgainst(io, check, prepared)),
