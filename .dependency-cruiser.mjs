@@ -49,6 +49,7 @@ const TOOLKIT = [
   ['settings'],
   ['network', 'secrets'],
   ['assessment'],
+  ['compose'],
   ['release'],
   ['inspect'],
   ['sim'],
@@ -87,6 +88,18 @@ export default {
       severity: 'error',
       from: {},
       to: { circular: true },
+    },
+    {
+      name: 'only init imports the conversion of Compose files',
+      severity: 'error',
+      from: { pathNot: '^(toolkit/compose/|toolkit/release/prepare/init-compose\\.ts$|test/)' },
+      to: { path: '^toolkit/compose/' },
+    },
+    {
+      name: 'the conversion of Compose files does no I/O',
+      severity: 'error',
+      from: { path: '^toolkit/compose/' },
+      to: { path: '^(toolkit/io\\.ts|sdk/node/files\\.ts)$' },
     },
     {
       name: 'the delegation manager knows operators only by their wire protocol',

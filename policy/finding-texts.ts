@@ -360,6 +360,10 @@ export const FINDING_TEXTS = {
     (ports: string) =>
       `The image exposes ${ports}, which only the pod’s containers can reach. To open a port, declare it under ports.`,
   ),
+  PORT_SHARED: warn(
+    (port: string, names: string) =>
+      `${names} use ${port}, according to the manifest or an image’s EXPOSE. A pod has one address, so only one of them can listen there. Configure another port for the others.`,
+  ),
   PORT_UNDECLARED: warn(
     (ports: string) =>
       `The image exposes ${ports}, which the manifest does not declare. The host can still connect there, and every container can obtain the app key. To close undeclared ports, set declared_ports_only = true under [prepare] in eigenx.release.toml.`,
@@ -397,8 +401,8 @@ export const FINDING_TEXTS = {
   ),
   TERMINAL: warn('The container is attached to a terminal.'),
   USER_DATA_TOO_LARGE: warn(
-    (cloud: string, size: number, limit: number) =>
-      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Set strip_comments = true under [prepare], put pinned files into the image, or remove variables or containers; those of "secrets set --app-only" take no space.`,
+    (cloud: string, size: number, limit: number, parts: string) =>
+      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Its largest parts are ${parts}. Set strip_comments = true under [prepare], move long commands into a pinned file, put many files into the image, or remove variables or containers; those of "secrets set --app-only" take no space.`,
   ),
   USER_NOT_IN_IMAGE: info(
     'The image does not name the user or its group. CRI-O would mount an /etc/passwd or /etc/group of the host there, which the guest refuses: add both to the image, or use containerd.',

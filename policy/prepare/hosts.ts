@@ -18,14 +18,32 @@ export const listHostAliases = ({ hostAliases }: Pod): string[] =>
     .map(asRecord)
     .flatMap(({ ip, hostnames = [] }) => [hostnames].flat().map((name) => `${ip} ${name}`))
 
-/** Kubernetes takes only DNS names here, while Compose also admits a service such as `db_postgres`. */
-export function checkHostAliases(pod: Pod, refuse: Refuse): void {
+/**
+ * Kubernetes takes only DNS names here, while Compose also admits a service such as `db_postgres`.
+ * @param isPinned - The guard writes /etc/hosts, so Kubernetes need not learn of such a name.
+ */
+export function checkHostAliases(pod: Pod, refuse: Refuse, isPinned: boolean): void {
   for (const line of listHostAliases(pod)) {
     const name = line.slice(line.indexOf(' ') + 1)
-    if (name.length > MAX_DNS_NAME || !name.split('.').every(isDnsLabel))
+    if (!isDnsName(isPinned ? name.replaceAll('_', 'x') : name))
       refuse('host-alias-name', PATH, quote(name))
   }
 }
+
+/** The pod for Kubernetes, without the names that only the guard writes. */
+export function withoutGuardAliases(pod: Pod): Pod {
+  if (!listHostAliases(pod).some((line) => line.includes('_'))) return pod
+  const hostAliases = [pod.hostAliases].flat().flatMap((alias) => {
+    const hostnames = [asRecord(alias).hostnames ?? []]
+      .flat()
+      .filter((name) => !`${name}`.includes('_'))
+    return hostnames.length > 0 ? { ...asRecord(alias), hostnames } : []
+  })
+  return { ...pod, hostAliases: hostAliases.length > 0 ? hostAliases : undefined }
+}
+
+const isDnsName = (name: string): boolean =>
+  name.length <= MAX_DNS_NAME && name.split('.').every(isDnsLabel)
 
 const isDnsLabel = (text: string): boolean => /^[-a-z0-9]+$/.test(text) && !/^-|-$/.test(text)
 

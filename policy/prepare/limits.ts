@@ -3,7 +3,10 @@
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { finding } from '../findings.ts'
 import type { Finding } from '../types.ts'
+import { namedPlatform } from './guest-config.ts'
+import { countPinnedFiles, describeLargeParts } from './large-parts.ts'
 import type { Manifest } from './pod.ts'
+import { allContainers } from './pod-spec.ts'
 
 /**
  * Bytes of a policy line since Kata 3.30 (`src/agent/policy/src/policy.rs`, POLICY_MAX_COL, which
@@ -37,14 +40,15 @@ export const longestLine = (policy: string): number =>
 
 /**
  * A finding for each limit that the pod exceeds.
- * @param ownCloud - The cloud whose method eigenx.toml names. Only its limit applies then.
+ * @param files - Of the initdata. If eigenx.toml names a cloud's method, only that cloud's limit applies.
  */
 export function checkSizes(
   { pod, annotations, isBarePod }: Manifest,
   annotation: { name: string; value: string },
   policy: string,
-  ownCloud: keyof typeof MAX_USER_DATA | undefined,
+  files: Readonly<Record<string, string>>,
 ): Finding[] {
+  const ownCloud = namedPlatform(files)?.cloud
   const findings: Finding[] = []
   const all = Object.entries({ ...annotations, [annotation.name]: annotation.value })
   const size = sizeOf(all.flat().join(''))
@@ -56,7 +60,8 @@ export function checkSizes(
   const isLocal = isLocalVm(pod)
   for (const [cloud, limit] of Object.entries(MAX_USER_DATA)) {
     if (userData <= limit || cloud !== (ownCloud ?? cloud)) continue
-    const found = finding('USER_DATA_TOO_LARGE', PATH, cloud, userData, limit)
+    const { text } = describeLargeParts(allContainers(pod), countPinnedFiles(files))
+    const found = finding('USER_DATA_TOO_LARGE', PATH, cloud, userData, limit, text)
     const severity =
       ownCloud && userData - ADAPTOR_MARGIN > limit ? 'refuse' : isLocal ? 'info' : found.severity
     findings.push({ ...found, severity })

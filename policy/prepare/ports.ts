@@ -9,6 +9,7 @@ import type { Manifest } from './pod.ts'
 import { allContainers, HOOKS, type Pod, type PodContainer, PROBES } from './pod-spec.ts'
 import { type Refuse, WHOLE_FILE } from './refusals.ts'
 import { asRecord } from './resources.ts'
+import { findSharedPorts } from './shared-ports.ts'
 
 /** An image can expose a range of thousands. */
 const MAX_NAMED = 16
@@ -29,8 +30,12 @@ export function planPorts(
 ): { toml: string; findings: Finding[] } {
   const containers = allContainers(manifest.pod)
   const declared = containers.flatMap(listDeclared).map(({ port }) => port)
+  const shared = reportShared(manifest.pod, configOf)
   if (input.declaredPortsOnly !== true)
-    return { toml: '', findings: reportExposed('PORT_UNDECLARED', containers, declared, configOf) }
+    return {
+      toml: '',
+      findings: [...shared, ...reportExposed('PORT_UNDECLARED', containers, declared, configOf)],
+    }
 
   if (input.helperImage !== undefined) refuse('filter-unavailable', WHOLE_FILE)
   else if (input.guardedStart !== true) refuse('filter-unguarded', WHOLE_FILE)
@@ -48,6 +53,7 @@ export function planPorts(
   return {
     toml: `open_ports = ${JSON.stringify(open)}\n`,
     findings: [
+      ...shared,
       finding(
         'OPEN_PORTS',
         'pod.yaml#spec.containers',
@@ -124,6 +130,22 @@ function listServiceTargets({ neighbours, template }: Manifest): PortUse[] {
       path: `Service.spec.ports[${index}]`,
     }))
   })
+}
+
+/** An init container that runs to its end has left its ports before the others start. */
+function reportShared(pod: Pod, configOf: ConfigOf): Finding[] {
+  const listeners = allContainers(pod)
+    .filter((one) => pod.containers.includes(one) || one.restartPolicy === 'Always')
+    .map((one) => ({
+      name: one.name,
+      ports: [
+        ...listDeclared(one).map(({ port }) => port),
+        ...(configOf(one)?.exposedPorts ?? []),
+      ].filter(isPort),
+    }))
+  return findSharedPorts(listeners).map(({ port, names }) =>
+    finding('PORT_SHARED', 'pod.yaml#spec.containers', port, names.join(' and ')),
+  )
 }
 
 /** The HTTPS sidecar is known by its two required variables. */

@@ -54,7 +54,12 @@ import {
 } from './guest-config.ts'
 import { addHelper, HELPER_NEEDS } from './helper.ts'
 import { findHostScripts } from './host-scripts.ts'
-import { checkHostAliases, describeHosts, reportUnpinnedHosts } from './hosts.ts'
+import {
+  checkHostAliases,
+  describeHosts,
+  reportUnpinnedHosts,
+  withoutGuardAliases,
+} from './hosts.ts'
 import { checkSizes, longestLine, MAX_HELPER_CONFIG, MAX_POLICY_LINE } from './limits.ts'
 import { formatGuardTable, refuseMarked } from './marker.ts'
 import {
@@ -215,7 +220,7 @@ export function prepareWithManifest(
     sealed: brokerPort(files) === undefined ? [] : draft.sealed,
     findings: [
       ...draft.findings,
-      ...checkSizes(manifest, annotation, policyRego, namedPlatform(files)?.cloud),
+      ...checkSizes(manifest, annotation, policyRego, files),
       ...verdict.findings,
     ],
   }
@@ -240,7 +245,7 @@ function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Dr
   const hasSidecar = helperImage !== undefined
   const edited = input.editPod?.(parsed.pod) ?? parsed.pod
   checkPod(edited, refuse, input.allowExecProbes === true)
-  checkHostAliases(edited, refuse)
+  checkHostAliases(edited, refuse, input.guardedStart === true && input.pinHosts === true)
   const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
   const convert = input.convertVolumes === true
   const volume = planPersistentVolume(
@@ -328,7 +333,7 @@ function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Dr
         !guarded?.get(name)?.mounts.some((pin) => pin.destination === destination),
     )
   const deployed = new Map(containers.map((item) => [item.name, item.deployed]))
-  const final = mapContainers(volumes.pod, (item) => {
+  const final = mapContainers(withoutGuardAliases(volumes.pod), (item) => {
     const container = { ...item, ...deployed.get(item.name) }
     return isMarked ? inlineVariables(parsed, container) : container
   })

@@ -182,7 +182,7 @@ const REFUSALS = {
   'host-alias-name': (name: string) =>
     text(
       `Kubernetes refuses the host name ${name}.`,
-      'Use lower-case letters, digits, and inner dots and hyphens, here and where the app names that host: db-postgres for db_postgres.',
+      'Use lower-case letters, digits, and inner dots and hyphens. With guarded_start and pin_hosts, a name may also have underscores.',
     ),
   'host-aliases-many': (limit: number) =>
     text(
@@ -248,7 +248,7 @@ const REFUSALS = {
   'compose-file': () =>
     text(
       'This is a Compose file, and a release needs a Kubernetes manifest.',
-      '"eigenx-tee init --image NAME" writes one. docs/how-to/port-an-app.md shows where each Compose setting goes.',
+      '"eigenx-tee init --compose FILE" writes one: docs/how-to/port-an-app.md.',
     ),
   'no-workload': (found: string, known: string) =>
     text(

@@ -20,16 +20,21 @@ export async function init(io: Io, folder: string, options: InitAppOptions): Pro
     ...options,
     ...(isNew && network && (await findDefaultSigner(io, options, network.masterPublicKey))),
   }
-  const result = await initApp(io, folder, signing)
+  const { manifest, ...result } = await initApp(io, folder, signing)
   const signer = isNew && (await describeSigner(signing))
   if (signer) io.err(`The ${signer} will own the app, and sign its releases.`)
   if (options.json) return io.out(JSON.stringify(result, null, 2))
-  if (options.image !== undefined) {
+  if (options.image !== undefined || manifest !== undefined) {
     const names = await io.listFolder(folder).catch(() => undefined)
-    const env = names?.includes(DEFAULT_ENV_FILE) ? ` --env-file ${DEFAULT_ENV_FILE}` : ''
+    const hasEnv = options.image !== undefined && names?.includes(DEFAULT_ENV_FILE)
+    const envFile = hasEnv ? join(folder, DEFAULT_ENV_FILE) : manifest?.envFile
+    const flags = [
+      ...(envFile === undefined ? [] : [` --env-file ${shellWord(relative(folder, envFile))}`]),
+      ...(manifest?.imageFlags ?? []).map((image) => ` --image ${image}`),
+    ]
     return io.out(`Wrote ${result.files.join(', ')} for app ${result.app}.
 Next${folder === '.' ? '' : `, in ${folder}`}:
-  eigenx-tee deploy${env}${formatSigner(options, folder)}`)
+  eigenx-tee deploy${flags.join('')}${formatSigner(options, folder)}`)
   }
   const release = join(folder, 'release/')
   io.out(`Wrote ${result.files.join(' and ')} for app ${result.app}. Next:

@@ -1,5 +1,5 @@
 /** `network` and `init`. @module */
-import type { Command } from '@commander-js/extra-typings'
+import { type Command, Option } from '@commander-js/extra-typings'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import { UsageError } from '../../io.ts'
@@ -263,6 +263,12 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       '--image <name>',
       'turn on guarded start and encrypted logs, and write a Deployment of this image unless pod.yaml exists',
     )
+    .addOption(
+      new Option(
+        '--compose <file>',
+        'as --image, but write pod.yaml from this Compose file, and say what differs',
+      ).conflicts(['image', 'volume']),
+    )
     .option(
       '--volume <path>',
       'with --image: keep this folder in an encrypted persistent volume',
@@ -275,7 +281,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .option('--disclose', 'put every release’s settings on chain, so that users can verify the app')
     .option(
       '--no-disclose',
-      'keep the settings off chain (default with --image: ask at a terminal)',
+      'keep the settings off chain (default with --image or --compose: ask at a terminal)',
     )
     .option('--name <name>', 'derive the app’s id and Deployment name from this, such as staging')
     .option(
@@ -300,6 +306,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       help(
         'Verifies the master public key against the EpochLog, and sends nothing. Without --name it takes the next app id of your account that is not on chain or in a folder nearby. The default account is that of "deploy".',
         '$ eigenx-tee init --image registry.example.com/my-app:1.0 --disclose',
+        '$ eigenx-tee init --compose compose.yaml --disclose',
         '$ eigenx-tee init staging --name staging --image registry.example.com/my-app:1.0 --no-disclose',
       ),
     )

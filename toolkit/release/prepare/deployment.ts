@@ -107,7 +107,7 @@ export const listSealedNames = (yaml: string): Set<string> =>
   new Set(dropComments(yaml).match(/(?<=\bsealed\.)\w+/g))
 
 /** A name that has to be changed into a DNS label gets a hash, so that `a.b` and `a_b` differ. */
-function withAppName(base: string, app: string | undefined): string {
+export function withAppName(base: string, app: string | undefined): string {
   if (app === undefined || app === base) return base
   const name = `${base}-${app}`
   if (toLabel(name, MAX_NAME) === name) return name

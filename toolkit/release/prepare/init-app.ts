@@ -7,7 +7,7 @@ import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { NETWORK_FILE } from '../../../kms/network/file.ts'
 import { MAX_ITEMS, PIN_KEYS } from '../../../policy/judge/release.ts'
 import { splitRecipients } from '../../../sdk/node/age-recipient.ts'
-import { usesCloudTpm } from '../../../sdk/wire/platforms.ts'
+import { rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { checkAppName, formatAppLabel } from '../../app-label.ts'
 import { readSender, type SignerOptions } from '../../chain/app-chain.ts'
 import { namedAppId, nextAppId } from '../../chain/app-id.ts'
@@ -29,12 +29,19 @@ import { formatMnemonicLine } from '../../secrets/mnemonic-line.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { parseSettings, readSettingsText, settingsPath } from '../../settings/settings.ts'
 import { findNeighbours } from '../folder/neighbours.ts'
+import { DEFAULT_ENV_FILE } from './deployment.ts'
 import { formatOwnerLine } from './env/owners.ts'
+import { draftFromCompose, sealSecrets } from './init-compose.ts'
 import { parseHttpsFlag, planInitHttps } from './init-https.ts'
-import { draftDeployment, safeSettings } from './init-image.ts'
+import { type Draft, draftDeployment, safeSettings } from './init-image.ts'
 import { chooseMethods, helperMethod, pinsOf, projectPin } from './init-pins.ts'
-import { askDisclosure, requireNetworkFile, warnOfKeyInProject } from './init-prompts.ts'
-import { chooseVolume } from './init-volume.ts'
+import {
+  askDisclosure,
+  requireNetworkFile,
+  warnOfEnvInGit,
+  warnOfKeyInProject,
+} from './init-prompts.ts'
+import { chooseVolume, runsPeerPods } from './init-volume.ts'
 import { followNetwork, runtimeClassFor } from './network-pins.ts'
 import { checkLogRecipient } from './prepare.ts'
 
@@ -43,6 +50,7 @@ export type InitAppOptions = NetworkOptions &
     appId?: string
     name?: string
     image?: string
+    compose?: string
     volume?: readonly string[]
     https?: string
     method?: readonly string[]
@@ -69,12 +77,13 @@ export async function initApp(
   io: Io,
   folder: string,
   options: InitAppOptions,
-): Promise<{ app: string; files: readonly string[] }> {
+): Promise<{ app: string; files: readonly string[]; manifest?: Draft }> {
   const path = join(folder, 'eigenx.toml')
   const exists = async (file: string): Promise<boolean> =>
     (await readIfThere(io, file, NETWORK_FILE)) !== undefined
   if (await exists(path)) throw new UsageError(`${path} exists already; nothing was overwritten`)
-  const { name, appId, image } = options
+  const { name, appId, image, compose } = options
+  const hasImage = image !== undefined || compose !== undefined
   if (name !== undefined && appId !== undefined)
     throw new UsageError(
       '--name makes a new app, and --app-id names an existing one: pass only one',
@@ -91,8 +100,10 @@ export async function initApp(
     throw new UsageError(`--project: ${settings} exists already, so set machines there`)
   if (hasSettings && options.logsTo !== undefined)
     throw new UsageError(`--logs-to: ${settings} exists already, so set prepare.logs_to there`)
-  if (hasSettings && image !== undefined)
-    throw new UsageError(`--image: ${settings} exists already; nothing was overwritten`)
+  if (hasSettings && hasImage)
+    throw new UsageError(
+      `${image === undefined ? '--compose' : '--image'}: ${settings} exists already; nothing was overwritten`,
+    )
   if (hasSettings && options.disclose !== undefined)
     throw new UsageError(`--disclose: ${settings} exists already, so set disclose there`)
   const kept = pinItems(
@@ -115,23 +126,23 @@ export async function initApp(
   const owner = appId ?? (await readSender(options))
   const account = typeof owner === 'string' ? undefined : owner.sender
   if (options.keyFile !== undefined) await warnOfKeyInProject(io, options.keyFile)
-  const hasImage = image !== undefined
   const runtimeClass = runtimeClassFor(network, methods)
   const httpsFlag = parseHttpsFlag(options.https, hasImage)
   const volume = chooseVolume(options.volume, { hasImage, runtimeClass, methods })
-  const manifest =
-    hasImage &&
-    (await draftDeployment(io, folder, {
-      image,
-      name,
-      owner: account,
-      neighbours,
-      volume,
-      hasHttps: httpsFlag !== undefined,
-    }))
-  const draftText = manifest ? manifest.text : undefined
+  const newApp = { name, owner: account, neighbours }
+  const hasHttps = httpsFlag !== undefined
+  let manifest: Draft | undefined
+  if (image !== undefined)
+    manifest = await draftDeployment(io, folder, { ...newApp, image, volume, hasHttps })
+  if (compose !== undefined)
+    manifest = await draftFromCompose(io, folder, {
+      ...{ ...newApp, file: compose, isOwnHosts: !runsPeerPods({ runtimeClass, methods }) },
+      isAws: methods.some((one) => rowOfMethod(one)?.cloud === 'AWS'),
+    })
+  await warnOfEnvInGit(io, manifest?.envFile ?? join(folder, DEFAULT_ENV_FILE))
   const https =
-    httpsFlag && (await planInitHttps(io, httpsFlag, { folder, draft: draftText, runtimeClass }))
+    httpsFlag &&
+    (await planInitHttps(io, httpsFlag, { folder, draft: manifest?.text, runtimeClass }))
   const disclose =
     options.disclose ?? (hasImage ? await askDisclosure(io, options.json === true) : undefined)
   if (!hasImage && !hasSettings) io.err(WITHOUT_IMAGE)
@@ -165,6 +176,7 @@ export async function initApp(
     ...(runtimeClass !== undefined && { runtime_class: runtimeClass }),
     ...(logsTo && { logs_to: logsTo }),
     ...(hasImage && (await safeSettings(io, logsTo, secrets?.team !== undefined))),
+    ...manifest?.settings,
     ...https?.settings,
   }
   const sections = { pins, ...(Object.keys(prepare).length > 0 && { prepare }) }
@@ -193,8 +205,10 @@ export async function initApp(
   const origin = randomBytes(8).toString('hex')
   const label = appId === undefined ? `${LABEL_NOTE}${formatAppLabel({ name, origin })}\n` : ''
   await writeOutput(io, path, `${CONFIG_HEADER}${label}${text.trimEnd()}\n`)
+  if (manifest) await sealSecrets(io, path, manifest)
   return {
     app,
+    ...(manifest && { manifest }),
     files: hasSettings ? [path] : [path, settings, ...(manifest ? [manifest.path] : [])],
   }
 }

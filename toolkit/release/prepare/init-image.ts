@@ -21,8 +21,18 @@ import { checkLogRecipient, MANIFEST } from './prepare.ts'
 
 const VOLUME_GUIDE = 'docs/how-to/use-a-persistent-volume.md#add-a-volume-to-a-manifest'
 
-export type Draft = { path: string; text: string }
-type NewApp = {
+export type Draft = {
+  path: string
+  text: string
+  /** What the manifest needs under `[prepare]`. */
+  settings?: PrepareTable
+  /** By name, the values that `init` seals itself. */
+  secrets?: ReadonlyMap<string, string>
+  /** The file for `deploy --env-file`, and the values for `deploy --image`. */
+  envFile?: string | undefined
+  imageFlags?: readonly string[]
+}
+export type NewApp = {
   image: string
   name: string | undefined
   owner: string | undefined
@@ -111,7 +121,11 @@ function describeOpenPorts(path: string, ports: readonly string[] | undefined): 
   return `No port is open, because the image ${ports ? 'exposes none' : 'could not be read'}. If the app accepts connections, add "ports" to the container in ${path}.`
 }
 
-async function isNameTaken(io: Io, name: string, folders: readonly string[]): Promise<boolean> {
+export async function isNameTaken(
+  io: Io,
+  name: string,
+  folders: readonly string[],
+): Promise<boolean> {
   for (const folder of folders) {
     const text = await readIfThere(io, join(folder, DEFAULT_MANIFEST), MANIFEST).catch(() => '')
     if (text?.includes(`\n  name: ${name}\n`)) return true
@@ -129,9 +143,6 @@ export async function safeSettings(
   hasTeam: boolean,
 ): Promise<PrepareTable> {
   const own = logsTo || hasTeam ? [] : [checkLogRecipient((await ensureDeveloperKey(io)).recipient)]
-  io.err(
-    'note: the pod closes every port that it does not declare, and needs a guest of 0.6.0 or later. For an older guest, delete declared_ports_only and pin_hosts from eigenx.release.toml.',
-  )
   return {
     resolve_tags: true,
     guarded_start: true,

@@ -1,6 +1,7 @@
 /** What `init` asks and tells the developer before it writes anything. @module */
 import { dirname, resolve } from 'node:path'
 import { NETWORK_FILE } from '../../../kms/network/file.ts'
+import { shellWord } from '../../../sdk/node/shell.ts'
 import { findCopiers } from '../../ignore-files.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
 import { SECRETS_KEY } from '../../secrets/keys.ts'
@@ -36,6 +37,25 @@ export async function warnOfKeyInProject(io: Io, keyFile: string): Promise<void>
     io.err(
       `warning: ${keyFile} is the key that owns the app, and ${copiers.join(' or ')} would take it. Move the file out of the project, such as to ~/.config/eigenx-tee/owner.key.`,
     )
+}
+
+/** Outside a repository nothing would add the file yet. git itself knows the user's global ignore rules. */
+export async function warnOfEnvInGit(io: Io, path: string): Promise<void> {
+  const listed = await io.git?.([
+    'ls-files',
+    '--cached',
+    '--others',
+    '--exclude-standard',
+    '-t',
+    '--',
+    path,
+  ])
+  if (!listed) return
+  io.err(
+    listed.startsWith('?')
+      ? `warning: "git add -A" would commit the secrets in ${path}. Add the line .env to .gitignore.`
+      : `warning: git tracks ${path}, with its secrets. Add the line .env to .gitignore, and run "git rm --cached ${shellWord(path)}".`,
+  )
 }
 
 /** @throws UsageError */

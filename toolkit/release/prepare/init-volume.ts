@@ -21,9 +21,10 @@ export function chooseVolume(
   // A colon is Docker's NAME:PATH or HOST:PATH.
   if (!/^\/[^:\p{Cc}]+$/u.test(path) || posix.resolve(path) === '/')
     throw new UsageError('--volume: expected only the folder inside the container, such as /data')
-  const isPeerPod =
-    runtimeClass === undefined
-      ? methods.every((method) => rowOfMethod(method)?.cloud !== undefined)
-      : runtimeClass.startsWith('kata-remote') || isSimulatedClass(runtimeClass)
-  return { path: posix.resolve(path), isBlock: !isPeerPod }
+  return { path: posix.resolve(path), isBlock: !runsPeerPods({ runtimeClass, methods }) }
 }
+
+export const runsPeerPods = ({ runtimeClass, methods }: Omit<App, 'hasImage'>): boolean =>
+  runtimeClass === undefined
+    ? methods.every((method) => rowOfMethod(method)?.cloud !== undefined)
+    : runtimeClass.startsWith('kata-remote') || isSimulatedClass(runtimeClass)

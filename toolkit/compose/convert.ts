@@ -1,0 +1,176 @@
+/**
+ * Converts a Compose file into `pod.yaml`. Each key is converted, named as a difference, or named
+ * as an obstacle. Pure. Source: the Compose specification, and compose-go.
+ * @module
+ */
+import { posix } from 'node:path'
+import type { ImageConfig } from '../../policy/prepare/container.ts'
+import { describeLargeParts } from '../../policy/prepare/large-parts.ts'
+import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
+import { convertCommand, convertHealthCheck, convertHooks } from './commands.ts'
+import { describeDifferences } from './differences.ts'
+import { convertHosts } from './hosts.ts'
+import { convertImage } from './images.ts'
+import { formatManifest, ifAny, protocolOf } from './manifest.ts'
+import { convertPorts, type Published } from './ports.ts'
+import type { Project } from './project.ts'
+import { type Obstacle, Reader } from './reader.ts'
+import { listServices, type Service } from './services.ts'
+import {
+  addPodSettings,
+  convertResources,
+  convertSecurity,
+  type PodSettings,
+  refuseHostAccess,
+} from './settings.ts'
+import { formatVariables, loadDotenv, readVariables } from './variables.ts'
+import { convertVolumes } from './volumes.ts'
+import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
+
+export type Conversion = {
+  /** The Deployment's name. */
+  name: string
+  manifest: string
+  /** One message for each way in which the pod differs from the Compose file. */
+  differences: string[]
+  /** By name, the secrets that an import of `.env` does not supply. */
+  secrets: Map<string, string>
+  hasExecProbes: boolean
+  /** Values of `deploy --image`, for the images that are still to be built. */
+  imageFlags: string[]
+}
+
+const TOP_KEYS = [
+  ...['version', 'name', 'services', 'networks', 'volumes', 'configs', 'secrets'],
+  ...['include', 'models'],
+] as const
+/** Compressed bytes that a pod's own settings can add to the smallest pod's user data on AWS. */
+const AWS_ROOM = 1500
+
+/** @returns The obstacles in the order of their lines, if there are any. */
+export function convertCompose(project: Project): Conversion | { obstacles: Obstacle[] } {
+  const root = new Reader(project)
+  let conversion: Conversion | undefined
+  try {
+    conversion = convert(root)
+  } catch (fault) {
+    if (!(fault instanceof SyntaxFault)) throw fault
+    root.refuse(fault, fault.message)
+  }
+  const distinct = new Map(root.findings.obstacles.map((one) => [JSON.stringify(one), one]))
+  const obstacles = [...distinct.values()].sort((a, b) => a.line - b.line)
+  return conversion === undefined || obstacles.length > 0 ? { obstacles } : conversion
+}
+
+function convert(root: Reader): Conversion | undefined {
+  const { project } = root
+  const file = parseYaml(project.text)
+  if (!['services', 'include'].some((key) => file.entries?.has(key)))
+    return root.refuse(
+      file,
+      'This is not a Compose file: it has no "services" at the start of a line.',
+    )
+  loadDotenv(root)
+  const top = root.fields(file, TOP_KEYS)
+  if (top.include) root.refuse(top.include, `include is not supported. ${MERGE_FIRST}`)
+  root.ignore(top.models)
+  reportOverride(root)
+  const services = listServices(root, root.entries(top.services))
+  if (services.length === 0 && !top.include)
+    root.refuse(top.services ?? file, 'No service would run.')
+  const name = project.nameOf(top.name ? root.text(top.name) : '')
+  const images = new Map(
+    services.map((one) => {
+      const image = convertImage(one.reader, one.node, one.fields, one.container)
+      return [one, { ...image, config: project.image(image.name, one.fields.user !== undefined) }]
+    }),
+  )
+  const ports = convertPorts(root, services, (one) => images.get(one)?.config)
+  const hostAliases = convertHosts(root, services, top.networks)
+  const storage = convertVolumes(root, services, top, name)
+  const settings: PodSettings = { sysctls: new Map(), groups: new Set() }
+  const containers = new Map(
+    services.map((one) => {
+      const { name: image = '', config } = images.get(one) ?? {}
+      addPodSettings(one.reader, one.fields, settings)
+      const volumeMounts = ifAny(storage.mounts.get(one) ?? [])
+      return [
+        one,
+        { name: one.container, image, ...convertService(one, config, ports), volumeMounts },
+      ]
+    }),
+  )
+  const withRole = (isMain: boolean): object[] =>
+    [...containers].flatMap(([{ role }, container]) =>
+      (role === 'main') === isMain ? container : [],
+    )
+  const { bytes, text } = describeLargeParts(
+    [...containers.values()] as PodContainer[],
+    (container) => storage.pinned.get(container) ?? 0,
+  )
+  if (project.isAws && bytes > AWS_ROOM) root.differ('user-data', text)
+  const secrets = new Map<string, string>()
+  for (const [key, { value, origin }] of root.secrets.listUnimported()) {
+    if (value === undefined) continue
+    secrets.set(key, value)
+    root.differ('sealed', `${key} (${origin})`)
+  }
+  return {
+    name,
+    manifest: formatManifest({
+      ...{ name, hostAliases, settings, storage, ports, isOwnHosts: project.isOwnHosts },
+      ...{ containers: withRole(true), initContainers: withRole(false) },
+    }),
+    differences: describeDifferences(root.findings.differences),
+    secrets,
+    hasExecProbes: root.findings.differences.has('exec'),
+    imageFlags: [...images.values()].flatMap(({ flag }) => flag ?? []),
+  }
+}
+
+/** Without `-f`, Compose merges this file too. */
+function reportOverride(root: Reader): void {
+  const [, base] = /^((?:docker-)?compose)\.ya?ml$/.exec(posix.basename(root.project.file)) ?? []
+  for (const name of base ? [`${base}.override.yaml`, `${base}.override.yml`] : [])
+    if (root.project.entry(root.resolve(name)).kind !== 'missing') root.differ('override', name)
+}
+
+function convertService(
+  service: Service,
+  image: ImageConfig | undefined,
+  published: readonly Published[],
+): object {
+  const { reader, fields, role } = service
+  refuseHostAccess(reader, fields)
+  const context = { reader, variables: readVariables(reader, fields) }
+  const command = convertCommand(context, fields, image)
+  const startupProbe = convertHealthCheck(context, fields.healthcheck, role === 'sidecar')
+  if (service.mustBeHealthy && startupProbe === undefined) reader.differ('image-health')
+  if (role !== 'main') reader.differ('order')
+  // Kubernetes allows no hook in an init container.
+  if (role === 'init') reader.ignore(fields.post_start, fields.pre_stop)
+  const lifecycle = role === 'init' ? undefined : convertHooks(context, fields)
+  const workingDir = (fields.working_dir && reader.text(fields.working_dir)) || undefined
+  if (fields.working_dir && workingDir?.startsWith('/') === false)
+    reader.refuse(fields.working_dir, 'working_dir must begin with /.')
+  const own = published.filter((one) => one.service === service)
+  const ports = new Map(
+    own.map(({ target, protocol }) => [
+      target + protocol,
+      { containerPort: target, ...protocolOf(protocol) },
+    ]),
+  )
+  // Without a restart policy, a service with a port or a health check is taken for a server.
+  const isServer =
+    [fields.ports, fields.expose, fields.healthcheck].some(Boolean) || role === 'sidecar'
+  const restart = reader.peek(fields.restart) || (isServer ? 'always' : 'no')
+  if (role !== 'init' && !/^(?:always|unless-stopped)$/.test(restart)) reader.differ('restart')
+  return {
+    ...(role === 'sidecar' && { restartPolicy: 'Always' }),
+    ...{ ...command, workingDir, ports: ifAny([...ports.values()]) },
+    env: ifAny(formatVariables(reader, context.variables)),
+    ...{ startupProbe, lifecycle },
+    securityContext: convertSecurity(reader, fields, image),
+    resources: convertResources(reader, fields),
+  }
+}

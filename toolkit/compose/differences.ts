@@ -1,0 +1,94 @@
+/** What `init` says about each way in which the pod differs from the Compose file. @module */
+import { MERGE_FIRST } from './yaml.ts'
+
+const GUIDE = 'docs/how-to/port-an-app.md'
+
+/** Each text gets the list of its cases. They are printed in this order, so warnings come last. */
+export const DIFFERENCES = {
+  open: (ports) => `Open ports, behind a Service: ${ports}. The host can read plain HTTP there.`,
+  closed: () => 'No port is open, because the Compose file publishes none.',
+  loopback: (ports) => `note: ports on a loopback address stay closed: ${ports}.`,
+  'any-address': (ports) =>
+    `note: the Service listens on its own address, not on the address of ${ports}.`,
+  localhost: () =>
+    'note: services reach each other by name, but see each other as localhost, which some databases trust without a password.',
+  networks: (names) =>
+    `note: the pod has one network, with a way out, so these separate nothing and fix no address: ${names}.`,
+  'lower-case': (names) =>
+    `note: some images resolve these host names only in lower case: ${names}.`,
+  'shared-settings': (keys) => `note: these apply to every container of the pod: ${keys}.`,
+  renamed: (names) => `note: Kubernetes needs other names for these containers: ${names}.`,
+  volume: (folders) =>
+    `note: ${folders} last in one encrypted volume. Each folder starts empty, without the image’s files and owner.`,
+  nested: (paths) => `note: ${paths} lasts as part of the folder around it, without a mount.`,
+  'peer-only': (names) =>
+    `note: only a peer pod can mount the volume in ${names}. Your own hosts allow one main container, and no sidecar.`,
+  pinned: (paths) => `Pinned as public, read-only files: ${paths}.`,
+  'sealed-file': (paths) => `Sealed, read-only files: ${paths}.`,
+  sealed: (names) =>
+    `Sealed in release/, because an import of .env would not supply these as Compose does: ${names}. To change one, run "eigenx-tee secrets set NAME", with the value on standard input.`,
+  'sealed-whole': (places) =>
+    `note: sealed as a whole, because a secret in it has characters that could change the text around it: ${places}. Users cannot review that text, and it does not follow .env. If the value is public, write it into pod.yaml.`,
+  'empty-secret': (places) => `note: empty in .env, and so left out for good: ${places}.`,
+  shell: (names) => `note: the shell reads these from variables, and not as script text: ${names}.`,
+  wallet: (names) =>
+    `note: ${names} gets the app’s own wallet. To import the phrase that Compose uses, run "eigenx-tee secrets set MNEMONIC", with the phrase on standard input.`,
+  order: (names) => `note: these start first: ${names}. The host can ignore that order.`,
+  exec: (names) =>
+    `note: allow_exec_probes lets the host run these commands at any time: ${names}. A health check runs only until it first passes.`,
+  'no-health': (names) =>
+    `note: nothing waits for the health check of ${names}, so the pod does not run it.`,
+  restart: (names) => `note: the pod restarts ${names} whenever it ends, also after success.`,
+  profiles: (names) =>
+    `note: left out, because COMPOSE_PROFILES in .env names no profile of theirs, or they have no replica: ${names}.`,
+  ignored: (keys) => `note: not applied in a pod: ${keys}.`,
+  group: (names) =>
+    `note: ${names} runs in group 0, because the image names no group for its user.`,
+  build: (steps) => `Build and push these images first, for linux/amd64:\n  ${steps}`,
+  public: (places) =>
+    `warning: these values of .env must be public, and are in pod.yaml: ${places}.`,
+  unset: (names) =>
+    `warning: not in .env, and so empty, as in Compose: ${names}. Your shell’s variables are not read. For a secret, add it to .env, and write sealed.NAME in pod.yaml.`,
+  'not-passed': (names) => `warning: not in .env, and so not set, as in Compose: ${names}.`,
+  'to-set': (commands) => `warning: these secrets have no value yet. Run:\n  ${commands}`,
+  'controls-app': (names) =>
+    `warning: left out, because they control the app’s releases or secrets: ${names}.`,
+  credential: (places) =>
+    `warning: these look like credentials, and are public in pod.yaml: ${places}. "deploy" does not disclose them without a flag. Move each to .env, and write sealed.NAME or \${sealed.NAME} in its place.`,
+  'runtime-setting': (names) =>
+    `warning: ${names} can make a runtime load code, so "inspect" fails a release that seals it. If the value is public, write it into pod.yaml.`,
+  trimmed: (names) => `warning: the container gets ${names} without the white space at its ends.`,
+  'sealed-text': (places) =>
+    `warning: ${places} begins with "sealed.", so the container gets the secret of that name.`,
+  'shared-port': (ports) =>
+    `warning: the containers share one address, so only one can listen on ${ports}. Configure another port for the others.`,
+  'image-health': (names) =>
+    `warning: a pod ignores an image’s HEALTHCHECK, so nothing waits until ${names} is healthy. Add a startupProbe.`,
+  'own-hosts': (names) =>
+    `warning: your own hosts can mount the volume in one main container, and in no sidecar, so "deploy" refuses the mounts of ${names}. Make one service an app of its own, or use a peer pod.`,
+  'not-copied': (paths) =>
+    `warning: the local files of ${paths} are not copied to the volume. To pin them as public files, mount them with :ro.`,
+  'maybe-file': (paths) =>
+    `warning: ${paths} does not exist, so it becomes a folder, as in Docker.`,
+  external: (names) => `warning: the data of the external volume ${names} is not copied.`,
+  replicas: (names) => `warning: ${names} runs once, whatever its number of replicas.`,
+  platform: (names) => `warning: the pod runs the linux/amd64 image of ${names}.`,
+  'host-gateway': (names) => `warning: the pod cannot reach Docker’s host as ${names}.`,
+  dstack: (names) =>
+    `warning: left out the mount of dstack’s socket in ${names}. Replace the app’s calls of it, as the table in ${GUIDE}#from-dstack shows.`,
+  override: (file) => `warning: ${file} was not read. ${MERGE_FIRST}`,
+  'user-data': (parts) =>
+    `warning: the pod may exceed the user data of AWS. Its largest parts are ${parts}. Move long commands and values into configs or the image.`,
+} satisfies Record<string, (cases: string) => string>
+
+export type Difference = keyof typeof DIFFERENCES
+
+/** Their cases are commands, each on a line of its own. */
+const AS_LINES: readonly string[] = ['build', 'to-set'] satisfies Difference[]
+
+export function describeDifferences(found: ReadonlyMap<string, ReadonlySet<string>>): string[] {
+  return Object.entries(DIFFERENCES).flatMap(([kind, describe]) => {
+    const cases = found.get(kind)
+    return cases ? describe([...cases].join(AS_LINES.includes(kind) ? '\n  ' : ', ')) : []
+  })
+}

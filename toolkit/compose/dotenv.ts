@@ -1,0 +1,87 @@
+/**
+ * `.env` and `env_file` as Compose reads them. Unlike Node's dotenv, Compose expands variables and
+ * escapes, and keeps a `#` that follows no space. Source: compose-go, `dotenv/parser.go`.
+ * @module
+ */
+import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
+import { SyntaxFault } from './yaml.ts'
+
+const NAME = /^[\p{L}\p{N}_.[\]-]+$/u
+const ESCAPES: Readonly<Record<string, string>> = {
+  ...{ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' },
+  ...{ $: '$$', '\\': '\\', '"': '"' },
+}
+
+/**
+ * @param outer - Variables that win over the file's own in a `${NAME}`.
+ * @param isRaw - `format: raw`, which knows no quotes and no variables.
+ * @throws SyntaxFault
+ */
+export function parseDotenv(
+  text: string,
+  outer: (name: string) => string | undefined,
+  isRaw = false,
+): Map<string, string> {
+  const values = new Map<string, string>()
+  const lines = text.split('\n')
+  let room = 2 * MAX_INTERPOLATED
+  for (let index = 0; index < lines.length; index++) {
+    const line = (lines[index] ?? '').trimStart().replace(/^export\s+/, '')
+    if (line === '' || line.startsWith('#')) continue
+    const fail = (message: string): never => {
+      throw new SyntaxFault(index + 1, message)
+    }
+    const expand = (value: string): string =>
+      interpolate(value, {
+        get: (name) => {
+          const found = outer(name) ?? values.get(name)
+          return found === undefined ? undefined : { text: found, isEmpty: found === '' }
+        },
+        onUnset: () => {},
+        onFault: fail,
+      })
+    const cut = line.search(isRaw ? /=/ : /[=:]/)
+    const name = (cut < 0 ? line : line.slice(0, cut)).trimEnd()
+    if (!NAME.test(name)) fail('Expected NAME=value.')
+    const written = line.slice(cut + 1).trimStart()
+    let value: string | undefined
+    if (cut < 0) value = outer(name)
+    else if (isRaw) value = line.slice(cut + 1)
+    else if (!/^["']/.test(written)) value = expand((written.split(' #')[0] ?? '').trimEnd())
+    else {
+      const quoted = readQuoted(written, lines, index) ?? fail('The quote is not closed.')
+      value = written.startsWith('"') ? expand(replaceEscapes(quoted.value)) : quoted.value
+      // What follows the quote is the next statement.
+      lines[quoted.last] = quoted.rest
+      index = quoted.last - 1
+    }
+    room -= value?.length ?? 0
+    if (room < 0) fail(`The values grow beyond ${2 * MAX_INTERPOLATED} characters.`)
+    if (value !== undefined) values.set(name, value)
+  }
+  return values
+}
+
+function readQuoted(
+  start: string,
+  lines: readonly string[],
+  first: number,
+): { value: string; last: number; rest: string } | undefined {
+  const [quote] = start
+  let value = ''
+  for (let last = first; last < lines.length; last++) {
+    const line = last === first ? start.slice(1) : (lines[last] ?? '')
+    for (let at = 0; at < line.length; at++) {
+      if (line[at] === quote) return { value, last, rest: line.slice(at + 1) }
+      if (line[at] !== '\\') value += line[at]
+      else value += line[++at] === quote ? quote : line.slice(at - 1, at + 1)
+    }
+    value += '\n'
+  }
+  return undefined
+}
+
+const replaceEscapes = (text: string): string =>
+  text.replace(/\\(?:0([01][0-7]{2})|([abfnrtv$"\\]))/g, (_, octal?: string, letter = '') =>
+    octal === undefined ? (ESCAPES[letter] ?? '') : String.fromCharCode(Number.parseInt(octal, 8)),
+  )

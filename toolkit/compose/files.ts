@@ -1,0 +1,191 @@
+/** The content of `configs`, `secrets` and mounted local files: public and pinned, or sealed. @module */
+import { posix } from 'node:path'
+import { countPlaceholders } from '../../policy/placeholders.ts'
+import { isSealed } from '../../policy/prepare/resources.ts'
+import { parseUtf8 } from '../../sdk/bytes.ts'
+import { shellWord } from '../../sdk/node/shell.ts'
+import { holdsCredential } from '../secrets/detector.ts'
+import { isInProject, type Mount } from './mounts.ts'
+import { type Reader, show } from './reader.ts'
+import { formatValue } from './sealing.ts'
+import { MARK } from './secrets.ts'
+import type { Node } from './yaml.ts'
+
+/** `isLiteral`: the guard must not search the text for placeholders. `path` is empty for a single file. */
+export type File = { path: string; text: string; mode: number; isLiteral?: boolean }
+
+export const MAX_FOLDER_FILES = 256
+export const MAX_FOLDER_DEPTH = 8
+const INTO_IMAGE = 'Put it into the image.'
+const KEY_NAME =
+  /(?:^|[._-])(?:env|keys?|privkey|keypair|keystore|secrets?|password|passwd|htpasswd|pgpass|netrc|token|jwt|jwtsecret|credentials?|wallet|mnemonic)(?:$|[._-](?:txt|json|hex|pem|local|prod|production|dev|development|staging)$)|^\.env\.|^id_(?:rsa|ecdsa|ed25519)$/i
+const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-/
+/** A shorter value may be in a file by chance. */
+const MIN_COPIED_SECRET = 8
+const DEFINITION_KEYS = [
+  ...['file', 'content', 'environment', 'external', 'name', 'labels', 'driver', 'driver_opts'],
+  'template_driver',
+] as const
+
+/** A config or a secret. */
+export function readDefinedFile(
+  reader: Reader,
+  { target }: Mount,
+  { kind, definition, mode }: { kind: 'config' | 'secret'; definition: Node; mode: number },
+): File | undefined {
+  const {
+    file,
+    content,
+    environment,
+    external,
+    name: _,
+    labels,
+    ...drivers
+  } = reader.fields(definition, DEFINITION_KEYS)
+  const title = `${kind} ${show(definition.key)}`
+  const name = definition.key.toUpperCase()
+  if (labels) reader.differ('ignored', `${kind}s.${show(definition.key)}.labels`)
+  for (const one of Object.values(drivers)) reader.refuse(one, `A pod has no ${one.key}.`)
+  const format = (node: Node, template: string): File => ({
+    ...{ path: '', mode },
+    text: formatFile(reader, template, { node, name: target, wholeName: name }),
+    isLiteral: isLiteral(template),
+  })
+  const toBeSet = (argument: string): File => {
+    const secret = { name, value: undefined, origin: title }
+    reader.differ('to-set', `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`)
+    return format(definition, reader.secrets.mark(secret))
+  }
+  if (content && kind === 'config') return format(content, reader.template(content))
+  if (environment) {
+    const variable = reader.text(environment)
+    const marker = reader.dotenv.get(variable)?.marker
+    if (marker !== undefined) return format(environment, marker)
+    return reader.refuse(
+      environment,
+      `The ${title} needs ${show(variable)}. Give it a value in .env.`,
+    )
+  }
+  if (file === undefined) {
+    if (kind === 'secret' && (external?.entries || reader.flag(external))) return toBeSet('FILE')
+    return reader.refuse(
+      definition,
+      `The ${title} needs a file${kind === 'config' ? ', content' : ''} or environment.`,
+    )
+  }
+  const [written, given] = [show(file.text), reader.peek(file)]
+  const path = reader.resolve(given)
+  if (kind === 'config' && (given.startsWith('~') || !isInProject(reader, path)))
+    return reader.refuse(
+      file,
+      `${written} is a path of the host, and a config is public. Copy the file into the project.`,
+    )
+  if (kind === 'secret' && reader.project.entry(path).kind === 'missing')
+    return toBeSet(shellWord(written))
+  const found = readLocalFile(reader, file, {
+    path,
+    written,
+    target,
+    secretName: kind === 'secret' ? name : undefined,
+  })
+  return found && { ...found, mode: mode | (found.mode & 0o111) }
+}
+
+type LocalFile = { path: string; written: string; target: string; secretName?: string | undefined }
+
+export function readLocalFile(
+  reader: Reader,
+  node: Node,
+  { path, written, target, secretName }: LocalFile,
+): File | undefined {
+  const entry = reader.project.entry(path)
+  if (entry.kind === 'unreadable')
+    return reader.refuse(node, `${written} cannot be read: ${entry.reason}.`)
+  if (entry.kind !== 'file') return reader.refuse(node, `The file ${written} does not exist.`)
+  const text = parseUtf8(entry.bytes)
+  if (text === undefined || text.includes(MARK))
+    return reader.refuse(
+      node,
+      `${written} is not UTF-8 text. ${secretName ? 'Encode it as base64.' : INTO_IMAGE}`,
+    )
+  const file = { path: '', mode: text.startsWith('#!') ? 0o755 : 0o644 }
+  const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
+  const place = { node, name: target, wholeName: name }
+  if (secretName !== undefined || isSealed(text) || isKeyFile(reader, [path, target], text)) {
+    const lines = text.split('\n').map((line) => /^(?:export )?(\w+) ?=(.*)/.exec(line) ?? [])
+    if (lines.some(([, one = '', value = '']) => reader.project.controlsApp(one, value)))
+      return reader.refuse(
+        node,
+        `${written} holds a credential that controls the app’s releases or secrets. Remove that line.`,
+      )
+    return {
+      ...file,
+      text: formatFile(reader, reader.secrets.mark({ name, value: text, origin: written }), place),
+    }
+  }
+  return { ...file, text: formatFile(reader, text, place), isLiteral: isLiteral(text) }
+}
+
+const isLiteral = (template: string): boolean =>
+  !template.includes(MARK) && countPlaceholders(template) > 0
+
+function formatFile(
+  reader: Reader,
+  template: string,
+  place: { node: Node; name: string; wholeName: string },
+): string {
+  const text = formatValue(reader, template, { kind: 'file', ...place })
+  reader.differ(isSealed(text) ? 'sealed-file' : 'pinned', `${reader.service}:${show(place.name)}`)
+  return text
+}
+
+function isKeyFile({ dotenv }: Reader, paths: readonly string[], text: string): boolean {
+  const hasSecretOfDotenv = [...dotenv].some(
+    ([name, { value }]) =>
+      value.length >= MIN_COPIED_SECRET && text.includes(value) && holdsCredential(name, value),
+  )
+  const isOnlyKey =
+    /^(?:0x)?[\da-f]{64}\s*$/i.test(text) || /^\[(?:\d{1,3}, ?){63}\d{1,3}\]\s*$/.test(text)
+  return (
+    paths.some((path) => KEY_NAME.test(posix.basename(path))) ||
+    PRIVATE_KEY.test(text) ||
+    isOnlyKey ||
+    hasSecretOfDotenv
+  )
+}
+
+/** All files below a folder. */
+export function readLocalFolder(
+  reader: Reader,
+  node: Node,
+  { path, written, target }: LocalFile,
+): File[] {
+  const found: string[] = []
+  const pending = ['']
+  for (const relative of pending) {
+    const entry = reader.project.entry(posix.join(path, relative))
+    if (entry.kind === 'folder')
+      pending.push(
+        ...entry.names
+          .toSorted()
+          .slice(0, 2 * MAX_FOLDER_FILES)
+          .map((name) => posix.join(relative, name)),
+      )
+    else if (entry.kind !== 'missing') found.push(relative)
+    if (pending.length > MAX_FOLDER_FILES + 1 || relative.split('/').length > MAX_FOLDER_DEPTH)
+      return (
+        reader.refuse(
+          node,
+          `${written} has more than ${MAX_FOLDER_FILES} entries or ${MAX_FOLDER_DEPTH} levels. ${INTO_IMAGE}`,
+        ) ?? []
+      )
+  }
+  return found.flatMap((relative) => {
+    const file = readLocalFile(reader, node, {
+      path: posix.join(path, relative),
+      written: `${written}/${show(relative)}`,
+      target: posix.join(target, relative),
+    })
+    return file ? { ...file, path: relative } : []
+  })
+}

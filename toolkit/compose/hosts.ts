@@ -1,0 +1,119 @@
+/** Compose's networks, as the names that resolve inside the pod. @module */
+import { isHostsLine, MAX_HOST_ALIASES } from '../../policy/hosts.ts'
+import { isNull, type Reader, show } from './reader.ts'
+import type { Service } from './services.ts'
+import type { Node } from './yaml.ts'
+
+const LOOPBACK = '127.0.0.1'
+const NETWORK_KEYS = [
+  ...['name', 'driver', 'driver_opts', 'ipam', 'external', 'internal', 'enable_ipv4'],
+  ...['enable_ipv6', 'attachable', 'labels'],
+] as const
+const ATTACHMENT_KEYS = [
+  ...['aliases', 'ipv4_address', 'ipv6_address', 'link_local_ips', 'mac_address', 'driver_opts'],
+  ...['priority', 'gw_priority', 'interface_name'],
+] as const
+
+/** @returns The pod's `hostAliases`. */
+export function convertHosts(
+  root: Reader,
+  services: readonly Service[],
+  networks: Node | undefined,
+): { ip: string; hostnames: string[] }[] {
+  for (const network of root.entries(networks)) {
+    const { driver, name } = root.fields(network, NETWORK_KEYS)
+    if ([driver, name].some((one) => root.peek(one) === 'host'))
+      root.refuse(network, 'This is the host’s network, which a pod in its own VM cannot join.')
+    if (
+      network.key !== 'default' ||
+      network.entries?.has('internal') ||
+      network.entries?.has('ipam')
+    )
+      root.differ('networks', show(network.key))
+  }
+  const lines = new Map<string, Set<string>>()
+  const add = (reader: Reader, node: Node, written: string, ip: string): void => {
+    const name = written.toLowerCase()
+    const addresses = lines.get(name) ?? new Set<string>()
+    if (name === '' || (name === 'localhost' && ip === LOOPBACK)) return
+    if (name !== written) reader.differ('lower-case', show(written))
+    if (!isHostsLine(`${ip} ${name}`))
+      reader.refuse(node, `${show(written)} is no host name, or has no IP address.`)
+    else if (addresses.size > 0 && addresses.has(LOOPBACK) !== (ip === LOOPBACK))
+      reader.refuse(
+        node,
+        `${show(name)} names a service and another address, and the pod has one /etc/hosts.`,
+      )
+    else if (lines.set(name, addresses.add(ip)).size === MAX_HOST_ALIASES + 1)
+      reader.refuse(node, `A pod has at most ${MAX_HOST_ALIASES} host names.`)
+  }
+  for (const service of services) {
+    const { reader, node, name } = service
+    checkMode(service, services)
+    if (isHostsLine(`${LOOPBACK} ${name.toLowerCase()}`)) add(reader, node, name, LOOPBACK)
+    for (const alias of listAliases(service)) add(reader, ...alias, LOOPBACK)
+  }
+  for (const { reader, fields } of services)
+    for (const [node, name, ip] of listExtraHosts(reader, fields.extra_hosts)) {
+      if (ip === 'host-gateway') reader.differ('host-gateway', show(name))
+      else add(reader, node, name, ip.replace(/^\[|\]$/g, ''))
+      if (services.length > 1 && ip !== 'host-gateway')
+        reader.differ('shared-settings', reader.place('extra_hosts'))
+    }
+  if (services.length > 1) root.differ('localhost')
+  return [...new Set([...lines.values()].flatMap((ips) => [...ips]))].map((ip) => ({
+    ip,
+    hostnames: [...lines].flatMap(([name, ips]) => (ips.has(ip) ? name : [])),
+  }))
+}
+
+function checkMode({ reader, fields }: Service, services: readonly Service[]): void {
+  const { network_mode: node } = fields
+  const mode = reader.peek(node)
+  const isOwn = (one: Service): boolean =>
+    mode === `container:${one.reader.peek(one.fields.container_name)}`
+  if (node === undefined || /^(?:|bridge|default|service:.*)$/.test(mode) || services.some(isOwn))
+    return
+  if (mode === 'host')
+    reader.refuse(
+      node,
+      'A pod runs in its own VM, and cannot join the host’s network. Remove network_mode, and publish ports.',
+    )
+  else if (mode.startsWith('container:'))
+    reader.refuse(node, 'network_mode names a container that is not in this file.')
+  else reader.differ('networks', reader.place(node.key))
+}
+
+function listAliases({ reader, fields }: Service): [Node, string][] {
+  const { container_name, hostname, networks, links } = fields
+  if (hostname) reader.differ('ignored', `${reader.place('hostname')} (but the name resolves)`)
+  const attachments = networks?.entries ? reader.entries(networks) : []
+  const aliases = attachments.flatMap((network) => {
+    const { aliases, ...others } = isNull(network) ? {} : reader.fields(network, ATTACHMENT_KEYS)
+    reader.ignore(...Object.values(others))
+    return reader.list(aliases)
+  })
+  const named = [container_name ?? [], hostname ?? [], aliases].flat()
+  return [
+    ...named.map((node): [Node, string] => [node, reader.text(node)]),
+    ...reader
+      .list(links)
+      .map((node): [Node, string] => [node, reader.text(node).split(':')[1] ?? '']),
+  ]
+}
+
+function listExtraHosts(
+  reader: Reader,
+  node: Node | undefined,
+): [Node, name: string, ip: string][] {
+  if (node?.entries)
+    return reader
+      .entries(node)
+      .flatMap((entry) =>
+        reader.list(entry).map((ip): [Node, string, string] => [ip, entry.key, reader.text(ip)]),
+      )
+  return reader.list(node).map((item) => {
+    const [name = '', ip = ''] = reader.text(item).split(/[=:](.*)/s)
+    return [item, name, ip]
+  })
+}

@@ -1,0 +1,113 @@
+/** The ports that the services publish, and those on which two of them would listen. @module */
+import { MAX_OPEN_PORTS } from '../../policy/open-ports.ts'
+import type { ImageConfig } from '../../policy/prepare/container.ts'
+import { findSharedPorts } from '../../policy/prepare/shared-ports.ts'
+import type { Reader } from './reader.ts'
+import type { Service } from './services.ts'
+import type { Node } from './yaml.ts'
+
+export type Published = { service: Service; port: number; target: number; protocol: string }
+type Mapping = { address: string; published: string; target: string; protocol: string }
+
+const LOOPBACK = /^(?:127\.|\[?::1\]?$|localhost$)/
+const ANY_ADDRESS = /^(?:|0\.0\.0\.0|\[?::\]?)$/
+const PORT_KEYS = [
+  ...['target', 'published', 'host_ip', 'protocol', 'mode', 'name', 'app_protocol'],
+] as const
+
+export function convertPorts(
+  root: Reader,
+  services: readonly Service[],
+  imageOf: (service: Service) => ImageConfig | undefined,
+): Published[] {
+  const open: Published[] = []
+  const listeners = services.map((service) => {
+    const { reader, fields } = service
+    const ports = [...(imageOf(service)?.exposedPorts ?? [])]
+    for (const node of reader.list(fields.expose)) {
+      const { target, protocol } = splitMapping(reader.peek(node))
+      // A port that comes from .env is named in no message.
+      if (reader.secrets.listIn(reader.template(node)).length === 0)
+        ports.push(...(expand(target) ?? []).map((port) => `${port}/${protocol}`))
+    }
+    for (const node of reader.list(fields.ports))
+      for (const { isOpen, ...one } of readPorts(reader, node)) {
+        ports.push(`${one.target}/${one.protocol}`)
+        if (isOpen) publish(open, { service, ...one }, node)
+      }
+    return { name: reader.service, ports: service.role === 'init' ? [] : ports }
+  })
+  for (const { port, names } of findSharedPorts(listeners))
+    root.differ('shared-port', `${port} (${names.join(', ')})`)
+  for (const { service, port, target, protocol } of open)
+    root.differ(
+      'open',
+      `${port}${protocol === 'tcp' ? '' : '/udp'} to ${service.reader.service}:${target}`,
+    )
+  if (open.length === 0) root.differ('closed')
+  return open
+}
+
+function publish(open: Published[], one: Published, node: Node): void {
+  const { service, port, target, protocol } = one
+  const alike = open.filter((other) => other.protocol === protocol)
+  const rival =
+    alike.find(
+      (other) => other.port === port && (other.service !== service || other.target !== target),
+    ) ?? alike.find((other) => other.target === target && other.service !== service)
+  if (rival !== undefined) {
+    const { service: name } = rival.service.reader
+    service.reader.refuse(
+      node,
+      rival.port === port
+        ? `${name} publishes port ${port} too. Publish another one.`
+        : `${name} publishes its port ${target} too, and the containers of a pod share one address. Let one of them listen on another port.`,
+    )
+  } else if (open.length === MAX_OPEN_PORTS)
+    service.reader.refuse(node, `A pod can open ${MAX_OPEN_PORTS} ports. Publish fewer.`)
+  else if (!alike.some((other) => other.port === port)) open.push(one)
+}
+
+function readPorts(
+  reader: Reader,
+  node: Node,
+): (Omit<Published, 'service'> & { isOpen: boolean })[] {
+  const { address, published, target, protocol } = readMapping(reader, node)
+  const [targets, ports] = [expand(target), expand(/^0?$/.test(published) ? target : published)]
+  if (!targets || !ports || (targets.length > 1 && targets.length !== ports.length))
+    return reader.refuse(node, 'A port must be a number or a range, as in "8080:80".') ?? []
+  if (protocol !== 'tcp' && protocol !== 'udp')
+    return reader.refuse(node, 'A pod opens only TCP and UDP ports.') ?? []
+  const isOpen = !LOOPBACK.test(address)
+  if (!isOpen) reader.differ('loopback', `${reader.service}:${target}`)
+  else if (!ANY_ADDRESS.test(address)) reader.differ('any-address', `${reader.service}:${target}`)
+  return targets.map((one, at) => ({ port: ports[at] ?? one, target: one, protocol, isOpen }))
+}
+
+function readMapping(reader: Reader, node: Node): Mapping {
+  if (node.entries === undefined) return splitMapping(reader.text(node))
+  const { target, published, host_ip, protocol } = reader.fields(node, PORT_KEYS)
+  const textOf = (one: Node | undefined): string =>
+    one ? reader.text({ ...one, key: node.key }) : ''
+  return {
+    address: reader.peek(host_ip),
+    published: textOf(published),
+    target: textOf(target),
+    protocol: textOf(protocol).toLowerCase() || 'tcp',
+  }
+}
+
+/** `[[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]` */
+function splitMapping(text: string): Mapping {
+  const [ports = '', protocol = 'tcp'] = text.trim().toLowerCase().split('/')
+  const [target = '', published = '', ...address] = ports.split(':').reverse()
+  return { address: address.reverse().join(':'), published, target, protocol }
+}
+
+/** A range is cut where it exceeds what a pod can open. */
+function expand(range: string): number[] | undefined {
+  const [, first, last = first] = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(range) ?? []
+  const [low, high] = [Number(first), Number(last)]
+  if (!(low > 0 && low <= high && high <= 65_535)) return undefined
+  return Array.from({ length: Math.min(high - low, MAX_OPEN_PORTS) + 1 }, (_, at) => low + at)
+}

@@ -1,0 +1,32 @@
+/** What the conversion of a Compose file is given. The caller does all I/O. @module */
+import type { ImageConfig } from '../../policy/prepare/container.ts'
+
+export type Entry =
+  | { kind: 'missing' }
+  | { kind: 'file'; bytes: Uint8Array }
+  | { kind: 'folder'; names: readonly string[] }
+  | { kind: 'unreadable'; reason: string; isFolder: boolean }
+
+export type Project = {
+  /** The Compose file's name, for messages. */
+  file: string
+  text: string
+  /** The absolute path at which relative paths start. */
+  folder: string
+  /** Absolute paths. Whatever lies outside these folders is a path of the host. */
+  roots: readonly string[]
+  /** @param path - Absolute. */
+  entry: (path: string) => Entry
+  /** @returns `undefined` if the image cannot be read. */
+  image: (name: string, withUsers: boolean) => ImageConfig | undefined
+  /** What `deploy --env-file` reads from `.env`. Its parser differs from that of Compose. */
+  imported: Readonly<Record<string, string>>
+  /** Whether the value controls the app's releases or secrets, so that no pod may get it. */
+  controlsApp: (name: string, value: string) => boolean
+  /** The Deployment's name, a DNS label. */
+  nameOf: (composeName: string) => string
+  /** The guests run on the nodes, so the volume is a block device that one container mounts. */
+  isOwnHosts: boolean
+  /** The pod may run on AWS, whose user data is small. */
+  isAws: boolean
+}

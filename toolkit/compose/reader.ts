@@ -1,0 +1,230 @@
+/**
+ * Typed access to a Compose file. A reader records each obstacle and goes on, so that one run names
+ * them all. Maps are read only with the list of their known keys, so no key is dropped unnoticed.
+ * @module
+ */
+import { posix } from 'node:path'
+import { isEigenxError } from '../../sdk/errors.ts'
+import { printable } from '../../sdk/node/printable.ts'
+import { decodeText } from '../../sdk/node/text.ts'
+import { holdsCredential } from '../secrets/detector.ts'
+import type { Difference } from './differences.ts'
+import { parseDotenv } from './dotenv.ts'
+import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
+import type { Entry, Project } from './project.ts'
+import { createSecrets, MARK, type Secrets } from './secrets.ts'
+import { type Node, SyntaxFault } from './yaml.ts'
+
+export type Obstacle = { file: string; line: number; service: string | undefined; message: string }
+export type Fields<Key extends string> = Partial<Record<Key, Node>>
+
+/** What the readers of one file share. */
+type Findings = {
+  obstacles: Obstacle[]
+  differences: Map<Difference, Set<string>>
+  /** Characters that values of `.env` may still add to the file's texts. */
+  room: number
+}
+
+const MAX_QUOTED = 100
+const TRUE = /^(?:true|y|yes|on)$/i
+const FALSE = /^(?:false|n|no|off)$/i
+
+/** Text of the user's file, for a message. */
+export const show = (text: string | undefined = ''): string =>
+  printable(text.length > MAX_QUOTED ? `${text.slice(0, MAX_QUOTED)}…` : text).replace(/\s/g, ' ')
+
+export const isNull = ({ text, items, entries }: Node): boolean =>
+  (text ?? items ?? entries) === undefined
+
+export class Reader {
+  readonly project: Project
+  readonly secrets: Secrets
+  readonly findings: Findings
+  /** The values of `.env`, with their markers. */
+  readonly dotenv: Map<string, { value: string; marker: string }>
+  /** Empty outside the services. */
+  readonly service: string
+
+  constructor(project: Project, parent?: Reader, service = '') {
+    this.project = project
+    this.service = show(service)
+    this.secrets = parent?.secrets ?? createSecrets(project)
+    this.dotenv = parent?.dotenv ?? new Map()
+    this.findings = parent?.findings ?? {
+      obstacles: [],
+      differences: new Map(),
+      room: 16 * MAX_INTERPOLATED,
+    }
+  }
+
+  forService(name: string): Reader {
+    return new Reader(this.project, this, name)
+  }
+
+  refuse({ line }: { line: number }, message: string, file = this.project.file): undefined {
+    this.findings.obstacles.push({ file, line, service: this.service || undefined, message })
+    return undefined
+  }
+
+  differ(kind: Difference, what: string = this.service): void {
+    const { differences } = this.findings
+    differences.set(kind, (differences.get(kind) ?? new Set()).add(what))
+  }
+
+  /** Such as `web.image`. */
+  place(key: string): string {
+    return this.service ? `${this.service}.${show(key)}` : show(key)
+  }
+
+  /** Says that the keys have no effect in a pod. */
+  ignore(...nodes: readonly (Node | undefined)[]): void {
+    for (const node of nodes) if (node !== undefined) this.differ('ignored', this.place(node.key))
+  }
+
+  /** The entries of a map whose keys the user chooses. */
+  entries(node: Node | undefined): Node[] {
+    if (node !== undefined && node.entries === undefined && !isNull(node))
+      this.refuse(node, `${show(node.key) || 'The file'} must be a map.`)
+    return [...(node?.entries?.values() ?? [])]
+  }
+
+  /** Refuses every other key, except Compose's extensions. A null counts as absent. */
+  fields<Key extends string>(node: Node | undefined, known: readonly Key[]): Fields<Key> {
+    const fields: Fields<Key> = {}
+    for (const entry of this.entries(node)) {
+      const key = known.find((one) => one === entry.key)
+      if (key === undefined && !entry.key.startsWith('x-'))
+        this.refuse(
+          entry,
+          `The key ${show(entry.key)} is unknown here. Check its spelling and indentation.`,
+        )
+      if (key !== undefined && !isNull(entry)) fields[key] = entry
+    }
+    return fields
+  }
+
+  /** A single text counts as a list of one. */
+  list(node: Node | undefined): Node[] {
+    if (node?.entries !== undefined) this.refuse(node, `${show(node.key)} must be a list.`)
+    if (node?.text !== undefined) return [node]
+    return node?.items?.map((item) => ({ ...item, key: node.key })) ?? []
+  }
+
+  /** The interpolated text, with a marker for each value of `.env`. */
+  template(node: Node): string {
+    if (node.text === undefined || node.text.includes(MARK))
+      return (
+        this.refuse(node, `${show(node.key)} must be text. Put a value with ": " into quotes.`) ??
+        ''
+      )
+    return interpolate(node.text, {
+      get: (name) => {
+        const found = this.dotenv.get(name)
+        this.findings.room -= found?.value.length ?? 0
+        if (this.findings.room < 0)
+          throw new SyntaxFault(node.line, 'The values of .env make the file too large.')
+        return found && { text: found.marker, isEmpty: found.value === '' }
+      },
+      onUnset: (name) => this.differ('unset', show(name)),
+      onFault: (message) => this.refuse(node, message),
+    })
+  }
+
+  /** A value that only steers the conversion. It must reach no message, and not the manifest. */
+  peek(node: Node | undefined): string {
+    return node === undefined ? '' : this.secrets.reveal(this.template(node))
+  }
+
+  /** A value for the manifest, at a place that cannot hold a secret. */
+  text(node: Node, template: string = this.template(node)): string {
+    return this.secrets.render(template, ({ name, value = '' }) => {
+      if (holdsCredential(name, value) || this.project.controlsApp(name, value))
+        return (
+          this.refuse(
+            node,
+            `${show(node.key)} must be public, and ${name} looks like a credential. If it is public, write the value itself.`,
+          ) ?? ''
+        )
+      if (value !== '') this.differ('public', `${name} in ${this.place(node.key)}`)
+      return value
+    })
+  }
+
+  flag(node: Node | undefined, otherwise = false): boolean {
+    if (node === undefined) return otherwise
+    const text = this.peek(node)
+    if (!TRUE.test(text) && !FALSE.test(text))
+      this.refuse(node, `${show(node.key)} must be true or false.`)
+    return TRUE.test(text)
+  }
+
+  count(node: Node): number {
+    const text = this.text(node)
+    if (/^\d{1,9}$/.test(text)) return Number(text)
+    return this.refuse(node, `${show(node.key)} must be a whole number.`) ?? 1
+  }
+
+  /** Go's durations, such as `1m30s`, rounded up. */
+  seconds(node: Node): number {
+    const text = this.text(node)
+    const units = { ns: 1e-9, us: 1e-6, µs: 1e-6, ms: 1e-3, s: 1, m: 60, h: 3600, d: 86_400 }
+    let sum = 0
+    const rest = text.replace(/([\d.]{1,12})([nuµm]?s|[mhd])/g, (_, digits, unit: 's') => {
+      sum += Number(digits) * units[unit]
+      return ''
+    })
+    if ((rest === '' || text === '0') && sum < 2 ** 31) return Math.ceil(sum)
+    return this.refuse(node, `${show(node.key)} must be a duration, such as 30s.`) ?? 0
+  }
+
+  /** Docker's sizes, such as `512m`, as a quantity of Kubernetes. */
+  size(node: Node, text: string = this.text(node)): string | undefined {
+    const [, digits, unit = ''] = /^(\d{1,15}(?:\.\d{1,9})?) ?([kmgt]?)i?b?$/i.exec(text) ?? []
+    if (digits !== undefined)
+      return Number(digits) ? digits + (unit && `${unit.toUpperCase()}i`) : undefined
+    return this.refuse(node, `${show(node.key)} must be a size, such as 512m.`)
+  }
+
+  /** A map, or a list of `NAME=value`. `template` is absent for a name without a value. */
+  pairs(node: Node | undefined): { node: Node; name: string; template?: string }[] {
+    if (node?.items === undefined)
+      return this.entries(node).map((entry) => ({
+        node: entry,
+        name: entry.key,
+        ...(!isNull(entry) && { template: this.template(entry) }),
+      }))
+    return this.list(node).flatMap((item) => {
+      const [name = '', template] = this.template(item).split(/=(.*)/s)
+      if (name.includes(MARK))
+        return (
+          this.refuse(item, `A name in ${node.key} is public, so it cannot come from .env.`) ?? []
+        )
+      return name === '' ? [] : { node: item, name, ...(template !== undefined && { template }) }
+    })
+  }
+
+  /** The absolute path that a text of the Compose file names. */
+  resolve(path: string): string {
+    return posix.resolve(this.project.folder, path)
+  }
+
+  /** @param file - Its name for messages. */
+  variablesIn(
+    entry: Entry,
+    file: string,
+    outer: (name: string) => string | undefined,
+    isRaw = false,
+  ): Map<string, string> {
+    try {
+      if (entry.kind === 'unreadable')
+        this.refuse({ line: 0 }, `It cannot be read: ${entry.reason}.`, file)
+      if (entry.kind === 'file') return parseDotenv(decodeText(entry.bytes, file), outer, isRaw)
+    } catch (fault) {
+      if (fault instanceof SyntaxFault) this.refuse(fault, fault.message, file)
+      else if (isEigenxError(fault)) this.refuse({ line: 0 }, fault.message, file)
+      else throw fault
+    }
+    return new Map()
+  }
+}

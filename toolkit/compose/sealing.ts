@@ -1,0 +1,81 @@
+/** Writes a template as the value of a variable or a pinned file, with its secrets by name. @module */
+import { findPlaces, fitsPlace, placeholderOf } from '../../policy/placeholders.ts'
+import { isSealed } from '../../policy/prepare/resources.ts'
+import { holdsCredential } from '../secrets/detector.ts'
+import { type Reader, show } from './reader.ts'
+import { isWallet, MARK, type Secret } from './secrets.ts'
+import type { Node } from './yaml.ts'
+
+export type Target = {
+  kind: 'variable' | 'file'
+  node: Node
+  /** The variable's name, or the file's path. */
+  name: string
+  /** The name of the secret, if the whole text has to be sealed. */
+  wholeName: string
+}
+
+/** Kubernetes reads `$$` and `$(NAME)`, and the guard reads `${sealed.NAME}`. */
+export const escapeDollars = (text: string): string =>
+  text.replace(/\$(?=[$(]|\{sealed\.)/g, '$$$$')
+
+export function formatValue(reader: Reader, given: string, target: Target): string {
+  const { secrets, project } = reader
+  const { kind, node, name } = target
+  const place = kind === 'file' ? `${reader.service}:${show(name)}` : reader.place(name)
+  const used = secrets.listIn(given)
+  const [first] = used
+  const isWhole = used.length === 1 && secrets.render(given, () => '') === ''
+  for (const secret of used)
+    if (secret.value?.includes(MARK)) reader.refuse(node, `${show(secret.name)} has a NUL byte.`)
+    else if (isWallet(secret) && !isWhole)
+      reader.refuse(
+        node,
+        `The wallet cannot stand inside ${show(name)}. Pass MNEMONIC as a whole variable.`,
+      )
+    else if (!isWallet(secret) && project.controlsApp(secret.name, secret.value ?? ''))
+      reader.refuse(
+        node,
+        `${show(name)} would hold a credential that controls the app’s releases or secrets. Remove it from ${secret.origin}.`,
+      )
+  const formatWhole = (secret: Secret): string => {
+    if (isWallet(secret)) reader.differ('wallet', place)
+    else if (kind === 'variable' && secret.value !== secret.value?.trim())
+      reader.differ('trimmed', place)
+    return `sealed.${secrets.nameOf(secret)}`
+  }
+  if (first !== undefined && isWhole) return formatWhole(first)
+
+  // The guard fills in no empty value.
+  const template = secrets.render(given, (secret) => {
+    if (secret.value !== '') return secrets.mark(secret)
+    reader.differ('empty-secret', `${show(secret.name)} in ${place}`)
+    return ''
+  })
+  if (!canFill(reader, template, kind)) {
+    reader.differ('sealed-whole', place)
+    return formatWhole({ name: target.wholeName, value: secrets.reveal(template), origin: place })
+  }
+  const text = secrets.render(
+    template,
+    (secret) => placeholderOf(secrets.nameOf(secret)),
+    kind === 'variable' ? escapeDollars : String,
+  )
+  if (isSealed(text)) reader.differ('sealed-text', place)
+  else if (holdsCredential(kind === 'variable' ? name : '', text))
+    reader.differ('credential', place)
+  return text
+}
+
+/** Whether the guard would fill in each secret, and nothing else. */
+function canFill({ secrets }: Reader, template: string, kind: Target['kind']): boolean {
+  const used = secrets.listIn(template)
+  if (used.length === 0) return true
+  const text = secrets.render(template, () => placeholderOf('NAME'))
+  const places = findPlaces(text, kind)
+  return (
+    !isSealed(text) &&
+    places.length === used.length &&
+    places.every((place, at) => fitsPlace(place, used[at]?.value ?? ''))
+  )
+}

@@ -1,0 +1,162 @@
+/**
+ * A Compose file as a tree with line numbers. Compose reads YAML 1.2, in which `yes` and `on` are
+ * text, and prints a variable's number or date as Go does. Source: compose-go, `loader`.
+ * @module
+ */
+import { isAlias, isMap, isSeq, type ParsedNode, type Scalar, type YAMLMap } from 'yaml'
+import { resolveBlock, resolvePlain, resolveQuoted } from '../../policy/prepare/yaml-scalar.ts'
+import { parseDocument } from '../../policy/prepare/yaml-syntax.ts'
+import { MAX_ALIAS_EXPANSION, MAX_YAML_DEPTH } from '../../policy/prepare/yaml-tree.ts'
+
+export const MAX_COMPOSE_BYTES = 1024 * 1024
+export const MAX_COMPOSE_TOKENS = 65_536
+export const MERGE_FIRST =
+  'Run "docker compose config --no-interpolate > merged.yaml", and pass merged.yaml to --compose.'
+
+/** A null has neither `text`, `items` nor `entries`. */
+export type Node = {
+  /** The key that the value, or its list, stands under. */
+  key: string
+  line: number
+  text?: string
+  /** A scalar as it is written: `0440`, whose `text` is 288. */
+  source?: string
+  items?: readonly Node[]
+  entries?: ReadonlyMap<string, Node>
+}
+
+/** `size` counts values and characters, with aliases expanded. */
+type Sized = Node & { size: number; depth: number }
+
+/** A text that Compose would not read either. The message never quotes the text. */
+export class SyntaxFault extends Error {
+  readonly line: number
+  constructor(line: number, message: string) {
+    super(message)
+    this.line = line
+  }
+}
+
+const TOO_DEEP = `The file nests more than ${MAX_YAML_DEPTH} levels.`
+
+/** @param given - With LF line ends. @throws SyntaxFault */
+export function parseYaml(given: string): Node {
+  const text = given.endsWith('\n') ? given : `${given}\n`
+  const lineOf = createLineFinder(text)
+  const fault = (offset: number, message: string): Error => new SyntaxFault(lineOf(offset), message)
+  let tokens = 0
+  const { contents } = parseDocument(text.replace(/\n---\s*$/, '\n'), {
+    countToken: () => {
+      if (++tokens > MAX_COMPOSE_TOKENS)
+        throw fault(0, `The file has more than ${MAX_COMPOSE_TOKENS} YAML tokens.`)
+    },
+    refuse: (why, offset, cause = 'Check the syntax') => {
+      if (why === 'nested') return fault(offset, TOO_DEEP)
+      if (/^(?:---|\.\.\.)/.test(text.slice(offset)) || cause.startsWith('Kubernetes'))
+        return fault(offset, `The file has several YAML documents. ${MERGE_FIRST}`)
+      const line = text.split('\n')[lineOf(offset) - 1] ?? ''
+      const named = line.includes('\u00a0') ? 'The line has a no-break space' : cause
+      return fault(offset, `This is not valid YAML. ${named}.`)
+    },
+  })
+  /** `undefined` while the anchored value is being read. */
+  const anchors = new Map<string, Sized | undefined>()
+  let room = MAX_ALIAS_EXPANSION
+
+  const build = (node: ParsedNode | null): Sized => {
+    const offset = node?.range[0] ?? 0
+    const place = { key: '', line: lineOf(offset) }
+    if (node === null || node.tag === '!reset') return { ...place, size: 1, depth: 0 }
+    if (isAlias(node)) {
+      const target = anchors.get(node.source)
+      if (target === undefined)
+        throw fault(offset, 'No earlier anchor has that name. Quote text that starts with *.')
+      room -= target.size
+      if (room < 0)
+        throw fault(offset, `The aliases expand to more than ${MAX_ALIAS_EXPANSION} characters.`)
+      return target
+    }
+    if (node.anchor !== undefined) anchors.set(node.anchor, undefined)
+    const items = isSeq(node) ? node.items.map(build) : undefined
+    const entries = isMap(node) ? buildEntries(node) : undefined
+    const scalar = isSeq(node) || isMap(node) ? {} : readScalar(node, text)
+    const parts = items ?? [...(entries?.values() ?? [])]
+    const tree = {
+      ...{ ...place, ...scalar, ...(items && { items }), ...(entries && { entries }) },
+      size: parts.reduce((sum, one) => sum + one.size + one.key.length, scalar.text?.length || 1),
+      depth: 1 + parts.reduce((most, { depth }) => Math.max(most, depth), 0),
+    }
+    if (tree.depth > MAX_YAML_DEPTH) throw fault(offset, TOO_DEEP)
+    if (node.anchor !== undefined) anchors.set(node.anchor, tree)
+    return tree
+  }
+
+  const buildEntries = ({ items }: YAMLMap.Parsed): Map<string, Sized> => {
+    const [own, merged] = [new Map<string, Sized>(), new Map<string, Sized>()]
+    for (const pair of items) {
+      const [{ source: key, line }, value] = [build(pair.key), build(pair.value)]
+      if (key === undefined)
+        throw new SyntaxFault(line, 'A key must be text. Render {{ templates }} first.')
+      if (own.has(key)) throw new SyntaxFault(line, 'The key is there twice.')
+      if (key !== '<<') own.set(key, { ...value, key, line })
+      else
+        for (const { entries } of value.items ?? [value]) {
+          if (entries === undefined)
+            throw new SyntaxFault(line, '<< takes a map or a list of maps.')
+          for (const [name, entry] of entries)
+            if (!merged.has(name)) merged.set(name, entry as Sized)
+        }
+    }
+    return new Map([...merged, ...own])
+  }
+
+  return build(contents)
+}
+
+function createLineFinder(text: string): (offset: number) => number {
+  const starts = [0, ...Array.from(text.matchAll(/\n/g), ({ index }) => index + 1)]
+  return (offset) => {
+    let [low, high] = [0, starts.length - 1]
+    while (high - low > 1) {
+      const middle = (low + high) >> 1
+      if ((starts[middle] ?? 0) <= offset) low = middle
+      else high = middle
+    }
+    return low + 1
+  }
+}
+
+function readScalar(node: Scalar.Parsed, document: string): Pick<Node, 'text' | 'source'> {
+  const { srcToken: token, range, tag, type } = node
+  let { source } = node
+  if (token?.type === 'double-quoted-scalar') source = resolveQuoted(token.source)
+  if (token?.type === 'block-scalar') {
+    const blanks = /^[ \n]*/.exec(document.slice(range[1]))?.[0] ?? ''
+    source = resolveBlock(Object(token.props[0]).source, token.source + blanks, token.indent)
+  }
+  if (type !== 'PLAIN' || tag === 'tag:yaml.org,2002:str') return { source, text: source }
+  const value = resolvePlain(source)
+  if (value === null) return {}
+  if (typeof value === 'number') return { source, text: formatNumber(source, value) }
+  const isBoolean = typeof value === 'boolean' && /^(?:true|false)$/i.test(source)
+  return { source, text: isBoolean ? String(value) : formatDate(source) }
+}
+
+/** Go's `%v`. */
+function formatNumber(source: string, value: number): string {
+  if (!Number.isFinite(value)) return Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf'
+  const digits = source.replaceAll('_', '').replace(/^\+/, '')
+  if (/^(?:-?[1-9]\d*|0x[\da-f]+)$/i.test(digits) && Math.abs(value) < 2 ** 64)
+    return String(BigInt(digits))
+  const isInteger = /^-?0(?:[box].*|[0-7]*)$/i.test(digits)
+  const size = Math.abs(value)
+  if (isInteger || size === 0 || (size >= 1e-4 && size < 1e6)) return String(value)
+  return value.toExponential().replace(/e([-+])(\d)$/, 'e$10$2')
+}
+
+function formatDate(source: string): string {
+  const [, day, time = '00:00:00'] =
+    /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d:\d\d)Z?)?$/.exec(source) ?? []
+  const isDate = day !== undefined && /T.*Z| /.test(source) === source.length > day.length
+  return isDate && !Number.isNaN(Date.parse(day)) ? `${day} ${time} +0000 UTC` : source
+}
