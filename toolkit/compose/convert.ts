@@ -74,11 +74,12 @@ function convert(root: Reader): Conversion | undefined {
   const top = root.fields(file, TOP_KEYS)
   if (top.include) root.refuse(top.include, `include is not supported. ${MERGE_FIRST}`)
   root.ignore(top.models)
+  if (top.name) root.findings.projectName = root.text(top.name)
   reportOverride(root)
   const services = listServices(root, root.entries(top.services))
   if (services.length === 0 && !top.include)
     root.refuse(top.services ?? file, 'No service would run.')
-  const name = project.nameOf(top.name ? root.text(top.name) : '')
+  const name = project.nameOf(root.findings.projectName)
   const images = new Map(
     services.map((one) => {
       const image = convertImage(one.reader, one.node, one.fields, one.container)

@@ -18,6 +18,7 @@ export type Mount = { node: Node; target: string; isReadOnly: boolean; source: S
 export type Definitions = Fields<'volumes' | 'configs' | 'secrets'>
 
 export const MAX_MOUNTS = 256
+const PATH = /^[./~]/
 const DSTACK_SOCKET = /\/(?:dstack|tappd)\.sock$|^\/(?:var\/)?run\/dstack$/
 const MOUNT_KEYS = [
   ...['type', 'source', 'target', 'read_only', 'consistency', 'bind', 'volume', 'tmpfs', 'image'],
@@ -90,7 +91,9 @@ function readVolume(service: Service, node: Node, definitions: Definitions): Mou
   const target = reader.text(node, spec.target)
   const own = `${service.container}${posix.resolve('/', target)}`
   let source: Source | undefined
-  if (spec.type === 'bind') source = findLocal(reader, node, spec.source)
+  // `config --no-interpolate` calls every source that begins with a variable a volume.
+  const isPath = spec.type === 'volume' && PATH.test(reader.secrets.reveal(spec.source))
+  if (spec.type === 'bind' || isPath) source = findLocal(reader, node, spec.source)
   else if (spec.type === 'tmpfs')
     source = { kind: 'memory', name: own, size: size && reader.size(size) }
   else if (spec.type !== 'volume')
@@ -117,7 +120,7 @@ function splitVolume(reader: Reader, node: Node): Spec {
     reader.refuse(node, 'A mount must be written as SOURCE:TARGET or SOURCE:TARGET:ro.')
   if (!flags.every((flag) => PLAIN_OPTION.test(flag)))
     reader.differ('ignored', `the options of ${reader.service}:${show(reader.text(node, target))}`)
-  const type = /^[./~]/.test(reader.secrets.reveal(source)) ? 'bind' : 'volume'
+  const type = PATH.test(reader.secrets.reveal(source)) ? 'bind' : 'volume'
   return { type, source, target, isReadOnly: flags.includes('ro') }
 }
 

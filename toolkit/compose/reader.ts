@@ -24,8 +24,10 @@ type Findings = {
   differences: Map<Difference, Set<string>>
   /** Characters that values of `.env` may still add to the file's texts. */
   room: number
+  projectName: string
 }
 
+const PATH_KEYS = /^(?:volumes|source|device|file|env_file|path)$/
 const MAX_QUOTED = 100
 const TRUE = /^(?:true|y|yes|on)$/i
 const FALSE = /^(?:false|n|no|off)$/i
@@ -55,6 +57,7 @@ export class Reader {
       obstacles: [],
       differences: new Map(),
       room: 16 * MAX_INTERPOLATED,
+      projectName: posix.basename(project.folder).toLowerCase().replace(/[^\w-]/g, ''),
     }
   }
 
@@ -121,6 +124,11 @@ export class Reader {
     return interpolate(node.text, {
       get: (name) => {
         const found = this.dotenv.get(name)
+        if (found === undefined && name === 'COMPOSE_PROJECT_NAME')
+          return { text: this.findings.projectName, isEmpty: false }
+        // The shell's variable, with which many files spell a path of the project.
+        if (found === undefined && name === 'PWD' && PATH_KEYS.test(node.key))
+          return { text: '.', isEmpty: false }
         this.findings.room -= found?.value.length ?? 0
         if (this.findings.room < 0)
           throw new SyntaxFault(node.line, 'The values of .env make the file too large.')

@@ -29,7 +29,7 @@ it('a malformed alias, or too many, are refused', () => {
   expect(() => release(aliased('127.0.0.1', ...Array(257).fill('a')))).toThrow('more than 256')
 })
 
-it.each(['db_postgres', 'DB', '-db', 'db-.local', 'db.', 'a'.repeat(254)])(
+it.each(['DB', '-db', 'db-.local', 'db.', 'a'.repeat(254)])(
   'the alias %s, which Kubernetes refuses, is refused with and without pin_hosts',
   (name) => {
     for (const pinHosts of [true, false])
@@ -37,6 +37,14 @@ it.each(['db_postgres', 'DB', '-db', 'db-.local', 'db.', 'a'.repeat(254)])(
     expect(release(aliased('127.0.0.1', 'db-postgres.local', '1a')).podYaml).toContain('1a')
   },
 )
+
+it('only the guard learns of an alias with an underscore', () => {
+  const yaml = aliased('127.0.0.1', 'my_db', 'cache')
+  const { podYaml: deployed, initdataToml } = release(yaml)
+  expect(initdataToml).toContain('127.0.0.1 my_db')
+  expect([deployed.includes('my_db'), deployed.includes('cache')]).toEqual([false, true])
+  expect(() => release(yaml, false)).toThrow('Kubernetes refuses')
+})
 
 it('inspect finds no fault in pinned hosts, and --strict shows the aliases', () => {
   const { initdataToml } = release(aliased('192.0.2.1', 'db'))

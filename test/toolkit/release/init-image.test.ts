@@ -3,7 +3,7 @@ import { parse } from 'yaml'
 import type { Io } from '../../../toolkit/io.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { draftDeployment, safeSettings } from '../../../toolkit/release/prepare/init-image.ts'
-import { askDisclosure, warnOfKeyInProject } from '../../../toolkit/release/prepare/init-prompts.ts'
+import { askDisclosure, warnOfEnvInGit, warnOfKeyInProject } from '../../../toolkit/release/prepare/init-prompts.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { checkout, type Files, readerOf } from './kit.ts'
 
@@ -95,4 +95,14 @@ test('the Deployment names deploy, and init says once that files end with the po
     /^# Edit this file.*"eigenx-tee deploy"/,
   )
   expect(said.filter((line) => line.includes('end with the pod'))).toHaveLength(1)
+})
+
+test.each([
+  ['? .env\n', ['"git add -A" would commit']],
+  ['H .env\n', ['git rm --cached .env']],
+  ['', []],
+])('init warns if git lists .env as %j', async (listed, expected) => {
+  const { io, said } = world()
+  await warnOfEnvInGit({ ...io, git: async () => listed }, '.env')
+  expect(said).toEqual(expected.map((text) => expect.stringContaining(text)))
 })

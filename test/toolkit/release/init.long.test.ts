@@ -10,6 +10,7 @@ import * as bootstrap from '../../../toolkit/release/publish/bootstrap-probe.ts'
 import { deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
 import { runCli } from '../../kit/cli.ts'
+import { deployFiles } from './deploy-kit.ts'
 import { type Checkout, checkout, MASTER_PUBLIC_KEY, podOf, readerOf, WORDS } from './kit.ts'
 
 const MEASUREMENT = 'ab'.repeat(48)
@@ -380,4 +381,61 @@ it('ending disclosure gets a warning, and needs a flag at a terminal or with str
       isTerminal || strict ? ['--allow-unverifiable'] : [],
     )
   }
+})
+
+const COMPOSE = `services:
+  app:
+    image: simulator.invalid/app:1
+    environment:
+      - DATABASE_URL=postgres://postgres:\${DB_PASSWORD}@db/app
+      - LOG_LEVEL=info
+    volumes: [uploads:/srv/uploads]
+    depends_on:
+      db: { condition: service_healthy }
+  db:
+    image: simulator.invalid/postgres:17
+    environment: { POSTGRES_PASSWORD: "\${DB_PASSWORD}" }
+    healthcheck: { test: [CMD, pg_isready], interval: 10s }
+    volumes: [db:/var/lib/postgresql/data]
+  proxy:
+    image: simulator.invalid/caddy:2
+    ports: ["80:8080"]
+    configs: [{ source: site, target: /etc/caddy/Caddyfile }]
+    restart: unless-stopped
+    env_file: proxy.env
+configs:
+  site:
+    content: |
+      :8080 {
+        @allowed header Authorization "Bearer $GATE_TOKEN"
+        reverse_proxy @allowed app:3000
+      }
+volumes: { uploads: {}, db: {} }
+`
+
+it('init --compose and deploy release an app, its database and a proxy', async () => {
+  const project = newRepository()
+  delete project.files['eigenx.toml']
+  delete project.files['pod.yaml']
+  const init = 'init --compose compose.yaml --name shop --disclose --method aws-snp-nitrotpm'
+  project.files['compose.yaml'] = COMPOSE.replaceAll('simulator.invalid', 'registry.example.com')
+  const refused = await project.run(init)
+  expect([refused.code, refused.files.size]).toEqual([2, 0])
+  expect(refused.said).toMatch(/compose.yaml, line \d+, service proxy: The env_file proxy.env/)
+
+  project.files['.env'] = 'DB_PASSWORD=example-password\nGATE_TOKEN=example-token\n'
+  project.files['proxy.env'] = 'COPY=x/$GATE_TOKEN\n'
+  expect((await project.run(init)).text).toContain('eigenx-tee deploy --env-file .env')
+  const readImage = async () => ({ digest: `sha256:${'ee'.repeat(32)}`, config: { cmd: ['/app'] } })
+  const { publication, said } = await deployFiles(project.files, { envFile: '.env' }, { readImage })
+  expect(publication?.status, said).toMatch(/^(?!refused)/)
+  expect(await project.secrets(idIn({ ...project, files: { './eigenx.toml': project.files['eigenx.toml'] ?? '' } }, '.'))).toMatchObject({
+    DB_PASSWORD: 'example-password',
+    COPY: 'x/example-token',
+  })
+  const published = Object.entries(project.files).filter(([path]) => !path.endsWith('.env'))
+  expect(published.join()).not.toMatch(/example-(?:password|token)/)
+  expect(project.files['pod.yaml']).toContain(`Bearer \${sealed.GATE_TOKEN}`)
+  expect(project.files['pod.yaml']).toContain(`postgres:\${sealed.DB_PASSWORD}@db/app`)
+  expect(published.join()).toContain('open_ports = ["8080/tcp"]')
 })

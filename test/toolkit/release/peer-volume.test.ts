@@ -98,19 +98,6 @@ describe('prepare', () => {
     expect((await prepare(manifestOf(true), 'kata-qemu-coco-dev')).prepared).toContain('devicePath')
     expect((await prepare(DEPLOYMENT, LOCAL)).said).toContain('set volumeMode: Block')
   })
-
-  it('takes the guide’s port of a Compose file', async () => {
-    const page = readFileSync(
-      new URL('../../../docs/how-to/port-an-app.md', import.meta.url),
-      'utf8',
-    )
-    const [yaml = ''] = /^apiVersion: apps.*?(?=^```)/ms.exec(page) ?? []
-    const pinned = yaml.replace(/image: .*/g, `$&${DIGEST}`).replace(/sealed\./g, '')
-    const { code, said, files } = await prepare(pinned)
-    expect(code, said).toBe(0)
-    const { config } = await readReleaseFolder(readerOf(files), 'release')
-    expect(config.volume?.mounts.map(({ subPath }) => subPath)).toEqual(['uploads', 'db'])
-  })
 })
 
 describe('init --volume', () => {

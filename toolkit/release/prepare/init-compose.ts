@@ -47,7 +47,7 @@ export async function draftFromCompose(io: Io, folder: string, app: ComposeApp):
         findCredentials({ ...ownerKeys, [one]: value }, owners).includes(one),
       nameOf: (written) =>
         withAppName(
-          nameOf((written || basename(home)).toLowerCase().replace(/[/:@]/g, '-')),
+          nameOf(written.toLowerCase().replace(/[/:@]/g, '-')),
           appName,
         ),
     })

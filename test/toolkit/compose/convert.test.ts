@@ -1,0 +1,113 @@
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: Compose's syntax
+import { expect, it } from 'vitest'
+import { app, convert, obstaclesOf } from './kit.ts'
+
+const SHOP = `services:
+  app:
+    image: app:1
+    ports: ["80:3000", "127.0.0.1:9229:9229", "53:53/udp"]
+    volumes: [uploads:/srv/uploads, $PWD/cache:/cache]
+    depends_on: { migrate: { condition: service_completed_successfully } }
+  migrate:
+    image: app:1
+    depends_on: { my_db: { condition: service_healthy } }
+  my_db:
+    image: db:1
+    healthcheck: { test: pg_isready, interval: 10s }
+    volumes: [db:/db]
+volumes: { uploads: {}, db: }
+`
+
+it('dependencies start first, and only published ports open', () => {
+  const { pod, container, object, hasExecProbes, said } = convert(SHOP)
+  expect(pod.initContainers).toMatchObject([{ name: 'my-db', restartPolicy: 'Always' }, { name: 'migrate' }])
+  expect([container('migrate').restartPolicy, container('my-db').ports]).toEqual([undefined, undefined])
+  expect(container('my-db').startupProbe.exec.command).toEqual(['/bin/sh', '-c', 'pg_isready'])
+  expect(pod.hostAliases).toEqual([{ ip: '127.0.0.1', hostnames: ['my_db', 'migrate', 'app'] }])
+  expect(container().ports).toEqual([{ containerPort: 3000 }, { containerPort: 53, protocol: 'UDP' }])
+  expect(object('Service').spec.ports[0]).toMatchObject({ port: 80, targetPort: 3000 })
+  expect(container().volumeMounts).toMatchObject([{ subPath: 'uploads' }, { subPath: '@local/cache' }])
+  expect(hasExecProbes).toBe(true)
+  expect(said).toMatch(/stay closed: app:9229.*localhost.*image’s files and owner.*own hosts.*ignore that order.*allow_exec_probes/s)
+  expect(convert(SHOP, {}, { isOwnHosts: true }).said).toContain('warning: your own hosts')
+})
+
+it('two listeners on one port are named, also by EXPOSE and the guest’s ports', () => {
+  const images = { 'db:1': { exposedPorts: ['3000/tcp', '8010/tcp'] } }
+  expect(convert(SHOP, {}, { images }).said).toContain('3000/tcp (my_db, app), 8010/tcp (my_db, the guest)')
+})
+
+it('files are pinned with their exact text, and keys are sealed', () => {
+  const text = ' a: $TOKEN\r\n---\n\u2028'
+  const { object, secrets, manifest } = convert(
+    app(
+      'configs: [site]\nsecrets: [pw]\nvolumes: [./conf:/etc/app, ./.env:/app/.env, ./data:/data]',
+      'configs: { site: { content: "Bearer $TOKEN\\n" } }\nsecrets: { pw: { file: p } }',
+    ),
+    {
+      ...{ '.env': 'TOKEN=hidden-token\n', p: 'hidden-password\n', 'data/rows': 'hidden-rows' },
+      ...{ 'conf/a.conf': text, 'conf/tls/a.key': 'hidden-key', 'conf/b': '${sealed.TOKEN}' },
+    },
+  )
+  expect(object('ConfigMap')).toMatchObject({
+    data: { site: 'Bearer ${sealed.TOKEN}\n', 'a.conf': text, pw: 'sealed.PW', '.env': 'sealed.ENV_FILE' },
+    binaryData: { b: btoa('${sealed.TOKEN}') },
+  })
+  expect([...secrets.values()].sort()).toEqual(['TOKEN=hidden-token\n', 'hidden-key', 'hidden-password\n'])
+  expect(manifest).not.toContain('hidden')
+})
+
+it('one run names every obstacle with its service and line', () => {
+  const text = `include: [other.yaml]
+services:
+  a:
+    image: a
+    privileged: true
+    network_mode: host
+    ports: ["80:80"]
+    volumes:
+      - /var/run/docker.sock:/s
+      - /srv/data:/data
+      - ../beside:/beside
+  b:
+    image: b
+    ports: ["81:80"]
+    gpus: all
+    enviroment: {}
+    healthcheck: { tset: x }
+    extends: a
+`
+  expect(obstaclesOf(text)).toEqual(
+    [
+      ...[/^1 : include.*--no-interpolate/, /^5 a: A privileged/, /^6 a: .*host’s network/],
+      ...[/^9 a: .*Docker’s socket/, /^10 a: .*path of the host/, /^11 a: .*path of the host/],
+      ...[/^14 b: a publishes its port 80/, /^15 b: gpus/, /^16 b: The key enviroment/],
+      ...[/^17 b: The key tset/, /^18 b: extends.*--no-interpolate/],
+    ].map((pattern) => expect.stringMatching(pattern)),
+  )
+})
+
+it('dstack’s socket, a build and keys without effect are said aloud', () => {
+  const { container, said, imageFlags } = convert(
+    app('build: ./src\ntty: true\nvolumes: [/var/run/dstack.sock:/var/run/dstack.sock]'),
+  )
+  expect([container().volumeMounts, imageFlags]).toEqual([undefined, ['app=REGISTRY/app:TAG']])
+  expect(said).toMatch(/app\.tty.*docker build .* src.*port-an-app\.md#from-dstack/s)
+})
+
+it('a pod that is large for AWS is told which part is', () => {
+  const script = Array.from({ length: 900 }, (_, at) => (at ** 5).toString(36)).join(' ')
+  expect(convert(app(`command: ${script}`), {}, { isAws: true }).said).toContain('largest parts are the command of app')
+})
+
+const doubling = (line: (at: number) => string) => Array.from({ length: 40 }, (_, at) => line(at + 1)).join('\n')
+
+it.each([
+  ['aliases', `x-0: &a0 [a]\n${doubling((at) => `x-${at}: &a${at} [*a${at - 1}, *a${at - 1}]`)}`, '', 'aliases expand'],
+  ['variables', app(''), `A0=a\n${doubling((at) => `A${at}=$A${at - 1}$A${at - 1}`)}`, 'beyond'],
+  ['brackets', '['.repeat(9999), '', 'nests'],
+  ['a circle', app('depends_on: [app]'), '', 'circle'],
+  ['a manifest', 'kind: Pod', '', 'not a Compose file'],
+])('garbage is refused: %s', (_, text, dotenv, cause) => {
+  expect(obstaclesOf(text, { '.env': dotenv })).toEqual([expect.stringContaining(cause)])
+})
