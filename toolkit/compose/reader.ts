@@ -57,7 +57,10 @@ export class Reader {
       obstacles: [],
       differences: new Map(),
       room: 16 * MAX_INTERPOLATED,
-      projectName: posix.basename(project.folder).toLowerCase().replace(/[^\w-]/g, ''),
+      projectName: posix
+        .basename(project.folder)
+        .toLowerCase()
+        .replace(/[^\w-]/g, ''),
     }
   }
 

@@ -84,7 +84,11 @@ function listDependencies({ reader, fields }: Service): Dependency[] {
   })
   const stated = depends_on?.entries
     ? reader.entries(depends_on).map((node) => {
-        const { condition, required, restart } = reader.fields(node, ['condition', 'required', 'restart'])
+        const { condition, required, restart } = reader.fields(node, [
+          'condition',
+          'required',
+          'restart',
+        ])
         if (reader.flag(restart)) reader.differ('ignored', reader.place('depends_on.restart'))
         const text = condition ? reader.peek(condition) : 'service_started'
         if (!CONDITIONS.includes(text))

@@ -9,12 +9,20 @@ const sharedIn = (yaml: string, exposedPorts: string[] = []) =>
     .map(({ severity, message }) => `${severity} ${message.split(',')[0]}`)
 
 it('two containers on one port are named', () => {
-  expect(sharedIn(podYaml({}, [on('api', 8080), on('files', 8080)]))).toEqual(['warn api and files use 8080/tcp'])
-  expect(sharedIn(podYaml({}, [on('api', 1), on('files', 2)]), ['80/tcp'])).toEqual(['warn api and files use 80/tcp'])
+  expect(sharedIn(podYaml({}, [on('api', 8080), on('files', 8080)]))).toEqual([
+    'warn api and files use 8080/tcp',
+  ])
+  expect(sharedIn(podYaml({}, [on('api', 1), on('files', 2)]), ['80/tcp'])).toEqual([
+    'warn api and files use 80/tcp',
+  ])
   expect(sharedIn(podYaml({}, [on('api', 8010)]))).toEqual(['warn api and the guest use 8010/tcp'])
 })
 
 it('a sidecar holds its port, and an init container does not', () => {
-  const beside = (more: object) => sharedIn(podYaml({ initContainers: [on('db', 80, more)] }, [on('api', 80)]))
-  expect([beside({}), beside({ restartPolicy: 'Always' })]).toEqual([[], ['warn api and db use 80/tcp']])
+  const beside = (more: object) =>
+    sharedIn(podYaml({ initContainers: [on('db', 80, more)] }, [on('api', 80)]))
+  expect([beside({}), beside({ restartPolicy: 'Always' })]).toEqual([
+    [],
+    ['warn api and db use 80/tcp'],
+  ])
 })

@@ -20,21 +20,37 @@ volumes: { uploads: {}, db: }
 
 it('dependencies start first, and only published ports open', () => {
   const { pod, container, object, hasExecProbes, said } = convert(SHOP)
-  expect(pod.initContainers).toMatchObject([{ name: 'my-db', restartPolicy: 'Always' }, { name: 'migrate' }])
-  expect([container('migrate').restartPolicy, container('my-db').ports]).toEqual([undefined, undefined])
+  expect(pod.initContainers).toMatchObject([
+    { name: 'my-db', restartPolicy: 'Always' },
+    { name: 'migrate' },
+  ])
+  expect([container('migrate').restartPolicy, container('my-db').ports]).toEqual([
+    undefined,
+    undefined,
+  ])
   expect(container('my-db').startupProbe.exec.command).toEqual(['/bin/sh', '-c', 'pg_isready'])
   expect(pod.hostAliases).toEqual([{ ip: '127.0.0.1', hostnames: ['my_db', 'migrate', 'app'] }])
-  expect(container().ports).toEqual([{ containerPort: 3000 }, { containerPort: 53, protocol: 'UDP' }])
+  expect(container().ports).toEqual([
+    { containerPort: 3000 },
+    { containerPort: 53, protocol: 'UDP' },
+  ])
   expect(object('Service').spec.ports[0]).toMatchObject({ port: 80, targetPort: 3000 })
-  expect(container().volumeMounts).toMatchObject([{ subPath: 'uploads' }, { subPath: '@local/cache' }])
+  expect(container().volumeMounts).toMatchObject([
+    { subPath: 'uploads' },
+    { subPath: '@local/cache' },
+  ])
   expect(hasExecProbes).toBe(true)
-  expect(said).toMatch(/stay closed: app:9229.*localhost.*image’s files and owner.*own hosts.*ignore that order.*allow_exec_probes/s)
+  expect(said).toMatch(
+    /stay closed: app:9229.*localhost.*image’s files and owner.*own hosts.*ignore that order.*allow_exec_probes/s,
+  )
   expect(convert(SHOP, {}, { isOwnHosts: true }).said).toContain('warning: your own hosts')
 })
 
 it('two listeners on one port are named, also by EXPOSE and the guest’s ports', () => {
   const images = { 'db:1': { exposedPorts: ['3000/tcp', '8010/tcp'] } }
-  expect(convert(SHOP, {}, { images }).said).toContain('3000/tcp (my_db, app), 8010/tcp (my_db, the guest)')
+  expect(convert(SHOP, {}, { images }).said).toContain(
+    '3000/tcp (my_db, app), 8010/tcp (my_db, the guest)',
+  )
 })
 
 it('files are pinned with their exact text, and keys are sealed', () => {
@@ -50,10 +66,19 @@ it('files are pinned with their exact text, and keys are sealed', () => {
     },
   )
   expect(object('ConfigMap')).toMatchObject({
-    data: { site: 'Bearer ${sealed.TOKEN}\n', 'a.conf': text, pw: 'sealed.PW', '.env': 'sealed.ENV_FILE' },
+    data: {
+      site: 'Bearer ${sealed.TOKEN}\n',
+      'a.conf': text,
+      pw: 'sealed.PW',
+      '.env': 'sealed.ENV_FILE',
+    },
     binaryData: { b: btoa('${sealed.TOKEN}') },
   })
-  expect([...secrets.values()].sort()).toEqual(['TOKEN=hidden-token\n', 'hidden-key', 'hidden-password\n'])
+  expect([...secrets.values()].sort()).toEqual([
+    'TOKEN=hidden-token\n',
+    'hidden-key',
+    'hidden-password\n',
+  ])
   expect(manifest).not.toContain('hidden')
 })
 
@@ -97,13 +122,21 @@ it('dstack’s socket, a build and keys without effect are said aloud', () => {
 
 it('a pod that is large for AWS is told which part is', () => {
   const script = Array.from({ length: 900 }, (_, at) => (at ** 5).toString(36)).join(' ')
-  expect(convert(app(`command: ${script}`), {}, { isAws: true }).said).toContain('largest parts are the command of app')
+  expect(convert(app(`command: ${script}`), {}, { isAws: true }).said).toContain(
+    'largest parts are the command of app',
+  )
 })
 
-const doubling = (line: (at: number) => string) => Array.from({ length: 40 }, (_, at) => line(at + 1)).join('\n')
+const doubling = (line: (at: number) => string) =>
+  Array.from({ length: 40 }, (_, at) => line(at + 1)).join('\n')
 
 it.each([
-  ['aliases', `x-0: &a0 [a]\n${doubling((at) => `x-${at}: &a${at} [*a${at - 1}, *a${at - 1}]`)}`, '', 'aliases expand'],
+  [
+    'aliases',
+    `x-0: &a0 [a]\n${doubling((at) => `x-${at}: &a${at} [*a${at - 1}, *a${at - 1}]`)}`,
+    '',
+    'aliases expand',
+  ],
   ['variables', app(''), `A0=a\n${doubling((at) => `A${at}=$A${at - 1}$A${at - 1}`)}`, 'beyond'],
   ['brackets', '['.repeat(9999), '', 'nests'],
   ['a circle', app('depends_on: [app]'), '', 'circle'],

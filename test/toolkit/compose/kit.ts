@@ -38,12 +38,20 @@ export function obstaclesOf(...given: Parameters<typeof attempt>): string[] {
 export function convert(...given: Parameters<typeof attempt>) {
   const result = attempt(...given)
   if ('obstacles' in result) throw new Error(JSON.stringify(result.obstacles))
-  const objects = readYaml(result.manifest, (why, at) => new Error(`${why} ${at}`)).map(({ value }) => Object(value))
+  const objects = readYaml(result.manifest, (why, at) => new Error(`${why} ${at}`)).map(
+    ({ value }) => Object(value),
+  )
   const object = (kind: string) => objects.find((one) => one.kind === kind)
   const pod = object('Deployment').spec.template.spec
-  const container = (name = 'app') => [...pod.containers, ...(pod.initContainers ?? [])].find((one) => one.name === name)
+  const container = (name = 'app') =>
+    [...pod.containers, ...(pod.initContainers ?? [])].find((one) => one.name === name)
   const env = (name = 'app') =>
-    Object.fromEntries((container(name).env ?? []).map((one: { name: string; value: string }) => [one.name, one.value]))
+    Object.fromEntries(
+      (container(name).env ?? []).map((one: { name: string; value: string }) => [
+        one.name,
+        one.value,
+      ]),
+    )
   return { ...result, said: result.differences.join('\n'), object, pod, container, env }
 }
 

@@ -68,14 +68,16 @@ it('a value that must be public is named, and a credential is refused there', ()
 it.each([
   'printf %s "$T"',
   "printf %s '$T'",
-  "printf %s \"$$(printf %s '$T')\"",
+  'printf %s "$$(printf %s \'$T\')"',
   "# it's\ncat <<END\n$T\nEND",
 ])('the script %j reads its secret from a variable', (script) => {
   const value = `a 'b" $c`
   const { container, env } = convert(app(`command: ${JSON.stringify(['sh', '-ec', script])}`), {
     '.env': `T='a \\'b" $c'`,
   })
-  const [program, ...words] = container().args.map((word: string) => expandReferences(word, () => undefined, 999))
+  const [program, ...words] = container().args.map((word: string) =>
+    expandReferences(word, () => undefined, 999),
+  )
   expect(Object.keys(env())).toEqual(['SEALED_T'])
   const output = execFileSync(`/bin/${program}`, words, { env: { SEALED_T: value, PATH: '/bin' } })
   expect(String(output).trimEnd()).toBe(value)

@@ -3,7 +3,11 @@ import { parse } from 'yaml'
 import type { Io } from '../../../toolkit/io.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { draftDeployment, safeSettings } from '../../../toolkit/release/prepare/init-image.ts'
-import { askDisclosure, warnOfEnvInGit, warnOfKeyInProject } from '../../../toolkit/release/prepare/init-prompts.ts'
+import {
+  askDisclosure,
+  warnOfEnvInGit,
+  warnOfKeyInProject,
+} from '../../../toolkit/release/prepare/init-prompts.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { checkout, type Files, readerOf } from './kit.ts'
 

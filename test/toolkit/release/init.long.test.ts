@@ -429,7 +429,11 @@ it('init --compose and deploy release an app, its database and a proxy', async (
   const readImage = async () => ({ digest: `sha256:${'ee'.repeat(32)}`, config: { cmd: ['/app'] } })
   const { publication, said } = await deployFiles(project.files, { envFile: '.env' }, { readImage })
   expect(publication?.status, said).toMatch(/^(?!refused)/)
-  expect(await project.secrets(idIn({ ...project, files: { './eigenx.toml': project.files['eigenx.toml'] ?? '' } }, '.'))).toMatchObject({
+  expect(
+    await project.secrets(
+      idIn({ ...project, files: { './eigenx.toml': project.files['eigenx.toml'] ?? '' } }, '.'),
+    ),
+  ).toMatchObject({
     DB_PASSWORD: 'example-password',
     COPY: 'x/example-token',
   })

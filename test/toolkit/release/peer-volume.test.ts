@@ -1,5 +1,4 @@
 /** A peer pod's volume in the commands: prepare, the manifest check, and the plan of an upgrade. */
-import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { parseAllDocuments, stringify } from 'yaml'
 import { DISK_SERVER_IMAGE } from '../../../policy/prepare/disk-server.ts'

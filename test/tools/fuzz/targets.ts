@@ -6,6 +6,7 @@
 import type { Target } from './kit.ts'
 import { AWS_TARGETS } from './targets-aws.ts'
 import { CHAIN_TARGETS } from './targets-chain.ts'
+import { COMPOSE_TARGETS } from './targets-compose.ts'
 import { CRYPTO_TARGETS } from './targets-crypto.ts'
 import { DEPLOY_TARGETS } from './targets-deploy.ts'
 import { DISK_TARGETS } from './targets-disk.ts'
@@ -43,5 +44,6 @@ export const TARGETS: readonly Target[] = [
   ...HELPER_TARGETS,
   ...RELEASE_TARGETS,
   ...DEPLOY_TARGETS,
+  ...COMPOSE_TARGETS,
   ...UPGRADE_TARGETS,
 ]

@@ -46,10 +46,7 @@ export async function draftFromCompose(io: Io, folder: string, app: ComposeApp):
       controlsApp: (one, value) =>
         findCredentials({ ...ownerKeys, [one]: value }, owners).includes(one),
       nameOf: (written) =>
-        withAppName(
-          nameOf(written.toLowerCase().replace(/[/:@]/g, '-')),
-          appName,
-        ),
+        withAppName(nameOf(written.toLowerCase().replace(/[/:@]/g, '-')), appName),
     })
   let result = await convertAs(name)
   if (name === undefined && (await isNameTaken(io, result.name, neighbours)))
