@@ -19,7 +19,7 @@ export const DIFFERENCES = {
   'shared-settings': (keys) => `note: these apply to every container of the pod: ${keys}.`,
   renamed: (names) => `note: Kubernetes needs other names for these containers: ${names}.`,
   volume: (folders) =>
-    `note: ${folders} last in one encrypted volume. Each folder starts empty, without the image’s files and owner.`,
+    `note: one encrypted volume keeps ${folders}. Each folder starts empty, without the image’s files and owner.`,
   nested: (paths) => `note: ${paths} lasts as part of the folder around it, without a mount.`,
   'peer-only': (names) =>
     `note: only a peer pod can mount the volume in ${names}. Your own hosts allow one main container, and no sidecar.`,

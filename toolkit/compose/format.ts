@@ -42,7 +42,10 @@ function inline(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(inline).join(', ')}]`
   if (typeof value !== 'object' || value === null) return String(value)
   return `{ ${membersOf(value)
-    .map(([key, member]) => `${scalar(key)}: ${inline(member)}`)
+    .map(
+      ([key, member]) =>
+        `${scalar(key)}: ${key === 'mode' ? `0${Number(member).toString(8)}` : inline(member)}`,
+    )
     .join(', ')} }`
 }
 

@@ -157,6 +157,6 @@ function formatNumber(source: string, value: number): string {
 function formatDate(source: string): string {
   const [, day, time = '00:00:00'] =
     /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d:\d\d)Z?)?$/.exec(source) ?? []
-  const isDate = day !== undefined && /T.*Z| /.test(source) === source.length > day.length
+  const isDate = day !== undefined && source.includes('T') === source.endsWith('Z')
   return isDate && !Number.isNaN(Date.parse(day)) ? `${day} ${time} +0000 UTC` : source
 }
