@@ -33,6 +33,7 @@ describe('without declared_ports_only', () => {
     expect(release({}, {}, ['5432', '5432/tcp', '3000/tcp', '3000/UDP', '\x1b[2J'])).toEqual({
       open: undefined,
       said: [
+        expect.stringMatching(/^warn PORT_SHARED \S+ app and db use 3000\/tcp/),
         expect.stringMatching(/^warn PORT_UNDECLARED \S+db.ports .* 5432\/tcp, 3000\/udp, which/),
       ],
     })

@@ -86,10 +86,10 @@ test('init says where a network file comes from', async () => {
   expect((await checkout().run('init app')).said).toContain('docs/how-to/production.md')
 })
 
-test('init says that its settings close ports and need a newer guest', async () => {
+test('the safe settings close ports, and init speaks of no old guest', async () => {
   const { io, said } = world()
-  await safeSettings(io, ['team'], true)
-  expect(said.join()).toMatch(/closes every port.*0\.6\.0.*declared_ports_only and pin_hosts/)
+  const settings = await safeSettings(io, ['team'], true)
+  expect([settings.declared_ports_only, said]).toEqual([true, []])
 })
 
 test('the Deployment names deploy, and init says once that files end with the pod', async () => {

@@ -3,6 +3,8 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { parse as parseToml } from 'smol-toml'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { EigenxError } from '../../../sdk/errors.ts'
+import { run } from '../../../toolkit/cli/program.ts'
+import type { Io } from '../../../toolkit/io.ts'
 import * as open from '../../../toolkit/network/open.ts'
 import * as neighbours from '../../../toolkit/release/folder/neighbours.ts'
 import { addVariables } from '../../../toolkit/release/prepare/env/variable-list.ts'
@@ -425,7 +427,20 @@ it('init --compose and deploy release an app, its database and a proxy', async (
 
   project.files['.env'] = 'DB_PASSWORD=example-password\nGATE_TOKEN=example-token\n'
   project.files['proxy.env'] = 'COPY=x/$GATE_TOKEN\n'
-  expect((await project.run(init)).text).toContain('eigenx-tee deploy --env-file .env')
+  // Unlike `project.run`, this reads what it has just written, as sealing does.
+  const { files } = project
+  const lines: string[] = []
+  const write: Io['writeFile'] = async (path, content) => {
+    files[path] = content
+  }
+  await run(init.split(' '), {
+    ...readerOf(files),
+    listFolder: async (path) => (path in files ? undefined : readerOf(files).listFolder(path)),
+    ...{ out: (line) => void lines.push(line), err: (line) => void lines.push(line) },
+    ...{ writeFile: write, rewriteFile: write, makeFolder: async () => {} },
+    ...{ withLock: (_, work) => work(), now: () => new Date(), readImage: async () => undefined },
+  })
+  expect(lines.join()).toContain('eigenx-tee deploy --env-file .env')
   const readImage = async () => ({ digest: `sha256:${'ee'.repeat(32)}`, config: { cmd: ['/app'] } })
   const { publication, said } = await deployFiles(project.files, { envFile: '.env' }, { readImage })
   expect(publication?.status, said).toMatch(/^(?!refused)/)
