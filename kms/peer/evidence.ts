@@ -56,7 +56,7 @@ const MAX_CACHED_KEYS = 3
 type Appraisal = {
   encryptionKey: Uint8Array
   /** For the status report; absent if the operator sent no evidence. */
-  shows?: string
+  summary?: string
   /** Unix milliseconds before which the evidence is not fetched again. */
   refreshAt: number
   verified?: { bytes: Uint8Array; measurement: string | undefined; until: number }
@@ -81,11 +81,11 @@ export function createOperatorEvidence(deps: OperatorEvidenceDeps): OperatorEvid
     const known = find(key)
     if (known !== undefined && now() < known.refreshAt) return
     const bytes = await fetchEvidence().catch(() => undefined)
-    const found: Pick<Appraisal, 'shows' | 'verified'> =
+    const found: Pick<Appraisal, 'summary' | 'verified'> =
       bytes === undefined
         ? {}
         : await verifyEvidence(deps, key, bytes).catch((error: unknown) => ({
-            shows: asEigenxError(error).shortMessage,
+            summary: asEigenxError(error).shortMessage,
           }))
     // Several peers are queried concurrently. A bad or missing response must not replace valid
     // evidence.
@@ -134,8 +134,8 @@ export function createOperatorEvidence(deps: OperatorEvidenceDeps): OperatorEvid
     report: () =>
       [...appraisals].flatMap(([operator, [newest]]) => {
         const isRefused = refused.has(operator)
-        const shows = newest?.shows ?? (isRefused ? 'no evidence' : undefined)
-        return shows === undefined ? [] : [{ operator, shows, isRefused }]
+        const summary = newest?.summary ?? (isRefused ? 'no evidence' : undefined)
+        return summary === undefined ? [] : [{ operator, shows: summary, isRefused }]
       }),
   }
 }
@@ -158,7 +158,7 @@ async function verifyEvidence(
   { verifier, reader, now }: OperatorEvidenceDeps,
   key: OperatorEncryptionKey,
   bytes: Uint8Array,
-): Promise<Pick<Appraisal, 'shows' | 'verified'>> {
+): Promise<Pick<Appraisal, 'summary' | 'verified'>> {
   const freshnessBlock = toHex(bytes.subarray(0, HASH_BYTES))
   const evidence = recogniseEvidence(bytes.subarray(HASH_BYTES))
   const claimed = { ...key, freshnessBlock }
@@ -170,7 +170,7 @@ async function verifyEvidence(
   )
   const { timestamp } = await checkFreshness(reader, freshnessBlock, MAX_AGE_SECONDS)
   return {
-    shows: measurement === undefined ? platform : `${platform}, launched as ${measurement}`,
+    summary: measurement === undefined ? platform : `${platform}, launched as ${measurement}`,
     verified: { bytes, measurement, until: 1000 * (timestamp + MAX_AGE_SECONDS) },
   }
 }

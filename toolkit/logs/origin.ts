@@ -1,6 +1,6 @@
 /** The time, pod and container of a record, by the field names of common log stores. Pure. @module */
 
-/** In lower case and without punctuation, the best first. A name may begin with that of its parent. */
+/** Field names in order of preference, in lower case without punctuation: `pod.name` matches `podname`. */
 const NAMES = {
   time: ['time', 'timestamp', 'timegenerated', 'timegeneratedutc', 'timeunixnano', 'ts', 'date'],
   pod: ['podname', 'pod', 'logstreamname', 'logstream'],
