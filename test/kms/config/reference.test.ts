@@ -53,6 +53,9 @@ const snakeCase = (name: string) =>
   name.replace(/(?<=[a-z0-9])[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
 const code = (value: unknown) => `\`${String(value)}\``
 
+/** A line below a table, with the options that are explained elsewhere. */
+const BORROWED = /^As in (`[^`]+`): (.*)$/gm
+
 /** By section: the text above its table, and what each of its options means. */
 const written = new Map(
   readFileSync(new URL(PAGE, import.meta.url), 'utf8')
@@ -65,7 +68,10 @@ const written = new Map(
         const [names = '', , , meaning = ''] = row.replace(/^\| | \|$/g, '').split(' | ')
         return [...names.matchAll(/`([^`]+)`/g)].map(([, key = '']) => [key, meaning] as const)
       })
-      return [name, { text, meanings: new Map(meanings) }]
+      const borrowed = [...table.matchAll(BORROWED)].flatMap(([, source, names = '']) =>
+        [...names.matchAll(/`([^`]+)`/g)].map(([, key = '']) => [key, `as in ${source}`] as const),
+      )
+      return [name, { text, meanings: new Map([...meanings, ...borrowed]) }]
     }),
 )
 
@@ -131,14 +137,33 @@ function reloadNoteOf(options: readonly Row[]): string[] {
     : [`\nSIGHUP reloads this section, except ${fixed.join(', ')}.`]
 }
 
+/** The type and default of each option so far, by its full name. */
+const formsSeen = new Map<string, string>()
+const formAndDefault = ({ cells }: Row) => cells.slice(0, 2).join(' | ')
+
+/** The earlier table that the option's meaning names, if the option has the same type and default there. */
+function sourceOf(option: Row): string | undefined {
+  const source = /^as in `([^`]+)`$/.exec(option.cells[2] ?? '')?.[1]
+  const key = option.name.split('.').at(-1)
+  const names = [`${source}.${option.name}`, `${source}[].${key}`]
+  return names.some((name) => formsSeen.get(name) === formAndDefault(option)) ? source : undefined
+}
+
 function sectionOf(name: string, node: Node, reloads = node.reload === true): string {
   const rules = SECTIONS.get(name) ?? []
   const { text = '' } = written.get(name) ?? {}
   const options = rowsOf(node, '', name, reloads)
   const columns = ['Key', 'Type', 'Default', 'Meaning', ...(rules.length === 0 ? [] : ['Check'])]
+  const borrowed = new Map<string, string[]>()
   // Neighbours that say the same share a row.
   const rows: { names: string[]; cells: string }[] = []
   for (const option of options) {
+    formsSeen.set(`${name}.${option.name}`, formAndDefault(option))
+    const source = sourceOf(option)
+    if (source !== undefined) {
+      borrowed.set(source, [...(borrowed.get(source) ?? []), code(option.name)])
+      continue
+    }
     const cells = option.cells.join(' | ')
     if (rows.at(-1)?.cells === cells) rows.at(-1)?.names.push(code(option.name))
     else rows.push({ names: [code(option.name)], cells })
@@ -149,6 +174,7 @@ function sectionOf(name: string, node: Node, reloads = node.reload === true): st
     ...(text === '' ? [] : [`${text}\n`]),
     `| ${columns.join(' | ')} |\n|${'---|'.repeat(columns.length)}`,
     ...rows.map(({ names, cells }) => `| ${names.join(', ')} | ${cells} |`),
+    ...[...borrowed].map(([source, names]) => `\nAs in ${code(source)}: ${names.join(', ')}.`),
     ...reloadNoteOf(options),
     ...(fixed.length === 0
       ? []

@@ -11,8 +11,10 @@ type Help = { path: string; head: string[]; entries: Entry[]; notes: string[]; e
 const ENTRIES = /^(Arguments|Options|\w+ options.*):\n/
 /** An entry that this many commands have moves to the table of shared options. */
 const MIN_SHARING_COMMANDS = 4
-/** A command refers to an earlier one that has this many of its other options. */
-const MIN_INHERITED_OPTIONS = 3
+/** Options that an earlier command explains become a link, if their text has this many characters. */
+const MIN_LINKED_LENGTH = 100
+/** A pipe, a redirection, a substitution, a command after `--`, or a remark after an example. */
+const SHELL_SYNTAX = /[|<>]|\$\(| -- |\S {2}/
 
 /** @returns Markdown: the exit codes, the shared options, then a section for each command. */
 export function describeCommands(): string[] {
@@ -24,13 +26,14 @@ export function describeCommands(): string[] {
     command.outputHelp()
     return lines.join('\n').trim()
   }
-  const helps = program.commands
+  const all = program.commands
     .flatMap(runnable)
     .map((command) => parseHelp(pathOf(command), helpOf(command)))
+  const helps = all.filter(({ head }) => !head.at(-1)?.startsWith('deprecated:'))
   const shared = findShared(helps)
   const rows = [...shared.values()].map(({ term, meaning }) => `| \`${term}\` | ${meaning} |`)
   return [
-    'Every command takes `--help`, which prints all of its options in one place.',
+    'Every command takes `--help`, which prints all of its options in one place. [Deprecated commands](../how-to/upgrade.md#deprecated-names) are not listed here.',
     /Exit codes:[\s\S]*/.exec(helpOf(program))?.[0].trim() ?? '',
     '## Shared options',
     'A command that lists one of these under "Shared" takes it with this meaning.',
@@ -63,7 +66,7 @@ function parseHelp(path: string, text: string): Help {
       .map(parseEntry)
       .filter(({ term }) => !term.endsWith('--help')),
     notes: parts.filter((part) => !ENTRIES.test(part) && !/^(Commands.*|Examples?):\n/.test(part)),
-    examples: titled(/^Examples?:/).filter((part) => part !== `Example:\n  $ ${path}`),
+    examples: titled(/^Examples?:/).flatMap((part) => part.split('\n').slice(1)),
   }
 }
 
@@ -92,28 +95,44 @@ function describeCommand(
 ): string[] {
   const common = help.entries.filter(({ key }) => shared.has(key))
   const others = help.entries.filter(({ key }) => !shared.has(key))
-  const alsoIn = ({ entries }: Help): Entry[] =>
-    others.filter(({ key }) => entries.some((entry) => entry.key === key))
-  const model = earlier.find((one) => alsoIn(one).length >= MIN_INHERITED_OPTIONS)
-  const inherited = model === undefined ? [] : alsoIn(model)
-  const own = others.filter((entry) => !inherited.includes(entry))
-  const hasModelsNotes = help.notes.length > 0 && model?.notes.join() === help.notes.join()
+  const models = earlier
+    .map((model) => ({ model, entries: others.filter((one) => firstWith(one, earlier) === model) }))
+    .filter(({ entries }) => entries.map(({ key }) => key).join().length >= MIN_LINKED_LENGTH)
+  const own = others.filter((entry) => !models.some(({ entries }) => entries.includes(entry)))
+  const sameNotes = earlier.find(
+    ({ notes }) => notes.length > 0 && notes.join() === help.notes.join(),
+  )
   const text = [
     ...help.head,
     own.map(({ lines }) => lines).join('\n'),
-    ...(hasModelsNotes ? [] : help.notes),
-    ...help.examples,
+    ...(sameNotes === undefined ? help.notes : []),
+    describeExamples(help, others),
   ].filter((part) => part !== '')
   const references = [
     ...(common.length === 0 ? [] : [`[Shared](#shared-options): ${namesOf(common)}.`]),
-    ...(model === undefined ? [] : [`As in ${linkTo(model)}: ${namesOf(inherited)}.`]),
-    ...(hasModelsNotes ? ['The notes there apply too.'] : []),
+    ...models.map(({ model, entries }) => `As in ${linkTo(model)}: ${namesOf(entries)}.`),
+    ...(sameNotes === undefined ? [] : [`The notes of ${linkTo(sameNotes)} apply too.`]),
   ]
   return [
     `## ${help.path}`,
     `\`\`\`text\n${text.join('\n\n')}\n\`\`\``,
     ...(references.length === 0 ? [] : [references.join('\n')]),
   ]
+}
+
+/** The command whose section explains this option. Arguments are explained beside each usage line. */
+function firstWith({ name, key }: Entry, helps: readonly Help[]): Help | undefined {
+  if (!name.startsWith('-')) return undefined
+  return helps.find(({ entries }) => entries.some((entry) => entry.key === key))
+}
+
+/** An example with only arguments and shared options repeats the usage line, and is left out. */
+function describeExamples({ examples }: Help, unshared: readonly Entry[]): string {
+  const options = unshared.map(({ name }) => name).filter((name) => name.startsWith('-'))
+  const kept = examples.filter(
+    (line) => SHELL_SYNTAX.test(line) || line.split(' ').some((word) => options.includes(word)),
+  )
+  return kept.length === 0 ? '' : [kept.length > 1 ? 'Examples:' : 'Example:', ...kept].join('\n')
 }
 
 function namesOf(entries: readonly Entry[]): string {

@@ -26,6 +26,9 @@ const MAX_CONSTANT_LENGTH = 400
 /** The types of these entry points mirror evidence and policy formats, and are shown by name alone. */
 const WITHOUT_TYPES: readonly string[] = ['eigenx-tee/verify', 'eigenx-tee/policy']
 
+const DEPRECATED =
+  '[Deprecated exports](../how-to/upgrade.md#deprecated-names) are not listed here.'
+
 /** @returns Markdown: a table of the entry points, then a section for each. */
 export function describeSdk(root: string): string[] {
   const entries = readEntries(root)
@@ -49,7 +52,7 @@ export function describeSdk(root: string): string[] {
       prose(summaryOf(readFileSync(file, 'utf8'))),
       ...listNames('Described above', repeated),
       ...listNames('Types, documented in the package’s declarations', types),
-      ...listNames('[Deprecated](../how-to/upgrade.md#deprecated-names)', deprecated),
+      ...(deprecated.length === 0 ? [] : [DEPRECATED]),
       ...own.flatMap((one) => [`### ${one.name}`, ...describeExport(one)]),
     ]
   })
