@@ -28,6 +28,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/podvm/azure.',
     'boot/podvm/control.',
     'boot/podvm/gcp.',
+    'boot/podvm/https.',
     'boot/stops.',
     'boot/volume.',
     'cluster/chart.',
