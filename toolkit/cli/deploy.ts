@@ -20,6 +20,7 @@ import { findSimulator } from '../sim/deploy-target.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
+import { openStandingWarnings } from './standing-warnings.ts'
 import { createPaint, describeFindings, needsAttention } from './terminal.ts'
 
 type Flags = DeployOptions & { context?: string; state?: string; json: boolean; verbose?: boolean }
@@ -47,6 +48,7 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
     flags.context === undefined
       ? await findSimulator(io, config, FOLDER, { ...flags, isBrief })
       : undefined
+  const standing = isBrief ? await openStandingWarnings(io, config.appId) : undefined
   const options: DeployOptions = {
     ...flags,
     ...(await findDefaultSigner(io, flags, config.operators.masterPublicKey)),
@@ -60,7 +62,11 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
       const shown = flags.verbose ? findings : findings.filter(needsAttention)
       // The plan lists the open ports whenever they change.
       const news = shown.filter(({ code }) => !isBrief || code !== 'OPEN_PORTS')
-      for (const line of describeFindings(adviseFindings(news), createPaint(io.color))) io.err(line)
+      const paint = createPaint(io.color)
+      const lines =
+        standing?.describe(news, paint, adviseFindings) ??
+        describeFindings(adviseFindings(news), paint)
+      for (const line of lines) io.err(line)
     },
   }
   const target =
@@ -76,6 +82,7 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
 
   const result = await deploy(io, config, target, options).catch(rethrowWithSettings)
   const { status, findings, reasons, wallet, publication } = result
+  if (status !== 'refused') await standing?.save()
   const { changes = [], missingFlags = [], batch, view } = publication ?? {}
   const app = config.appId.toLowerCase()
   const release = (
