@@ -8,6 +8,7 @@ import type { Claim, Event, Pod, Workload } from './objects.ts'
 import { causeOf, type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
 import {
   containersOf,
+  eventsOf,
   hasSucceeded,
   idOf,
   isReady,
@@ -91,9 +92,7 @@ function listClaimObstacles(
         patienceSeconds: RETRY_SECONDS,
       },
     ]
-  const own = events.filter(
-    ({ involvedObject: its }) => its.kind === 'PersistentVolumeClaim' && its.name === name,
-  )
+  const own = eventsOf(events, 'PersistentVolumeClaim', name)
   return [
     `The claim ${name} waits for a disk of the StorageClass ${spec.storageClassName}.`,
     ...latestOfEachReason(own).map((one) => quote(`Claim ${name}, ${one.reason}: ${one.message}`)),
