@@ -9,6 +9,7 @@ import { decodeText } from '../../sdk/node/text.ts'
 import { type ExitCode, type Io, readIfThere, readInput, UsageError } from '../io.ts'
 import { DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
 import { diffReleases } from '../release/prepare/diff.ts'
+import { readOwners } from '../release/prepare/env/owners.ts'
 import {
   GUEST_FILE,
   MANIFEST,
@@ -45,6 +46,7 @@ export async function prepareReleaseFiles(
     isFromStdin: input.pod === '-',
     ...(hasConfig && { config: DEFAULT_CONFIG }),
     ...input,
+    owners: await readOwners(io, given.config),
   }
   const { prepared, release, findings, isRefused } = await preparePod(io, options, text)
   const { podYaml } = prepared

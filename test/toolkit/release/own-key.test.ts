@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { evmAccount } from '../../../sdk/crypto/wallets.ts'
 import { holdsKeyOf } from '../../../toolkit/secrets/account-keys.ts'
 import { holdsCredential } from '../../../toolkit/secrets/detector.ts'
+import { devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, manifestOf } from './deploy-kit.ts'
 import { checkout } from './kit.ts'
@@ -57,5 +58,24 @@ test.each([
   const error = await deployFiles(files, {}, {}, target).catch((one) => one)
   expect(error.message).toContain(`${place} holds the key`)
   expect(error.message).not.toContain(KEY)
+  expect([chain.current, files['release/pod.yaml']]).toEqual([undefined, undefined])
+})
+
+test('release prepare writes no manifest with the owner’s key, but one with another key', async () => {
+  const secretWith = (key: string) => neighbour('Secret', `stringData: { key: "${key}" }`)
+  const app = checkout({ 'pod.yaml': secretWith(KEY) })
+  expect((await app.run('release prepare')).said).toContain('the Secret keys holds the key')
+  expect(app.files['release/pod.yaml']).toBeUndefined()
+  app.files['pod.yaml'] = secretWith(devKey(4))
+  await app.prepare()
+  expect(app.files['release/pod.yaml']).toContain(devKey(4))
+})
+
+test('release publish refuses a folder whose Secret holds the signer’s key', async () => {
+  const app = checkout({ 'pod.yaml': neighbour('Secret', `stringData: { key: "${KEY}" }`) })
+  vi.stubEnv('ECLOUD_PRIVATE_KEY', undefined)
+  await app.prepare()
+  vi.stubEnv('ECLOUD_PRIVATE_KEY', KEY)
+  expect((await app.run('release publish --no-probe')).said).toContain('Secret keys holds the key')
   expect(chain.current).toBeUndefined()
 })

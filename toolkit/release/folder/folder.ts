@@ -96,7 +96,7 @@ export type ReleaseFolder = {
   /** SHA-384 of every initdata that is known to spell app_id as `config` does. */
   sameAppIdAs: readonly string[]
   disclose?: boolean | undefined
-  /** The prepared manifest, if the release pins files. */
+  /** The prepared manifest, if the folder has one. */
   podYaml?: string | undefined
 }
 
@@ -188,10 +188,11 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     strict: strictOf(json, sources),
     sameAppIdAs: [...sameAppIdAs, bytesToHex(initdata.sha384)],
     disclose: json.disclose,
-    podYaml:
-      listPinnedHashes(initdata.data).length > 0
-        ? await readIfThere(io, join(folder, 'pod.yaml'), POD_FILE)
-        : undefined,
+    podYaml: await readIfThere(io, join(folder, 'pod.yaml'), POD_FILE).catch((error) => {
+      // A release without pinned files can be published without its manifest.
+      if (listPinnedHashes(initdata.data).length > 0) throw error
+      return undefined
+    }),
   }
 }
 

@@ -52,6 +52,7 @@ import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
 import { checkLiteralPlaceholders, chooseTemplates } from '../folder/literal-placeholders.ts'
 import { checkMethod } from '../folder/method.ts'
+import { refuseOwnKey } from '../folder/own-key.ts'
 import { checkPlainSecrets } from '../folder/plain-values.ts'
 import { checkGuardSecrets, checkSecretUse, explainUnopened } from '../folder/secret-use.ts'
 import {
@@ -99,6 +100,8 @@ export type PrepareOptions = SourceOptions & {
   /** Opens a vault that has no index. */
   key?: string
   changeWallet?: boolean
+  /** Accounts whose keys must not be written. */
+  owners?: readonly string[]
   out?: string
   /** A prepared folder whose initdata the pod must have. It supplies the secrets, and is not written. */
   check?: string
@@ -236,6 +239,11 @@ export async function preparePod(
     ...(await checkSealed(io, { ...options, out: folder }, secrets, prepared)),
     ...(check === undefined ? [] : await checkAgainst(io, check, prepared)),
   ]
+  refuseOwnKey(release, flags.owners ?? [], {
+    initdata,
+    podYaml: prepared.podYaml,
+    workload: release.workload,
+  })
   const isRefused = findings.some(({ severity }) => severity === 'refuse')
   if (check === undefined && !isRefused) await settings.save()
   if (out !== undefined && !isRefused) {

@@ -7,11 +7,15 @@ import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import { printable } from '../../../sdk/node/printable.ts'
-import { parseDisclosedFiles, readManifestFiles } from '../../chain/disclosed-files.ts'
+import {
+  listPinnedHashes,
+  parseDisclosedFiles,
+  readManifestFiles,
+} from '../../chain/disclosed-files.ts'
 import { DISCLOSED_FILES, DISCLOSURE } from '../../chain/release-info.ts'
 import { UsageError } from '../../io.ts'
 import { holdsKeyOf } from '../../secrets/account-keys.ts'
-import { listContainerTexts } from '../folder/plain-values.ts'
+import { listContainerTexts } from './plain-values.ts'
 
 /** Without disclosure, the host and every operator still read these. */
 type Pod = { initdata: Initdata; podYaml?: string | undefined; workload?: string | undefined }
@@ -26,6 +30,7 @@ export function refuseOwnKey(
   accounts: readonly string[],
   pod?: Pod,
 ): void {
+  if (accounts.length === 0) return
   const {
     [DISCLOSURE]: disclosed = '',
     [DISCLOSED_FILES]: packed = '',
@@ -33,7 +38,7 @@ export function refuseOwnKey(
   } = content.publicEnv
   const initdata = pod?.initdata ?? unlessRefused(() => parseInitdata(utf8ToBytes(disclosed)))
   const files =
-    pod?.podYaml === undefined
+    pod?.podYaml === undefined || listPinnedHashes(pod.initdata.data).length === 0
       ? parseDisclosedFiles(packed)
       : readManifestFiles(pod.podYaml, pod.workload)
   const texts = [
