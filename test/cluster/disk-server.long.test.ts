@@ -5,12 +5,14 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { parsePod } from '../../policy/prepare/pod.ts'
 import { DISK_SERVER_PORT } from '../../policy/volume-device.ts'
 import { locateCli } from '../../scripts/checkout/programs.ts'
+import { openCluster } from '../../toolkit/release/deploy/cluster.ts'
 import { expectManifest } from '../../toolkit/release/deploy/expected.ts'
+import type { Kubectl } from '../../toolkit/release/deploy/kubectl.ts'
 import { observe } from '../../toolkit/release/deploy/observe.ts'
 import { decideRollout } from '../../toolkit/release/deploy/rollout.ts'
 import { formatDeployment } from '../../toolkit/release/prepare/deployment.ts'
@@ -49,6 +51,37 @@ spec:
   volumeClaimTemplates:
     - metadata: { name: data }
       spec: { accessModes: [ReadWriteOnce], resources: { requests: { storage: 64Mi } } }
+`
+
+/** On one node, its spreading rules would keep a second server from starting if they were required. */
+const protectedSet = (image: string, size: string) => `apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: db }
+spec:
+  replicas: 1
+  selector: { matchLabels: { app: db } }
+  template:
+    metadata: { labels: { app: db } }
+    spec:
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: db } } }
+      topologySpreadConstraints:
+        - { topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: DoNotSchedule, labelSelector: { matchLabels: { app: db } } }
+      containers:
+        - name: app
+          image: "${image}"
+          resources: { requests: { cpu: 10m }, limits: { cpu: 500m, memory: 64Mi } }
+          volumeMounts: [{ name: data, mountPath: /data }]
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec: { storageClassName: local, accessModes: [ReadWriteOnce], resources: { requests: { storage: ${size} } } }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: db }
+spec: { maxUnavailable: 1, selector: { matchLabels: { app: db } } }
 `
 
 let cluster: Cluster
@@ -96,17 +129,22 @@ async function deploy(namespace: string, yaml: string) {
 }
 
 /** Binds a folder of the node to the claim. @returns The folder. */
-async function addDisk(namespace: string, name: string, file?: string): Promise<string> {
-  const path = `/var/volumes/${name}`
+async function addDisk(
+  namespace: string,
+  name: string,
+  file?: string,
+  storageClassName = '',
+): Promise<string> {
+  const path = `/var/volumes/${namespace}-${name}`
   const folder = onNode(cluster, path)
   await mkdir(folder, { recursive: true })
   if (file !== undefined) await writeFile(`${folder}/${file}`, 'of another program')
   const isNode = { key: 'kubernetes.io/hostname', operator: 'In', values: ['node'] }
   await cluster.apply({
-    ...{ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name } },
+    ...{ apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name: `${namespace}-${name}` } },
     spec: {
       ...{ capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'] },
-      ...{ claimRef: { namespace, name }, local: { path } },
+      ...{ claimRef: { namespace, name }, local: { path }, storageClassName },
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [isNode] }] } },
     },
   })
@@ -150,6 +188,83 @@ describe.runIf(runsCluster).concurrent('a disk server', { timeout: TIMEOUT_MS },
     await kubectl('scale', 'statefulset/db', '--replicas=3')
     await says(/^not-ready.*kubectl scale statefulset\/db-disk --replicas=3/s)
     expect(await drift()).toEqual(['StatefulSet/db-disk'])
+  })
+
+  test('follows an autoscaled app under a quota, and grows by the commands that deploy prints', async () => {
+    const run: Kubectl['run'] = async (args, input) => {
+      const script = '{ err=$(kubectl "$@" 2>&1 >&3); } 3>&1; printf "\\0%s\\0%s" $? "$err"'
+      const command = ['bash', '-c', script, '-', '--namespace=grown', ...args]
+      const [out = '', code, err = ''] = (await cluster.runClient(command, input)).split('\0')
+      return { isOk: code === '0', out, err }
+    }
+    const get = async (name: string) => JSON.parse((await run(['get', name, '-o', 'json'])).out)
+    let runs = 0
+    async function deploySized(size: string): Promise<string[]> {
+      const yaml = protectedSet(appImage, size)
+      const folder = await prepare(cluster, await locateCli(), {
+        name: `grown-${++runs}`,
+        yaml,
+        config,
+        settings,
+      })
+      const said: string[] = []
+      const io = Object({ err: (line: string) => said.push(line), now: () => new Date() })
+      const options = { probe: false, timeout: 0 }
+      const target = await openCluster(io, { context: '(in-cluster)', run }, folder, options)
+      const prepared = { podYaml: await readRelease(folder), findings: [] }
+      const { reasons } = await target.start(
+        Object({ prepared, release: {} }),
+        new AbortController().signal,
+      )
+      expect(reasons.join('\n')).not.toMatch(/invalid|Forbidden/)
+      return said.filter((line) => line.startsWith('  kubectl '))
+    }
+    const metadata = { name: 'db', namespace: 'grown' }
+    await cluster.apply(
+      { apiVersion: 'v1', kind: 'Namespace', metadata: { name: 'grown' } },
+      {
+        ...{ apiVersion: 'storage.k8s.io/v1', kind: 'StorageClass', metadata: { name: 'local' } },
+        ...{ provisioner: 'kubernetes.io/no-provisioner', allowVolumeExpansion: true },
+      },
+      {
+        ...{ apiVersion: 'v1', kind: 'ResourceQuota', metadata },
+        spec: { hard: { 'limits.cpu': '10', 'limits.memory': '4Gi' } },
+      },
+      {
+        ...{ apiVersion: 'autoscaling/v2', kind: 'HorizontalPodAutoscaler', metadata },
+        spec: {
+          scaleTargetRef: { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'db' },
+          maxReplicas: 2,
+        },
+      },
+    )
+    const folders = [
+      await addDisk('grown', 'data-db-disk-0', undefined, 'local'),
+      await addDisk('grown', 'data-db-disk-1', undefined, 'local'),
+    ]
+    const hasDisksOf = (mib: number) =>
+      waitFor(`disks of ${mib} MiB`, async () => {
+        for (const folder of folders)
+          expect((await stat(`${folder}/eigenx-disk`)).size).toBe(mib * 2 ** 20)
+        return true
+      })
+    expect(await deploySized('64Mi')).toEqual([])
+    await hasDisksOf(64)
+    await waitFor('the budget to allow one eviction', async () => {
+      const { status } = await get('pdb/db-disk')
+      return expect(status).toMatchObject({ expectedPods: 2, disruptionsAllowed: 1 }) ?? true
+    })
+
+    const commands = await deploySized('96Mi')
+    expect(commands).toHaveLength(3)
+    for (const command of commands)
+      await cluster.runClient(['sh', '-c', `${command} --namespace=grown`])
+    expect(await deploySized('96Mi')).toEqual([])
+    await hasDisksOf(96)
+    const { spec } = await get('statefulset/db-disk')
+    const claims = [await get('pvc/data-db-disk-1'), ...spec.volumeClaimTemplates]
+    expect(claims.map((one) => one.spec.resources.requests.storage)).toEqual(['96Mi', '96Mi'])
+    expect(spec.replicas).toBe(2)
   })
 
   test('serves the claim of init, and meets the restricted Pod Security Standard', async () => {

@@ -35,6 +35,12 @@ const TABLE = {
     optIns: [],
     warning: 'a container no longer finds the files of its volume',
   },
+  'missing-claim': {
+    flag: '--remove-volume',
+    since: '0.8',
+    optIns: [],
+    warning: 'the cluster lacks the claim of a volume that was in use',
+  },
   'other-wallet': { flag: '--change-wallet', since: '0.2' },
   'other-app': { flag: '--replace-app', since: '0.3' },
   'app-id-spelling': { flag: '--confirm-app-id', since: '0.2' },

@@ -10,6 +10,7 @@ import {
 import type { YamlDocument } from '../../../policy/prepare/pod-yaml.ts'
 import { asRecord, listObjects } from '../../../policy/prepare/resources.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
+import { keepRequests } from './expansion.ts'
 import { isSameInitdata } from './expected.ts'
 import type { Kubectl, KubectlResult } from './kubectl.ts'
 import { referenceOf } from './observe.ts'
@@ -21,6 +22,7 @@ import {
   scales,
   wasAutoscaled,
 } from './ownership.ts'
+import { listServerEdits } from './servers.ts'
 
 /** As with client-side apply, the manifest wins over `kubectl edit` and `kubectl scale`. */
 const SERVER_SIDE: readonly string[] = ['--server-side', '--force-conflicts']
@@ -51,7 +53,13 @@ export async function applyManifest(
 ): Promise<KubectlResult> {
   const isAdopted = mode !== 'dry-run' && (await adoptObjects(run, yaml, live))
   const file = parseManifestFile(keepLiveInitdata(yaml, live))
-  const replicas = await listReplicaEdits(run, file, live)
+  const liveOf = (wanted: ManifestObject['value']): LiveObject | undefined =>
+    live.find((one) => isSame(wanted, one))
+  const kept = [
+    ...(await listReplicaEdits(run, file, live)),
+    ...(await listServerEdits(run, file, liveOf)),
+    ...keepRequests(file, liveOf),
+  ]
   const apply = (
     flags: readonly string[],
     edits: readonly ManifestEdit[],
@@ -59,7 +67,7 @@ export async function applyManifest(
   ): Promise<KubectlResult> =>
     run(
       ['apply', ...flags, ...(mode === 'apply' ? [] : ['--dry-run=server']), '-f', '-'],
-      formatManifest(file, [...replicas, ...edits], isWanted),
+      formatManifest(file, [...kept, ...edits], isWanted),
     )
   const result = await apply(SERVER_SIDE, file.objects.flatMap(keepLastApplied))
   if (result.isOk) return result

@@ -7,11 +7,14 @@ import { readWallet, type WalletResult } from '../folder/wallet.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
 import { applyManifest, readLiveObjects } from './apply.ts'
+import { findVolumeClaims, readLiveClaims } from './claims.ts'
 import { replacesPods } from './controllers.ts'
 import { describeDomain } from './domain.ts'
+import { adviseOnFixedClass, adviseOnSize, followExpansion } from './expansion.ts'
 import { type Expected, expectManifest } from './expected.ts'
 import { openKeyRecords } from './key-records.ts'
 import { IN_CLUSTER, type Kubectl } from './kubectl.ts'
+import { checkMissingClaim } from './missing-claim.ts'
 import type { Pod } from './objects.ts'
 import { observe } from './observe.ts'
 import type { LiveObject } from './ownership.ts'
@@ -59,12 +62,13 @@ export async function openCluster(
     const scope = own ? [`--namespace=${own}`] : []
     const named = context === IN_CLUSTER ? scope : [...scope, `--context=${context}`]
     const scoped: Run = (args) => run([...args, ...scope])
-    return { manifest, scoped, expected: expectManifest(manifest, named) }
+    const place = `the namespace ${own || 'default'} of the context ${context}`
+    return { manifest, scoped, place, expected: expectManifest(manifest, named) }
   }
 
   const check: Target['check'] = async (release) => {
     const { podYaml } = release.prepared
-    const { manifest, expected } = openManifest(release)
+    const { manifest, scoped, place, expected } = openManifest(release)
     const live = await readLiveObjects(run, podYaml)
     if (typeof live === 'string') return quoteError(live)
     const { isOk, err } = await applyManifest(
@@ -73,8 +77,21 @@ export async function openCluster(
       live,
       options.dryRun ? 'dry-run' : 'check',
     )
-    if (!isOk) return [...quoteError(err), ...adviseOnEarlier(expected, live, IMMUTABLE.test(err))]
-    return checkRuntimeClass(run, release, manifest)
+    if (!isOk) {
+      const earlier = adviseOnEarlier(expected, live, IMMUTABLE.test(err))
+      return [...quoteError(err), ...earlier, ...adviseOnFixedClass(err)]
+    }
+    const reasons = await checkRuntimeClass(run, release, manifest)
+    const claims = findVolumeClaims(manifest)
+    if (reasons.length > 0 || claims === undefined) return reasons
+    const found = await readLiveClaims(scoped, claims)
+    // An account that may not list claims still sees whether the workload or its claim exists.
+    const hasClaim = found
+      ? found.some(({ metadata }) => metadata.name === claims.first)
+      : live.some(({ kind }) => kind === manifest.kind || kind === 'PersistentVolumeClaim')
+    return hasClaim
+      ? []
+      : checkMissingClaim(io, release, `claim ${claims.first} in ${place}`, options)
   }
 
   const start: Target['start'] = async (release, signal) => {
@@ -90,10 +107,23 @@ export async function openCluster(
     // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
     const held = adviseOnEarlier(expected, live)
     if (held.length > 0) return { status: 'not-ready', reasons: ['Nothing was applied.', ...held] }
+    const claims = findVolumeClaims(manifest)
+    const before = (claims && (await readLiveClaims(scoped, claims))) ?? []
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
     const applied = await applyManifest(run, podYaml, live, 'apply')
     for (const line of quoteLines(applied.out)) showLine(io, line)
     if (!applied.isOk) return fail(applied.err, signal)
+
+    const timeoutSeconds = options.timeout ?? TIMEOUT_SECONDS
+    if (claims !== undefined) {
+      const expansion = { claims, before, live, expected }
+      const endMs = performance.now() + 1000 * timeoutSeconds
+      const wait = async (seconds: number): Promise<boolean> =>
+        performance.now() < endMs && sleep(1000 * seconds, true, { signal }).catch(() => false)
+      const left = await followExpansion(expansion, { run: scoped, show: io.err, sleep: wait })
+      // Not after the wait: an app with a full volume becomes ready only after these commands.
+      for (const line of [...adviseOnSize(expansion), ...left]) io.err(line)
+    }
 
     const showProgress = createProgress(io)
     io.err('Waiting for the pod and its key. Ctrl-C only stops waiting.')
@@ -108,7 +138,7 @@ export async function openCluster(
         onObstacle: (line) => showLine(io, line),
         onProgress: showProgress,
       },
-      options.timeout ?? TIMEOUT_SECONDS,
+      timeoutSeconds,
       signal,
     )
     const own = pods.filter(({ metadata }) => expected.originOf(metadata.annotations) === 'current')

@@ -21,6 +21,7 @@ import type { KeyRecords, NoRecords } from './receipts.ts'
 const MAX_COMPARED = 8
 const CLOCK_SKEW_MS = 2000
 
+export type Receipts = Pick<KeyRecords, 'threshold' | 'histories' | 'failures'>
 type ReadRecords = () => Promise<KeyRecords | NoRecords>
 type Comparison = Pick<KeyRecords, 'isSameRelease' | 'releasedAt'>
 
@@ -37,44 +38,49 @@ export function openKeyRecords(
       compareReleases(chain, release, io.now()),
     ),
   )
+  const readReceipts = openReceipts(io, () => readChainConfig(folder, options), options)
+  const read: ReadRecords = async () => {
+    const receipts = await readReceipts()
+    if ('unavailable' in receipts)
+      return { ...receipts, releasedAt: needsAge ? (await compare()).releasedAt : undefined }
+    const { isSameRelease, releasedAt } = await compare()
+    const newest = Math.max(...[...isSameRelease.keys()].map(Number))
+    const later = receipts.histories
+      .flatMap(({ grants }) => grants.map((grant) => grant.release?.block ?? ''))
+      .filter((block) => Number(block) > newest)
+      .map((block) => [block, false] as const)
+    return { ...receipts, releasedAt, isSameRelease: new Map([...isSameRelease, ...later]) }
+  }
+  return () => read().catch(asUnavailable)
+}
+
+/** @returns A function that queries the operators. It throws UsageError and EigenxError. */
+export function openReceipts(
+  io: Io,
+  readConfig: () => ReturnType<typeof readChainConfig>,
+  options: PublishOptions,
+): () => Promise<Receipts | NoRecords> {
   const connect = cacheSuccess(async () => {
-    const config = await readChainConfig(folder, options)
+    const config = await readConfig()
     const { domain, operators, threshold } = await createQuorumViewer(config)()
     const sign = signWith(await readKey(options))
     return domain && { domain, operators, threshold, app: appAddress(config.appId), sign }
   })
-  const withoutRecords = async (unavailable: string): Promise<NoRecords> => ({
-    unavailable,
-    releasedAt: needsAge ? (await compare()).releasedAt : undefined,
-  })
-  const read: ReadRecords = async () => {
-    if (options.probe === false) return withoutRecords('the operators were not queried')
+  return async () => {
+    if (options.probe === false) return { unavailable: 'the operators were not queried' }
     if (options.from !== undefined)
-      return withoutRecords('only the key of an admin can query the operators')
+      return { unavailable: 'only the key of an admin can query the operators' }
     const query = await connect()
-    if (query === undefined) return withoutRecords('the operators keep no receipts')
-    const { isSameRelease, releasedAt } = await compare()
+    if (query === undefined) return { unavailable: 'the operators keep no receipts' }
     const { histories, failures } = await queryGrants({ ...query, now: io.now() })
-    const newest = Math.max(...[...isSameRelease.keys()].map(Number))
-    const later = histories
-      .flatMap(({ grants }) => grants.map((grant) => grant.release?.block ?? ''))
-      .filter((block) => Number(block) > newest)
-      .map((block) => [block, false] as const)
-    const { threshold } = query
-    return {
-      histories,
-      failures,
-      threshold,
-      releasedAt,
-      isSameRelease: new Map([...isSameRelease, ...later]),
-    }
+    return { histories, failures, threshold: query.threshold }
   }
-  return () =>
-    read().catch((error: unknown) => {
-      if (!isEigenxError(error) && !(error instanceof UsageError)) throw error
-      const cause = isEigenxError(error) ? error.shortMessage : error.message
-      return { unavailable: `the operators cannot be queried: ${cause}` }
-    })
+}
+
+export function asUnavailable(error: unknown): NoRecords {
+  if (!isEigenxError(error) && !(error instanceof UsageError)) throw error
+  const cause = isEigenxError(error) ? error.shortMessage : error.message
+  return { unavailable: `the operators cannot be queried: ${cause}` }
 }
 
 function cacheSuccess<T>(compute: () => Promise<T>): () => Promise<T> {

@@ -11,6 +11,8 @@ export type Obstacle = {
   cause?: string
   /** One line: a sentence of ours, or a `quote`. */
   text: string
+  /** The name of the container that has the obstacle. */
+  container?: string
   /** What the user can do. */
   next?: string
   /** The name of a container whose program ran, and failed. */

@@ -147,6 +147,7 @@ function describeContainer(
   return {
     // The time of a slow pull does not count against the container's first crash.
     id: `${idOf(pod)}/container/${name}/${isSlow && !isPull ? 'slow' : 'down'}`,
+    container: name,
     cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why)}`}`,
     text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
     ...(isSlow && !isPull && { next: SLOW_START }),

@@ -10,7 +10,6 @@ import {
   containersOf,
   eventsOf,
   hasSucceeded,
-  idOf,
   isReady,
   isTerminating,
   latestOfEachReason,
@@ -101,9 +100,7 @@ function listClaimObstacles(
 
 /** Puts the guest's reason in place of a container's obstacle, which has it deep in the runtime's error. */
 export function explainContainer(obstacle: Obstacle, pod: Pod, hasServer: boolean): Obstacle {
-  const found = containersOf(pod).find(({ name }) =>
-    obstacle.id.startsWith(`${idOf(pod)}/container/${name}/`),
-  )
+  const found = containersOf(pod).find(({ name }) => name === obstacle.container)
   if (found === undefined || found.state.running) return obstacle
   const { name, state, lastState } = found
   const message = [state.waiting, state.terminated ?? lastState.terminated]
