@@ -213,7 +213,7 @@ describe.runIf(runsCluster).concurrent('a disk server', { timeout: TIMEOUT_MS },
       const target = await openCluster(io, { context: '(in-cluster)', run }, folder, options)
       const prepared = { podYaml: await readRelease(folder), findings: [] }
       const { reasons } = await target.start(
-        Object({ prepared, release: {} }),
+        Object({ prepared, release: {}, options: {} }),
         new AbortController().signal,
       )
       expect(reasons.join('\n')).not.toMatch(/invalid|Forbidden/)

@@ -28,6 +28,7 @@ async function open(objects: object[], responses: Record<string, object | string
   const release = {
     prepared: { podYaml: toYaml(...objects), findings: [] },
     release: {},
+    options: {},
   } as never as Preparation
   const start = () => target.start(release, new AbortController().signal)
   return { applied, said, start, check: () => target.check(release) }
