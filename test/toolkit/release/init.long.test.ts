@@ -83,7 +83,9 @@ it('two repositories that were given the same id do not replace each other’s a
     missingFlags: ['--replace-app'],
   })
   await follow(other, `init adopted --app-id ${idIn(one, 'app')}`)
-  expect((await publish(other, 'adopted', 2)).missingFlags).toEqual([])
+  // Without the app's sources.json, the new folder cannot tell what it would undo.
+  expect((await publish(other, 'adopted', 2)).missingFlags).toEqual(['--allow-stale'])
+  expect((await publish(other, 'adopted', 2, '--allow-stale')).missingFlags).toEqual([])
   // The first repository has not seen that release, but it is the same app.
   expect((await publish(one, 'app', 3)).missingFlags).toEqual(['--allow-stale'])
 })

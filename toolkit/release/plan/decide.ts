@@ -154,10 +154,10 @@ function decidePublication(state: State, intent: Publication): Decision {
     }),
   }
   // An unchanged release is never refused, but a disclosure that the folder has not seen must not enter its base.
-  const seen = comparison?.isBehind ? wanted : record.settings
-  const isUnchecked = !isNew && !disclosure && !comparison?.isBehind && comparison?.changes.length
-  const newest = decision.mustSend ? record : state.record
-  const sent = isUnchecked ? base : moveBase(base, bare, seen, newest)
+  const isUnchecked = !isNew && !disclosure && (comparison?.changes.length ?? 0) > 0
+  const sent = isUnchecked
+    ? { ...base, ...(comparison?.isBehind && { release, settings: wanted }) }
+    : moveBase(base, bare, record.settings, decision.mustSend ? record : state.record)
   return {
     ...decision,
     ...attach(bare, record, base),
