@@ -26,6 +26,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/firmware.',
     'boot/output.',
     'boot/podvm/azure.',
+    'boot/podvm/compose.',
     'boot/podvm/control.',
     'boot/podvm/gcp.',
     'boot/podvm/https.',
@@ -46,6 +47,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'toolkit/image/image.',
     'toolkit/release/model.',
     'tools/evidence/every-byte.',
+    'upgrade/filled.',
   ],
   // Programs that `.ci/install-*` installs.
   system: [
