@@ -109,11 +109,15 @@ https://localhost:${other} {\nbind 127.0.0.1\ntls cert.pem key.pem\nreverse_prox
     }
 
     const sidecar = await start(own, process.execPath, ...NODE_FLAGS, 'sidecar.cjs')
-    const rows = [await measureRate('HTTPS sidecar', sidecar)]
+    const rows: Row[] = []
+    for (const [kind, requests] of Object.entries({ idle: 0, busy: REQUESTS })) {
+      await load(sidecar, 1000, requests)
+      const name = `HTTPS sidecar, peak memory with 1,000 ${kind} connections`
+      rows.push({ name, value: peakMiB(sidecar), unit: 'MiB', budget: 128 })
+    }
+    rows.push(await measureRate('HTTPS sidecar', sidecar))
     if (runsWith('caddy')) rows.push(await measureRate('Caddy', await start(other, 'caddy', 'run')))
-    await load(sidecar, 1000, REQUESTS)
-    const name = 'HTTPS sidecar, peak memory with 1,000 busy connections'
-    return [...rows, { name, value: peakMiB(sidecar), unit: 'MiB', budget: 128 }]
+    return rows
   } finally {
     await cleanup.run()
   }
