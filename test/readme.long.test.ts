@@ -5,7 +5,7 @@ import { basename, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ROOT } from './kit/child.ts'
 import { pack } from './kit/installed.ts'
-import { openTerminal, readSteps, type Terminal } from './kit/walkthrough.ts'
+import { openTerminal, readSteps, saveFile, type Terminal } from './kit/walkthrough.ts'
 import { samplesIn } from './samples/kit.ts'
 import { selectedTiers } from './tiers.ts'
 
@@ -15,6 +15,7 @@ const FIRST_DEPLOY = 'eigenx-tee deploy --env-file .env'
 const AT_A_TERMINAL = `script -qec '${FIRST_DEPLOY}' /dev/null </dev/null | tee screen.txt`
 let home = ''
 let terminal: Terminal
+let review = ''
 
 beforeAll(async () => {
   home = await mkdtemp(join(tmpdir(), 'eigenx-tee-readme-'))
@@ -43,14 +44,22 @@ afterAll(async () => {
 /** @returns The output, which ends with the last command's exit code. */
 const run = (commands: string) => terminal.run(`${commands.trim()}\necho "exit code $?"`)
 
+/** As the reader does, copies the app's id and the review's hash from the screen. */
+const fillIn = (commands: string) =>
+  commands
+    .replace('APP_ID', /Release 0 of app (0x\w{40})/.exec(terminal.output())?.[1] ?? '')
+    .replace('HASH', /--accept (\w{64})/.exec(review)?.[1] ?? '')
+
 test(
-  'the README’s commands give a verified app, with one wallet and no warning of prepare',
+  'the README’s commands give a verified app, with one wallet, and no warning but the volume’s',
   async () => {
     const page = await readFile(join(ROOT, 'README.md'), 'utf8')
     const steps = readSteps(page.split(/^## /m).find((one) => one.startsWith('Use it')) ?? '')
     const [sample = ''] = samplesIn(page)
     let said = ''
-    for (const [index, { kind, text }] of steps.entries()) {
+    for (const [index, step] of steps.entries()) {
+      const { kind, text } = step
+      if (kind === 'file') saveFile(join(home, 'first-app'), step)
       if (kind !== 'type') continue
       const expected = steps[index + 1]?.kind === 'read' ? (steps[index + 1]?.text ?? '') : ''
       if (text.includes('app.mjs'))
@@ -58,16 +67,19 @@ test(
           join(home, 'first-app/app.mjs'),
           `${sample}console.log('mnemonic:', mnemonic)`,
         )
-      const typed = text.replace(FIRST_DEPLOY, AT_A_TERMINAL)
+      const typed = fillIn(text.replace(FIRST_DEPLOY, AT_A_TERMINAL))
+      const code = expected.startsWith('Needs review') ? 1 : 0
       if (text.includes('sim -- bash')) await terminal.run(text, expected)
-      else said = await terminal.run(`${typed}echo "exit code $?"`, `${expected}exit code 0`)
+      else said = await terminal.run(`${typed}echo "exit code $?"`, `${expected}exit code ${code}`)
+      if (code === 1) review = said
     }
     expect(said).toMatch(/^mnemonic:( [a-z]+){24}$/m)
     expect(terminal.output()).toMatch(/Verified.*All \d checks passed/s)
     const wallets = terminal.output().match(/^Wallet: 0x\w{40}/gm) ?? []
     expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])
     expect(terminal.output()).toMatch(/\+ image .*my-app:1\.1.*Release 1 of app/s)
-    expect(terminal.output()).not.toMatch(/^warn /m)
+    expect(terminal.output()).not.toMatch(/^warn +(?!PERSISTENT_VOLUME|BLANK_VOLUME)\w/m)
+    expect(terminal.output()).toMatch(/runs a sample app.*has 100 ether.*Status page/s)
   },
   TIMEOUT_MS,
 )
@@ -79,21 +91,20 @@ test('at a terminal, the first deploy has at most 15 lines, with all that become
   // A slow machine adds lines of progress.
   const screen = (await readOutput('screen.txt')).replace(/^… \d+ s: .*\n/gm, '')
   expect(screen).toMatch(/Deploying to.*with the account 0x/s)
-  for (const text of ['my-app', 'API_TOKEN', 'PATH']) expect(screen).toContain(text)
+  for (const text of ['my-app', 'DB_PASSWORD', 'PATH']) expect(screen).toContain(text)
   expect(screen.split('\n').length, screen).toBeLessThanOrEqual(15)
 })
 
-test('the review fits one screen', async () => {
-  const [review = ''] =
-    /^Review for.*?^Needs review.*?$/ms.exec(await readOutput('review.txt')) ?? []
-  expect(review).toContain('--accept')
-  expect(review.split('\n').length, review).toBeLessThanOrEqual(24)
+test('the review fits one screen', () => {
+  const [shown = ''] = /^Review for.*?^Needs review.*?$/ms.exec(review) ?? []
+  expect(shown).toContain('--accept')
+  expect(shown.split('\n').length, shown).toBeLessThanOrEqual(24)
 })
 
 test(
   'inspect names a hash that is not the review’s',
   async () => {
-    expect(await run(`eigenx-tee inspect $APP --strict --accept ${'ab'.repeat(32)} 2>&1`)).toMatch(
+    expect(await run(fillIn(`eigenx-tee inspect APP_ID --strict --accept ${'ab'.repeat(32)} 2>&1`))).toMatch(
       /not the current review’s: abab.*exit code 1/s,
     )
   },

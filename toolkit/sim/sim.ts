@@ -27,6 +27,7 @@ import { openKeyFolder } from './key-folder.ts'
 import { releasePod } from './pod-release.ts'
 import { methodOf, updateReleaseSettings } from './release-settings.ts'
 import { runCommand } from './run.ts'
+import { markPrompt } from './shell-prompt.ts'
 import { createSimulator, describeWarnings, OWN_APP } from './simulator.ts'
 import { chooseFiles, readSource, type SimSource, saveChoice } from './source.ts'
 import { openStateFolder } from './state-folder.ts'
@@ -149,6 +150,8 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     if (first.pod.yaml.includes('ETH_RPC_URL'))
       io.err('note: commands get the simulator’s chain as ETH_RPC_URL, in place of your value')
     if (await hasAppOf(io, devnet)) io.err(`note: ${OWN_APP}`)
+    else if (hasCommand && first.isStandIn)
+      io.err('Until you deploy, the pod runs a sample app, which has its own wallet.')
     const use = hasCommand
       ? [`Status page: ${page.url}`]
       : describeUse(folder, keyFolder, socketPath, page.url)
@@ -157,7 +160,7 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     if (hasCommand) {
       const commandVariables = await environmentOf('', true)
       interruption.signal.throwIfAborted()
-      status = await runCommand(command, commandVariables)
+      status = await runCommand(command, { ...markPrompt(command), ...commandVariables })
     } else await interruption.happened
     await devnet.save()
   } catch (error) {

@@ -32,6 +32,8 @@ export type SimSource = {
   pod: PodSource
   /** Runtime settings of the file. They stand in for the image's ENV, since no image runs here. */
   settings: Readonly<Record<string, string>>
+  /** There is no manifest, so the pod is a sample. */
+  isStandIn: boolean
 }
 
 const CHOSEN = 'files.json'
@@ -92,6 +94,7 @@ export async function readSource(io: Io, files: SourceFiles): Promise<SimSource>
   return {
     pod: { ...pod, secrets: Object.fromEntries(secrets) },
     settings: Object.fromEntries(settings),
+    isStandIn: yaml === undefined,
   }
 }
 
