@@ -458,5 +458,7 @@ it('init --compose and deploy release an app, its database and a proxy', async (
   expect(published.join()).not.toMatch(/example-(?:password|token)/)
   expect(project.files['pod.yaml']).toContain(`Bearer \${sealed.GATE_TOKEN}`)
   expect(project.files['pod.yaml']).toContain(`postgres:\${sealed.DB_PASSWORD}@db/app`)
-  expect(published.join()).toContain('open_ports = ["8080/tcp"]')
+  expect(String(files['release/pod.yaml']).match(/containerPort: (?!10809)\d+/g)).toEqual([
+    'containerPort: 8080',
+  ])
 })
