@@ -4,7 +4,7 @@ import { MERGE_FIRST } from './yaml.ts'
 const GUIDE = 'docs/how-to/port-an-app.md'
 
 /** Each text gets the list of its cases. They are printed in this order, so warnings come last. */
-export const DIFFERENCES = {
+const DIFFERENCES = {
   open: (ports) => `Open ports, behind a Service: ${ports}. The host can read plain HTTP there.`,
   closed: () => 'No port is open, because the Compose file publishes none.',
   loopback: (ports) => `note: ports on a loopback address stay closed: ${ports}.`,

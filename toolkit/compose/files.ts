@@ -14,8 +14,8 @@ import type { Node } from './yaml.ts'
 /** `isLiteral`: the guard must not search the text for placeholders. `path` is empty for a single file. */
 export type File = { path: string; text: string; mode: number; isLiteral?: boolean }
 
-export const MAX_FOLDER_FILES = 256
-export const MAX_FOLDER_DEPTH = 8
+const MAX_FOLDER_FILES = 256
+const MAX_FOLDER_DEPTH = 8
 const INTO_IMAGE = 'Put it into the image.'
 const KEY_NAME =
   /(?:^|[._-])(?:env|keys?|privkey|keypair|keystore|secrets?|password|passwd|htpasswd|pgpass|netrc|token|jwt|jwtsecret|credentials?|wallet|mnemonic)(?:$|[._-](?:txt|json|hex|pem|local|prod|production|dev|development|staging)$)|^\.env\.|^id_(?:rsa|ecdsa|ed25519)$/i

@@ -17,7 +17,7 @@ export type Source =
 export type Mount = { node: Node; target: string; isReadOnly: boolean; source: Source }
 export type Definitions = Fields<'volumes' | 'configs' | 'secrets'>
 
-export const MAX_MOUNTS = 256
+const MAX_MOUNTS = 256
 const PATH = /^[./~]/
 const DSTACK_SOCKET = /\/(?:dstack|tappd)\.sock$|^\/(?:var\/)?run\/dstack$/
 const MOUNT_KEYS = [

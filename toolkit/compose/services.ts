@@ -3,7 +3,7 @@ import { readServiceFields, type ServiceFields } from './keys.ts'
 import { type Reader, show } from './reader.ts'
 import type { Node } from './yaml.ts'
 
-export const MAX_SERVICES = 32
+const MAX_SERVICES = 32
 const MAX_LABEL = 60
 const CONDITIONS = ['service_started', 'service_healthy', 'service_completed_successfully']
 

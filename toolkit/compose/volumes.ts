@@ -18,9 +18,9 @@ export type Storage = {
   hasClaim: boolean
 }
 
-export const CLAIM_VOLUME = 'data'
+const CLAIM_VOLUME = 'data'
 /** Kubernetes takes 1 MiB, and base64 adds a third. */
-export const MAX_FILE_BYTES = 768 * 1024
+const MAX_FILE_BYTES = 768 * 1024
 /** A folder here is configuration even without `:ro`. Elsewhere its files may be private data. */
 const CONFIGURATION = /^\/(?:etc\/|usr\/local\/etc\/|docker-entrypoint|usr\/share\/nginx\/html)/
 

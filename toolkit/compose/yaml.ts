@@ -9,7 +9,7 @@ import { parseDocument } from '../../policy/prepare/yaml-syntax.ts'
 import { MAX_ALIAS_EXPANSION, MAX_YAML_DEPTH } from '../../policy/prepare/yaml-tree.ts'
 
 export const MAX_COMPOSE_BYTES = 1024 * 1024
-export const MAX_COMPOSE_TOKENS = 65_536
+const MAX_COMPOSE_TOKENS = 65_536
 export const MERGE_FIRST =
   'Run "docker compose config --no-interpolate > merged.yaml", and pass merged.yaml to --compose.'
 

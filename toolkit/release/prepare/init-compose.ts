@@ -23,7 +23,7 @@ import { MANIFEST } from './prepare.ts'
 
 const COMPOSE_FILE = { field: 'a Compose file', maxBytes: MAX_COMPOSE_BYTES }
 const MOUNTED_FILE = { field: 'a mounted file', maxBytes: MAX_PINNED_FILE_BYTES }
-export const MAX_PROJECT_BYTES = 16 * 1024 * 1024
+const MAX_PROJECT_BYTES = 16 * 1024 * 1024
 const MAX_LISTED = 100
 
 type ComposeApp = Pick<NewApp, 'name' | 'owner' | 'neighbours'> &
