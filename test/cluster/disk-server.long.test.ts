@@ -16,6 +16,7 @@ import type { Kubectl } from '../../toolkit/release/deploy/kubectl.ts'
 import { observe } from '../../toolkit/release/deploy/observe.ts'
 import { decideRollout } from '../../toolkit/release/deploy/rollout.ts'
 import { formatDeployment } from '../../toolkit/release/prepare/deployment.ts'
+import { readerOf } from '../toolkit/release/kit.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
 import { onNode, readContainers } from './containerd.ts'
 import { nodeImage, shellImage } from './images.ts'
@@ -208,7 +209,7 @@ describe.runIf(runsCluster).concurrent('a disk server', { timeout: TIMEOUT_MS },
         settings,
       })
       const said: string[] = []
-      const io = Object({ err: (line: string) => said.push(line), now: () => new Date() })
+      const io = { ...readerOf({}), err: (line: string) => void said.push(line) }
       const options = { probe: false, timeout: 0 }
       const target = await openCluster(io, { context: '(in-cluster)', run }, folder, options)
       const prepared = { podYaml: await readRelease(folder), findings: [] }
