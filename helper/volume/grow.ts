@@ -15,7 +15,15 @@ import {
   readExactly,
 } from './disks.ts'
 import { BLOCK_BYTES, type Ext4, type GrowthStep, parseExt4, planGrowthStep } from './ext4.ts'
-import { HEAD_BYTES, peekDiskSectors, planRelabel, SECTOR_BYTES, type VolumeKeys } from './label.ts'
+import {
+  HEAD_BYTES,
+  LABEL_BYTES,
+  LABEL_OFFSETS,
+  peekDiskSectors,
+  planRelabel,
+  SECTOR_BYTES,
+  type VolumeKeys,
+} from './label.ts'
 import {
   createMapping,
   readCapacity,
@@ -63,10 +71,20 @@ export async function growVolume(requestKeys: () => Promise<VolumeKeys>): Promis
   // This changes nothing. But the kernel refuses it if ext4 has more blocks by now, or if the resize
   // of a killed unit is still running. In both cases the zeros would erase blocks that are in use.
   await resize(blocks)
+  if (!fits.includes(false)) await storeLabels(disk, head)
   await zeroBlocks(step)
   await resize(step.end)
   if ((await readExt4(plaintext)).blocks !== step.end) throw new Error('ext4 kept its size')
   return 'grew'
+}
+
+/**
+ * The page cache also returns a label that never reached the disk, because its sync failed or the unit
+ * was killed. If ext4 outgrew the stored label, it could not be mounted again.
+ */
+async function storeLabels(disk: string, head: Uint8Array): Promise<void> {
+  for (const at of LABEL_OFFSETS)
+    await withDevice(disk, (file) => writeDurably(file, head.subarray(at, at + LABEL_BYTES), [at]))
 }
 
 /** The mount has replayed the journal, and shares this block's cache. */

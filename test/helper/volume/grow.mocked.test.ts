@@ -1,12 +1,15 @@
 /** The order of growth's I/O in a mocked guest. test/boot/volume.kills.long.test.ts has a real kernel. */
 import { beforeEach, expect, it, vi } from 'vitest'
 import { growVolume } from '../../../helper/volume/grow.ts'
-import { HEAD_BYTES } from '../../../helper/volume/label.ts'
+import { HEAD_BYTES, verifyLabels } from '../../../helper/volume/label.ts'
 import { FIXTURE, readFixtureDisk } from './disk-image.ts'
 
 const fixture = readFixtureDisk()
 const newGuest = () => ({
+  /** What a read returns, from the page cache. */
   head: Buffer.from(fixture.subarray(0, HEAD_BYTES)),
+  stored: Buffer.from(fixture.subarray(0, HEAD_BYTES)),
+  cachesFailedWrite: false,
   sectors: { sda: 600_000, plain: 24_000 } as Record<string, number>,
   blocks: 3000,
   features: 0x10,
@@ -55,8 +58,10 @@ vi.mock('../../../helper/volume/mappings.ts', () => ({
   writeExactly: async ({ name }: { name: string }, bytes: Uint8Array, at: number) =>
     act(`zero ${name} ${at / 4096}+${bytes.length / 4096}`),
   writeDurably: async (_: object, bytes: Uint8Array, [at = 0]: number[]) => {
+    if (guest.cachesFailedWrite) guest.head.set(bytes, at)
     act(`label ${at}`)
     guest.head.set(bytes, at)
+    guest.stored.set(bytes, at)
   },
 }))
 vi.mock('../../../helper/volume/programs.ts', () => ({
@@ -70,7 +75,8 @@ vi.mock('../../../helper/volume/programs.ts', () => ({
   },
 }))
 
-const grow = () => growVolume(async () => new Map([[0, Buffer.from(FIXTURE.volumeKey, 'hex')]]))
+const keys = new Map([[0, Buffer.from(FIXTURE.volumeKey, 'hex')]])
+const grow = () => growVolume(async () => keys)
 const LABELS = ['label 524288', 'label 0']
 
 beforeEach(() => {
@@ -82,7 +88,8 @@ it('ext4 grows only after both labels, and after its zeros are synced', async ()
   expect(guest.acts).toEqual([
     ...['map lower 24000', 'map lower 560000', 'map plain 560000', ...LABELS],
     ...['resize 3000', 'zero alias 32767+1', 'sync alias', 'remove alias', 'resize 32768'],
-    ...['resize 32768', 'zero alias 32768+34', 'zero alias 65536+34', 'zero alias 69999+1'],
+    ...['resize 32768', 'label 0', 'label 524288'],
+    ...['zero alias 32768+34', 'zero alias 65536+34', 'zero alias 69999+1'],
     ...['sync alias', 'remove alias', 'resize 70000'],
   ])
 })
@@ -98,6 +105,16 @@ it.each(LABELS)(
     expect(guest.acts.slice(0, 4)).toEqual(['map lower 560000', ...LABELS, 'resize 3000'])
   },
 )
+
+it('ext4 never outgrows the stored label because a newer one is in the page cache', async () => {
+  Object.assign(guest, { failing: 'label 0', cachesFailedWrite: true })
+  await expect(grow()).rejects.toThrow('label 0')
+  await expect(grow()).rejects.toThrow('label 0')
+  expect(guest.blocks).toBe(3000)
+  guest.failing = 'nothing'
+  expect(await grow()).toBe('grew')
+  expect(verifyLabels(guest.stored, keys)).toMatchObject({ label: { sectors: 560_000 } })
+})
 
 it.each([
   ['resize', { failing: 'busy' }],
