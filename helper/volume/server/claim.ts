@@ -71,8 +71,9 @@ export async function growDisk(
   store: Store,
 ): Promise<boolean> {
   const [disk, { diskBytes }] = [join(folder, DISK_FILE), store.holder()]
-  const { size } = await stat(disk)
-  const bytes = chooseGrowth(requested, await statfs(folder), { fileBytes: size, diskBytes })
+  const { size, blocks } = await stat(disk)
+  const sizes = { fileBytes: size, diskBytes, allocatedBytes: 512 * blocks }
+  const bytes = chooseGrowth(requested, await statfs(folder), sizes)
   if (bytes <= diskBytes) return false
   try {
     await execute('fallocate', ['-o', `${diskBytes}`, '-l', `${bytes - diskBytes}`, disk])

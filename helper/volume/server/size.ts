@@ -13,9 +13,9 @@ const MIN_GROWTH_BYTES = 16 * MIB
 export type Space = { bsize: number; blocks: number; bfree: number; bavail: number }
 
 /** A claim's file system is smaller than its request, unless it is shared. */
-function measure(requested: number | undefined, space: Space, diskBytes: number) {
-  const [total, room] = [space.blocks * space.bsize, space.bavail * space.bsize + diskBytes]
-  const isShared = total - space.bfree * space.bsize - diskBytes > 128 * MIB + 0.03 * total
+function measure(requested: number | undefined, space: Space, heldBytes: number) {
+  const [total, room] = [space.blocks * space.bsize, space.bavail * space.bsize + heldBytes]
+  const isShared = total - space.bfree * space.bsize - heldBytes > 128 * MIB + 0.03 * total
   const usable = room - Math.max(4 * MIB, FREE_PART * (isShared ? room : total))
   return { isShared, bytes: Math.floor(Math.min(requested ?? usable, usable) / MIB) * MIB }
 }
@@ -39,14 +39,16 @@ export function chooseSize(requested: number | undefined, space: Space): number 
 
 /**
  * @param disk - After an interrupted growth, the file is longer than the disk that guests see.
+ * Less than the file is allocated after a sparse copy, or where `fallocate` reserves nothing, as on ZFS.
  * @returns The size that the disk should have now. It is never less than the file's.
  */
 export function chooseGrowth(
   requested: number | undefined,
   space: Space,
-  { fileBytes, diskBytes }: { fileBytes: number; diskBytes: number },
+  disk: Record<'fileBytes' | 'diskBytes' | 'allocatedBytes', number>,
 ): number {
-  const { isShared, bytes } = measure(requested, space, fileBytes)
+  const { fileBytes, diskBytes, allocatedBytes } = disk
+  const { isShared, bytes } = measure(requested, space, Math.min(fileBytes, allocatedBytes))
   const mayGrow = (requested !== undefined || !isShared) && bytes >= diskBytes + MIN_GROWTH_BYTES
   return Math.max(mayGrow ? bytes : 0, Math.ceil(fileBytes / MIB) * MIB)
 }

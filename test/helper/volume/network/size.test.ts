@@ -47,7 +47,16 @@ describe('an existing disk', () => {
     ['does not shrink with its request', 512, space(100_000, 50_000), 1024, 1024],
     ['does not grow by a few MiB', 2048, space(974, 50), 919, 919],
   ])('%s', (_, requested, claim, before, after) => {
-    const disk = { fileBytes: before * MIB, diskBytes: before * MIB }
+    const disk = { fileBytes: before * MIB, diskBytes: before * MIB, allocatedBytes: before * MIB }
     expect(chooseGrowth(requested && requested * MIB, claim, disk)).toBe(after * MIB)
   })
+
+  it.each([1024 * MIB, undefined])(
+    'leaves room for its holes, with a request of %s',
+    (requested) => {
+      const sparse = { fileBytes: 919 * MIB, diskBytes: 919 * MIB, allocatedBytes: 100 * MIB }
+      expect(chooseGrowth(requested, space(974, 858), sparse)).toBe(919 * MIB)
+      expect(chooseGrowth(requested && 2 * requested, space(1990, 1874), sparse)).toBe(1894 * MIB)
+    },
+  )
 })
