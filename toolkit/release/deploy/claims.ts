@@ -30,7 +30,10 @@ const Storage = z
   .optional()
   .catch(undefined)
 const LiveClaim = z.object({
-  metadata: z.object({ name: z.string().regex(/^[\w.-]{1,253}$/) }),
+  metadata: z.object({
+    name: z.string().regex(/^[\w.-]{1,253}$/),
+    deletionTimestamp: z.string().nullish(),
+  }),
   spec: z.object({ resources: z.object({ requests: Storage }).optional() }),
   status: z
     .object({ capacity: Storage, conditions: z.array(z.object({ type: z.string() })).catch([]) })

@@ -85,13 +85,15 @@ export async function openCluster(
     const claims = findVolumeClaims(manifest)
     if (reasons.length > 0 || claims === undefined) return reasons
     const found = await readLiveClaims(scoped, claims)
-    // An account that may not list claims still sees whether the workload or its claim exists.
-    const hasClaim = found
-      ? found.some(({ metadata }) => metadata.name === claims.first)
-      : live.some(({ kind }) => kind === manifest.kind || kind === 'PersistentVolumeClaim')
-    return hasClaim
-      ? []
-      : checkMissingClaim(io, release, `claim ${claims.first} in ${place}`, options)
+    const own = found?.find(({ metadata }) => metadata.name === claims.first)
+    const where = `claim ${claims.first} in ${place}`
+    // Such a claim lasts only as long as its pod, and a StatefulSet then creates a blank one.
+    if (own?.metadata.deletionTimestamp)
+      return checkMissingClaim(io, release, `${where}, except one that is being deleted`, options)
+    // An account that may not list claims still sees whether the manifest's claim, or else the workload, exists.
+    const sign = manifest.claims.has(claims.first) ? 'PersistentVolumeClaim' : manifest.kind
+    const hasClaim = found ? own !== undefined : live.some(({ kind }) => kind === sign)
+    return hasClaim ? [] : checkMissingClaim(io, release, where, options)
   }
 
   const start: Target['start'] = async (release, signal) => {

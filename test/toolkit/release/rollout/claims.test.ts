@@ -236,6 +236,7 @@ describe('a claim that the cluster lacks', () => {
       released = yaml,
       receipts = USED as Json,
       claims = [] as Json,
+      liveKinds = [] as string[],
       ...options
     },
   ) {
@@ -248,7 +249,9 @@ describe('a claim that the cluster lacks', () => {
     vi.spyOn(appReleases, 'readAppReleases').mockResolvedValue(Object({ current, latest: block }))
     vi.spyOn(appReleases, 'readPreviousRelease').mockResolvedValue(undefined)
     vi.spyOn(keyRecords, 'openReceipts').mockReturnValue(async () => receipts)
-    const cluster = await open(app, { lists: { 'get persistent': claims } }, options)
+    const live = app.objects.filter(({ kind }) => liveKinds.includes(kind))
+    const lists = { 'get persistent': claims === 'forbidden' ? undefined : claims }
+    const cluster = await open(app, { live, lists }, options)
     return [(await cluster.check()).join('\n'), app.said.join('\n')]
   }
 
@@ -263,6 +266,19 @@ describe('a claim that the cluster lacks', () => {
     expect(refusal).toContain('pass --remove-volume data')
     expect(await check(yaml, { removeVolume: 'data' })).toEqual(['', ''])
     expect(await check(yaml, { claims: [claimOf(claim, '1Gi')] })).toEqual(['', ''])
+  })
+
+  it('includes one that is being deleted, and vanishes when its pod is replaced', async () => {
+    const metadata = { name: 'data-db-disk-0', deletionTimestamp: '2027-01-01T00:00:00Z' }
+    const [refusal] = await check(statefulSet(), { claims: [{ ...claimOf('', '1Gi'), metadata }] })
+    expect(refusal).toMatch(/one that is being deleted.*pass --remove-volume data/s)
+  })
+
+  it('is found without a list of claims, if the manifest has the claim', async () => {
+    const checkWith = (...liveKinds: string[]) =>
+      check(deployment(), { claims: 'forbidden', liveKinds })
+    expect((await checkWith('Deployment'))[0]).toContain('pass --remove-volume data')
+    expect(await checkWith('PersistentVolumeClaim')).toEqual(['', ''])
   })
 
   it('only warns an app that has not opted in', async () => {
