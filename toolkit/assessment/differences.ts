@@ -11,7 +11,6 @@ import { ALWAYS_OF_HOST } from '../../policy/prepare/host-scripts.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { isPin } from '../chain/pins.ts'
 import { declaredEnv } from '../chain/release-info.ts'
-import { nameInEnvelope } from '../secrets/references.ts'
 import {
   DEFAULT_CAPABILITIES,
   describeMount,
@@ -158,13 +157,14 @@ function compareVariables(container: Container, pod: PodContext, image?: Atteste
 /** Names the secret too, unless it is the variable's own. The reference's signature does not count. */
 function describeSealed({ name, value }: Variable): string {
   const [, placeholder, payload = ''] = value.split('.')
-  const { name: secret = payload === '' ? placeholder : undefined, provider } = Object(
-    tryJson(Buffer.from(payload, 'base64url')),
-  )
+  const fields = Object(tryJson(Buffer.from(payload, 'base64url')))
+  const { name: secret = payload === '' ? placeholder : undefined, provider } = fields
   if (typeof secret !== 'string') return name
+  // The CDH ignores the case of a provider.
+  const isEnvelope = typeof provider === 'string' && provider.toLowerCase() === 'eigenx'
+  const key: unknown = isEnvelope ? fields.annotations?.key : undefined
   // A plugin before 0.8.0 reads only `name`, so both names are shown.
-  const key = nameInEnvelope(value) ?? secret
-  if (key !== secret) return `${name} (the secret ${key} of ${secret})`
+  if (typeof key === 'string' && key !== secret) return `${name} (the secret ${key} of ${secret})`
   if (typeof provider === 'string' && !['kbs', 'eigenx'].includes(provider))
     return `${name} (the secret ${secret} of the provider ${provider})`
   const own = [name, `kbs:///${VARIABLES}${name}`, `kbs+eigenx:///${name}`]

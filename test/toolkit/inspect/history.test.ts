@@ -114,12 +114,16 @@ test.each([
   expect((await inspect([releaseOf([variables({ A })])], { strict })).shown).toContain(line)
 })
 
-test('an envelope of eigenx-kms-go is shown with its secret and its name', async () => {
-  const payload = { provider: 'eigenx', name: 'app', annotations: { key: 'B' } }
-  const A = `sealed.eyJ.${Buffer.from(JSON.stringify(payload)).toString('base64url')}.x`
-  const { shown } = await inspect([releaseOf([variables({ A })])], { strict })
-  expect(shown).toContain('A (the secret B of app)')
-})
+// The CDH ignores the case of a provider.
+test.each(['eigenx', 'EigenX'])(
+  'an envelope for %s shows its key and its name',
+  async (provider) => {
+    const payload = { provider, name: 'app', annotations: { key: 'B' } }
+    const A = `sealed.eyJ.${Buffer.from(JSON.stringify(payload)).toString('base64url')}.x`
+    const { shown } = await inspect([releaseOf([variables({ A })])], { strict })
+    expect(shown).toContain('A (the secret B of app)')
+  },
+)
 
 test('the verdict names each cloud that any holder trusts', async () => {
   const history = ['gcp-snp-vtpm', 'aws-snp-nitrotpm', 'eigenx-snp'].map((method) => ({
