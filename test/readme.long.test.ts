@@ -104,9 +104,9 @@ test('the review fits one screen', () => {
 test(
   'inspect names a hash that is not the review’s',
   async () => {
-    expect(await run(fillIn(`eigenx-tee inspect APP_ID --strict --accept ${'ab'.repeat(32)} 2>&1`))).toMatch(
-      /not the current review’s: abab.*exit code 1/s,
-    )
+    expect(
+      await run(fillIn(`eigenx-tee inspect APP_ID --strict --accept ${'ab'.repeat(32)} 2>&1`)),
+    ).toMatch(/not the current review’s: abab.*exit code 1/s)
   },
   TIMEOUT_MS,
 )

@@ -1,6 +1,7 @@
 /** How docs/examples/https-sidecar waits for its domain. https.long.test.ts runs it against Pebble. */
-import { generateKeyPairSync } from 'node:crypto'
+
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { serveChallenges, thumbprintOf } from '../../sdk/tls/http-01.ts'
 import { findFreePorts } from '../../toolkit/sim/operators.ts'
 import { ROOT } from '../kit/child.ts'
@@ -67,7 +68,7 @@ describe('the first order', () => {
 
 test('the route leads here only if the app’s own account responds', async () => {
   const [own = '', other] = [1, 2].map(() =>
-    generateKeyPairSync('ec', { namedCurve: 'P-256' })
+    createKeyPair('ec', { namedCurve: 'P-256' })
       .privateKey.export({ type: 'pkcs8', format: 'pem' })
       .toString(),
   )

@@ -1,5 +1,5 @@
 /** The limits of docs/examples/https-sidecar, with its proxy behind them. */
-import { createHash, generateKeyPairSync } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
 import { request } from 'node:https'
@@ -8,6 +8,7 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { connect } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
+import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { selfSign } from '../../sdk/node/self-signed.ts'
 import { serveChallenges } from '../../sdk/tls/http-01.ts'
 import { findFreePorts } from '../../toolkit/sim/operators.ts'
@@ -17,7 +18,7 @@ const { createProxy } = await import(`${ROOT}docs/examples/https-sidecar/proxy.m
 const { createLimitedServer, LIMITS } = await import(
   `${ROOT}docs/examples/https-sidecar/limits.mjs`
 )
-const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
 const key = privateKey.export({ type: 'pkcs8', format: 'pem' })
 const cert = await selfSign(privateKey, { type: 'dns', value: 'localhost' })
 const GET = 'GET / HTTP/1.1\r\nhost: a\r\n\r\n'

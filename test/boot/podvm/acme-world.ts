@@ -1,10 +1,11 @@
 /** What surrounds a podVM with the HTTPS sidecar, all on loopback: Pebble as the CA, DNS, and a load balancer. @module */
-import { generateKeyPairSync } from 'node:crypto'
+
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { vi } from 'vitest'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { selfSign } from '../../../sdk/node/self-signed.ts'
 import { SIDECAR_PORTS } from '../../../toolkit/release/prepare/https-port.ts'
 import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
@@ -22,7 +23,7 @@ const BACKEND = 7
 /** Writes `ca.pem`, the certificate of Pebble's API, and `root.pem`, the root that Pebble issues from. */
 export async function startAcmeWorld(folder: string, cleanup: Cleanup) {
   const [acme, management, tlsPort, dns, records, http = 0, https = 0] = await findFreePorts(7)
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
+  const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
   const pebble = {
     listenAddress: `127.0.0.1:${acme}`,
     managementListenAddress: `127.0.0.1:${management}`,

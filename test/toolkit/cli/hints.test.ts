@@ -47,6 +47,12 @@ const OF_OTHER_PROGRAMS = flagsIn(
   '--server-side --replicas --selector --max-old-space-size --platform --long',
 )
 
+/** Flags of kubectl and git in the commands that one file prints. */
+const IN_PRINTED_COMMANDS: Record<string, string[]> = {
+  'toolkit/release/deploy/expansion.ts': ['--patch', '--cascade'],
+  'toolkit/release/publish/restore.ts': ['--detach', '--force'],
+}
+
 /** Messages that only another command prints: the start of the file's path, that command, and the flag unless all. */
 const ELSEWHERE: readonly [path: string, command: string, flag?: string][] = [
   ['toolkit/release/prepare/init-', 'init'],
@@ -66,6 +72,8 @@ const ELSEWHERE: readonly [path: string, command: string, flag?: string][] = [
   ['toolkit/release/prepare/prepare.ts', 'release prepare', '--out'],
   ['toolkit/release/publish/first-plan.ts', 'deploy'],
   ['toolkit/release/plan/plan-base.ts', 'deploy', '--image'],
+  ['toolkit/release/publish/restore.ts', 'deploy', '--image'],
+  ['toolkit/release/deploy/domain.ts', 'inspect', '--app'],
 ]
 
 test('a command that a message quotes takes the quoted flags', () => {
@@ -100,7 +108,9 @@ test.each([
           const [, command = running] =
             ELSEWHERE.find(([path, , only = flag]) => file.startsWith(path) && only === flag) ?? []
           const known = [command, ...quotedIn(text)].flatMap((one) => flagsOf(one) ?? [])
-          return [...known, ...OF_OTHER_PROGRAMS].includes(flag)
+          return [...known, ...OF_OTHER_PROGRAMS, ...(IN_PRINTED_COMMANDS[file] ?? [])].includes(
+            flag,
+          )
             ? []
             : `${file}: ${flag} in ${text}`
         }),

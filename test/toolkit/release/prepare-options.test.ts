@@ -34,7 +34,8 @@ describe('[prepare]', () => {
     const keys = release.commands[0]?.options.map((option) =>
       option.name().replace(/^no-/, '').replaceAll('-', '_'),
     )
-    expect(new Set([...(keys ?? []), 'vcpus', 'disk_server_image'])).toEqual(
+    const ofHttps = ['https', 'https_port', 'https_image', 'acme_directory']
+    expect(new Set([...(keys ?? []), 'vcpus', 'disk_server_image', ...ofHttps])).toEqual(
       new Set([...Object.keys(PrepareTable.shape), ...ofOneRun]),
     )
   })
