@@ -28,6 +28,8 @@ const MAX_READ_ABOVE = 64
  * @param above - The last line before the name that is not blank.
  */
 export function rateEmptyName(name: string, rest: string, above: string): EmptyName {
+  // In `PASSWORD==x7k`, the value begins with `=`. Padding ends a key.
+  if (/^=+[A-Za-z\d]/.test(rest)) return 'name'
   if (rest.startsWith('=') || !isWords(name)) return 'unknown'
   if (!LAST_BEFORE_PADDING.test(name) || COMMON_ENDING.test(name)) return 'name'
   const isOneWord = !name.includes('_')

@@ -164,3 +164,9 @@ it('checks only a new name without a value', () => {
   for (const value of ['""', "''", 'x']) expect(read(`${name}=${value}`)).toBe('silent')
   expect(read(`${name}=`, new Set([name]))).toBe('silent')
 })
+
+it('reads a value that begins with =, as no text follows a key’s padding', () => {
+  const values = parseEnvFile('DB_PASSWORD==x7k\nPIN===3.9', '.env', expect.unreachable)
+  expect(values).toEqual({ DB_PASSWORD: '=x7k', PIN: '==3.9' })
+  for (const rest of ['', ',x', ':x', ']', ' x']) expect(read(`Qw==${rest}`)).toBe('refused')
+})
