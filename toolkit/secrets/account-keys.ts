@@ -1,12 +1,12 @@
 /** Finds the private key or seed phrase of a known Ethereum account in a text, however it is spelled. Pure. @module */
-import { createECDH } from 'node:crypto'
+import { createECDH, pbkdf2Sync } from 'node:crypto'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { base58 } from '@scure/base'
+import { HDKey } from '@scure/bip32'
 import { wordlists } from 'bip39'
-import { toHex } from '../../sdk/bytes.ts'
+import { bytesToHex, toHex } from '../../sdk/bytes.ts'
 import { isMnemonic } from '../../sdk/crypto/mnemonic.ts'
-import { evmAccount } from '../../sdk/crypto/wallets.ts'
 import { isKnownMnemonic } from './known-mnemonics.ts'
 
 const PHRASE_ACCOUNTS = 10
@@ -31,13 +31,16 @@ export function holdsKeyOf(
   const phrases = [...new Set(views.flatMap((one) => [...findSeedPhrases(one)]))].filter(
     (one) => countsKnown || !isKnownMnemonic(one),
   )
-  return (
-    [...keys].some((key) => wanted.has(addressOf(key) ?? '')) ||
-    phrases.some((phrase) =>
-      Array.from({ length: PHRASE_ACCOUNTS }).some((_, at) =>
-        wanted.has(evmAccount(phrase, at).address.toLowerCase()),
-      ),
-    )
+  const isWanted = (key: string): boolean => wanted.has(addressOf(key) ?? '')
+  return [...keys].some(isWanted) || phrases.some((phrase) => listPhraseKeys(phrase).some(isWanted))
+}
+
+/** The keys of `evmAccount`, from one derivation of their parent: a list of words has a phrase for every eighth word. */
+function listPhraseKeys(phrase: string): string[] {
+  const seed = pbkdf2Sync(phrase, 'mnemonic', 2048, 64, 'sha512')
+  const parent = HDKey.fromMasterSeed(seed).derive("m/44'/60'/0'/0")
+  return Array.from({ length: PHRASE_ACCOUNTS }, (_, at) =>
+    bytesToHex(parent.deriveChild(at).privateKey ?? new Uint8Array()),
   )
 }
 

@@ -34,6 +34,12 @@ test.each([
   expect(holdsKeyOf(text, [evmAccount(phrases[1] ?? '', 0).address])).toBe(true)
 })
 
+test('a phrase holds the keys of its first 10 accounts', () => {
+  const phrase = phraseOf(0, 16)
+  const found = [9, 10].map((at) => holdsKeyOf(phrase, [evmAccount(phrase, at).address]))
+  expect(found).toEqual([true, false])
+})
+
 test('the word list is no phrase, and hides none', () => {
   const list = (wordlists.english ?? []).join(' ')
   expect(holdsCredential('', list)).toBe(false)
