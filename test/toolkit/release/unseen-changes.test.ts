@@ -147,3 +147,19 @@ test('an unchanged deploy after a rollback does not hide a teammate’s disclosu
   const own = await released(edited(bad, 'bad', 'info'))
   expect((await deployFiles(own, { ...image(1), allowUnverifiable: true })).flags).toEqual(STALE)
 })
+
+test('a commit does not vouch for a disclosure that --disclose began', async () => {
+  const { commit, io } = repository()
+  const main = await released(draft(STRICT))
+  commit(main)
+  expect((await deployFiles({ ...main }, { disclose: true }, io)).starts).toBe(1)
+  const result = await deployFiles({ ...main }, { ...image(1), allowUnverifiable: true }, io)
+  expect(result.flags).toEqual(STALE)
+})
+
+test('a chosen image may replace an unseen image only if it is new', async () => {
+  const main = await released(draft(STRICT))
+  await deployFiles({ ...main }, image(1))
+  expect((await deployFiles({ ...main }, image(0))).flags).toEqual(STALE)
+  expect((await deployFiles({ ...main }, image(2))).flags).toEqual([])
+})

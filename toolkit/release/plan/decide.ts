@@ -22,6 +22,7 @@ import { fitsTransaction } from '../../chain/release-size.ts'
 import { nameOfEntry } from '../../secrets/entries.ts'
 import {
   type Base,
+  DISCLOSE,
   isFromFlag,
   openRecord,
   type Settings,
@@ -167,7 +168,7 @@ function decidePublication(state: State, intent: Publication): Decision {
 
 function recordOf(
   { record: before, base }: State,
-  { git, allowStale, requested = [] }: Publication,
+  { git, allowStale, disclose, folder, requested = [] }: Publication,
   settings: Settings,
 ): SettingsRecord {
   const hasCommit = git.contained.includes(before?.commit ?? '')
@@ -176,7 +177,8 @@ function recordOf(
   const next = { settings, commit, base: base.release, requested: [...requested] }
   return follow(before, next, (name) => {
     const holdsOld = (git.hasBase && !allowStale) || (hasCommit && !isFromFlag(name, before))
-    return holdsOld && !isFromFlag(name, next) ? { commit } : {}
+    const isFlag = name === DISCLOSE ? disclose && !folder.disclose : isFromFlag(name, next)
+    return holdsOld && !isFlag ? { commit } : {}
   })
 }
 
