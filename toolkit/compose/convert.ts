@@ -13,6 +13,7 @@ import { convertHosts } from './hosts.ts'
 import { convertImage } from './images.ts'
 import { formatManifest, ifAny, protocolOf } from './manifest.ts'
 import { convertPorts, type Published } from './ports.ts'
+import { loadPrivateFiles } from './private-files.ts'
 import type { Project } from './project.ts'
 import { type Obstacle, Reader } from './reader.ts'
 import { listServices, type Service } from './services.ts'
@@ -76,6 +77,7 @@ function convert(root: Reader): Conversion | undefined {
   root.ignore(top.models)
   if (top.name) root.findings.projectName = root.text(top.name)
   reportOverride(root)
+  loadPrivateFiles(root, top)
   const services = listServices(root, root.entries(top.services))
   if (services.length === 0 && !top.include)
     root.refuse(top.services ?? file, 'No service would run.')

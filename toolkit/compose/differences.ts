@@ -55,6 +55,8 @@ const DIFFERENCES = {
     `warning: left out, because they control the app’s releases or secrets: ${names}.`,
   credential: (places) =>
     `warning: these look like credentials, and are public in pod.yaml: ${places}. "deploy" does not disclose them without a flag. Move each to .env, and write sealed.NAME or \${sealed.NAME} in its place.`,
+  'maybe-key': (lines) =>
+    `warning: these lines may be the end of a key, and their text is now a public name in pod.yaml: ${lines}. Write each value on one line after NAME=, and an empty value as NAME="".`,
   'runtime-setting': (names) =>
     `warning: ${names} can make a runtime load code, so "inspect" fails a release that seals it. If the value is public, write it into pod.yaml.`,
   trimmed: (names) => `warning: the container gets ${names} without the white space at its ends.`,

@@ -3,24 +3,33 @@
  * escapes, and keeps a `#` that follows no space. Source: compose-go, `dotenv/parser.go`.
  * @module
  */
+import { rateAssignment } from '../secrets/env-file.ts'
 import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
 import { SyntaxFault } from './yaml.ts'
 
 const NAME = /^[\p{L}\p{N}_.[\]-]+$/u
+const MAYBE_KEY =
+  'This line looks like base64, and would become a public name. Write each value on one line after NAME=, and an empty value as NAME="".'
 const ESCAPES: Readonly<Record<string, string>> = {
   ...{ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' },
   ...{ $: '$$', '\\': '\\', '"': '"' },
 }
 
-/**
- * @param outer - Variables that win over the file's own in a `${NAME}`.
- * @param isRaw - `format: raw`, which knows no quotes and no variables.
- * @throws SyntaxFault
- */
+export type DotenvOptions = {
+  /** Variables that win over the file's own in a `${NAME}`. */
+  outer?: (name: string) => string | undefined
+  /** Variables of earlier files, over which the file's own win. */
+  earlier?: ReadonlyMap<string, string>
+  /** `format: raw`, which knows no quotes and no variables. */
+  isRaw?: boolean
+  /** Given if the names become public. Then a key as a name is refused, and a doubtful line reported. */
+  onDoubtfulName?: (line: number) => void
+}
+
+/** @throws SyntaxFault */
 export function parseDotenv(
   text: string,
-  outer: (name: string) => string | undefined,
-  isRaw = false,
+  { outer, earlier, isRaw = false, onDoubtfulName }: DotenvOptions,
 ): Map<string, string> {
   const values = new Map<string, string>()
   const lines = text.split('\n')
@@ -34,7 +43,7 @@ export function parseDotenv(
     const expand = (value: string): string =>
       interpolate(value, {
         get: (name) => {
-          const found = outer(name) ?? values.get(name)
+          const found = outer?.(name) ?? values.get(name) ?? earlier?.get(name)
           return found === undefined ? undefined : { text: found, isEmpty: found === '' }
         },
         onUnset: () => {},
@@ -44,8 +53,13 @@ export function parseDotenv(
     const name = (cut < 0 ? line : line.slice(0, cut)).trimEnd()
     if (!NAME.test(name)) fail('Expected NAME=value.')
     const written = line.slice(cut + 1).trimStart()
+    if (onDoubtfulName && line[cut] === '=') {
+      const rating = rateAssignment(name.replaceAll('.', '_'), written.trimEnd(), lines, index)
+      if (rating === 'unknown') fail(MAYBE_KEY)
+      if (rating === 'unsure') onDoubtfulName(index + 1)
+    }
     let value: string | undefined
-    if (cut < 0) value = outer(name)
+    if (cut < 0) value = outer?.(name)
     else if (isRaw) value = line.slice(cut + 1)
     else if (!/^["']/.test(written)) value = expand((written.split(' #')[0] ?? '').trimEnd())
     else {

@@ -4,7 +4,6 @@ import { countPlaceholders } from '../../policy/placeholders.ts'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
-import { holdsCredential } from '../secrets/detector.ts'
 import { isInProject, type Mount } from './mounts.ts'
 import { type Reader, show } from './reader.ts'
 import { formatValue } from './sealing.ts'
@@ -20,8 +19,7 @@ const INTO_IMAGE = 'Put it into the image.'
 const KEY_NAME =
   /(?:^|[._-])(?:env|keys?|privkey|keypair|keystore|secrets?|password|passwd|htpasswd|pgpass|netrc|token|jwt|jwtsecret|credentials?|wallet|mnemonic)(?:$|[._-](?:txt|json|hex|pem|local|prod|production|dev|development|staging)$)|^\.env\.|^id_(?:rsa|ecdsa|ed25519)$/i
 const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-/
-/** A shorter value may be in a file by chance. */
-const MIN_COPIED_SECRET = 8
+const SECRETS_FOLDER = /(?:^|\/)\.?secrets\//
 const DEFINITION_KEYS = [
   ...['file', 'content', 'environment', 'external', 'name', 'labels', 'driver', 'driver_opts'],
   'template_driver',
@@ -111,7 +109,11 @@ export function readLocalFile(
   const file = { path: '', mode: text.startsWith('#!') ? 0o755 : 0o644 }
   const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
   const place = { node, name: target, wholeName: name }
-  if (secretName !== undefined || isSealed(text) || isKeyFile(reader, [path, target], text)) {
+  if (
+    secretName !== undefined ||
+    isSealed(text) ||
+    isKeyFile(reader, { path, written, target }, text)
+  ) {
     const lines = text.split('\n').map((line) => /^(?:export )?(\w+) ?=(.*)/.exec(line) ?? [])
     if (lines.some(([, one = '', value = '']) => reader.project.controlsApp(one, value)))
       return reader.refuse(
@@ -139,18 +141,20 @@ function formatFile(
   return text
 }
 
-function isKeyFile({ dotenv }: Reader, paths: readonly string[], text: string): boolean {
-  const hasSecretOfDotenv = [...dotenv].some(
-    ([name, { value }]) =>
-      value.length >= MIN_COPIED_SECRET && text.includes(value) && holdsCredential(name, value),
-  )
+function isKeyFile(
+  { findings }: Reader,
+  { path, written, target }: LocalFile,
+  text: string,
+): boolean {
   const isOnlyKey =
     /^(?:0x)?[\da-f]{64}\s*$/i.test(text) || /^\[(?:\d{1,3}, ?){63}\d{1,3}\]\s*$/.test(text)
   return (
-    paths.some((path) => KEY_NAME.test(posix.basename(path))) ||
+    [path, target].some((one) => KEY_NAME.test(posix.basename(one))) ||
+    [written, target].some((one) => SECRETS_FOLDER.test(one)) ||
     PRIVATE_KEY.test(text) ||
     isOnlyKey ||
-    hasSecretOfDotenv
+    findings.privateTexts.has(text) ||
+    [...findings.credentials].some((value) => text.includes(value))
   )
 }
 

@@ -9,7 +9,8 @@ import type { Node } from './yaml.ts'
 export type Published = { service: Service; port: number; target: number; protocol: string }
 type Mapping = { address: string; published: string; target: string; protocol: string }
 
-const LOOPBACK = /^(?:127\.|\[?::1\]?$|localhost$)/
+/** IPv6 has several spellings of `::1`, and two of an IPv4 address. */
+const LOOPBACK = /^\[?(?:127\.|[0:]+ffff:(?:127\.|7f\w\w:)|[0:]+1\]?$|localhost$)/i
 const ANY_ADDRESS = /^(?:|0\.0\.0\.0|\[?::\]?)$/
 const PORT_KEYS = [
   ...['target', 'published', 'host_ip', 'protocol', 'mode', 'name', 'app_protocol'],

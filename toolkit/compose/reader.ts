@@ -9,7 +9,7 @@ import { printable } from '../../sdk/node/printable.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import type { Difference } from './differences.ts'
-import { parseDotenv } from './dotenv.ts'
+import { type DotenvOptions, parseDotenv } from './dotenv.ts'
 import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
 import type { Entry, Project } from './project.ts'
 import { createSecrets, MARK, type Secrets } from './secrets.ts'
@@ -25,6 +25,10 @@ type Findings = {
   /** Characters that values of `.env` may still add to the file's texts. */
   room: number
   projectName: string
+  /** The contents of `.env`, of each `env_file` and of each file of `secrets`. */
+  privateTexts: Set<string>
+  /** The values in those files that look like credentials. */
+  credentials: Set<string>
 }
 
 const PATH_KEYS = /^(?:volumes|source|device|file|env_file|path)$/
@@ -56,6 +60,8 @@ export class Reader {
     this.findings = parent?.findings ?? {
       obstacles: [],
       differences: new Map(),
+      privateTexts: new Set(),
+      credentials: new Set(),
       room: 16 * MAX_INTERPOLATED,
       projectName: posix
         .basename(project.folder)
@@ -221,16 +227,11 @@ export class Reader {
   }
 
   /** @param file - Its name for messages. */
-  variablesIn(
-    entry: Entry,
-    file: string,
-    outer: (name: string) => string | undefined,
-    isRaw = false,
-  ): Map<string, string> {
+  variablesIn(entry: Entry, file: string, options: DotenvOptions = {}): Map<string, string> {
     try {
       if (entry.kind === 'unreadable')
         this.refuse({ line: 0 }, `It cannot be read: ${entry.reason}.`, file)
-      if (entry.kind === 'file') return parseDotenv(decodeText(entry.bytes, file), outer, isRaw)
+      if (entry.kind === 'file') return parseDotenv(decodeText(entry.bytes, file), options)
     } catch (fault) {
       if (fault instanceof SyntaxFault) this.refuse(fault, fault.message, file)
       else if (isEigenxError(fault)) this.refuse({ line: 0 }, fault.message, file)

@@ -1,6 +1,7 @@
 /** A service's `env_file` and `environment`. @module */
 import { posix } from 'node:path'
 import { powerOf } from '../assessment/variables.ts'
+import type { DotenvOptions } from './dotenv.ts'
 import { type Fields, type Reader, show } from './reader.ts'
 import { formatValue } from './sealing.ts'
 import { isWallet, MARK } from './secrets.ts'
@@ -11,7 +12,7 @@ export type Variables = Map<string, { node: Node; template: string }>
 /** Reads the `.env` beside the Compose file, from which `${NAME}` takes its values. */
 export function loadDotenv(reader: Reader): void {
   const entry = reader.project.entry(reader.resolve('.env'))
-  for (const [name, value] of reader.variablesIn(entry, '.env', () => undefined))
+  for (const [name, value] of reader.variablesIn(entry, '.env'))
     reader.dotenv.set(name, { value, marker: reader.secrets.mark({ name, value, origin: '.env' }) })
 }
 
@@ -26,11 +27,11 @@ export function readVariables(
     const { template } = own.findLast((one) => one.name === name) ?? {}
     return (
       reader.dotenv.get(name)?.value ??
-      (template === undefined ? values.get(name) : reader.secrets.reveal(template))
+      (template === undefined ? undefined : reader.secrets.reveal(template))
     )
   }
   for (const node of reader.list(env_file)) {
-    const { origin, found } = readEnvFile(reader, node, outer)
+    const { origin, found } = readEnvFile(reader, node, { outer, earlier: values })
     for (const [name, value] of found) {
       values.set(name, value)
       variables.set(name, { node, template: reader.secrets.mark({ name, value, origin }) })
@@ -48,7 +49,7 @@ export function readVariables(
 function readEnvFile(
   reader: Reader,
   node: Node,
-  outer: (name: string) => string | undefined,
+  options: DotenvOptions,
 ): { origin: string; found: Map<string, string> } {
   const {
     path = node,
@@ -61,7 +62,12 @@ function readEnvFile(
     reader.refuse(node, `The env_file ${origin} does not exist. Create it.`)
   if (format !== undefined && reader.peek(format) !== 'raw')
     reader.refuse(format, 'The only known format is raw.')
-  return { origin, found: reader.variablesIn(entry, origin, outer, format !== undefined) }
+  const found = reader.variablesIn(entry, origin, {
+    ...options,
+    isRaw: format !== undefined,
+    onDoubtfulName: (line) => reader.differ('maybe-key', `${origin}, line ${line}`),
+  })
+  return { origin, found }
 }
 
 export function formatVariables(

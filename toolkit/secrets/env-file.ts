@@ -5,7 +5,7 @@
  */
 import dotenv from 'dotenv'
 import { configInvalid } from '../../sdk/errors.ts'
-import { rateEmptyName } from './empty-names.ts'
+import { type EmptyName, rateEmptyName } from './empty-names.ts'
 import { isVariableName } from './entries.ts'
 import { findEncryption } from './review.ts'
 
@@ -43,8 +43,8 @@ export function parseEnvFile(
     const refusal = (cause: string): Error => configInvalid(path, `${place}: ${cause}`)
     const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
     const start = line.slice(head.length).trimStart()
-    if (name !== '' && NO_VALUE.test(start) && !known.has(name)) {
-      const rating = rateEmptyName(name, start, lineAbove(lines, index))
+    if (name !== '' && !known.has(name)) {
+      const rating = rateAssignment(name, start, lines, index)
       if (rating === 'unknown') throw refusal(MAYBE_KEY)
       if (rating === 'unsure') warn(`warning: ${place}: ${MAYBE_KEY}`)
     }
@@ -75,6 +75,14 @@ export function parseEnvFile(
   }
   return Object.fromEntries(values)
 }
+
+/** Whether the line at `index` may be a key instead of a variable. @param rest - What follows `name=`. */
+export const rateAssignment = (
+  name: string,
+  rest: string,
+  lines: readonly string[],
+  index: number,
+): EmptyName => (NO_VALUE.test(rest) ? rateEmptyName(name, rest, lineAbove(lines, index)) : 'name')
 
 function lineAbove(lines: readonly string[], index: number): string {
   let above = index - 1

@@ -144,3 +144,40 @@ it.each([
 ])('garbage is refused: %s', (_, text, dotenv, cause) => {
   expect(obstaclesOf(text, { '.env': dotenv })).toEqual([expect.stringContaining(cause)])
 })
+
+it.each([
+  ['an env_file', 'env_file: conf/vars', '', { 'conf/vars': 'A=hidden\n' }],
+  ['a secret', 'secrets: [db]', 'secrets: { db: { file: conf/db } }', { 'conf/db': 'hidden' }],
+  ['a link to .env', '', '', { '.env': 'A=hidden\n', 'conf/vars': 'A=hidden\n' }],
+  ['a folder of secrets', '', '', { 'conf/secrets/db': 'hidden' }],
+  [
+    'the env_file of a service that does not run',
+    '',
+    '  job: { image: job, profiles: [job], env_file: [{ path: conf/vars }] }',
+    { 'conf/vars': 'A=hidden\n' },
+  ],
+  [
+    'a copy of an env_file’s password',
+    'env_file: db.env',
+    '',
+    { 'db.env': 'DB_PASSWORD=hiddenZq79Xw\n', 'conf/users': 'app hiddenZq79Xw\n' },
+  ],
+])('a mounted folder does not publish %s', (_, keys, top, files) => {
+  const { manifest, object } = convert(app(`volumes: [./conf:/etc/app]\n${keys}`, top), {
+    ...files,
+    'conf/site': 'public',
+  })
+  expect(manifest).not.toContain('hidden')
+  expect(object('ConfigMap').data.site).toBe('public')
+})
+
+it.each([
+  ['[::1]', false],
+  ['[0:0:0:0:0:0:0:1]', false],
+  ['[::ffff:127.0.0.1]', false],
+  ['[::ffff:7f00:1]', false],
+  ['[::]', true],
+  ['[2001:db8::1]', true],
+])('a port on %s is open: %s', (address, isOpen) => {
+  expect(convert(app(`ports: ["${address}:80:80"]`)).container().ports !== undefined).toBe(isOpen)
+})

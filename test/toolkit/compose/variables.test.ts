@@ -97,3 +97,27 @@ it('a command is split as Compose splits it', () => {
   expect(container().command).toEqual(['a', 'b "c', 'x\\y', 'd e'])
   expect(said).toContain('app.command from "&" on')
 })
+
+it('in an env_file, a line above wins over an earlier file', () => {
+  const { secrets } = convert(app('env_file: [a.env, b.env]'), {
+    'a.env': 'A=one\nK=kept\nD=first\n',
+    'b.env': 'A=two\nB=$A\nC=$K\nD=file\nF=$D\nK\n',
+    '.env': 'D=dot\n',
+  })
+  expect(Object.fromEntries(secrets)).toEqual({
+    ...{ A: 'two', B: 'two', C: 'kept' },
+    ...{ K: 'kept', D_2: 'file', F: 'dot' },
+  })
+})
+
+it.each(['app.env', '.env'])('a key on a line of its own in %s becomes no name', (file) => {
+  const given = (text: string) =>
+    [app(`env_file: ${file}`), { [file]: text }, { imported: {} }] as const
+  const refused = obstaclesOf(...given('TOKEN=\nc2VjcmV0c2VjcmV0cw==\n'))
+  expect(refused).toEqual([expect.stringMatching(/^2 app: .*looks like base64/)])
+  expect(refused.join()).not.toContain('c2Vj')
+  expect(convert(...given('KEY=q7Zx9Lm2Vb8Rt4Yw\nVERBOSE=\n')).said).toContain(`${file}, line 2`)
+  expect(convert(...given('S3_BUCKET=\nspring.datasource.hikari.password=\n')).said).not.toContain(
+    'end of a key',
+  )
+})

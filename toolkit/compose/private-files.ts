@@ -1,0 +1,48 @@
+/**
+ * What `.env`, each `env_file` and each file of `secrets` hold. A mount may reach the same content
+ * through a folder, a link or a copy, and must not make it public.
+ * @module
+ */
+import { parseUtf8 } from '../../sdk/bytes.ts'
+import { holdsCredential } from '../secrets/detector.ts'
+import { isInProject } from './mounts.ts'
+import { type Fields, Reader } from './reader.ts'
+import { loadDotenv } from './variables.ts'
+import type { Node } from './yaml.ts'
+
+/** A shorter value may be in a file by chance. */
+const MIN_COPIED_SECRET = 8
+
+export function loadPrivateFiles(
+  { project, findings }: Reader,
+  { services, secrets }: Fields<'services' | 'secrets'>,
+): void {
+  // Services that do not run count too, but their faults do not. So this reader's findings are dropped.
+  const reader = new Reader(project)
+  reader.findings.projectName = findings.projectName
+  loadDotenv(reader)
+  const pathOf = (node: Node | undefined): string[] =>
+    node?.text === undefined
+      ? []
+      : [reader.resolve(reader.peek(node))].filter((path) => isInProject(reader, path))
+  const addText = (path: string): string => {
+    const entry = project.entry(path)
+    const text = (entry.kind === 'file' && parseUtf8(entry.bytes)) || ''
+    if (text.trim() !== '') findings.privateTexts.add(text)
+    return text
+  }
+  const addValue = (name: string, value: string): void => {
+    if (value.length >= MIN_COPIED_SECRET && holdsCredential(name, value))
+      findings.credentials.add(value)
+  }
+  const envFiles = reader
+    .entries(services)
+    .flatMap((service) => reader.list(service.entries?.get('env_file')))
+    .flatMap((node) => pathOf(node.entries ? node.entries.get('path') : node))
+  for (const path of new Set([reader.resolve('.env'), ...envFiles])) {
+    addText(path)
+    for (const [name, value] of reader.variablesIn(project.entry(path), path)) addValue(name, value)
+  }
+  for (const { key, entries } of reader.entries(secrets))
+    for (const path of pathOf(entries?.get('file'))) addValue(key, addText(path).trim())
+}
