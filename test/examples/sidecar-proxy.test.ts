@@ -112,6 +112,18 @@ test.each([
   expect(JSON.stringify((await seen)[0].headers)).not.toContain('forged')
 })
 
+test('no character of Content-Disposition becomes a line break', async () => {
+  const { app, send } = await start()
+  const seen = once(app, 'request')
+  // The low bytes of these two characters are CR and LF.
+  const value = 'a\u010d\u010ax-real-ip: forged'
+  await send('POST /', `host: a\r\ncontent-length: 2\r\ncontent-disposition: ${value}`, 'ok')
+  const [{ headers }] = await seen
+  expect(headers['x-real-ip']).toBeUndefined()
+  expect(Buffer.from(headers['content-disposition'], 'latin1').toString()).toBe(value)
+  expect(headers['content-length']).toBe('2')
+})
+
 test('Connection cannot remove the forwarded headers', async () => {
   const { send } = await start()
   expect(await send('GET /', 'host: a\r\nconnection: x-forwarded-for')).toContain('"127.0.0.1"')

@@ -36,8 +36,11 @@ export function createProxy(portText, domain) {
    * @returns {ClientRequest}
    */
   function open({ method, url: path, headers: received, socket }, agent, headers = {}) {
-    for (const name in received)
-      if (!HOP_HEADERS.test(name) && !PROXY_HEADERS.test(name)) headers[name] = received[name]
+    const { 'content-length': length, ...fields } = received
+    for (const name in fields)
+      if (!HOP_HEADERS.test(name) && !PROXY_HEADERS.test(name)) headers[name] = fields[name]
+    // Node.js garbles a Content-Disposition that comes after Content-Length, even into line breaks.
+    if (length !== undefined) headers['content-length'] = length
     // Every request comes from loopback, so `Host: localhost` could pass for a local one.
     if (domain && received.host?.replace(/:\d{1,5}$/, '') !== domain) headers.host = domain
     headers['x-forwarded-for'] = socket.remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '') ?? ''
