@@ -53,7 +53,7 @@ function repository() {
     for (const line of ['add -A', 'commit -m work']) git(line)
     return git('rev-parse HEAD')
   }
-  return { commit, io: { git: (args: readonly string[]) => runGit(args, folder) } }
+  return { commit, git, io: { git: (args: readonly string[]) => runGit(args, folder) } }
 }
 
 async function back(files: Files, to: Release | undefined, io = {}): Promise<string> {
@@ -130,6 +130,18 @@ test('a rollback takes the manifest from the folder or from git, or says that ne
   expect(await back(next, current, io)).toContain(`git show ${edit}:./release/pod.yaml | kubectl`)
   const whole = commit({ ...main, 'release/other': '' })
   expect(await back(next, current, io)).toContain(`"$old" ${whole}`)
+})
+
+test('a rollback takes no manifest from a branch that is not merged', async () => {
+  const { commit, git, io } = repository()
+  const main = await released(draft(STRICT))
+  const { current } = chain
+  const next = await released(edited(main, 'info', 'bad'))
+  commit(next)
+  git('switch -c proposal')
+  commit(main)
+  git('switch -')
+  expect(await back(next, current, io)).toContain('No commit')
 })
 
 test('rollback signs with the key that deploy would use', async () => {

@@ -37,7 +37,7 @@ export async function describeRestore(
     ...(commands
       ? [`${when} To put ${name} into the cluster:`, ...commands.map((line) => `  ${line}`)]
       : [
-          `${when} No commit of this checkout has the manifest of ${name}. Run "git fetch" and this command again, or apply your own copy of that release’s pod.yaml with kubectl.`,
+          `${when} No commit of this branch has the manifest of ${name}. Run "git pull" and this command again, or apply your own copy of that release’s pod.yaml with kubectl.`,
         ]),
     `Then correct your manifest and secrets, and commit them with ${join(place.path, SOURCES_FILE)}.`,
   ]
@@ -66,7 +66,8 @@ async function findCommands(
   const apply = (commit: string): string[] => [
     `git show ${commit}:${shellWord(`./${manifest}`)} | kubectl apply -f -`,
   ]
-  const log = await io.git?.(['log', '--all', `-${MAX_COMMITS}`, '--format=%H', '--', path])
+  // Another branch may be anybody's, and the commands would run its sources with the owner's key.
+  const log = await io.git?.(['log', `-${MAX_COMMITS}`, '--format=%H', '--', path])
   let samePod: string | undefined
   for (const commit of log?.match(/^[0-9a-f]+$/gm) ?? []) {
     const found = await compareFolder(atCommit(io, commit), path, release)
