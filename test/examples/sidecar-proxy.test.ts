@@ -103,6 +103,8 @@ test.each([
   'cf-connecting-ip',
   'x-original-url',
   'x-scheme',
+  'content_length',
+  'transfer_encoding',
   'proxy',
 ])('a client cannot set %s, also for a WebSocket', async (name) => {
   const { app, send } = await start()

@@ -10,7 +10,9 @@ import { pipeline } from 'node:stream'
 const HOST = '127.0.0.1'
 /** The guest serves attestation evidence, secrets and keys on these ports. */
 const GUEST_PORTS = [8006, 8009, 8010]
-const HOP_HEADERS = /^(connection|keep-alive|te|trailer|upgrade|proxy.*)$/
+/** The last two are other spellings of the headers that frame a body. */
+const HOP_HEADERS =
+  /^(connection|keep-alive|te|trailer|upgrade|proxy.*|content[^-]length|transfer[^-]encoding)$/
 /** An app trusts these because a proxy sets them. Many servers read `_` and `.` as `-`. */
 const PROXY_HEADERS =
   /forwarded|(real|client|connecting|remote).(ip|addr)|^x.(original|rewrite|envoy).|^x.(url.)?scheme$|^front.end.https$/
