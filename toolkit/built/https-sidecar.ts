@@ -11,3 +11,7 @@ export const SIDECAR_PATH = '/eigenx-https/sidecar.cjs'
 /** @returns The version that first shipped the file, or `undefined` for any other file. */
 export const findSidecarVersion = (sha256: string): string | undefined =>
   known.find((one) => one.sha256 === sha256)?.version
+
+/** Only for a plan: a settings record has just the start of the hash, which proves nothing about a file. */
+export const guessSidecarVersion = (start: string): string | undefined =>
+  known.find((one) => one.sha256.startsWith(start))?.version

@@ -18,6 +18,7 @@ import { describeCaaRecord } from '../../../toolkit/inspect/caa.ts'
 import { applyManifest } from '../../../toolkit/release/deploy/apply.ts'
 import { describeDomain } from '../../../toolkit/release/deploy/domain.ts'
 import { compareSidecars } from '../../../toolkit/release/plan/plan-https.ts'
+import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { SIDECAR_IMAGE } from '../../../toolkit/release/prepare/https.ts'
 import { parseHttpsFlag, planInitHttps } from '../../../toolkit/release/prepare/init-https.ts'
@@ -50,6 +51,7 @@ async function prepare(yaml: string, settings = SETTINGS, runtimeClass = 'kata-r
   const all = (kind: string) => objects.filter((one) => one.kind === kind)
   return {
     ...{ code, said: `${text}\n${said}`, podYaml, initdataToml, all },
+    settings: JSON.parse(String(app.files['release/sources.json'] ?? '{}')).settings,
     initdata: () => parseInitdata(Buffer.from(initdataToml)),
     containers: all('Deployment')[0]?.spec.template.spec.containers,
   }
@@ -201,6 +203,21 @@ test('the plan names a changed sidecar, and needs a flag to replace one that it 
   const downgrade = compareSidecars(newer, own)
   expect(downgrade[0]?.detail).toContain('update eigenx-tee')
   expect(missingFlags(downgrade, {})).toEqual(['--allow-stale'])
+})
+
+test('the settings record protects the newer sidecar of a release that is not disclosed', () => {
+  const own = first.initdata()
+  const publicEnv = { EIGENX_TEE_INITDATA_SHA384: Buffer.from(own.sha384).toString('hex') }
+  const content = { publicEnv, registry: '', imageDigest: '' } as never
+  const changes = [{ subject: 'pin', action: 'change' }] as never
+  const flagsAfter = (recorded: Record<string, string>) => {
+    const current = { publicEnv: {} } as never
+    const plan = explainPod({ content, changes }, current, [{ initdata: own }], recorded)
+    return missingFlags(plan.changes, {})
+  }
+  expect(first.settings['HTTPS sidecar']).toBe(HASH.slice(0, 12))
+  expect(flagsAfter(first.settings)).toEqual([])
+  expect(flagsAfter({ 'HTTPS sidecar': 'f'.repeat(12) })).toEqual(['--allow-stale'])
 })
 
 describe('init', () => {

@@ -137,8 +137,9 @@ function decidePublication(state: State, intent: Publication): Decision {
   const isForeign = !state.record && [...changes].some((one) => one.confirmation === 'other-app')
   const lines = [...changes].filter((one) => !isForeign || one.confirmation !== 'unseen-change')
   const known = [folder, intent.earlier ?? {}]
+  const recorded = releases.current && openRecord(releases.current, base)?.settings
   const decision = {
-    ...explainPod({ content: bare, changes: lines }, releases.current, known),
+    ...explainPod({ content: bare, changes: lines }, releases.current, known, recorded),
     ...decideSending(releases, bare, intent),
     disclosure,
   }

@@ -1,32 +1,50 @@
 /** The plan's line for the HTTPS sidecar, whose program comes with the version of eigenx-tee. Pure. @module */
 import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import type { Initdata } from '../../../policy/types.ts'
-import { findSidecarVersion, SIDECAR_PATH } from '../../built/https-sidecar.ts'
+import { guessSidecarVersion, SIDECAR_PATH } from '../../built/https-sidecar.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
+import type { Settings } from '../folder/base.ts'
+
+const SETTING = 'HTTPS sidecar'
+const HASH_DIGITS = 12
 
 function findProgram(initdata: Initdata | undefined): string | undefined {
   const table = initdata && readGuardTable(initdata.data)
   for (const mount of [...(table?.values() ?? [])].flatMap(({ mounts }) => mounts))
     for (const file of mount.files)
-      if ('sha256' in file && pathInContainer(mount, file) === SIDECAR_PATH) return file.sha256
+      if ('sha256' in file && pathInContainer(mount, file) === SIDECAR_PATH)
+        return file.sha256.slice(0, HASH_DIGITS)
   return undefined
 }
 
-const describe = (sha256: string): string => {
-  const version = findSidecarVersion(sha256)
-  return `${version ? `eigenx-tee ${version}` : 'an unknown version'} (sha256:${sha256.slice(0, 12)}…)`
+/** An undisclosed release shows its program to other folders only through its settings record. */
+export function sidecarSetting(initdata: Initdata): Settings {
+  const program = findProgram(initdata)
+  return program === undefined ? {} : { [SETTING]: program }
 }
 
-/** This version knows its own sidecar and all earlier ones, so any other is a later one. */
-export function compareSidecars(before: Initdata | undefined, after: Initdata): Change[] {
-  const [old, next] = [findProgram(before), findProgram(after)]
-  const line = { subject: 'file', name: 'HTTPS sidecar' } as const
+const describe = (sha256: string): string => {
+  const version = guessSidecarVersion(sha256)
+  return `${version ? `eigenx-tee ${version}` : 'an unknown version'} (sha256:${sha256}…)`
+}
+
+/**
+ * This version knows its own sidecar and all earlier ones, so any other is a later one.
+ * @param recorded - The settings of the replaced release, in case its initdata is not known.
+ */
+export function compareSidecars(
+  before: Initdata | undefined,
+  after: Initdata,
+  recorded?: Settings,
+): Change[] {
+  const [old, next] = [before ? findProgram(before) : recorded?.[SETTING], findProgram(after)]
+  const line = { subject: 'file', name: SETTING } as const
   if (old === next) return []
   if (next === undefined) return [{ ...line, action: 'remove' }]
   if (old === undefined) return [{ ...line, action: 'add', detail: describe(next) }]
   const detail = `${describe(old)} -> ${describe(next)}`
-  return findSidecarVersion(old) === undefined
+  return guessSidecarVersion(old) === undefined
     ? [
         {
           ...line,

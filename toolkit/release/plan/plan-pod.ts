@@ -15,6 +15,7 @@ import { parseDisclosedFiles } from '../../chain/disclosed-files.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
+import type { Settings } from '../folder/base.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars } from './plan-https.ts'
@@ -28,11 +29,12 @@ export type KnownPod = {
   tags?: Readonly<Record<string, string>> | undefined
 }
 
-/** @param current - The release that the plan replaces. */
+/** @param current - The release that the plan replaces, whose record has the settings `recorded`. */
 export function explainPod(
   { content, changes }: Plan,
   current: ReleaseContent | undefined,
   known: readonly KnownPod[],
+  recorded?: Settings,
 ): Plan {
   if (changes.length === 0) return { content, changes }
   const [before, after] = [current, content].map((one) => one && findInitdata(one, known))
@@ -69,7 +71,7 @@ export function explainPod(
       : current === undefined
         ? []
         : describeIncomparable(next)
-  const sidecar = before || current === undefined ? compareSidecars(before, after) : []
+  const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
   return { content, changes: [...named, ...sidecar, ...values] }
 }
 

@@ -63,6 +63,7 @@ import {
   teamOf,
 } from '../folder/sources.ts'
 import { checkGuest } from '../folder/vcpus.ts'
+import { sidecarSetting } from '../plan/plan-https.ts'
 import { diffInitdata } from './diff.ts'
 import { openEnvelopes } from './envelopes.ts'
 import { fillPod } from './fill-pod.ts'
@@ -254,7 +255,10 @@ export async function preparePod(
       tags: recordTags(manifest, resolved),
       secretsVersion,
       strict: settings.strict,
-      settings: listSettings({ manifest, resolved, files, env: settings.env, options }),
+      settings: {
+        ...listSettings({ manifest, resolved, files, env: settings.env, options }),
+        ...sidecarSetting(initdata),
+      },
       ...(options.logsTo?.includes(TEAM) && { team: teamOf(secrets) }),
     }
     await writeRelease(io, out, { prepared, release, sources }, options.key)
