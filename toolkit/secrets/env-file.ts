@@ -17,6 +17,8 @@ const BLANK_OR_COMMENT = /^\s*(?:#|$)/
 const REFERENCE = /\$\{\w+[-:?+}]|(?<![\w$])\$[A-Za-z_]\w*(?![\w$])/
 /** No value, but perhaps more padding, or what follows a key in a list, a connection string or a URL. */
 const NO_VALUE = /^(?:$|[#=,;&@]|\\$)/
+/** Such text may follow a key too, but also begins ordinary values, as in `ADDRESS=:80` and `NAME= value`. */
+const MAYBE_NO_VALUE = /^[^=]*[^\s=]=(?:[\]:)}|>]|[ \t]+[^\s"'`])/
 const MAYBE_KEY =
   'this line looks like base64, and would become a public name; write each value on one line after NAME=, and an empty value as NAME=""'
 
@@ -77,12 +79,16 @@ export function parseEnvFile(
 }
 
 /** Whether the line at `index` may be a key instead of a variable. @param rest - What follows `name=`. */
-export const rateAssignment = (
+export function rateAssignment(
   name: string,
   rest: string,
   lines: readonly string[],
   index: number,
-): EmptyName => (NO_VALUE.test(rest) ? rateEmptyName(name, rest, lineAbove(lines, index)) : 'name')
+): EmptyName {
+  if (NO_VALUE.test(rest)) return rateEmptyName(name, rest, lineAbove(lines, index))
+  if (!MAYBE_NO_VALUE.test(lines[index] ?? '')) return 'name'
+  return rateEmptyName(name, rest, lineAbove(lines, index)) === 'name' ? 'name' : 'unsure'
+}
 
 function lineAbove(lines: readonly string[], index: number): string {
   let above = index - 1

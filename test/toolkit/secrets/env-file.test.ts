@@ -170,3 +170,12 @@ it('reads a value that begins with =, as no text follows a key’s padding', () 
   expect(values).toEqual({ DB_PASSWORD: '=x7k', PIN: '==3.9' })
   for (const rest of ['', ',x', ':x', ']', ' x']) expect(read(`Qw==${rest}`)).toBe('refused')
 })
+
+it.each([']', ':6379', ' next'])('warns of the end of a wrapped key before %j', (rest) => {
+  expect(read(`KEY=${FULL}\n${SHORT_END}${rest}`)).toBe('warned')
+})
+
+it.each(['HTTP_ADDRESS=:80', 'PORT=:80', 'DB_NAME= shop', 'dbPass = x', 'dbPass= "x"'])(
+  'reads %s without a warning, also below a key',
+  (line) => expect(read(`KEY=${FULL}\n${line}`)).toBe('silent'),
+)
