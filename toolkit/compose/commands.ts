@@ -116,8 +116,9 @@ export function convertHealthCheck(
 ): object | undefined {
   const { reader } = context
   const { test, disable, ...times } = reader.fields(node, HEALTH_KEYS)
-  if (test === undefined || reader.flag(disable) || test.items?.[0]?.text === 'NONE')
-    return undefined
+  if (reader.flag(disable) || test?.items?.[0]?.text === 'NONE') return undefined
+  // Without a test, the times are those of the image's HEALTHCHECK.
+  if (test === undefined) return void reader.ignore(node)
   if (!isAwaited) return void reader.differ('no-health')
   const at = { ...test, key: 'healthcheck' }
   const written = reader.list(at).map((item) => reader.template(item))

@@ -88,7 +88,7 @@ function convert(root: Reader): Conversion | undefined {
       return [one, { ...image, config: project.image(image.name, one.fields.user !== undefined) }]
     }),
   )
-  const ports = convertPorts(root, services, (one) => images.get(one)?.config)
+  const ports = convertPorts(root, services, top.networks, (one) => images.get(one)?.config)
   const hostAliases = convertHosts(root, services, top.networks)
   const storage = convertVolumes(root, services, top, name)
   const settings: PodSettings = { sysctls: new Map(), groups: new Set() }

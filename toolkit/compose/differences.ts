@@ -8,6 +8,8 @@ const DIFFERENCES = {
   open: (ports) => `Open ports, behind a Service: ${ports}. The host can read plain HTTP there.`,
   closed: () => 'No port is open, because the Compose file publishes none.',
   loopback: (ports) => `note: ports on a loopback address stay closed: ${ports}.`,
+  isolated: (ports) =>
+    `note: as in Docker, ports stay closed if their service has no network, or only internal ones: ${ports}.`,
   'any-address': (ports) =>
     `note: the Service listens on its own address, not on the address of ${ports}.`,
   localhost: () =>

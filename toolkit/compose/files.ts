@@ -4,6 +4,7 @@ import { countPlaceholders } from '../../policy/placeholders.ts'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
+import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
 import { isInProject, type Mount } from './mounts.ts'
 import { type Reader, show } from './reader.ts'
 import { formatValue } from './sealing.ts'
@@ -114,6 +115,11 @@ export function readLocalFile(
     isSealed(text) ||
     isKeyFile(reader, { path, written, target }, text)
   ) {
+    if (entry.bytes.length > MAX_SECRETS_BYTES)
+      return reader.refuse(
+        node,
+        `${written} may hold a secret, and is too large to seal: all secrets together have at most ${MAX_SECRETS_BYTES} bytes. Mount the secret as a small file of its own.`,
+      )
     const lines = text.split('\n').map((line) => /^(?:export )?(\w+) ?=(.*)/.exec(line) ?? [])
     if (lines.some(([, one = '', value = '']) => reader.project.controlsApp(one, value)))
       return reader.refuse(

@@ -21,14 +21,10 @@ export function convertHosts(
   networks: Node | undefined,
 ): { ip: string; hostnames: string[] }[] {
   for (const network of root.entries(networks)) {
-    const { driver, name } = root.fields(network, NETWORK_KEYS)
-    if ([driver, name].some((one) => root.peek(one) === 'host'))
+    const { name, ...settings } = root.fields(network, NETWORK_KEYS)
+    if ([settings.driver, name].some((one) => root.peek(one) === 'host'))
       root.refuse(network, 'This is the host’s network, which a pod in its own VM cannot join.')
-    if (
-      network.key !== 'default' ||
-      network.entries?.has('internal') ||
-      network.entries?.has('ipam')
-    )
+    if (network.key !== 'default' || Object.keys(settings).length > 0)
       root.differ('networks', show(network.key))
   }
   const lines = new Map<string, Set<string>>()
@@ -65,6 +61,19 @@ export function convertHosts(
     ip,
     hostnames: [...lines].flatMap(([name, ips]) => (ips.has(ip) ? name : [])),
   }))
+}
+
+/** Docker publishes no port of a service that has no network, or only internal ones. */
+export function isIsolated({ reader, fields }: Service, networks: Node | undefined): boolean {
+  const mode = reader.peek(fields.network_mode)
+  if (mode !== '') return mode === 'none'
+  const names = fields.networks?.entries
+    ? [...fields.networks.entries.keys()]
+    : reader.list(fields.networks).map((node) => reader.peek(node))
+  return (names.length > 0 ? names : ['default']).every((name) => {
+    const internal = networks?.entries?.get(name)?.entries?.get('internal')
+    return internal !== undefined && !isNull(internal) && reader.flag(internal)
+  })
 }
 
 function checkMode({ reader, fields }: Service, services: readonly Service[]): void {

@@ -87,7 +87,7 @@ function readVolume(service: Service, node: Node, definitions: Definitions): Mou
   ])
   const { subpath, labels } = reader.fields(long?.volume, ['nocopy', 'subpath', 'labels'])
   const { size, mode } = reader.fields(long?.tmpfs, ['size', 'mode'])
-  reader.ignore(bind.propagation, labels, mode)
+  reader.ignore(bind.propagation, bind.recursive, labels, mode)
   const target = reader.text(node, spec.target)
   const own = `${service.container}${posix.resolve('/', target)}`
   let source: Source | undefined

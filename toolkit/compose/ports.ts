@@ -2,6 +2,7 @@
 import { MAX_OPEN_PORTS } from '../../policy/open-ports.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { findSharedPorts } from '../../policy/prepare/shared-ports.ts'
+import { isIsolated } from './hosts.ts'
 import type { Reader } from './reader.ts'
 import type { Service } from './services.ts'
 import type { Node } from './yaml.ts'
@@ -19,6 +20,7 @@ const PORT_KEYS = [
 export function convertPorts(
   root: Reader,
   services: readonly Service[],
+  networks: Node | undefined,
   imageOf: (service: Service) => ImageConfig | undefined,
 ): Published[] {
   const open: Published[] = []
@@ -31,8 +33,9 @@ export function convertPorts(
       if (reader.secrets.listIn(reader.template(node)).length === 0)
         ports.push(...(expand(target) ?? []).map((port) => `${port}/${protocol}`))
     }
+    const isReachable = !isIsolated(service, networks)
     for (const node of reader.list(fields.ports))
-      for (const { isOpen, ...one } of readPorts(reader, node)) {
+      for (const { isOpen, ...one } of readPorts(reader, node, isReachable)) {
         ports.push(`${one.target}/${one.protocol}`)
         if (isOpen) publish(open, { service, ...one }, node)
       }
@@ -72,6 +75,7 @@ function publish(open: Published[], one: Published, node: Node): void {
 function readPorts(
   reader: Reader,
   node: Node,
+  isReachable: boolean,
 ): (Omit<Published, 'service'> & { isOpen: boolean })[] {
   const { address, published, target, protocol } = readMapping(reader, node)
   const [targets, ports] = [expand(target), expand(/^0?$/.test(published) ? target : published)]
@@ -79,15 +83,20 @@ function readPorts(
     return reader.refuse(node, 'A port must be a number or a range, as in "8080:80".') ?? []
   if (protocol !== 'tcp' && protocol !== 'udp')
     return reader.refuse(node, 'A pod opens only TCP and UDP ports.') ?? []
-  const isOpen = !LOOPBACK.test(address)
-  if (!isOpen) reader.differ('loopback', `${reader.service}:${target}`)
+  const isOpen = isReachable && !LOOPBACK.test(address)
+  if (!isReachable) reader.differ('isolated', `${reader.service}:${target}`)
+  else if (!isOpen) reader.differ('loopback', `${reader.service}:${target}`)
   else if (!ANY_ADDRESS.test(address)) reader.differ('any-address', `${reader.service}:${target}`)
   return targets.map((one, at) => ({ port: ports[at] ?? one, target: one, protocol, isOpen }))
 }
 
 function readMapping(reader: Reader, node: Node): Mapping {
   if (node.entries === undefined) return splitMapping(reader.text(node))
-  const { target, published, host_ip, protocol } = reader.fields(node, PORT_KEYS)
+  const { target, published, host_ip, protocol, ...others } = reader.fields(node, PORT_KEYS)
+  // `docker compose config` gives every port the default mode.
+  for (const one of Object.values(others))
+    if (one.key !== 'mode' || reader.peek(one) !== 'ingress')
+      reader.differ('ignored', reader.place(`ports.${one.key}`))
   const textOf = (one: Node | undefined): string =>
     one ? reader.text({ ...one, key: node.key }) : ''
   return {

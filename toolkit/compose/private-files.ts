@@ -12,6 +12,8 @@ import type { Node } from './yaml.ts'
 
 /** A shorter value may be in a file by chance. */
 const MIN_COPIED_SECRET = 8
+/** Passwords of examples, which scripts and configurations also have as ordinary words. */
+const COMMON_WORD = /^(?:postgres|postgresql|password|wordpress|database|localhost)$/i
 
 export function loadPrivateFiles(
   { project, findings }: Reader,
@@ -32,7 +34,11 @@ export function loadPrivateFiles(
     return text
   }
   const addValue = (name: string, value: string): void => {
-    if (value.length >= MIN_COPIED_SECRET && holdsCredential(name, value))
+    if (
+      value.length >= MIN_COPIED_SECRET &&
+      !COMMON_WORD.test(value) &&
+      holdsCredential(name, value)
+    )
       findings.credentials.add(value)
   }
   const envFiles = reader

@@ -181,3 +181,55 @@ it.each([
 ])('a port on %s is open: %s', (address, isOpen) => {
   expect(convert(app(`ports: ["${address}:80:80"]`)).container().ports !== undefined).toBe(isOpen)
 })
+
+it.each([
+  ['networks: [back]', false],
+  ['networks: { back: { aliases: [db] } }', false],
+  ['', false],
+  ['network_mode: none', false],
+  ['networks: [back, front]', true],
+  ['network_mode: bridge', true],
+])('as in Docker, a port with %j is open: %s', (keys, isOpen) => {
+  const top = 'networks: { default: { internal: true }, back: { internal: true }, front: }'
+  const { container, said } = convert(app(`ports: ["80:80"]\n${keys}`, top))
+  expect(container().ports !== undefined).toBe(isOpen)
+  expect(said.includes('only internal ones: app:80')).toBe(!isOpen)
+})
+
+it.each([
+  ['ports: [{ target: 80, mode: host }]', '', 'app.ports.mode'],
+  ['ports: [{ target: 80, name: web }]', '', 'app.ports.name'],
+  ['ports: [{ target: 80, app_protocol: http }]', '', 'app.ports.app_protocol'],
+  [
+    'volumes: [{ type: bind, source: ./d, target: /d, bind: { recursive: disabled } }]',
+    '',
+    'app.recursive',
+  ],
+  ['healthcheck: { interval: 5s }', '', 'app.healthcheck'],
+  ['', 'networks: { default: { driver: overlay } }', 'address: default'],
+  ['', 'networks: { default: { external: true } }', 'address: default'],
+])('a key without effect is named: %s%s', (keys, top, place) => {
+  expect(convert(app(keys, top)).said).toContain(place)
+})
+
+it('the defaults that "docker compose config" adds get no note', () => {
+  const text = app('ports: [{ target: 80, mode: ingress }]', 'networks: { default: { name: a } }')
+  expect(convert(text).said).not.toContain('note:')
+})
+
+it('a file stays public if it only shares ordinary words with an env_file', () => {
+  const script = 'psql -h localhost -p 5432 -U postgres --password || true # production\n'
+  const { object } = convert(app('env_file: db.env\nvolumes: [./start.sh:/start.sh]'), {
+    'db.env': 'HOST=localhost\nPORT=5432\nTLS=true\nMODE=production\nDB_PASSWORD=postgres\n',
+    'start.sh': script,
+  })
+  expect(object('ConfigMap').data['start.sh']).toBe(script)
+})
+
+it('a sealed file may be empty, and one that no release can hold is an obstacle', () => {
+  const text = app('volumes: [./a.key:/a.key]')
+  expect([...convert(text, { 'a.key': '' }).secrets.values()]).toEqual([''])
+  expect(obstaclesOf(text, { 'a.key': 'x'.repeat(128 * 1024) })).toEqual([
+    expect.stringMatching(/^4 app: .*too large to seal/),
+  ])
+})
