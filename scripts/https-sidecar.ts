@@ -1,10 +1,9 @@
 /** How the HTTPS sidecar of docs/examples becomes one file, and the record of that file's hashes. @module */
 import { createHash } from 'node:crypto'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { BuildOptions, Plugin } from 'esbuild'
 import { VERSION } from '../sdk/version.ts'
-import known from '../toolkit/built/https-sidecars.json' with { type: 'json' }
 import { ROOT } from './contents.ts'
 
 export const HTTPS_SIDECAR = 'docs/examples/https-sidecar'
@@ -43,7 +42,9 @@ export const SIDECAR_OPTIONS: BuildOptions = {
 /** Earlier hashes stay, because apps were released with them. */
 export function recordSidecar(program: string): void {
   const sha256 = createHash('sha256').update(program).digest('hex')
+  const path = join(ROOT, 'toolkit/built/https-sidecars.json')
+  const known: { sha256: string }[] = JSON.parse(readFileSync(path, 'utf8'))
   if (known.some((one) => one.sha256 === sha256)) return
   const text = JSON.stringify([...known, { version: VERSION, sha256 }], null, 2)
-  writeFileSync(join(ROOT, 'toolkit/built/https-sidecars.json'), `${text}\n`)
+  writeFileSync(path, `${text}\n`)
 }
