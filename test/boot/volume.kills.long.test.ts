@@ -339,7 +339,8 @@ echo test > /sys/fs/ext4/$(ls /sys/fs/ext4 | grep dm-)/trigger_fs_error; wait $!
       ])(
         'growth survives the death of the $victim $ms ms after call $call',
         async ({ victim, ...moment }) => {
-          bytes += 300 * MIB
+          // Two groups and their tags. The last group stays partial, so each growth has a second step.
+          bytes += 259 * MIB
           await arm(moment, IN_GUEST[victim])
           await restartServer()
           await untilKilled()
