@@ -84,21 +84,14 @@ test(
   TIMEOUT_MS,
 )
 
-const readOutput = async (name: string) =>
-  (await readFile(join(home, 'first-app', name), 'utf8')).replaceAll('\r', '').trimEnd()
+const readOutput = async (path: string) =>
+  (await readFile(join(home, path), 'utf8')).replaceAll('\r', '').trimEnd()
 
-test('at a terminal, the first deploy has at most 15 lines, with all that becomes public', async () => {
-  // A slow machine adds lines of progress.
-  const screen = (await readOutput('screen.txt')).replace(/^… \d+ s: .*\n/gm, '')
-  expect(screen).toMatch(/Deploying to.*with the account 0x/s)
-  for (const text of ['my-app', 'DB_PASSWORD', 'PATH']) expect(screen).toContain(text)
-  expect(screen.split('\n').length, screen).toBeLessThanOrEqual(15)
-})
-
-test('the review fits one screen', () => {
-  const [shown = ''] = /^Review for.*?^Needs review.*?$/ms.exec(review) ?? []
-  expect(shown).toContain('--accept')
-  expect(shown.split('\n').length, shown).toBeLessThanOrEqual(24)
+test('at a terminal, the first deploy and the review show the database’s address, and no password', async () => {
+  for (const shown of [await readOutput('first-app/screen.txt'), review]) {
+    expect(shown).toMatch(/postgres:\$\{sealed\.DB_PASSWORD\}@db/)
+    expect(shown).not.toContain('example@')
+  }
 })
 
 test(
@@ -150,6 +143,35 @@ test.runIf(selectedTiers().includes('extended'))(
     expect(await run('eigenx-tee deploy --image simulator.invalid/my-app:1.0')).toMatch(
       /Release 2 of app .*exit code 0/s,
     )
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'at a terminal, the first deploy of one image has at most 15 lines, with all that becomes public',
+  async () => {
+    await run(`mkdir ../one-image; cd ../one-image; cp ../first-app/network.toml .
+      printf 'MNEMONIC=\\nAPI_TOKEN=example\\n' > .env
+      eigenx-tee init --image simulator.invalid/my-app:1.0 --name one --disclose
+      ${AT_A_TERMINAL}`)
+    // A slow machine adds lines of progress.
+    const screen = (await readOutput('one-image/screen.txt')).replace(/^… \d+ s: .*\n/gm, '')
+    expect(screen).toMatch(/Deploying to.*with the account 0x.*is deployed/s)
+    for (const text of ['my-app', 'API_TOKEN', 'PATH']) expect(screen).toContain(text)
+    expect(screen.split('\n').length, screen).toBeLessThanOrEqual(15)
+  },
+  TIMEOUT_MS,
+)
+
+test(
+  'the review of one image fits one screen',
+  async () => {
+    const said = await run(
+      `eigenx-tee inspect $(grep '^app_id' eigenx.toml | cut -d '"' -f 2) --strict`,
+    )
+    const [shown = ''] = /^Review for.*?^Needs review.*?$/ms.exec(said) ?? []
+    expect(shown).toContain('--accept')
+    expect(shown.split('\n').length, shown).toBeLessThanOrEqual(24)
   },
   TIMEOUT_MS,
 )

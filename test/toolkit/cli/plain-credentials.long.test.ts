@@ -52,8 +52,13 @@ const imageWith = (variable: string): Partial<Io> => ({
   readImage: async ({ digest = '' }) => ({ digest, config: { env: [variable] } }),
 })
 
+const prepare = (app: Checkout) => app.prepare(`--image-config ${imageOf(0)}=image.json`)
+
+/** Somebody without the key prepares, so that `publish` has to find that key by itself. */
 async function publish(app: Checkout, flags = '') {
-  expect((await app.prepare(`--image-config ${imageOf(0)}=image.json`)).code).toBe(0)
+  vi.stubEnv('ECLOUD_PRIVATE_KEY', '')
+  const { code } = await prepare(app).finally(() => vi.stubEnv('ECLOUD_PRIVATE_KEY', devKey(1)))
+  expect(code).toBe(0)
   return app.run(`release publish --no-probe --timeout 0 --allow-unverifiable ${flags}`)
 }
 
@@ -66,6 +71,7 @@ it.each([
 ])('no flag permits the signer’s key in %s', async (place, pod, settings) => {
   const app = await newApp(pod, settings)
   await expect(deployFiles(app.files, ALLOWED)).rejects.toThrow(`${place} holds the key`)
+  expect((await prepare(app)).said).toContain(`${place} holds the key`)
   for (const flags of ['', '--disclose --allow-plain-credentials', '--dry-run']) {
     const { code, said, text } = await publish(app, flags)
     expect([code, said]).toEqual([2, expect.stringContaining(`${place} holds the key`)])
