@@ -149,7 +149,8 @@ export function registerHelperCommands(program: Command): void {
     )
     .action(async ({ folder }) => {
       const { runLogUnit } = await import('./logs/unit.ts')
-      await once(runLogUnit(folder, socketOfSystemd()), 'close')
+      const { readVolumeStatus } = await import('./volume/status.ts')
+      await once(runLogUnit(folder, readVolumeStatus, socketOfSystemd()), 'close')
     })
 
   group

@@ -6,8 +6,8 @@ import { tryJson } from '../../sdk/bytes.ts'
 import { HELPER_SOCKET } from '../../sdk/client/endpoint.ts'
 import { findSealedVariables } from '../../sdk/client/sealed-variables.ts'
 import type { HttpExchange } from '../../sdk/http/node-http.ts'
+import { describeUsage } from '../logs/volume.ts'
 import { type HealthResponse, healthResponse } from '../schemas.ts'
-import { describeUsage } from '../volume/usage.ts'
 import type { DoctorFinding } from './finding.ts'
 
 /** A remedy for each mark (warning flag) that a grant on hardware evidence can carry. */

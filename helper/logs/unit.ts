@@ -10,11 +10,10 @@ import { closeSync, constants, openSync, readdirSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { readVolumeStatus } from '../volume/status.ts'
 import { readRecipient } from './age.ts'
 import { FIFO_SUFFIX, LOG_SOCKET } from './paths.ts'
 import { readPipe, startRelay } from './relay.ts'
-import { createVolumeNotes } from './volume.ts'
+import { createVolumeNotes, type VolumeStatus } from './volume.ts'
 
 const { O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 
@@ -22,13 +21,17 @@ const { O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 export type RelayRequest = { pid: number; recipients: readonly string[] }
 
 /** @param socket - The file descriptor of a socket that already listens. */
-export function runLogUnit(folder: string, socket?: number): Server {
+export function runLogUnit(
+  folder: string,
+  readVolumeStatus: () => VolumeStatus,
+  socket?: number,
+): Server {
   const server = createServer((connection) => {
     createInterface({ input: connection })
       .on('error', () => undefined)
       .once('line', (line) => {
         try {
-          connection.end(relay(folder, JSON.parse(line)))
+          connection.end(relay(folder, JSON.parse(line), readVolumeStatus))
         } catch {
           connection.destroy()
         }
@@ -38,7 +41,11 @@ export function runLogUnit(folder: string, socket?: number): Server {
   return server.listen(socket === undefined ? { path: join(folder, LOG_SOCKET) } : { fd: socket })
 }
 
-function relay(folder: string, { pid, recipients }: RelayRequest): string {
+function relay(
+  folder: string,
+  { pid, recipients }: RelayRequest,
+  readVolumeStatus: () => VolumeStatus,
+): string {
   const stream = randomBytes(8).toString('hex')
   const path = join(folder, stream + FIFO_SUFFIX)
   const keys = recipients.map(readRecipient)

@@ -1,6 +1,12 @@
 /** The lines about the pod's volume that the log unit adds to each container's log. Pure. @module */
-import type { VolumeStatus } from '../volume/status.ts'
-import { describeUsage } from '../volume/usage.ts'
+
+/** The part of the volume's status that the log shows. */
+export type VolumeStatus = {
+  state: string
+  usedBytes?: number
+  totalBytes?: number
+  warning?: string
+}
 
 export const REPEAT_MS = 60 * 60_000
 /** Neither growth nor an app that hovers at the threshold may flood the log. */
@@ -25,4 +31,12 @@ export function createVolumeNotes(): (status: VolumeStatus, nowMs: number) => st
       ? `eigenx-tee: volume: ${figures}\n`
       : `eigenx-tee: warning: volume: ${figures}. ${warning}\n`
   }
+}
+
+/** @returns For example `1.5 GiB of 9.7 GiB used (15%)`. */
+export function describeUsage(usedBytes: number, totalBytes: number): string {
+  const [unit, name] = totalBytes < 2 ** 30 ? [2 ** 20, 'MiB'] : [2 ** 30, 'GiB']
+  const size = (bytes: number): string => `${(bytes / unit).toFixed(1)} ${name}`
+  const percent = Math.floor((100 * usedBytes) / totalBytes)
+  return `${size(usedBytes)} of ${size(totalBytes)} used (${percent}%)`
 }

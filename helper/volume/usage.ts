@@ -61,11 +61,3 @@ function describeRecovery(recovery: Condition['recovery']): string | undefined {
     return 'Repeated errors have made the file system read-only. Delete the pod. If the errors return, restore a snapshot or a dump.'
   return undefined
 }
-
-/** @returns For example `1.5 GiB of 9.7 GiB used (15%)`. */
-export function describeUsage(usedBytes: number, totalBytes: number): string {
-  const [unit, name] = totalBytes < 2 ** 30 ? [2 ** 20, 'MiB'] : [2 ** 30, 'GiB']
-  const size = (bytes: number): string => `${(bytes / unit).toFixed(1)} ${name}`
-  const percent = Math.floor((100 * usedBytes) / totalBytes)
-  return `${size(usedBytes)} of ${size(totalBytes)} used (${percent}%)`
-}

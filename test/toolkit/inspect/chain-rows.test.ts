@@ -11,7 +11,7 @@ import {
   releaseRow,
 } from '../../../toolkit/inspect/chain-rows.ts'
 import { type Assessed, toWorkload } from '../../../toolkit/inspect/releases.ts'
-import { withDisclosure } from '../../../toolkit/release/publish/disclosure.ts'
+import { withDisclosure } from '../../../toolkit/release/folder/disclosure.ts'
 import { checkout, podOf } from '../release/kit.ts'
 import { appOf, digestOf, type Env, envOf, initdataOf, says, setOf } from './kit.ts'
 

@@ -8,8 +8,8 @@ import { toWorkload } from '../../../toolkit/assessment/workload.ts'
 import { MAX_DISCLOSED_BYTES } from '../../../toolkit/chain/disclosed-files.ts'
 import { DISCLOSED_FILES } from '../../../toolkit/chain/release-info.ts'
 import { findDrift } from '../../../toolkit/release/drift/check.ts'
+import { withDisclosure } from '../../../toolkit/release/folder/disclosure.ts'
 import { readPublishableFolder } from '../../../toolkit/release/folder/folder.ts'
-import { withDisclosure } from '../../../toolkit/release/publish/disclosure.ts'
 import { checkout, podOf, readerOf, WORDS } from './kit.ts'
 
 const pins = (method = 'eigenx-snp'): string =>

@@ -30,8 +30,8 @@ import {
   withDisclosureSetting,
   withRecord,
 } from '../folder/base.ts'
+import { isDisclosed, withDisclosure } from '../folder/disclosure.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
-import { isDisclosed, withDisclosure } from '../publish/disclosure.ts'
 import { append, follow, moveBase, returnTo, withdraw } from './lineage.ts'
 import { decideSending, type Sending } from './must-send.ts'
 import type { Plan } from './plan.ts'

@@ -5,7 +5,7 @@ import { pendingWindow, type Timing } from '../../chain/delay.ts'
 import { windowAfterRotation } from '../../chain/generations.ts'
 import { isSame } from '../../chain/release-info.ts'
 import { publishable, windowEnd } from '../../chain/status.ts'
-import { isDisclosed } from '../publish/disclosure.ts'
+import { isDisclosed } from '../folder/disclosure.ts'
 import { recordsNewRemoval } from './plan-team.ts'
 
 export type Sending = { mustSend: boolean; keepPrevious: number | undefined }

@@ -6,6 +6,7 @@ import type { Timing } from '../../chain/delay.ts'
 import { checkMasterKey } from '../../chain/master-key.ts'
 import { isSame } from '../../chain/release-info.ts'
 import { checkGenerationsServed, checkPinsKnown } from '../../network/operator-features.ts'
+import { isDisclosed } from '../folder/disclosure.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import type { Decision } from '../plan/decide.ts'
 import {
@@ -14,7 +15,6 @@ import {
   type ProbeOptions,
   probeBootstrapUrls,
 } from './bootstrap-probe.ts'
-import { isDisclosed } from './disclosure.ts'
 import { listReturningSecrets } from './secret-warnings.ts'
 
 const DISCLOSURE_NOTE =

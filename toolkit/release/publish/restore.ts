@@ -10,11 +10,11 @@ import { workloadId } from '../../chain/release-info.ts'
 import type { Io } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { type Base, openRecord, type SettingsRecord } from '../folder/base.ts'
+import { isDisclosed } from '../folder/disclosure.ts'
 import { readFolderConfig, readReleaseJson } from '../folder/folder.ts'
+import { imageSetting } from '../folder/list-settings.ts'
 import { checkSources, listSourcePaths, SOURCES_FILE } from '../folder/sources.ts'
 import { imagesOf } from '../plan/plan.ts'
-import { imageSetting } from '../prepare/list-settings.ts'
-import { isDisclosed } from './disclosure.ts'
 import { atCommit } from './git.ts'
 
 const MAX_COMMITS = 64

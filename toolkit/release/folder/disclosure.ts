@@ -10,7 +10,7 @@ import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { discloseFiles } from '../../chain/disclosed-files.ts'
 import { DISCLOSURE } from '../../chain/release-info.ts'
 import { UsageError } from '../../io.ts'
-import type { ReleaseFolder } from '../folder/folder.ts'
+import type { ReleaseFolder } from './folder.ts'
 
 export const isDisclosed = (release: ReleaseContent | undefined): boolean =>
   release?.publicEnv[DISCLOSURE] !== undefined

@@ -9,7 +9,7 @@ import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers } from '../../../policy/prepare/pod-spec.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { PrepareTable, type SourceOptions } from '../../settings/prepare-options.ts'
-import type { Settings } from '../folder/base.ts'
+import type { Settings } from './base.ts'
 
 type Entry = readonly [name: string, value: unknown]
 
