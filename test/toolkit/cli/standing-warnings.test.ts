@@ -1,6 +1,9 @@
 /** At a terminal, a warning is shown in full once. */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import * as cluster from '../../../toolkit/release/deploy/cluster.ts'
+import * as kubectl from '../../../toolkit/release/deploy/kubectl.ts'
 import { runCli } from '../../kit/cli.ts'
+import { fakeChain } from '../release/chain-kit.ts'
 import { checkout, podOf } from '../release/kit.ts'
 
 const WITHOUT_CLASS = podOf(0).replace(/ +runtimeClassName.*\n/, '')
@@ -31,6 +34,33 @@ test('--verbose and a CI log show every warning in full, and use up none', async
   const { prepare } = open()
   const shown = [await prepare(false), await prepare(), await prepare(true, '--verbose')]
   for (const text of [...shown, await prepare(false)]) expect(text).toMatch(IN_FULL)
+})
+
+test('deploy shows a warning in full until a deployment is accepted', async () => {
+  onTestFinished(() => void vi.restoreAllMocks().unstubAllEnvs())
+  fakeChain()
+  const check = vi
+    .fn(async (): Promise<string[]> => [])
+    .mockResolvedValueOnce(['the cluster refuses'])
+  const start = async () => ({ status: 'applied', reasons: [] })
+  vi.spyOn(kubectl, 'openKubectl').mockResolvedValue(Object({}))
+  vi.spyOn(cluster, 'openCluster').mockResolvedValue(
+    Object({ name: { kind: 'cluster', context: 'test' }, check, start }),
+  )
+  const { files } = open()
+  const runs = []
+  for (let run = 0; run < 3; run++) {
+    const argv = ['deploy', '--context', 'test', '--no-probe']
+    const result = await runCli(argv, files, { isTerminal: true })
+    for (const [path, content] of result.files) files[path] = content
+    const said = result.err.join('\n')
+    runs.push([result.code, IN_FULL.test(said), IN_SUMMARY.test(said)])
+  }
+  expect(runs).toEqual([
+    [1, true, false],
+    [0, true, false],
+    [0, false, true],
+  ])
 })
 
 test('a warning that ends and returns is new again', async () => {
