@@ -8,6 +8,7 @@ import type { Release } from '../../../sdk/chain/types.ts'
 import * as size from '../../../toolkit/chain/release-size.ts'
 import { sendSteps } from '../../../toolkit/chain/send.ts'
 import { runGit } from '../../../toolkit/cli/git.ts'
+import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
 import { rollBack } from '../../../toolkit/release/publish/publish.ts'
 import * as rollback from '../../../toolkit/release/publish/rollback.ts'
 import { releaseSteps } from '../../../toolkit/release/publish/transactions.ts'
@@ -81,6 +82,21 @@ test('a folder is not stale for a proposal whose execution it has not waited for
   const second = edited(first, 'debug', 'warn')
   await propose(second, { isExecuted: false })
   expect((await deployFiles(second)).flags).toEqual([])
+})
+
+test('a folder whose change an outdated proposal has undone is told so, and is not sent for a commit that it has', async () => {
+  const { commit, io } = repository()
+  const main = await released(draft(STRICT))
+  commit(main)
+  const first = chain.current ?? expect.unreachable()
+  await deployFiles({ ...main }, image(1), io)
+  const proposal = chain.current ?? expect.unreachable()
+  chain.current = first
+  const own = await released(edited(main, 'info', 'debug'))
+  chain.current = proposal
+  const { flags, publication } = await deployFiles(own, image(2), io)
+  expect(flags).toEqual(STALE)
+  expect(describePlan(publication?.changes ?? [])).toMatch(/LEVEL\. A rollback or an outdated Safe/)
 })
 
 test('a folder without the app’s sources.json is stale', async () => {

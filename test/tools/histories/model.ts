@@ -104,18 +104,25 @@ type Situation = {
   notes: Notes
   /** Every value that a rollback or a cancellation has withdrawn, as `name=value`. */
   withdrawn: readonly string[]
+  /** Every change that the execution of an outdated proposal has undone, as `name=event`. */
+  overwritten: readonly string[]
 }
 
 /** Judges a `deploy` that has no flag but `--image`. */
 export function judgeDeploy(
-  { head, notes, withdrawn }: Situation,
+  { head, notes, withdrawn, overwritten }: Situation,
   { values, git, hasImage }: Command,
   { isStale, sent }: Result,
 ): Fault | undefined {
   if (isStale) {
     const hasItsImage = !head.hasImage || hasImage || values.image === head.values.image
     const hasItsCommit = git.ancestors.includes(head.commit ?? '') && hasItsImage
-    const isUpToDate = notes.own.includes(head.id) || (hasItsCommit && !head.needsNotes)
+    // No commit shows that the chain has lost a change which the folder still has.
+    const hasLostChange = differing(head.values, values).some((name) =>
+      notes.seen.some((by) => overwritten.includes(`${name}=${by}`)),
+    )
+    const isUpToDate =
+      notes.own.includes(head.id) || (hasItsCommit && !head.needsNotes && !hasLostChange)
     const restores = differing(head.values, values).some((name) =>
       withdrawn.includes(`${name}=${values[name]}`),
     )
@@ -142,6 +149,13 @@ export function judgeReturn(head: Event, to: Event, { isStale, sent }: Result): 
   if (sent && after.disclose && !to.values.disclose) return 'public'
   return after.level === to.values.level && after.image === to.values.image ? undefined : 'lost'
 }
+
+/** A proposal has every setting, so it undoes the changes that were made since it was written. */
+export const listOverwritten = (head: Event, proposal: Event): string[] =>
+  differing(head.values, proposal.values).flatMap((name) => {
+    const by = head.changes[name]?.by
+    return by === undefined || proposal.changes[name]?.by === proposal.id ? [] : `${name}=${by}`
+  })
 
 export const listWithdrawn = (from: Values, to: Values): string[] =>
   differing(from, to).map((name) => `${name}=${from[name]}`)

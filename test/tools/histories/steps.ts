@@ -7,6 +7,7 @@ import {
   hasSeen,
   judgeDeploy,
   judgeReturn,
+  listOverwritten,
   listWithdrawn,
   type Notes,
   nextEvent,
@@ -36,6 +37,7 @@ export type World = {
   /** In the Safe, oldest first. */
   proposals: readonly Event[]
   withdrawn: readonly string[]
+  overwritten: readonly string[]
 }
 
 export type Step = { text: string; fault?: Fault | undefined; world?: (() => World) | undefined }
@@ -65,7 +67,7 @@ export function start({ rules, idOf }: Setup): World {
   const tree = { values, notes: { base: base.sent, seen: [], own: [current.id] }, written: 0 }
   const head = commit(tree, [], idOf)
   const developers = [0, 1].map(() => ({ ...tree, head }))
-  return { developers, origin: [head], current, proposals: [], withdrawn: [] }
+  return { developers, origin: [head], current, proposals: [], withdrawn: [], overwritten: [] }
 }
 
 export function listSteps(world: World, setup: Setup): Step[] {
@@ -102,7 +104,11 @@ export function listSteps(world: World, setup: Setup): Step[] {
   if (proposal)
     steps.push({
       text: 'the Safe executes',
-      world: () => confirm({ ...world, proposals }, proposal),
+      world: () => {
+        const lost = listOverwritten(world.current, proposal)
+        const overwritten = unique([...world.overwritten, ...lost])
+        return confirm({ ...world, proposals, overwritten }, proposal)
+      },
     })
   const { pending } = world
   if (pending) steps.push({ text: 'the delay ends', world: () => confirm(world, pending) })

@@ -21,6 +21,8 @@ import {
 
 const MAX_NAMED = 12
 const PULL = 'Pull the commit that was deployed'
+const REPLACED =
+  'A rollback or an outdated Safe proposal has replaced the release that this folder knows. Pull, or restore the sources of the release on chain'
 
 export type BaseComparison = {
   /** The chain has values that the folder lacks. Absent if the records cannot tell. */
@@ -136,11 +138,14 @@ function isRemovedSecret(name: string, { settings, removedSecrets }: Sides): boo
   return settings[name] === undefined && removedSecrets.includes(variable)
 }
 
-function advise(kind: Conflict, names: readonly string[], { head, requested }: Sides): string {
+function advise(kind: Conflict, names: readonly string[], sides: Sides): string {
+  const { head, record, commits, hasCommit, requested } = sides
   if (kind === 'undoes-own-rollback' || kind === 'undoes-rollback')
     return 'Restore the sources of the release on chain'
   const containers = names.flatMap((name) => containerOf(name) ?? [])
-  if (containers.length < names.length) return PULL
+  // The checkout has the commit that was deployed, but that release does not follow the base.
+  const isReplaced = !hasCommit && commits.includes(record?.commit ?? '')
+  if (containers.length < names.length) return isReplaced ? REPLACED : PULL
   const images = parseReleaseInfo(head)?.images ?? []
   const [container] = containers
   if (images.length > 1 || head.registry === '')
