@@ -191,3 +191,17 @@ test('a chosen image may replace an unseen image only if it is new', async () =>
   expect((await deployFiles({ ...main }, image(0))).flags).toEqual(STALE)
   expect((await deployFiles({ ...main }, image(2))).flags).toEqual([])
 })
+
+test('the rerun of a job does not bring back a withdrawn image after a later release', async () => {
+  const main = await released(draft(STRICT))
+  const job = async (version: number, options = {}) =>
+    (await deployFiles({ ...main }, { ...image(version), ...options })).flags
+  await job(1)
+  const { current } = chain
+  await job(2)
+  await back({ ...main }, current)
+  expect([await job(3), await job(2)]).toEqual([[], STALE])
+  await job(2, { allowStale: true })
+  const own = edited(main, 'info', 'debug')
+  for (const version of [4, 2]) expect((await deployFiles(own, image(version))).flags).toEqual([])
+})

@@ -7,7 +7,7 @@ import type { Initdata } from '../../../policy/types.ts'
 import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { type Change, withoutFlag } from '../../chain/changes.ts'
-import { needs } from '../../chain/confirmations.ts'
+import { isStrictSince, needs } from '../../chain/confirmations.ts'
 import type { Timing } from '../../chain/delay.ts'
 import {
   DISCLOSED_FILES,
@@ -22,6 +22,7 @@ import { fitsTransaction } from '../../chain/release-size.ts'
 import { nameOfEntry } from '../../secrets/entries.ts'
 import {
   type Base,
+  containerOf,
   DISCLOSE,
   isFromFlag,
   openRecord,
@@ -175,11 +176,15 @@ function recordOf(
   const hasCommit = git.contained.includes(before?.commit ?? '')
   // A release that overrides the chain's changes does not follow from the commits before it.
   const commit = allowStale && !hasCommit ? undefined : git.commit
+  const isStrict = isStrictSince(folder.strict, '0.8')
   const next = { settings, commit, base: base.release, requested: [...requested] }
-  return follow(before, next, (name) => {
+  return follow(before, next, (name, old) => {
     const holdsOld = (git.hasBase && !allowStale) || (hasCommit && !isFromFlag(name, before))
     const isFlag = name === DISCLOSE ? disclose && !folder.disclose : isFromFlag(name, next)
-    return holdsOld && !isFlag ? { commit } : {}
+    // A chosen image may replace an unseen one, so a withdrawn image stays withdrawn until it is restored.
+    const earlier = isStrict && containerOf(name) ? before?.changes?.[name]?.withdrawn : undefined
+    const withdrawn = earlier?.filter((one) => one !== '' && one !== old)
+    return { ...(holdsOld && !isFlag && { commit }), ...(withdrawn && { withdrawn }) }
   })
 }
 
