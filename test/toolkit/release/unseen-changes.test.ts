@@ -8,6 +8,7 @@ import type { Release } from '../../../sdk/chain/types.ts'
 import * as size from '../../../toolkit/chain/release-size.ts'
 import { sendSteps } from '../../../toolkit/chain/send.ts'
 import { runGit } from '../../../toolkit/cli/git.ts'
+import type { Io } from '../../../toolkit/io.ts'
 import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
 import { rollBack } from '../../../toolkit/release/publish/publish.ts'
 import * as rollback from '../../../toolkit/release/publish/rollback.ts'
@@ -204,4 +205,17 @@ test('the rerun of a job does not bring back a withdrawn image after a later rel
   await job(2, { allowStale: true })
   const own = edited(main, 'info', 'debug')
   for (const version of [4, 2]) expect((await deployFiles(own, image(version))).flags).toEqual([])
+})
+
+test('a chosen image does not bring back a container that a teammate removed', async () => {
+  const side = `        - { name: side, image: "${imageOf(8)}" }\n`
+  const io: Partial<Io> = {
+    readImage: async ({ digest = '' }) => ({ digest, config: { cmd: ['/side'] } }),
+  }
+  const main = edited(draft(STRICT), 'containers:\n', `containers:\n${side}`)
+  expect((await deployFiles(main, {}, io)).starts).toBe(1)
+  expect((await deployFiles(edited(main, side, ''), {}, io)).starts).toBe(1)
+  const { flags, publication } = await deployFiles(main, { image: [`side=${imageOf(9)}`] }, io)
+  expect(flags).toEqual(STALE)
+  expect(describePlan(publication?.changes ?? [])).not.toContain('To keep that image')
 })

@@ -54,13 +54,14 @@ export type Sides = {
 const CONFLICTS = {
   reverts: ['stale-folder', 'undo the chain’s later change of NAMES'],
   overwrites: ['unseen-release', 'overwrite the chain’s later change of NAMES'],
+  container: ['unseen-change', 'overwrite the chain’s later change of NAMES'],
   predates: ['unseen-release', 'change NAMES from an older commit than the chain’s'],
   'undoes-own-rollback': ['undone-rollback', 'undo your rollback of NAMES'],
   'undoes-rollback': ['unseen-change', 'undo a rollback of NAMES'],
   unseen: ['unseen-change', 'overwrite a change of NAMES that this folder has not seen'],
 } as const satisfies Record<string, [Confirmation, string]>
 type Conflict = keyof typeof CONFLICTS | 'chooses-image'
-const BEHIND: readonly Conflict[] = ['reverts', 'overwrites', 'predates', 'chooses-image']
+const BEHIND: Conflict[] = ['reverts', 'overwrites', 'container', 'predates', 'chooses-image']
 
 export function compareWithBase(sides: Sides): BaseComparison {
   const { head, record, base, settings } = sides
@@ -123,7 +124,10 @@ function findConflict(
   if (isTheirs && !isChosen) return 'overwrites'
   if (sides.isOlder && !isChosen) return 'predates'
   if (withdrawn?.includes(settings[name] ?? '')) return 'undoes-rollback'
-  if (isChosen) return isTheirs ? 'chooses-image' : undefined
+  // To add or remove a container is more than to choose its image.
+  const replacesImage = isChosen && name in settings && name in record.settings
+  if (replacesImage) return isTheirs ? 'chooses-image' : undefined
+  if (isTheirs) return 'container'
   // Values cannot show a change that was changed back.
   return by === undefined || isKnown || base.seen?.includes(by) ? undefined : 'unseen'
 }
@@ -142,7 +146,7 @@ function advise(kind: Conflict, names: readonly string[], sides: Sides): string 
   const { head, record, commits, hasCommit, requested } = sides
   if (kind === 'undoes-own-rollback' || kind === 'undoes-rollback')
     return 'Restore the sources of the release on chain'
-  const containers = names.flatMap((name) => containerOf(name) ?? [])
+  const containers = names.flatMap((name) => (record?.settings[name] && containerOf(name)) || [])
   // The checkout has the commit that was deployed, but that release does not follow the base.
   const isReplaced = !hasCommit && commits.includes(record?.commit ?? '')
   if (containers.length < names.length) return isReplaced ? REPLACED : PULL
