@@ -219,3 +219,22 @@ test('a chosen image does not bring back a container that a teammate removed', a
   expect(flags).toEqual(STALE)
   expect(describePlan(publication?.changes ?? [])).not.toContain('To keep that image')
 })
+
+test('a disclosure by a folder with another record key is not ended unseen', async () => {
+  const main = await released(draft(STRICT))
+  const other = draft(`disclose = true\n${STRICT}`)
+  expect((await deployFiles(other, { allowStale: true })).starts).toBe(1)
+  const { flags } = await deployFiles({ ...main }, { ...image(1), allowUnverifiable: true })
+  expect(flags).toEqual(STALE)
+  expect((await deployFiles(main, { ...image(1), disclose: true })).flags).toEqual([])
+})
+
+test('the end of disclosure by a folder with another record key is not undone unseen', async () => {
+  const main = await released(draft(`disclose = true\n${STRICT}`))
+  const other = checkout({ ...main, 'eigenx.release.toml': STRICT })
+  await other.run('secrets set TOKEN', 'value')
+  const { 'release/sources.json': _, ...keyless } = other.files
+  expect((await deployFiles(keyless, { allowStale: true, allowUnverifiable: true })).starts).toBe(1)
+  const own = { ...other.files, 'eigenx.release.toml': `disclose = true\n${STRICT}` }
+  expect((await deployFiles(edited(own, 'info', 'debug'))).flags).toEqual(STALE)
+})

@@ -18,6 +18,7 @@ import {
   type SettingsRecord,
   withDisclosureSetting,
 } from '../folder/base.ts'
+import { isDisclosed } from '../folder/disclosure.ts'
 
 const MAX_NAMED = 12
 const PULL = 'Pull the commit that was deployed'
@@ -69,14 +70,14 @@ export function compareWithBase(sides: Sides): BaseComparison {
   const removesOnlySecrets = own.length > 0 && own.every((name) => isRemovedSecret(name, sides))
   const isSeen = [base.release, base.proposed].includes(workloadId(head))
   if (record === undefined || (!isSeen && base.settings === undefined)) {
-    if (isSeen) return { isBehind: false, removesOnlySecrets, changes: [] }
+    if (isSeen) return { isBehind: false, removesOnlySecrets, changes: compareDisclosure(sides) }
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
     if (base.settings && hasRecord(head))
       return { isBehind: true, changes: [line('unseen-release', cause)] }
     // With neither, a folder takes over an app that another tool has published.
     return { changes: base.settings || hasRecord(head) ? [line('unseen-change', cause)] : [] }
   }
-  const known = isSeen ? settingsWhenSeen(record, sides) : (base.settings ?? {})
+  const known = isSeen ? settingsWhenSeen(record.settings, sides) : (base.settings ?? {})
   const theirs = differences(known, record.settings).map(({ name }) => name)
   const kinds = own.map((name) => findConflict(name, theirs.includes(name), record, sides))
   const changes = Object.entries(CONFLICTS).flatMap(([kind, [confirmation, effect]]) => {
@@ -93,12 +94,20 @@ export function compareWithBase(sides: Sides): BaseComparison {
 }
 
 /** The id of a release leaves its disclosure out, so others can change that in a release that the folder has seen. */
-function settingsWhenSeen({ settings }: SettingsRecord, { head, base }: Sides): Settings {
+function settingsWhenSeen(settings: Settings, { head, base }: Sides): Settings {
   const wasDisclosed =
     workloadId(head) === base.proposed
       ? base.isProposalDisclosed
       : base.settings && DISCLOSE in base.settings
   return withDisclosureSetting(settings, wasDisclosed ?? DISCLOSE in settings)
+}
+
+/** A release shows its disclosure also to a folder that cannot open its record. */
+function compareDisclosure(sides: Sides): Change[] {
+  const onChain = withDisclosureSetting({}, isDisclosed(sides.head))
+  const ofFolder = [settingsWhenSeen(onChain, sides), sides.settings]
+  if (ofFolder.some((one) => one[DISCLOSE] === onChain[DISCLOSE])) return []
+  return [line('unseen-change', `this would undo the chain’s later change of ${DISCLOSE}. ${PULL}`)]
 }
 
 /** @param differs - The chain's value is not the base's. */
