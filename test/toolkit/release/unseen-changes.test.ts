@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import * as size from '../../../toolkit/chain/release-size.ts'
 import { sendSteps } from '../../../toolkit/chain/send.ts'
@@ -15,7 +16,7 @@ import * as rollback from '../../../toolkit/release/publish/rollback.ts'
 import { releaseSteps } from '../../../toolkit/release/publish/transactions.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, imageOf } from './deploy-kit.ts'
-import { checkout, type Files } from './kit.ts'
+import { APP, checkout, type Files } from './kit.ts'
 import { draft, edited, image, ioOf, OFFLINE, released, STALE } from './teammates-kit.ts'
 
 let chain: FakeChain
@@ -237,4 +238,16 @@ test('the end of disclosure by a folder with another record key is not undone un
   expect((await deployFiles(keyless, { allowStale: true, allowUnverifiable: true })).starts).toBe(1)
   const own = { ...other.files, 'eigenx.release.toml': `disclose = true\n${STRICT}` }
   expect((await deployFiles(edited(own, 'info', 'debug'))).flags).toEqual(STALE)
+})
+
+test('a folder has seen its own rollback past a pending release', async () => {
+  const main = await released(draft(STRICT))
+  const first = chain.current
+  await deployFiles(main, image(1))
+  const { current } = chain
+  const own = await released(edited(main, 'info', 'bad'))
+  const releases = { status: 'STARTED', current, pending: chain.current, creator: APP }
+  vi.mocked(readAppReleases).mockResolvedValueOnce(Object(releases))
+  await back(own, first)
+  expect((await deployFiles(edited(own, 'bad', 'fixed'), image(2))).flags).toEqual([])
 })

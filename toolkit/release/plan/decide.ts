@@ -202,9 +202,10 @@ function decideReturn({ releases, head, record: before, base }: State, intent: R
   const isPastCurrent = pending !== undefined && !isSame(current, intent.to)
   const from = isPastCurrent ? returnTo(before, openRecord(current, base)) : before
   const record = mustSend && from ? returnTo(from, openRecord(intent.to, base)) : undefined
+  const seen = append(base.seen, isPastCurrent && before ? from?.id : undefined)
   const next = {
     ...withdraw(base, releases, intent.to),
-    ...(record && { seen: append(base.seen, record.id) }),
+    ...(record && { seen: append(seen, record.id) }),
   }
   return {
     ...(record ? attach(plan.content, record, base) : plan),
