@@ -251,3 +251,13 @@ test('a folder has seen its own rollback past a pending release', async () => {
   await back(own, first)
   expect((await deployFiles(edited(own, 'bad', 'fixed'), image(2))).flags).toEqual([])
 })
+
+test('the advice blames no rollback while the chain has the release that the folder knows', async () => {
+  const { commit, io } = repository()
+  const main = await released(draft(STRICT))
+  commit(main)
+  const other = await released(edited(main, 'info', 'debug'))
+  expect((await deployFiles(edited(other, 'debug', 'info'), {}, io)).starts).toBe(1)
+  const { publication } = await deployFiles(edited(main, 'info', 'warn'), {}, io)
+  expect(describePlan(publication?.changes ?? [])).toMatch(/has not seen\. No commit/)
+})

@@ -23,7 +23,9 @@ import { isDisclosed } from '../folder/disclosure.ts'
 const MAX_NAMED = 12
 const PULL = 'Pull the commit that was deployed'
 const REPLACED =
-  'A rollback or an outdated Safe proposal has replaced the release that this folder knows. Pull, or restore the sources of the release on chain'
+  'A rollback or an outdated Safe proposal has replaced the release that this folder knows, or that release was cancelled. Pull, or restore the sources of the release on chain'
+const UNCOMMITTED =
+  'No commit of this checkout shows that change: pull the sources and the sources.json of the folder that made it'
 
 export type BaseComparison = {
   /** The chain has values that the folder lacks. Absent if the records cannot tell. */
@@ -68,7 +70,7 @@ export function compareWithBase(sides: Sides): BaseComparison {
   const { head, record, base, settings } = sides
   const own = differences(record?.settings ?? base.settings ?? {}, settings).map(({ name }) => name)
   const removesOnlySecrets = own.length > 0 && own.every((name) => isRemovedSecret(name, sides))
-  const isSeen = [base.release, base.proposed].includes(workloadId(head))
+  const isSeen = knowsHead(sides)
   if (record === undefined || (!isSeen && base.settings === undefined)) {
     if (isSeen) return { isBehind: false, removesOnlySecrets, changes: compareDisclosure(sides) }
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
@@ -92,6 +94,9 @@ export function compareWithBase(sides: Sides): BaseComparison {
   const isExplained = isSeen || theirs.length > 0 || isBehind || sides.hasCommit
   return isExplained ? { isBehind, removesOnlySecrets, changes } : { changes }
 }
+
+const knowsHead = ({ base, head }: Sides): boolean =>
+  [base.release, base.proposed].includes(workloadId(head))
 
 /** The id of a release leaves its disclosure out, so others can change that in a release that the folder has seen. */
 function settingsWhenSeen(settings: Settings, { head, base }: Sides): Settings {
@@ -156,9 +161,11 @@ function advise(kind: Conflict, names: readonly string[], sides: Sides): string 
   if (kind === 'undoes-own-rollback' || kind === 'undoes-rollback')
     return 'Restore the sources of the release on chain'
   const containers = names.flatMap((name) => (record?.settings[name] && containerOf(name)) || [])
-  // The checkout has the commit that was deployed, but that release does not follow the base.
-  const isReplaced = !hasCommit && commits.includes(record?.commit ?? '')
-  if (containers.length < names.length) return isReplaced ? REPLACED : PULL
+  if (containers.length < names.length) {
+    if (!commits.includes(record?.commit ?? '')) return PULL
+    // Otherwise the release on chain neither is the base nor follows it.
+    return hasCommit || knowsHead(sides) ? UNCOMMITTED : REPLACED
+  }
   const images = parseReleaseInfo(head)?.images ?? []
   const [container] = containers
   if (images.length > 1 || head.registry === '')
