@@ -10,14 +10,15 @@ import * as size from '../../../toolkit/chain/release-size.ts'
 import { sendSteps } from '../../../toolkit/chain/send.ts'
 import { runGit } from '../../../toolkit/cli/git.ts'
 import type { Io } from '../../../toolkit/io.ts'
+import { preparePod } from '../../../toolkit/release/prepare/prepare.ts'
 import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
-import { rollBack } from '../../../toolkit/release/publish/publish.ts'
+import { publishFolder, rollBack } from '../../../toolkit/release/publish/publish.ts'
 import * as rollback from '../../../toolkit/release/publish/rollback.ts'
 import { releaseSteps } from '../../../toolkit/release/publish/transactions.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, imageOf } from './deploy-kit.ts'
 import { APP, checkout, type Files } from './kit.ts'
-import { draft, edited, image, ioOf, OFFLINE, released, STALE } from './teammates-kit.ts'
+import { at, draft, edited, image, ioOf, OFFLINE, released, STALE } from './teammates-kit.ts'
 
 let chain: FakeChain
 beforeEach(() => {
@@ -260,4 +261,19 @@ test('the advice blames no rollback while the chain has the release that the fol
   expect((await deployFiles(edited(other, 'debug', 'info'), {}, io)).starts).toBe(1)
   const { publication } = await deployFiles(edited(main, 'info', 'warn'), {}, io)
   expect(describePlan(publication?.changes ?? [])).toMatch(/has not seen\. No commit/)
+})
+
+test('a commit does not vouch for an image that --resolve-tags supplied', async () => {
+  const publish = (files: Files) => publishFolder(ioOf(files, at(1)), 'release', OFFLINE)
+  const build = async (files: Files, version: number) => {
+    const digest = imageOf(version).replace(/.*@/, '')
+    const io = ioOf(files, { readImage: async () => ({ digest, config: {} }) })
+    const flags = { config: 'eigenx.toml', pod: 'pod.yaml', out: 'release', resolveTags: true }
+    await preparePod(io, flags, String(files['pod.yaml']))
+    expect((await publish(files)).status).toBe('final')
+  }
+  const main = edited(draft(STRICT), imageOf(0), 'registry.example.com/app:main')
+  await build(main, 1)
+  for (const version of [2, 3]) await build({ ...main }, version)
+  expect((await publish(main)).missingFlags).toEqual(STALE)
 })

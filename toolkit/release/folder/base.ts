@@ -68,7 +68,7 @@ const SettingsRecord = z.object({
   commit: Commit.optional(),
   /** The base of the folder that published. */
   base: z.string().optional(),
-  /** The containers whose image came from `--image`, and not from that commit. */
+  /** The containers whose image came from `--image` or `--resolve-tags`, and not from that commit. */
   requested: z.array(z.string()).default([]),
   /** Follows from the settings and the record before, so a return to earlier settings has a new id. */
   id: z.string().optional(),

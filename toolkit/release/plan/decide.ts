@@ -57,6 +57,8 @@ export type GitFacts = {
   contained: readonly string[]
   /** The checkout is of an earlier commit than the newest release. */
   isOlder: boolean
+  /** The containers for which the commit has a tag without a digest. */
+  unpinned?: readonly string[]
 }
 
 export type Publication = Timing & {
@@ -177,7 +179,8 @@ function recordOf(
   // A release that overrides the chain's changes does not follow from the commits before it.
   const commit = allowStale && !hasCommit ? undefined : git.commit
   const isStrict = isStrictSince(folder.strict, '0.8')
-  const next = { settings, commit, base: base.release, requested: [...requested] }
+  const supplied = [...requested, ...((isStrict && git.unpinned) || [])]
+  const next = { settings, commit, base: base.release, requested: supplied }
   return follow(before, next, (name, old) => {
     const holdsOld = (git.hasBase && !allowStale) || (hasCommit && !isFromFlag(name, before))
     const isFlag = name === DISCLOSE ? disclose && !folder.disclose : isFromFlag(name, next)

@@ -1,16 +1,19 @@
 /** Reads what `decideRelease` needs from the chain, the folder and git. @module */
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
+import { parseImageReference } from '../../../policy/image.ts'
+import { parsePod } from '../../../policy/prepare/pod.ts'
+import { allContainers } from '../../../policy/prepare/pod-spec.ts'
 import { type AppReleases, readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { readRelease } from '../../../sdk/chain/release.ts'
 import { readRecordAt } from '../../../sdk/chain/release-record.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
-import { refusalAsNothing } from '../../../sdk/errors.ts'
+import { refusalAsNothing, unlessRefused } from '../../../sdk/errors.ts'
 import type { AppChain } from '../../chain/app-chain.ts'
 import { activeOf } from '../../chain/generations.ts'
-import { type Io, UsageError } from '../../io.ts'
+import { type Io, readIfThere, UsageError } from '../../io.ts'
 import type { Base } from '../folder/base.ts'
-import type { ReleaseFolder } from '../folder/folder.ts'
+import { POD_FILE, type ReleaseFolder } from '../folder/folder.ts'
 import { checkNeighbours } from '../folder/neighbours.ts'
 import { listSourcePaths, readBase } from '../folder/sources.ts'
 import { type Facts, newestRecord, type Publication } from '../plan/decide.ts'
@@ -70,9 +73,23 @@ export async function readSurroundings(
   const commit = isDeploy ? given : await readCleanCommit(io, paths ?? [path])
   const committed = commit && (await readBase(atCommit(io, commit), path).catch(() => undefined))
   const isOlder = record?.commit !== undefined && (await precedesCommit(io, record.commit))
+  const unpinned = commit && !isDeploy ? await listUnpinned(io, paths, folder) : []
+  const hasBase = isDeepStrictEqual(committed, facts.base)
   return {
-    git: { commit, hasBase: isDeepStrictEqual(committed, facts.base), contained, isOlder },
+    git: { commit, hasBase, contained, isOlder, unpinned },
     predecessors: isRotation ? await readPredecessors(chain, current) : [],
     neighbour: head ? await checkNeighbours(io, path, { app: chain.app, head, mayBeNew }) : [],
   }
+}
+
+async function listUnpinned(
+  io: Io,
+  sources: readonly string[] | undefined,
+  { workload }: ReleaseFolder,
+): Promise<string[]> {
+  const path = sources?.find((one) => !one.endsWith('.toml'))
+  const text = path && (await readIfThere(io, path, POD_FILE))
+  const manifest = text ? unlessRefused(() => parsePod(text, workload, () => {})) : undefined
+  const containers = manifest ? allContainers(manifest.pod) : []
+  return containers.flatMap(({ name, image }) => (parseImageReference(image)?.digest ? [] : name))
 }
