@@ -15,6 +15,7 @@ import { encryptionSecretsOf, redeal, spoilShare } from './byzantine/forge.ts'
 import { announcementOf } from './byzantine/keys.ts'
 import { proposalOf, sendToAll } from './byzantine/proposer.ts'
 import { boot, kill, nodeAt, runUntil } from './kit.ts'
+import { establishMainnet, runFor } from './mainnet.ts'
 import { addressOf, establish, goOn, newest, pass } from './scenario-kit.ts'
 import { seededRng } from './sim-ports.ts'
 import type { SimNode, World } from './world.ts'
@@ -70,6 +71,30 @@ it('t colluding operators have the master secret', async () => {
   const { world } = await establish({ seed: 3102, n: 7, options })
   const adversary = createAdversary(world, world.nodes.slice(0, 5).map(lootOf))
   expect(adversary.hasMasterSecret(outputsOf(world))).toBe(true)
+})
+
+describe('a thief who reads t stores, each after the shares of the last theft were erased,', () => {
+  async function robs(world: World, wait: () => Promise<unknown>): Promise<boolean> {
+    const adversary = createAdversary(world)
+    for (const sim of world.nodes.slice(0, 3)) {
+      adversary.visit(sim)
+      const { shares } = lootOf(sim)
+      await wait()
+      for (const share of shares) expect(lootOf(sim).shares).not.toContain(share)
+    }
+    return adversary.hasMasterSecret(outputsOf(world))
+  }
+
+  it('has the master secret with mainnet’s defaults, because encryption keys last a day', async () => {
+    const world = await establishMainnet(4)
+    expect(await robs(world, () => runFor(world, 2 * 3_600))).toBe(true)
+  })
+
+  it('learns nothing if the encryption keys were replaced too', async () => {
+    const rotating = { ...options, keyRotationSeconds: 60 }
+    const { world, sealed } = await establish({ seed: 3108, n: 4, options: rotating })
+    expect(await robs(world, () => goOn(world, sealed, { epochs: 6 }))).toBe(false)
+  })
 })
 
 // Threat model: P13
