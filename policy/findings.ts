@@ -27,6 +27,8 @@ type Origin = { kind: keyof Texts; values: readonly unknown[] }
 
 /** Beside the findings, whose form is public. */
 const origins = new WeakMap<Finding, Origin>()
+/** A hostile policy has 100,000 of these, whose origins would cost an operator more than the analysis. */
+const WITHOUT_ORIGIN: readonly string[] = ['POLICY_DATA_MALFORMED', 'POLICY_KEY_UNKNOWN']
 
 /** A finding of `finding-texts.ts`, with the values that its text takes. */
 export function finding<Kind extends keyof Texts>(
@@ -37,7 +39,7 @@ export function finding<Kind extends keyof Texts>(
   const { severity, message } = FINDING_TEXTS[kind]
   const code = kind.includes(':') ? kind.slice(0, kind.indexOf(':')) : kind
   const found = makeFinding(severity, code, path, Reflect.apply(message, undefined, values))
-  origins.set(found, { kind, values })
+  if (!WITHOUT_ORIGIN.includes(kind)) origins.set(found, { kind, values })
   return found
 }
 
