@@ -52,6 +52,8 @@ export type Event = {
   hasImage?: boolean
   /** This event or an earlier one cannot be seen from commits alone. */
   needsNotes?: boolean
+  /** The changes that an outdated proposal has undone, as `name=event`, until the setting changes again. */
+  overwritten?: string[]
 }
 
 /** `release/sources.json`, and what its writers knew. */
@@ -75,7 +77,10 @@ export function nextEvent(
   const changes = { ...head?.changes }
   for (const name of head ? differing(head.values, sent.values) : [])
     changes[name] = { by: id, ...describe(name) }
-  return { id, ...sent, changes }
+  const overwritten = (head?.overwritten ?? []).filter((one) =>
+    NAMES.some((name) => one.startsWith(`${name}=`) && changes[name]?.by !== id),
+  )
+  return { id, ...sent, changes, overwritten }
 }
 
 /** Whether a checkout of these commits and notes knows of the event's value of a setting. */
@@ -104,22 +109,20 @@ type Situation = {
   notes: Notes
   /** Every value that a rollback or a cancellation has withdrawn, as `name=value`. */
   withdrawn: readonly string[]
-  /** Every change that the execution of an outdated proposal has undone, as `name=event`. */
-  overwritten: readonly string[]
 }
 
 /** Judges a `deploy` that has no flag but `--image`. */
 export function judgeDeploy(
-  { head, notes, withdrawn, overwritten }: Situation,
+  { head, notes, withdrawn }: Situation,
   { values, git, hasImage }: Command,
   { isStale, sent }: Result,
 ): Fault | undefined {
   if (isStale) {
     const hasItsImage = !head.hasImage || hasImage || values.image === head.values.image
     const hasItsCommit = git.ancestors.includes(head.commit ?? '') && hasItsImage
-    // No commit shows that the chain has lost a change which the folder still has.
+    // No commit shows that the chain has lost a change which the folder has seen.
     const hasLostChange = differing(head.values, values).some((name) =>
-      notes.seen.some((by) => overwritten.includes(`${name}=${by}`)),
+      notes.seen.some((by) => head.overwritten?.includes(`${name}=${by}`)),
     )
     const isUpToDate =
       notes.own.includes(head.id) || (hasItsCommit && !head.needsNotes && !hasLostChange)
@@ -152,9 +155,10 @@ export function judgeReturn(head: Event, to: Event, { isStale, sent }: Result): 
 
 /** A proposal has every setting, so it undoes the changes that were made since it was written. */
 export const listOverwritten = (head: Event, proposal: Event): string[] =>
-  differing(head.values, proposal.values).flatMap((name) => {
-    const by = head.changes[name]?.by
-    return by === undefined || proposal.changes[name]?.by === proposal.id ? [] : `${name}=${by}`
+  NAMES.filter((name) => proposal.changes[name]?.by !== proposal.id).flatMap((name) => {
+    const earlier = (head.overwritten ?? []).filter((one) => one.startsWith(`${name}=`))
+    const by = head.values[name] === proposal.values[name] ? undefined : head.changes[name]?.by
+    return by === undefined ? earlier : [...earlier, `${name}=${by}`]
   })
 
 export const listWithdrawn = (from: Values, to: Values): string[] =>

@@ -37,7 +37,6 @@ export type World = {
   /** In the Safe, oldest first. */
   proposals: readonly Event[]
   withdrawn: readonly string[]
-  overwritten: readonly string[]
 }
 
 export type Step = { text: string; fault?: Fault | undefined; world?: (() => World) | undefined }
@@ -67,7 +66,7 @@ export function start({ rules, idOf }: Setup): World {
   const tree = { values, notes: { base: base.sent, seen: [], own: [current.id] }, written: 0 }
   const head = commit(tree, [], idOf)
   const developers = [0, 1].map(() => ({ ...tree, head }))
-  return { developers, origin: [head], current, proposals: [], withdrawn: [], overwritten: [] }
+  return { developers, origin: [head], current, proposals: [], withdrawn: [] }
 }
 
 export function listSteps(world: World, setup: Setup): Step[] {
@@ -105,9 +104,8 @@ export function listSteps(world: World, setup: Setup): Step[] {
     steps.push({
       text: 'the Safe executes',
       world: () => {
-        const lost = listOverwritten(world.current, proposal)
-        const overwritten = unique([...world.overwritten, ...lost])
-        return confirm({ ...world, proposals, overwritten }, proposal)
+        const overwritten = listOverwritten(world.current, proposal)
+        return confirm({ ...world, proposals }, { ...proposal, overwritten })
       },
     })
   const { pending } = world
