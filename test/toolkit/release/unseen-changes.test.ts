@@ -277,3 +277,9 @@ test('a commit does not vouch for an image that --resolve-tags supplied', async 
   for (const version of [2, 3]) await build({ ...main }, version)
   expect((await publish(main)).missingFlags).toEqual(STALE)
 })
+
+test('release publish does not fail on a manifest that it cannot read', async () => {
+  const main = await released(draft(''))
+  const files = { ...main, 'pod.yaml': Uint8Array.of(0xc3, 0x28) }
+  expect((await publishFolder(ioOf(files, at(1)), 'release', OFFLINE)).status).toBe('final')
+})

@@ -88,7 +88,7 @@ async function listUnpinned(
   { workload }: ReleaseFolder,
 ): Promise<string[]> {
   const path = sources?.find((one) => !one.endsWith('.toml'))
-  const text = path && (await readIfThere(io, path, POD_FILE))
+  const text = path && (await readIfThere(io, path, POD_FILE).catch(() => undefined))
   const manifest = text ? unlessRefused(() => parsePod(text, workload, () => {})) : undefined
   const containers = manifest ? allContainers(manifest.pod) : []
   return containers.flatMap(({ name, image }) => (parseImageReference(image)?.digest ? [] : name))
