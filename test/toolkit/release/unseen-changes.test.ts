@@ -283,3 +283,13 @@ test('release publish does not fail on a manifest that it cannot read', async ()
   const files = { ...main, 'pod.yaml': Uint8Array.of(0xc3, 0x28) }
   expect((await publishFolder(ioOf(files, at(1)), 'release', OFFLINE)).status).toBe('final')
 })
+
+test('a withdrawn image needs the flag also in the folder that has published since', async () => {
+  const main = await released(draft(STRICT))
+  const { current } = chain
+  await deployFiles(main, image(1))
+  await back(main, current)
+  const own = edited(main, 'info', 'debug')
+  expect((await deployFiles(own, image(2))).flags).toEqual([])
+  expect((await deployFiles(own, image(1))).flags).toEqual(STALE)
+})
