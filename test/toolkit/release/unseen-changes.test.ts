@@ -293,3 +293,17 @@ test('a withdrawn image needs the flag also in the folder that has published sin
   expect((await deployFiles(own, image(2))).flags).toEqual([])
   expect((await deployFiles(own, image(1))).flags).toEqual(STALE)
 })
+
+test('a rollback’s commands name the image of a tag that has moved since', async () => {
+  const { commit, io } = repository()
+  const main = edited(await released(draft('')), imageOf(0), 'registry.example.com/app:main')
+  commit(main)
+  const job = async (version: number) => {
+    const readImage = async () => ({ digest: imageOf(version).replace(/.*@/, ''), config: {} })
+    expect((await deployFiles({ ...main }, {}, { ...io, readImage })).starts).toBe(1)
+    return chain.current
+  }
+  const good = await job(1)
+  await job(2)
+  expect(await back(main, good, io)).toContain(`eigenx-tee deploy --image 'app=${imageOf(1)}'`)
+})

@@ -73,7 +73,7 @@ export async function readSurroundings(
   const commit = isDeploy ? given : await readCleanCommit(io, paths ?? [path])
   const committed = commit && (await readBase(atCommit(io, commit), path).catch(() => undefined))
   const isOlder = record?.commit !== undefined && (await precedesCommit(io, record.commit))
-  const unpinned = commit && !isDeploy ? await listUnpinned(io, paths, folder) : []
+  const unpinned = commit && !isDeploy ? await listUnpinned(io, paths, folder.workload) : []
   const hasBase = isDeepStrictEqual(committed, facts.base)
   return {
     git: { commit, hasBase, contained, isOlder, unpinned },
@@ -82,10 +82,10 @@ export async function readSurroundings(
   }
 }
 
-async function listUnpinned(
+export async function listUnpinned(
   io: Io,
   sources: readonly string[] | undefined,
-  { workload }: ReleaseFolder,
+  workload: string | undefined,
 ): Promise<string[]> {
   const path = sources?.find((one) => !one.endsWith('.toml'))
   const text = path && (await readIfThere(io, path, POD_FILE).catch(() => undefined))

@@ -15,6 +15,7 @@ import { readFolderConfig, readReleaseJson } from '../folder/folder.ts'
 import { imageSetting } from '../folder/list-settings.ts'
 import { checkSources, listSourcePaths, SOURCES_FILE } from '../folder/sources.ts'
 import { imagesOf } from '../plan/plan.ts'
+import { listUnpinned } from './facts.ts'
 import { atCommit } from './git.ts'
 
 const MAX_COMMITS = 64
@@ -77,10 +78,16 @@ async function findCommands(
   }
   // A job commits no release folder, but the release's record names the job's commit and flags.
   const record = base && openRecord(release, base)
-  const images = record && findImageFlags(record, release, initdata)
-  if (record?.commit && images && mayDeploy) {
-    const secrets = await readSecrets(atCommit(io, record.commit), path).catch(() => undefined)
-    if (secrets?.encryptedEnv === release.encryptedEnv) return inWorktree(record.commit, images)
+  if (record?.commit && mayDeploy) {
+    const old = atCommit(io, record.commit)
+    const { workload } = (await readReleaseJson(io, path).catch(() => undefined)) ?? {}
+    // `deploy` would resolve a tag again, perhaps to the image that was just withdrawn.
+    const unpinned = await listUnpinned(old, [join(dirname(path), 'pod.yaml')], workload)
+    const requested = [...new Set([...record.requested, ...unpinned])]
+    const images = findImageFlags({ ...record, requested }, release, initdata)
+    const secrets = await readSecrets(old, path).catch(() => undefined)
+    if (images && secrets?.encryptedEnv === release.encryptedEnv)
+      return inWorktree(record.commit, images)
   }
   if (own === 'pod') return [`kubectl apply -f ${shellWord(manifest)}`]
   return samePod === undefined ? undefined : apply(samePod)
