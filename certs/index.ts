@@ -4,7 +4,7 @@
  * `roots`. `kinds.ts` detects the kind of evidence, and `verify.ts` runs the steps for all kinds.
  * `agent` collects this guest's own evidence.
  *
- * This file is the entry `eigenx-tee/verify`, for Node.
+ * This file is the entry `eigenx-tee/verify`: offline verification of hardware evidence, for Node.
  *
  * @example
  * ```ts

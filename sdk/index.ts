@@ -1,8 +1,7 @@
 /**
  * `eigenx-tee-sdk`: keys and secrets for an app in an attested pod.
  *
- * This entry runs in Node and bundles for browsers. Adapters and tools have entries of their own:
- * `/viem`, `/solana`, `/storage`, `/tls`, `/peers`, `/pkcs12`, `/browser` and `/delegation`.
+ * This entry runs in Node and bundles for browsers. Adapters and tools have entries of their own.
  * @module
  */
 export { type Hex, toHex } from './bytes.ts'

@@ -2,6 +2,7 @@
 import type { CommandUnknownOpts as Command } from '@commander-js/extra-typings'
 import { createProgram } from '../../../toolkit/cli/program.ts'
 import type { Io } from '../../../toolkit/io.ts'
+import { isShown } from './guides.ts'
 
 /** An option or argument. `lines` is its text in the help; `key` is equal if the wording is. */
 type Entry = { name: string; term: string; meaning: string; key: string; lines: string }
@@ -15,9 +16,11 @@ const MIN_SHARING_COMMANDS = 4
 const MIN_LINKED_LENGTH = 100
 /** A pipe, a redirection, a substitution, a command after `--`, or a remark after an example. */
 const SHELL_SYNTAX = /[|<>]|\$\(| -- |\S {2}/
+/** How the notes begin if only a guest's own units run the command. */
+const GUEST_ONLY = /^Only for a (Kata guest|guest|podVM)\b/
 
 /** @returns Markdown: the exit codes, the shared options, then a section for each command. */
-export function describeCommands(): string[] {
+export function describeCommands(guideCommands: readonly string[]): string[] {
   const lines: string[] = []
   const io = { out: (text: string) => void lines.push(text) } as Io
   const program = createProgram(io, () => undefined)
@@ -29,16 +32,21 @@ export function describeCommands(): string[] {
   const all = program.commands
     .flatMap(runnable)
     .map((command) => parseHelp(pathOf(command), helpOf(command)))
-  const helps = all.filter(({ head }) => !head.at(-1)?.startsWith('deprecated:'))
+  const current = all.filter(({ head }) => !head.at(-1)?.startsWith('deprecated:'))
+  const internal = current.filter(({ notes }) => GUEST_ONLY.test(notes[0] ?? ''))
+  const helps = current.filter((help) => !internal.includes(help))
   const shared = findShared(helps)
   const rows = [...shared.values()].map(({ term, meaning }) => `| \`${term}\` | ${meaning} |`)
   return [
-    'Every command takes `--help`, which prints all of its options in one place. [Deprecated commands](../how-to/upgrade.md#deprecated-names) are not listed here.',
+    'Every command takes `--help`, which prints all of its options in one place. This page leaves out the examples that a guide shows. [Deprecated commands](../how-to/upgrade.md#deprecated-names) are not listed here.',
+    `Neither are the commands that only a guest’s own units run: ${internal.map(nameOf).join(', ')}.`,
     /Exit codes:[\s\S]*/.exec(helpOf(program))?.[0].trim() ?? '',
     '## Shared options',
     'A command that lists one of these under "Shared" takes it with this meaning.',
     ['| Option or argument | Meaning |', '|---|---|', ...rows.toSorted()].join('\n'),
-    ...helps.flatMap((help, index) => describeCommand(help, shared, helps.slice(0, index))),
+    ...helps.flatMap((help, index) =>
+      describeCommand(help, shared, helps.slice(0, index), guideCommands),
+    ),
   ]
 }
 
@@ -92,32 +100,44 @@ function describeCommand(
   help: Help,
   shared: ReadonlyMap<string, Entry>,
   earlier: readonly Help[],
+  guideCommands: readonly string[],
 ): string[] {
+  const twin = earlier.find((one) => help.notes.length > 0 && bodyOf(one) === bodyOf(help))
+  if (twin !== undefined) {
+    const remark = `The options and notes are those of ${linkTo(twin)}.`
+    return [`## ${help.path}`, fence(help.head), remark]
+  }
   const common = help.entries.filter(({ key }) => shared.has(key))
   const others = help.entries.filter(({ key }) => !shared.has(key))
   const models = earlier
     .map((model) => ({ model, entries: others.filter((one) => firstWith(one, earlier) === model) }))
     .filter(({ entries }) => entries.map(({ key }) => key).join().length >= MIN_LINKED_LENGTH)
   const own = others.filter((entry) => !models.some(({ entries }) => entries.includes(entry)))
-  const sameNotes = earlier.find(
-    ({ notes }) => notes.length > 0 && notes.join() === help.notes.join(),
-  )
+  const examples = informativeExamples(help, others)
+  const unshown = examples.filter((line) => !isShown(guideCommands, help.path, line))
   const text = [
     ...help.head,
     own.map(({ lines }) => lines).join('\n'),
-    ...(sameNotes === undefined ? help.notes : []),
-    describeExamples(help, others),
+    ...help.notes,
+    describeExamples(unshown),
   ].filter((part) => part !== '')
   const references = [
     ...(common.length === 0 ? [] : [`[Shared](#shared-options): ${namesOf(common)}.`]),
     ...models.map(({ model, entries }) => `As in ${linkTo(model)}: ${namesOf(entries)}.`),
-    ...(sameNotes === undefined ? [] : [`The notes of ${linkTo(sameNotes)} apply too.`]),
   ]
   return [
     `## ${help.path}`,
-    `\`\`\`text\n${text.join('\n\n')}\n\`\`\``,
+    fence(text),
     ...(references.length === 0 ? [] : [references.join('\n')]),
   ]
+}
+
+function bodyOf({ entries, notes }: Help): string {
+  return [...entries.map(({ key }) => key), ...notes].join('\n')
+}
+
+function fence(paragraphs: readonly string[]): string {
+  return `\`\`\`text\n${paragraphs.join('\n\n')}\n\`\`\``
 }
 
 /** The command whose section explains this option. Arguments are explained beside each usage line. */
@@ -127,11 +147,14 @@ function firstWith({ name, key }: Entry, helps: readonly Help[]): Help | undefin
 }
 
 /** An example with only arguments and shared options repeats the usage line, and is left out. */
-function describeExamples({ examples }: Help, unshared: readonly Entry[]): string {
+function informativeExamples({ examples }: Help, unshared: readonly Entry[]): string[] {
   const options = unshared.map(({ name }) => name).filter((name) => name.startsWith('-'))
-  const kept = examples.filter(
+  return examples.filter(
     (line) => SHELL_SYNTAX.test(line) || line.split(' ').some((word) => options.includes(word)),
   )
+}
+
+function describeExamples(kept: readonly string[]): string {
   return kept.length === 0 ? '' : [kept.length > 1 ? 'Examples:' : 'Example:', ...kept].join('\n')
 }
 
@@ -139,6 +162,10 @@ function namesOf(entries: readonly Entry[]): string {
   return entries.map(({ name }) => `\`${name}\``).join(', ')
 }
 
-function linkTo({ path }: Help): string {
-  return `[\`${path.slice(path.indexOf(' ') + 1)}\`](#${path.replaceAll(' ', '-')})`
+function nameOf({ path }: Help): string {
+  return `\`${path.slice(path.indexOf(' ') + 1)}\``
+}
+
+function linkTo(help: Help): string {
+  return `[${nameOf(help)}](#${help.path.replaceAll(' ', '-')})`
 }

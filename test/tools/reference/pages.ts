@@ -1,11 +1,12 @@
 /**
- * Pages of docs/reference that are written from the code. Each is a pure function of it.
+ * Pages of docs/reference that are written from the code. The command line's page leaves out the guides' examples.
  * @module
  */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { ERRORS } from '../../../sdk/errors.ts'
 import { describeCommands } from './command-line.ts'
+import { readGuideCommands } from './guides.ts'
 import { describeSdk } from './sdk.ts'
 
 export const ROOT = new URL('../../../', import.meta.url)
@@ -33,7 +34,7 @@ export const PAGES: Readonly<Record<string, () => string>> = {
 }
 
 function commandLine(): string {
-  return page('Command-line reference', ...describeCommands())
+  return page('Command-line reference', ...describeCommands(readGuideCommands(ROOT)))
 }
 
 /** Every code, with the words and the details that sdk/errors.ts gives it. */

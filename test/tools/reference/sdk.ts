@@ -29,16 +29,12 @@ const WITHOUT_TYPES: readonly string[] = ['eigenx-tee/verify', 'eigenx-tee/polic
 const DEPRECATED =
   '[Deprecated exports](../how-to/upgrade.md#deprecated-names) are not listed here.'
 
-/** @returns Markdown: a table of the entry points, then a section for each. */
+/** @returns Markdown: a section for each entry point. */
 export function describeSdk(root: string): string[] {
   const entries = readEntries(root)
   const exports = readExports(root, entries)
-  const rows = entries.map(({ name }, index) => {
-    const values = exports[index]?.filter((one) => one.isValue && !one.isDeprecated) ?? []
-    return `| \`${name}\` | ${values.map((one) => `\`${one.name}\``).join(', ')} |`
-  })
   const shown = new Set<string>()
-  const sections = entries.flatMap(({ name, file }, index) => {
+  return entries.flatMap(({ name, file }, index) => {
     const all = exports[index] ?? []
     const deprecated = all.filter(({ isDeprecated }) => isDeprecated)
     const current = all.filter(({ isDeprecated }) => !isDeprecated)
@@ -56,7 +52,6 @@ export function describeSdk(root: string): string[] {
       ...own.flatMap((one) => [`### ${one.name}`, ...describeExport(one)]),
     ]
   })
-  return [['| Entry point | Functions and values |', '|---|---|', ...rows].join('\n'), ...sections]
 }
 
 function listNames(label: string, list: readonly Export[]): string[] {
