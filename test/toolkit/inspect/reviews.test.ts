@@ -58,7 +58,7 @@ test('the hashes of 0.5.0 stay unless they hid something, and cover every label'
   expect([...unseen]).toEqual(['variable with secrets', 'file with secrets', 'known file'])
 })
 
-test.each(['7872362b', '3c7061ca'])('the hashes of %s stay', async (version) => {
+test.each(['7872362b', '3c7061ca', 'b0bd2a38'])('the hashes of %s stay', async (version) => {
   for (const [name, input, known] of readAnswers(version))
     for (const mode of ['strict', 'default'] as const) {
       const { title, hashes } = await inspectInput(input, mode === 'strict', known[mode])
