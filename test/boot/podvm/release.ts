@@ -4,7 +4,7 @@ import { appendFile, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
-import { parse } from 'yaml'
+import { parse, parseAllDocuments } from 'yaml'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { readEnvironment } from '../../../sdk/environment.ts'
 import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
@@ -31,6 +31,7 @@ case "$1 $2" in
   'apply --server-side') case "$*" in *--dry-run*) exit ;; esac
     cat > applied.yaml; [ -e pods.json ] || { echo '${NO_POD}' >&2; exit 1; } ;;
   'get pods') cat pods.json ;;
+  'get persistentvolumeclaims') cat claims.json ;;
   logs*) cat pod.log ;;
 esac`)
 
@@ -70,6 +71,7 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   const { source = `--image ${image}`, files = {}, settings = '' } = app?.describe(store) ?? {}
   writeFiles(project, {
     'attestation-agent': ATTESTATION_AGENT,
+    'claims.json': JSON.stringify({ items: [] }),
     '/bin/kubectl': KUBECTL,
     'bin/nitro-tpm-attest': NITRO_TPM_ATTEST,
     'owner.key': devKey(0).slice(2),
@@ -117,6 +119,11 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   /** The guide's `deploy`, up to the manifest that it applies. */
   const publishRelease = async (): Promise<void> => {
     expect(await type(`${fromGuide('deploy')} 2>&1 || true`)).toContain(NO_POD)
+    // Otherwise the next `deploy` would find that the cluster has lost the volume.
+    const items = parseAllDocuments(await readFile(join(project, 'applied.yaml'), 'utf8'))
+      .map((document) => document.toJSON())
+      .filter((object) => object?.kind === 'PersistentVolumeClaim')
+    writeFiles(project, { 'claims.json': JSON.stringify({ items }) })
   }
   await publishRelease()
   /** Repeats the guide's `deploy`, once the podVM runs the pod. */
