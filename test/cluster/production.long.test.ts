@@ -245,9 +245,13 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     `${text.replace('kms-{n}.example.com', `${NODE_ADDRESS}:844{n}`).replace('0.05', '1')} ${QUICK_EPOCHS} --set routes.app_sign=true`
   const withImages = (text: string) =>
     text.replace('$IMAGE', () => `$IMAGE --set offsite.image=${bucket.image} ${CA_FLAGS}`)
-  /** Any change of a pod makes the kubelet update its volumes at once. */
+  /** Any change of a pod makes the kubelet update its volumes at once. kubectl fails if a pod ends meanwhile. */
   const syncVolumes = () =>
-    shell('kubectl annotate pods -l app.kubernetes.io/part-of=kms --overwrite synced=$(date +%s%N)')
+    waitFor('the pods’ annotation', () =>
+      shell(
+        'kubectl annotate pods -l app.kubernetes.io/part-of=kms --overwrite synced=$(date +%s%N)',
+      ),
+    )
   const reportOf = async (n: number) =>
     JSON.parse(await getFrom(cluster, portOf(n), '/health/ready'))
   const podIds = (...numbers: number[]) =>
