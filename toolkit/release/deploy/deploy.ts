@@ -141,7 +141,7 @@ async function prepareSources(
     })
   else if ((await io.listFolder('.').catch(() => undefined))?.includes(DEFAULT_ENV_FILE))
     io.err(
-      `note: ${DEFAULT_ENV_FILE} was not read, so no secret changes. To seal its values, pass --env-file ${DEFAULT_ENV_FILE}`,
+      `note: ${DEFAULT_ENV_FILE} was not read; existing secrets stay. To seal its values, pass --env-file ${DEFAULT_ENV_FILE}`,
     )
   const owners = owner === undefined ? await readOwners(io, CONFIG) : [owner]
   const sealed = await findSealedOwner(io, { ...files, release: FOLDER, trust }, config, owners)
