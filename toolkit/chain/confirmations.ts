@@ -100,6 +100,8 @@ const TABLE = {
   'sealed-owner': { since: '0.7', optIns: ['deploy'] },
   // Otherwise every return to an earlier release needs --allow-stale, and no other flag. Scripts rely on both.
   'return-by-base': { since: '0.7', optIns: [] },
+  /** A release records its withdrawn and unpinned images, for which later upgrades can be refused. */
+  'image-history': { since: '0.8', optIns: [] },
   /** A text whose placeholders name no secret is refused, instead of staying as it is. */
   'unknown-placeholder': { since: '0.8', optIns: [] },
 } as const satisfies Record<string, Row | Rule>

@@ -7,7 +7,7 @@ import type { Initdata } from '../../../policy/types.ts'
 import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { type Change, withoutFlag } from '../../chain/changes.ts'
-import { isStrictSince, needs } from '../../chain/confirmations.ts'
+import { isEnforced, needs } from '../../chain/confirmations.ts'
 import type { Timing } from '../../chain/delay.ts'
 import {
   DISCLOSED_FILES,
@@ -178,7 +178,7 @@ function recordOf(
   const hasCommit = git.contained.includes(before?.commit ?? '')
   // A release that overrides the chain's changes does not follow from the commits before it.
   const commit = allowStale && !hasCommit ? undefined : git.commit
-  const isStrict = isStrictSince(folder.strict, '0.8')
+  const isStrict = isEnforced('image-history', { strict: folder.strict, optIns: [] })
   const supplied = [...requested, ...((isStrict && git.unpinned) || [])]
   const next = { settings, commit, base: base.release, requested: supplied }
   return follow(before, next, (name, old) => {
