@@ -72,7 +72,7 @@ export function compareWithBase(sides: Sides): BaseComparison {
   const removesOnlySecrets = own.length > 0 && own.every((name) => isRemovedSecret(name, sides))
   const isSeen = knowsHead(sides)
   if (record === undefined || (!isSeen && base.settings === undefined)) {
-    if (isSeen) return { isBehind: false, removesOnlySecrets, changes: compareDisclosure(sides) }
+    if (isSeen) return { isBehind: false, removesOnlySecrets, changes: findUnseenDisclosure(sides) }
     const cause = `another folder has published since this one did, and its settings cannot be compared. ${PULL}`
     if (base.settings && hasRecord(head))
       return { isBehind: true, changes: [line('unseen-release', cause)] }
@@ -108,7 +108,7 @@ function settingsWhenSeen(settings: Settings, { head, base }: Sides): Settings {
 }
 
 /** A release shows its disclosure also to a folder that cannot open its record. */
-function compareDisclosure(sides: Sides): Change[] {
+function findUnseenDisclosure(sides: Sides): Change[] {
   const onChain = withDisclosureSetting({}, isDisclosed(sides.head))
   const ofFolder = [settingsWhenSeen(onChain, sides), sides.settings]
   if (ofFolder.some((one) => one[DISCLOSE] === onChain[DISCLOSE])) return []
