@@ -56,7 +56,14 @@ const TOOLKIT = [
   ['cli'],
 ]
 
-const RELEASE = [['folder', 'grants'], ['plan'], ['publish'], ['prepare'], ['drift'], ['deploy']]
+const RELEASE = [
+  ['folder', 'grants'],
+  ['plan'],
+  ['prepare', 'publish'],
+  ['drift', 'env'],
+  ['init', 'rollout'],
+  ['deploy'],
+]
 
 const anyOf = (parent, entries) => `^${parent}(${entries.join('|').replaceAll('.', '\\.')})(/|$)`
 
@@ -92,7 +99,7 @@ export default {
     {
       name: 'only init imports the conversion of Compose files',
       severity: 'error',
-      from: { pathNot: '^(toolkit/compose/|toolkit/release/prepare/init-compose\\.ts$|test/)' },
+      from: { pathNot: '^(toolkit/compose/|toolkit/release/init/compose\\.ts$|test/)' },
       to: { path: '^toolkit/compose/' },
     },
     {

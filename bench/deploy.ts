@@ -6,7 +6,7 @@
 import { existsSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createProject } from '../test/toolkit/release/rollout/stand-in.ts'
-import { UP_SECONDS } from '../toolkit/release/deploy/rollout-progress.ts'
+import { UP_SECONDS } from '../toolkit/release/rollout/rollout-progress.ts'
 import { callAnvil, type Devnet } from '../toolkit/sim/devnet.ts'
 import { median } from './devnet.ts'
 import type { Row } from './row.ts'

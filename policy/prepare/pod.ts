@@ -8,8 +8,8 @@ import { MARKER_ROOT } from '../container-guard.ts'
 import { quote } from '../findings.ts'
 import { resolveSteps } from '../mount-path.ts'
 import { normalizeSysctl, opensLoopback, POD_SYSCTL } from '../read/sysctls.ts'
+import { readYaml, type YamlDocument } from '../yaml/pod-yaml.ts'
 import { allContainers, HOOKS, type Pod, type PodContainer, PROBES, podSpec } from './pod-spec.ts'
-import { readYaml, type YamlDocument } from './pod-yaml.ts'
 import {
   createRefusalReport,
   podInvalid,

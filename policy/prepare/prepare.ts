@@ -35,6 +35,7 @@ import type {
   PolicyVerdict,
   ReleaseDemand,
 } from '../types.ts'
+import { writeNewYaml } from '../yaml/write.ts'
 import type { ClaimRecord } from './claims.ts'
 import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
 import {
@@ -75,7 +76,6 @@ import { planPorts } from './ports.ts'
 import { createRefusalReport, type Refuse, WHOLE_FILE } from './refusals.ts'
 import { isSealed } from './resources.ts'
 import { type PolicyMount, planVolumes } from './volumes.ts'
-import { writeNewYaml } from './yaml-write.ts'
 
 export type PrepareInput = {
   podYaml: string

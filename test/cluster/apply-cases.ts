@@ -1,7 +1,7 @@
 /** What server-side apply must keep and remove, also after the client-side apply of 0.6.0. @module */
 import { expect } from 'vitest'
 import type { ApplyMode } from '../../toolkit/release/deploy/apply.ts'
-import type { Kubectl } from '../../toolkit/release/deploy/kubectl.ts'
+import type { Kubectl } from '../../toolkit/release/rollout/kubectl.ts'
 import {
   KINDS,
   type Kind,

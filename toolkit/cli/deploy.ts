@@ -11,11 +11,11 @@ import {
   FOLDER,
   readAppConfig,
 } from '../release/deploy/deploy.ts'
-import { openKubectl } from '../release/deploy/kubectl.ts'
-import { fold } from '../release/deploy/quote.ts'
-import { describeWallet } from '../release/folder/wallet.ts'
 import { describeBriefPlan } from '../release/publish/first-plan.ts'
 import { describeMissingFlags, describePlan, jsonNameOf } from '../release/publish/outcome-text.ts'
+import { openKubectl } from '../release/rollout/kubectl.ts'
+import { fold } from '../release/rollout/quote.ts'
+import { describeWallet } from '../release/rollout/wallet.ts'
 import { findSimulator } from '../sim/deploy-target.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'

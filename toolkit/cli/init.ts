@@ -5,8 +5,8 @@ import { RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import type { Io } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
+import { type InitAppOptions, initApp } from '../release/init/app.ts'
 import { DEFAULT_ENV_FILE } from '../release/prepare/deployment.ts'
-import { type InitAppOptions, initApp } from '../release/prepare/init-app.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 
 export async function init(io: Io, folder: string, options: InitAppOptions): Promise<void> {

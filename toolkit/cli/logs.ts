@@ -5,7 +5,7 @@ import { printable } from '../../sdk/node/printable.ts'
 import { type ExitCode, type Io, systemReason, UsageError } from '../io.ts'
 import { decodeChunks } from '../logs/input.ts'
 import { pipeLogs } from '../logs/pipe.ts'
-import type { WalletCheck } from '../release/folder/wallet.ts'
+import type { WalletCheck } from '../release/rollout/wallet.ts'
 import { readDeveloperKey, SECRETS_KEY } from '../secrets/keys.ts'
 
 type LogsOptions = { key?: string; release?: string; wallet?: boolean }
@@ -64,7 +64,7 @@ async function printWallet(
   identities: readonly string[],
   folder: string,
 ): Promise<ExitCode> {
-  const { describeWallet, openWalletCheck } = await import('../release/folder/wallet.ts')
+  const { describeWallet, openWalletCheck } = await import('../release/rollout/wallet.ts')
   const { add, result } = await openWalletCheck(io, folder)
   const isVerified = (): boolean => result().kind === 'verified'
   await pipeLogs(chunks, identities, {
@@ -81,7 +81,7 @@ function createWalletNotice(io: Io, folder: string): (proof: string) => Promise<
   let check: WalletCheck | undefined
   let printed = ''
   return async (proof) => {
-    const { describeWallet, openWalletCheck } = await import('../release/folder/wallet.ts')
+    const { describeWallet, openWalletCheck } = await import('../release/rollout/wallet.ts')
     check ??= await openWalletCheck(io, folder)
     check.add(proof)
     const text = printable(describeWallet(check.result()))

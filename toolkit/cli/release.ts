@@ -7,9 +7,9 @@ import { shellWord } from '../../sdk/node/shell.ts'
 import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 import { type ExitCode, type Io, readIfThere, readInput, UsageError } from '../io.ts'
+import { readOwners } from '../release/env/owners.ts'
 import { DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
 import { diffReleases } from '../release/prepare/diff.ts'
-import { readOwners } from '../release/prepare/env/owners.ts'
 import {
   GUEST_FILE,
   MANIFEST,

@@ -2,7 +2,7 @@
 import { printable } from '../../sdk/node/printable.ts'
 import type { ChainOptions } from '../chain/app-chain.ts'
 import { type Io, readTextInput, UsageError } from '../io.ts'
-import { rotateKey } from '../release/prepare/rotate.ts'
+import { rotateKey } from '../release/env/rotate.ts'
 import type { NewWallet, SecretsFiles } from '../secrets/edit.ts'
 
 const WORDS = { field: 'a mnemonic', maxBytes: 4096 }

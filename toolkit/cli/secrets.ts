@@ -2,10 +2,10 @@
 import { stringify } from 'yaml'
 import { printable, printableLines } from '../../sdk/node/printable.ts'
 import { type ExitCode, type Io, readInput, UsageError } from '../io.ts'
-import { setByName } from '../release/prepare/env/by-name.ts'
-import { importEnvFile } from '../release/prepare/env/import.ts'
-import { readOwners } from '../release/prepare/env/owners.ts'
-import { warnOfMisfits } from '../release/prepare/env/places.ts'
+import { setByName } from '../release/env/by-name.ts'
+import { importEnvFile } from '../release/env/import.ts'
+import { readOwners } from '../release/env/owners.ts'
+import { warnOfMisfits } from '../release/env/places.ts'
 import { holdsKeyOf } from '../secrets/account-keys.ts'
 import { mergeSecrets, type NewSecret, resealSecrets, type SecretsFiles } from '../secrets/edit.ts'
 import {
@@ -21,7 +21,7 @@ import { explainUnlisted, readSecrets } from '../secrets/store.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
 import { hasGuardedStart } from '../settings/settings.ts'
 
-export { removeByName as removeSecret } from '../release/prepare/env/by-name.ts'
+export { removeByName as removeSecret } from '../release/env/by-name.ts'
 export { addRecipient, removeRecipient } from '../secrets/edit.ts'
 
 const VALUE = { field: 'a secret', maxBytes: MAX_SECRETS_BYTES }

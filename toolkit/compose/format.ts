@@ -1,5 +1,5 @@
 /** Writes Kubernetes objects as YAML for people to edit: short collections take one line. @module */
-import { NEEDS_ESCAPE, resolvePlain } from '../../policy/prepare/yaml-scalar.ts'
+import { NEEDS_ESCAPE, resolvePlain } from '../../policy/yaml/scalar.ts'
 
 const WIDTH = 120
 const PLAIN = /^[A-Za-z/_][\w./@-]*(?::[\w./@-]+)?$/

@@ -4,9 +4,9 @@
  * @module
  */
 import { isAlias, isMap, isSeq, type ParsedNode, type Scalar, type YAMLMap } from 'yaml'
-import { resolveBlock, resolvePlain, resolveQuoted } from '../../policy/prepare/yaml-scalar.ts'
-import { parseDocument } from '../../policy/prepare/yaml-syntax.ts'
-import { MAX_ALIAS_EXPANSION, MAX_YAML_DEPTH } from '../../policy/prepare/yaml-tree.ts'
+import { resolveBlock, resolvePlain, resolveQuoted } from '../../policy/yaml/scalar.ts'
+import { parseDocument } from '../../policy/yaml/syntax.ts'
+import { MAX_ALIAS_EXPANSION, MAX_YAML_DEPTH } from '../../policy/yaml/tree.ts'
 
 export const MAX_COMPOSE_BYTES = 1024 * 1024
 const MAX_COMPOSE_TOKENS = 65_536

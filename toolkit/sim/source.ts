@@ -4,19 +4,19 @@ import { tryJson } from '../../sdk/bytes.ts'
 import { type Io, readIfThere, readTextInput, writeOutput } from '../io.ts'
 import { PLACEHOLDER_REGISTRY } from '../oci/placeholder.ts'
 import {
+  explainCredential,
+  explainSettings,
+  findCredentials,
+  isRuntimeSetting,
+} from '../release/env/env-rules.ts'
+import { readOwners } from '../release/env/owners.ts'
+import {
   DEFAULT_ENV_FILE,
   DEFAULT_MANIFEST,
   formatDeployment,
   listNames,
   listSealedNames,
 } from '../release/prepare/deployment.ts'
-import {
-  explainCredential,
-  explainSettings,
-  findCredentials,
-  isRuntimeSetting,
-} from '../release/prepare/env/env-rules.ts'
-import { readOwners } from '../release/prepare/env/owners.ts'
 import { MANIFEST } from '../release/prepare/prepare.ts'
 import { ENV_FILE, parseEnvFile } from '../secrets/env-file.ts'
 import { DEMO_POD, DEMO_SECRET } from './app.ts'

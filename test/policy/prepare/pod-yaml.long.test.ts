@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { MAX_YAML_TOKENS, readYaml } from '../../../policy/prepare/pod-yaml.ts'
+import { MAX_YAML_TOKENS, readYaml } from '../../../policy/yaml/pod-yaml.ts'
 
 it('refuses YAML of too many tokens, over all its documents', () => {
   const half = `a:${'\n'.repeat(MAX_YAML_TOKENS / 2)}`

@@ -1,7 +1,7 @@
 /** Positions and limits of YAML; its meaning is in yaml-meaning.test.ts. */
 import { describe, expect, it } from 'vitest'
 import { Composer } from 'yaml'
-import { MAX_YAML_CHARACTERS, readYaml } from '../../../policy/prepare/pod-yaml.ts'
+import { MAX_YAML_CHARACTERS, readYaml } from '../../../policy/yaml/pod-yaml.ts'
 
 const read = (text: string) => readYaml(text, (why) => new Error(why)).map(({ value }) => value)
 

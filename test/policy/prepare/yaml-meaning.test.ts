@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { readYaml, type YamlDocument } from '../../../policy/prepare/pod-yaml.ts'
+import { readYaml, type YamlDocument } from '../../../policy/yaml/pod-yaml.ts'
 import recorded from './kubernetes-yaml.json' with { type: 'json' }
 
 const read = (text: string): YamlDocument[] =>

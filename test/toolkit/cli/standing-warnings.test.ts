@@ -1,7 +1,7 @@
 /** At a terminal, a warning is shown in full once. */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import * as cluster from '../../../toolkit/release/deploy/cluster.ts'
-import * as kubectl from '../../../toolkit/release/deploy/kubectl.ts'
+import * as kubectl from '../../../toolkit/release/rollout/kubectl.ts'
 import { runCli } from '../../kit/cli.ts'
 import { fakeChain } from '../release/chain-kit.ts'
 import { checkout, podOf } from '../release/kit.ts'

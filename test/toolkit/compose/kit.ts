@@ -1,7 +1,7 @@
 /** Converts a Compose file of a project in memory, and prepares the result. @module */
 import { posix } from 'node:path'
 import type { ImageConfig } from '../../../policy/prepare/container.ts'
-import { readYaml } from '../../../policy/prepare/pod-yaml.ts'
+import { readYaml } from '../../../policy/yaml/pod-yaml.ts'
 import { convertCompose } from '../../../toolkit/compose/convert.ts'
 import type { Entry, Project } from '../../../toolkit/compose/project.ts'
 import { parseEnvFile } from '../../../toolkit/secrets/env-file.ts'

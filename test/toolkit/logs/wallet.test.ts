@@ -13,7 +13,7 @@ import { readRecipient } from '../../../helper/logs/age.ts'
 import { encryptLine } from '../../../helper/logs/line.ts'
 import { hashToG1, multiplyG1, serializeG1 } from '../../../sdk/crypto/bls.ts'
 import { solanaAccount } from '../../../sdk/crypto/wallets.ts'
-import { MAX_PROOFS, readWallet } from '../../../toolkit/release/folder/wallet.ts'
+import { MAX_PROOFS, readWallet } from '../../../toolkit/release/rollout/wallet.ts'
 import { APP, checkout, configOf, readerOf } from '../release/kit.ts'
 
 const MASTER = 7n

@@ -6,7 +6,7 @@ import {
   deploy,
   readAppConfig,
 } from '../../../toolkit/release/deploy/deploy.ts'
-import type { Target } from '../../../toolkit/release/deploy/target.ts'
+import type { Target } from '../../../toolkit/release/rollout/target.ts'
 import { type Files, readerOf } from './kit.ts'
 
 export const imageOf = (version: number): string =>

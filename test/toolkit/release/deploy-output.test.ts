@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { stale, walletChange } from '../../../toolkit/chain/changes.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { deploy, readAppConfig } from '../../../toolkit/release/deploy/deploy.ts'
-import type { Target } from '../../../toolkit/release/deploy/target.ts'
 import { describePlan, jsonNameOf } from '../../../toolkit/release/publish/outcome-text.ts'
+import type { Target } from '../../../toolkit/release/rollout/target.ts'
 import { checkout, readerOf } from './kit.ts'
 
 test.each([

@@ -17,11 +17,11 @@ import { discloseFiles } from '../../../toolkit/chain/disclosed-files.ts'
 import { describeCaaRecord } from '../../../toolkit/inspect/caa.ts'
 import { applyManifest } from '../../../toolkit/release/deploy/apply.ts'
 import { describeDomain } from '../../../toolkit/release/deploy/domain.ts'
+import { parseHttpsFlag, planInitHttps } from '../../../toolkit/release/init/https.ts'
 import { compareSidecars } from '../../../toolkit/release/plan/plan-https.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { SIDECAR_IMAGE } from '../../../toolkit/release/prepare/https.ts'
-import { parseHttpsFlag, planInitHttps } from '../../../toolkit/release/prepare/init-https.ts'
 import { APP, checkout } from './kit.ts'
 
 const IMAGE = `registry.example.com/web@sha256:${'ab'.repeat(32)}`

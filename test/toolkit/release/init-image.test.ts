@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import type { Io } from '../../../toolkit/io.ts'
-import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
-import { draftDeployment, safeSettings } from '../../../toolkit/release/prepare/init-image.ts'
+import { draftDeployment, safeSettings } from '../../../toolkit/release/init/image.ts'
 import {
   askDisclosure,
   warnOfEnvInGit,
   warnOfKeyInProject,
-} from '../../../toolkit/release/prepare/init-prompts.ts'
+} from '../../../toolkit/release/init/prompts.ts'
+import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { checkout, type Files, readerOf } from './kit.ts'
 

@@ -10,7 +10,7 @@ import { checkNetwork, mergeTables, parseTable, type Table } from '../../../kms/
 import { PLATFORM_ROWS, PLATFORMS, type PlatformRow } from '../../../sdk/wire/platforms.ts'
 import { applySettings } from '../../../toolkit/network/settings.ts'
 import { checkMethod } from '../../../toolkit/release/folder/method.ts'
-import { projectPin } from '../../../toolkit/release/prepare/init-pins.ts'
+import { projectPin } from '../../../toolkit/release/init/pins.ts'
 import { followNetwork } from '../../../toolkit/release/prepare/network-pins.ts'
 import { readReleasedPod } from '../../../toolkit/release/publish/read-service.ts'
 import { operatorSettings } from '../../../toolkit/sim/rehearsal/network.ts'

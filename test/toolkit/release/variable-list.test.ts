@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { parseManifestFile } from '../../../policy/prepare/pod.ts'
+import { addVariables, removeVariable } from '../../../toolkit/release/env/variable-list.ts'
 import { END_OF_VARIABLES, SET_AND_RM } from '../../../toolkit/release/prepare/deployment.ts'
-import { addVariables, removeVariable } from '../../../toolkit/release/prepare/env/variable-list.ts'
 import { editManifest } from '../../../toolkit/release/prepare/manifest-edit.ts'
 import { checkout, podOf } from './kit.ts'
 

@@ -1,7 +1,7 @@
 /** What `deploy` reads from kubectl, and the texts that it searches for credentials. @module */
-import { Event, Pod, parseList } from '../../../toolkit/release/deploy/objects.ts'
-import { listPodObstacles } from '../../../toolkit/release/deploy/pods.ts'
-import { fold, quoteLines } from '../../../toolkit/release/deploy/quote.ts'
+import { Event, Pod, parseList } from '../../../toolkit/release/rollout/objects.ts'
+import { listPodObstacles } from '../../../toolkit/release/rollout/pods.ts'
+import { fold, quoteLines } from '../../../toolkit/release/rollout/quote.ts'
 import { holdsCredential } from '../../../toolkit/secrets/detector.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { readRecording } from '../../toolkit/release/rollout/recording.ts'

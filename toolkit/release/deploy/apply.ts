@@ -7,13 +7,12 @@ import {
   type ManifestObject,
   parseManifestFile,
 } from '../../../policy/prepare/pod.ts'
-import type { YamlDocument } from '../../../policy/prepare/pod-yaml.ts'
 import { asRecord, listObjects } from '../../../policy/prepare/resources.ts'
+import type { YamlDocument } from '../../../policy/yaml/pod-yaml.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
-import { keepRequests } from './expansion.ts'
-import { isSameInitdata } from './expected.ts'
-import type { Kubectl, KubectlResult } from './kubectl.ts'
-import { referenceOf } from './observe.ts'
+import { isSameInitdata } from '../rollout/expected.ts'
+import type { Kubectl, KubectlResult } from '../rollout/kubectl.ts'
+import { referenceOf } from '../rollout/observe.ts'
 import {
   adoptFields,
   findLeftoverStrategy,
@@ -21,7 +20,8 @@ import {
   LiveObject,
   scales,
   wasAutoscaled,
-} from './ownership.ts'
+} from '../rollout/ownership.ts'
+import { keepRequests } from './expansion.ts'
 import { listServerEdits } from './servers.ts'
 
 /** As with client-side apply, the manifest wins over `kubectl edit` and `kubectl scale`. */

@@ -7,8 +7,8 @@ import { tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { isHttpsDomain } from '../../settings/prepare-options.ts'
 import { nameService } from '../prepare/https-objects.ts'
 import type { Preparation } from '../prepare/prepare.ts'
-import type { Expected } from './expected.ts'
-import type { Kubectl } from './kubectl.ts'
+import type { Expected } from '../rollout/expected.ts'
+import type { Kubectl } from '../rollout/kubectl.ts'
 
 const MAX_ADDRESSES = 8
 const Service = z.object({

@@ -8,10 +8,10 @@ import {
   requestOf,
   templatesOf,
   type VolumeClaims,
-} from './claims.ts'
-import type { Expected } from './expected.ts'
-import type { Kubectl } from './kubectl.ts'
-import type { LiveObject } from './ownership.ts'
+} from '../rollout/claims.ts'
+import type { Expected } from '../rollout/expected.ts'
+import type { Kubectl } from '../rollout/kubectl.ts'
+import type { LiveObject } from '../rollout/ownership.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 

@@ -22,8 +22,8 @@ import { openSettings } from '../prepare/open-settings.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import { readPredecessors } from '../publish/predecessors.ts'
 import type { PublishOptions } from '../publish/publish.ts'
-import { asUnavailable, openReceipts, type Receipts } from './key-records.ts'
-import type { NoRecords } from './receipts.ts'
+import { asUnavailable, openReceipts, type Receipts } from '../rollout/key-records.ts'
+import type { NoRecords } from '../rollout/receipts.ts'
 
 /** Each costs several RPC calls, but only a cluster without the claim has them read. */
 const MAX_RELEASES = 32

@@ -5,8 +5,8 @@ import { diskServerOf, type ManifestEdit, type ManifestFile } from '../../../pol
 import { asRecord, listObjects } from '../../../policy/prepare/resources.ts'
 import { countServers, listAutoscalers } from '../../../policy/prepare/server-placement.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
-import type { Kubectl } from './kubectl.ts'
-import { type LiveObject, wasAutoscaled } from './ownership.ts'
+import type { Kubectl } from '../rollout/kubectl.ts'
+import { type LiveObject, wasAutoscaled } from '../rollout/ownership.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 

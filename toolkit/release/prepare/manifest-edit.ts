@@ -5,7 +5,7 @@ import {
   type ManifestFile,
   parseManifestFile,
 } from '../../../policy/prepare/pod.ts'
-import type { YamlTree } from '../../../policy/prepare/yaml-tree.ts'
+import type { YamlTree } from '../../../policy/yaml/tree.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 
 /** A value of the manifest. `offset` turns the positions of its syntax into positions in the file. */

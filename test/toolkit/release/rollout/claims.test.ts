@@ -4,12 +4,12 @@ import { parseAllDocuments } from 'yaml'
 import * as appReleases from '../../../../sdk/chain/app-releases.ts'
 import * as appChain from '../../../../toolkit/chain/app-chain.ts'
 import { openCluster } from '../../../../toolkit/release/deploy/cluster.ts'
-import * as keyRecords from '../../../../toolkit/release/deploy/key-records.ts'
 import { findVolumeUse } from '../../../../toolkit/release/deploy/missing-claim.ts'
 import { readReleaseFolder } from '../../../../toolkit/release/folder/folder.ts'
 import { planPublication } from '../../../../toolkit/release/plan/plan-app.ts'
 import { formatDeployment } from '../../../../toolkit/release/prepare/deployment.ts'
 import { preparePod } from '../../../../toolkit/release/prepare/prepare.ts'
+import * as keyRecords from '../../../../toolkit/release/rollout/key-records.ts'
 import { checkout, readerOf } from '../kit.ts'
 
 type Json = ReturnType<typeof JSON.parse>

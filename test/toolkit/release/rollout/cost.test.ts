@@ -1,8 +1,8 @@
 /** What one verdict costs in a large namespace, counted in reads of the objects' fields. */
 import { expect, test } from 'vitest'
-import { Event, Pod, Workload } from '../../../../toolkit/release/deploy/objects.ts'
-import { quote, quoteLines } from '../../../../toolkit/release/deploy/quote.ts'
-import { decideRollout } from '../../../../toolkit/release/deploy/rollout.ts'
+import { Event, Pod, Workload } from '../../../../toolkit/release/rollout/objects.ts'
+import { quote, quoteLines } from '../../../../toolkit/release/rollout/quote.ts'
+import { decideRollout } from '../../../../toolkit/release/rollout/rollout.ts'
 import { recordsOf } from './replay.ts'
 
 const NOW = Date.UTC(2027, 0)

@@ -1,7 +1,7 @@
 /** Rollouts over time, and a cluster that lies: recorded states with a few fields changed. */
 import { expect, test } from 'vitest'
 import { parsePod } from '../../../../policy/prepare/pod.ts'
-import { expectManifest } from '../../../../toolkit/release/deploy/expected.ts'
+import { expectManifest } from '../../../../toolkit/release/rollout/expected.ts'
 import { manifestOf, toYaml } from './manifests.ts'
 import { readRecording, type State } from './recording.ts'
 import { recordsOf, replay } from './replay.ts'

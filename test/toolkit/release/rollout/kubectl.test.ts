@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { openKubectl } from '../../../../toolkit/release/deploy/kubectl.ts'
-import { fold, quote, quoteLines } from '../../../../toolkit/release/deploy/quote.ts'
+import { openKubectl } from '../../../../toolkit/release/rollout/kubectl.ts'
+import { fold, quote, quoteLines } from '../../../../toolkit/release/rollout/quote.ts'
 
 function installKubectl(script: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'kubectl-'))

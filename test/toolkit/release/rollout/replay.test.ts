@@ -1,6 +1,6 @@
 /** The verdict of `deploy` on states that `test/cluster/rollouts.long.test.ts` has recorded. */
 import { expect, test } from 'vitest'
-import type { KeyRecords } from '../../../../toolkit/release/deploy/receipts.ts'
+import type { KeyRecords } from '../../../../toolkit/release/rollout/receipts.ts'
 import { readRecording, type State } from './recording.ts'
 import { expectResult, recordsOf, replay } from './replay.ts'
 import { SITUATIONS } from './situations.ts'

@@ -1,13 +1,13 @@
 /** What `deploy` says of a volume. test/cluster/disk-server.long.test.ts gives it a real disk server. */
 import { expect, it } from 'vitest'
 import { finding } from '../../../../policy/findings.ts'
-import { Claim, Event, Pod, Workload } from '../../../../toolkit/release/deploy/objects.ts'
-import { listPodObstacles } from '../../../../toolkit/release/deploy/pods.ts'
+import { Claim, Event, Pod, Workload } from '../../../../toolkit/release/rollout/objects.ts'
+import { listPodObstacles } from '../../../../toolkit/release/rollout/pods.ts'
 import {
   adviseOnBlankDisks,
   explainContainer,
   listServerObstacles,
-} from '../../../../toolkit/release/deploy/volume.ts'
+} from '../../../../toolkit/release/rollout/volume.ts'
 
 const podOf = (status: object) =>
   Pod.parse({

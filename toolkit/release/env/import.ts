@@ -1,15 +1,15 @@
 /** `secrets import`: seals a `.env` file, and names each line that it treats otherwise. @module */
-import { utf8ToBytes } from '../../../../sdk/bytes.ts'
-import { printable } from '../../../../sdk/node/printable.ts'
-import { type Io, readTextInput, UsageError } from '../../../io.ts'
-import { holdsCredential } from '../../../secrets/detector.ts'
-import { type NewSecret, type SecretsFiles, setSecrets } from '../../../secrets/edit.ts'
-import { isMnemonicName, isVariableName, MNEMONIC } from '../../../secrets/entries.ts'
-import { ENV_FILE, parseEnvFile } from '../../../secrets/env-file.ts'
-import { type ListedSecret, listStored } from '../../../secrets/listing.ts'
-import { readSecrets } from '../../../secrets/store.ts'
-import { hasGuardedStart } from '../../../settings/settings.ts'
-import { listNames, listSealedNames } from '../deployment.ts'
+import { utf8ToBytes } from '../../../sdk/bytes.ts'
+import { printable } from '../../../sdk/node/printable.ts'
+import { type Io, readTextInput, UsageError } from '../../io.ts'
+import { holdsCredential } from '../../secrets/detector.ts'
+import { type NewSecret, type SecretsFiles, setSecrets } from '../../secrets/edit.ts'
+import { isMnemonicName, isVariableName, MNEMONIC } from '../../secrets/entries.ts'
+import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
+import { type ListedSecret, listStored } from '../../secrets/listing.ts'
+import { readSecrets } from '../../secrets/store.ts'
+import { hasGuardedStart } from '../../settings/settings.ts'
+import { listNames, listSealedNames } from '../prepare/deployment.ts'
 import {
   explainCredential,
   explainSettings,

@@ -1,10 +1,10 @@
 /** The secrets that the containers of a manifest get, before it is prepared. Pure. @module */
-import { listPlaceholders } from '../../../../policy/placeholders.ts'
-import { parseManifestFile } from '../../../../policy/prepare/pod.ts'
-import { asRecord, isSealed, readResources } from '../../../../policy/prepare/resources.ts'
-import { unlessRefused } from '../../../../sdk/errors.ts'
-import { secretNamedBy } from '../../../secrets/references.ts'
-import { listSealedNames } from '../deployment.ts'
+import { listPlaceholders } from '../../../policy/placeholders.ts'
+import { parseManifestFile } from '../../../policy/prepare/pod.ts'
+import { asRecord, isSealed, readResources } from '../../../policy/prepare/resources.ts'
+import { unlessRefused } from '../../../sdk/errors.ts'
+import { secretNamedBy } from '../../secrets/references.ts'
+import { listSealedNames } from '../prepare/deployment.ts'
 
 /** As or inside a variable or a file, directly or through a ConfigMap or Secret. A template is only searched. */
 export const listUsedSecrets = (yaml: string): Set<string> =>

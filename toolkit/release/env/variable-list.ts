@@ -5,17 +5,17 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { isCollection, isNode, isPair } from 'yaml'
-import { parseManifestFile } from '../../../../policy/prepare/pod.ts'
-import { asRecord, readResources } from '../../../../policy/prepare/resources.ts'
-import type { YamlTree } from '../../../../policy/prepare/yaml-tree.ts'
-import { unlessRefused } from '../../../../sdk/errors.ts'
+import { parseManifestFile } from '../../../policy/prepare/pod.ts'
+import { asRecord, readResources } from '../../../policy/prepare/resources.ts'
+import type { YamlTree } from '../../../policy/yaml/tree.ts'
+import { unlessRefused } from '../../../sdk/errors.ts'
 import {
   canBeVariable,
   END_OF_VARIABLES,
   formatVariable,
   listAllNames,
   SET_AND_RM,
-} from '../deployment.ts'
+} from '../prepare/deployment.ts'
 import {
   editManifest,
   follow,
@@ -25,7 +25,7 @@ import {
   type ParsedText,
   type Place,
   type TextEdit,
-} from '../manifest-edit.ts'
+} from '../prepare/manifest-edit.ts'
 
 export type Addition = {
   text: string

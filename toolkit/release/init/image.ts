@@ -8,16 +8,16 @@ import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
 import { ensureDeveloperKey } from '../../secrets/keys.ts'
 import { TEAM } from '../../secrets/log-readers.ts'
 import type { PrepareTable } from '../../settings/prepare-options.ts'
+import { findCredentials, isRuntimeSetting } from '../env/env-rules.ts'
+import { readOwners } from '../env/owners.ts'
 import {
   DEFAULT_ENV_FILE,
   DEFAULT_MANIFEST,
   formatDeployment,
   type NewVolume,
   nameOf,
-} from './deployment.ts'
-import { findCredentials, isRuntimeSetting } from './env/env-rules.ts'
-import { readOwners } from './env/owners.ts'
-import { checkLogRecipient, MANIFEST } from './prepare.ts'
+} from '../prepare/deployment.ts'
+import { checkLogRecipient, MANIFEST } from '../prepare/prepare.ts'
 
 const VOLUME_GUIDE = 'docs/how-to/use-a-persistent-volume.md#add-a-volume-to-a-manifest'
 

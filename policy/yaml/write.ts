@@ -5,8 +5,8 @@
  * @module
  */
 import { type Document, isCollection, isScalar } from 'yaml'
-import { NEEDS_ESCAPE, resolvePlain } from './yaml-scalar.ts'
-import type { YamlTree } from './yaml-tree.ts'
+import { NEEDS_ESCAPE, resolvePlain } from './scalar.ts'
+import type { YamlTree } from './tree.ts'
 
 const STEP = '  '
 /** A longer key needs the explicit form `? key`. */

@@ -11,7 +11,7 @@ import {
   resolvePlain,
   resolveQuoted,
   type ScalarValue,
-} from './yaml-scalar.ts'
+} from './scalar.ts'
 
 /** Nesting depth. A pod that uses all fields has 12 levels. */
 export const MAX_YAML_DEPTH = 64

@@ -1,7 +1,7 @@
 /** The lines of a `.env` file that a pod must not get as secrets. Pure. @module */
-import { powerOf } from '../../../assessment/variables.ts'
-import { accountsIn, holdsKeyOf } from '../../../secrets/account-keys.ts'
-import { isMnemonicName } from '../../../secrets/entries.ts'
+import { powerOf } from '../../assessment/variables.ts'
+import { accountsIn, holdsKeyOf } from '../../secrets/account-keys.ts'
+import { isMnemonicName } from '../../secrets/entries.ts'
 
 type Variables = Readonly<Record<string, string>>
 

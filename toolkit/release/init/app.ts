@@ -28,22 +28,17 @@ import { TEAM } from '../../secrets/log-readers.ts'
 import { formatMnemonicLine } from '../../secrets/mnemonic-line.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { parseSettings, readSettingsText, settingsPath } from '../../settings/settings.ts'
+import { formatOwnerLine } from '../env/owners.ts'
 import { findNeighbours } from '../folder/neighbours.ts'
-import { DEFAULT_ENV_FILE } from './deployment.ts'
-import { formatOwnerLine } from './env/owners.ts'
-import { draftFromCompose, sealSecrets } from './init-compose.ts'
-import { parseHttpsFlag, planInitHttps } from './init-https.ts'
-import { type Draft, draftDeployment, safeSettings } from './init-image.ts'
-import { chooseMethods, helperMethod, pinsOf, projectPin } from './init-pins.ts'
-import {
-  askDisclosure,
-  requireNetworkFile,
-  warnOfEnvInGit,
-  warnOfKeyInProject,
-} from './init-prompts.ts'
-import { chooseVolume, runsPeerPods } from './init-volume.ts'
-import { followNetwork, runtimeClassFor } from './network-pins.ts'
-import { checkLogRecipient } from './prepare.ts'
+import { DEFAULT_ENV_FILE } from '../prepare/deployment.ts'
+import { followNetwork, runtimeClassFor } from '../prepare/network-pins.ts'
+import { checkLogRecipient } from '../prepare/prepare.ts'
+import { draftFromCompose, sealSecrets } from './compose.ts'
+import { parseHttpsFlag, planInitHttps } from './https.ts'
+import { type Draft, draftDeployment, safeSettings } from './image.ts'
+import { chooseMethods, helperMethod, pinsOf, projectPin } from './pins.ts'
+import { askDisclosure, requireNetworkFile, warnOfEnvInGit, warnOfKeyInProject } from './prompts.ts'
+import { chooseVolume, runsPeerPods } from './volume.ts'
 
 export type InitAppOptions = NetworkOptions &
   SignerOptions & {

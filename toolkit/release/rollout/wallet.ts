@@ -18,7 +18,7 @@ import { createLogReader } from '../../logs/reader.ts'
 import { readDeveloperKey } from '../../secrets/keys.ts'
 import { hasEntry } from '../../secrets/listing.ts'
 import { readSecrets } from '../../secrets/store.ts'
-import { readFolderConfig } from './folder.ts'
+import { readFolderConfig } from '../folder/folder.ts'
 
 const EVM_BYTES = 20
 const KEY_BYTES = EVM_BYTES + 32

@@ -1,22 +1,22 @@
 /** For the commands that seal: checks values against the placeholders of the app's manifest. @module */
 import { join } from 'node:path'
-import { parseStoredEigenxToml } from '../../../../helper/config/eigenx-toml.ts'
-import type { Template } from '../../../../policy/placeholders.ts'
-import { listManifestTemplates } from '../../../../policy/prepare/guarded-start.ts'
-import { parsePod } from '../../../../policy/prepare/pod.ts'
-import { unlessRefused } from '../../../../sdk/errors.ts'
-import { printableLines } from '../../../../sdk/node/printable.ts'
-import { readEigenxToml } from '../../../eigenx-toml.ts'
-import { type Io, UsageError } from '../../../io.ts'
-import type { NewSecret, SecretsFiles } from '../../../secrets/edit.ts'
+import { parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+import type { Template } from '../../../policy/placeholders.ts'
+import { listManifestTemplates } from '../../../policy/prepare/guarded-start.ts'
+import { parsePod } from '../../../policy/prepare/pod.ts'
+import { unlessRefused } from '../../../sdk/errors.ts'
+import { printableLines } from '../../../sdk/node/printable.ts'
+import { readEigenxToml } from '../../eigenx-toml.ts'
+import { type Io, UsageError } from '../../io.ts'
+import type { NewSecret, SecretsFiles } from '../../secrets/edit.ts'
 import {
   hasGuardedStart,
   parseReleaseSettings,
   readSettingsText,
   settingsPath,
-} from '../../../settings/settings.ts'
-import { findMisfits } from '../../folder/filled.ts'
-import { findSealedMisfits } from '../../folder/filled-values.ts'
+} from '../../settings/settings.ts'
+import { findMisfits } from '../folder/filled.ts'
+import { findSealedMisfits } from '../folder/filled-values.ts'
 import { readAppManifest } from './manifest.ts'
 
 /**

@@ -1,14 +1,14 @@
 /** Keeps the variables of the pod.yaml that `init --image` wrote in step with the secrets. @module */
 import { dirname, join } from 'node:path'
-import { type Io, readIfThere, rewriteText } from '../../../io.ts'
-import { isMnemonicName } from '../../../secrets/entries.ts'
+import { type Io, readIfThere, rewriteText } from '../../io.ts'
+import { isMnemonicName } from '../../secrets/entries.ts'
 import {
   canBeVariable,
   DEFAULT_MANIFEST,
   followsSetAndRm,
   formatVariable,
   listSealedNames,
-} from '../deployment.ts'
+} from '../prepare/deployment.ts'
 import { explainSettings, isRuntimeSetting } from './env-rules.ts'
 import { listUsedSecrets } from './used-secrets.ts'
 import { addVariables, removeVariable } from './variable-list.ts'

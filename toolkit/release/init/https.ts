@@ -6,11 +6,11 @@ import { parseManifestFile, parsePod } from '../../../policy/prepare/pod.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { isHttpsDomain, type PrepareTable } from '../../settings/prepare-options.ts'
-import { DEFAULT_MANIFEST } from './deployment.ts'
-import { findHttpsObstacle } from './https.ts'
-import { chooseAppPort } from './https-port.ts'
-import { MANIFEST } from './prepare.ts'
-import { isSimulatedClass } from './volume.ts'
+import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
+import { findHttpsObstacle } from '../prepare/https.ts'
+import { chooseAppPort } from '../prepare/https-port.ts'
+import { MANIFEST } from '../prepare/prepare.ts'
+import { isSimulatedClass } from '../prepare/volume.ts'
 
 export type HttpsFlag = { domain: string; port: number | undefined }
 

@@ -1,8 +1,8 @@
 /** The accounts that own an app, as far as a command knows them without the chain. @module */
-import { readEnvironment } from '../../../../sdk/environment.ts'
-import type { Io } from '../../../io.ts'
-import { accountsIn } from '../../../secrets/account-keys.ts'
-import { readSettingsText, settingsPath } from '../../../settings/settings.ts'
+import { readEnvironment } from '../../../sdk/environment.ts'
+import type { Io } from '../../io.ts'
+import { accountsIn } from '../../secrets/account-keys.ts'
+import { readSettingsText, settingsPath } from '../../settings/settings.ts'
 import { OWNER_KEY_VARIABLES } from './env-rules.ts'
 
 /** A comment, because it is no setting of the release, and may be out of date. */

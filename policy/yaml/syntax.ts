@@ -4,8 +4,8 @@
  * @module
  */
 import { Composer, CST, type Document, type ErrorCode, Lexer, Parser } from 'yaml'
-import { NEEDS_ESCAPE } from './yaml-scalar.ts'
-import { MAX_YAML_DEPTH, type TreeContext } from './yaml-tree.ts'
+import { NEEDS_ESCAPE } from './scalar.ts'
+import { MAX_YAML_DEPTH, type TreeContext } from './tree.ts'
 
 const QUOTE_IT = 'Check the indentation, and quote text that contains ": "'
 /** The library's own messages may quote the file. */

@@ -1,14 +1,9 @@
 /** `secrets set` and `secrets rm`: one secret that the user names, and its line in pod.yaml. @module */
-import { parseUtf8 } from '../../../../sdk/bytes.ts'
-import type { Io } from '../../../io.ts'
-import {
-  type NewSecret,
-  removeSecret,
-  type SecretsFiles,
-  setSecrets,
-} from '../../../secrets/edit.ts'
-import type { ListedSecret } from '../../../secrets/listing.ts'
-import { hasGuardedStart } from '../../../settings/settings.ts'
+import { parseUtf8 } from '../../../sdk/bytes.ts'
+import type { Io } from '../../io.ts'
+import { type NewSecret, removeSecret, type SecretsFiles, setSecrets } from '../../secrets/edit.ts'
+import type { ListedSecret } from '../../secrets/listing.ts'
+import { hasGuardedStart } from '../../settings/settings.ts'
 import { explainCredential, findCredentials } from './env-rules.ts'
 import { readSecretNames } from './import.ts'
 import { followNewSecret, followRemoval } from './manifest.ts'

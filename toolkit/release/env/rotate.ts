@@ -21,9 +21,9 @@ import { isMnemonicName } from '../../secrets/entries.ts'
 import { listStored } from '../../secrets/listing.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { exposedGenerations } from '../plan/history.ts'
+import { readEarlierInitdata } from '../prepare/output.ts'
 import { readPredecessors } from '../publish/predecessors.ts'
-import { warnOfMisfits } from './env/places.ts'
-import { readEarlierInitdata } from './output.ts'
+import { warnOfMisfits } from './places.ts'
 
 export type RotateOptions = SecretsFiles &
   ChainOptions & {

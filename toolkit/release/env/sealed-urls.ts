@@ -1,10 +1,10 @@
 /** Tells the developer of a disclosed app which imported secrets hide an address from its users. @module */
-import { placeholderOf } from '../../../../policy/placeholders.ts'
-import type { Io } from '../../../io.ts'
-import type { NewSecret, SecretsFiles } from '../../../secrets/edit.ts'
-import { parseReleaseSettings, readSettingsText, settingsPath } from '../../../settings/settings.ts'
-import { DISCLOSE } from '../../folder/base.ts'
-import { readBase } from '../../folder/sources.ts'
+import { placeholderOf } from '../../../policy/placeholders.ts'
+import type { Io } from '../../io.ts'
+import type { NewSecret, SecretsFiles } from '../../secrets/edit.ts'
+import { parseReleaseSettings, readSettingsText, settingsPath } from '../../settings/settings.ts'
+import { DISCLOSE } from '../folder/base.ts'
+import { readBase } from '../folder/sources.ts'
 
 /** Also `jdbc:postgresql://` and `git+https://`. */
 const URL = /^\s*[a-z][a-z\d+.:-]{0,64}:\/\/\S/i

@@ -2,8 +2,8 @@
 import { posix } from 'node:path'
 import { rowOfMethod } from '../../../sdk/wire/platforms.ts'
 import { UsageError } from '../../io.ts'
-import type { NewVolume } from './deployment.ts'
-import { isSimulatedClass } from './volume.ts'
+import type { NewVolume } from '../prepare/deployment.ts'
+import { isSimulatedClass } from '../prepare/volume.ts'
 
 type App = { hasImage: boolean; runtimeClass: string | undefined; methods: readonly string[] }
 

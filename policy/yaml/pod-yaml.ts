@@ -5,15 +5,15 @@
  */
 import { getHeapStatistics } from 'node:v8'
 import { type EigenxError, inputTooLarge } from '../../sdk/errors.ts'
-import { parseDocument } from './yaml-syntax.ts'
+import { parseDocument } from './syntax.ts'
 import {
   buildTree,
   MAX_ALIAS_EXPANSION,
   type TreeContext,
   type YamlRefusal,
   type YamlTree,
-} from './yaml-tree.ts'
-import { writeYaml } from './yaml-write.ts'
+} from './tree.ts'
+import { writeYaml } from './write.ts'
 
 export const MAX_YAML_CHARACTERS = 8 * 1024 * 1024
 /** Indicators, scalars, white space and line ends. A line `key: value` has five. */

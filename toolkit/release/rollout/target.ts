@@ -1,6 +1,7 @@
 /** Where `deploy` starts the pod: a Kubernetes cluster, or the simulator. @module */
-import type { WalletResult } from '../folder/wallet.ts'
+
 import type { Preparation } from '../prepare/prepare.ts'
+import type { WalletResult } from './wallet.ts'
 
 export type PodOutcome = {
   /** `applied`: there is no pod start that could be checked. */

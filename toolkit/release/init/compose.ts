@@ -15,11 +15,11 @@ import { MAX_COMPOSE_BYTES } from '../../compose/yaml.ts'
 import { type Io, readIfThere, readTextInput, systemReason, UsageError } from '../../io.ts'
 import { setSecrets } from '../../secrets/edit.ts'
 import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
-import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, nameOf, withAppName } from './deployment.ts'
-import { findCredentials, OWNER_KEY_VARIABLES } from './env/env-rules.ts'
-import { readOwners } from './env/owners.ts'
-import { type Draft, isNameTaken, type NewApp } from './init-image.ts'
-import { MANIFEST } from './prepare.ts'
+import { findCredentials, OWNER_KEY_VARIABLES } from '../env/env-rules.ts'
+import { readOwners } from '../env/owners.ts'
+import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, nameOf, withAppName } from '../prepare/deployment.ts'
+import { MANIFEST } from '../prepare/prepare.ts'
+import { type Draft, isNameTaken, type NewApp } from './image.ts'
 
 const COMPOSE_FILE = { field: 'a Compose file', maxBytes: MAX_COMPOSE_BYTES }
 const MOUNTED_FILE = { field: 'a mounted file', maxBytes: MAX_PINNED_FILE_BYTES }
