@@ -1,0 +1,64 @@
+/** What a release is compiled from. @module */
+
+import type { InitdataAlgorithm } from '../types.ts'
+import type { ImageConfig } from './container.ts'
+import type { IsTemplate } from './filled.ts'
+import type { VolumeContext } from './persistent-volume.ts'
+import type { Pod } from './pod-spec.ts'
+
+export type PrepareInput = {
+  podYaml: string
+  /** Other files of `[data]`: `eigenx.toml`, and `aa.toml` or `cdh.toml` of your own. */
+  files: Readonly<Record<string, string>>
+  /** Which workload of the file, by its name or as `Kind/name`. */
+  workload?: string
+  /** Image as written in the manifest -> its configuration. */
+  imageConfigs?: Readonly<Record<string, ImageConfig>>
+  /** Image without a digest -> the digest that its tag has now, for the remedy. */
+  tagDigests?: Readonly<Record<string, string>>
+  /** The container that the release is about; the first one by default. */
+  appContainer?: string
+  /** The host may read the containers' output (`kubectl logs`). */
+  allowLogs?: boolean
+  /** age recipients to whom the guest encrypts the containers' output. Implies `requireGuard`. */
+  logsTo?: readonly string[]
+  /** The helper requests the key only in a guest that refuses containers with sealed values. */
+  requireGuard?: boolean
+  /**
+   * Containers start only through the guest's container guard, which supplies `sealed.NAME`,
+   * verifies the files of ConfigMaps, and gives each container its own image.
+   */
+  guardedStart?: boolean
+  /** With `guardedStart`: the secret that a value requests. Default: `NAME` for `sealed.NAME`. */
+  secretOf?: (value: string) => string | undefined
+  /** The guest admits connections only to declared and probed ports. Needs `guardedStart`. */
+  declaredPortsOnly?: boolean
+  /** With `guardedStart`: the guard writes `localhost` and the pod's `hostAliases` into /etc/hosts. */
+  pinHosts?: boolean
+  /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
+  allowExecProbes?: boolean
+  /**
+   * Lets a pod with several images start on Kata 4.3 and later, where the host can run a
+   * container's command on another image of the pod.
+   */
+  allowImageSwap?: boolean
+  /** `false`: the guest refuses a blank disk for the persistent volume instead of formatting it. */
+  volumeCreate?: boolean
+  /**
+   * For a pod with a new claim: sets its `volumeMode` to Block, and moves the pod's disk-backed
+   * emptyDirs into memory.
+   */
+  convertVolumes?: boolean
+  /** Names of the release's secrets. The CDH pulls images with `default/credential/registry`. */
+  resources?: readonly string[]
+  /** Of the helper, with its digest, where it runs as a container of the pod. */
+  helperImage?: string
+  algorithm?: InitdataAlgorithm
+  /** Further annotations of the pod. They are not part of the initdata. */
+  annotations?: Readonly<Record<string, string>>
+  /** Changes the pod before anything is derived from it. Refusals keep the manifest's lines. */
+  editPod?: (pod: Pod) => Pod
+}
+
+export type ToolkitInput = PrepareInput &
+  Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>> & { isTemplate?: IsTemplate }

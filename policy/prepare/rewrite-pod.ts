@@ -1,0 +1,102 @@
+/** Adds the volume, the guard and the helper to a pod, and resolves its containers. @module */
+
+import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
+import { describeGuard, requestGuardDevice } from './container-guard.ts'
+import { planGuardedStart } from './guarded-start.ts'
+import { namedPlatform } from './guest-config.ts'
+import { addHelper } from './helper.ts'
+import { checkHostAliases } from './hosts.ts'
+import type { ToolkitInput } from './input.ts'
+import { refuseMarked } from './marker.ts'
+import { planPersistentVolume, refuseCdiVariable } from './persistent-volume.ts'
+import { checkPod, type Manifest } from './pod.ts'
+import { allContainers, type Pod, type PodContainer } from './pod-spec.ts'
+import type { Refuse } from './refusals.ts'
+
+export type RewrittenPod = {
+  /** Before guarded start marks its containers. */
+  pod: Pod
+  configOf: (container: PodContainer) => ImageConfig | undefined
+  volume: ReturnType<typeof planPersistentVolume>
+  /** The head of the guard's table in eigenx.toml; empty without the guard. */
+  guardTable: string
+  start: ReturnType<typeof planGuardedStart> | undefined
+  unmarked: readonly PreparedContainer[]
+  containers: readonly PreparedContainer[]
+  app: PreparedContainer | undefined
+  /** The helper runs as a container of the pod. */
+  hasSidecar: boolean
+  /** The containers request the guard by its CDI device. */
+  isGuarded: boolean
+  /** The containers request the guard by the marker of guarded start. */
+  isMarked: boolean
+}
+
+export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse): RewrittenPod {
+  const { helperImage, appContainer, diskServer, isSimulated = false } = input
+  const hasSidecar = helperImage !== undefined
+  const edited = input.editPod?.(parsed.pod) ?? parsed.pod
+  checkPod(edited, refuse, input.allowExecProbes === true)
+  checkHostAliases(edited, refuse, input.guardedStart === true && input.pinHosts === true)
+  const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
+  const convert = input.convertVolumes === true
+  const volume = planPersistentVolume(
+    { ...parsed, pod: edited },
+    { configOf, convert, hasSidecar, diskServer, isSimulated, refuse },
+  )
+  const guardTable = describeGuard(input, refuse)
+  const isMarked = input.guardedStart === true
+  // The marker takes the place of the guard's CDI device.
+  const isGuarded = guardTable !== '' && !isMarked
+  if (isGuarded && !volume) refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
+  const own = isGuarded ? requestGuardDevice(volume?.pod ?? edited) : (volume?.pod ?? edited)
+  const pod = hasSidecar ? addHelper(own, helperImage, input.files['eigenx.toml'] ?? '') : own
+  const written = allContainers(pod)
+  if (new Set(written.map(({ name }) => name)).size !== written.length)
+    refuse('names-twice', 'spec.containers')
+  const guardsTpm = namedPlatform(input.files)?.cloudTpm !== undefined
+  const makeContainers = (of: Pod, report: Refuse): PreparedContainer[] =>
+    allContainers(of).map((item) =>
+      makeContainer({ ...parsed, pod: of }, item, {
+        config: configOf(item),
+        tagDigest: ownValue(input.tagDigests, item.image),
+        guardsTpm,
+        refuse: report,
+      }),
+    )
+  const unmarked = makeContainers(pod, refuse)
+  for (const container of unmarked) refuseMarked(container, refuse)
+  const start = isMarked
+    ? planGuardedStart(
+        { ...parsed, pod },
+        unmarked,
+        configOf,
+        refuse,
+        input.secretOf,
+        input.isTemplate,
+      )
+    : undefined
+  // Refusals are about the manifest as it was written.
+  const containers = start ? makeContainers(start.pod, () => {}) : unmarked
+  const app = containers.find(({ name }) => name === (appContainer ?? name))
+  if (app === undefined)
+    refuse('no-such-container', 'spec.containers', JSON.stringify(appContainer))
+  return {
+    pod,
+    configOf,
+    volume,
+    guardTable,
+    start,
+    unmarked,
+    containers,
+    app,
+    hasSidecar,
+    isGuarded,
+    isMarked,
+  }
+}
+
+const ownValue = <T>(
+  record: Readonly<Record<string, T>> | undefined,
+  key: string,
+): T | undefined => (record !== undefined && Object.hasOwn(record, key) ? record[key] : undefined)
