@@ -108,7 +108,7 @@ const HEALTH_KEYS = [
   ...['test', 'disable', 'interval', 'timeout', 'retries', 'start_period', 'start_interval'],
 ] as const
 
-/** @param isAwaited - Another service depends on this one. @returns The startup probe. */
+/** @param isAwaited - A service waits until this one is healthy. @returns The startup probe. */
 export function convertHealthCheck(
   context: CommandContext,
   node: Node | undefined,

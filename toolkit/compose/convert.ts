@@ -24,6 +24,7 @@ import {
   type PodSettings,
   refuseHostAccess,
 } from './settings.ts'
+import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
 import { formatVariables, loadDotenv, readVariables } from './variables.ts'
 import { convertVolumes } from './volumes.ts'
 import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
@@ -103,10 +104,9 @@ function convert(root: Reader): Conversion | undefined {
       ]
     }),
   )
-  const withRole = (isMain: boolean): object[] =>
-    [...containers].flatMap(([{ role }, container]) =>
-      (role === 'main') === isMain ? container : [],
-    )
+  const toContainers = (list: readonly Service[]): object[] =>
+    list.flatMap((one) => containers.get(one) ?? [])
+  reportOrder(services)
   const { bytes, text } = describeLargeParts(
     [...containers.values()] as PodContainer[],
     (container) => storage.pinned.get(container) ?? 0,
@@ -122,7 +122,8 @@ function convert(root: Reader): Conversion | undefined {
     name,
     manifest: formatManifest({
       ...{ name, hostAliases, settings, storage, ports, isOwnHosts: project.isOwnHosts },
-      ...{ containers: withRole(true), initContainers: withRole(false) },
+      containers: toContainers(services.filter(({ role }) => role === 'main')),
+      initContainers: toContainers(orderDependencies(services)),
     }),
     differences: describeDifferences(root.findings.differences),
     secrets,
@@ -147,9 +148,9 @@ function convertService(
   refuseHostAccess(reader, fields)
   const context = { reader, variables: readVariables(reader, fields) }
   const command = convertCommand(context, fields, image)
-  const startupProbe = convertHealthCheck(context, fields.healthcheck, role === 'sidecar')
+  const isAwaited = role === 'sidecar' && service.mustBeHealthy
+  const startupProbe = convertHealthCheck(context, fields.healthcheck, isAwaited)
   if (service.mustBeHealthy && startupProbe === undefined) reader.differ('image-health')
-  if (role !== 'main') reader.differ('order')
   // Kubernetes allows no hook in an init container.
   if (role === 'init') reader.ignore(fields.post_start, fields.pre_stop)
   const lifecycle = role === 'init' ? undefined : convertHooks(context, fields)
@@ -163,11 +164,7 @@ function convertService(
       { containerPort: target, ...protocolOf(protocol) },
     ]),
   )
-  // Without a restart policy, a service with a port or a health check is taken for a server.
-  const isServer =
-    [fields.ports, fields.expose, fields.healthcheck].some(Boolean) || role === 'sidecar'
-  const restart = reader.peek(fields.restart) || (isServer ? 'always' : 'no')
-  if (role !== 'init' && !/^(?:always|unless-stopped)$/.test(restart)) reader.differ('restart')
+  reportRestarts(service, image)
   return {
     ...(role === 'sidecar' && { restartPolicy: 'Always' }),
     ...{ ...command, workingDir, ports: ifAny([...ports.values()]) },

@@ -2,6 +2,8 @@
 import { MERGE_FIRST } from './yaml.ts'
 
 const GUIDE = 'docs/how-to/port-an-app.md'
+const RUN_ONCE =
+  'To run a job once at the pod’s start, let another service depend on it with "condition: service_completed_successfully".'
 
 /** Each text gets the list of its cases. They are printed in this order, so warnings come last. */
 const DIFFERENCES = {
@@ -13,15 +15,14 @@ const DIFFERENCES = {
   'any-address': (ports) =>
     `note: the Service listens on its own address, not on the address of ${ports}.`,
   localhost: () =>
-    'note: services reach each other by name, but see each other as localhost, which some databases trust without a password.',
+    'note: services reach each other by name, but see each other as localhost, which some databases trust without a password. A server must listen on 0.0.0.0 or 127.0.0.1, not only on $HOSTNAME.',
   networks: (names) =>
     `note: the pod has one network, with a way out, so these separate nothing and fix no address: ${names}.`,
   'lower-case': (names) =>
     `note: some images resolve these host names only in lower case: ${names}.`,
   'shared-settings': (keys) => `note: these apply to every container of the pod: ${keys}.`,
   renamed: (names) => `note: Kubernetes needs other names for these containers: ${names}.`,
-  volume: (folders) =>
-    `note: one encrypted volume keeps ${folders}. Each folder starts empty, without the image’s files and owner.`,
+  volume: (folders) => `note: one encrypted volume keeps ${folders}.`,
   nested: (paths) => `note: ${paths} lasts as part of the folder around it, without a mount.`,
   'peer-only': (names) =>
     `note: only a peer pod can mount the volume in ${names}. Your own hosts allow one main container, and no sidecar.`,
@@ -35,17 +36,19 @@ const DIFFERENCES = {
   shell: (names) => `note: the shell reads these from variables, and not as script text: ${names}.`,
   wallet: (names) =>
     `note: ${names} gets the app’s own wallet. To import the phrase that Compose uses, run "eigenx-tee secrets set MNEMONIC", with the phrase on standard input.`,
-  order: (names) => `note: these start first: ${names}. The host can ignore that order.`,
+  order: (names) =>
+    `note: these start first, one after the other: ${names}. If one needs a later service, add that service to its depends_on. The host can ignore that order.`,
   exec: (names) =>
     `note: allow_exec_probes lets the host run these commands at any time: ${names}. A health check runs only until it first passes.`,
   'no-health': (names) =>
     `note: nothing waits for the health check of ${names}, so the pod does not run it.`,
-  restart: (names) => `note: the pod restarts ${names} whenever it ends, also after success.`,
+  restart: (names) =>
+    `note: the pod restarts ${names} whenever it ends, also after success. ${RUN_ONCE}`,
   profiles: (names) =>
     `note: left out, because COMPOSE_PROFILES in .env names no profile of theirs, or they have no replica: ${names}.`,
   ignored: (keys) => `note: not applied in a pod: ${keys}.`,
-  group: (names) =>
-    `note: ${names} runs in group 0, because the image names no group for its user.`,
+  'time-zone': (names) =>
+    `note: left out the mount of the host’s time zone in ${names}. For a zone other than the image’s, set the variable TZ.`,
   build: (steps) => `Build and push these images first, for linux/amd64:\n  ${steps}`,
   public: (places) =>
     `warning: these values of .env must be public, and are in pod.yaml: ${places}.`,
@@ -66,6 +69,10 @@ const DIFFERENCES = {
     `warning: ${places} begins with "sealed.", so the container gets the secret of that name.`,
   'shared-port': (ports) =>
     `warning: the containers share one address, so only one can listen on ${ports}. Configure another port for the others.`,
+  ends: (names) =>
+    `warning: by its restart policy, ${names} may end. The pod would then restart it for ever, and never be ready. ${RUN_ONCE} For a service that keeps running, write "restart: always".`,
+  'held-up': (waits) =>
+    `warning: unlike in Compose, ${waits}. If a health check or job needs a waiting service, the pod never starts: name that service under depends_on.`,
   'image-health': (names) =>
     `warning: a pod ignores an image’s HEALTHCHECK, so nothing waits until ${names} is healthy. Add a startupProbe.`,
   'own-hosts': (names) =>
@@ -80,6 +87,8 @@ const DIFFERENCES = {
   'host-gateway': (names) => `warning: the pod cannot reach Docker’s host as ${names}.`,
   dstack: (names) =>
     `warning: left out the mount of dstack’s socket in ${names}. Replace the app’s calls of it, as the table in ${GUIDE}#from-dstack shows.`,
+  rofl: (names) =>
+    `warning: left out the mount of ROFL’s socket in ${names}. Replace the app’s calls of it: ${GUIDE}#from-rofl`,
   override: (file) => `warning: ${file} was not read. ${MERGE_FIRST}`,
   'user-data': (parts) =>
     `warning: the pod may exceed the user data of AWS. Its largest parts are ${parts}. Move long commands and values into configs or the image.`,

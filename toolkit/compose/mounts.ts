@@ -20,6 +20,8 @@ export type Definitions = Fields<'volumes' | 'configs' | 'secrets'>
 const MAX_MOUNTS = 256
 const PATH = /^[./~]/
 const DSTACK_SOCKET = /\/(?:dstack|tappd)\.sock$|^\/(?:var\/)?run\/dstack$/
+const ROFL_SOCKET = /\/rofl-appd\.sock$/
+const TIME_ZONE = /^\/(?:etc\/(?:localtime|timezone|TZ)$|usr\/share\/zoneinfo(?:\/|$))/
 const MOUNT_KEYS = [
   ...['type', 'source', 'target', 'read_only', 'consistency', 'bind', 'volume', 'tmpfs', 'image'],
 ] as const
@@ -60,6 +62,8 @@ export function readMounts(
       return reader.refuse(mount.node, 'The path in the container must begin with /.') ?? []
     if (isUnmountable(target) || /^\/(?:|dev|sys|proc.*)$/.test(target))
       return reader.refuse(mount.node, `A pod can mount nothing at ${show(target)}.`) ?? []
+    if (mount.source.kind === 'memory' && mount.source.size)
+      reader.differ('ignored', `the size of ${reader.service}:${show(target)}`)
     return { ...mount, target }
   })
   // As in Compose, the later of two mounts at one path applies.
@@ -166,11 +170,13 @@ function findLocal(reader: Reader, node: Node, template: string): Source | undef
   const spelled = secrets.render(template, ({ name }) => `$${name}`)
   const written = show(revealed === '~' && node.text ? node.text : spelled)
   if (DSTACK_SOCKET.test(path)) return void reader.differ('dstack')
+  if (ROFL_SOCKET.test(path)) return void reader.differ('rofl')
+  if (TIME_ZONE.test(path)) return void reader.differ('time-zone')
   if (/\/(?:docker|podman|containerd)\.sock$/.test(path))
     return reader.refuse(node, `${written} is Docker’s socket, and a pod has no Docker.`)
   if (revealed.startsWith('~') || !isInProject(reader, path)) {
-    const remedy = /^\/etc\/(?:localtime|timezone)$/.test(path)
-      ? 'Remove the mount, and set the variable TZ.'
+    const remedy = /\.sock(?:et)?$/.test(path)
+      ? 'Remove the mount, and reach that program over the network.'
       : 'Use a named volume for data, or a path inside the project for files.'
     return reader.refuse(
       node,

@@ -18,6 +18,7 @@ export type Service = {
   role: 'main' | 'sidecar' | 'init'
   /** A service waits until this one is healthy. */
   mustBeHealthy: boolean
+  dependencies: Service[]
 }
 
 type Dependency = { node: Node; name: string; condition: string; isRequired: boolean }
@@ -38,7 +39,7 @@ export function listServices(root: Reader, nodes: readonly Node[]): Service[] {
     if (container !== node.key) reader.differ('renamed', `${container} for ${reader.service}`)
     const fields = readServiceFields(reader, node)
     const service = { name: node.key, container, node, fields, reader }
-    services.set(node.key, { ...service, role: 'main', mustBeHealthy: false })
+    services.set(node.key, { ...service, role: 'main', mustBeHealthy: false, dependencies: [] })
   }
   const ordered = new Set<Service>()
   const visit = (service: Service, path: readonly Service[]): void => {
@@ -54,6 +55,7 @@ export function listServices(root: Reader, nodes: readonly Node[]): Service[] {
       else {
         if (other.role !== 'init') other.role = condition === CONDITIONS[2] ? 'init' : 'sidecar'
         other.mustBeHealthy ||= condition === CONDITIONS[1]
+        service.dependencies.push(other)
         visit(other, [...path, service])
       }
     }

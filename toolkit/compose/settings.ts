@@ -92,14 +92,16 @@ function convertUser(reader: Reader, node: Node, image: ImageConfig = {}): objec
       .find(([name, , id]) => (ID.test(who) ? id : name) === who)
   const account = find(image.passwd, user || 'root')
   const uid = ID.test(user) ? user : account?.[2]
-  const gid = ID.test(group) ? group : group ? find(image.group, group)?.[2] : (account?.[3] ?? '0')
-  if (!ID.test(uid ?? '') || !ID.test(gid ?? ''))
-    return reader.refuse(
-      node,
-      'The image cannot be read, or lacks this user or group. Write numbers, such as "1000:1000".',
-    )
-  if (group === '' && account === undefined) reader.differ('group')
-  return { runAsUser: Number(uid), runAsGroup: Number(gid) }
+  const gid = ID.test(group) ? group : group ? find(image.group, group)?.[2] : account?.[3]
+  // `release prepare` looks up the group in the image that is deployed, which may not exist yet.
+  if (ID.test(user) && group === '' && account === undefined) return { runAsUser: Number(user) }
+  if (ID.test(uid ?? '') && ID.test(gid ?? ''))
+    return { runAsUser: Number(uid), runAsGroup: Number(gid) }
+  const missing = ID.test(uid ?? '') ? `group ${show(group)}` : `user ${show(user)}`
+  const cause = image.passwd
+    ? `The image has no ${missing}. Correct the name`
+    : `The image’s /etc/passwd cannot be read, so the ${missing} is unknown. Push the image, log in to its registry`
+  return reader.refuse(node, `${cause}, or write numbers, such as "1000:1000".`)
 }
 
 export function addPodSettings(

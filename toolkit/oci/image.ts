@@ -33,7 +33,7 @@ const Manifest = z.looseObject({
 const RootFs = z.looseObject({ rootfs: z.looseObject({ diff_ids: z.array(z.string()) }) })
 
 /**
- * Reads layers only for a reference with a digest.
+ * Unless `layers` is given, reads layers only for a reference with a digest.
  * @param warn - Receives the reason why a registry is unreachable.
  * @returns `undefined` in that case, so that the rest of a manifest can be checked offline.
  * @throws EigenxError CONFIG_INVALID with what the registry did
@@ -41,7 +41,7 @@ const RootFs = z.looseObject({ rootfs: z.looseObject({ diff_ids: z.array(z.strin
 export async function readImage(
   reference: ImageReference,
   warn: (message: string) => void = () => {},
-  { layers = true, links = false, access = false }: ImageDepth = {},
+  { layers = reference.digest !== undefined, links = false, access = false }: ImageDepth = {},
 ): Promise<RegistryImage | undefined> {
   const placeholder = findPlaceholder(reference)
   if (placeholder !== undefined) return placeholder
@@ -53,7 +53,7 @@ export async function readImage(
     const manifest = Manifest.parse(await chooseManifest(registry, value))
     const blob = await registry.json(`blobs/${manifest.config.digest}`)
     const config = parseImageConfig(blob.value, registry.name)
-    if (reference.digest === undefined || !layers) return { digest, config }
+    if (!layers) return { digest, config }
     const { volumes = [] } = config
     // Volumes that cannot be inspected count as filled: the guest would refuse the host's copies.
     const files = manifest.layers.some(({ mediaType }) => mediaType?.endsWith('+encrypted'))

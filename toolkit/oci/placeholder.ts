@@ -18,7 +18,7 @@ export function findPlaceholder({
   digest = PLACEHOLDER_PREFIX + createHash('sha256').update(tag).digest('hex').slice(0, 16),
 }: ImageReference): RegistryImage | undefined {
   if (domain !== PLACEHOLDER_REGISTRY || !digest.startsWith(PLACEHOLDER_PREFIX)) return undefined
-  return { digest, config: { entrypoint: ['/placeholder'] } }
+  return { digest, config: { entrypoint: ['/placeholder'], passwd: '' } }
 }
 
 /** Twelve digits of a digest. Placeholders differ only in their last digits. */

@@ -41,7 +41,7 @@ it('dependencies start first, and only published ports open', () => {
   ])
   expect(hasExecProbes).toBe(true)
   expect(said).toMatch(
-    /stay closed: app:9229.*localhost.*image’s files and owner.*own hosts.*ignore that order.*allow_exec_probes/s,
+    /stay closed: app:9229.*localhost.*encrypted volume.*own hosts.*ignore that order.*allow_exec_probes/s,
   )
   expect(convert(SHOP, {}, { isOwnHosts: true }).said).toContain('warning: your own hosts')
 })
