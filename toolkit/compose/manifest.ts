@@ -1,4 +1,5 @@
 /** The objects of the converted `pod.yaml`. @module */
+import { makeLoadBalancers } from '../load-balancers.ts'
 import { formatObjects } from './format.ts'
 import type { Published } from './ports.ts'
 import type { PodSettings } from './settings.ts'
@@ -23,6 +24,7 @@ const COMMENTS = {
   hostAliases: 'The containers share one address, so every service’s name means this pod.',
   initContainers:
     'These start first, in this order. With restartPolicy: Always, one keeps running.',
+  publishNotReadyAddresses: 'A crashed container does not close the ports of the others.',
   env: `sealed.NAME is the secret NAME, and \${sealed.NAME} stands for it inside a text.`,
 }
 
@@ -42,23 +44,23 @@ export function formatManifest(parts: Parts): string {
       resources: { requests: { storage: '10Gi' } },
     },
   }
-  const service = {
-    ...{ apiVersion: 'v1', kind: 'Service' },
+  const services = makeLoadBalancers({
     // Unlike a Deployment's name, a Service's begins with a letter.
-    metadata: { name: /^\d/.test(name) ? `app-${name}` : name },
-    spec: {
-      type: 'LoadBalancer',
-      selector: { app: name },
-      ports: ports.map(({ port, target, protocol }) => ({
-        ...{ name: `${protocol}-${port}`, port, targetPort: target },
-        ...protocolOf(protocol),
-      })),
-    },
-  }
+    name: /^\d/.test(name) ? `app-${name}` : name,
+    selector: { app: name },
+    ports: ports.map(({ port, target, protocol }) => ({
+      name: `${protocol}-${port}`,
+      port,
+      targetPort: target,
+      ...protocolOf(protocol),
+    })),
+    pod: parts,
+    isPublic: true,
+  })
   const objects = [
     ...(storage.hasClaim ? [claim] : []),
     makeDeployment(parts),
-    ...(ports.length > 0 ? [service] : []),
+    ...services,
     ...(storage.files.size > 0 ? [makeConfigMap(parts)] : []),
   ]
   return HEADER + formatObjects(objects, COMMENTS)

@@ -238,6 +238,16 @@ describe('init', () => {
     expect(draft?.match(/targetPort: \d+/g)).toEqual(['targetPort: 23'])
   })
 
+  test('takes a published port for the port behind it, unless the pod declares both', async () => {
+    const service = '---\nkind: Service\nspec: { ports: [{ port: 80, targetPort: 3000 }] }\n'
+    expect(await plan(`${DOMAIN}=80`, PLAIN + service)).toEqual({
+      settings: { https: DOMAIN, https_port: 3000 },
+      draft: PLAIN,
+    })
+    const both = withLines('ports: [{ containerPort: 80 }, { containerPort: 3000 }]')
+    expect((await plan(`${DOMAIN}=80`, both + service)).settings.https_port).toBe(80)
+  })
+
   test('says how to name a port that is not obvious', async () => {
     await expect(plan(DOMAIN, withLines(''))).rejects.toThrow(`--https ${DOMAIN}=3000`)
   })

@@ -8,7 +8,7 @@ import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { isHttpsDomain, type PrepareTable } from '../../settings/prepare-options.ts'
 import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
 import { findHttpsObstacle } from '../prepare/https.ts'
-import { chooseAppPort } from '../prepare/https-port.ts'
+import { chooseAppPort, findPublishedTarget, listTcpPorts } from '../prepare/https-port.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
 import { isSimulatedClass } from '../prepare/volume.ts'
 
@@ -51,10 +51,16 @@ export async function planInitHttps(
   const pod = { ...manifest.pod, ...(runtimeClass && { runtimeClassName: runtimeClass }) }
   // Without a class, `deploy` decides.
   const isServed = isSimulatedClass(pod.runtimeClassName) || isPeerPod(pod)
+  const target = named && findPublishedTarget(manifest, named)
   const port =
     findHttpsObstacle(manifest, isServed) ??
-    chooseAppPort(pod, named, (one) => `--https ${domain}=${one}`)
+    chooseAppPort(pod, target ?? named, (one) => `--https ${domain}=${one}`)
   if (typeof port === 'string') throw new UsageError(`--https: ${port}`)
+  if (target) io.err(`note: --https: the published port ${named} is the app’s port ${port}.`)
+  else if (!listTcpPorts(pod).includes(port))
+    io.err(
+      `note: --https: no container declares port ${port}. The app must listen on that port inside its container.`,
+    )
   io.err(
     `"deploy" closes port ${port}, and serves it as https://${domain} through a load balancer. The certificate is kept on a volume. It comes from Let’s Encrypt, whose terms you accept by deploying.`,
   )
@@ -62,7 +68,7 @@ export async function planInitHttps(
 }
 
 /** Takes the port out of the manifest's Services, and drops a Service that has no other. */
-function unpublish(manifest: string, port: number): string {
+export function unpublish(manifest: string, port: number): string {
   const texts = parseManifestFile(manifest).documents.map((document) => {
     const { kind, spec } = asRecord(document.value)
     const ports = [asRecord(spec).ports ?? []].flat().map(asRecord)

@@ -5,6 +5,7 @@ import type { Manifest } from '../../../policy/prepare/pod.ts'
 import type { PodContainer } from '../../../policy/prepare/pod-spec.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { SIDECAR_PATH } from '../../built/https-sidecar.ts'
+import { MAX_SERVICE_NAME, makeLoadBalancers } from '../../load-balancers.ts'
 import { SIDECAR_PORTS } from './https-port.ts'
 
 export const SIDECAR = 'https'
@@ -16,7 +17,6 @@ export const NODE_FLAGS: readonly string[] = ['--max-semi-space-size=1', '--opti
 
 const STORE_PATH = '/certificate'
 const USER = 65_532
-const MAX_LABEL = 63
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -69,7 +69,7 @@ const shortHash = (text: string): string =>
 /** A Service's name begins with a letter and has no dot. */
 export function nameService(workload: string): string {
   const name = `${workload}-https`
-  return name.length <= MAX_LABEL && /^[a-z][-a-z0-9]*$/.test(name)
+  return name.length <= MAX_SERVICE_NAME && /^[a-z][-a-z0-9]*$/.test(name)
     ? name
     : `https-${shortHash(workload)}`
 }
@@ -78,7 +78,10 @@ export function nameService(workload: string): string {
 export const nameProgram = (workload: string, program: string): string =>
   `${nameService(workload)}-${shortHash(program)}`
 
-const metadataOf = ({ workload }: Manifest, name: string): Fields => ({
+const metadataOf = (
+  { workload }: Manifest,
+  name: string,
+): { name: string; namespace: unknown } => ({
   name,
   namespace: asRecord(workload.value.metadata).namespace ?? undefined,
 })
@@ -96,19 +99,17 @@ export const makeProgram = (manifest: Manifest, program: string): Fields => ({
   binaryData: { [posix.basename(SIDECAR_PATH)]: Buffer.from(program).toString('base64') },
 })
 
-export const makeService = (manifest: Manifest, selector: Fields): Fields => ({
-  apiVersion: 'v1',
-  kind: 'Service',
-  metadata: metadataOf(manifest, nameService(manifest.name)),
-  spec: {
-    type: 'LoadBalancer',
+export const makeServices = (manifest: Manifest, selector: Fields, isPublic: boolean): Fields[] =>
+  makeLoadBalancers({
+    ...metadataOf(manifest, nameService(manifest.name)),
     selector,
     ports: [
       { name: 'https', port: 443, targetPort: SIDECAR_PORTS.https },
       { name: 'http', port: 80, targetPort: SIDECAR_PORTS.http },
     ],
-  },
-})
+    pod: manifest.pod,
+    isPublic,
+  })
 
 export const makeClaim = (manifest: Manifest, isBlock: boolean): Fields => ({
   apiVersion: 'v1',

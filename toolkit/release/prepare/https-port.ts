@@ -1,5 +1,6 @@
 /** The app's port behind the HTTPS sidecar: which port it is, and how to close it. Pure. @module */
 import { makeFinding } from '../../../policy/findings.ts'
+import type { Manifest } from '../../../policy/prepare/pod.ts'
 import {
   allContainers,
   HOOKS,
@@ -21,6 +22,28 @@ type Fields = Readonly<Record<string, unknown>>
 const portsOf = ({ ports }: PodContainer): Fields[] => [ports ?? []].flat().map(asRecord)
 const isTcp = ({ protocol }: Fields): boolean => (protocol || 'TCP') === 'TCP'
 
+const tcpPortsOf = (pod: Pod): Fields[] => allContainers(pod).flatMap(portsOf).filter(isTcp)
+
+export const listTcpPorts = (pod: Pod): number[] => [
+  ...new Set(tcpPortsOf(pod).map(({ containerPort }) => Number(containerPort))),
+]
+
+/** @returns 3000 for port 80, if a Service publishes the pod's port 3000 as 80, and the pod declares no port 80. */
+export function findPublishedTarget(
+  { pod, neighbours }: Manifest,
+  port: number,
+): number | undefined {
+  if (listTcpPorts(pod).includes(port)) return undefined
+  const targets = neighbours
+    .filter(({ value }) => value.kind === 'Service')
+    .flatMap(({ value }) => [asRecord(value.spec).ports ?? []].flat().map(asRecord))
+    .flatMap((one) => (isTcp(one) && one.port === port ? [one.targetPort ?? port] : []))
+  const target = tcpPortsOf(pod).find(
+    ({ name, containerPort }) => targets.includes(containerPort) || targets.includes(name),
+  )
+  return target && Number(target.containerPort)
+}
+
 /**
  * @param example - How the user names the port, in the place where the domain was given.
  * @returns The port, or why there is none.
@@ -30,8 +53,7 @@ export function chooseAppPort(
   named: number | undefined,
   example: (port: number) => string,
 ): number | string {
-  const tcp = allContainers(pod).flatMap(portsOf).filter(isTcp)
-  const declared = [...new Set(tcp.map(({ containerPort }) => Number(containerPort)))]
+  const declared = listTcpPorts(pod)
   const [first] = declared
   const port = named ?? (declared.length === 1 ? first : undefined)
   if (port === undefined)

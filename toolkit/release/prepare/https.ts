@@ -19,7 +19,7 @@ import {
   makeClaim,
   makeContainer,
   makeProgram,
-  makeService,
+  makeServices,
   nameProgram,
   nameService,
   PROGRAM_VOLUME,
@@ -91,8 +91,11 @@ export async function planHttps(
     !manifest.neighbours.some(
       ({ value }) => value.kind === kind && asRecord(value.metadata).name === name,
     )
+  const closed = closePort(manifest.pod, appPort)
   const objects = [
-    ...(lacks('Service') ? [makeService(manifest, selectorOf(manifest))] : []),
+    ...(lacks('Service')
+      ? makeServices({ ...manifest, pod: closed.pod }, selectorOf(manifest), false)
+      : []),
     ...(!claim && lacks('PersistentVolumeClaim') ? [makeClaim(manifest, !isServed)] : []),
     makeProgram(manifest, program),
   ]
@@ -105,7 +108,7 @@ export async function planHttps(
     },
     imageConfigs: isSimulated ? { [SIDECAR_IMAGE]: SIMULATED_IMAGE } : {},
     findings: [
-      ...closePort(manifest.pod, appPort).findings,
+      ...closed.findings,
       ...whole.map((container) => reportWholeMount(container.name)),
       makeFinding(
         'info',
