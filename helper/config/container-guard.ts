@@ -2,6 +2,7 @@
 import * as z from 'zod'
 import { MAX_LOG_RECIPIENTS } from '../../policy/container-guard.ts'
 import { GuardedContainers } from '../../policy/guard-table.ts'
+import { HelperAccess } from '../../policy/helper-access.ts'
 import { HostAliases } from '../../policy/hosts.ts'
 import { OpenPorts } from '../../policy/open-ports.ts'
 import { isRecipient } from '../logs/age.ts'
@@ -13,6 +14,7 @@ export const ContainerGuardSchema = z
       .max(MAX_LOG_RECIPIENTS)
       .default([]),
     open_ports: OpenPorts.optional(),
+    helper_access: HelperAccess.optional(),
     hosts: HostAliases.optional(),
     containers: GuardedContainers.optional(),
   })
@@ -23,4 +25,13 @@ export const ContainerGuardSchema = z
   .refine(
     (table) => table.hosts === undefined || table.containers !== undefined,
     'has hosts without guarded start',
+  )
+  .refine(
+    (table) => table.helper_access === undefined || table.open_ports !== undefined,
+    'has helper_access without open_ports',
+  )
+  .refine(
+    ({ helper_access: names = [], containers = {} }) =>
+      names.every((name) => Object.hasOwn(containers, name)),
+    'has helper_access for an unknown container',
   )

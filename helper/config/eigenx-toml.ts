@@ -200,6 +200,9 @@ function readConfig(document: Document) {
       ...(document.container_guard.open_ports && {
         openPorts: document.container_guard.open_ports,
       }),
+      ...(document.container_guard.helper_access && {
+        helperAccess: document.container_guard.helper_access,
+      }),
     },
     /** Deprecated, ignored or risky settings, to be logged. */
     warnings: listIgnored(document),

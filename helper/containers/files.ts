@@ -38,7 +38,7 @@ import { HOST_FILES } from './sealed.ts'
 type Mounts = OciSpec['mounts']
 
 /** The agent applies options in order, so the host could undo `ro` with a later `rw`. */
-const bind = (source: string, access: 'ro' | 'rw') => ({
+export const bind = (source: string, access: 'ro' | 'rw') => ({
   type: 'bind',
   source,
   options: ['rbind', 'rprivate', access],

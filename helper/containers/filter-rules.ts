@@ -17,10 +17,15 @@ export const IP_VERSIONS = [
 export const KEEP_HALF_CLOSED = `cd /proc/sys/net/netfilter
 for state in fin_wait close_wait; do echo 432000 > nf_conntrack_tcp_timeout_$state; done`
 
-/** @param ports - As `readOpenPorts` returns them. @returns The input of the version's program. */
+/**
+ * @param ports - As `readOpenPorts` returns them.
+ * @param closed - TCP ports that not even the pod's containers may reach.
+ * @returns The input of the version's program.
+ */
 export function formatRules(
   ports: readonly string[],
   { loopback, icmp }: (typeof IP_VERSIONS)[number],
+  closed: readonly number[] = [],
 ): string {
   const open = (end: 'sport' | 'dport'): string[] =>
     ports.map((port) => port.split('/')).map(([number, name]) => `-p ${name} --${end} ${number}`)
@@ -33,6 +38,7 @@ export function formatRules(
     '*filter',
     ':INPUT DROP',
     ':FORWARD DROP',
+    ...closed.map((port) => `-A INPUT -i lo -p tcp --dport ${port} -j DROP`),
     '-A INPUT -i lo -j ACCEPT',
     `-A INPUT -s ${loopback} -j DROP`,
     `-A INPUT -d ${loopback} -j DROP`,

@@ -19,9 +19,13 @@ const Linux = z
   .default({ namespaces: [] })
 
 /** @throws Refusal */
-export function installFilter(folder: string, ports: readonly string[]): void {
+export function installFilter(
+  folder: string,
+  ports: readonly string[],
+  closed: readonly number[] = [],
+): void {
   for (const version of IP_VERSIONS)
-    runInPodNetwork(folder, [version.program], formatRules(ports, version))
+    runInPodNetwork(folder, [version.program], formatRules(ports, version, closed))
   // The sysctls exist only after the rules have loaded conntrack's module.
   runInPodNetwork(folder, ['sh', '-ec', KEEP_HALF_CLOSED], '')
 }

@@ -11,6 +11,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { GUARD_CDI_KIND, GUARD_CDI_NAME } from '../../policy/container-guard.ts'
 import { readGuardTable } from '../../policy/guard-table.ts'
+import { REST_PORT, readHelperAccess } from '../../policy/helper-access.ts'
 import { readOpenPorts } from '../../policy/open-ports.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { nameOf } from '../../policy/variable.ts'
@@ -61,8 +62,9 @@ async function decide(options: GuardOptions, bundle: string): Promise<string> {
   const isPause = spec.annotations?.['io.katacontainers.pkg.oci.container_type'] === 'pod_sandbox'
   if (readGuardTable(data) !== undefined) {
     const ports = readOpenPorts(data)
+    const closed = readHelperAccess(data) === undefined ? [] : [REST_PORT]
     // First, so that no relay runs without the filter.
-    if (ports !== undefined) installFilter(options.folder, ports)
+    if (ports !== undefined) installFilter(options.folder, ports, closed)
     writeFileSync(join(options.folder, RELAY_FILE), '')
     return isPause ? DISCARD : RELAY
   }

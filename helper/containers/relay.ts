@@ -15,12 +15,13 @@ import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { GUARD_TABLE } from '../../policy/container-guard.ts'
 import { listFilledFiles, readGuardTable } from '../../policy/guard-table.ts'
+import { readHelperAccess, SOCKET_MOUNT } from '../../policy/helper-access.ts'
 import { HOSTS_FILE, HostAliases } from '../../policy/hosts.ts'
 import { readHelperConfig } from '../../policy/judge/helper-config.ts'
 import { readOpenPorts } from '../../policy/open-ports.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
-import { pinHosts, pinMounts } from './files.ts'
+import { bind, pinHosts, pinMounts } from './files.ts'
 import { requirePodNetwork } from './filter.ts'
 import { chooseOutput, PLAIN, readInitdata, requireUnsealed } from './guard.ts'
 import {
@@ -41,6 +42,7 @@ import {
 } from './messages.ts'
 import { readOutputMode } from './output-mode.ts'
 import { FILES_FOLDER, ROOTS_FOLDER } from './paths.ts'
+import { makePodFolder } from './pod-socket.ts'
 import { Refusal, reportFailure } from './refusal.ts'
 import { pullRoot, removeRoots } from './root.ts'
 import { requestSecrets, requestWalletLine } from './secrets-client.ts'
@@ -124,7 +126,7 @@ type Release = { container: MarkedContainer; secrets: Secrets; data: Initdata['d
 async function editSpec(
   spec: OciSpec,
   { container, secrets, data }: Release,
-  { folder, cdhSocket }: RelayOptions,
+  { folder, socket, cdhSocket }: RelayOptions,
 ): Promise<OciSpec> {
   const policy = data['policy.rego'] ?? ''
   const copies = join(folder, FILES_FOLDER, container.name)
@@ -136,6 +138,9 @@ async function editSpec(
       ? pinned
       : pinHosts({ ...spec, mounts: pinned }, HostAliases.parse(hosts), { folder: copies })
   requireUnsealed({ ...spec, mounts }, policy)
+  // Last, so that no other mount covers it. Read-only, so that no container replaces the socket.
+  if (readHelperAccess(data)?.includes(container.name))
+    mounts.push({ destination: SOCKET_MOUNT, ...bind(makePodFolder(socket), 'ro') })
   if (!admitsImageSwap(policy)) return { ...spec, mounts }
   const path = await pullRoot(join(folder, ROOTS_FOLDER), findImage(spec), cdhSocket)
   return { ...spec, mounts, root: { ...spec.root, path } }

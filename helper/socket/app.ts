@@ -8,12 +8,13 @@
  * An SSRF bug in the app can connect too, since some HTTP clients accept a socket path in a URL. So
  * keys require a POST with a custom header, which a URL alone cannot produce. A web page could send
  * both through DNS rebinding, so on the loopback port `Host` must name loopback. `deprecated.ts`
- * has the exception for older clients of the Unix socket.
+ * has the exception for older clients of the Unix socket. An app whose users choose headers, such as
+ * for a webhook, needs more: with `helper_access`, the port serves only `/health`.
  * @module
  */
 import { randomUUID } from 'node:crypto'
 import { bytesToHex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
-import { REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
+import { HELPER_SOCKET, REQUEST_HEADER } from '../../sdk/client/endpoint.ts'
 import type { DoctorReport, InfoAnswer, VersionAnswer } from '../../sdk/client/types.ts'
 import { EigenxError, inputTooLarge, isEigenxError, requestInvalid } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
@@ -42,7 +43,8 @@ export type HelperAppDeps = {
   allowSocketGet?: boolean | undefined
   /** The package version. */
   version: string
-  carrier: 'socket' | 'loopback'
+  /** The last two are those of a pod with `helper_access`. */
+  carrier: 'socket' | 'loopback' | 'pod-socket' | 'health-port'
   /** The CDH's most recently refused requests, for `/health`. */
   hubRefusals: readonly CdhRefusal[]
   /** For `/health`, if the pod has a volume. */
@@ -81,7 +83,8 @@ async function dispatch(
   endpoints: Endpoints,
   received: AppRequest,
 ): Promise<AppResponse> {
-  if (deps.carrier === 'loopback') refuseForeignHost(received)
+  if (deps.carrier === 'health-port') requireHealthRequest(received)
+  if (deps.carrier === 'loopback' || deps.carrier === 'health-port') refuseForeignHost(received)
   if (received.body === undefined) {
     const message = `the request is larger than ${MAX_BODY_BYTES} bytes`
     throw inputTooLarge('request', 'body', MAX_BODY_BYTES, message)
@@ -228,6 +231,18 @@ function requireRequestHeader({ header }: AppRequest): void {
     `a request needs the header ${REQUEST_HEADER}: true`,
     { method: 'header' },
     { hint: 'The header protects the keys from SSRF.' },
+  )
+}
+
+function requireHealthRequest({ method, path }: AppRequest): void {
+  if (method === 'GET' && path === '/health') return
+  throw new EigenxError(
+    'METHOD_DISABLED',
+    'the release sets helper_access, so the helper’s port serves only /health',
+    { method: 'port' },
+    {
+      hint: `List this container in helper_access, under [prepare] in eigenx.release.toml. A listed container has the socket ${HELPER_SOCKET}, which the SDK finds by itself.`,
+    },
   )
 }
 

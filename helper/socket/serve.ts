@@ -16,6 +16,7 @@ import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { type CdhRefusal, createBrokerApp } from '../broker/app.ts'
 import { findInitdata, waitForInitdata } from '../config/find-initdata.ts'
 import { parsePod, requirePinnedConfig } from '../config/initdata-file.ts'
+import { makePodFolder, podSocketOf } from '../containers/pod-socket.ts'
 import { waitForGuard } from '../containers/required.ts'
 import { type App, createAppServer } from '../http.ts'
 import { createAttempts } from '../identity/attempts.ts'
@@ -170,6 +171,8 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
         kbs: await listenOnLoopback(addServer(broker), { port: kbs }, warn),
       })
     }
+    const isRestricted = pod.config.containerGuard?.helperAccess !== undefined
+    if (isRestricted) await listenForContainers(addServer(createApp('pod-socket')), socketPath)
     const socketApp = withSecretsRoute(createApp('socket'), pod.initdata, holder)
     await listenOnSocket(addServer(socketApp), socketPath, socketMode)
     log('info', 'listening', { socket: socketPath })
@@ -179,7 +182,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
     }
     let port: number | undefined
     if (options.port !== undefined) {
-      const server = addServer(createApp('loopback'))
+      const server = addServer(createApp(isRestricted ? 'health-port' : 'loopback'))
       port = await listenOnLoopback(server, { port: options.port, fd: options.portSocket }, warn)
       log('info', 'listening', { port })
     }
@@ -188,6 +191,14 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
     await stop()
     throw error
   }
+}
+
+/** The mount is the access control, so a container may run as any user. */
+async function listenForContainers(server: Server, socketPath: string): Promise<void> {
+  const path = podSocketOf(socketPath)
+  makePodFolder(socketPath)
+  await prepareSocket(path)
+  await listenOnSocket(server, path, 0o666)
 }
 
 function logAttempt(log: HelperLog, state: HolderState): void {

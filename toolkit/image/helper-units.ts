@@ -39,11 +39,17 @@ RestartSec=1
 LimitCORE=0
 NoNewPrivileges=yes`
 
-/** By default, systemd would stop the helper if the kernel killed the doctor's child process. */
+/**
+ * By default, systemd would stop the helper if the kernel killed the doctor's child process.
+ * The runtime folder outlives the helper, because containers mount a part of it. The helper's own
+ * sockets do not: other units take their existence to mean that the helper listens.
+ */
 const SERVICE = `${NODE_SERVICE}
 OOMPolicy=continue
 RuntimeDirectory=eigenx
 RuntimeDirectoryMode=0700
+RuntimeDirectoryPreserve=yes
+ExecStopPost=/bin/sh -c 'rm -f /run/eigenx/*.sock'
 ProtectSystem=strict
 ProtectHome=yes
 PrivateTmp=yes`
