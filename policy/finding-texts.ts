@@ -431,6 +431,14 @@ export const FINDING_TEXTS = {
     (folder: string, writer: string) =>
       `The guest binds the subPath ${folder} before any container starts. If the container ${writer} renames, deletes or replaces that folder, this container writes to the old folder, and the next pod lacks those files. Let ${writer} change only the files inside ${folder}.`,
   ),
+  VOLUME_HIDES_FILES: warn(
+    (path: string) =>
+      `The image has files in ${path}. Unlike Docker, the pod does not copy them into a new volume. If the app needs them, copy them with an init container: docs/how-to/port-an-app.md#users-owners-and-the-images-files`,
+  ),
+  VOLUME_OWNER: warn(
+    (path: string, uid: number) =>
+      `In the image, ${path} belongs to user ${uid}, but a new folder of the volume belongs to root. For the image’s owner, write strict = "0.9" in eigenx.release.toml.`,
+  ),
   VOLUME_NOT_WRITABLE: warn(
     (uid: number, gid: number) =>
       `This container cannot write the volume, which belongs to ${uid}:${gid}. Set fsGroup in the pod’s securityContext.`,

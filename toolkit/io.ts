@@ -14,10 +14,12 @@ import { decodeText } from '../sdk/node/text.ts'
 
 /** What to read beside an image's configuration. */
 export type ImageDepth = {
-  /** Its users and the files in its volumes. Default: true. */
+  /** Its users and the files in its volumes. Default: only for a reference with a digest. */
   layers?: boolean
   /** Its symbolic links, which takes every layer. */
   links?: boolean
+  /** Absolute paths of folders, for their owners and whether they have files. */
+  folders?: readonly string[]
   /** Whether a pull needs a login. */
   access?: boolean
 }

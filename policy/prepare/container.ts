@@ -38,11 +38,15 @@ export type ImageConfig = ImageUsers & {
   filledVolumes?: readonly string[]
   /** The targets of the image's symbolic links, by absolute path; absent if they were not read. */
   links?: Readonly<Record<string, string>>
+  /** The image's folders at which the pod mounts its volume, by absolute path; absent if they were not read. */
+  folders?: Readonly<Record<string, ImageFolder>>
   /** The registry refuses a pull without a login. */
   isPrivate?: boolean
   /** Has encrypted layers, for which the CDH needs a key. */
   isEncrypted?: boolean
 }
+
+export type ImageFolder = { uid: number; hasFiles: boolean }
 
 export type PreparedContainer = {
   name: string

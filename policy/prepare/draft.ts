@@ -19,13 +19,14 @@ import { describeHosts, reportUnpinnedHosts, withoutGuardAliases } from './hosts
 import type { PrepareInput, ToolkitInput } from './input.ts'
 import { MAX_HELPER_CONFIG } from './limits.ts'
 import { formatGuardTable } from './marker.ts'
-import { describeVolume, markPlaceholders } from './persistent-volume.ts'
+import { markPlaceholders } from './persistent-volume.ts'
 import type { Manifest, ManifestEdit } from './pod.ts'
 import { allContainers, mapContainers, type Pod } from './pod-spec.ts'
 import { planPorts } from './ports.ts'
 import { type Refuse, WHOLE_FILE } from './refusals.ts'
 import { isSealed } from './resources.ts'
 import { type RewrittenPod, rewritePod } from './rewrite-pod.ts'
+import { describeVolume } from './volume-table.ts'
 import { type PolicyMount, planVolumes } from './volumes.ts'
 
 /** The parts of a release; invalid if anything was refused. */
@@ -106,7 +107,13 @@ function planGuest(
     for (const { name } of encrypted) refuse('encrypted-for-hub', `${name}.image`)
   const hasCredentials = input.resources?.includes(REGISTRY_CREDENTIALS) === true
   const broker = !hasSidecar && (sealed.length > 0 || encrypted.length > 0)
-  const table = volume && describeVolume(volume, containers, input.volumeCreate !== false)
+  const table =
+    volume &&
+    describeVolume(volume, containers, {
+      create: input.volumeCreate !== false,
+      configOf,
+      usesImageOwners: input.usesImageOwners === true,
+    })
   const given = {
     ...guestFiles({ broker, credentials: hasCredentials && !hasSidecar }),
     ...input.files,

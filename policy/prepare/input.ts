@@ -61,4 +61,7 @@ export type PrepareInput = {
 }
 
 export type ToolkitInput = PrepareInput &
-  Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>> & { isTemplate?: IsTemplate }
+  Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>> & {
+    isTemplate?: IsTemplate
+    usesImageOwners?: boolean
+  }

@@ -19,7 +19,7 @@ import {
   recordClaim,
   specOf,
 } from './claims.ts'
-import type { ImageConfig, PreparedContainer } from './container.ts'
+import type { ImageConfig } from './container.ts'
 import type { DiskServer } from './disk-server.ts'
 import { makeEnvironment } from './environment.ts'
 import type { Manifest } from './pod.ts'
@@ -35,7 +35,7 @@ const MAX_FOLDER_NAME = 255
 const VOLUME_NAME = /^[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?$/
 
 /** `index` is the container's position in policy_data, and the number of its CDI device. */
-type Mount = {
+export type Mount = {
   container: string
   index: number
   path: string
@@ -223,57 +223,4 @@ export function markPlaceholders(
       ? { ...mount, kind: 'persistent' }
       : mount,
   )
-}
-
-/**
- * The `[volume]` table of eigenx.toml. A folder belongs to the first container that writes it, which
- * is the main one if it does, and to the pod's `fsGroup` if there is one.
- */
-export function describeVolume(
-  { name, mounts, pod, server }: PersistentVolume,
-  containers: readonly PreparedContainer[],
-  create: boolean,
-): { toml: string; findings: Finding[] } {
-  const users = (list: readonly Mount[]): PreparedContainer[] =>
-    containers.filter((one) => list.some(({ container }) => container === one.name))
-  const writable = mounts.filter(({ readOnly }) => !readOnly)
-  const writersOf = (folder: string): PreparedContainer[] =>
-    users(writable.filter(({ subPath }) => subPath === folder))
-  const [owner] = [...writersOf(''), ...users(writable), ...users(mounts)]
-  const { uid = 0, gid: ownGid = 0 } = owner?.user ?? {}
-  const gid = pod.securityContext?.fsGroup ?? ownGid
-  const ownerOf = (folder: string): number => writersOf(folder)[0]?.user.uid ?? uid
-  const lines = [
-    '[volume]',
-    `name = "${name}"`,
-    `uid = ${uid}`,
-    `gid = ${gid}`,
-    `create = ${create}`,
-    ...(server ? [`server = "${server.name}"`] : []),
-    ...(server?.isPerReplica ? ['per_replica = true'] : []),
-    'mounts = [',
-    ...mounts.map(({ index, path, readOnly, subPath }) => {
-      const folder = subPath && `, sub_path = ${JSON.stringify(subPath)}, uid = ${ownerOf(subPath)}`
-      return `  { container = ${index}, path = ${JSON.stringify(path)}, read_only = ${readOnly}${folder} },`
-    }),
-    ']',
-  ]
-  const findings = [...new Set(writable.map(({ subPath }) => subPath))].flatMap((folder) =>
-    writersOf(folder)
-      .filter(({ user }) => ![0, ownerOf(folder)].includes(user.uid) && !user.groups.includes(gid))
-      .map((one) => finding('VOLUME_NOT_WRITABLE', `pod.yaml#${one.name}`, ownerOf(folder), gid)),
-  )
-  return { toml: `\n${lines.join('\n')}\n`, findings: [...findings, ...checkSubPaths(mounts)] }
-}
-
-/** Kubernetes resolves a `subPath` at each start of its container, but the guest only once. */
-function checkSubPaths(mounts: readonly Mount[]): Finding[] {
-  const findings = mounts.flatMap(({ container, subPath }) => {
-    const isParent = (one: Mount): boolean =>
-      subPath !== '' && (one.subPath === '' || subPath.startsWith(`${one.subPath}/`))
-    const writer = mounts.find((one) => !one.readOnly && isParent(one))
-    if (writer === undefined) return []
-    return finding('VOLUME_SUB_PATH', `pod.yaml#${container}`, quote(subPath), writer.container)
-  })
-  return [...new Map(findings.map((one) => [one.path + one.message, one])).values()]
 }

@@ -104,6 +104,10 @@ const TABLE = {
   'image-history': { since: '0.8', optIns: [] },
   /** A text whose placeholders name no secret is refused, instead of staying as it is. */
   'unknown-placeholder': { since: '0.8', optIns: [] },
+  /** A new folder of the volume gets its owner in the image, which changes the initdata. */
+  'image-owners': { since: '0.9', optIns: [] },
+  /** A Node.js container gets HOSTNAME=0.0.0.0, which changes the initdata. */
+  'listen-address': { since: '0.9', optIns: [] },
 } as const satisfies Record<string, Row | Rule>
 
 type Check = keyof typeof TABLE

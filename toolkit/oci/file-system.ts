@@ -17,7 +17,9 @@ type Found = { path: string; entry: LayerEntry; scan: Scan }
 export type FileSystem = {
   /** Empty if there is no such file. */
   read(path: string): Promise<string>
-  /** Whether any layer puts something into the directory. */
+  /** The directory's user id; 0 if there is no such directory. */
+  ownerOf(path: string): Promise<number>
+  /** Whether the directory has an entry that no later layer removes. */
   hasFilesIn(path: string): Promise<boolean>
   /** The targets of all symbolic links, by path. Reads every layer. */
   listLinks(): Promise<Record<string, string>>
@@ -78,11 +80,27 @@ export function openFileSystem(scans: readonly Scan[]): FileSystem {
         }
       return links
     },
+    ownerOf: async (path) => {
+      const resolved = await resolve(path)
+      for (const scan of topDown) {
+        const layer = await load(scan)
+        const entry = layer.get(resolved)
+        if (entry !== undefined && entry.type !== 'directory') break
+        if (entry?.uid !== undefined) return entry.uid
+        if (hidesLower(layer, resolved)) break
+      }
+      return 0
+    },
     hasFilesIn: async (path) => {
       const prefix = `${await resolve(path)}/`
       for (const scan of topDown)
         for (const name of (await load(scan)).keys())
-          if (name.startsWith(prefix) && !posix.basename(name).startsWith('.wh.')) return true
+          if (
+            name.startsWith(prefix) &&
+            !posix.basename(name).startsWith('.wh.') &&
+            (await lookUp(name))
+          )
+            return true
       return false
     },
   }

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as z from 'zod'
 import type { ImageReference } from '../../policy/image.ts'
-import type { ImageConfig } from '../../policy/prepare/container.ts'
+import type { ImageConfig, ImageFolder } from '../../policy/prepare/container.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import type { ImageDepth, RegistryImage } from '../io.ts'
 import { openRegistry, type Registry } from './client.ts'
-import { openFileSystem } from './file-system.ts'
+import { type FileSystem, openFileSystem } from './file-system.ts'
 import { parseImageConfig } from './image-config.ts'
 import { LayerError, scanLayer } from './layer.ts'
 import { findPlaceholder } from './placeholder.ts'
@@ -41,7 +41,12 @@ const RootFs = z.looseObject({ rootfs: z.looseObject({ diff_ids: z.array(z.strin
 export async function readImage(
   reference: ImageReference,
   warn: (message: string) => void = () => {},
-  { layers = reference.digest !== undefined, links = false, access = false }: ImageDepth = {},
+  {
+    layers = reference.digest !== undefined,
+    links = false,
+    folders = [],
+    access = false,
+  }: ImageDepth = {},
 ): Promise<RegistryImage | undefined> {
   const placeholder = findPlaceholder(reference)
   if (placeholder !== undefined) return placeholder
@@ -61,7 +66,7 @@ export async function readImage(
       : await readFiles(
           registry,
           manifest.layers,
-          { volumes, withLinks: links },
+          { volumes, folders, withLinks: links },
           RootFs.safeParse(blob.value).data?.rootfs.diff_ids,
         )
     const isPrivate = access && registry.hasUsedLogin() && (await needsLogin(reference, digest))
@@ -114,9 +119,13 @@ async function chooseManifest(registry: Registry, top: unknown): Promise<unknown
 async function readFiles(
   registry: Registry,
   layers: readonly { digest: string }[],
-  { volumes, withLinks }: { volumes: readonly string[]; withLinks: boolean },
+  {
+    volumes,
+    folders,
+    withLinks,
+  }: { volumes: readonly string[]; folders: readonly string[]; withLinks: boolean },
   diffIds: readonly string[] = [],
-): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes' | 'links'>> {
+): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes' | 'links' | 'folders'>> {
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-layer-'))
   const file = join(folder, 'layer')
   let saved = ''
@@ -131,8 +140,24 @@ async function readFiles(
     const [passwd, group] = [await root.read('/etc/passwd'), await root.read('/etc/group')]
     const filledVolumes: string[] = []
     for (const volume of volumes) if (await root.hasFilesIn(volume)) filledVolumes.push(volume)
-    return { passwd, group, filledVolumes, ...(withLinks && { links: await root.listLinks() }) }
+    return {
+      passwd,
+      group,
+      filledVolumes,
+      ...(folders.length > 0 && { folders: await readFolders(root, folders) }),
+      ...(withLinks && { links: await root.listLinks() }),
+    }
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
+}
+
+async function readFolders(
+  root: FileSystem,
+  paths: readonly string[],
+): Promise<Record<string, ImageFolder>> {
+  const folders: Record<string, ImageFolder> = {}
+  for (const path of new Set(paths))
+    folders[path] = { uid: await root.ownerOf(path), hasFiles: await root.hasFilesIn(path) }
+  return folders
 }

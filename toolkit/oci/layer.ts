@@ -9,6 +9,7 @@ import { Decompress } from 'fzstd'
 import tar from 'tar-stream'
 
 const MAX_ENTRIES = 2_000_000
+const MAX_UID = 2 ** 32 - 2
 const MAX_FILE_BYTES = 4 * 1024 * 1024
 /** Four bytes of zstd can expand to 128 KiB, so this bounds the output of one step to 32 MiB. */
 const ZSTD_STEP_BYTES = 1024
@@ -19,7 +20,8 @@ const ZSTD_MAGIC = /^(?:28b52ffd|5.2a4d18)/
 const ZSTD_FAULT = 'a zstd layer is damaged or has too large a window; compress it without --long'
 
 export type LayerEntry =
-  | { type: 'directory' }
+  /** A directory that is only implied has no `uid`, and keeps the owner of a lower layer. */
+  | { type: 'directory'; uid?: number }
   | { type: 'symlink' | 'link'; target: string }
   | { type: 'file'; content?: string }
 
@@ -60,7 +62,7 @@ async function list(archive: tar.Extract, wanted: readonly string[]): Promise<La
   for await (const entry of archive) {
     const { name, type, linkname, size = 0 } = entry.header
     const path = posix.resolve('/', name)
-    if (type === 'directory') entries.set(path, { type })
+    if (type === 'directory') entries.set(path, { type, uid: readOwner(entry.header) })
     else if (type === 'symlink' || type === 'link')
       entries.set(path, { type, target: linkname ?? '' })
     else if (!wanted.includes(path)) entries.set(path, { type: 'file' })
@@ -73,6 +75,12 @@ async function list(archive: tar.Extract, wanted: readonly string[]): Promise<La
       throw new LayerError(`a layer has more than ${MAX_ENTRIES} files`)
   }
   return entries
+}
+
+/** An id above 2,097,151 is in a PAX record. One that Linux cannot have counts as root. */
+function readOwner(header: tar.Headers): number {
+  const uid = Number(Object(header).pax?.uid ?? header.uid)
+  return Number.isInteger(uid) && uid >= 0 && uid <= MAX_UID ? uid : 0
 }
 
 /**

@@ -60,7 +60,7 @@ export type PodSource = PodManifest & {
 
 const CONFIG = { field: 'eigenx.toml', maxBytes: 64 * 1024 }
 const SEALED = /\bsealed\.[\w.-]+/g
-const MADE_UP_IMAGE = { entrypoint: ['/of/the/image'] }
+const MADE_UP_IMAGE = { entrypoint: ['/of/the/image'], passwd: '' }
 /** The simulator has no flags for these: it runs no exec probe, and attaches no disk. */
 const OFFLINE_OPTIONS = { allowExecProbes: true, convertVolumes: true }
 const CONFIRM_MS = 500

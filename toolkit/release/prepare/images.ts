@@ -1,8 +1,11 @@
 /** Collects the configuration of a pod's images, from the command line or their registries. @module */
 
+import { posix } from 'node:path'
 import { parseImageReference } from '../../../policy/image.ts'
+import { listClaims } from '../../../policy/prepare/claims.ts'
 import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { type Manifest, parsePod } from '../../../policy/prepare/pod.ts'
+import { allContainers } from '../../../policy/prepare/pod-spec.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
 import { configInvalid } from '../../../sdk/errors.ts'
 import { describeInvalidJson } from '../../../sdk/node/documents.ts'
@@ -48,6 +51,7 @@ export async function readImages(
     containers.push({ name: 'eigenx-helper', image: options.withHelper })
   }
   const givenNames = Object.keys(imageConfigs)
+  const folders = listVolumePaths(manifest)
   const seen = new Set<string>()
   for (const { image } of containers) {
     const reference = parseImageReference(image)
@@ -65,14 +69,23 @@ export async function readImages(
     // A tag that stays is refused, and its layers are not worth a download.
     const isRefused = Object.hasOwn(tagDigests, image)
     const links = containers.some((one) => one.image === image && one.volumeMounts?.length)
+    const depth = { links, access: true, folders: links ? folders : [] }
     const config =
       given ??
       imageConfigs[pinned] ??
-      (isRefused ? tagged : await io.readImage({ ...reference, digest }, { links, access: true }))
-        ?.config
+      (isRefused ? tagged : await io.readImage({ ...reference, digest }, depth))?.config
     if (config !== undefined) imageConfigs[isRefused ? image : pinned] = config
   }
   return { manifest, imageConfigs, resolved, tagDigests }
+}
+
+/** Where any container mounts the persistent volume. */
+function listVolumePaths(manifest: Manifest): string[] {
+  const claims = listClaims(manifest)
+  return allContainers(manifest.pod)
+    .flatMap(({ volumeMounts = [] }) => volumeMounts)
+    .filter(({ name }) => claims.has(name))
+    .map(({ mountPath }) => posix.resolve('/', mountPath))
 }
 
 async function readGivenConfigs(

@@ -20,6 +20,7 @@ import { isLoopbackUrl } from '../../../sdk/loopback.ts'
 import { describeWrongRecipient } from '../../../sdk/node/age-recipient.ts'
 import { forecastFindings } from '../../assessment/forecast.ts'
 import { toWorkload } from '../../assessment/workload.ts'
+import { isEnforced } from '../../chain/confirmations.ts'
 import { findBypasses } from '../../chain/delay.ts'
 import {
   discloseFiles,
@@ -70,6 +71,7 @@ import { openEnvelopes } from './envelopes.ts'
 import { fillPod } from './fill-pod.ts'
 import { planHttps } from './https.ts'
 import { readImages } from './images.ts'
+import { planListenAddress } from './listen-address.ts'
 import { openSettings } from './open-settings.ts'
 import { checkSameKey, composeRelease, readEarlierOutput, writeRelease } from './output.ts'
 import { listAllowHost, toPolicyOptions } from './policy-options.ts'
@@ -142,6 +144,10 @@ export async function preparePod(
     checkSameKey([earlier.config, config], secrets, options.changeWallet === true)
   const https = await planHttps(podYaml, options, config, path)
   const { manifest, resolved, ...images } = await readImages(io, https.podYaml, options, https)
+  const listen = planListenAddress(
+    { manifest, resolved, imageConfigs: images.imageConfigs },
+    { hasHttps: options.https !== undefined, strict: settings.strict },
+  )
   const secretsVersion = ROLLING_KINDS.includes(manifest.kind)
     ? secretsVersionOf(secrets)
     : undefined
@@ -161,9 +167,10 @@ export async function preparePod(
     logsTo: logReaders.recipients.map(checkLogRecipient),
     secretOf: envelopes.secretOf,
     isTemplate,
+    usesImageOwners: isEnforced('image-owners', { strict: settings.strict, optIns: [] }),
     ...(await readVolumeInput(manifest, config, options)),
     editPod: (pod) =>
-      fillPod(https.editPod(pod), {
+      fillPod(https.editPod(listen.editPod(pod)), {
         resolved,
         secrets: guardedStart ? [] : listStored(secrets),
         manifest,
@@ -191,6 +198,7 @@ export async function preparePod(
     ...logReaders.review(prepared.findings),
     ...settings.findings,
     ...https.findings,
+    ...listen.findings,
     ...(out === undefined ? [] : checkUnsavedFlags(flags, settings.prepare, path)),
     ...checkManifest(manifest, resolved),
     ...checkMovedTags(resolved, earlier),

@@ -199,7 +199,7 @@ function createImageReader(io: Io, pod: string, replaced: Sources['replaced']): 
     const reason = 'its registry is unreachable: digest, command, user and variables are made up'
     replaced.set(pod, [...others, { name, reason }])
     const digest = reference.digest ?? `sha256:${createHash('sha256').update(name).digest('hex')}`
-    return { digest, config: { entrypoint: ['/of/the/image'] } }
+    return { digest, config: { entrypoint: ['/of/the/image'], passwd: '' } }
   }
   return (reference, depth) => {
     const key = JSON.stringify(reference)
