@@ -227,6 +227,14 @@ export const FINDING_TEXTS = {
       `The release pins ${count} initdata document(s), and ${hash}… is none of them.`,
   ),
   INITDATA_PINNED: info('The release pins this exact initdata.'),
+  KBS_SECRETS: warn(
+    (port: number, names: string) =>
+      `Despite helper_access, port ${port} serves ${names} to every container, because the CDH reads its secrets there. To withhold a variable’s secret, run "secrets set NAME --app-only". Give a registry login only the right to pull.`,
+  ),
+  'KBS_SECRETS:peer-pod': info(
+    (port: number, names: string) =>
+      `The helper’s port ${port} serves ${names} to the CDH. In a podVM, no container reaches that port.`,
+  ),
   LAYERS_NOT_IN_RELEASE: refuse(
     'The release knows neither a digest nor the dm-verity roots of this image; it lists roots in EIGENX_TEE_LAYER_ROOTS.',
   ),

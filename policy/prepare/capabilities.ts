@@ -36,9 +36,9 @@ const PREFIX = /^CAP_/i
 const bare = (name: string): string => name.replace(PREFIX, '').toUpperCase()
 
 /**
- * @param guardsTpm - The container must not be able to open the guest's TPM. The rules deny
- * devices, but CAP_MKNOD is a default, and kata-agent's device cgroup, which would keep a new node
- * closed, exists only under cgroup v1.
+ * @param guardsTpm - The container must not be able to open the guest's TPM or report device.
+ * The rules deny devices, but CAP_MKNOD is a default, and kata-agent's device cgroup, which would keep
+ * a new node closed, exists only under cgroup v1.
  */
 export function planCapabilities(
   container: PodContainer,

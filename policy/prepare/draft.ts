@@ -14,6 +14,7 @@ import { checkSealedVariables, reportDeniedLogs } from './container-guard.ts'
 import { inlineVariables } from './environment.ts'
 import { checkCredentials, guestFiles, REGISTRY_CREDENTIALS } from './guest-config.ts'
 import { HELPER_NEEDS } from './helper.ts'
+import { planHelperAccess, reportBrokerSecrets } from './helper-access.ts'
 import { findHostScripts } from './host-scripts.ts'
 import { describeHosts, reportUnpinnedHosts, withoutGuardAliases } from './hosts.ts'
 import type { PrepareInput, ToolkitInput } from './input.ts'
@@ -135,6 +136,7 @@ function planGuest(
     table?.toml,
     guardTable,
     ports.toml,
+    planHelperAccess(rewritten, volumes, input, refuse),
     hosts,
     guarded && formatGuardTable(guarded, refuse),
   ]
@@ -161,6 +163,7 @@ function listFindings(
     ...containers.flatMap((container) => checkSealedVariables(pod, container, isGuarded, isMarked)),
     ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar, isMarked)]),
     ...ports.findings,
+    ...reportBrokerSecrets(pod, files, input),
     ...reportUnpinnedHosts(pod, containers, guarded, input.pinHosts === true),
     ...volumes.findings,
     ...volumeFindings,

@@ -35,6 +35,8 @@ export type PrepareInput = {
   declaredPortsOnly?: boolean
   /** With `guardedStart`: the guard writes `localhost` and the pod's `hostAliases` into /etc/hosts. */
   pinHosts?: boolean
+  /** Only these containers can request keys from the helper. Needs `declaredPortsOnly`. Default: all. */
+  helperAccess?: readonly string[]
   /** The host may run the manifest's exec probes and lifecycle hooks, at any time. */
   allowExecProbes?: boolean
   /**

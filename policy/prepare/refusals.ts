@@ -23,6 +23,24 @@ const SET_USER = 'Set runAsUser and runAsGroup.'
 const DEVICES = 'Devices come from the host, and the agent policy admits none.'
 
 const REFUSALS = {
+  'access-closes-agent': fixed(
+    'helper_access closes port 8006, which attestation.aa_url in eigenx.toml names.',
+    'Remove aa_url. The helper then uses the Attestation Agent’s socket.',
+  ),
+  'access-mount': (path: string) =>
+    text(
+      `helper_access mounts the helper’s socket at /run/eigenx, which conflicts with the volume at ${path}.`,
+      'Mount the volume elsewhere. At /run, mount only a writable emptyDir that no other container has; that also replaces an image’s VOLUME.',
+    ),
+  'access-unfiltered': fixed(
+    'helper_access needs the container guard and its packet filter.',
+    'Set guarded_start = true and declared_ports_only = true under [prepare] in eigenx.release.toml.',
+  ),
+  'access-unknown': (name: string, containers: string) =>
+    text(
+      `helper_access lists ${name}, but the pod’s containers are ${containers}.`,
+      'Correct helper_access under [prepare] in eigenx.release.toml. For no container, write helper_access = [].',
+    ),
   'added-later': fixed('The host would add ephemeral containers to a running pod.', REMOVE),
   'all-capabilities': fixed(
     'With all capabilities a container controls the guest.',
@@ -278,7 +296,7 @@ const REFUSALS = {
   ),
   'reaches-tpm': (names: string) =>
     text(
-      `With ${names} a container reaches the TPM, on which the attestation method relies.`,
+      `With ${names} a container reaches the TPM or the TEE’s report device, which the attestation method or helper_access reserves for the helper.`,
       'Remove the capability.',
     ),
   'recursive-read-only': fixed('The guest does not support it.', 'Use readOnly.'),

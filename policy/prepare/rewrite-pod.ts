@@ -54,7 +54,9 @@ export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse
   const written = allContainers(pod)
   if (new Set(written.map(({ name }) => name)).size !== written.length)
     refuse('names-twice', 'spec.containers')
-  const guardsTpm = namedPlatform(input.files)?.cloudTpm !== undefined
+  // With a report device, an unlisted container could attest, and so get the app key by itself.
+  const guardsTpm =
+    namedPlatform(input.files)?.cloudTpm !== undefined || input.helperAccess !== undefined
   const makeContainers = (of: Pod, report: Refuse): PreparedContainer[] =>
     allContainers(of).map((item) =>
       makeContainer({ ...parsed, pod: of }, item, {

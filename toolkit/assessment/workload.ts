@@ -24,6 +24,7 @@ import {
 } from './container.ts'
 import { listFileSettings } from './file-settings.ts'
 import { applyGuard } from './guarded.ts'
+import { listHelperAccess } from './helper-access.ts'
 import { type Label, type Line, PHRASES } from './labels.ts'
 import { BoundedPolicyData, type Container, type PolicyData } from './policy-data.ts'
 import { parseVariable } from './variables.ts'
@@ -138,6 +139,7 @@ export function toWorkload(
           ])),
       ...describePolicy(analysis, policy),
       ['open ports', describePorts(isFilterKept ? config?.containerGuard?.openPorts : undefined)],
+      ...listHelperAccess(config, table, policy?.containers),
       ...describeSocket(config),
       ...describeDiskServer(config?.volume),
       ...linesOf('eigenx.toml', data),
@@ -208,7 +210,7 @@ const listOlderRules = (
     : []
 
 const describeSocket = (config?: EigenxConfig): Detail[] =>
-  config === undefined || config.allowSocketGet === false
+  config === undefined || config.allowSocketGet === false || config.containerGuard?.helperAccess
     ? []
     : [['helper socket', 'also serves keys to deprecated GET requests']]
 

@@ -79,6 +79,8 @@ const ReleaseInfo = z.object({
   guard: z.boolean().optional(),
   /** The open ports, if the release closes the others. */
   ports: OpenPorts.optional(),
+  /** Fingerprints of the containers' names in `helper_access`. */
+  helperAccess: z.array(z.string()).optional(),
   /** Fingerprint of the workload's kind and name. */
   workload: z.string().optional(),
   /** Digests of all containers' images. */

@@ -23,8 +23,8 @@ const LISTED_SETTINGS = 50
 
 /** The rows whose details repeat the settings of the strict review. */
 const ROWS_WITH_SETTINGS: readonly Row['name'][] = ['Release', 'Source', 'History', 'Pending']
-/** No review has these details: the ports that are really open, and the findings by their codes. */
-const ALWAYS_SHOWN = /^(?:open ports|[A-Z_]+)$/
+/** No review has these details: the ports that are really open, who has keys, and the findings by their codes. */
+const ALWAYS_SHOWN = /^(?:open ports|helper access|[A-Z_]+)$/
 /** The findings that are also lines of the strict review. */
 const REVIEWED_FINDING = /^(?:LOG_RECIPIENT|RULES_SUPERSEDED|CONTAINER_PRIVILEGED|SYSCTL): /
 

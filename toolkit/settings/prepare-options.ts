@@ -31,6 +31,7 @@ export type SourceOptions = ImageOptions & {
   requireGuard?: boolean
   guardedStart?: boolean
   declaredPortsOnly?: boolean
+  helperAccess?: readonly string[]
   allowExecProbes?: boolean
   allowImageSwap?: boolean
   volumeCreate?: boolean
@@ -78,6 +79,7 @@ export const PrepareTable = z
     require_guard: z.boolean(),
     guarded_start: z.boolean(),
     declared_ports_only: z.boolean(),
+    helper_access: listOf(Text),
     convert_volumes: z.boolean(),
     volume_create: z.boolean(),
     disk_server_image: PinnedImage,

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { listenOnSocket, prepareSocket } from '../../helper/socket/serve.ts'
 import { countPlaceholders } from '../../policy/placeholders.ts'
-import { HELPER_SOCKET, SIMULATOR_ENDPOINT } from '../../sdk/client/endpoint.ts'
+import { HELPER_SOCKET, parseEndpoint, SIMULATOR_ENDPOINT } from '../../sdk/client/endpoint.ts'
 import { readEnvironment, runCommand } from './run.ts'
 
 export type ContainerOptions = {
@@ -36,9 +36,13 @@ export async function runContainer(
         : [],
     ),
   )
+  // A container that `helper_access` does not list is relayed to the port, which refuses it.
+  const { socketPath, url } = parseEndpoint(opened[SIMULATOR_ENDPOINT] ?? '', 'environment')
+  const { hostname, port } = new URL(url)
+  const target = socketPath ? { path: socketPath } : { host: hostname, port: Number(port) }
   const open = new Set<Socket>()
   const relay = createServer({ allowHalfOpen: true }, (client) => {
-    const helper = connect({ path: given[SIMULATOR_ENDPOINT] ?? '', allowHalfOpen: true })
+    const helper = connect({ ...target, allowHalfOpen: true })
     open.add(client)
     client
       .on('error', () => {})

@@ -27,7 +27,10 @@ export type SimCommand =
 /** Each takes one argument, possibly empty, and returns a message for the user. */
 export type SimCommands = Readonly<Record<SimCommand, (argument: string) => Promise<string[]>>>
 
-/** For a local process, volume paths are moved to a local folder and sealed values are opened. */
+/**
+ * For a local process, volume paths are moved to a local folder, sealed values are opened, and the
+ * endpoint is the container's. The other route names the helper's own socket.
+ */
 export type EnvironmentRoute = 'environment' | 'container-environment'
 
 export type SimControls = {

@@ -10,6 +10,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { NITRO_TPM_VARIABLE } from '../../certs/agent/nitro-tpm.ts'
+import { readHelperAccess } from '../../policy/helper-access.ts'
 import { encodeInitdata } from '../../policy/initdata/parse.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { type AttestationAgent, startAttestationAgent } from './aa.ts'
@@ -32,7 +33,7 @@ export type LaunchOptions = {
   measurement?: Launch['measurement']
   /** @default a path in the devnet's folder */
   socketPath?: string
-  /** The helper's loopback port; 0 picks one. @default none */
+  /** The helper's loopback port; 0 picks one. @default none, or 0 with `helper_access` */
   port?: number | undefined
 }
 
@@ -95,9 +96,11 @@ export async function startMachine(input: MachineInput): Promise<Machine> {
       // A production release names no Attestation Agent, and this machine's is not on the usual port.
       const namesAgent = options.initdata.data['eigenx.toml']?.includes('aa_url') === true
       const flags = namesAgent ? [] : ['--aa-url', agent.url]
+      // An unlisted container gets the port's refusal.
+      const port = options.port ?? (readHelperAccess(options.initdata.data) ? 0 : undefined)
       const pod = await startPod(
         input,
-        { ...options, flags },
+        { ...options, flags, port },
         join(input.folder, `pod-${booted}`),
         env,
       )

@@ -25,6 +25,7 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { withAppChain } from '../chain/app-chain.ts'
 import { nextAppId } from '../chain/app-id.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
+import { SIDECAR } from '../release/prepare/https-objects.ts'
 import { preparePod } from '../release/prepare/prepare.ts'
 import { isSimulatedClass } from '../release/prepare/volume.ts'
 import { describeNotice } from '../release/publish/outcome-text.ts'
@@ -51,6 +52,7 @@ type PodManifest = {
   guardedStart?: boolean
   pinHosts?: boolean
   declaredPortsOnly?: boolean
+  helperAccess?: readonly string[]
 }
 
 export type PodSource = PodManifest & {
@@ -92,8 +94,13 @@ export function simulatePod(
 /**
  * Gives the pod guarded start if the project in the working directory has it, or if the pod needs it
  * for `sealed.MNEMONIC`. As `secrets import` does then, it skips the mnemonics among the secrets.
+ * @param isOwn - The manifest is the project's, so `helper_access` names its containers.
  */
-export async function followGuardedStart(io: Io, source: PodSource): Promise<PodSource> {
+export async function followGuardedStart(
+  io: Io,
+  source: PodSource,
+  isOwn = false,
+): Promise<PodSource> {
   const needsWallet = source.yaml.match(SEALED)?.includes(`sealed.${MNEMONIC}`)
   if (!source.guardedStart && !needsWallet && !(await hasGuardedStart(io))) return source
   const entries = Object.entries(source.secrets)
@@ -107,7 +114,11 @@ export async function followGuardedStart(io: Io, source: PodSource): Promise<Pod
     prepare.pin_hosts === true,
     prepare.declared_ports_only === true,
   ]
-  return { ...source, secrets, guardedStart: true, pinHosts, declaredPortsOnly }
+  const guarded = { ...source, secrets, guardedStart: true, pinHosts, declaredPortsOnly }
+  if (!isOwn || prepare.helper_access === undefined) return guarded
+  // Only `deploy` adds the HTTPS sidecar.
+  const helperAccess = prepare.helper_access.filter((name) => !prepare.https || name !== SIDECAR)
+  return { ...guarded, helperAccess }
 }
 
 /** Refuses a pod that cannot be released, before a devnet exists. @throws as `prepareOffline` */

@@ -4,11 +4,14 @@ import { once } from 'node:events'
 import { constants } from 'node:os'
 import { fillText } from '../../helper/containers/fill.ts'
 import { trimVariable } from '../../helper/containers/marked.ts'
+import { podSocketOf } from '../../helper/containers/pod-socket.ts'
 import { listFilledVariables, readGuardTable } from '../../policy/guard-table.ts'
+import { readHelperAccess } from '../../policy/helper-access.ts'
 import { readPodPolicy } from '../../policy/read/policy-data.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { systemReason, UsageError } from '../io.ts'
 import { callSimulator, type EnvironmentRoute } from './control.ts'
+import type { Pod } from './machine.ts'
 import { asUsageError, openReference, type RunningPod, readGuardSecrets } from './pod-secrets.ts'
 
 /** A container's values of these would be wrong on this machine. */
@@ -54,6 +57,21 @@ export async function containerEnvironment(
       LOCAL.includes(name) ? [] : [[name, trimVariable(value)]],
     ),
   )
+}
+
+/**
+ * Where a container's SDK would connect in a guest. With `helper_access`, a listed container has the
+ * containers' socket, and any other has only the port.
+ * @param container - Empty for the first.
+ */
+export function containerEndpoint(
+  { initdata: { data }, socketPath, url = '' }: Pick<Pod, 'initdata' | 'socketPath' | 'url'>,
+  container: string,
+): string {
+  const listed = readHelperAccess(data)
+  if (listed === undefined) return socketPath
+  const name = container || readPodPolicy(data)?.containers[0]?.name
+  return listed.some((one) => one === name) ? podSocketOf(socketPath) : url
 }
 
 /** @returns The command's exit status, as a shell reports it. @throws UsageError */

@@ -144,6 +144,7 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
       ...(isProcess && settings),
       ...(await simulator.environment(name, isProcess)),
       ...variables,
+      ...(isProcess && { EIGENX_SIMULATOR_ENDPOINT: simulator.endpointOf(name) }),
     })
     control.serve({ ...controls, environment: environmentOf })
     for (const line of describeWarnings(devnet.app)) io.err(line)
@@ -158,7 +159,8 @@ async function runIn(folder: string, io: Io, options: SimOptions): Promise<ExitC
     // Last, since scripts send commands as soon as they read this.
     for (const line of [...started, ...use]) if (line !== '' || !isBrief) print(line)
     if (hasCommand) {
-      const commandVariables = await environmentOf('', true)
+      // The command, often a shell, outlives each pod, so it keeps the helper's own socket.
+      const commandVariables = { ...(await environmentOf('', true)), ...variables }
       interruption.signal.throwIfAborted()
       status = await runCommand(command, { ...markPrompt(command), ...commandVariables })
     } else await interruption.happened

@@ -19,7 +19,7 @@ import { inspectDevnet } from './inspection.ts'
 import type { Pod } from './machine.ts'
 import { openPlatform, type Reader, startReader } from './platform.ts'
 import { readHistory, type releasePod } from './pod-release.ts'
-import { containerEnvironment } from './run.ts'
+import { containerEndpoint, containerEnvironment } from './run.ts'
 import { openVolume, type SimulatedVolume } from './volume.ts'
 
 /** 100 ether, in wei. */
@@ -249,6 +249,7 @@ export async function createSimulator(
     )
     return isProcess && volume ? volume.localize(variables) : variables
   }
+  const endpointOf = (container: string) => (pod ? containerEndpoint(pod, container) : socketPath)
   const report = async () =>
     renderReport(
       await inspectDevnet(devnet, {
@@ -257,7 +258,15 @@ export async function createSimulator(
         initdata: [toWorkload(app.initdata)],
       }),
     )
-  return { commands, view, report, environment, socketPath, started: [...started, ...funded] }
+  return {
+    commands,
+    view,
+    report,
+    environment,
+    endpointOf,
+    socketPath,
+    started: [...started, ...funded],
+  }
 }
 
 /** Lists the warnings of `release prepare`, except those about the simulator's own configuration. */

@@ -106,7 +106,7 @@ async function choosePod(
 ): Promise<PodSource> {
   if (yaml !== undefined) {
     const which = workload === undefined ? {} : { workload }
-    const source = await followGuardedStart(io, { yaml, secrets, ...which })
+    const source = await followGuardedStart(io, { yaml, secrets, ...which }, true)
     checkSource(source)
     return source
   }

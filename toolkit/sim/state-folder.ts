@@ -1,5 +1,5 @@
 /** The folder in which the simulator keeps its state between runs. @module */
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { chmod, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { hideFromBuilds } from '../ignore-files.ts'
 import { type Io, UsageError } from '../io.ts'
@@ -17,6 +17,8 @@ export async function openStateFolder(io: Io, folder: string, name: string): Pro
   if (found.length === 0) await writeFile(join(folder, '.gitignore'), GITIGNORE)
   else if ((await readFile(join(folder, '.gitignore'), 'utf8').catch(() => '')) !== GITIGNORE)
     throw new UsageError(`${name} holds other files: name a new folder with --state`)
+  // The folder may have existed, and every user who can enter it can open the containers' socket.
+  await chmod(folder, 0o700)
   // Simulated volumes are not encrypted.
   await hideFromBuilds(io, folder)
 }

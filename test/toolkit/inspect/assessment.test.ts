@@ -47,7 +47,7 @@ describe('every field is assessed', () => {
       'version test app_id mnemonic key_generations allow_socket_get chain chain_id rpc_urls quorum ' +
         'operators avs_address operator_set_id allocation_manager key_registrar epoch_log app_controller ' +
         'master_public_key bootstrap_urls attestation method report_data source aa_url volume name uid gid ' +
-        'create server per_replica mounts container_guard logs_to open_ports hosts containers avs_address operator_set_id allocation_manager key_registrar ' +
+        'create server per_replica mounts container_guard logs_to open_ports helper_access hosts containers avs_address operator_set_id allocation_manager key_registrar ' +
         'epoch_log app_controller master_public_key stack_id kms_url operator_address rpc_url chain_id ' +
         'platform_secrets_url platform_internal_api_key',
     )

@@ -278,6 +278,11 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       '--https <domain>',
       'serve the app’s port as HTTPS from inside the pod; DOMAIN=PORT names that port',
     )
+    .option(
+      '--helper-access <container>',
+      'let only this container request keys with the SDK, or "none"; repeatable (default with --image or --compose: ask at a terminal)',
+      collect,
+    )
     .option('--disclose', 'put every release’s settings on chain, so that users can verify the app')
     .option(
       '--no-disclose',
@@ -305,8 +310,8 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'Verifies the master public key against the EpochLog, and sends nothing. Without --name it takes the next app id of your account that is not on chain or in a folder nearby. The default account is that of "deploy".',
-        '$ eigenx-tee init --image registry.example.com/my-app:1.0 --disclose',
-        '$ eigenx-tee init --compose compose.yaml --disclose',
+        '$ eigenx-tee init --image registry.example.com/my-app:1.0 --helper-access app --disclose',
+        '$ eigenx-tee init --compose compose.yaml --helper-access none --disclose',
         '$ eigenx-tee init staging --name staging --image registry.example.com/my-app:1.0 --no-disclose',
       ),
     )

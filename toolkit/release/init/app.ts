@@ -25,6 +25,7 @@ import { followNetwork, runtimeClassFor } from '../prepare/network-pins.ts'
 import { checkLogRecipient } from '../prepare/prepare.ts'
 import { draftFromCompose, sealSecrets } from './compose.ts'
 import { checkNameFlags, type InitAppOptions, refuseSettingFlags } from './flags.ts'
+import { chooseHelperAccess, describeExpectations } from './helper-access.ts'
 import { parseHttpsFlag, planInitHttps } from './https.ts'
 import { type Draft, draftDeployment, safeSettings } from './image.ts'
 import { chooseMethods, helperMethod, pinsOf, projectPin } from './pins.ts'
@@ -65,6 +66,8 @@ export async function initApp(
   const { manifest, https } = await draftManifest(io, newApp, options)
   const disclose =
     options.disclose ?? (hasImage ? await askDisclosure(io, options.json === true) : undefined)
+  const access = await chooseHelperAccess(io, options, newApp, manifest?.text)
+  if (hasImage) io.err(describeExpectations(https !== undefined))
   if (!hasImage && !hasSettings) io.err(WITHOUT_IMAGE)
   if (options.wait) await awaitKey(io, options)
   const { facts, app } = await readChain(newApp, options)
@@ -87,6 +90,7 @@ export async function initApp(
     ...(runtimeClass !== undefined && { runtime_class: runtimeClass }),
     ...(logsTo && { logs_to: logsTo }),
     ...(hasImage && (await safeSettings(io, logsTo, secrets?.team !== undefined))),
+    ...access,
     ...manifest?.settings,
     ...https?.settings,
   }

@@ -11,6 +11,7 @@ export type InitAppOptions = NetworkOptions &
     compose?: string
     volume?: readonly string[]
     https?: string
+    helperAccess?: readonly string[]
     method?: readonly string[]
     project?: readonly string[]
     logsTo?: readonly string[]
@@ -37,6 +38,7 @@ export function refuseSettingFlags(options: InitAppOptions, settingsPath: string
     ['--method', options.method, ', so set methods there'],
     ['--project', options.project, ', so set machines there'],
     ['--logs-to', options.logsTo, ', so set prepare.logs_to there'],
+    ['--helper-access', options.helperAccess, ', so set prepare.helper_access there'],
     ['--image', options.image, '; nothing was overwritten'],
     ['--compose', options.compose, '; nothing was overwritten'],
     ['--disclose', options.disclose, ', so set disclose there'],

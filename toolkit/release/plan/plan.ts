@@ -21,6 +21,7 @@ import { isPin, isWeaker, pinItems } from '../../chain/pins.ts'
 import {
   declaredEnv,
   describeKeyChange,
+  fingerprint,
   isSame,
   keySourceOf,
   MAX_SUPERSEDED,
@@ -34,6 +35,7 @@ import type { ReleaseFolder } from '../folder/folder.ts'
 import { type Consents, compareHostAccess } from '../folder/host-access.ts'
 import { findUnasked } from '../folder/host-consent.ts'
 import type { BaseComparison } from './plan-base.ts'
+import { compareHelperAccess } from './plan-helper-access.ts'
 import { comparePorts } from './plan-ports.ts'
 import {
   compareFolderSecrets,
@@ -125,6 +127,7 @@ function withRecord(head: ReleaseContent | undefined, folder: ReleaseFolder): Re
     permissions: folder.permissions?.map(({ id }) => id),
     guard: folder.config.containerGuard && true,
     ports: folder.config.containerGuard?.openPorts,
+    helperAccess: folder.config.containerGuard?.helperAccess?.map(fingerprint),
     workload: folder.workload === undefined ? recorded?.workload : recordWorkload(folder.workload),
     secrets: summaryToPublish(head, folder.secrets),
     volume: folder.config.volume && recordVolume(folder.config.volume, folder, head),
@@ -140,6 +143,7 @@ function describeFirst(content: ReleaseContent, folder: ReleaseFolder): Change[]
     ...compareEnv({}, declaredEnv(content)),
     ...compareHostAccess([], parseReleaseInfo(content)?.host, hostAccess),
     ...comparePorts(undefined, content, folder),
+    ...compareHelperAccess(undefined, content, folder),
     ...describeFirstSecrets(content, secrets),
     ...compareVolumes(undefined, content),
   ].map(withoutFlag)
@@ -175,7 +179,10 @@ function compareContents(
     changes.push({ subject: 'pin', action: 'change', name: 'container policy' })
   changes.push(...compareEnv(declaredEnv(before), declaredEnv(after)))
   if (before.publicEnv[PIN_KEYS.initdata] === after.publicEnv[PIN_KEYS.initdata]) return changes
-  changes.push(...comparePorts(before, after, folder))
+  changes.push(
+    ...comparePorts(before, after, folder),
+    ...compareHelperAccess(before, after, folder),
+  )
   const [had, has] = [before, after].map((release) => parseReleaseInfo(release)?.host)
   return [...changes, ...compareHostAccess(had, has, folder?.hostAccess, consents)]
 }

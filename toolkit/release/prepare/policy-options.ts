@@ -2,11 +2,13 @@
 import type { prepareWithManifest } from '../../../policy/prepare/prepare.ts'
 import type { SourceOptions } from '../../settings/prepare-options.ts'
 import { NO_IMAGE_SWAP, UNGUARDED } from '../folder/host-access.ts'
+import { SIDECAR } from './https-objects.ts'
 
 type PolicyInput = Parameters<typeof prepareWithManifest>[0]
 
 export function toPolicyOptions(options: SourceOptions): Partial<PolicyInput> {
-  const { workload, appContainer, allowLogs, withHelper } = options
+  const { workload, appContainer, allowLogs, withHelper, helperAccess } = options
+  const sidecar = options.https === undefined ? [] : [SIDECAR]
   return {
     allowExecProbes: options.allowExecProbes === true,
     allowImageSwap: options.allowImageSwap === true,
@@ -16,6 +18,7 @@ export function toPolicyOptions(options: SourceOptions): Partial<PolicyInput> {
     volumeCreate: options.volumeCreate !== false,
     convertVolumes: options.convertVolumes === true,
     pinHosts: options.pinHosts === true,
+    ...(helperAccess !== undefined && { helperAccess: [...helperAccess, ...sidecar] }),
     ...(workload !== undefined && { workload }),
     ...(appContainer !== undefined && { appContainer }),
     ...(allowLogs !== undefined && { allowLogs }),

@@ -9,6 +9,10 @@ const PULL_FAILURES: readonly string[] = ['ErrImagePull', 'ImagePullBackOff']
 export const TIMED_OUT: RegExp = /deadline ?exceeded|create container timeout|Request timed out/i
 const SLOW_START =
   'The guest may still be pulling the image: run this command again to keep waiting. See docs/how-to/troubleshooting-a-pod.md#a-large-image.'
+/** All that a container guard says of a setting that is newer than its guest. */
+const GUARD_FAILED = 'the container guard could not check this container'
+const OLD_GUEST =
+  'The guest may be too old for a setting of this release: helper_access needs a guest of eigenx-tee 0.9.0 or later. See docs/how-to/upgrade.md#minimum-versions.'
 /** The kubelet repeats a container's state in these events. */
 const CONTAINER_EVENTS: readonly string[] = ['Failed', 'BackOff']
 /** These no longer matter once a container has been tried. */
@@ -151,6 +155,7 @@ function describeContainer(
     cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why)}`}`,
     text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
     ...(isSlow && !isPull && { next: SLOW_START }),
+    ...(why.includes(GUARD_FAILED) && { next: OLD_GUEST }),
     ...(hasCrashed && { crashed: name }),
     patienceSeconds:
       isDown && !isFinished(pod) && (isPull || !isSlow) ? RETRY_SECONDS : UNTIL_TIMEOUT,

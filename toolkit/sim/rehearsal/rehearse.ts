@@ -40,7 +40,7 @@ import { describeFailure } from '../control.ts'
 import { type Devnet, startDevnet } from '../devnet.ts'
 import { nextApp, publishOnDevnet } from '../pod-release.ts'
 import { openReference, readGuardSecrets } from '../pod-secrets.ts'
-import { containerEnvironment, runCommand } from '../run.ts'
+import { containerEndpoint, containerEnvironment, runCommand } from '../run.ts'
 import { openStateFolder } from '../state-folder.ts'
 import { interruptSignal } from '../story.ts'
 import { openVolume, type SimulatedVolume } from '../volume.ts'
@@ -294,7 +294,7 @@ async function bootPod(
   const variables = await containerEnvironment(app.initdata, '', pod)
   return runCommand(command, {
     ...(volume?.localize(variables) ?? variables),
-    EIGENX_SIMULATOR_ENDPOINT: socketPath,
+    EIGENX_SIMULATOR_ENDPOINT: containerEndpoint(pod, ''),
     ETH_RPC_URL: chain.url,
   })
 }
