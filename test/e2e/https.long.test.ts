@@ -81,8 +81,8 @@ test('the pod fits AWS’s user data', async () => {
   expect(annotation.length + ADAPTOR_USER_DATA).toBeLessThan(MAX_USER_DATA.AWS)
 })
 
-test('deploy names the DNS record, and the command for the CAA record', async () => {
-  expect(await read('deploy.txt')).toMatch(/DNS record.*inspect https:\/\/app.example.com .*CAA/s)
+test('deploy names the DNS records that a cluster needs', async () => {
+  expect(await read('deploy.txt')).toMatch(/DNS records for app.example.com: the CAA record/)
 })
 
 test('inspect reviews the sidecar’s container, and verifies the connection', async () => {

@@ -9,6 +9,8 @@ const RUN_ONCE =
 const DIFFERENCES = {
   open: (ports) => `Open ports, behind a Service: ${ports}. The host can read plain HTTP there.`,
   closed: () => 'No port is open, because the Compose file publishes none.',
+  udp: (ports) =>
+    `note: UDP ports get a public load balancer with its own address, because EKS refuses TCP and UDP in one Service: ${ports}.`,
   loopback: (ports) => `note: ports on a loopback address stay closed: ${ports}.`,
   isolated: (ports) =>
     `note: as in Docker, ports stay closed if their service has no network, or only internal ones: ${ports}.`,

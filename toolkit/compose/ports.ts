@@ -48,6 +48,7 @@ export function convertPorts(
       'open',
       `${port}${protocol === 'tcp' ? '' : '/udp'} to ${service.reader.service}:${target}`,
     )
+  for (const { port, protocol } of open) if (protocol === 'udp') root.differ('udp', String(port))
   if (open.length === 0) root.differ('closed')
   return open
 }

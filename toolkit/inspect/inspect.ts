@@ -15,6 +15,8 @@ import { keysOf } from '../assessment/release.ts'
 import { activeOf } from '../chain/generations.ts'
 import { withStoredReleases } from '../chain/stored-releases.ts'
 import { UsageError } from '../io.ts'
+import type { Visit } from '../live/response.ts'
+import { visitApp } from '../live/visit.ts'
 import { withNetworkChain } from '../network/open.ts'
 import { readImage } from '../oci/image.ts'
 import {
@@ -29,7 +31,7 @@ import {
 import { listTrustedClouds } from './clouds.ts'
 import { type CoverageOptions, checkCoverage } from './coverage.ts'
 import { createEvidenceVerifier } from './evidence.ts'
-import { type LiveResult, liveRows, unverifiedRows, type Visit } from './live-rows.ts'
+import { type LiveResult, liveRows, unverifiedRows } from './live-rows.ts'
 import { readApp, readSet } from './read-chain.ts'
 import {
   type AppFacts,
@@ -50,7 +52,6 @@ import {
 } from './report.ts'
 import { changesSince, type Earlier } from './since.ts'
 import { listReleases } from './timeline.ts'
-import { visitApp } from './visit.ts'
 
 const CHAIN_ROWS = ['Operators', 'Control', 'Release', 'Source', 'History', 'Pending'] as const
 

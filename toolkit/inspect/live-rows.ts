@@ -2,57 +2,20 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { base58 } from '@scure/base'
-import * as z from 'zod'
-import { verifyKeyProof } from '../../sdk/browser.ts'
-import { bytesToHex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
+import { bytesToHex, parseHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { hashEnvironment } from '../../sdk/crypto/environment-claim.ts'
 import { tlsProofKey } from '../../sdk/crypto/key-proof.ts'
-import { isEigenxError, unlessRefused } from '../../sdk/errors.ts'
+import { isEigenxError } from '../../sdk/errors.ts'
 import { nonceStatement } from '../../sdk/well-known.ts'
 import { encodePublicEnv } from '../../sdk/wire/secrets.ts'
 import { activeOf } from '../chain/generations.ts'
 import { refusesUnhardenedBoot } from '../chain/pins.ts'
 import { declaredEnv } from '../chain/release-info.ts'
-import { describeCaaRecord } from './caa.ts'
+import { formatCaaRecord } from '../live/caa.ts'
+import { findProofKind, type Visit } from '../live/response.ts'
 import type { Signer, VerifyEvidence } from './evidence.ts'
 import type { AppFacts, Assessed } from './releases.ts'
 import { type Detail, type Row, row } from './report.ts'
-
-const MAX_PROOFS = 16
-
-const WellKnown = z.object({
-  version: z.literal(1),
-  appId: z.string().regex(/^0x[0-9a-fA-F]{40}$/),
-  attestation: z.looseObject({
-    initdata: z.object({ algorithm: z.string().max(16), digest: z.string().max(128) }),
-  }),
-  proofs: z
-    .array(z.object({ kind: z.string(), key: z.string(), signature: z.string() }))
-    .max(MAX_PROOFS),
-  /** Unsigned, so only a verified connection vouches for them. A URL must fit into a CAA record. */
-  acmeAccounts: z
-    .array(
-      z.object({ generation: z.int(), url: z.string().regex(/^https:\/\/[\w.:/%~=-]{1,240}$/) }),
-    )
-    .max(MAX_PROOFS)
-    .optional()
-    .catch(undefined),
-})
-type WellKnown = z.infer<typeof WellKnown>
-
-export const parseWellKnown = (body: Uint8Array): WellKnown | undefined =>
-  WellKnown.safeParse(tryJson(body)).data
-
-/** A response, with the connection that delivered it. */
-export type Visit = {
-  nonce: string
-  document: WellKnown
-  host: string
-  /** SubjectPublicKeyInfo of the server's certificate, DER. */
-  spki: Uint8Array
-  /** Why the certificate is not valid for the host. Never set for loopback. */
-  certificateProblem: string | undefined
-}
 
 export type LiveInput = {
   visit: Visit
@@ -103,14 +66,10 @@ export async function liveRows(input: LiveInput): Promise<LiveResult> {
   const signer = { appId: visit.document.appId, masterPublicKey, generation }
   const { running, ...live } = await liveRow(input, signer, { served, all })
   if (live.result !== 'passed') return { rows: [live, ...dependentRows(wallets)] }
-  const kindOf = (kind: string, key: Uint8Array): string | undefined =>
-    visit.document.proofs.find(
-      (proof) =>
-        [kind, `${kind}-imported`].includes(proof.kind) &&
-        proof.key === bytesToHex(key) &&
-        unlessRefused(() => verifyKeyProof({ ...signer, proof })),
-    )?.kind
-  const rows = [live, connectionRow(input, kindOf), walletRow(input, kindOf)]
+  const kindOf: KindOf = (kind, key) => findProofKind(visit.document, signer, kind, key)
+  const connection = connectionRow(input, kindOf)
+  const details = connection.result === 'passed' ? describeAccounts(input, running) : []
+  const rows = [live, { ...connection, details }, walletRow(input, kindOf)]
   return { rows, generation, release: String(running?.id) }
 }
 
@@ -212,19 +171,12 @@ async function liveRow(
   return { ...required('Live', 'passed', reason, { details, warnings }), running }
 }
 
-/** The kind of a valid proof of that key, which is `kind` or `kind-imported`. */
 type KindOf = (kind: string, key: Uint8Array) => string | undefined
 
 function connectionRow({ visit, isAppClaimed }: LiveInput, kindOf: KindOf): Row {
   const { host, spki, certificateProblem, document } = visit
   const toRow = (result: Row['result'], reason: string): Row =>
     required('Connection', result, reason, {
-      details: (result === 'passed' ? (document.acmeAccounts ?? []) : []).flatMap(
-        ({ generation, url }): Detail[] => [
-          ['ACME account', `${url} (key generation ${generation})`],
-          describeCaaRecord(host, url),
-        ],
-      ),
       warnings: certificateProblem
         ? [`Browsers refuse this certificate (${certificateProblem}).`]
         : [],
@@ -244,6 +196,24 @@ function connectionRow({ visit, isAppClaimed }: LiveInput, kindOf: KindOf): Row 
   if (certificateProblem !== undefined && isAppClaimed)
     return toRow('unknown', `Nothing ties ${host} to this app: name the app with --app.`)
   return toRow('passed', `TLS for ${host} ends inside the app, at a key that it proved.`)
+}
+
+/** Only for a connection that has passed, because the accounts are unsigned. */
+function describeAccounts(
+  { visit, isAppClaimed, facts }: LiveInput,
+  running: Assessed | undefined,
+): Detail[] {
+  const { acmeAccounts = [] } = visit.document
+  if (acmeAccounts.length === 0) return []
+  // Until the record exists, the host can serve an app of its own with a valid certificate.
+  if (isAppClaimed) return [['CAA record', 'not shown: name your app with --app']]
+  // The previous release may have a key that has leaked.
+  if (running !== facts.served[0])
+    return [['CAA record', 'not shown: this pod does not run the newest release']]
+  return acmeAccounts.flatMap(({ generation, url }): Detail[] => [
+    ['ACME account', `${url} (key generation ${generation})`],
+    ['CAA record (needed, not checked)', formatCaaRecord(visit.host, url)],
+  ])
 }
 
 function walletRow({ visit, wallets }: LiveInput, kindOf: KindOf): Row {

@@ -163,9 +163,9 @@ export function listLimits({ url }: Findings): string[] {
     'Whether the code is benign: read the commits that built it.',
     'The values of secrets. The owner chooses them, and they can change what the code does.',
     'Whether enough operators collude, or served a weaker guest or ignored pins in the past.',
-    ...(url === null
-      ? ['Which server and wallet belong to the app: inspect its URL for that.']
-      : []),
+    url === null
+      ? 'Which server and wallet belong to the app: inspect its URL for that.'
+      : 'Whether browsers reach this app too: the host may hold another certificate for the domain.',
   ]
 }
 

@@ -115,7 +115,7 @@ cp -L --parents $(ldd usr/bin/node | grep -o '/[^ ]*') .`,
     const trust = [...operator.matchAll(/^(\w+)_roots_file = (.+)/gm)].map(
       ([, name, file]) => `--${name}-roots ${file}`,
     )
-    const inspect = `NODE_OPTIONS='-r ./resolve.cjs' NODE_EXTRA_CA_CERTS=${folder}/root.pem eigenx-tee inspect https://${DOMAIN}:${world.httpsPort} --strict --verbose ${trust.join(' ')}`
+    const inspect = `NODE_OPTIONS='-r ./resolve.cjs' NODE_EXTRA_CA_CERTS=${folder}/root.pem eigenx-tee inspect https://${DOMAIN}:${world.httpsPort} --app $(grep ^app_id eigenx.toml | cut -d'"' -f2) --strict --verbose ${trust.join(' ')}`
     const review = await team.type(`${inspect} 2>&1 || true`)
     expect(review).toContain('the HTTPS sidecar of eigenx-tee')
     const accept = /--accept [0-9a-f]+/.exec(review)?.[0] ?? expect.unreachable(review)

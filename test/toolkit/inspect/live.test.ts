@@ -13,13 +13,9 @@ import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { selfSign } from '../../../sdk/node/self-signed.ts'
 import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import { createEvidenceVerifier } from '../../../toolkit/inspect/evidence.ts'
-import {
-  type LiveInput,
-  liveRows,
-  parseWellKnown,
-  type Visit,
-} from '../../../toolkit/inspect/live-rows.ts'
-import { visitApp } from '../../../toolkit/inspect/visit.ts'
+import { type LiveInput, liveRows } from '../../../toolkit/inspect/live-rows.ts'
+import { parseWellKnown, type Visit } from '../../../toolkit/live/response.ts'
+import { visitApp } from '../../../toolkit/live/visit.ts'
 import { createAmd } from '../../../toolkit/sim/amd.ts'
 import type { Processor } from '../../../toolkit/sim/certificates.ts'
 import { serveWellKnown } from '../../../toolkit/sim/inspection.ts'
@@ -176,18 +172,43 @@ test('Live does not pass unless the guest enforces the pinned configuration and 
   )
 })
 
-test('an ACME account is shown only if the connection ends inside the app', async () => {
-  const acmeAccounts = [{ generation: 0, url: 'https://ca.test/acct/1' }]
-  const document =
-    parseWellKnown(Buffer.from(JSON.stringify({ ...visit.document, acmeAccounts }))) ??
-    expect.unreachable()
-  const shown = async (spki: Uint8Array) =>
-    JSON.stringify(await rowsOf({ visit: { ...visit, document, spki } }))
-  expect(await shown(visit.spki)).toContain('https://ca.test/acct/1 (key generation 0)')
-  expect(await shown(visit.spki)).toMatch(
-    /\. CAA 0 issue .+; accounturi=https:\/\/ca.test\/acct\/1/,
-  )
-  expect(await shown(new Uint8Array(91))).not.toContain('ca.test')
+describe('the CAA record', () => {
+  const url = 'https://ca.test/acct/1'
+  const withAccount = (more = {}): Visit => {
+    const text = JSON.stringify({
+      ...visit.document,
+      acmeAccounts: [{ generation: 0, url }],
+      ...more,
+    })
+    return { ...visit, document: parseWellKnown(Buffer.from(text)) ?? expect.unreachable() }
+  }
+  const { releases } = appOf([envOf(initdata), envOf(other)])
+
+  test('is labelled as needed and not checked', async () => {
+    expect((await rowsOf({ visit: withAccount() }))[1]?.details).toEqual([
+      ['ACME account', `${url} (key generation 0)`],
+      [
+        'CAA record (needed, not checked)',
+        `localhost. CAA 0 issue "DOMAIN-OF-THE-CA; accounturi=${url}"`,
+      ],
+    ])
+  })
+
+  test.each<[string, string, Partial<LiveInput>]>([
+    ['a proxy’s key', 'failed', { visit: { ...withAccount(), spki: new Uint8Array(91) } }],
+    ['a proxy that drops the proofs', 'unknown', { visit: withAccount({ proofs: [] }) }],
+    ['an app that only the server names', 'passed', { isAppClaimed: true }],
+    ['the previous release', 'passed', { facts: { releases, served: releases.toReversed() } }],
+    [
+      'an account with a quote',
+      'passed',
+      { visit: withAccount({ acmeAccounts: [{ generation: 0, url: `${url}"` }] }) },
+    ],
+  ])('is not shown for %s, where Connection is %s', async (_, result, changes) => {
+    const rows = await rowsOf({ visit: withAccount(), ...changes })
+    expect(rows[1]?.result).toBe(result)
+    expect(JSON.stringify(rows)).not.toContain(url)
+  })
 })
 
 test('an app that proves no key passes neither Connection nor Wallet', async () => {
@@ -294,7 +315,9 @@ test.each<[string, RequestListener, string]>([
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => server.close().closeAllConnections())
   const url = new URL(`https://127.0.0.1:${Object(server.address()).port}`)
-  expect(await visitApp(url, name.includes('never') ? 100 : undefined)).toContain(reason)
+  expect(await visitApp(url, { timeoutMs: name.includes('never') ? 100 : undefined })).toContain(
+    reason,
+  )
 })
 
 describe('the handler', () => {

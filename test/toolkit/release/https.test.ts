@@ -1,4 +1,4 @@
-/** The setting `https` in `init`, `prepare`, the plan, the assessment and the end of `deploy`. */
+/** The setting `https` in `init`, `prepare`, the plan and the assessment. */
 import { describe, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import type { GuardedContainer } from '../../../policy/guard-table.ts'
@@ -14,15 +14,13 @@ import known from '../../../toolkit/built/https-sidecars.json' with { type: 'jso
 import { readHttpsSidecar } from '../../../toolkit/built/programs.ts'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import { discloseFiles } from '../../../toolkit/chain/disclosed-files.ts'
-import { describeCaaRecord } from '../../../toolkit/inspect/caa.ts'
 import { applyManifest } from '../../../toolkit/release/deploy/apply.ts'
-import { describeDomain } from '../../../toolkit/release/deploy/domain.ts'
 import { parseHttpsFlag, planInitHttps } from '../../../toolkit/release/init/https.ts'
 import { compareSidecars } from '../../../toolkit/release/plan/plan-https.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { SIDECAR_IMAGE } from '../../../toolkit/release/prepare/https.ts'
-import { APP, checkout } from './kit.ts'
+import { checkout } from './kit.ts'
 
 const IMAGE = `registry.example.com/web@sha256:${'ab'.repeat(32)}`
 const DOMAIN = 'app.example.com'
@@ -258,27 +256,16 @@ describe('init', () => {
   )
 })
 
-test.each([
-  [{ ip: '192.0.2.1' }, `${DOMAIN}. A 192.0.2.1`],
-  [{ ip: '2001:db8::1' }, `${DOMAIN}. AAAA 2001:db8::1`],
-  [{ hostname: 'lb.example.net' }, `${DOMAIN}. CNAME lb.example.net.`],
-  [{ hostname: 'a.example\nCAA 0 issue "forged"' }, 'kubectl get service/web-https --watch'],
-  [{}, 'kubectl get service/web-https --watch'],
-])('deploy prints the records for the load balancer %j', async (address, line) => {
-  const out = JSON.stringify({ status: { loadBalancer: { ingress: [address] } } })
-  const lines = await describeDomain({ options: { https: DOMAIN }, prepared: first } as never, {
-    name: 'web',
-    run: async () => ({ isOk: true, out, err: '' }),
-    kubectl: (text) => `kubectl ${text}`,
-  })
-  expect(lines).toContain(`  ${line}`)
-  expect(lines.at(-1)).toContain(`inspect https://${DOMAIN} --app ${APP} `)
-})
-
-test('the CAA record names Let’s Encrypt only for its own accounts', () => {
-  const recordOf = (host: string) => describeCaaRecord(DOMAIN, ['https:/', host, '1'].join('/'))[1]
-  expect(recordOf('acme.letsencrypt.org')).toContain('CAA 0 issue "letsencrypt.org; accounturi=')
-  expect(recordOf('letsencrypt.org.example')).toContain('"DOMAIN-OF-THE-CA;')
+test('the plan warns that HSTS covers the other open TCP ports', async () => {
+  const planOf = (initdata: ReturnType<typeof first.initdata>) => {
+    const publicEnv = { EIGENX_TEE_INITDATA_SHA384: Buffer.from(initdata.sha384).toString('hex') }
+    const plan = { content: { publicEnv }, changes: [{ subject: 'pin', action: 'add' }] } as never
+    return JSON.stringify(explainPod(plan, undefined, [{ initdata }]).changes)
+  }
+  const yaml = withLines('ports: [{ containerPort: 9090 }, { containerPort: 53, protocol: UDP }]')
+  const open = await prepare(yaml, `${SETTINGS}https_port = 3000`)
+  expect(planOf(open.initdata())).toMatch(/TLS: 9090\/tcp\. .*HSTS/)
+  expect(planOf(first.initdata())).not.toContain('HSTS')
 })
 
 test('deploy applies the program on the server’s side, also if the rest needs the client’s', async () => {

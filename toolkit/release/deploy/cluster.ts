@@ -3,6 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Manifest, parsePod } from '../../../policy/prepare/pod.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Io } from '../../io.ts'
+import { visitApp } from '../../live/visit.ts'
+import { nameService } from '../prepare/https-objects.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
 import { findVolumeClaims, readLiveClaims } from '../rollout/claims.ts'
@@ -26,6 +28,9 @@ import { adviseOnFixedClass, adviseOnSize, followExpansion } from './expansion.t
 import { checkMissingClaim } from './missing-claim.ts'
 
 const TIMEOUT_SECONDS = 600
+/** A new load balancer needs a few minutes for its address and its first health checks. */
+const LOAD_BALANCER_SECONDS = 300
+const LOAD_BALANCER_POLL_MS = 3000
 /** The wallet's proof is at the start of a container's log. */
 const LOG_BYTES = 65_536
 const MAX_READ_LOGS = 3
@@ -146,11 +151,37 @@ export async function openCluster(
     const own = pods.filter(({ metadata }) => expected.originOf(metadata.annotations) === 'current')
     const wallet = await findWallet(io, scoped, own, folder, options)
     const reasons = [...outcome.reasons, ...adviseOnBlankDisks(release.prepared, outcome, own)]
-    if (outcome.status === 'deployed' || outcome.status === 'applied')
-      reasons.push(...(await describeDomain(release, { ...expected, run: scoped })))
+    if (outcome.status === 'deployed' || outcome.status === 'applied') {
+      const service = nameService(manifest.name)
+      const isNew = !live.some((one) => one.kind === 'Service' && one.metadata.name === service)
+      const seconds = isNew && own.length > 0 ? Math.min(timeoutSeconds, LOAD_BALANCER_SECONDS) : 0
+      const records = await describeDomain(release, {
+        ...expected,
+        run: scoped,
+        visit: (url, domain) => visitApp(url, { domain, signal }),
+        retry: waitForLoadBalancer(io, seconds, signal),
+      })
+      reasons.push(...records)
+    }
     return { ...outcome, reasons, ...(wallet && { wallet }) }
   }
   return { name: { kind: 'kubernetes', context }, check, start }
+}
+
+/** @returns A function that pauses, and resolves with `false` once the time is up. */
+function waitForLoadBalancer(
+  io: Io,
+  seconds: number,
+  signal: AbortSignal,
+): (cause: string) => Promise<boolean> {
+  const startMs = performance.now()
+  const showProgress = createProgress(io)
+  return async (cause) => {
+    const elapsed = (performance.now() - startMs) / 1000
+    if (elapsed >= seconds) return false
+    showProgress(elapsed, `waiting up to ${seconds} s for the new load balancer. ${cause}`)
+    return sleep(LOAD_BALANCER_POLL_MS, true, { signal }).catch(() => false)
+  }
 }
 
 const quoteError = (error: string): string[] => quoteLines(error).slice(-MAX_ERROR_LINES)

@@ -1,70 +1,119 @@
-/** The DNS records that an app with the setting `https` needs, for the end of `deploy`. @module */
-import { isIPv4, isIPv6 } from 'node:net'
-import * as z from 'zod'
-import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
+/**
+ * The DNS records that an app with the setting `https` needs, for the end of `deploy`. Once the domain has
+ * an address, only a CAA record keeps the host from getting a certificate. So no address record is printed
+ * without a verified CAA record above it.
+ * @module
+ */
+import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
-import { tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
-import { isHttpsDomain } from '../../settings/prepare-options.ts'
+import { utf8ToBytes } from '../../../sdk/bytes.ts'
+import { formatCaaRecord, OTHER_ISSUER } from '../../live/caa.ts'
+import type { Visit } from '../../live/response.ts'
+import { AWS_SCHEME, PUBLIC_SCHEME } from '../../load-balancers.ts'
 import { nameService } from '../prepare/https-objects.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import type { Expected } from '../rollout/expected.ts'
 import type { Kubectl } from '../rollout/kubectl.ts'
+import { verifyAccounts } from './accounts.ts'
+import { type Address, type LoadBalancer, parseLoadBalancer } from './load-balancer.ts'
 
-const MAX_ADDRESSES = 8
-const Service = z.object({
-  status: z.object({
-    loadBalancer: z.object({
-      ingress: z.array(z.object({ ip: z.string().optional(), hostname: z.string().optional() })),
-    }),
-  }),
-})
+const GUIDE = 'docs/how-to/https.md'
 
-type Cluster = Pick<Expected, 'name' | 'kubectl'> & { run: Kubectl['run'] }
+type Cluster = Pick<Expected, 'name' | 'kubectl'> & {
+  run: Kubectl['run']
+  visit: (url: URL, domain: string) => Promise<Visit | string>
+  /** Pauses after a failed attempt. @returns Whether to try again. */
+  retry: (cause: string) => Promise<boolean>
+}
 
-/**
- * The host chooses the address, which is harmless: the host carries the traffic anyway. The CAA record
- * must not come from the cluster, so `inspect` reads it over a connection that ends in the app.
- * @param cluster - `undefined` for the simulator.
- */
+/** @param cluster - `undefined` for the simulator. */
 export async function describeDomain(
   { options, prepared }: Pick<Preparation, 'options' | 'prepared'>,
   cluster?: Cluster,
 ): Promise<string[]> {
   const domain = options.https
   if (domain === undefined) return []
+  if (cluster === undefined)
+    return [
+      `In a cluster, "deploy" prints two DNS records for ${domain}: the CAA record, and then the load balancer’s address.`,
+      `The simulator has no load balancer, and orders no certificate: ${GUIDE}#try-it-on-the-simulator`,
+    ]
   const { data } = parseInitdata(utf8ToBytes(prepared.initdataToml))
-  const app = parseEigenxToml(data['eigenx.toml'] ?? '').appId.toLowerCase()
-  return [
-    ...(cluster
-      ? await describeAddress(domain, cluster)
-      : [
-          `In a cluster, ${domain} needs a DNS record for the load balancer. The simulator has none, and orders no certificate: docs/how-to/https.md#try-it-on-the-simulator`,
-        ]),
-    'Once HTTPS works, add the CAA record that this prints, so that the host cannot get a certificate:',
-    `  eigenx-tee inspect https://${domain} --app ${app} --verbose | grep CAA`,
-  ]
+  const config = parseEigenxToml(data['eigenx.toml'] ?? '')
+  const service = `service/${nameService(cluster.name)}`
+  for (;;) {
+    const balancer = parseLoadBalancer((await cluster.run(['get', service, '-o', 'json'])).out)
+    if (balancer === undefined)
+      return describeFailure(domain, `${service} cannot be read, or has no load balancer.`)
+    const accounts = await readAccounts(cluster, balancer, domain, config)
+    if (typeof accounts !== 'string')
+      return [
+        ...describeCaa(domain, accounts, config),
+        ...describeAddresses(domain, balancer.addresses),
+      ]
+    if (!(await cluster.retry(accounts)))
+      return describeFailure(domain, accounts, adviseOnService(cluster, service, balancer))
+  }
 }
 
-async function describeAddress(domain: string, { name, run, kubectl }: Cluster): Promise<string[]> {
-  const service = `service/${nameService(name)}`
-  const { out } = await run(['get', service, '-o', 'json'])
-  const ingress = Service.safeParse(tryJson(out)).data?.status.loadBalancer.ingress ?? []
-  const records = ingress.slice(0, MAX_ADDRESSES).flatMap(({ ip = '', hostname = '' }) => {
-    if (isIPv4(ip)) return `A ${ip}`
-    if (isIPv6(ip)) return `AAAA ${ip}`
-    return isHttpsDomain(hostname) ? `CNAME ${hostname}.` : []
-  })
-  if (records.length === 0)
-    return [
-      `${domain} needs a DNS record for the load balancer, which has no address yet. This shows its EXTERNAL-IP:`,
-      `  ${kubectl(`get ${service} --watch`)}`,
-    ]
-  const isAlias = records.some((record) => record.startsWith('CNAME'))
+/** @returns The accounts from the first address that leads into the app, or else the first address's failure. */
+async function readAccounts(
+  { visit }: Cluster,
+  { addresses }: LoadBalancer,
+  domain: string,
+  config: EigenxConfig,
+): Promise<string[] | string> {
+  const visits = await Promise.all(addresses.map(({ url }) => visit(url, domain)))
+  const results = visits.map((one) =>
+    typeof one === 'string' ? one : verifyAccounts(one, domain, config),
+  )
+  return results.find(Array.isArray) ?? results[0] ?? 'The load balancer has no address yet.'
+}
+
+function describeCaa(
+  domain: string,
+  accounts: readonly string[],
+  { mnemonic }: EigenxConfig,
+): string[] {
+  const records = accounts.map((url) => `     ${formatCaaRecord(domain, url)}`)
   return [
-    'Create this DNS record, unless it exists. HTTPS works within two minutes after the record does.',
-    ...records.map((record) => `  ${domain}. ${record}`),
-    ...(isAlias
-      ? ['A name with a CNAME cannot have a CAA record, so prefer your provider’s alias record.']
-      : []),
+    'TLS at the load balancer ends inside your app. Create these DNS records in this order, unless they exist:',
+    '1. The CAA record, which keeps the host from getting a certificate. Delete the name’s other CAA records.',
+    ...records,
+    records.some((record) => record.includes(OTHER_ISSUER)) &&
+      `   Replace ${OTHER_ISSUER} with the name that your CA documents for CAA records.`,
+    mnemonic === 'imported' &&
+      '   Whoever knows a mnemonic that this app imports, or has imported, could have forged this record.',
+  ].filter((line) => line !== false)
+}
+
+function describeAddresses(domain: string, addresses: readonly Address[]): string[] {
+  return [
+    '2. The address. HTTPS can take an hour to start, because resolvers cache a missing name.',
+    ...addresses.map(
+      ({ type, host }) => `     ${domain}. ${type} ${host}${type === 'ALIAS' ? '.' : ''}`,
+    ),
+    addresses.some(({ type }) => type === 'ALIAS') &&
+      '   Use your DNS provider’s alias record, not a CNAME. With a CNAME, the CA obeys the CAA records of the target, which the host chose.',
+  ].filter((line) => line !== false)
+}
+
+const describeFailure = (
+  domain: string,
+  cause: string,
+  advice: readonly string[] = [],
+): string[] => [
+  `The CAA record for ${domain} could not be read from the app. ${cause}`,
+  ...advice,
+  `If ${domain} has no CAA record yet, run "eigenx-tee deploy" again before you create its address record: ${GUIDE}#if-deploy-prints-no-records`,
+]
+
+function adviseOnService({ kubectl }: Cluster, service: string, balancer: LoadBalancer): string[] {
+  if (balancer.addresses.length === 0)
+    return ['This shows the load balancer’s events:', `  ${kubectl(`describe ${service}`)}`]
+  if (!balancer.mayBeInternal) return []
+  return [
+    'The load balancer may be internal. This replaces an internal one with a public one:',
+    `  ${kubectl(`annotate --overwrite ${service} ${AWS_SCHEME}=${PUBLIC_SCHEME}`)}`,
   ]
 }

@@ -1,7 +1,8 @@
-/** The plan's line for the HTTPS sidecar, whose program comes with the version of eigenx-tee. Pure. @module */
+/** The plan's lines for the HTTPS sidecar, whose program comes with the version of eigenx-tee. Pure. @module */
 import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
+import { readOpenPorts } from '../../../policy/open-ports.ts'
 import type { Initdata } from '../../../policy/types.ts'
-import { guessSidecarVersion, SIDECAR_PATH } from '../../built/https-sidecar.ts'
+import { guessSidecarVersion, SIDECAR_PATH, SIDECAR_PORTS } from '../../built/https-sidecar.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
 import type { Settings } from '../folder/base.ts'
@@ -54,4 +55,15 @@ export function compareSidecars(
         },
       ]
     : [{ ...line, action: 'change', detail }]
+}
+
+/** HSTS covers every port of a domain (RFC 6797, section 8.3). */
+export function warnOfPlainPorts(initdata: Initdata): Change[] {
+  if (findProgram(initdata) === undefined) return []
+  const own = Object.values(SIDECAR_PORTS).map((port) => `${port}/tcp`)
+  const ports = (readOpenPorts(initdata.data) ?? []).filter(
+    (port) => port.endsWith('/tcp') && !own.includes(port),
+  )
+  const detail = `warning: open without the sidecar’s TLS: ${ports.join(', ')}. The sidecar sends HSTS, so browsers refuse plain HTTP on every port of its domain. Close these ports, or use another domain for them.`
+  return ports.length === 0 ? [] : [{ subject: 'host', action: 'change', detail }]
 }

@@ -18,7 +18,7 @@ import { holdsCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
-import { compareSidecars } from './plan-https.ts'
+import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
 
 const MAX_SHOWN = 200
 const HIDDEN = '[looks like a credential]'
@@ -72,7 +72,7 @@ export function explainPod(
         ? []
         : describeIncomparable(next)
   const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
-  return { content, changes: [...named, ...sidecar, ...values] }
+  return { content, changes: [...named, ...sidecar, ...warnOfPlainPorts(after), ...values] }
 }
 
 /** A line about an entry of `[public_env]`, which every release publishes. */

@@ -11,9 +11,8 @@ import {
 } from '../../../policy/prepare/pod-spec.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Finding } from '../../../policy/types.ts'
+import { SIDECAR_PORTS } from '../../built/https-sidecar.ts'
 
-/** Unusual ports, because a container that listened on one privately would become public. */
-export const SIDECAR_PORTS = { https: 28_443, http: 28_880 } as const
 /** The guest serves attestation evidence, secrets and keys on these ports. */
 const GUEST_PORTS: readonly number[] = [8006, 8009, 8010]
 

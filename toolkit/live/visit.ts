@@ -6,7 +6,7 @@ import { type HttpRequest, requestBytes } from '../../sdk/http/node-http.ts'
 import { sleep } from '../../sdk/http/retry.ts'
 import { isLoopbackUrl } from '../../sdk/loopback.ts'
 import { WELL_KNOWN_PATH } from '../../sdk/well-known.ts'
-import { parseWellKnown, type Visit } from './live-rows.ts'
+import { parseWellKnown, type Visit } from './response.ts'
 
 const MAX_RESPONSE_BYTES = 2 * 1024 * 1024
 const TIMEOUT_MS = 10_000
@@ -15,8 +15,18 @@ const RETRY_MS = 1100
 /** The app's key proof authenticates the server. What a CA says is reported beside it. */
 const TLS = { rejectUnauthorized: false }
 
+type VisitOptions = {
+  /** The name for SNI and the Host header, if the URL has only the server's address. */
+  domain?: string
+  timeoutMs?: number | undefined
+  signal?: AbortSignal
+}
+
 /** @returns The reason instead, if there is no usable response. */
-export async function visitApp(url: URL, timeoutMs = TIMEOUT_MS): Promise<Visit | string> {
+export async function visitApp(
+  url: URL,
+  { domain, timeoutMs = TIMEOUT_MS, signal }: VisitOptions = {},
+): Promise<Visit | string> {
   if (url.protocol !== 'https:') return 'The URL is plain HTTP, so anybody could have responded.'
   const nonce = randomBytes(32).toString('hex')
   let peer: Pick<Visit, 'spki' | 'certificateProblem'> | undefined
@@ -24,7 +34,9 @@ export async function visitApp(url: URL, timeoutMs = TIMEOUT_MS): Promise<Visit 
     method: 'GET',
     url: `${url.origin}${WELL_KNOWN_PATH}?nonce=${nonce}`,
     peer: url.host,
+    headers: domain ? { host: domain } : {},
     timeoutMs,
+    signal,
     maxBytes: MAX_RESPONSE_BYTES,
     tls: TLS,
     onSocket: (socket) => {
@@ -40,7 +52,7 @@ export async function visitApp(url: URL, timeoutMs = TIMEOUT_MS): Promise<Visit 
     const document = parseWellKnown(body)
     if (document === undefined) return `The response of ${WELL_KNOWN_PATH} has an unknown format.`
     if (peer === undefined) return 'The server has no usable certificate.'
-    return { nonce, document, host: url.hostname.replace(/\.$/, ''), ...peer }
+    return { nonce, document, host: domain ?? url.hostname.replace(/\.$/, ''), ...peer }
   } catch (error) {
     if (!isEigenxError(error)) throw error
     return `${error.shortMessage}.`
@@ -61,5 +73,6 @@ function describePeer(
 function explainStatus(status: number): string {
   if (status >= 300 && status < 400) return ', a redirect, which is not followed'
   if (status === 404) return ': the app does not mount the wellKnown handler'
+  if (status === 503) return ': the app is not listening yet, or cannot attest'
   return status === 429 ? ': it is busy, try again' : ''
 }
