@@ -6,7 +6,7 @@ get_mnemonic() {
   curl -fsS --noproxy '*' --retry 5 --retry-all-errors -H 'eigenx-request: true' -d '' "$@" \
     http://127.0.0.1:8010/GetMnemonic
 }
-# The simulator and a helper sidecar have a socket; a helper in the guest image has the port.
+# There is a socket with helper_access, a helper sidecar or the simulator. Other pods use the port.
 if [ -d "${socket%/*}" ]; then response=$(get_mnemonic --unix-socket "$socket"); else response=$(get_mnemonic); fi
 MNEMONIC=${response#*\"mnemonic\":\"}
 MNEMONIC=${MNEMONIC%%\"*}

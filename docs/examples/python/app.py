@@ -19,7 +19,7 @@ class HelperError(Exception):
 
 
 def connect() -> http.client.HTTPConnection:
-    """To the simulator's or a sidecar's socket, else to the guest image's loopback port."""
+    """To the simulator's or the pod's socket, else to the guest image's loopback port."""
     connection = http.client.HTTPConnection("127.0.0.1", 8010, timeout=TIMEOUT_SECONDS)
     path = os.environ.get("EIGENX_SIMULATOR_ENDPOINT")
     if path or os.path.isdir(os.path.dirname(POD_SOCKET)):
