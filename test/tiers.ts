@@ -33,6 +33,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/stops.',
     'boot/volume.',
     'cluster/chart.',
+    'cluster/compose.',
     'cluster/disk-server.',
     'cluster/production.',
     'cluster/rollouts.',

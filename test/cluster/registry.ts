@@ -1,6 +1,6 @@
 /** A registry that serves images from memory, with uncompressed layers. @module */
 import { createHash } from 'node:crypto'
-import { createServer } from 'node:http'
+import { createServer, type Server } from 'node:http'
 import type { Network } from './network.ts'
 
 /** On the node's loopback interface, where containerd and `release prepare` need no TLS. */
@@ -20,6 +20,14 @@ export type Registry = {
 }
 
 export async function startRegistry(network: Network): Promise<Registry> {
+  const { server, push } = createRegistry()
+  const { hostname, port } = new URL(`http://${REGISTRY}`)
+  await network.listen(hostname, Number(port), (socket) => server.emit('connection', socket))
+  return { push }
+}
+
+/** The server does not listen yet. */
+export function createRegistry(): Registry & { server: Server } {
   const contents = new Map<string, { mediaType: string; digest: string; bytes: Buffer }>()
   const keep = (type: string, bytes: Buffer) => {
     const digest = `sha256:${createHash('sha256').update(bytes).digest('hex')}`
@@ -40,9 +48,8 @@ export async function startRegistry(network: Network): Promise<Registry> {
     })
     response.end(found.bytes)
   })
-  const { hostname, port } = new URL(`http://${REGISTRY}`)
-  await network.listen(hostname, Number(port), (socket) => server.emit('connection', socket))
   return {
+    server,
     push: (name, image) => {
       const layers = image.layers.map((layer) => keep('layer.v1.tar', layer))
       const rootfs = { type: 'layers', diff_ids: layers.map(({ digest }) => digest) }
