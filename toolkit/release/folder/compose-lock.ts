@@ -1,0 +1,33 @@
+/** Reads and writes the lock file of an app that follows a Compose file. @module */
+import { dirname, join } from 'node:path'
+import { formatLock, type Lock, MAX_LOCK_BYTES, parseLock } from '../../compose/lock.ts'
+import { type Io, readIfThere, rewriteText, UsageError, writeOutput } from '../../io.ts'
+
+export const LOCK_FILE = 'eigenx.lock.json'
+const LIMIT = { field: 'a lock file', maxBytes: MAX_LOCK_BYTES }
+
+/** @param folder - That of the app's eigenx.toml. @throws UsageError */
+export async function readComposeLock(io: Io, folder: string): Promise<Lock | undefined> {
+  const path = join(folder, LOCK_FILE)
+  const text = await readIfThere(io, path, LIMIT)
+  const lock = text === undefined ? undefined : parseLock(text)
+  if (typeof lock !== 'string') return lock
+  throw new UsageError(
+    `${path} ${lock}, so nothing was changed. Restore the file from git; after a merge, take it and pod.yaml from the same branch. If you have no copy, delete the file. Then run "eigenx-tee init --compose FILE" again.`,
+  )
+}
+
+export async function writeComposeLock(io: Io, folder: string, lock: Lock): Promise<void> {
+  const [path, text] = [join(folder, LOCK_FILE), formatLock(lock)]
+  if (Buffer.byteLength(text) > MAX_LOCK_BYTES)
+    throw new UsageError(
+      `${path} would exceed ${MAX_LOCK_BYTES} bytes: put large files into an image`,
+    )
+  const before = await readIfThere(io, path, LIMIT)
+  if (before !== text) await (before === undefined ? writeOutput : rewriteText)(io, path, text)
+}
+
+/** The variables of `.env` that the conversion has made public, such as an image's tag. */
+export async function readPublicNames(io: Io, config: string): Promise<string[]> {
+  return Object.keys((await readComposeLock(io, dirname(config)))?.publicValues ?? {})
+}
