@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { sendSteps } from '../../../toolkit/chain/send.ts'
-import { Base } from '../../../toolkit/release/folder/base.ts'
+import { MergeBase } from '../../../toolkit/release/folder/base.ts'
 import type { CancelChoice } from '../../../toolkit/release/publish/ownership.ts'
 import { cancelPending, rollBack } from '../../../toolkit/release/publish/publish.ts'
 import * as rollback from '../../../toolkit/release/publish/rollback.ts'
@@ -207,5 +207,5 @@ test('a job with every commit is not stale, although its base was withdrawn', as
 test('a base with the settings of one withdrawn release opens', () => {
   const withdrawn = { 'app.image': '01234567' }
   const stored = { app: '', recordKey: '0'.repeat(64), withdrawn }
-  expect(Base.parse(stored).withdrawn).toEqual([withdrawn])
+  expect(MergeBase.parse(stored).withdrawn).toEqual([withdrawn])
 })

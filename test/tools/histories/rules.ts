@@ -8,13 +8,13 @@ import { EMPTY_POLICY } from '../../../sdk/chain/release-event.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { applyStrictness, type Change, missingFlags } from '../../../toolkit/chain/changes.ts'
 import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
-import type { Base } from '../../../toolkit/release/folder/base.ts'
+import type { MergeBase } from '../../../toolkit/release/folder/base.ts'
 import type { ReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { decideRelease, type Facts, newestRecord } from '../../../toolkit/release/plan/decide.ts'
 import { APP, configOf } from '../../toolkit/release/kit.ts'
 import type { Command, OnChain, Result, Rules, Values } from './model.ts'
 
-const EMPTY_BASE: Base = { app: APP, recordKey: '00'.repeat(32) }
+const EMPTY_BASE: MergeBase = { app: APP, recordKey: '00'.repeat(32) }
 const config = parseEigenxToml(configOf(APP))
 /** No release pins it, which spares each plan the analysis of a pod. */
 const initdata = parseInitdata(
@@ -59,12 +59,12 @@ function folderOf({ level, image, disclose }: Values, strict: string): ReleaseFo
 
 export function createRules(strict: string, decide = decideRelease): Rules {
   const stored: unknown[] = []
-  const store = memoize((value: ReleaseContent | Base) => String(stored.push(value) - 1))
-  const baseAt = (name: string): Base => stored[Number(name)] as Base
+  const store = memoize((value: ReleaseContent | MergeBase) => String(stored.push(value) - 1))
+  const baseAt = (name: string): MergeBase => stored[Number(name)] as MergeBase
   const releaseAt = (name: string): Release =>
     Object({ ...(stored[Number(name)] as object), rmsReleaseId: 0n, block: { timestamp: 0 } })
   const folders = memoize(folderOf)
-  const factsOf = (chain: OnChain | undefined, base: Base): Facts => {
+  const factsOf = (chain: OnChain | undefined, base: MergeBase): Facts => {
     const [current, pending, cancelled] = [chain?.current, chain?.pending, chain?.cancelled].map(
       (name) => (name === undefined ? undefined : releaseAt(name)),
     )

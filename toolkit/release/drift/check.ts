@@ -17,8 +17,8 @@ import { readPolicyData } from '../../../policy/read/policy-data.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
 import { Container, PolicyData } from '../../assessment/policy-data.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
-import { toBaseline } from '../folder/baseline.ts'
 import { readFolderConfig, readReleaseJson } from '../folder/folder.ts'
+import { toManifestFacts } from '../folder/manifest-facts.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
 import { compareDiskServer } from './disk-server.ts'
 import { separateJsonObjects } from './json-stream.ts'
@@ -70,7 +70,7 @@ export async function findDrift(io: Io, folder: string, options: DriftOptions): 
     initdata,
     policy: readPolicyData(initdata.data, Policy),
     requiresPolicy: !isOptional,
-    baseline: baseline ?? toBaseline(prepared),
+    facts: baseline ?? toManifestFacts(prepared),
   }
   const selected = selectWorkloads(
     file,

@@ -17,7 +17,7 @@ import { isFiles, isInMemory, isScratch } from '../../../policy/prepare/volumes.
 import { nameOf } from '../../../policy/variable.ts'
 import { VOLUME_DEVICE_PATH } from '../../../policy/volume-device.ts'
 import type { Container } from '../../assessment/policy-data.ts'
-import { listFields } from '../folder/baseline.ts'
+import { listFields } from '../folder/manifest-facts.ts'
 
 /** A field, and a sentence on how the field differs from the release. */
 export type Difference = readonly [path: string, message: string]

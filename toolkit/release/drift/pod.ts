@@ -12,8 +12,8 @@ import type { Finding, Initdata } from '../../../policy/types.ts'
 import { equalBytes, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import type { PolicyData } from '../../assessment/policy-data.ts'
-import { type Baseline, toBaseline } from '../folder/baseline.ts'
 import { warnOfAnnotation } from '../folder/kata-annotations.ts'
+import { type ManifestFacts, toManifestFacts } from '../folder/manifest-facts.ts'
 import { countVcpus } from '../folder/vcpus.ts'
 import { compareContainer, type Difference } from './container.ts'
 import { comparePinnedFiles } from './files.ts'
@@ -24,7 +24,7 @@ export type ReleasedPod = {
   policy: PolicyData | undefined
   /** Whether the check fails without `policy`. */
   requiresPolicy: boolean
-  baseline: Baseline
+  facts: ManifestFacts
 }
 
 const REMEDY =
@@ -63,7 +63,7 @@ export function hasInitdata(annotations: Manifest['annotations'], { sha384 }: In
 
 export function comparePod(manifest: Manifest, released: ReleasedPod): Finding[] {
   const findings = [...compareGuest(manifest, released), ...findClosedPorts(manifest, released)]
-  const { policy, baseline } = released
+  const { policy, facts } = released
   if (policy === undefined) {
     const message =
       'The containers were not compared, because this version cannot read the policy. Prepare the release again.'
@@ -71,7 +71,7 @@ export function comparePod(manifest: Manifest, released: ReleasedPod): Finding[]
     return [...findings, makeFinding(severity, 'NOT_COMPARED', 'spec', message)]
   }
   const differences = [
-    ...compareSpec(manifest, policy, baseline, collectRefusals(findings)),
+    ...compareSpec(manifest, policy, facts, collectRefusals(findings)),
     ...comparePinnedFiles(manifest, released.initdata),
   ]
   for (const [path, message] of differences)
@@ -91,13 +91,13 @@ function findClosedPorts({ pod }: Manifest, { initdata }: ReleasedPod): Finding[
 function* compareSpec(
   manifest: Manifest,
   policy: PolicyData,
-  baseline: Baseline,
+  facts: ManifestFacts,
   refuse: Refuse,
 ): Generator<Difference> {
   const { pod } = manifest
   checkPod(pod, refuse, true)
   const containers = allContainers(pod)
-  const fieldsByName = new Map(Object.entries(baseline.fields))
+  const fieldsByName = new Map(Object.entries(facts.fields))
   for (const container of containers) {
     const { name } = container
     const released = policy.containers.find((one) => one.name === name)
@@ -129,10 +129,7 @@ function* compareSpec(
     yield ['spec.enableServiceLinks', 'The release admits no variables of Services.']
 }
 
-function* compareGuest(
-  manifest: Manifest,
-  { initdata, baseline }: ReleasedPod,
-): Generator<Finding> {
+function* compareGuest(manifest: Manifest, { initdata, facts }: ReleasedPod): Generator<Finding> {
   const differs = (path: string, message: string): Finding =>
     refusal('GUEST_DIFFERS', path, message)
   if (!hasInitdata(manifest.annotations, initdata))
@@ -141,31 +138,31 @@ function* compareGuest(
       `metadata.annotations.${INITDATA_ANNOTATION}`,
       'The initdata is missing, or belongs to another release. Run "release prepare" again, and deploy the pod.yaml that it writes.',
     )
-  const actual = toBaseline(manifest)
-  if (baseline.runtimeClass !== '' && actual.runtimeClass !== baseline.runtimeClass)
+  const actual = toManifestFacts(manifest)
+  if (facts.runtimeClass !== '' && actual.runtimeClass !== facts.runtimeClass)
     yield differs(
       'spec.runtimeClassName',
-      `The RuntimeClass is ${quote(actual.runtimeClass)}, but the release was prepared for ${quote(baseline.runtimeClass)}. ${REMEDY}`,
+      `The RuntimeClass is ${quote(actual.runtimeClass)}, but the release was prepared for ${quote(facts.runtimeClass)}. ${REMEDY}`,
     )
-  for (const name of Object.keys({ ...baseline.annotations, ...actual.annotations }))
-    yield actual.annotations[name] === baseline.annotations[name]
+  for (const name of Object.keys({ ...facts.annotations, ...actual.annotations }))
+    yield actual.annotations[name] === facts.annotations[name]
       ? warnOfAnnotation(name)
       : differs(
           `metadata.annotations.${name}`,
           `The annotation is not as prepared, so Kata may boot a guest of another measurement. ${REMEDY}`,
         )
-  if (!isPeerPod(manifest.pod)) yield* compareVcpus(actual, baseline)
+  if (!isPeerPod(manifest.pod)) yield* compareVcpus(actual, facts)
 }
 
 function* compareVcpus(
-  { cpuMillicores, runtimeClass }: Baseline,
-  baseline: Baseline,
+  { cpuMillicores, runtimeClass }: ManifestFacts,
+  facts: ManifestFacts,
 ): Generator<Finding> {
   const path = 'resources.limits.cpu'
   const remedy =
     'Give every container a CPU limit in your manifest, so that no LimitRange sets one, and prepare again.'
   const count = countVcpus(cpuMillicores, runtimeClass)
-  const counts = baseline.vcpus ?? [countVcpus(baseline.cpuMillicores, runtimeClass)]
+  const counts = facts.vcpus ?? [countVcpus(facts.cpuMillicores, runtimeClass)]
   const limits = `The pod’s CPU limits add up to ${cpuMillicores}m`
   if (count !== undefined && !counts.includes(count))
     yield refusal(
@@ -173,11 +170,11 @@ function* compareVcpus(
       path,
       `${limits}, so the guest has ${count} vCPUs and another measurement. The release is for ${counts.join(', ')}. ${remedy}`,
     )
-  else if (count === undefined && cpuMillicores !== baseline.cpuMillicores)
+  else if (count === undefined && cpuMillicores !== facts.cpuMillicores)
     yield makeFinding(
       'warn',
       'GUEST_DIFFERS',
       path,
-      `${limits} instead of ${baseline.cpuMillicores}m, which may change the guest’s vCPUs and measurement. ${remedy}`,
+      `${limits} instead of ${facts.cpuMillicores}m, which may change the guest’s vCPUs and measurement. ${remedy}`,
     )
 }

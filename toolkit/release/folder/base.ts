@@ -25,7 +25,7 @@ export function withDisclosureSetting(settings: Settings, isDisclosed: boolean):
 }
 
 /** Releases are named by their `workloadId`, and records by their `id`. */
-export const Base = z.object({
+export const MergeBase = z.object({
   /** In lower case. A folder may be a copy of another app's. */
   app: z.string(),
   recordKey: z.string().regex(/^[0-9a-f]{64}$/),
@@ -45,9 +45,9 @@ export const Base = z.object({
   withdrawnTo: z.string().optional(),
   withdrawn: z.union([z.array(Settings), Settings.transform((one) => [one])]).optional(),
 })
-export type Base = z.infer<typeof Base>
+export type MergeBase = z.infer<typeof MergeBase>
 
-export const listWithdrawn = (base: Base, release: string): Settings[] =>
+export const listWithdrawn = (base: MergeBase, release: string): Settings[] =>
   (release === base.withdrawnTo ? base.withdrawn : base.withdrawnBefore?.[release]) ?? []
 
 const Commit = z.string().regex(/^[0-9a-f]{40,64}$/)
@@ -86,14 +86,15 @@ export const isFromFlag = (setting: string, record: SettingsRecord | undefined):
 
 const MAX_RECORD = { maxOutputLength: 1024 * 1024 }
 /** AES-GCM-SIV tolerates a fixed nonce (RFC 8452), and a repeated command prints the same transaction. */
-const cipherOf = ({ recordKey }: Base) => gcmsiv(Buffer.from(recordKey, 'hex'), new Uint8Array(12))
+const cipherOf = ({ recordKey }: MergeBase) =>
+  gcmsiv(Buffer.from(recordKey, 'hex'), new Uint8Array(12))
 
 export const hasRecord = (release: ReleaseContent): boolean => 'settings' in fieldsOf(release)
 
 export function withRecord(
   content: ReleaseContent,
   record: SettingsRecord,
-  base: Base,
+  base: MergeBase,
 ): ReleaseContent {
   const sealed = cipherOf(base).encrypt(deflateRawSync(JSON.stringify(record)))
   return withFields(content, { settings: Buffer.from(sealed).toString('base64') })
@@ -102,7 +103,7 @@ export function withRecord(
 /** @returns `undefined` if the release has none, or a folder with another key wrote it. */
 export function openRecord(
   release: ReleaseContent | undefined,
-  base: Base,
+  base: MergeBase,
 ): SettingsRecord | undefined {
   try {
     const sealed = Buffer.from(String(fieldsOf(release).settings), 'base64')

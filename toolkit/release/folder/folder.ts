@@ -31,11 +31,11 @@ import { type Io, readIfThere, readInput, UsageError } from '../../io.ts'
 import { checkUsable, hasEntry, opensReference } from '../../secrets/listing.ts'
 import { findReferences } from '../../secrets/references.ts'
 import { readSecrets, type StoredSecrets } from '../../secrets/store.ts'
-import { Baseline } from './baseline.ts'
 import { decodeGenerated, refuseConflict } from './conflicts.ts'
 import { refuseMisfits } from './filled-values.ts'
 import { type HostAccess, listHostAccess } from './host-access.ts'
 import { listPermissions, type Permission } from './host-consent.ts'
+import { ManifestFacts } from './manifest-facts.ts'
 import { findMissingSecrets } from './secret-use.ts'
 import { readSources, type Sources } from './sources.ts'
 
@@ -58,7 +58,7 @@ const ReleaseJson = z.strictObject({
   workload: z.string().optional(),
   /** Codes of the host permissions that an option of `release prepare` granted. */
   allowHost: z.array(z.string()).optional(),
-  baseline: Baseline.optional(),
+  baseline: ManifestFacts.optional(),
 })
 export type ReleaseJson = z.infer<typeof ReleaseJson>
 
@@ -86,8 +86,8 @@ export type ReleaseFolder = {
   settings?: Sources['settings']
   /** `Kind/name`, unless an earlier version prepared the folder. */
   workload: string | undefined
-  portCauses?: Baseline['portCauses']
-  claim?: Baseline['claim']
+  portCauses?: ManifestFacts['portCauses']
+  claim?: ManifestFacts['claim']
   hostAccess: readonly HostAccess[]
   permissions: readonly Permission[] | undefined
   allowHost: readonly string[]

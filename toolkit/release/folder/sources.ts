@@ -8,7 +8,7 @@ import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { type Io, readIfThere } from '../../io.ts'
 import { type StoredSecrets, withFolderLock } from '../../secrets/store.ts'
-import { Base, Settings } from './base.ts'
+import { MergeBase, Settings } from './base.ts'
 import { decodeGenerated, skipConflict } from './conflicts.ts'
 
 const SOURCE = { field: 'a source of the release', maxBytes: 8 * 1024 * 1024 }
@@ -58,11 +58,11 @@ export const skipSourcesConflict = (io: Io, folder: string): Promise<Io> =>
 export const formatSources = (record: object): string => `${JSON.stringify(record, null, 2)}\n`
 
 /** Publishing writes the base, and `prepare` keeps it. It is in this file so that git moves both together. */
-export const readBase = async (io: Io, folder: string): Promise<Base | undefined> =>
-  Base.safeParse((await readRecord(io, folder))?.base).data
+export const readBase = async (io: Io, folder: string): Promise<MergeBase | undefined> =>
+  MergeBase.safeParse((await readRecord(io, folder))?.base).data
 
 /** @returns `false` if the folder cannot be written, as in a job that only publishes it. */
-export async function writeBase(io: Io, folder: string, base: Base): Promise<boolean> {
+export async function writeBase(io: Io, folder: string, base: MergeBase): Promise<boolean> {
   const write = async (): Promise<boolean> => {
     const record = await readRecord(io, folder)
     if (record !== undefined && !isDeepStrictEqual(record.base, base))

@@ -21,10 +21,10 @@ import {
 import { fitsTransaction } from '../../chain/release-size.ts'
 import { nameOfEntry } from '../../secrets/entries.ts'
 import {
-  type Base,
   containerOf,
   DISCLOSE,
   isFromFlag,
+  type MergeBase,
   openRecord,
   type Settings,
   type SettingsRecord,
@@ -45,7 +45,7 @@ export type Facts = {
   /** The newest release, if it was cancelled. */
   cancelled?: ReleaseContent | undefined
   /** A folder that has none gets an empty base with a new key. */
-  base: Base
+  base: MergeBase
 }
 
 export type GitFacts = {
@@ -92,7 +92,7 @@ export type Decision = Plan &
     /** Absent if the release is disclosed, or not, as the newest one is. */
     disclosure?: 'begins' | 'ends' | undefined
     /** The next base, to write before sending and after it. Absent if the folder cannot record one. */
-    base?: { proposed: Base; sent: Base }
+    base?: { proposed: MergeBase; sent: MergeBase }
     /** The release would not fit into a transaction with its settings, and goes without them. */
     isUnrecorded?: boolean
   }
@@ -245,7 +245,7 @@ function compare(
 function attach(
   content: ReleaseContent,
   record: SettingsRecord,
-  base: Base,
+  base: MergeBase,
 ): Pick<Decision, 'content' | 'isUnrecorded'> {
   const recorded = withRecord(content, record, base)
   return fitsTransaction(recorded) ? { content: recorded } : { content, isUnrecorded: true }

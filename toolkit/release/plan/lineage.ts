@@ -8,9 +8,9 @@ import {
   workloadId,
 } from '../../chain/release-info.ts'
 import {
-  type Base,
   type LastChange,
   listWithdrawn,
+  type MergeBase,
   openRecord,
   type Settings,
   type SettingsRecord,
@@ -42,11 +42,11 @@ export function returnTo(
 
 /** The base of a folder that has these settings, when the chain has this release and this record. */
 export function moveBase(
-  { app, recordKey, proposals = [] }: Base,
+  { app, recordKey, proposals = [] }: MergeBase,
   release: ReleaseContent,
   settings: Settings,
   record: SettingsRecord | undefined,
-): Base {
+): MergeBase {
   const authors = Object.values(record?.changes ?? {}).map(({ by }) => by)
   const seen = append([...new Set(authors)], record?.id)
   // A Safe can execute a proposal after a later release.
@@ -58,15 +58,15 @@ export function moveBase(
 export const append = (ids: readonly string[] = [], id?: string): string[] =>
   id === undefined || ids.includes(id) ? [...ids] : [...ids, id]
 
-const descendsFrom = (release: ReleaseContent, { release: id = '' }: Base): boolean =>
+const descendsFrom = (release: ReleaseContent, { release: id = '' }: MergeBase): boolean =>
   workloadId(release) === id || parseReleaseInfo(release)?.superseded.includes(id) === true
 
 /** Notes what the folder's own `rollback` or `cancel` withdraws, also from releases without a record. */
 export function withdraw(
-  base: Base,
+  base: MergeBase,
   { current, pending }: Pick<AppReleases, 'current' | 'pending'>,
   to: ReleaseContent,
-): Base {
+): MergeBase {
   const from = pending ?? current
   // A repeated command withdraws nothing more, and neither does a rollback of secrets alone.
   if (from === undefined || workloadId(from) === workloadId(to)) return base

@@ -8,12 +8,12 @@ import { type Change, differences, stale } from '../../chain/changes.ts'
 import { type Confirmation, needs } from '../../chain/confirmations.ts'
 import { parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
 import {
-  type Base,
   containerOf,
   DISCLOSE,
   hasRecord,
   isFromFlag,
   listWithdrawn,
+  type MergeBase,
   type Settings,
   type SettingsRecord,
   withDisclosureSetting,
@@ -45,7 +45,7 @@ export type Sides = {
   commits: readonly string[]
   /** The checkout is of an earlier commit than the head's. */
   isOlder: boolean
-  base: Base
+  base: MergeBase
   settings: Settings
   /** The names that `secrets rm` has removed in the folder. */
   removedSecrets: readonly string[]

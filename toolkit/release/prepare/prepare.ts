@@ -48,11 +48,11 @@ import {
   withSettings,
 } from '../../settings/prepare-options.ts'
 import { settingsPath } from '../../settings/settings.ts'
-import { toBaseline } from '../folder/baseline.ts'
 import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
 import { listSettings } from '../folder/list-settings.ts'
 import { checkLiteralPlaceholders, chooseTemplates } from '../folder/literal-placeholders.ts'
+import { toManifestFacts } from '../folder/manifest-facts.ts'
 import { checkMethod } from '../folder/method.ts'
 import { refuseOwnKey } from '../folder/own-key.ts'
 import { checkPlainSecrets } from '../folder/plain-values.ts'
@@ -188,7 +188,7 @@ export async function preparePod(
     ...composed.release,
     workload: `${manifest.kind}/${manifest.name}`,
     ...(allowHost.length > 0 && { allowHost }),
-    baseline: { ...toBaseline(deployed, settings.prepare.vcpus), ...(claim && { claim }) },
+    baseline: { ...toManifestFacts(deployed, settings.prepare.vcpus), ...(claim && { claim }) },
   }
   checkPins(release, path)
   checkLimits(prepared, release, secrets)

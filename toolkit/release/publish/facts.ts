@@ -12,7 +12,7 @@ import { refusalAsNothing, unlessRefused } from '../../../sdk/errors.ts'
 import type { AppChain } from '../../chain/app-chain.ts'
 import { activeOf } from '../../chain/generations.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
-import type { Base } from '../folder/base.ts'
+import type { MergeBase } from '../folder/base.ts'
 import { POD_FILE, type ReleaseFolder } from '../folder/folder.ts'
 import { checkNeighbours } from '../folder/neighbours.ts'
 import { listSourcePaths, readBase } from '../folder/sources.ts'
@@ -26,7 +26,7 @@ export async function readLiveApp(chain: AppChain): Promise<AppReleases> {
   return releases
 }
 
-export async function readFacts(chain: AppChain, base: Base | undefined): Promise<Facts> {
+export async function readFacts(chain: AppChain, base: MergeBase | undefined): Promise<Facts> {
   const { app } = chain
   const releases = await readLiveApp(chain)
   return {

@@ -9,7 +9,7 @@ import type { SignerOptions } from '../../chain/app-chain.ts'
 import { workloadId } from '../../chain/release-info.ts'
 import type { Io } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
-import { type Base, openRecord, type SettingsRecord } from '../folder/base.ts'
+import { type MergeBase, openRecord, type SettingsRecord } from '../folder/base.ts'
 import { isDisclosed } from '../folder/disclosure.ts'
 import { readFolderConfig, readReleaseJson } from '../folder/folder.ts'
 import { imageSetting } from '../folder/list-settings.ts'
@@ -20,7 +20,7 @@ import { atCommit } from './git.ts'
 
 const MAX_COMMITS = 64
 
-type Place = { path: string; initdata: Initdata; base: Base | undefined }
+type Place = { path: string; initdata: Initdata; base: MergeBase | undefined }
 type Options = SignerOptions & { isFinal: boolean }
 
 export async function describeRestore(

@@ -1,4 +1,4 @@
-/** The baseline: the facts of a prepared manifest that its agent policy does not hold. Pure. @module */
+/** The facts of a prepared manifest that its agent policy does not hold. Pure. @module */
 import * as z from 'zod'
 import { makeEnvironment } from '../../../policy/prepare/environment.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
@@ -8,7 +8,7 @@ import { fingerprint } from '../../chain/release-info.ts'
 import { listGuestAnnotations } from './kata-annotations.ts'
 import { podLimit, withDefaultLimits } from './vcpus.ts'
 
-export const Baseline = z.object({
+export const ManifestFacts = z.object({
   runtimeClass: z.string(),
   cpuMillicores: z.number(),
   /** The numbers of vCPUs whose measurements the release pins, if they are known. */
@@ -29,9 +29,9 @@ export const Baseline = z.object({
     })
     .optional(),
 })
-export type Baseline = z.infer<typeof Baseline>
+export type ManifestFacts = z.infer<typeof ManifestFacts>
 
-export function toBaseline(manifest: Manifest, vcpus?: readonly number[]): Baseline {
+export function toManifestFacts(manifest: Manifest, vcpus?: readonly number[]): ManifestFacts {
   const { pod, annotations } = manifest
   const portCauses = listPortCauses(pod)
   return {
