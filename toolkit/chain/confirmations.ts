@@ -78,6 +78,18 @@ const TABLE = {
     optIns: [],
     warning: 'a value that looks like a key or another credential becomes public',
   },
+  'sql-password': {
+    flag: '--allow-plain-credentials',
+    since: '0.9',
+    optIns: [],
+    warning: 'a password in an SQL statement becomes public',
+  },
+  'exposed-secret': {
+    flag: '--allow-plain-credentials',
+    since: '0.9',
+    optIns: [],
+    warning: 'the value of a secret is also in public text',
+  },
   'unseen-release': {
     flag: '--allow-stale',
     since: '0.7',
@@ -104,6 +116,8 @@ const TABLE = {
   'image-history': { since: '0.8', optIns: [] },
   /** A text whose placeholders name no secret is refused, instead of staying as it is. */
   'unknown-placeholder': { since: '0.8', optIns: [] },
+  /** Every unescaped placeholder that the guard will not fill is refused. */
+  'unfilled-placeholder': { since: '0.9', optIns: [] },
   /** A new folder of the volume gets its owner in the image, which changes the initdata. */
   'image-owners': { since: '0.9', optIns: [] },
   /** A Node.js container gets HOSTNAME=0.0.0.0, which changes the initdata. */

@@ -28,3 +28,17 @@ test('the search finds rules that never move the base', () => {
   })
   expect(Object.keys(search(forgetful, 'key', 2).faults)).toContain('stale')
 })
+
+test('the search finds records that do not say which options came from flags', () => {
+  const silent = createRules('0.8', (facts, intent) =>
+    decideRelease(
+      facts,
+      intent.kind === 'publish'
+        ? { ...intent, folder: { ...intent.folder, overridden: undefined } }
+        : intent,
+    ),
+  )
+  expect(search(silent, 'key', 2).faults.stale?.history).toEqual(
+    Array(2).fill('A switches an option and pushes, and the job deploys'),
+  )
+})

@@ -10,7 +10,7 @@ if (!/^[1-9]$/.test(depth) || owners.length < Math.max(1, named.length))
   throw new Error(`expected a number of steps, and any of ${OWNERS.join(', ')}`)
 
 for (const owner of owners) {
-  const { states, steps, faults } = search(createRules('0.8'), owner, Number(depth))
+  const { states, steps, faults } = search(createRules('0.9'), owner, Number(depth))
   const lines = Object.entries(faults).map(
     ([fault, { count, history }]) =>
       `  ${count} times, ${FAULTS[fault as Fault]}: ${history.join('; ')}`,

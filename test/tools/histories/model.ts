@@ -4,9 +4,9 @@
  * @module
  */
 
-export type Values = { level: number; image: number; disclose: boolean }
+export type Values = { level: number; image: number; disclose: boolean; option: boolean }
 type Name = keyof Values
-const NAMES: readonly Name[] = ['level', 'image', 'disclose']
+const NAMES: readonly Name[] = ['level', 'image', 'disclose', 'option']
 
 export type OnChain = { current: string; pending?: string; cancelled?: string }
 export type Git = {
@@ -91,6 +91,9 @@ export function hasSeen(event: Event, name: Name, notes: Notes, ancestors: strin
 
 const differing = (a: Values, b: Values): Name[] => NAMES.filter((name) => a[name] !== b[name])
 
+const isSamePod = (a: Values, b: Values): boolean =>
+  differing(a, b).every((name) => name === 'disclose')
+
 /** The events that last changed the settings in which these values agree with the event's. */
 export const agreeing = (event: Event, values: Values): string[] =>
   NAMES.flatMap((name) => (event.values[name] === values[name] && event.changes[name]?.by) || [])
@@ -132,7 +135,7 @@ export function judgeDeploy(
     return isUpToDate && !restores ? 'stale' : undefined
   }
   const after = sent?.values ?? head.values
-  if (after.level !== values.level || after.image !== values.image) return 'lost'
+  if (!isSamePod(after, values)) return 'lost'
   if (values.disclose && !after.disclose) return 'lost'
   const changed = differing(head.values, after)
   if (after.disclose && !values.disclose && changed.length > 0) return 'public'
@@ -150,7 +153,7 @@ export function judgeReturn(head: Event, to: Event, { isStale, sent }: Result): 
   const after = sent?.values ?? head.values
   if (isStale) return 'stale'
   if (sent && after.disclose && !to.values.disclose) return 'public'
-  return after.level === to.values.level && after.image === to.values.image ? undefined : 'lost'
+  return isSamePod(after, to.values) ? undefined : 'lost'
 }
 
 /** A proposal has every setting, so it undoes the changes that were made since it was written. */

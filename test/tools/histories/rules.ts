@@ -1,4 +1,4 @@
-/** `decideRelease` as the rules of the search, for an app with one image, one variable and no secrets. @module */
+/** `decideRelease` as the rules of the search, for an app with one image, one variable, one option and no secrets. @module */
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
@@ -30,11 +30,12 @@ function memoize<A extends unknown[], R>(work: (...args: A) => R): (...args: A) 
   }
 }
 
-function folderOf({ level, image, disclose }: Values, strict: string): ReleaseFolder {
+function folderOf({ level, image, disclose, option }: Values, strict: string): ReleaseFolder {
   const imageDigest = `sha256:${String(image).padStart(64, '0')}`
   const publicEnv = {
-    [PIN_KEYS.initdata]: `${level}a${image}`.padStart(96, 'f'),
+    [PIN_KEYS.initdata]: `${level}a${image}a${Number(option)}`.padStart(96, 'f'),
     LEVEL: String(level),
+    OPTION: String(option),
   }
   const registry = 'registry.example.com/app'
   return {
@@ -46,7 +47,12 @@ function folderOf({ level, image, disclose }: Values, strict: string): ReleaseFo
     secrets: { encryptedEnv: '' },
     images: [imageDigest],
     imageNames: ['app'],
-    settings: { 'app.image': String(image), 'public LEVEL': String(level) },
+    settings: {
+      'app.image': String(image),
+      'public LEVEL': String(level),
+      ...(option && { 'option acme_directory': 'staging' }),
+    },
+    overridden: [],
     workload: 'Deployment/app',
     hostAccess: [],
     permissions: [],
@@ -93,6 +99,7 @@ export function createRules(strict: string, decide = decideRelease): Rules {
         level: Number(publicEnv.LEVEL),
         image: Number(imageDigest.slice('sha256:'.length)),
         disclose: DISCLOSURE in publicEnv,
+        option: publicEnv.OPTION === 'true',
       }
       const release = store({ imageDigest, registry, publicEnv, encryptedEnv, containerPolicy })
       const { proposed = baseAt(base), sent = baseAt(base) } = decision.base ?? {}

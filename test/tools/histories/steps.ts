@@ -57,7 +57,7 @@ const EDITS: readonly [string, (values: Values) => Values][] = [
 ]
 
 export function start({ rules, idOf }: Setup): World {
-  const values = { level: 0, image: 0, disclose: false }
+  const values = { level: 0, image: 0, disclose: false, option: false }
   const git = { ancestors: [], descendants: [] }
   const command = { values, git, hasImage: false, allowStale: false }
   const { sent, base } = rules.deploy(undefined, rules.emptyBase, command)
@@ -90,6 +90,7 @@ export function listSteps(world: World, setup: Setup): Step[] {
     const values = { ...own.values, image }
     steps.push(...deploy(world, setup, { who, own, values, keep, hasImage: true }))
     steps.push({ text: `${who} pulls`, world: () => keep(world, pull(world, own)) })
+    steps.push(...commitOption(world, setup, { who, own, keep }))
     steps.push(...giveUp(world, setup, { who, own, keep }))
   }
   for (const [age, head] of world.origin.slice(0, 2).entries()) {
@@ -187,6 +188,16 @@ function deploy(
   ]
 }
 
+/** The push and its job are one step, so that a short history can change the option twice. */
+function commitOption(world: World, setup: Setup, { who, own, keep }: Actor): Step[] {
+  const values = { ...own.values, option: !own.values.option }
+  const pushed = push(world, { ...own, values }, keep, setup)?.()
+  const head = pushed?.origin[0]
+  if (pushed === undefined || head === undefined) return []
+  const job = `${who} switches an option and pushes, and the job`
+  return deploy(pushed, setup, { who: job, own: { ...head, head }, values, keep: (next) => next })
+}
+
 /** `release rollback`, and `release cancel` while an upgrade is pending. */
 function giveUp(world: World, setup: Setup, { who, own, keep }: Actor): Step[] {
   const { current, pending, previous } = world
@@ -257,7 +268,12 @@ function pull({ origin: [head] }: World, own: Checkout): Checkout {
   if (head === undefined) return own
   const merge = <K extends keyof Values>(name: K): Values[K] =>
     head.values[name] === own.head.values[name] ? own.values[name] : head.values[name]
-  const values = { level: merge('level'), image: merge('image'), disclose: merge('disclose') }
+  const values = {
+    level: merge('level'),
+    image: merge('image'),
+    disclose: merge('disclose'),
+    option: merge('option'),
+  }
   const { notes, written } = head.written > own.written ? head : own
   return { values, notes, written, head }
 }

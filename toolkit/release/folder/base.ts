@@ -1,5 +1,5 @@
 /**
- * The release on which a folder is based, and the matching record that each release carries.
+ * The stored forms of a folder's base and of a release's record. ../plan/lineage.ts explains both.
  *
  * A setting's fingerprint confirms a guess of its value, which an undisclosed release must not allow.
  * So the record on chain is encrypted, with a key that only the app's folders have. Pure.
@@ -70,6 +70,8 @@ const SettingsRecord = z.object({
   base: z.string().optional(),
   /** The containers whose image came from `--image` or `--resolve-tags`, and not from that commit. */
   requested: z.array(z.string()).default([]),
+  /** The settings, such as `option allow_logs`, that a flag overrode. Absent before version 0.9. */
+  overridden: z.array(z.string()).optional(),
   /** Follows from the settings and the record before, so a return to earlier settings has a new id. */
   id: z.string().optional(),
   /** Of each setting that has changed since the first record. */
@@ -80,9 +82,11 @@ export type SettingsRecord = z.infer<typeof SettingsRecord>
 export const containerOf = (setting: string): string | undefined =>
   /^([^. ]+)\.image$/.exec(setting)?.[1]
 
-/** Flags supply options and images, so the record's commit need not hold them. */
-export const isFromFlag = (setting: string, record: SettingsRecord | undefined): boolean =>
-  setting.startsWith('option ') || record?.requested.includes(containerOf(setting) ?? '') === true
+/** Whether a flag may have supplied the setting, so that the record's commit need not hold its value. */
+export function isFromFlag(setting: string, record: SettingsRecord | undefined): boolean {
+  if (setting.startsWith('option ')) return record?.overridden?.includes(setting) ?? true
+  return record?.requested.includes(containerOf(setting) ?? '') === true
+}
 
 const MAX_RECORD = { maxOutputLength: 1024 * 1024 }
 /** AES-GCM-SIV tolerates a fixed nonce (RFC 8452), and a repeated command prints the same transaction. */

@@ -84,6 +84,7 @@ export type ReleaseFolder = {
   tags?: Sources['tags'] | undefined
   /** Absent if a version before 0.7 prepared the folder. */
   settings?: Sources['settings']
+  overridden?: Sources['overridden']
   /** `Kind/name`, unless an earlier version prepared the folder. */
   workload: string | undefined
   portCauses?: ManifestFacts['portCauses']
@@ -179,6 +180,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
       analysis?.containers.flatMap(({ image }) => imageNameOf(image?.reference ?? '') ?? []) ?? [],
     tags: sources?.tags,
     settings: sources?.settings,
+    overridden: sources?.overridden,
     workload: json.workload,
     portCauses: json.baseline?.portCauses,
     claim: json.baseline?.claim,

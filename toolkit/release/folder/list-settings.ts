@@ -7,6 +7,7 @@ import { parse as parseToml } from 'smol-toml'
 import { parseImageReference } from '../../../policy/image.ts'
 import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers } from '../../../policy/prepare/pod-spec.ts'
+import { differences } from '../../chain/changes.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { PrepareTable, type SourceOptions } from '../../settings/prepare-options.ts'
 import type { Settings } from './base.ts'
@@ -47,15 +48,27 @@ export function listSettings({ manifest, resolved, files, env, options }: Choice
     ),
     ...below('file ', otherFiles),
     ...below('public ', env),
-    ...Object.entries(options).flatMap(([flag, value]): Entry[] => {
-      const key = flag.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
-      return key in PrepareTable.shape && !LOCATORS.includes(key) ? [[`option ${key}`, value]] : []
-    }),
+    ...listOptions(options),
   ]
-  return Object.fromEntries(
+  return toSettings(entries)
+}
+
+/** The settings in which the command's options differ from those of eigenx.release.toml. */
+export const listOverridden = (options: SourceOptions, stored: SourceOptions): string[] =>
+  differences(toSettings(listOptions(stored)), toSettings(listOptions(options))).map(
+    ({ name }) => name,
+  )
+
+const listOptions = (options: SourceOptions): Entry[] =>
+  Object.entries(options).flatMap(([flag, value]): Entry[] => {
+    const key = flag.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`)
+    return key in PrepareTable.shape && !LOCATORS.includes(key) ? [[`option ${key}`, value]] : []
+  })
+
+const toSettings = (entries: readonly Entry[]): Settings =>
+  Object.fromEntries(
     entries.flatMap(([name, value]) => (value === undefined ? [] : [[name, fingerprintOf(value)]])),
   )
-}
 
 const fingerprintOf = (value: unknown): string =>
   fingerprint(JSON.stringify(value, sortKeys)).slice(0, 8)

@@ -29,6 +29,8 @@ const Sources = z.object({
   strict: z.string().optional(),
   /** Of this release, to compare with the base and the chain. */
   settings: Settings.optional(),
+  /** The settings that a flag of `release prepare` overrode. */
+  overridden: z.array(z.string()).optional(),
 })
 export type Sources = z.infer<typeof Sources>
 

@@ -1,6 +1,8 @@
 /**
  * The one decision of `deploy`, `release publish`, `upgrade`, `rollback` and `cancel`: what to send, what
  * the user must confirm, and what the folder has seen afterwards. Pure.
+ *
+ * Read ./lineage.ts first: it explains the head, a record, a base and a proposal, with an example.
  * @module
  */
 import type { Initdata } from '../../../policy/types.ts'
@@ -107,6 +109,7 @@ export function newestRecord({ releases, cancelled, base }: Facts): SettingsReco
 export function decideRelease(facts: Facts, intent: Publication | Return): Decision {
   const { releases } = facts
   const [head, record] = [releases.pending ?? releases.current, newestRecord(facts)]
+  // If the head is one of this folder's proposals, the folder has seen all of its settings.
   const isOwn = head && record?.id && facts.base.proposals?.includes(record.id)
   const base = isOwn ? moveBase(facts.base, head, record.settings, record) : facts.base
   const state = { releases, head, record, base }
@@ -170,6 +173,7 @@ function decidePublication(state: State, intent: Publication): Decision {
   }
 }
 
+/** The record of the release that the folder is about to send. */
 function recordOf(
   { record: before, base }: State,
   { git, allowStale, disclose, folder, requested = [] }: Publication,
@@ -180,7 +184,13 @@ function recordOf(
   const commit = allowStale && !hasCommit ? undefined : git.commit
   const isStrict = isEnforced('image-history', { strict: folder.strict, optIns: [] })
   const supplied = [...requested, ...((isStrict && git.unpinned) || [])]
-  const next = { settings, commit, base: base.release, requested: supplied }
+  const next = {
+    settings,
+    commit,
+    base: base.release,
+    requested: supplied,
+    overridden: folder.overridden,
+  }
   return follow(before, next, (name, old) => {
     const holdsOld = (git.hasBase && !allowStale) || (hasCommit && !isFromFlag(name, before))
     const isFlag = name === DISCLOSE ? disclose && !folder.disclose : isFromFlag(name, next)

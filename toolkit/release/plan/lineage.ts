@@ -1,4 +1,37 @@
-/** How a release's record follows from the record before it, and a folder's base from both. Pure. @module */
+/**
+ * How a folder knows whether its release would undo somebody else's change. Pure.
+ *
+ * Several folders release one app: each developer's checkout, and a CI job. A release replaces every
+ * setting, so each command makes a three-way comparison, as a git merge does.
+ *
+ * - A *setting* is one choice of the developer, such as `app.image` or `app.env.LEVEL`.
+ * - The *head* is the newest release on chain: the pending one, or else the current one.
+ * - A *record* (`SettingsRecord`) is stored on chain, in a release. It has an id, the release's settings,
+ *   and for each setting the id of the record that last changed it.
+ * - A *base* (`MergeBase`) is stored in a folder's sources.json. It has the release that the folder last
+ *   published or found unchanged, that release's settings, and the ids of the records that it has seen.
+ * - A *proposal* is a release that a folder has begun to send, or has handed to a Safe. It may reach the
+ *   chain later or never. The base lists the id of its record, so that the folder recognises its own work.
+ *
+ * For example, Ann and Bob both start with the record r1, which has LEVEL=info:
+ *
+ * | Step                           | Head's record | Ann's base      | Bob's base |
+ * |--------------------------------|---------------|-----------------|------------|
+ * | 1. Ann proposes LEVEL=debug    | r1            | r1, proposal r2 | r1         |
+ * | 2. The Safe executes that      | r2            | r1, proposal r2 | r1         |
+ * | 3. Bob deploys, and is refused | r2            | r1, proposal r2 | r1         |
+ * | 4. Ann repeats her command     | r2            | r2              | r1         |
+ * | 5. Bob pulls Ann's files       | r2            | r2              | r2         |
+ *
+ * In step 3, Bob's files and his base say `info`, and the head says `debug`. So somebody else changed
+ * LEVEL, and Bob would undo that change. In step 4, Ann's base is just as old, but lists r2 as her proposal.
+ *
+ * A CI job commits nothing, so its base stays old. A record therefore also names its git commit, and a
+ * checkout that contains the commit has seen its changes, except for values that a flag supplied.
+ *
+ * This file derives the next record and the next base. ./plan-base.ts makes the comparison.
+ * @module
+ */
 import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { differences } from '../../chain/changes.ts'
 import {

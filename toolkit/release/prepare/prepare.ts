@@ -50,7 +50,7 @@ import {
 import { settingsPath } from '../../settings/settings.ts'
 import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
-import { listSettings } from '../folder/list-settings.ts'
+import { listOverridden, listSettings } from '../folder/list-settings.ts'
 import { checkLiteralPlaceholders, chooseTemplates } from '../folder/literal-placeholders.ts'
 import { toManifestFacts } from '../folder/manifest-facts.ts'
 import { checkMethod } from '../folder/method.ts'
@@ -267,6 +267,7 @@ export async function preparePod(
         ...listSettings({ manifest, resolved, files, env: settings.env, options }),
         ...sidecarSetting(initdata),
       },
+      overridden: listOverridden(options, withSettings({}, settings.prepare, path)),
       ...(options.logsTo?.includes(TEAM) && { team: teamOf(secrets) }),
     }
     await writeRelease(io, out, { prepared, release, sources }, options.key)
