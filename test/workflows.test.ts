@@ -7,7 +7,11 @@ import { expect, onTestFinished, test } from 'vitest'
 import { parse } from 'yaml'
 import { ROOT } from '../scripts/contents.ts'
 
-type Job = { permissions?: Record<string, string>; steps: { uses?: string; run?: string }[] }
+type Job = {
+  needs?: string
+  permissions?: Record<string, string>
+  steps: { uses?: string; run?: string }[]
+}
 
 const FOLDER = join(ROOT, '.github/workflows')
 const jobs = readdirSync(FOLDER).flatMap((name): Job[] =>
@@ -25,6 +29,12 @@ test('the one job that may publish runs no code of the repository or its depende
   const steps = JSON.stringify(publishers[0]?.steps)
   expect(steps).toContain('--provenance')
   expect(steps).not.toMatch(/checkout|npm (ci|install|run)|npx/)
+})
+
+test('the release gets its files even if npm refuses a package', () => {
+  const attach = jobs.find(({ steps }) => JSON.stringify(steps).includes('gh release create'))
+  expect(attach?.needs).toBe('build')
+  expect(JSON.stringify(attach)).not.toContain('npm publish')
 })
 
 /** Runs the script with an `npm` that prints its tiers and command, and fails at `failing`. */

@@ -44,6 +44,27 @@ jobs:
           path: dist/release
           if-no-files-found: error
 
+  # Independent of the next job, so that the release has its files even if npm refuses a package.
+  attach:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    environment: npm
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+      - run: sha256sum --check SHA256SUMS
+      - name: Attach the files to the tag
+        run: |
+          mapfile -t files < <(cut -d ' ' -f 3 SHA256SUMS)
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file NOTES.md SHA256SUMS "${files[@]}"
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+
   # Has no checkout, and installs nothing. npm trusts this job's identity token, so no npm token is stored.
   publish:
     needs: build
@@ -51,7 +72,6 @@ jobs:
     timeout-minutes: 10
     environment: npm
     permissions:
-      contents: write
       id-token: write
     steps:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
@@ -65,12 +85,9 @@ jobs:
       - name: Publish to npm
         run: |
           for name in eigenx-tee-sdk eigenx-tee; do
-            npm publish "./$name-${GITHUB_REF_NAME#v}.tgz" --provenance --access public --ignore-scripts
+            file="./$name-${GITHUB_REF_NAME#v}.tgz"
+            # A repeated job skips a package that npm already has with the same bytes.
+            published=$(npm view "$name@${GITHUB_REF_NAME#v}" dist.integrity 2>/dev/null || true)
+            [ "$published" != "sha512-$(openssl dgst -sha512 -binary "$file" | base64 -w 0)" ] || continue
+            npm publish "$file" --provenance --access public --ignore-scripts
           done
-      - name: Attach the files to the tag
-        run: |
-          mapfile -t files < <(cut -d ' ' -f 3 SHA256SUMS)
-          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file NOTES.md SHA256SUMS "${files[@]}"
-        env:
-          GH_TOKEN: ${{ github.token }}
-          GH_REPO: ${{ github.repository }}
