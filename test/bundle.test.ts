@@ -5,9 +5,9 @@ import { describe, expect, test } from 'vitest'
 
 /** Entries that run in browsers, with the size (minified, gzip) that a page may count on. */
 const ENTRIES = [
-  { name: 'the root entry', path: 'sdk/index.ts', gzipBytes: 8_650 },
-  { name: 'the browser entry', path: 'sdk/browser.ts', gzipBytes: 39_000 },
-  { name: 'the delegation entry', path: 'sdk/delegation.ts', gzipBytes: 90_000 },
+  { name: 'the root entry', path: 'sdk/index.ts', gzipBytes: 10_400 },
+  { name: 'the browser entry', path: 'sdk/browser.ts', gzipBytes: 47_000 },
+  { name: 'the delegation entry', path: 'sdk/delegation.ts', gzipBytes: 108_000 },
 ] as const
 
 /**

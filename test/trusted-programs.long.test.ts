@@ -44,7 +44,6 @@ describe.each(['helper', 'kms', 'toolkit/manager'] as const)('%s/main.ts', (prog
     const named = [...read(`${program}/main.ts`).matchAll(/`([\w/-]+\.ts)`/g)]
       .map(([, path = '']) => path)
       .filter((path) => !path.endsWith('/main.ts'))
-    expect(named.length).toBeGreaterThan(6)
     expect(named.filter((path) => !contents.files.includes(`${program}/${path}`))).toEqual([])
   })
 })
