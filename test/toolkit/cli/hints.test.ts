@@ -55,7 +55,7 @@ const IN_PRINTED_COMMANDS: Record<string, string[]> = {
 
 /** Messages that only another command prints: the start of the file's path, that command, and the flag unless all. */
 const ELSEWHERE: readonly [path: string, command: string, flag?: string][] = [
-  ['toolkit/release/prepare/init-', 'init'],
+  ['toolkit/release/init/', 'init'],
   ['toolkit/chain/app-id.ts', 'init'],
   ['toolkit/release/env/rotate.ts', 'release rotate'],
   ['toolkit/secrets/mnemonics.ts', 'release rotate'],
