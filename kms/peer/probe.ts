@@ -17,9 +17,11 @@ import { DELEGATE_PATH } from '../../sdk/wire/delegation.ts'
 import { operator, tenantName } from '../telemetry/fields.ts'
 import type { KeyReport, StatusReport } from '../telemetry/report.ts'
 import { MASTER_KEY, type PeerKey, type PeerReport } from '../telemetry/set-view.ts'
+import { readPeerJson } from './json.ts'
 
 const TIMEOUT_MS = 5_000
 export const MAX_REPORT_BYTES = 262_144
+const MAX_REPORT_VALUES = 4096
 const MAX_LISTED = 16
 const MAX_REFUSAL_BYTES = 65_536
 const PROBE_HEADERS = { accept: 'application/problem+json', 'content-type': 'application/json' }
@@ -204,9 +206,11 @@ function readResponse(
 ): ProbeResult {
   if (status === 429 || (status === 503 && retryAfter !== undefined))
     return { kind: 'busy', problem: `rate limited or overloaded (status ${status})` }
-  const { data } = BriefReport.safeParse([200, 503].includes(status) ? tryJson(body) : undefined)
-  if (data === undefined)
+  const json = [200, 503].includes(status) ? readPeerJson(body, MAX_REPORT_VALUES) : undefined
+  // Unlike `safeParse`, `validate` stops at the first value of a wrong type.
+  if (!z.validate(BriefReport, json))
     return { kind: 'failed', problem: `its URL returns no health report (status ${status})` }
+  const data = BriefReport.parse(json)
   if (data.operator !== address)
     return { kind: 'failed', problem: `its URL leads to operator ${data.operator}` }
   if (Number(headers?.age) > 0 || (data.policyHash !== undefined && data.nonce !== nonce))

@@ -21,6 +21,7 @@ import {
   ProxyRefusal,
   type Route,
 } from './connection.ts'
+import { limitFraming } from './framing.ts'
 import { proxyFor } from './proxy.ts'
 import { trustedContext } from './trust.ts'
 
@@ -33,7 +34,7 @@ export type HttpRequest = {
   body?: Uint8Array | string
   /** For the whole exchange, in milliseconds. */
   timeoutMs: number
-  /** Largest response body, in bytes. */
+  /** Largest response body, in bytes. `framing.ts` limits the rest of a response. */
   maxBytes: number
   /** Name of the peer for error texts; never a URL with credentials. */
   peer: string
@@ -191,13 +192,20 @@ async function exchange(
       outgoing.destroy()
     }
     const outgoing = open({ ...request, url: new URL(request.url) })
+    let size = 0
+    let unread: Incoming | undefined
+    limitFraming(
+      outgoing,
+      () => size + (unread?.readableLength ?? 0),
+      (limit) => settle(tooLarge(request, limit, 'bytes of HTTP framing')),
+    )
     outgoing.on('response', (incoming) => {
+      unread = incoming
       const isDiverted = divert?.(incoming)
       const body = createByteCollector()
-      let size = 0
       incoming.on('data', (chunk: Uint8Array) => {
         size += chunk.length
-        if (size > request.maxBytes) settle(tooLarge(request))
+        if (size > request.maxBytes) settle(tooLarge(request, request.maxBytes, 'bytes'))
         else if (!isDiverted) body.append(chunk)
       })
       incoming.on('error', settle)
@@ -244,13 +252,8 @@ function unreachable({ peer }: HttpRequest, message: string, cause?: unknown): E
   return new EigenxError('AGENT_UNREACHABLE', message, { endpoint: peer }, { cause })
 }
 
-function tooLarge(request: HttpRequest): EigenxError {
-  return inputTooLarge(
-    'agent',
-    'answer',
-    request.maxBytes,
-    `${request.peer} answered with more than ${request.maxBytes} bytes`,
-  )
+function tooLarge({ peer }: HttpRequest, limit: number, unit: string): EigenxError {
+  return inputTooLarge('agent', 'answer', limit, `${peer} answered with more than ${limit} ${unit}`)
 }
 
 function timedOut(request: HttpRequest): EigenxError {

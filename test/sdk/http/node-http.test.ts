@@ -1,5 +1,7 @@
+import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { type AddressInfo, createServer as createTcpServer } from 'node:net'
+import { type AddressInfo, createServer as createTcpServer, type Socket } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { requestBytes } from '../../../sdk/http/node-http.ts'
 
@@ -26,17 +28,79 @@ test('a Retry-After counts only as a date or whole seconds of a sane length, a t
   }
 })
 
-test('a response of 200,000 one-byte chunks arrives whole', async () => {
-  const chunks = `${'1\r\na\r\n1\r\nb\r\n'.repeat(100_000)}0\r\n\r\n`
-  const server = createTcpServer((socket) =>
-    socket.once('data', () =>
-      socket.end(`HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}`),
-    ),
-  )
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(() => void server.close())
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
-  const limits = { timeoutMs: 100_000, maxBytes: 256 * 1024, peer: 'operator' }
-  const { body } = await requestBytes({ method: 'GET', url, headers: {}, ...limits })
-  expect(Buffer.from(body).toString()).toBe('ab'.repeat(100_000))
+const CHUNKED = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n'
+const EMPTY = 'HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n'
+const TOO_MUCH_FRAMING = { code: 'INPUT_TOO_LARGE', message: expect.stringContaining('framing') }
+const inChunks = (count: number, size: number, line = size.toString(16)): string =>
+  `${CHUNKED}${`${line}\r\n${'a'.repeat(size)}\r\n`.repeat(count)}0\r\n\r\n`
+
+async function serveRaw(respond: (socket: Socket) => unknown) {
+  const sockets: Socket[] = []
+  const server = createTcpServer({ noDelay: true }, (socket) => {
+    sockets.push(socket.on('error', () => undefined).on('data', () => respond(socket)))
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
+  const request = {
+    method: 'GET',
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
+    timeoutMs: 100_000,
+    maxBytes: 2 ** 22,
+    peer: 'operator',
+    keepAlive: true,
+  } as const
+  return { request, sockets }
+}
+
+test.each([
+  ['one-byte chunks', inChunks(200_000, 1)],
+  ['interim responses', 'HTTP/1.1 102 Processing\r\n\r\n'.repeat(5000) + EMPTY],
+  ['chunk extensions', inChunks(100, 100, `64;${'x'.repeat(1000)}`)],
+  ['zeros before a chunk size', inChunks(1, 1, '1'.padStart(100_000, '0'))],
+  ['empty lines', '\r\n'.repeat(50_000) + EMPTY],
+])('a response is refused for too many %s', async (_, response) => {
+  const { request } = await serveRaw((socket) => socket.write(response))
+  await expect(requestBytes(request)).rejects.toMatchObject(TOO_MUCH_FRAMING)
+})
+
+test('a long body that arrives one byte at a time is refused', async () => {
+  const { request } = await serveRaw(async (socket) => {
+    socket.write('HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n')
+    while (socket.writable) await nextTurn(socket.write('a'))
+  })
+  await expect(requestBytes(request)).rejects.toMatchObject(TOO_MUCH_FRAMING)
+})
+
+test.each([
+  [5000, 1],
+  [10_000, 64],
+  [1024, 4096],
+])(
+  '%i chunks of %i bytes arrive whole, also for a slow consumer on a reused connection',
+  async (count, size) => {
+    const { request, sockets } = await serveRaw((socket) => socket.write(inChunks(count, size)))
+    expect((await requestBytes(request)).body.length).toBe(count * size)
+    let streamed = 0
+    const consume = async (body: AsyncIterable<Uint8Array>) => {
+      for await (const { length } of body) streamed += await nextTurn(length)
+    }
+    await requestBytes({ ...request, consume })
+    expect([streamed, sockets.length]).toEqual([count * size, 1])
+  },
+)
+
+test('requests that queue for a shared connection all get their responses', async () => {
+  const { request } = await serveRaw((socket) => socket.write(inChunks(1, 1)))
+  const responses = await Promise.all(Array.from({ length: 70 }, () => requestBytes(request)))
+  expect(responses.map(({ body }) => body.length)).toEqual(Array(70).fill(1))
+})
+
+test('bytes after the response close the idle connection', async () => {
+  const { request, sockets } = await serveRaw((socket) => socket.write(EMPTY))
+  await requestBytes(request)
+  sockets[0]?.write('more')
+  await expect.poll(() => sockets[0]?.destroyed).toBe(true)
 })
