@@ -17,6 +17,7 @@ import { reportDataV4 } from './binding/report-data.ts'
 import { readAs } from './evidence/evidence-json.ts'
 import type { Claims } from './evidence/types.ts'
 import { recogniseEvidence } from './kinds.ts'
+import { addCertificates } from './missing-vcek.ts'
 import {
   appraiseEvidence,
   bindEvidence,
@@ -37,7 +38,7 @@ export type VerifyAttestationInput = {
   generation?: number | undefined
   /** What the pod sent, as parsed JSON. */
   attestation: unknown
-  /** The VCEK (DER), where SNP evidence carries none: see `missingVceks` and `vcekUrl`. */
+  /** The VCEK (DER), where SNP evidence has none or an outdated one: see `missingVceks` and `vcekUrl`. */
   certificates?: readonly Uint8Array[]
   /** TDX needs Intel's collateral: `trustVendors({ findCollateral })`. @default trustVendors() */
   trust?: EvidenceTrust
@@ -117,7 +118,7 @@ export function verifyAttestation(input: VerifyAttestationInput): AttestedData {
       { appId },
     )
   const claims = verifyEvidence(
-    recogniseEvidence(bytes, input.certificates).parse(),
+    addCertificates(recogniseEvidence(bytes).parse(), input.certificates ?? [], trust.anchors),
     trust,
     policy,
     nowSeconds,

@@ -1,11 +1,12 @@
 /**
- * Identifies the VCEK that signed a report, for evidence that carries no certificate. Kata on bare
- * metal passes none to its guests.
+ * Identifies the VCEK that signed a report, for evidence that lacks it. Kata on bare metal passes
+ * no certificate to its guests, and after a firmware update a host may pass that of its earlier TCB.
  *
  * Source: AMD 57230 (VCEK Certificate and KDS Interface Specification).
  * @module
  */
 import { bytesToHex, isZero } from '../../sdk/bytes.ts'
+import { unlessRefused } from '../../sdk/errors.ts'
 import { type CheckLog, createCheckLog } from '../evidence/checks.ts'
 import type { SnpProduct, SnpTcb } from '../evidence/types.ts'
 import type { SnpTrustAnchors } from './anchors.ts'
@@ -23,12 +24,29 @@ export type Vcek = Validity & { id: VcekId; der: Uint8Array }
 
 /**
  * Reads unverified fields. A version 2 report names no product, so it has two candidates.
- * @returns Nothing if the evidence has a leaf, or if no lookup can help (VLEK, masked chip ID).
+ * The chip's VCEK of another TCB counts as missing.
+ * @returns Nothing if the evidence has any other leaf, or if no lookup can help (VLEK, masked chip ID).
  * @throws EVIDENCE_MALFORMED
  */
 export function missingVceks(evidence: SnpEvidence, anchors: SnpTrustAnchors): VcekId[] {
-  if (!evidence.certificates.every((der) => isTrustedAuthority(der, anchors))) return []
-  const { signingKey, maskChipKey, chipId, cpuid, packedTcbs } = parseSnpReport(evidence.report)
+  const [leaf, ...more] = evidence.certificates.filter((der) => !isTrustedAuthority(der, anchors))
+  if (leaf === undefined) return candidatesOf(evidence.report, anchors)
+  if (more.length > 0) return []
+  // The verifier names the fault of a bad leaf or report.
+  return unlessRefused(() => replacementsOf(leaf, evidence.report, anchors)) ?? []
+}
+
+/** A genuine leaf is cached, so its signature is verified only once. */
+function replacementsOf(leaf: Uint8Array, report: Uint8Array, anchors: SnpTrustAnchors): VcekId[] {
+  const { id } = openVcek(leaf, anchors)
+  return candidatesOf(report, anchors).filter(
+    ({ product, hwid, tcb }) =>
+      product === id.product && hwid === id.hwid && describeTcb(tcb) !== describeTcb(id.tcb),
+  )
+}
+
+function candidatesOf(report: Uint8Array, anchors: SnpTrustAnchors): VcekId[] {
+  const { signingKey, maskChipKey, chipId, cpuid, packedTcbs } = parseSnpReport(report)
   if (signingKey !== 'VCEK' || maskChipKey || isZero(chipId)) return []
   return [...anchors.keys()]
     .filter((product) => (cpuid ? product === productOfCpuid(cpuid) : product !== 'Turin'))

@@ -9,18 +9,18 @@
  */
 
 import { AMD_ANCHORS, type SnpTrustAnchors } from '../../certs/amd/anchors.ts'
-import { missingVceks, type VcekId, vcekUrl } from '../../certs/amd/vcek.ts'
-import { describeTcb, readUnverifiedClaims } from '../../certs/amd/verify.ts'
+import { type VcekId, vcekUrl } from '../../certs/amd/vcek.ts'
+import { describeTcb } from '../../certs/amd/verify.ts'
 import { INITDATA_PCR } from '../../certs/binding/anchor.ts'
 import { listedPcrs } from '../../certs/cloud-tpm/images.ts'
 import type { CloudAnchors } from '../../certs/cloud-tpm/types.ts'
 import { cloudTpmOf, verifierOf } from '../../certs/cloud-tpm/verifiers.ts'
 import type { SnpClaims } from '../../certs/evidence/types.ts'
 import { INTEL_ANCHORS, type TdxTrustAnchors } from '../../certs/intel/anchors.ts'
-import { type Evidence, hasSnpReport } from '../../certs/kinds.ts'
+import type { Evidence } from '../../certs/kinds.ts'
+import { findMissingVcek, readClaimsWithoutVcek } from '../../certs/missing-vcek.ts'
 import { ANCHORS, AWS_METHOD } from '../../certs/platforms.ts'
 import {
-  addCloudTpm,
   appraiseEvidence,
   bindEvidence,
   DEFAULT_EVIDENCE_POLICY,
@@ -53,16 +53,17 @@ export function diagnoseEvidence(
   let claims: PodClaims
   let missing: VcekId | undefined
   try {
-    if (hasSnpReport(evidence)) missing = missingVceks(evidence, anchors.snp)[0]
-    if (hasSnpReport(evidence) && missing !== undefined) {
-      claims = readUnverifiedClaims(evidence.report, missing.product)
-      if (evidence.tee !== 'snp') claims = addCloudTpm(claims, evidence, anchors, nowSeconds, [])
+    const lookup = findMissingVcek(evidence, anchors.snp)
+    if (lookup !== undefined) {
+      missing = lookup.ids[0]
+      const unverified = { report: lookup.report, product: missing.product }
+      claims = readClaimsWithoutVcek(evidence, unverified, anchors, nowSeconds)
     } else claims = verifyInPod(evidence, anchors, nowSeconds)
   } catch (error) {
     return [failureOf('evidence', error)]
   }
   return [
-    ...('hardware' in claims ? describeVm(claims) : describeGuest(claims, missing)),
+    ...('hardware' in claims ? describeVm(claims, missing) : describeGuest(claims, missing)),
     examine('appraisal', () => {
       appraiseEvidence(claims, INSPECTION_POLICY, nowSeconds)
       return { state: 'ok', text: APPRAISED['hardware' in claims ? 'vm' : claims.tee] }
@@ -80,20 +81,21 @@ const APPRAISED = {
   vm: 'passes an operator’s default platform policy (no debugging, no migration)',
 }
 
-function describeGuest(claims: SnpClaims | TdClaims, missing?: VcekId): DoctorFinding[] {
-  if (claims.tee === 'snp' && missing !== undefined) {
-    const text = `not verified in the pod, since the host provides no VCEK: ${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
-    const hint = `Operators fetch or import it: ${vcekUrl(missing)}`
-    return [
-      { subject: 'evidence', state: 'warn', text, hint },
-      ...describeLimits(claims),
-      ...describeCloudTpm(claims),
-    ]
+function describeEvidence(facts: string, missing: VcekId | undefined): DoctorFinding {
+  if (missing === undefined) return { subject: 'evidence', state: 'ok', text: `genuine ${facts}` }
+  return {
+    subject: 'evidence',
+    state: 'warn',
+    text: `not verified in the pod, since the host provides no VCEK for its TCB: ${facts}`,
+    hint: `Operators fetch or import it: ${vcekUrl(missing)}`,
   }
+}
+
+function describeGuest(claims: SnpClaims | TdClaims, missing?: VcekId): DoctorFinding[] {
   if (claims.tee === 'snp') {
-    const text = `genuine ${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
+    const facts = `${describeSnp(claims)}, measurement ${bytesToHex(claims.measurement)}`
     return [
-      { subject: 'evidence', state: 'ok', text },
+      describeEvidence(facts, missing),
       ...describeLimits(claims),
       ...describeCloudTpm(claims),
     ]
@@ -128,7 +130,7 @@ function describeCloudTpm(claims: SnpClaims): DoctorFinding[] {
 }
 
 /** The vTPM attests the guest, and the hardware attests the paravisor that hosts the vTPM. */
-function describeVm({ hardware, vtpm, vm }: PodVmClaims): DoctorFinding[] {
+function describeVm({ hardware, vtpm, vm }: PodVmClaims, missing?: VcekId): DoctorFinding[] {
   const [processor, paravisor] =
     hardware.tee === 'snp'
       ? [describeSnp(hardware), `id key ${bytesToHex(hardware.idKeyDigest)}`]
@@ -140,10 +142,8 @@ function describeVm({ hardware, vtpm, vm }: PodVmClaims): DoctorFinding[] {
   )
   return [
     {
-      subject: 'evidence',
-      state: 'ok',
-      text: `genuine ${processor} below an Azure paravisor, ${paravisor}`,
       hint: 'Operators must list this paravisor (attestation.azure).',
+      ...describeEvidence(`${processor} below an Azure paravisor, ${paravisor}`, missing),
     },
     ...describeLimits(hardware),
     {

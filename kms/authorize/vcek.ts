@@ -1,12 +1,11 @@
-/** Completes SEV-SNP evidence that carries no VCEK, before it is verified like any other. @module */
+/** Completes SEV-SNP evidence that lacks its VCEK, before it is verified like any other. @module */
 
-import { appraiseSnp } from '../../certs/amd/policy.ts'
-import { missingVceks, type VcekId, vcekFileName, vcekUrl } from '../../certs/amd/vcek.ts'
-import { readUnverifiedClaims } from '../../certs/amd/verify.ts'
-import { hasSnpReport, type KeptEvidence } from '../../certs/kinds.ts'
-import { addCloudTpm, appraiseEvidence } from '../../certs/verify.ts'
+import { type VcekId, vcekFileName, vcekUrl } from '../../certs/amd/vcek.ts'
+import type { KeptEvidence } from '../../certs/kinds.ts'
+import { findMissingVcek, readClaimsWithoutVcek, withVcek } from '../../certs/missing-vcek.ts'
+import { appraiseEvidence } from '../../certs/verify.ts'
 import { EigenxError } from '../../sdk/errors.ts'
-import { usesCloudTpm } from '../../sdk/wire/platforms.ts'
+import { PLATFORMS } from '../../sdk/wire/platforms.ts'
 import type { DecisionTrail } from './trail.ts'
 import type { EvidenceDeps, VcekLookup } from './types.ts'
 
@@ -23,23 +22,23 @@ export async function completeEvidence(
   nowSeconds: number,
 ): Promise<KeptEvidence> {
   const { anchors, settings, findVcek, caller = '' } = deps
-  if ((lazy.tee !== 'snp' && !usesCloudTpm(lazy.tee)) || findVcek === undefined) return lazy
+  if (PLATFORMS[lazy.tee].processor !== 'snp' || findVcek === undefined) return lazy
   trail.enter('evidence')
   const evidence = lazy.parse()
-  const missing = hasSnpReport(evidence) ? missingVceks(evidence, anchors) : []
-  if (!hasSnpReport(evidence) || missing.length === 0) return { ...lazy, parse: () => evidence }
+  const missing = findMissingVcek(evidence, anchors)
+  if (missing === undefined) return { ...lazy, parse: () => evidence }
 
-  const ids = admissible(missing, ({ product }) => {
-    const claims = readUnverifiedClaims(evidence.report, product)
-    if (evidence.tee === 'snp') appraiseSnp(claims, settings.snp)
-    else appraiseEvidence(addCloudTpm(claims, evidence, deps, nowSeconds, []), settings, nowSeconds)
+  const { report } = missing
+  const ids = admissible(missing.ids, ({ product }) => {
+    const claims = readClaimsWithoutVcek(evidence, { report, product }, deps, nowSeconds)
+    appraiseEvidence(claims, settings, nowSeconds)
   })
-  const found = asOf(await findVcek(ids, evidence.report, caller), nowSeconds)
+  const found = asOf(await findVcek(ids, report, caller), nowSeconds)
   const url = ids.map((id) => vcekUrl(id)).join(' ')
   const rule = { name: 'snp.vcek-lookup', source: 'VCEK folder or AMD KDS' }
   if (!('vcek' in found)) trail.expect(rule, false, { url }, () => noVcek(ids, found))
   trail.pass(rule, { url })
-  return { ...lazy, parse: () => ({ ...evidence, certificates: [found.vcek.der] }) }
+  return { ...lazy, parse: () => withVcek(evidence, found.vcek.der) }
 }
 
 function noVcek(

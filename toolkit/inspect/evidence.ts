@@ -7,12 +7,13 @@
 import { AMD_ANCHORS } from '../../certs/amd/anchors.ts'
 import { createSnpRevocationMemory, openSnpCrl } from '../../certs/amd/crl.ts'
 import { SNP_LISTS } from '../../certs/amd/crl-names.ts'
-import { missingVceks, vcekUrl } from '../../certs/amd/vcek.ts'
+import { vcekUrl } from '../../certs/amd/vcek.ts'
 import { type AttestedData, verifyAttestation } from '../../certs/attestation.ts'
 import { cloudAnchorsOf } from '../../certs/cloud-tpm/roots.ts'
 import { INTEL_ANCHORS } from '../../certs/intel/anchors.ts'
 import type { TdxCollateral } from '../../certs/intel/collateral-bundle.ts'
-import { hasSnpReport, recogniseEvidence } from '../../certs/kinds.ts'
+import { recogniseEvidence } from '../../certs/kinds.ts'
+import { findMissingVcek } from '../../certs/missing-vcek.ts'
 import { TEE_NAMES } from '../../certs/platforms.ts'
 import { bindEvidence, type EvidenceTrust, platformOfClaims } from '../../certs/verify.ts'
 import { CERTIFICATE_LIMIT } from '../../certs/x509/pem.ts'
@@ -59,9 +60,9 @@ export function createEvidenceVerifier(
   const fetchVceks = async (text: unknown): Promise<Uint8Array[]> => {
     const ids = unlessRefused(() => {
       const evidence = recogniseEvidence(utf8ToBytes(String(text))).parse()
-      return hasSnpReport(evidence) ? missingVceks(evidence, anchors.snp) : []
+      return findMissingVcek(evidence, anchors.snp)?.ids
     })
-    if (!ids?.length) return []
+    if (ids === undefined) return []
     for (const id of queriesAmd ? ids : []) {
       const url = vcekUrl(id, services.amdUrl)
       const response = await download(url, CERTIFICATE_LIMIT, options).catch(asNothing)

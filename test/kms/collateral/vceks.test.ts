@@ -4,7 +4,10 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { createSnpRevocationMemory } from '../../../certs/amd/crl.ts'
 import { missingVceks, openVcek, vcekFileName, vcekUrl } from '../../../certs/amd/vcek.ts'
+import { INTEL_ANCHORS } from '../../../certs/intel/anchors.ts'
 import { recogniseEvidence } from '../../../certs/kinds.ts'
+import { addCertificates } from '../../../certs/missing-vcek.ts'
+import { verifyInPod } from '../../../certs/verify.ts'
 import { encodeCertificatePem } from '../../../certs/x509/pem.ts'
 import { verifyAndAppraise } from '../../../kms/authorize/pod.ts'
 import { startTrail } from '../../../kms/authorize/trail.ts'
@@ -21,6 +24,8 @@ import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { decisionSettings } from '../../../kms/config/to-policy.ts'
 import { createLog } from '../../../kms/telemetry/log.ts'
 import { flipBit } from '../../certs/amd/kit.ts'
+import { snpVm } from '../../certs/azure/kit.ts'
+import { encodeAzureSnpJson } from '../../kit/azure-evidence.ts'
 import { authorityOf, NOW } from '../../kit/snp-authority.ts'
 import { startVendorServices } from '../../kit/vendor-services.ts'
 import { operatorToml } from '../world.ts'
@@ -146,6 +151,73 @@ describe('a report without a VCEK', () => {
     expect(ids.map((one) => vcekUrl(one, '')).join()).toMatch(
       /^\/vcek\/v1\/Turin\/\w{16}\?fmcSPL=\d+&blSPL=/,
     )
+  })
+})
+
+describe('a host’s outdated VCEK', async () => {
+  const earlier = await authority.issue({}, { leaf: { tcb: { ...id.tcb, snp: id.tcb.snp - 1 } } })
+  const [outdated = new Uint8Array()] = earlier.certificates
+  const onOwnHost = (signed = report, leaf = outdated): Uint8Array =>
+    Buffer.from(
+      JSON.stringify({
+        attestation_report: Buffer.from(signed).toString('base64'),
+        cert_chain: [encodeCertificatePem(leaf)],
+      }),
+    )
+  const onAzure = Buffer.from(
+    encodeAzureSnpJson({ ...(await (await snpVm()).issue()), vcek: outdated }),
+  )
+
+  describe.each([
+    ['snp', onOwnHost()],
+    ['az-snp-vtpm', onAzure],
+  ])('in %s evidence', (tee, bytes) => {
+    it('is replaced with one fetch', async () => {
+      const { verify, kds } = await setUp()
+      expect([await verify(bytes), await verify(bytes), kds.requests.length]).toEqual([tee, tee, 1])
+    })
+
+    it('causes no fetch if the policy would refuse the report', async () => {
+      const { verify, kds } = await setUp(`chip_ids = ["${'ab'.repeat(64)}"]`)
+      await expect(verify(bytes)).rejects.toMatchObject({ code: 'EVIDENCE_NOT_ALLOWED' })
+      expect(kds.requests).toEqual([])
+    })
+
+    it('is refused, unless the verifier has the right VCEK', async () => {
+      await expect((await setUp('fetch_vceks = false')).verify(bytes)).rejects.toThrow(/no VCEK/)
+      const verifyWith = (...given: Uint8Array[]) =>
+        verifyInPod(
+          addCertificates(recogniseEvidence(bytes).parse(), given, anchors),
+          { snp: anchors, tdx: INTEL_ANCHORS },
+          NOW,
+        )
+      expect(() => verifyWith()).toThrow(/TCB/)
+      expect(() => verifyWith(outdated)).toThrow(/TCB/)
+      expect(verifyWith(authority.certificates.ask, der).tee).toBe(tee)
+    })
+  })
+
+  it('verifies no report that the right VCEK has not signed', async () => {
+    const { verify } = await setUp()
+    await expect(verify(onOwnHost(flipBit(report, REPORT_DATA_BIT)))).rejects.toMatchObject({
+      details: { check: 'snp.report-signature' },
+    })
+  })
+
+  it('counts against the quota of reports without a VCEK', async () => {
+    const { verify, kds } = await setUp()
+    for (let bit = 0; bit < CLIENT_BURST; bit++)
+      await expect(verify(flipBit(report, CHIP_ID_BIT + bit))).rejects.toThrow(/no VCEK/)
+    await expect(verify(onOwnHost())).rejects.toThrow(/no VCEK/)
+    expect(kds.requests).toHaveLength(CLIENT_BURST)
+  })
+
+  it('causes no fetch if it is forged or another chip’s, and neither does a current VCEK', async () => {
+    const { verify, kds } = await setUp()
+    const forged = flipBit(outdated, 8 * outdated.length - 1)
+    for (const bytes of [onOwnHost(report, forged), onOwnHost(flipBit(report, CHIP_ID_BIT))])
+      await expect(verify(bytes)).rejects.toMatchObject({ code: 'EVIDENCE_INVALID' })
+    expect([await verify(onOwnHost(report, der)), kds.requests]).toEqual(['snp', []])
   })
 })
 
