@@ -8,15 +8,19 @@ import { splitRecipients } from '../../sdk/node/age-recipient.ts'
 import { readTextFileBounded } from '../../sdk/node/files.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import { EPOCH_LOG } from '../chain/log-contract.ts'
+import { collateralNeeds } from '../collateral/needs.ts'
 import { backupSection } from '../config/backup.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
 import { usage } from '../errors.ts'
 import {
   checkNetwork,
   isBootstrapUrl,
+  mergeTables,
   NETWORK_FILE,
   parseTable,
   type SharedSections,
   sharedSections,
+  type Table,
 } from '../network/file.ts'
 import { givenRpcUrls } from '../network/providers.ts'
 import networks from './networks.json' with { type: 'json' }
@@ -42,6 +46,7 @@ const PLACEHOLDER_URL = `https://${PLACEHOLDER}`
 const PLACEHOLDER_PROVIDERS = [PLACEHOLDER_URL, PLACEHOLDER_URL, PLACEHOLDER_URL]
 const PORT = 8000
 const METRICS_PORT = 9464
+const COLLATERAL_REFRESH_HOURS = 24
 
 const SIGNING: Readonly<Record<Curve, string>> = {
   ecdsa: 'signing_key_file = "signing.key"',
@@ -66,10 +71,10 @@ const SEPOLIA_CONTROLLERS = `# Fill in avs. app_controller is the one of EigenCo
 /** @throws EigenxError CONFIG_INVALID */
 export async function planConfig(address: string, options: InitOptions): Promise<string> {
   const { curve, deploy = 'local', backupTo } = options
-  const shared = await readShared(options)
+  const state = deploy === 'local' ? '' : '/var/lib/eigenx-tee/'
+  const shared = await readShared(options, state)
   const { publicUrl, port, metricsPort } = planListening(options, shared)
   const host = deploy === 'kubernetes' ? '0.0.0.0' : '127.0.0.1'
-  const state = deploy === 'local' ? '' : '/var/lib/eigenx-tee/'
   const common = stringifyToml(shared).replace(
     '[contracts]\n',
     `$&${options.network === 'sepolia' ? SEPOLIA_CONTROLLERS : ''}`,
@@ -106,7 +111,7 @@ ${common}${common.includes('enforces_initdata = true') ? '' : GUEST_IMAGE}`
 }
 
 /** Sources of `networks.json`: the READMEs of eigenlayer-contracts, eigenx-contracts and ecloud. */
-async function readShared(options: InitOptions): Promise<SharedSections> {
+async function readShared(options: InitOptions, state: string): Promise<SharedSections> {
   const { network: name, networkText, rpcUrl, curve } = options
   if (networkText === undefined && (name === 'mainnet' || name === 'sepolia')) {
     const { chain, contracts } = networks[name]
@@ -129,7 +134,8 @@ async function readShared(options: InitOptions): Promise<SharedSections> {
   const { avs, keyRegistrar } = file?.config.contracts ?? {}
   if (curve === 'bn254' && file !== undefined && avs === keyRegistrar)
     throw usage('The operator registry of this network takes secp256k1 keys only.', '--curve')
-  const { network: _, chain, delegation, ...shared } = sharedSections(table, name)
+  const completed = file ? withCollateral(table, file.config, `${state}collateral`) : table
+  const { network: _, chain, delegation, ...shared } = sharedSections(completed, name)
   const given = (file ?? rpcUrl) ? givenRpcUrls(rpcUrl) : []
   const { quorum: _quorum, ...withoutQuorum } = chain
   return {
@@ -153,6 +159,18 @@ async function readShared(options: InitOptions): Promise<SharedSections> {
       })),
     }),
   }
+}
+
+/** Adds a folder for the collateral that the network requires, and a daily refresh. The network's own settings win. */
+function withCollateral(network: Table, config: KmsConfig, folder: string): Table {
+  const defaults = collateralNeeds(config, () => false).map(
+    ({ kind }): Table => ({
+      attestation: kind === 'amd-crl' ? { crl_dir: folder } : { tdx: { collateral_dir: folder } },
+      collateral: { refresh_hours: COLLATERAL_REFRESH_HOURS },
+    }),
+  )
+  // The first entry keeps the order of the sections.
+  return [network, ...defaults, network].reduce(mergeTables)
 }
 
 /**

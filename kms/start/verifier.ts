@@ -3,7 +3,7 @@ import { cloudAnchorsOf } from '../../certs/cloud-tpm/roots.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import type { EvidenceDeps } from '../authorize/types.ts'
 import { readAnchors } from '../collateral/anchors.ts'
-import { startRefresher } from '../collateral/refresh.ts'
+import { createFolders, startRefresher } from '../collateral/refresh.ts'
 import { createSeenCrls } from '../collateral/seen-crls.ts'
 import { startSnpService, startTdxService } from '../collateral/start.ts'
 import { createVcekService } from '../collateral/vceks.ts'
@@ -25,6 +25,7 @@ export type Verifier = Pick<MetricsListenerInput, 'anchors' | 'expiries'> & {
 export async function startVerifier(context: Context, reader: ChainReader): Promise<Verifier> {
   const { config, log, metrics, now, closers } = context
   const anchors = await readAnchors(config.development)
+  await createFolders(config)
   const seen = createSeenCrls((list) => threads.broadcast(list))
   const threadsOf = (config: KmsConfig) => createThreads({ config, reader, seen, log, now })
   let threads = threadsOf(config)

@@ -22,6 +22,7 @@ import { sendSteps, type Unsigned } from '../chain/send.ts'
 import { type Io, readIfThere, UsageError, writeOutput } from '../io.ts'
 import { describeCosts, describeFounding, estimateFounding, readPrices } from './costs.ts'
 import { formatNetworkFile, formatWithinLimit, parseNetworkFile } from './file-text.ts'
+import { findMissingTdxSettings } from './hardware.ts'
 import { type NetworkChain, requireRpcUrls, withNetworkChain } from './open.ts'
 import { checkChain } from './preflight.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
@@ -58,6 +59,8 @@ export async function createNetwork(
   // Before a contract is deployed.
   formatWithinLimit(edited, out)
   const network = existing === undefined ? requireHardenedBoot(io, edited, out) : edited
+  for (const warning of findMissingTdxSettings(network.document, undefined))
+    io.err(`warning: ${warning}`)
   return withNetworkChain(network, rpcUrls, async (chain) => {
     const { config, reader } = chain
     await checkChain(io, chain, options.fund !== undefined)

@@ -79,6 +79,36 @@ export const describeHardware = (
     return value === undefined ? [] : `${name}=${JSON.stringify(value)}`
   })
 
+/**
+ * @param before - The earlier file, if operators may run already.
+ * @returns Warnings about what operators lack to verify the network's TDX guests.
+ */
+export function findMissingTdxSettings(network: Table, before: Table | undefined): string[] {
+  if (!admitsTdx(network)) return []
+  const { fmspcs = [], refresh_hours: hours } = Object(network.collateral)
+  const guide = 'See docs/how-to/collateral.md#collateral-for-a-tdx-network.'
+  if (before !== undefined)
+    return admitsTdx(before)
+      ? []
+      : [
+          `existing operators refuse TDX pods until their operator.toml has attestation.tdx.collateral_dir, collateral.fmspcs and collateral.refresh_hours. ${guide}`,
+        ]
+  if (fmspcs.length === 0)
+    return [
+      `operators will refuse TDX pods, because they do not know which DCAP collateral to fetch. Name your hosts’ FMSPCs, for example with --set 'collateral.fmspcs=["00806f050000"]'. ${guide}`,
+    ]
+  return hours === 0
+    ? [
+        `with collateral.refresh_hours = 0, operators must run "kms collateral fetch" before they start, and again within every 30 days. ${guide}`,
+      ]
+    : []
+}
+
+const admitsTdx = (network: Table): boolean =>
+  PLATFORM_ROWS.some(
+    ({ processor, method }) => processor === 'tdx' && listAt(network, 'methods').includes(method),
+  )
+
 /** @returns Warnings about processors on which an attacker can avoid the network's TCB floors. */
 export function findOpenProcessors(network: Table): string[] {
   if (listAt(network, 'chip_ids').length > 0) return []

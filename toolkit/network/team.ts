@@ -7,7 +7,8 @@ import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { executeSteps } from '../../kms/chain/steps.ts'
 import { planConfig } from '../../kms/commands/init-config.ts'
-import { parseKmsConfig } from '../../kms/config/operator-toml.ts'
+import { type KmsConfig, parseKmsConfig } from '../../kms/config/operator-toml.ts'
+import { publishPolicy } from '../../kms/config/published-policy.ts'
 import { readOperatorKeys } from '../../kms/custody/signer.ts'
 import { planRegistration, readMembers } from '../../kms/membership/registration.ts'
 import { NETWORK_FILE, type Network } from '../../kms/network/file.ts'
@@ -118,9 +119,15 @@ const HEADER =
 function requireSameSettings(keptText: string, wantedText: string, path: string): void {
   const [kept, wanted] = [parseKmsConfig(keptText), parseKmsConfig(wantedText)]
   const sections = ['attestation', 'epoch', 'policy', 'delegation', 'backup'] as const
-  const differing = sections.filter(
-    (name) => wanted[name] !== undefined && !isDeepStrictEqual(kept[name], wanted[name]),
+  // The folders for collateral are the operators' own choice.
+  const read = (config: KmsConfig, name: (typeof sections)[number]): unknown =>
+    name === 'attestation' ? publishPolicy(config) : config[name]
+  const differing: string[] = sections.filter(
+    (name) =>
+      wanted[name] !== undefined && !isDeepStrictEqual(read(kept, name), read(wanted, name)),
   )
+  if (wanted.collateral.fmspcs.some((fmspc) => !kept.collateral.fmspcs.includes(fmspc)))
+    differing.push('collateral')
   if (differing.length > 0)
     throw new UsageError(
       `${path} has other settings in [${differing.join('], [')}] than this command gives: delete that file, and repeat the command`,

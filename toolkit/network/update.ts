@@ -22,6 +22,7 @@ import {
 } from '../io.ts'
 import { replaceOperatorUrls } from './bootstrap-urls.ts'
 import { formatWithinLimit, isOutdated, parseNetworkFile } from './file-text.ts'
+import { findMissingTdxSettings } from './hardware.ts'
 import { type NetworkOptions, readSetFacts, type SetFacts, withNetworkChain } from './open.ts'
 import { applySettings, type SettingOptions } from './settings.ts'
 
@@ -37,6 +38,8 @@ export async function updateNetwork(
   const text = await readTextInput(io, path, NETWORK_FILE)
   const before = parseNetworkFile(text, path)
   const edited = checkNetwork(await applySettings(io, before.document, options), path)
+  for (const warning of findMissingTdxSettings(edited.document, before.document))
+    io.err(`warning: ${warning}`)
   const reading = withNetworkChain(edited, options.rpcUrl, readSetFacts)
   const isEditing =
     (options.set ??

@@ -6,7 +6,7 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promise
 import type { RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { encodeSnpRoots } from '../../../certs/amd/anchors.ts'
 import { encodeTdxRoots } from '../../../certs/intel/anchors.ts'
 import { encodeTdxCollateral, parseTdxCollateral } from '../../../certs/intel/collateral-bundle.ts'
@@ -402,6 +402,25 @@ describe('the background refresher', () => {
     })
     expect(updates).toEqual([written(BUNDLE), written(LIST)])
     await stop?.()
+  })
+
+  it('repeats a failed download after ten minutes', async () => {
+    await configure(`${COLLATERAL}\nrefresh_hours = 12`)
+    vendors.overrides.set('/tdx/certification/v4/tcb', (_, response) =>
+      response.writeHead(404).end(),
+    )
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const updates: UpdateResult[] = []
+    const refresher = await start(
+      () => undefined,
+      (update) => updates.push(update),
+    )
+    onTestFinished(() => refresher?.stop())
+    await expect.poll(() => updates[0]?.result).toBe('failed')
+    vendors.overrides.delete('/tdx/certification/v4/tcb')
+    await vi.advanceTimersByTimeAsync(600_000)
+    await expect.poll(() => updates).toContainEqual(written(BUNDLE))
   })
 
   it('aborts a download in progress when it is stopped', async () => {
