@@ -1,8 +1,8 @@
 /** What `kms register` and `kms deregister` do. Loaded only when one of them runs. @module */
 import { privateKeyToAccount } from 'viem/accounts'
-import { toHex } from '../../sdk/bytes.ts'
+import { lowerHex, toHex } from '../../sdk/bytes.ts'
 import { parseSocket } from '../../sdk/chain/operators.ts'
-import type { PosterConfig } from '../chain/poster.ts'
+import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { type ChainStep, executeSteps, isPending, printSteps } from '../chain/steps.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
@@ -56,7 +56,7 @@ export async function register(
       if (warning) process.stderr.write(`${warning}\n`)
     }
     if (options.dryRun) return describe(steps, config, print)
-    await executeSteps(posterConfig(config, keys), { steps, replan: plan, print })
+    await send(config, keys, { steps, replan: plan, print })
     return 'Registered. This operator gets a share in the next reshare: `eigenx-tee kms doctor` shows the progress.'
   })
 }
@@ -76,7 +76,7 @@ export async function deregister(
       if (!options.dryRun) print(`Epoch ${epoch} is active without this operator.`)
     }
     if (options.dryRun) return describe(steps, config, print)
-    await executeSteps(posterConfig(config, keys), { steps, replan: plan, print })
+    await send(config, keys, { steps, replan: plan, print })
     return 'Deregistered. The operator can be stopped.'
   })
 }
@@ -106,7 +106,23 @@ async function readKeys(
   return { ...keys, account: privateKeyToAccount(toHex(key)) }
 }
 
-function posterConfig(config: KmsConfig, { account }: OperatorKeys): PosterConfig {
-  const { rpcUrls, quorum, chainId, timeoutMs } = config.chain
-  return { rpcUrls, quorum, chainId, timeoutMs, account }
+async function send(
+  { chain, operator }: KmsConfig,
+  { account }: OperatorKeys,
+  work: Parameters<typeof executeSteps>[1],
+): Promise<void> {
+  const { rpcUrls, quorum, chainId, timeoutMs } = chain
+  try {
+    await executeSteps({ rpcUrls, quorum, chainId, timeoutMs, account }, work)
+  } catch (error) {
+    // Another sender is not refused in advance, because EigenLayer lets an operator appoint one.
+    if (
+      !isEigenxError(error, 'CHAIN_WRITE_FAILED') ||
+      lowerHex(account.address) === operator.address
+    )
+      throw error
+    const advice = `The sender is not the operator's account, ${operator.address}. Pass that account's key with --key-file, or submit the output of --dry-run from its wallet.`
+    const hint = [error.hint, advice].filter(Boolean).join(' ')
+    throw new EigenxError(error.code, error.shortMessage, error.details, { hint, cause: error })
+  }
 }

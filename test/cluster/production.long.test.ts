@@ -412,7 +412,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     await follow('kms apply', undefined, REPLACE)
     await syncVolumes()
     await follow('kms apply', undefined, HANDOVER)
-    await follow('kms serve', (text) => `${text} > operator.log 2>&1 &`, HANDOVER)
+    await follow('kms serve', (text) => `${text} --register > operator.log 2>&1 &`, HANDOVER)
     await shell('eigenx-tee kms doctor --config operator/operator.toml --timeout 240')
 
     expect(await cluster.kubectl('get', 'statefulsets', '-o', 'name')).toMatch(

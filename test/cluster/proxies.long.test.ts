@@ -1,8 +1,7 @@
-/** Four operators behind Traefik, and behind nginx as docs/how-to/run-an-operator.md configures it. */
+/** Four operators behind Traefik and nginx, as docs/how-to/run-an-operator.md configures them. */
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
-import { request } from 'node:http'
+import { Agent, request } from 'node:http'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -13,12 +12,15 @@ import { createClient } from '../../sdk/index.ts'
 import { type Devnet, startDevnet } from '../../toolkit/sim/devnet.ts'
 import type { Operator } from '../../toolkit/sim/operators.ts'
 import type { Program } from '../../toolkit/sim/program.ts'
-import { ROOT } from '../kit/child.ts'
-import { startNginx, startTraefik, type Traefik, UPSTREAM } from '../kit/reverse-proxies.ts'
+import {
+  NGINX_SITE,
+  startNginx,
+  startTraefik,
+  type Traefik,
+  UPSTREAM,
+} from '../kit/reverse-proxies.ts'
 import { runsWith } from '../kit/system-programs.ts'
 
-const GUIDE = readFileSync(join(ROOT, 'docs/how-to/run-an-operator.md'), 'utf8')
-const SITE = /```nginx\n([^`]*)/.exec(GUIDE)?.[1] ?? ''
 const WAIT = { timeout: 120_000, interval: 200 }
 const SHARED = 'all clients share one rate limit'
 
@@ -65,6 +67,23 @@ describe.runIf(runsWith('nginx') && runsWith('traefik'))('operators', { timeout:
     return limited
   }
 
+  /** The operator does not limit an unknown route. @returns How many requests passed before the proxy's first 429. */
+  async function floodUntilLimited(localAddress: string): Promise<number> {
+    const agent = new Agent({ keepAlive: true, localAddress })
+    onTestFinished(() => agent.destroy())
+    const send = async () =>
+      (await once(request(`${first.url}/none`, { agent }).end(), 'response'))[0].resume()
+    for (let passed = 0; passed < 20_000; passed += 100) {
+      const responses = await Promise.all(Array.from({ length: 100 }, send))
+      const refusal = responses.find(({ statusCode }) => statusCode !== 404)
+      if (refusal === undefined) continue
+      expect(refusal.statusCode).toBe(429)
+      expect(Number(refusal.headers['retry-after'])).toBeGreaterThan(0)
+      return passed
+    }
+    return expect.fail('the proxy has no limit')
+  }
+
   async function sendLargeBody(): Promise<string> {
     const response = await requestBytes({
       ...{ method: 'POST', url: `${first.url}/secrets`, body: ' '.repeat(1_500_000) },
@@ -81,6 +100,8 @@ describe.runIf(runsWith('nginx') && runsWith('traefik'))('operators', { timeout:
 
   async function expectSoundProxy(clients: [string, string]): Promise<void> {
     expect(await countLimited(clients[0], 60)).toBeGreaterThan(0)
+    // Each of 1,000 pods requests a view and a key.
+    expect(await floodUntilLimited(clients[0])).toBeGreaterThan(2000)
     expect(await countLimited(clients[1], 10)).toBe(0)
     expect(await sendLargeBody()).toMatch(/^REQUEST_INVALID/)
     expect(await doctor()).not.toContain(SHARED)
@@ -108,7 +129,7 @@ describe.runIf(runsWith('nginx') && runsWith('traefik'))('operators', { timeout:
   })
 
   it('behind nginx have a limit for each client, get large requests, and serve a pod', async () => {
-    await useNginx(SITE)
+    await useNginx(NGINX_SITE)
     await expectSoundProxy(['127.0.0.5', '127.0.0.6'])
     const pod = await devnet.machine.boot({ initdata: devnet.app.initdata })
     onTestFinished(pod.stop)
@@ -118,7 +139,7 @@ describe.runIf(runsWith('nginx') && runsWith('traefik'))('operators', { timeout:
   })
 
   it('behind an unlisted nginx with its default body limit, the proxy is named and exit codes stay', async () => {
-    await useNginx(SITE.replace(/client_max_body_size .*/, 'proxy_bind 127.0.0.7;'))
+    await useNginx(NGINX_SITE.replace(/client_max_body_size .*/, 'proxy_bind 127.0.0.7;'))
     expect(await sendLargeBody()).toMatch(/^OPERATOR_UNREACHABLE: status 413 .* proxy, .* 2 MiB/)
     expect(await doctor()).toMatch(/^warn proxy: all clients share one .* listen.trusted_proxies/m)
     const network = async (...args: string[]): Promise<string> => {

@@ -1,12 +1,14 @@
 /**
  * Follows "Start with independent operators" and "Rehearse on one machine" on an empty chain, with the
- * timelock of the production guide. test/cluster/production.long.test.ts hands over a seat.
+ * timelock of the production guide. The operators' accounts are offline.
+ * test/cluster/production.long.test.ts hands over a seat.
  */
 import { createHash } from 'node:crypto'
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, expect, test } from 'vitest'
 import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
@@ -26,6 +28,8 @@ const RELEASE = read('production.md')
   .replaceAll('~/.config/eigenx-tee/', '')
 const CHAIN_ID = 4242
 const METRICS_OFFSET = 1464
+
+type Seat = { folder: string; terminal: Terminal; url: string; address: string }
 
 const cleanup = createCleanup()
 afterAll(() => cleanup.run())
@@ -78,35 +82,85 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
   const rehearsal = /^`(--set .*)`$/m.exec(PAGE)?.[1]
   await follow(main, 'network create', (text) => `${text} ${rehearsal}`)
 
-  const operators = await Promise.all(
-    (await planPorts()).map(async (port) => {
-      const folder = join(home, String(port))
-      mkdirSync(folder)
-      copyFileSync(join(home, 'network.toml'), join(folder, 'network.toml'))
-      const url = `http://127.0.0.1:${port}`
-      const terminal = open(folder)
-      const said = await follow(terminal, 'kms init', (text) =>
-        text.replace('https://kms.example', url),
-      )
-      return { folder, terminal, url, address: /The operator is (0x\w{40})/.exec(said)?.[1] }
-    }),
-  )
-  const early = open(operators[0]?.folder ?? '')
-  await follow(early, 'kms serve').catch(() => undefined)
-  expect(await early.ended, 'an operator that is not yet allowed cannot register').not.toBe(0)
-  expect(early.output()).toMatch(/listening.*operator stopped/s)
-  const addresses = operators.map(({ address }) => address).join(' ')
-  await follow(main, 'network allow', (text) => text.replaceAll('0x…', addresses))
-  for (const { folder, terminal } of operators) {
-    copyFileSync(join(home, 'network.toml'), join(folder, 'network.toml'))
-    expect(await follow(terminal, 'kms apply')).toContain('no list -> 3 of 4')
+  const blockWith = (text: string): string => {
+    const step = typed.find((one) => one.text.includes(text)) ?? expect.fail(`no ${text}`)
+    unused.delete(step)
+    return step.text
   }
-  await Promise.all(operators.map(({ terminal }) => follow(terminal, 'kms serve')))
+  const identity = await generateIdentity()
+  writeFileSync(join(home, 'identity.txt'), identity, { mode: 0o600 })
+  const recipient = await identityToRecipient(identity)
+  const setUp = async (port: number): Promise<Seat> => {
+    const folder = join(home, String(port))
+    mkdirSync(folder)
+    copyFileSync(join(home, 'network.toml'), join(folder, 'network.toml'))
+    const url = `http://127.0.0.1:${port}`
+    const terminal = open(folder)
+    const said = await follow(terminal, 'kms init', (text) =>
+      text.replace('https://kms.example', `${url} --backup-to ${recipient}`),
+    )
+    await terminal.run(blockWith('openssl rand'))
+    return { folder, terminal, url, address: /The operator is (0x\w{40})/.exec(said)?.[1] ?? '' }
+  }
+  const applyList = (seats: readonly Seat[]) =>
+    Promise.all(
+      seats.map(({ folder }) => {
+        copyFileSync(join(home, 'network.toml'), join(folder, 'network.toml'))
+        return follow(open(folder), 'kms apply')
+      }),
+    )
+  const admit = async (seats: readonly Seat[]): Promise<void> => {
+    const fill = (text: string) => text.replace('0x…', seats.map((one) => one.address).join(' '))
+    await follow(main, 'network allow', fill)
+    for (const { terminal, address } of seats) {
+      const [, signer = ''] =
+        /signing key (0x\w{40})/.exec(await follow(terminal, 'kms register')) ?? []
+      expect(signer).not.toBe(address.toLowerCase())
+      await terminal.run(blockWith('anvil_setBalance').replace('0x…', signer))
+    }
+    await follow(main, 'network members', fill)
+  }
   const doctor = /`(eigenx-tee kms doctor .*?)`/.exec(PAGE)?.[1] ?? ''
-  for (const report of await Promise.all(operators.map(({ folder }) => open(folder).run(doctor))))
-    expect(report).toMatch(
+  const start = async (seat: Seat): Promise<void> => {
+    seat.terminal = open(seat.folder)
+    await follow(seat.terminal, 'kms serve')
+  }
+  const expectShare = async ({ folder }: Seat): Promise<void> =>
+    expect(await open(folder).run(doctor)).toMatch(
       /yes +its running process holds that share\nyes +the attestation policy admits/,
     )
+  const kms = ({ folder }: Seat, command: string) =>
+    open(folder).run(`eigenx-tee kms ${command} --config operator/operator.toml`)
+
+  const [fifthPort = 0, ...ports] = await planPorts()
+  const operators = await Promise.all(ports.map(setUp))
+  const first = operators[0] ?? expect.unreachable()
+  await expect(kms(first, 'serve --register'), 'not yet allowed').rejects.toThrow(
+    /listening.*operator stopped/s,
+  )
+  await admit(operators)
+  for (const said of await applyList(operators)) expect(said).toContain('no list -> 3 of 4')
+  await Promise.all(operators.map(start))
+  for (const seat of operators) await expectShare(seat)
+
+  // A copy of the operator's disk cannot move the URL.
+  await expect(
+    open(
+      first.folder,
+    ).run(`sed 's|${first.url}|&/moved|' operator/operator.toml > operator/copy.toml
+eigenx-tee kms register --config operator/copy.toml --force`),
+  ).rejects.toThrow(/InvalidCaller.*--key-file/s)
+
+  first.terminal.interrupt()
+  await first.terminal.ended
+  await expect.poll(first.terminal.output, { timeout: 30_000 }).toContain('operator stopped')
+  await open(first.folder).run('rm operator/operator.db*')
+  await kms(
+    first,
+    'restore --from operator/backups --identity-file ../identity.txt --require-verified',
+  )
+  await start(first)
+  await expectShare(first)
 
   await follow(main, 'network update')
   // The production guide keeps the app's owner key where the commands look for it.
@@ -142,6 +196,18 @@ eigenx-tee kms init late --network exported.toml`)
   )
   expect(readFileSync(join(home, 'late/operator.toml'), 'utf8')).toContain('genesis = false')
 
+  // One reshare admits a fifth operator, and another lets it leave.
+  const fifth = await setUp(fifthPort)
+  await admit([fifth])
+  await start(fifth)
+  await applyList([fifth, ...operators])
+  await expectShare(fifth)
+  await main.run(`eigenx-tee network members --remove ${fifth.address}`)
+  await applyList([fifth, ...operators])
+  expect(await kms(fifth, 'leave --require-reshare')).toContain('is active without this operator')
+  expect(await kms(fifth, 'deregister --key-file account.key')).toContain('Deregistered')
+  fifth.terminal.interrupt()
+
   registry.push()
   const upgrading = open(home)
   await upgrading.run(
@@ -157,7 +223,7 @@ eigenx-tee kms init late --network exported.toml`)
   for (const { terminal } of operators) terminal.interrupt()
   await follow(open(home), 'release rehearse')
   expect([...unused]).toEqual([])
-}, 600_000)
+}, 900_000)
 
 /** In place of `npm install --global`, which test/package.long.test.ts runs. @returns PATH */
 async function install(home: string): Promise<string> {
@@ -166,9 +232,9 @@ async function install(home: string): Promise<string> {
   return `${home}/bin:/usr/bin:/bin`
 }
 
-/** Four ports, each with the metrics port that `kms init` derives from it. */
+/** Five ports, each with the metrics port that `kms init` derives from it. */
 async function planPorts(): Promise<number[]> {
-  const ports = await findFreePorts(4)
+  const ports = await findFreePorts(5)
   const metrics = ports.map((port) => port + METRICS_OFFSET)
   const free = await Promise.all(metrics.map(isFree))
   return free.includes(false) || metrics.some((port) => ports.includes(port)) ? planPorts() : ports

@@ -29,6 +29,11 @@ export async function changeMembers(
       `the list would have ${after.length} members, and a set needs ${leastMembers}: name further operators with --add`,
     )
   await rewriteInput(io, path, formatNetworkFile(withMembers(network, after, path)))
+  for (const added of options.add ?? [])
+    if (!registered.some(({ operator }) => operator === added))
+      io.err(
+        `note: ${added} is not registered, so it is listed as its own signing key. If it keeps its account's key offline, run "network members --add ${added}" after it has registered.`,
+      )
   return { before, after }
 }
 
