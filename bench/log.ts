@@ -9,6 +9,8 @@ import {
   BALANCES_PER_PRICE,
   CHAIN_PROBE_MS,
   FINAL_BLOCKS_PER_HISTORY,
+  PROBES_PER_BALANCE,
+  PROBES_PER_REGISTRY,
 } from '../kms/start/chain-probes.ts'
 import { readOperatorSet } from '../sdk/chain/operators.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
@@ -118,8 +120,10 @@ async function idle(chain: AgedChain): Promise<number> {
     // The other periodic readers of `kms serve`: the audit log and the monitor.
     if (poll % (PUBLISH_HEAD_MS / POLL_MS) === 0) await membership.current()
     const probe = poll / Math.floor(CHAIN_PROBE_MS / POLL_MS)
-    if (probe % BALANCES_PER_PRICE === 0) await poster.readWallet()
-    else if (probe % 1 === 0) await poster.readBalance()
+    if (probe % (PROBES_PER_BALANCE * BALANCES_PER_PRICE) === 0) await poster.readWallet()
+    else if (probe % PROBES_PER_BALANCE === 0) await poster.readBalance()
+    if (probe % PROBES_PER_REGISTRY === 0)
+      await readOperatorSet(reader, AGED_CONTRACTS, await reader.latestBlock())
     // The newest block is probed once between two reads of the log.
     if (probe % 2 === 0) await reader.latestBlock()
     chain.now += POLL_MS

@@ -100,7 +100,7 @@ export async function startWithKeys(
     })
     closers.push(() => tokens?.stop())
     const audit = await startAudit(context, { chain, keys, signer })
-    const monitor = startMonitor(context, { chain, verifier, keys, signingKey })
+    const monitor = startMonitor(context, { chain, verifier, keys, audit, signingKey })
     const servers = await startServers(context, {
       chain,
       verifier,

@@ -146,6 +146,7 @@ export async function openAuditLog(deps: AuditLogDeps) {
     return done
   }
 
+  const failing = new Set<'stored' | 'signed'>()
   let beatAt = Number.NEGATIVE_INFINITY
   const commit = async (): Promise<void> => {
     const at = clock()
@@ -165,11 +166,13 @@ export async function openAuditLog(deps: AuditLogDeps) {
       ])
       if (isBeatDue) beatAt = at
       workingSince ??= at
+      failing.delete('stored')
       saved = saving
       if (gapAt === gap) gapAt = undefined
     } catch (error) {
       pending.unshift(...writes)
       workingSince = undefined
+      if (isUnsaved()) failing.add('stored')
       throw error
     }
   }
@@ -220,7 +223,13 @@ export async function openAuditLog(deps: AuditLogDeps) {
     await save()
     const atMs = clock()
     const claims = { operator, records, hash, receiptKey, signedAt: Math.floor(atMs / 1000) }
-    const signature = await signer.sign(auditHeadStatement(domain, claims))
+    const signature = await signer
+      .sign(auditHeadStatement(domain, claims))
+      .catch((error: unknown) => {
+        failing.add('signed')
+        throw error
+      })
+    failing.delete('signed')
     const bytes = encodeAuditHead({ ...claims, signature })
     audit.info({ event: 'audit-head', records, hash, head: toBase64(bytes) }, 'audit log signed')
     return { bytes, records, atMs }
@@ -296,6 +305,8 @@ export async function openAuditLog(deps: AuditLogDeps) {
       }
       if (replica !== undefined) await watchReplicas().catch(logFailure)
     },
+    /** The step whose last attempt failed. */
+    failedStep: () => [...failing][0],
     close: () => {
       isClosing = true
       return save().catch(logFailure)

@@ -24,7 +24,7 @@ import { findWrongSigningKey, USE_REGISTERED_KEY } from '../membership/signing-k
 import { assessGas } from '../telemetry/dependencies.ts'
 import { checkCollateral } from './doctor-collateral.ts'
 import { checkAllowlist, checkAppRegistry } from './doctor-contracts.ts'
-import { checkDependencies, checkProviders } from './doctor-health.ts'
+import { checkDependencies, checkProviders, checkRegisteredUrl } from './doctor-health.ts'
 import { checkFinalState, checkHistory, checkLogReading } from './doctor-history.ts'
 import { checkService } from './doctor-service.ts'
 import { withChain } from './with-chain.ts'
@@ -111,6 +111,7 @@ async function runChecks(
   const wrongKey = findWrongSigningKey(set, { ...keys, address: config.operator.address })
   if (wrongKey !== undefined)
     return [chain, log, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
+  const moved = await checkRegisteredUrl(deps.reader, config, set)
   const { publicUrl = 'no listen.public_url' } = config.listen
   const running = await attempt(`the process responds at ${publicUrl}`, () =>
     requireRunning(deps, keys, publicUrl),
@@ -122,10 +123,13 @@ async function runChecks(
   const { quorum, service, report } = await checkService(deps, config)
   const unread = log.done ? await checkLogReading(deps, config, report) : []
   if (unread.length > 0)
-    return [chain, log, ...unread, ...checkProviders(deps.reader, config), running]
+    return [chain, log, ...moved, ...unread, ...checkProviders(deps.reader, config), running]
   // Below the threshold no share can be confirmed, so the checks would wrongly report a missing
   // one.
-  const joining = await checkJoin(deps, keys, { withShares: !quorum.some(hasFailed) })
+  const joining = await checkJoin(deps, keys, {
+    withShares: !quorum.some(hasFailed),
+    publicUrl: config.listen.publicUrl,
+  })
   const members = await readMembers(deps, await deps.reader.latestBlock())
   for (const step of joining)
     if (step.next === REGISTER && members.includes(keys.signer.operator))
@@ -138,6 +142,7 @@ async function runChecks(
     : await checkAllowlist(deps, keys.signer.operator)
   return [
     chain,
+    ...moved,
     ...dependencies.first,
     log,
     ...apps,

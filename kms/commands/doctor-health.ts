@@ -1,5 +1,7 @@
 /** The checks of `kms doctor` about dependencies and failure tolerance. @module */
+import { readOperatorSet } from '../../sdk/chain/operators.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
+import type { OperatorSet } from '../../sdk/chain/types.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { policyExpiries } from '../config/policy-expiries.ts'
@@ -14,6 +16,7 @@ import {
   isProblem,
 } from '../telemetry/dependencies.ts'
 import { type Dependency, tenantName } from '../telemetry/fields.ts'
+import { assessRegisteredUrl, isSameUrl } from '../telemetry/registered-url.ts'
 import type { KeyReport, StatusReport } from '../telemetry/report.ts'
 import { type ActiveEpoch, MASTER_KEY } from '../telemetry/set-view.ts'
 import { describeGuest, describeRefusals } from './describe-set.ts'
@@ -21,7 +24,7 @@ import { describeGuest, describeRefusals } from './describe-set.ts'
 type Reader = Pick<ChainReader, 'latestBlock' | 'providers'>
 
 /** These have steps of their own, from fresh reads. */
-const CHECKED_ELSEWHERE = ['gas', 'backup', 'history']
+const CHECKED_ELSEWHERE = ['gas', 'backup', 'history', 'url']
 
 const stepOf = ({ name, state, summary, action }: Dependency): ChecklistItem => ({
   done: state === 'ok',
@@ -33,6 +36,20 @@ const stepOf = ({ name, state, summary, action }: Dependency): ChecklistItem => 
 /** The providers' health, as seen by this command's own requests. */
 export function checkProviders(reader: Reader, { chain }: KmsConfig): ChecklistItem[] {
   return assessProviders(reader.providers?.() ?? [], chain.quorum)
+    .filter(isProblem)
+    .map(stepOf)
+}
+
+/** @param final - The operator set at the final block. */
+export async function checkRegisteredUrl(
+  reader: ChainReader,
+  { contracts, operator, listen }: KmsConfig,
+  final: OperatorSet | undefined,
+): Promise<ChecklistItem[]> {
+  const latest = await readOperatorSet(reader, contracts, await reader.latestBlock()).catch(
+    refusalAsNothing('OPERATOR_SET_INVALID'),
+  )
+  return assessRegisteredUrl({ latest, final }, operator.address, listen.publicUrl)
     .filter(isProblem)
     .map(stepOf)
 }
@@ -102,12 +119,15 @@ export async function checkTolerance(
       problem === null ? [] : `operator ${operator}: ${problem}`,
     ),
   ]
+  const reached = {
+    done: own?.url == null || (own.reachable && own.isBlocked !== true),
+    text: 'key requests at the registered URL reach the process',
+    next: `${own?.problem}. Let your proxy and firewall forward every request, without a cache.`,
+  }
+  // Whatever responds at another URL may be another process.
+  const isElsewhere = own?.url != null && !isSameUrl(own.url, config.listen.publicUrl ?? own.url)
   return [
-    {
-      done: own?.url == null || (own.reachable && own.isBlocked !== true),
-      text: 'key requests at the registered URL reach the process',
-      next: `${own?.problem}. Let your proxy and firewall forward every request, without a cache.`,
-    },
+    ...(isElsewhere && reached.done ? [] : [reached]),
     ...keys.map(({ state, summary }) => ({
       done: state === 'ok',
       optional: state === 'warning',

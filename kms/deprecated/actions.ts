@@ -13,7 +13,9 @@ import { diffConfigs } from './config-diff.ts'
 export async function showJoin(file: string, print: (line: string) => void): Promise<void> {
   const config = await loadKmsConfig(file)
   const keys = await readOperatorKeys(config.operator)
-  const steps = await withChain(config, (deps) => checkJoin(deps, keys))
+  const steps = await withChain(config, (deps) =>
+    checkJoin(deps, keys, { publicUrl: config.listen.publicUrl }),
+  )
   for (const { done, text } of steps) print(`${done ? 'yes' : 'no '}  ${text}`)
   if (steps.some(({ done }) => !done))
     throw new EigenxError('KEY_NOT_READY', 'This operator has not joined yet.', {})

@@ -8,6 +8,7 @@
  * @module
  */
 import { lowerHex } from '../../sdk/bytes.ts'
+import { parseSocket } from '../../sdk/chain/operators.ts'
 import type { Address, OperatorInfo, OperatorSet } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
 import { EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/errors.ts'
@@ -37,22 +38,29 @@ export type ChecklistItem = {
 
 export const REGISTER = 'eigenx-tee kms register'
 
-/** The checklist of this operator's join, in order. */
+/**
+ * The checklist of this operator's join, in order. The process is queried at `publicUrl`, because a
+ * thief's process may respond at the registered URL.
+ */
 export async function checkJoin(
   deps: MembershipDeps,
   keys: OperatorKeys,
-  { withShares = true } = {},
+  {
+    withShares = true,
+    publicUrl = '',
+  }: { withShares?: boolean; publicUrl?: string | undefined } = {},
 ): Promise<ChecklistItem[]> {
   // The set is empty before its first operator registers.
   const set = await deps.membership.current().catch(refusalAsNothing('OPERATOR_SET_INVALID'))
   const { operator } = keys.signer
   const info = set?.operators.find(({ address }) => address.toLowerCase() === operator)
   const keyMatches = info !== undefined && sameKey(info.signingKey, keys.signingKey)
+  const own = info && { ...info, socket: parseSocket(publicUrl) ?? info.socket }
   const shares = await Promise.all(
     (withShares ? keysOf(deps) : []).map(async (key) => {
       const poll = async (): Promise<ShareFacts> => ({
         active: set && (await pollOutput(key, set)),
-        report: await ownReport(key, info),
+        report: await ownReport(key, own),
       })
       return checkShare(key.domain, operator, await pollPastActivation(key, poll, isSplit))
     }),
@@ -60,7 +68,7 @@ export async function checkJoin(
   return [
     {
       done: info !== undefined && info.socket !== '',
-      text: `registered in operator set ${deps.domain.operatorSetId}${info?.socket ? `, at ${info.socket}` : ''}`,
+      text: `registered in operator set ${deps.domain.operatorSetId}${info?.socket && info.socket === own?.socket ? `, at ${info.socket}` : ''}`,
       next: REGISTER,
     },
     {

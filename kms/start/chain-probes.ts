@@ -1,11 +1,13 @@
 /**
- * The chain reads that only monitoring needs: the balance, the start of the EpochLog, and the newest
- * block where nothing else has read it lately. They are spaced to show a fault soon at the least cost
- * in RPC calls.
+ * The chain reads that only monitoring needs: the balance, the start of the EpochLog, the registered
+ * URLs, and the newest block where nothing else has read it lately. They are spaced to show a fault
+ * soon at the least cost in RPC calls.
  * @module
  */
 
+import { readOperatorSet } from '../../sdk/chain/operators.ts'
 import { createChainReader } from '../../sdk/chain/reader.ts'
+import type { OperatorSet } from '../../sdk/chain/types.ts'
 import { estimateFunding, type Wallet } from '../chain/funding.ts'
 import { createHistoryProbe, type History } from '../chain/history.ts'
 import { asEigenxError } from '../errors.ts'
@@ -17,6 +19,10 @@ import type { Keys } from './keys.ts'
 /** The longest pause between two probes; ten polls, if that is shorter. */
 export const CHAIN_PROBE_MS = 50_000
 const STEPS = 10
+/** Probes for each read of the registry: 150 seconds, of the 13 minutes that Ethereum's finality takes. */
+export const PROBES_PER_REGISTRY = 3
+/** Probes for each read of the balance, whose warning comes a month ahead. */
+export const PROBES_PER_BALANCE = 6
 /** Balance reads for each read of the gas price. */
 export const BALANCES_PER_PRICE = 12
 /** Changes of the final block between two history probes: 38 minutes on Ethereum. */
@@ -25,6 +31,8 @@ export const FINAL_BLOCKS_PER_HISTORY = 6
 export type ChainProbes = {
   /** `undefined` before the first result. */
   history(): History | undefined
+  /** The operator set at the latest block, as last read. */
+  latestSet(): OperatorSet | undefined
   /** Timestamp of the newest block seen. */
   newestAtSeconds(): number | undefined
   /** Why a tenant's chain cannot be read; `null` before the first result. */
@@ -55,6 +63,16 @@ export function startChainProbes(
     return stepMs
   })
 
+  let latestSet: OperatorSet | undefined
+  repeat(async () => {
+    const read = await reader
+      .latestBlock()
+      .then((block) => readOperatorSet(reader, config.contracts, block))
+      .catch(() => undefined)
+    latestSet = read ?? latestSet
+    return (read === undefined ? 1 : PROBES_PER_REGISTRY) * STEPS * stepMs
+  })
+
   let wallet: Wallet | undefined
   let reads = 0
   repeat(async () => {
@@ -66,7 +84,7 @@ export function startChainProbes(
     if (read === undefined) return known === undefined ? stepMs : STEPS * stepMs
     wallet = read
     status.money = (members) => estimateFunding(read, config.epoch, members)
-    return STEPS * stepMs
+    return PROBES_PER_BALANCE * STEPS * stepMs
   })
 
   // A provider that has pruned events must not count as one that contradicts the others.
@@ -102,6 +120,7 @@ export function startChainProbes(
 
   return {
     history: () => history,
+    latestSet: () => latestSet,
     newestAtSeconds: () => newestAt,
     tenantProblem: (tenant) => (problems.has(tenant) ? problems.get(tenant) : null),
   }

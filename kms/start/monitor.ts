@@ -6,6 +6,7 @@
 import type { OperatorInfo } from '../../sdk/chain/types.ts'
 import { sleep } from '../../sdk/http/retry.ts'
 import { VERSION } from '../../sdk/version.ts'
+import type { AuditLog } from '../audit/audit-log.ts'
 import { collateralNeeds } from '../collateral/needs.ts'
 import { whyAllRequestsAreRefused } from '../config/guest-images.ts'
 import { hashMemberList } from '../config/member-list.ts'
@@ -19,6 +20,7 @@ import { briefOf, probePeer, readBrief } from '../peer/probe.ts'
 import { activeEpochOf, createSurvey, type Survey } from '../peer/survey.ts'
 import { probeStoreFile } from '../store/probe.ts'
 import {
+  assessAuditLog,
   assessBackup,
   assessChain,
   assessClock,
@@ -37,6 +39,7 @@ import {
 } from '../telemetry/dependencies.ts'
 import { type Dependency, tenantName } from '../telemetry/fields.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
+import { standardOutputHealth } from '../telemetry/output.ts'
 import {
   chainProblemOf,
   type Expiry,
@@ -48,15 +51,22 @@ import type { Chain } from './chain.ts'
 import { type ChainProbes, startChainProbes } from './chain-probes.ts'
 import type { Context } from './context.ts'
 import type { Keys } from './keys.ts'
+import { createUrlWatch, type UrlWatch } from './url-watch.ts'
 import type { Verifier } from './verifier.ts'
 
 type Parts = {
   chain: Chain
   verifier: Verifier
   keys: Keys
+  audit: Pick<AuditLog, 'failedStep'>
   signingKey: OperatorInfo['signingKey']
 }
-type Probed = { survey: Survey; chains: ChainProbes; stores: ReadonlyMap<string, StoreFacts> }
+type Probed = {
+  survey: Survey
+  chains: ChainProbes
+  stores: ReadonlyMap<string, StoreFacts>
+  urls: UrlWatch
+}
 
 export type Monitor = {
   report: (isBrief?: boolean) => StatusReport
@@ -112,8 +122,13 @@ export function startMonitor(context: Context, parts: Parts): Monitor {
   })
   const stores = new Map<string, StoreFacts>()
   const chains = startChainProbes(context, parts, repeat)
+  const urls = createUrlWatch(
+    { address: config.operator.address, publicUrl: config.listen.publicUrl },
+    () => ({ latest: chains.latestSet(), final: parts.chain.membership.lastRead() }),
+    log,
+  )
   const report = (isBrief = false): StatusReport =>
-    reportOf(context, parts, { survey, chains, stores }, isBrief)
+    reportOf(context, parts, { survey, chains, stores, urls }, isBrief)
   const logChanges = createChangeLog(log)
 
   void repeat(async () => {
@@ -123,6 +138,7 @@ export function startMonitor(context: Context, parts: Parts): Monitor {
     return roundPauseMs(config.epoch.pollMs, operators.length)
   })
   const probingStores = repeat(async () => {
+    urls.logChanges()
     const { path } = config.store
     for (const { domain } of path === undefined ? [] : [parts.keys.apps, ...parts.keys.tenants])
       stores.set(
@@ -209,8 +225,8 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
 
 function dependenciesOf(
   { config, current, now, reloadProblem }: Context,
-  { chain, verifier, keys }: Parts,
-  { survey, chains, stores }: Probed,
+  { chain, verifier, keys, audit }: Parts,
+  { survey, chains, stores, urls }: Probed,
   own: StatusReport,
 ): Dependency[] {
   const nowSeconds = now() / 1000
@@ -238,6 +254,8 @@ function dependenciesOf(
     ...assessProviders(chain.reader.providers?.() ?? [], config.chain.quorum),
     assessHistory(chains.history()),
     assessStore({ outage, ...stores.get(MASTER_KEY) }),
+    ...urls.assess(),
+    assessAuditLog(standardOutputHealth(), audit.failedStep()),
     assessGas(own.money),
     assessCollateral({ needs, expiries, warnDays: current().collateral.warnDays }, nowSeconds),
     assessBackup(own),

@@ -7,6 +7,7 @@ import type { ProviderStatus } from '../../sdk/chain/provider-health.ts'
 import { describeFunding, ether, type Funding, isBalanceLow } from '../chain/funding.ts'
 import { describeGap, type History, USE_ARCHIVE } from '../chain/history.ts'
 import { type Dependency, describeSeconds, type Severity, toLine } from './fields.ts'
+import type { OutputHealth } from './output.ts'
 import type { Expiry, KeyReport, StatusReport } from './report.ts'
 
 /** Block timestamps and HTTP dates are exact to a few seconds. */
@@ -31,10 +32,17 @@ const NAMES = {
   configuration: 'configuration',
   guests: 'guests',
   proxy: 'proxy',
+  url: 'registered URL',
+  audit: 'audit log',
 } as const
 type Subject = { kind: keyof typeof NAMES; position?: number; platform?: string | undefined }
 
-function stateOf(subject: Subject, state: Severity, summary: string, action = ''): Dependency {
+export function stateOf(
+  subject: Subject,
+  state: Severity,
+  summary: string,
+  action = '',
+): Dependency {
   const { kind, position, platform } = subject
   const name = [NAMES[kind], position, platform && `of ${platform}`].filter(Boolean).join(' ')
   return { ...subject, name, state, summary: toLine(summary), action }
@@ -283,6 +291,23 @@ export function assessMemberList(
       action,
     ),
   ]
+}
+
+/** @param failedStep - What the audit log last failed to do, apart from writing to the output. */
+export function assessAuditLog(
+  { failure, recentlyLost }: OutputHealth,
+  failedStep: 'stored' | 'signed' | undefined,
+): Dependency {
+  const subject = { kind: 'audit' } as const
+  const repair =
+    'Repair the program or the disk that takes the operator’s output. After EPIPE, restart the operator.'
+  if (failure !== undefined)
+    return stateOf(subject, 'critical', `standard output CANNOT BE WRITTEN (${failure})`, repair)
+  if (recentlyLost > 0)
+    return stateOf(subject, 'warning', `${recentlyLost} lines of output were recently LOST`, repair)
+  if (failedStep === undefined) return stateOf(subject, 'ok', 'is being written')
+  const action = 'Check the store and the signer. The log has the error.'
+  return stateOf(subject, 'warning', `cannot be ${failedStep}`, action)
 }
 
 const PROXY_FAULTS = {

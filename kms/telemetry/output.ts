@@ -7,21 +7,44 @@
  */
 import { writeSync } from 'node:fs'
 import type { DestinationStream } from 'pino'
+import { errorCode } from '../../sdk/error-code.ts'
 
 const MAX_WAITING_BYTES = 1_048_576
 const RETRY_MS = 100
 /** An otherwise idle process stays alive for this many retries, to write its last lines. */
 const LAST_RETRIES = 10
+/** A working reader may leave its pipe full for a moment. */
+const MAX_STALL_MS = 5_000
+/** How long a loss is reported, so that an alert can fire after a short fault. */
+const LOSS_REPORT_MS = 900_000
 
-/** @param write - Writes as much as it can without blocking, and throws if that is nothing. */
-export function createOutput(write: (bytes: Uint8Array) => number): DestinationStream & {
+export type OutputHealth = {
+  /** The error code, while nothing can be written. */
+  failure?: string | undefined
+  /** The number of lines in the last gap, if that gap is recent. */
+  recentlyLost: number
+}
+
+type Output = DestinationStream & {
   /** Tries to write the buffered lines now. */
   flush(): void
-} {
+  health(): OutputHealth
+}
+
+/**
+ * @param write - Writes as much as it can without blocking, and throws if that is nothing.
+ * @param clock - Monotonic milliseconds.
+ */
+export function createOutput(
+  write: (bytes: Uint8Array) => number,
+  clock: () => number = () => performance.now(),
+): Output {
   const buffered: Uint8Array[] = []
   let bytes = 0
   let lost = 0
   let failures = 0
+  let stall: { code: string; sinceMs: number } | undefined
+  let gap = { lost: 0, atMs: 0 }
   let retry: NodeJS.Timeout | undefined
   const add = (line: string): void => {
     const encoded = Buffer.from(line)
@@ -34,6 +57,7 @@ export function createOutput(write: (bytes: Uint8Array) => number): DestinationS
     try {
       for (let [next] = buffered; next !== undefined; [next] = buffered) {
         const written = write(next)
+        stall = undefined
         bytes -= written
         if (written < next.length) buffered[0] = next.subarray(written)
         else buffered.shift()
@@ -43,7 +67,8 @@ export function createOutput(write: (bytes: Uint8Array) => number): DestinationS
         }
       }
       failures = 0
-    } catch {
+    } catch (error) {
+      stall = { code: errorCode(error) ?? 'unknown', sinceMs: stall?.sinceMs ?? clock() }
       failures += 1
       retry = setTimeout(flush, RETRY_MS)
       if (failures > LAST_RETRIES) retry.unref()
@@ -53,11 +78,18 @@ export function createOutput(write: (bytes: Uint8Array) => number): DestinationS
     write: (line) => {
       // After the first dropped line, drop all until the buffer is empty. That makes one gap, not
       // many.
-      if (lost > 0 || bytes > MAX_WAITING_BYTES) lost += 1
+      if (lost > 0 || bytes > MAX_WAITING_BYTES) gap = { lost: ++lost, atMs: clock() }
       else add(line)
       if (retry === undefined) flush()
     },
     flush,
+    health: () => {
+      const isBrief = stall?.code === 'EAGAIN' && clock() - stall.sinceMs < MAX_STALL_MS
+      return {
+        failure: isBrief ? undefined : stall?.code,
+        recentlyLost: clock() - gap.atMs < LOSS_REPORT_MS ? gap.lost : 0,
+      }
+    },
   }
 }
 
@@ -67,7 +99,10 @@ function gapRecord(lost: number): string {
   return `${JSON.stringify({ level: 'error', time, event: 'log-gap', lost, msg })}\n`
 }
 
-let standardOutput: DestinationStream | undefined
+let standardOutput: Output | undefined
+
+export const standardOutputHealth = (): OutputHealth =>
+  standardOutput?.health() ?? { recentlyLost: 0 }
 
 /** One for the whole process. */
 export function createStandardOutput(): DestinationStream {

@@ -58,6 +58,23 @@ groups:
           action: "`eigenx-tee kms doctor` tells whether a reshare provides one or the set needs recovery."
           panel: Holds its share
           runbook: docs/how-to/alert-runbook.md#keysharemissing
+      - alert: RegisteredUrlChanged
+        expr: eigenx_tee_dependency_state{dependency="url"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The registry has another URL for {{ $labels.instance }}, and its next share can go there."
+          action: "`eigenx-tee kms doctor` names the URL. Unless you changed it, have this operator replaced now."
+          panel: Dependencies
+          runbook: docs/how-to/alert-runbook.md#registeredurlchanged
+      - alert: AuditLogFailing
+        expr: eigenx_tee_dependency_state{dependency="audit"} > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its audit log, or has lost records."
+          action: "`eigenx-tee kms status` says why. Repair the reader of the output, the store or the signer."
+          panel: Dependencies
+          runbook: docs/how-to/alert-runbook.md#auditlogfailing
       - alert: RpcProviderFailing
         expr: eigenx_tee_dependency_state{dependency="rpc"} > 0
         for: 5m

@@ -107,9 +107,11 @@ describe('the audit log', () => {
     isFull = true
     expect(book.write(DECISION)).toBeDefined()
     await expect(book.grantsOf(APP)).rejects.toThrow('ENOSPC')
+    expect(book.failedStep()).toBe('stored')
     isFull = false
     expect(book.write(DECISION)).toBeDefined()
     expect(await book.grantsOf(APP)).toHaveLength(2)
+    expect(book.failedStep()).toBeUndefined()
   })
 
   it('serves a peer’s newest and older audit heads as separate lists', async () => {

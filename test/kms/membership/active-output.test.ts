@@ -74,6 +74,19 @@ describe('while an epoch activates', () => {
     }
   })
 
+  it('kms doctor claims no share that only a process at another URL holds', async () => {
+    const deps = depsOf([0, 0])
+    const publicUrl = 'https://own.example'
+    const fetchReport: MembershipDeps['fetchReport'] = async (peer) => ({
+      ...(await deps.fetchReport(peer)),
+      shareHeld: peer.socket !== publicUrl,
+    })
+    const steps = await checkJoin({ ...deps, fetchReport }, keys(), { publicUrl })
+    expect(steps.filter(({ done }) => !done)).toMatchObject([
+      { text: 'its running process holds that share' },
+    ])
+  })
+
   it('kms register still refuses to outgrow the key shares', async () => {
     const registered = [...world.chain.members.map(({ address }) => address), '0x03' as const]
     for (const order of ORDERS)
