@@ -4,8 +4,6 @@
  * @module
  */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { connect } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { decodeInitdata, digestBy, encodeInitdata } from '../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../policy/judge/release.ts'
 import { bytesToHex, utf8ToBytes } from '../sdk/bytes.ts'
@@ -22,7 +20,8 @@ import { openPlatform } from '../toolkit/sim/platform.ts'
 import { podBodies } from './answers.ts'
 import { listCostlyInitdata } from './costly-initdata.ts'
 import { type CostlyRequest, forgeDelegations, listAnonymousRequests } from './costly-requests.ts'
-import { cpuSecondsOf, median, memoryOf, ONE } from './devnet.ts'
+import { cpuSecondsOf, memoryOf, ONE } from './devnet.ts'
+import { duringFlood, measureGrants, measureIdle, nextAddress, send, timesIdle } from './flood.ts'
 import { measureUnit, type Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
 
@@ -34,10 +33,6 @@ export const LIMITED: DevnetOptions = {
 }
 
 const RUNS = 5
-/** The default of `limits.secrets.per_second` is ten. */
-const FLOOD_INTERVAL_MS = 100
-const GRANTS = 200
-const GRANT_INTERVAL_MS = 73
 
 type Sender = { name: string; units: number; mebibytes?: number; requests: CostlyRequest[] }
 type Cost = { request: CostlyRequest; outcome: string; units: number; mebibytes: number }
@@ -48,9 +43,7 @@ export async function costlyRows(devnet: Devnet): Promise<Row[]> {
   const recorded = parseSecretsRequest(await recordRequest(devnet))
   const honest = podBodies(devnet, recorded)
   const senders = await listSenders(devnet, recorded)
-  // A cold process is slower, which would flatter every flood.
-  await measureGrants(operator, honest)
-  const idleMs = await measureGrants(operator, honest)
+  const idleMs = await measureIdle(operator, honest)
   const rows: Row[] = []
   for (const { name, requests, units, mebibytes } of senders) {
     const costs: Cost[] = []
@@ -58,8 +51,10 @@ export async function costlyRows(devnet: Devnet): Promise<Row[]> {
     const [worst] = costs.sort((a, b) => b.units - a.units)
     if (worst === undefined) throw new RangeError('a sender has requests')
     const note = costs.map((one) => `${one.request.name} ${one.units.toFixed(0)} (${one.outcome})`)
-    const floodedMs = await duringFlood(operator, worst.request, () =>
-      measureGrants(operator, honest),
+    const address = nextAddress()
+    const floodedMs = await duringFlood(
+      () => send(operator, worst.request, address),
+      () => measureGrants(operator, honest),
     )
     rows.push(
       {
@@ -76,11 +71,9 @@ export async function costlyRows(devnet: Devnet): Promise<Row[]> {
         ...(mebibytes && { budget: mebibytes }),
       },
       {
-        name: `median grant in a flood, ${name}`,
-        value: floodedMs / idleMs,
-        unit: 'times idle',
-        budget: 2,
-        note: `${floodedMs.toFixed(1)} ms against ${idleMs.toFixed(1)} ms`,
+        ...timesIdle(`median grant in a flood, ${name}`, floodedMs, idleMs),
+        // The proxy absorbs chunks, so that flood has its budget in `proxies.ts`.
+        ...(!worst.request.isChunked && { budget: 2 }),
       },
     )
   }
@@ -139,65 +132,3 @@ async function measureCost(operator: Operator, request: CostlyRequest): Promise<
   const seconds = (cpuSecondsOf(operator) - before) / RUNS
   return { request, outcome, mebibytes, units: (2 * seconds) / (unit + measureUnit()) }
 }
-
-/** Pods arrive at fixed times, so a stalled operator does not lower their number. @returns The median in ms. */
-async function measureGrants(operator: Operator, honest: () => string): Promise<number> {
-  const grant = async (body: string, index: number): Promise<number> => {
-    await sleep(index * GRANT_INTERVAL_MS)
-    const [started, address] = [performance.now(), nextAddress()]
-    const outcome = await send(operator, { path: '/secrets', body }, address)
-    return outcome === '200' ? performance.now() - started : Number.POSITIVE_INFINITY
-  }
-  return median(await Promise.all(Array.from({ length: GRANTS }, honest).map(grant)))
-}
-
-async function duringFlood<T>(
-  operator: Operator,
-  request: CostlyRequest,
-  run: () => Promise<T>,
-): Promise<T> {
-  const address = nextAddress()
-  const sent: Promise<unknown>[] = []
-  const timer = setInterval(
-    () => sent.push(send(operator, request, address).catch(() => undefined)),
-    FLOOD_INTERVAL_MS,
-  )
-  const result = await run().finally(() => clearInterval(timer))
-  await Promise.all(sent)
-  return result
-}
-
-/** @returns The error code, or else the HTTP status. */
-async function send(
-  { url }: Operator,
-  { path, body, isChunked }: Omit<CostlyRequest, 'name'>,
-  address: string,
-): Promise<string> {
-  if (isChunked) return await sendChunks(new URL(path, url), body, address)
-  const headers = { 'x-forwarded-for': address, accept: 'application/problem+json' }
-  const response = await fetch(`${url}${path}`, { method: 'POST', headers, body })
-  return /"code":"(\w+)"/.exec(await response.text())?.[1] ?? String(response.status)
-}
-
-/** @returns The HTTP status, or `reset` if the operator's close lost the response. */
-function sendChunks(
-  { hostname, port, pathname }: URL,
-  body: string,
-  address: string,
-): Promise<string> {
-  const headers = `Host: operator\r\nX-Forwarded-For: ${address}\r\nTransfer-Encoding: chunked`
-  const chunks = `1\r\n${body[0]}\r\n`.repeat(body.length)
-  return new Promise((resolve) => {
-    let status = 'reset'
-    connect(Number(port), hostname)
-      .once('data', (response) => {
-        status = String(response).slice(9, 12)
-      })
-      .on('error', () => undefined)
-      .on('close', () => resolve(status))
-      .end(`POST ${pathname} HTTP/1.1\r\n${headers}\r\n\r\n${chunks}0\r\n\r\n`)
-  })
-}
-
-let addresses = 0
-const nextAddress = (): string => `2001:db8:${(++addresses).toString(16)}::1`

@@ -17,6 +17,7 @@ import { diskServerRows } from './disk-server.ts'
 import { epochRows } from './epoch.ts'
 import { reshareRows } from './epochs.ts'
 import { evidenceRows } from './evidence.ts'
+import { faultyPeerRows, TWO } from './faulty-peer.ts'
 import { filterRows } from './filter.ts'
 import { awsRows, fleetRows, gcpRows } from './fleet.ts'
 import { generationRows } from './generations.ts'
@@ -33,6 +34,7 @@ import { memoryRows } from './memory.ts'
 import { overloadRows } from './overload.ts'
 import { podVmRows } from './podvm.ts'
 import { providerRows } from './providers.ts'
+import { behind, floodRows, natRows } from './proxies.ts'
 import { measureUnit, type Row } from './row.ts'
 import { startRows } from './start.ts'
 import { compareRuns, describeMachine, formatRun, type Run } from './table.ts'
@@ -64,6 +66,11 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   threads: inDevnet(ONE, threadRows),
   memory: inDevnet(ONE, memoryRows),
   costly: inDevnet(LIMITED, costlyRows),
+  'faulty-peer': inDevnet(TWO, faultyPeerRows),
+  'nginx-flood': alone(behind('nginx', floodRows)),
+  'nginx-nat': alone(behind('nginx', natRows)),
+  'traefik-flood': alone(behind('Traefik', floodRows)),
+  'traefik-nat': alone(behind('Traefik', natRows)),
   inspect: inDevnet(OWN_CONTRACTS, inspectRows),
   deploy: inDevnet(OWN_CONTRACTS, deployRows),
   testing: alone(testingRows),
