@@ -14,7 +14,7 @@ import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
 import { isNamedLikeAddress, listHostPlaceholders } from './addresses.ts'
 import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
-import { describeSidecar } from './sidecar.ts'
+import { describeSidecar, findSidecar } from './sidecar.ts'
 import { parseVariable, type Variable } from './variables.ts'
 
 /** Of one pod, which can mount one file many times. Further files count as not disclosed. */
@@ -81,8 +81,9 @@ function unmark(container: Container, entry: GuardedContainer, show: Show): Cont
   const filledFiles = new Set(listFilledFiles(entry).map(({ file }) => file))
   const secrets = new Map(variables.map(({ name, secret }) => [`${name}=`, secret]))
   const pinned = new Set(mounts.map(({ destination }) => destination))
-  const sidecar = describeSidecar(container, entry)
-  const described = mounts.map((mount) => describePinned(mount, filledFiles, show, sidecar?.file))
+  const sidecar = findSidecar(container, entry)
+  const known = sidecar?.version ? sidecar.file : undefined
+  const described = mounts.map((mount) => describePinned(mount, filledFiles, show, known))
   // The owner does not know a derived wallet, but could put it into a variable that the app reveals.
   const wallets = variables.filter(({ secret }) => isMnemonicName(secret))
   return {
@@ -103,9 +104,10 @@ function unmark(container: Container, entry: GuardedContainer, show: Show): Cont
               : ['sealed', `${name} (the secret ${secret})`],
         ),
         ...described.flatMap(({ lines }) => lines),
-        ...(sidecar ? [sidecar.line] : []),
+        ...(sidecar?.version ? [describeSidecar(sidecar.version)] : []),
       ],
       hiddenFiles: described.flatMap(({ hiddenFiles }) => hiddenFiles),
+      mayHaveSidecar: sidecar !== undefined,
       filledVariables: listFilledVariables(entry).map(({ variable }) => variable),
       filledFiles: [...filledFiles],
       hostPlaceholders: described.flatMap(({ hostPlaceholders }) => hostPlaceholders),

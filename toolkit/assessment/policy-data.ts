@@ -56,6 +56,8 @@ export type Container = z.infer<typeof Container> & {
     lines: readonly Line[]
     /** Sealed and undisclosed files, whose contents only the owner knows. */
     hiddenFiles: readonly string[]
+    /** A file is pinned in the way of the HTTPS sidecar's program, whatever its hash is. */
+    mayHaveSidecar?: boolean
     /** The variables and the files into which the guard fills secrets. */
     filledVariables?: readonly string[]
     filledFiles?: readonly string[]

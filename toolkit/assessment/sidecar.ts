@@ -9,16 +9,17 @@ import { isWithin } from '../../policy/mount-path.ts'
 import { findSidecarVersion, SIDECAR_PATH } from '../built/https-sidecar.ts'
 import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
+import type { Verdict } from './verdict.ts'
 
 /**
- * The line says what one file is. Whether the container runs that file, and on which image, is for the
+ * Says only what one file is. Whether the container runs that file, and on which image, is for the
  * review to show.
- * @returns `undefined` unless the container reads exactly a shipped program at SIDECAR_PATH.
+ * @returns The pinned file that the container reads at SIDECAR_PATH, and the version that shipped it, if one is known.
  */
-export function describeSidecar(
+export function findSidecar(
   container: Container,
   entry: GuardedContainer,
-): { file: PinnedFile; line: Line } | undefined {
+): { file: PinnedFile; version: string | undefined } | undefined {
   const holdsProgram = ({ destination }: { destination: string }): boolean =>
     isWithin([destination])(SIDECAR_PATH)
   const [mount, ...others] = entry.mounts.filter(holdsProgram)
@@ -28,10 +29,25 @@ export function describeSidecar(
   // The guard would write the owner's secrets into the program.
   if (listFilledFiles(entry).length > 0) return undefined
   const file = mount.files.find((one) => pathInContainer(mount, one) === SIDECAR_PATH)
-  const version = file && 'sha256' in file ? findSidecarVersion(file.sha256) : undefined
-  if (file === undefined || version === undefined) return undefined
-  return {
-    file,
-    line: ['known file', `${SIDECAR_PATH} (the HTTPS sidecar of eigenx-tee ${version})`],
-  }
+  return file && 'sha256' in file ? { file, version: findSidecarVersion(file.sha256) } : undefined
+}
+
+export const describeSidecar = (version: string): Line => [
+  'known file',
+  `${SIDECAR_PATH} (the HTTPS sidecar of eigenx-tee ${version})`,
+]
+
+/** The container as a newer version would see it, if that version knew the program. */
+export function assumeKnownSidecar(container: Container): Container {
+  const { guarded } = container
+  if (!guarded?.mayHaveSidecar) return container
+  const hiddenFiles = guarded.hiddenFiles.filter((path) => path !== SIDECAR_PATH)
+  return { ...container, guarded: { ...guarded, hiddenFiles } }
+}
+
+/** Any owner can put any program at that path, so the release still fails. */
+export const UNKNOWN_SIDECAR: Verdict = {
+  result: 'failed',
+  reason: `runs code from ${SIDECAR_PATH}, which the release does not disclose. A newer eigenx-tee may know that file as its HTTPS sidecar: update, and trust the app only if it passes then`,
+  needsNewerVersion: true,
 }

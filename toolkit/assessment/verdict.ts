@@ -11,6 +11,8 @@ export type Verdict = {
   reason: string
   /** It is unknown only because a review has not been accepted. */
   needsReview?: true
+  /** It has failed only because of a program that a newer version may know. */
+  needsNewerVersion?: true
 }
 
 /** Something that no provenance covers. A user who has read it accepts it by its hash. */
@@ -30,8 +32,8 @@ export const toReview = (reason: string): Verdict => ({ ...unknown(reason), need
 export const worstOf = (results: readonly Result[]): Result =>
   (['failed', 'unknown'] as const).find((result) => results.includes(result)) ?? 'passed'
 
-const rankOf = ({ result, needsReview }: Verdict): number =>
-  ({ passed: 0, unknown: needsReview ? 1 : 2, failed: 3 })[result]
+export const rankOf = ({ result, needsReview, needsNewerVersion }: Verdict): number =>
+  ({ passed: 0, unknown: needsReview ? 1 : 2, failed: needsNewerVersion ? 3 : 4 })[result]
 
 /** The first of the worst verdicts. A review ranks above an unknown, which no flag can accept. */
 export const worstVerdict = (first: Verdict, ...others: (Verdict | undefined)[]): Verdict =>

@@ -27,6 +27,7 @@ import { applyGuard } from './guarded.ts'
 import { listHelperAccess } from './helper-access.ts'
 import { type Label, type Line, PHRASES } from './labels.ts'
 import { BoundedPolicyData, type Container, type PolicyData } from './policy-data.ts'
+import { assumeKnownSidecar, UNKNOWN_SIDECAR } from './sidecar.ts'
 import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
 import {
@@ -184,8 +185,10 @@ function findProblem(
   const padded = refusals.find(({ code }) => code === 'ENV_NAME_PADDED')
   if (padded !== undefined)
     return failed(`disguises a variable: ${padded.message.replace(/\.$/, '')}`)
-  const hidden = containers?.map(findHiddenCode).find(Boolean)
+  const hidden = containers?.map(assumeKnownSidecar).map(findHiddenCode).find(Boolean)
   if (hidden !== undefined) return failed(hidden)
+  if (containers?.some((one) => one.guarded?.mayHaveSidecar && findHiddenCode(one)))
+    return UNKNOWN_SIDECAR
   if (containers === undefined || refusals.length > 0)
     return unknown('has a setting that this version cannot assess')
   return config === undefined ? unknown('has no eigenx.toml that this version can read') : undefined

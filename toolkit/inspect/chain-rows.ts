@@ -125,7 +125,7 @@ export function historyRow(app: AppFacts, set: SetFacts, generations: readonly n
       required: hasGaps || admitsUnlisted(set, holders),
     })
   const worst = evaluateAll(holders, (one) => custodyIn(set, one))
-  if (worst.result === 'failed')
+  if (holders.some(({ custody }) => custody.result === 'failed' && !custody.needsNewerVersion))
     return toRow({
       ...worst,
       reason: `${worst.reason} The key stays exposed until the app rotates it.`,

@@ -3,7 +3,7 @@ import type { AppHistory } from '../../sdk/chain/app-history.ts'
 import type { Timelock } from '../../sdk/chain/timelock.ts'
 import type { AppStatus } from '../../sdk/chain/types.ts'
 import { type Assessed, findHolders, keysOf } from '../assessment/release.ts'
-import { type Verdict, worstVerdict } from '../assessment/verdict.ts'
+import { rankOf, type Verdict, worstVerdict } from '../assessment/verdict.ts'
 
 export { type Assessed, assessReleases } from '../assessment/release.ts'
 export type { Verdict } from '../assessment/verdict.ts'
@@ -52,13 +52,9 @@ export function evaluateAll(
   releases: readonly Assessed[],
   verdictOf: (release: Assessed) => Verdict,
 ): Verdict {
-  const { result, needsReview } = worstVerdict(
-    { result: 'passed', reason: '' },
-    ...releases.map(verdictOf),
-  )
-  const culprits = releases.filter(
-    (one) => verdictOf(one).result === result && verdictOf(one).needsReview === needsReview,
-  )
+  const worst = worstVerdict({ result: 'passed', reason: '' }, ...releases.map(verdictOf))
+  const { result, needsReview } = worst
+  const culprits = releases.filter((one) => rankOf(verdictOf(one)) === rankOf(worst))
   const reason = [
     ...culprits.slice(0, MAX_NAMED).map((one) => `Release ${one.id} ${verdictOf(one).reason}.`),
     ...(culprits.length > MAX_NAMED ? [`And ${culprits.length - MAX_NAMED} more.`] : []),

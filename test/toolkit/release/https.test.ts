@@ -14,12 +14,14 @@ import known from '../../../toolkit/built/https-sidecars.json' with { type: 'jso
 import { readHttpsSidecar } from '../../../toolkit/built/programs.ts'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import { discloseFiles } from '../../../toolkit/chain/disclosed-files.ts'
+import { historyRow } from '../../../toolkit/inspect/chain-rows.ts'
 import { applyManifest } from '../../../toolkit/release/deploy/apply.ts'
 import { parseHttpsFlag, planInitHttps } from '../../../toolkit/release/init/https.ts'
 import { compareSidecars } from '../../../toolkit/release/plan/plan-https.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { SIDECAR_IMAGE } from '../../../toolkit/release/prepare/https.ts'
+import { appOf, type Env, envOf, says, setOf } from '../inspect/kit.ts'
 import { checkout } from './kit.ts'
 
 const IMAGE = `registry.example.com/web@sha256:${'ab'.repeat(32)}`
@@ -170,12 +172,21 @@ describe('the assessment', () => {
     )
   })
 
-  test('fails another program in its place, as a version that does not know the hash does', () => {
-    const changed = parseInitdata(Buffer.from(first.initdataToml.replace(HASH, other.sha256)))
-    expect(toWorkload(changed).problem).toMatchObject({
-      result: 'failed',
-      reason: expect.stringContaining('does not disclose'),
-    })
+  const newer = first.initdataToml.replace(HASH, other.sha256)
+  const releaseOf = (toml: string, pins = {}) => envOf(parseInitdata(Buffer.from(toml)), pins)
+  const historyOf = (...releases: Env[]) => historyRow(appOf(releases), setOf(), [0])
+
+  test('fails an unknown program, and advises a newer verifier instead of a rotation', () => {
+    const history = historyOf(releaseOf(newer))
+    expect(history).toMatchObject(says('failed', /does not disclose. A newer eigenx-tee/))
+    expect(history.reason).not.toContain('rotates')
+  })
+
+  test('an unknown program hides no other exposure of the key', () => {
+    const exposed = releaseOf(newer, { EIGENX_TEE_METHODS: 'ecdsa' })
+    expect(historyOf(...Array(3).fill(releaseOf(newer)), exposed).reason).toMatch(/ecdsa.*rotates/)
+    const sealed = newer.replace('APP_PORT=3000', 'NODE_OPTIONS=sealed.x')
+    expect(historyOf(releaseOf(sealed)).reason).toMatch(/NODE_OPTIONS.*rotates/)
   })
 
   test.each(known)('knows the sidecar of version $version', ({ sha256 }) => {
