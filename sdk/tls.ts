@@ -13,7 +13,7 @@ import { selfSign } from './node/self-signed.ts'
 import { type AcmeAccountOptions, type DnsProvider, openAcme } from './tls/acme.ts'
 import { type CertificateStore, openEntries } from './tls/entries.ts'
 import { serveChallenges, thumbprintOf } from './tls/http-01.ts'
-import { type RenewalDeps, startRenewal, unavailable } from './tls/renewal.ts'
+import { type RenewalDeps, type StartHooks, startRenewal, unavailable } from './tls/renewal.ts'
 
 export type { AcmeAccountOptions, CertificateStore, DnsProvider }
 
@@ -125,13 +125,13 @@ function renewalsNotServed(domain: string): EigenxError<'TLS_CERTIFICATE_UNAVAIL
 
 async function startAcme(
   client: TlsClient,
-  options: TlsCertificateOptions,
+  options: TlsCertificateOptions & { internalHooks?: StartHooks },
   deps: Omit<RenewalDeps, 'entries' | 'issuer'>,
 ): Promise<string> {
   const { domain, key, signal } = deps
   const { dns, port = 80, store = new Map<string, string>() } = options
   const accountKey = await accountKeyOf(client)
-  const acme = await openAcme(accountKey, options)
+  const acme = await openAcme(accountKey, options, signal)
   const own = thumbprintOf(accountKey)
   // During a key rotation, the challenge of a new pod may reach an old one. The store says whose
   // it is, but is not trusted: it only chooses among accounts that this pod has derived.
@@ -145,11 +145,16 @@ async function startAcme(
     await serveChallenges(() => thumbprint().catch(() => own), { domain, port, signal })
   }
   const order = async (previous: string | undefined): Promise<string> => {
-    if (dns === undefined) await store.set(ordering, own)
+    try {
+      if (dns === undefined) await store.set(ordering, own)
+    } catch {
+      // Only pods of an older key generation need the entry, so a full store does not stop the order.
+    }
     return await unlessAborted(acme.order({ domain, key, dns, previous }), signal)
   }
   return await startRenewal({
     ...deps,
+    hooks: options.internalHooks,
     entries: openEntries(store, { domain, key, directoryUrl: acme.directoryUrl }),
     issuer: { order, advise: acme.advise },
   })

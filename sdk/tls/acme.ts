@@ -1,6 +1,7 @@
 /** The ACME protocol (RFC 8555) through `acme-client`, extended with ARI (RFC 9773). @module */
 import type { KeyObject } from 'node:crypto'
 import https from 'node:https'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client as AcmeClient } from 'acme-client'
 import { configInvalid } from '../errors.ts'
 import { trustedContext } from '../http/trust.ts'
@@ -8,6 +9,7 @@ import { secretPem } from '../node/secret-pem.ts'
 import { NO_ADVICE, NO_ADVICE_YET, parseAdvice } from './ari.ts'
 import { renewalIdOf } from './certificate.ts'
 import type { Advice } from './renewal.ts'
+import { addRetries, type RetryingClient, TransientError } from './retry.ts'
 
 export type AcmeAccountOptions = {
   /** The CA's ACME directory. By using it you accept its terms. @default Let's Encrypt */
@@ -48,7 +50,11 @@ const TIMEOUT_MS = 30_000
 const MAX_RESPONSE_BYTES = 64 * 1024
 
 /** Contacts nobody yet. @throws EigenxError CONFIG_INVALID */
-export async function openAcme(accountKey: string, options: AcmeAccountOptions): Promise<Acme> {
+export async function openAcme(
+  accountKey: string,
+  options: AcmeAccountOptions,
+  signal?: AbortSignal,
+): Promise<Acme> {
   const binding = parseBinding(options.externalAccountBinding)
   // With `catch`, bundlers leave the import alone if this optional package is not installed.
   const { default: acme } = await import('acme-client').catch((cause: unknown) => {
@@ -69,16 +75,22 @@ export async function openAcme(accountKey: string, options: AcmeAccountOptions):
     axios.get(url, { validateStatus: null, maxContentLength: MAX_RESPONSE_BYTES })
   const directory = async () => Object((await get(directoryUrl)).data)
 
-  const signIn = async (): Promise<AcmeClient> => {
-    const client = new acme.Client({
+  const clock = { now: Date.now, sleep: (ms: number) => sleep(ms, undefined, { signal }) }
+
+  const signIn = async (): Promise<RetryingClient> => {
+    const plain = new acme.Client({
       directoryUrl,
       accountKey,
       ...(binding && { externalAccountBinding: binding }),
     })
+    const client = addRetries(plain, clock)
+    const { meta } = await client.http.getDirectory()
     // EAB credentials may be single-use, so an existing account is looked up without them.
-    await client.createAccount({ onlyReturnExisting: true }).catch(() => undefined)
+    await client.createAccount({ onlyReturnExisting: true }).catch((error) => {
+      if (error instanceof TransientError) throw error
+    })
     if (hasAccount(client)) return client
-    if (binding === undefined && (await directory()).meta?.externalAccountRequired === true)
+    if (binding === undefined && meta?.externalAccountRequired === true)
       throw configInvalid('externalAccountBinding', 'the CA requires external account binding', {
         hint: 'Pass its EAB key identifier and MAC key as `externalAccountBinding`.',
       })
@@ -92,7 +104,8 @@ export async function openAcme(accountKey: string, options: AcmeAccountOptions):
 
   const order = async ({ domain, key, dns, previous }: AcmeOrder): Promise<string> => {
     const client = await signIn()
-    const replaces = previous && (await directory()).renewalInfo && renewalIdOf(previous)
+    const replaces =
+      previous && (await client.http.getDirectory()).renewalInfo && renewalIdOf(previous)
     if (replaces) markAsReplacement(client, replaces)
     const [, csr] = await acme.crypto.createCsr({ altNames: [domain] }, secretPem(key))
     return await completeOrder(client, csr, dns)
@@ -107,8 +120,8 @@ export async function openAcme(accountKey: string, options: AcmeAccountOptions):
 
   return {
     directoryUrl,
-    accountUrl: async () => (await signIn().catch(explain)).getAccountUrl(),
-    order: (request) => order(request).catch(explain),
+    accountUrl: async () => (await signIn()).getAccountUrl(),
+    order,
     advise: (pem) => advise(pem).catch(() => NO_ADVICE_YET),
   }
 }
@@ -167,10 +180,4 @@ function completeOrder(
       await dns?.remove(recordOf(identifier.value), answer)
     },
   })
-}
-
-/** Without a response, acme-client fails while reading it. */
-function explain(cause: unknown): never {
-  const isOffline = cause instanceof TypeError && cause.message.includes("(reading 'config')")
-  throw isOffline ? new Error('the CA cannot be reached') : cause
 }

@@ -19,8 +19,7 @@ export function parseAdvice(
   const start = parseTime(suggestedWindow?.start)
   const end = parseTime(suggestedWindow?.end)
   if (!(start < end)) return NO_ADVICE
-  const header = `${retryAfter}`.trim()
-  const waitMs = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - now
+  const waitMs = parseRetryAfter(retryAfter, now)
   return {
     window: { start, end },
     explanationUrl: typeof explanationURL === 'string' ? explanationURL : undefined,
@@ -28,6 +27,12 @@ export function parseAdvice(
       ? NO_ADVICE.retryAfterMs
       : Math.min(Math.max(waitMs, MINUTE_MS), 24 * HOUR_MS),
   }
+}
+
+/** @returns Milliseconds, or NaN without a valid header. */
+export function parseRetryAfter(header: unknown, now: number): number {
+  const text = `${header}`.trim()
+  return /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - now
 }
 
 function parseTime(value: unknown): number {

@@ -24,7 +24,16 @@ export type Issuer = {
   advise(pem: string): Promise<Advice>
 }
 
+/** Not public. For the HTTPS sidecar, whose ports must be open before it has a certificate. */
+export type StartHooks = {
+  /** Gets the store's usable certificate, if any, before the CA is contacted. */
+  onLoad(pem: string | undefined): void
+  /** A failed start is repeated after this call, and its port stays open. */
+  beforeRetry(error: unknown): Promise<void>
+}
+
 export type RenewalDeps = Subject & {
+  hooks?: StartHooks | undefined
   entries: Entries
   issuer: Issuer
   signal: AbortSignal
@@ -46,14 +55,14 @@ const QUIET_POLLS = 120
  */
 export async function startRenewal(deps: RenewalDeps): Promise<string> {
   const { signal } = deps
-  let held = await findFirst(deps)
+  let held = await start(deps)
   const check = async (): Promise<void> => {
     if (signal.aborted) return
     const before = held
     try {
       held = await reconcile(deps, held)
       await updateAdvice(deps, held)
-      if (Date.now() >= renewalTime(held) && (await deps.entries.takeTurn()))
+      if (Date.now() >= renewalTime(held) && (await takeTurn(deps, held)))
         held = await order(deps, held)
     } catch (cause) {
       if (!signal.aborted) deps.report(notRenewed(deps.domain, held, cause))
@@ -63,19 +72,31 @@ export async function startRenewal(deps: RenewalDeps): Promise<string> {
     setTimeout(check, delayMs(held)).unref()
   }
   // ARI is fetched after the start, which must not depend on the CA.
-  setTimeout(check, Date.now() < renewalTime(held) ? 0 : CHECK_MS).unref()
+  setTimeout(check, Date.now() < renewalTime(held) ? 0 : beforeExpiry(held, CHECK_MS)).unref()
   return held.pem
+}
+
+async function start(deps: RenewalDeps): Promise<Held> {
+  for (;;) {
+    try {
+      return await findFirst(deps)
+    } catch (error) {
+      if (deps.hooks === undefined || deps.signal.aborted) throw error
+      await deps.hooks.beforeRetry(error)
+    }
+  }
 }
 
 async function findFirst(deps: RenewalDeps): Promise<Held> {
   const { domain, entries, signal } = deps
   for (let polls = 1; ; polls++) {
     const held = hold(deps, await entries.read()) ?? (await findLegacy(deps))
+    deps.hooks?.onLoad(held?.pem)
     if (held !== undefined && !held.isLegacy) {
       if (Date.now() >= renewalTime(held)) await updateAdvice(deps, held)
       if (Date.now() < renewalTime(held)) return held
     }
-    if (await entries.takeTurn()) {
+    if (await takeTurn(deps, held)) {
       try {
         return await order(deps, held)
       } catch (cause) {
@@ -91,6 +112,18 @@ async function findFirst(deps: RenewalDeps): Promise<Held> {
     }
     await sleep(POLL_MS, undefined, { signal })
   }
+}
+
+/** A store that has become full must not let a certificate expire. A store that never held one may be misconfigured. */
+function takeTurn(
+  { domain, entries, report }: RenewalDeps,
+  held: Held | undefined,
+): Promise<boolean> {
+  return entries.takeTurn().catch((cause: unknown) => {
+    if (held === undefined) throw cause
+    report(unavailable(domain, `renewing the certificate for ${domain} without the store`, cause))
+    return true
+  })
 }
 
 function hold(subject: Subject, entry: Entry | undefined): Held | undefined {
@@ -150,6 +183,11 @@ function delayMs(held: Held): number {
   const ahead = [renewalTime(held), held.adviceUntil ?? 0].filter((time) => time > now)
   const routineMs = CHECK_MS * (0.5 + Math.random())
   return Math.max(MIN_CHECK_MS, Math.min(routineMs, ...ahead.map((time) => time - now)))
+}
+
+/** Shortens a delay, so that a certificate in its last hours gets another attempt in time. */
+function beforeExpiry({ end }: Held, ms: number): number {
+  return Math.max(MIN_CHECK_MS, Math.min(ms, (end - Date.now()) / 2))
 }
 
 function notRenewed(domain: string, { end }: Held, cause: unknown) {
