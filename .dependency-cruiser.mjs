@@ -10,7 +10,7 @@ const FOLDERS = [
 ]
 
 const HELPER = [
-  ['http.ts', 'logs', 'schemas.ts'],
+  ['http.ts', 'https', 'logs', 'schemas.ts'],
   ['config'],
   ['containers', 'quorum'],
   ['identity'],

@@ -8,7 +8,7 @@ import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type BuildOptions, type BuildResult, build, type Plugin } from 'esbuild'
 import { allPackages, type Contents, readContents } from './contents.ts'
-import { SIDECAR_OPTIONS, sidecarImports } from './https-sidecar.ts'
+import { SIDECAR_OPTIONS, withoutUnusedModules } from './https-sidecar.ts'
 import { asComment, NOTICES_FILE, noticesOf } from './notices.ts'
 
 const at = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url))
@@ -155,7 +155,7 @@ export async function bundleCli(folder: string): Promise<Contents> {
 
 /** The HTTPS sidecar for a ConfigMap. `inspect` knows this text by its hash. */
 export async function bundleHttpsSidecar(): Promise<{ program: string; contents: Contents }> {
-  const result = await bundle({ ...SIDECAR_OPTIONS, plugins: [sidecarImports, quickStart] })
+  const result = await bundle({ ...SIDECAR_OPTIONS, plugins: [withoutUnusedModules, quickStart] })
   const contents = readContents([result])
   return { program: textOf(result) + asComment(noticesOf(contents.packages)), contents }
 }

@@ -1,4 +1,4 @@
-/** How the HTTPS sidecar of docs/examples becomes one file, and the record of that file's hashes. @module */
+/** How the HTTPS sidecar becomes one file, and the record of that file's hashes. @module */
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,20 +6,15 @@ import type { BuildOptions, Plugin } from 'esbuild'
 import { VERSION } from '../sdk/version.ts'
 import { ROOT } from './contents.ts'
 
-export const HTTPS_SIDECAR = 'docs/examples/https-sidecar'
+export const HTTPS_SIDECAR = 'helper/https'
 
-/** acme-client's deprecated interface, the file types of multipart forms, and a terminal's colours. */
-const UNUSED = /(acme-client\/src\/crypto\/forge|\/(mime-db|supports-color)\/index)\.js$/
+/** acme-client's deprecated interface, multipart forms, and a terminal's colours. */
+const UNUSED =
+  /(acme-client\/src\/crypto\/forge|\/form-data\/lib\/form_data|\/supports-color\/index)\.js$/
 
-export const sidecarImports: Plugin = {
-  name: 'sidecar imports',
-  setup: ({ onLoad, onResolve }) => {
-    onResolve({ filter: /^eigenx-tee-sdk/ }, ({ path }) => ({
-      path: join(ROOT, `sdk/${path.split('/')[1] ?? 'index'}.ts`),
-      sideEffects: false,
-    }))
-    onLoad({ filter: UNUSED }, () => ({ contents: '' }))
-  },
+export const withoutUnusedModules: Plugin = {
+  name: 'without unused modules',
+  setup: ({ onLoad }) => onLoad({ filter: UNUSED }, () => ({ contents: '' })),
 }
 
 /**
@@ -30,7 +25,7 @@ const ONLY_BUILTINS =
   '"use strict";require=(name)=>{const found=process.getBuiltinModule(name);if(found)return found;throw new Error(name+" is not bundled")};'
 
 export const SIDECAR_OPTIONS: BuildOptions = {
-  entryPoints: [`${HTTPS_SIDECAR}/volume-sidecar.mjs`],
+  entryPoints: [`${HTTPS_SIDECAR}/main.ts`],
   format: 'cjs',
   banner: { js: ONLY_BUILTINS },
   minify: true,

@@ -52,7 +52,7 @@ export async function measureContents(program: TrustedProgram): Promise<Contents
 export const listPath = (program: TrustedProgram): string => `${program}/contents.txt`
 
 export function formatList(program: TrustedProgram, contents: Contents): string {
-  const entry = `${program}/${program === HTTPS_SIDECAR ? 'volume-sidecar.mjs' : 'main.ts'}`
+  const entry = `${program}/main.ts`
   const subject = program === SHARE_CORE ? 'the share core of kms/main.ts' : `the program ${entry}`
   const own = linesOf(contents)
   const ofChild = contents.child ? linesOf(contents.child).filter((one) => !own.includes(one)) : []

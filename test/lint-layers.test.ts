@@ -85,7 +85,7 @@ const KMS_LAYERS: readonly (readonly string[])[] = [
 ]
 
 const HELPER_LAYERS: readonly (readonly string[])[] = [
-  ['http.ts', 'logs', 'schemas.ts'],
+  ['http.ts', 'https', 'logs', 'schemas.ts'],
   ['config'],
   ['containers', 'quorum'],
   ['identity'],

@@ -1,13 +1,15 @@
 import { readFileSync } from 'node:fs'
+import { basename } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
-import { MAX_PINNED_FILE_BYTES } from '../../policy/guard-table.ts'
-import { hashFile } from '../../policy/prepare/pinned-files.ts'
-import { bundleHttpsSidecar } from '../../scripts/bundle.ts'
-import { HTTPS_SIDECAR } from '../../scripts/https-sidecar.ts'
-import { formatList, listPath } from '../../scripts/trusted-programs.ts'
-import { findSidecarVersion } from '../../toolkit/built/https-sidecar.ts'
-import { ROOT } from '../kit/child.ts'
+import { MAX_PINNED_FILE_BYTES } from '../../../policy/guard-table.ts'
+import { hashFile } from '../../../policy/prepare/pinned-files.ts'
+import { bundleHttpsSidecar } from '../../../scripts/bundle.ts'
+import { compileExample } from '../../../scripts/https-example.ts'
+import { HTTPS_SIDECAR } from '../../../scripts/https-sidecar.ts'
+import { formatList, listPath } from '../../../scripts/trusted-programs.ts'
+import { findSidecarVersion } from '../../../toolkit/built/https-sidecar.ts'
+import { ROOT } from '../../kit/child.ts'
 
 const { program, contents } = await bundleHttpsSidecar()
 
@@ -17,6 +19,17 @@ test('the HTTPS sidecar’s hash and contents are recorded (npm run contents)', 
   expect(readFileSync(ROOT + listPath(HTTPS_SIDECAR), 'utf8')).toBe(
     formatList(HTTPS_SIDECAR, contents),
   )
+})
+
+test('the S3 example has the sidecar’s code (npm run contents), and imports nothing else', async () => {
+  const files = await compileExample()
+  const own = [...files.keys()].map((path) => `./${basename(path)}`)
+  expect(own).toContain('./serve.mjs')
+  for (const [path, text] of files) {
+    expect(readFileSync(ROOT + path, 'utf8'), path).toBe(text)
+    for (const [, name] of text.matchAll(/ from "(?!node:)([^"\n]+)";/g))
+      expect([...own, 'eigenx-tee-sdk', 'eigenx-tee-sdk/tls'], path).toContain(name)
+  }
 })
 
 test('the HTTPS sidecar fits a ConfigMap, and names neither its folder nor a version', () => {

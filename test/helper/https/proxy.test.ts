@@ -1,11 +1,10 @@
-/** The proxy of docs/examples/https-sidecar. acme.long.test.ts and examples.long.test.ts run the whole sidecar. */
+/** The proxy of the HTTPS sidecar. acme.long.test.ts and examples.long.test.ts run the whole sidecar. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { ROOT } from '../kit/child.ts'
+import { createProxy } from '../../../helper/https/proxy.ts'
 
-const { createProxy } = await import(`${ROOT}docs/examples/https-sidecar/proxy.mjs`)
 const WEBSOCKET = 'connection: upgrade\r\nupgrade: websocket'
 
 async function listen(server: Server): Promise<number> {
@@ -22,7 +21,7 @@ async function start() {
     socket.write(`HTTP/1.1 101 Switching Protocols\r\n${WEBSOCKET}\r\n\r\n`)
     socket.once('data', (frame) => socket.end(`echo ${frame}`))
   })
-  const proxy = createProxy(await listen(app), 'app.test')
+  const proxy = createProxy(`${await listen(app)}`, 'app.test')
   const port = await listen(createServer(proxy.forward).on('upgrade', proxy.forwardWebSocket))
   const send = async (target: string, headers: string, body = '') => {
     const socket = connect(port, '127.0.0.1')

@@ -1,13 +1,12 @@
-/** How docs/examples/https-sidecar waits for its domain. https.long.test.ts runs it against Pebble. */
+/** How the HTTPS sidecar waits for its domain. https.long.test.ts runs it against Pebble. */
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { createKeyPair } from '../../sdk/node/key-pair.ts'
-import { serveChallenges, thumbprintOf } from '../../sdk/tls/http-01.ts'
-import { findFreePorts } from '../../toolkit/sim/operators.ts'
-import { ROOT } from '../kit/child.ts'
+import { holdFirstOrder } from '../../../helper/https/first-order.ts'
+import { findRoute, type Route } from '../../../helper/https/route.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
+import { serveChallenges, thumbprintOf } from '../../../sdk/tls/http-01.ts'
+import { findFreePorts } from '../../../toolkit/sim/operators.ts'
 
-const { holdFirstOrder } = await import(`${ROOT}docs/examples/https-sidecar/first-order.mjs`)
-const { findRoute } = await import(`${ROOT}docs/examples/https-sidecar/route.mjs`)
 const TURN = 'tls/app.test/id/turn'
 
 describe('the first order', () => {
@@ -17,7 +16,7 @@ describe('the first order', () => {
   /** Every order fails. @returns The minutes at which orders were placed. */
   async function run(
     minutes: number,
-    routeAt: (minute: number) => string,
+    routeAt: (minute: number) => Route,
     { store = new Map(), ordersAtOnce = false } = {},
   ): Promise<number[]> {
     let minute = 0
@@ -25,7 +24,7 @@ describe('the first order', () => {
     const first = holdFirstOrder({ ...options, findRoute: async () => routeAt(minute) })
     const orders = []
     for (; minute < minutes; minute += 0.25) {
-      if (!(Number.parseInt(await first.store.get(TURN), 10) > Date.now())) {
+      if (!(Number.parseInt(`${await first.store.get(TURN)}`, 10) > Date.now())) {
         await first.store.set(TURN, `${Date.now() + 720_000} id`)
         orders.push(minute)
         await first.recordFailure()
@@ -59,15 +58,19 @@ describe('the first order', () => {
   })
 
   test('is the only one that waits', async () => {
-    const first = holdFirstOrder({ store: new Map(), findRoute: () => 'unresolved', log: () => {} })
+    const options = { store: new Map(), domain: 'app.test', log: vi.fn(), ordersAtOnce: false }
+    const first = holdFirstOrder({ ...options, findRoute: async () => 'unresolved' })
     expect(await first.store.get(TURN)).toContain('waiting')
+    expect(options.log).toHaveBeenCalledWith(
+      expect.stringMatching(/no DNS record.*resolver.*cache/),
+    )
     first.finish()
     expect(await first.store.get(TURN)).toBeUndefined()
   })
 })
 
 test('the route leads here only if the app’s own account responds', async () => {
-  const [own = '', other] = [1, 2].map(() =>
+  const [own = '', other = ''] = [1, 2].map(() =>
     createKeyPair('ec', { namedCurve: 'P-256' })
       .privateKey.export({ type: 'pkcs8', format: 'pem' })
       .toString(),

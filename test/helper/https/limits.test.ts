@@ -1,4 +1,4 @@
-/** The limits of docs/examples/https-sidecar, with its proxy behind them. */
+/** The limits of the HTTPS sidecar, with its proxy behind them. */
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener, type Server } from 'node:http'
@@ -8,16 +8,13 @@ import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { connect } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
-import { createKeyPair } from '../../sdk/node/key-pair.ts'
-import { selfSign } from '../../sdk/node/self-signed.ts'
-import { serveChallenges } from '../../sdk/tls/http-01.ts'
-import { findFreePorts } from '../../toolkit/sim/operators.ts'
-import { ROOT } from '../kit/child.ts'
+import { createLimitedServer, LIMITS } from '../../../helper/https/limits.ts'
+import { createProxy } from '../../../helper/https/proxy.ts'
+import { createKeyPair } from '../../../sdk/node/key-pair.ts'
+import { selfSign } from '../../../sdk/node/self-signed.ts'
+import { serveChallenges } from '../../../sdk/tls/http-01.ts'
+import { findFreePorts } from '../../../toolkit/sim/operators.ts'
 
-const { createProxy } = await import(`${ROOT}docs/examples/https-sidecar/proxy.mjs`)
-const { createLimitedServer, LIMITS } = await import(
-  `${ROOT}docs/examples/https-sidecar/limits.mjs`
-)
 const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
 const key = privateKey.export({ type: 'pkcs8', format: 'pem' })
 const cert = await selfSign(privateKey, { type: 'dns', value: 'localhost' })
@@ -37,7 +34,7 @@ function watch<T extends Socket>(socket: T): T & { ended: Promise<unknown> } {
 
 async function start(limits = {}, respond: RequestListener = (_, response) => response.end('ok')) {
   const app = createServer(respond)
-  const { forward, forwardWebSocket } = createProxy(await listen(app))
+  const { forward, forwardWebSocket } = createProxy(`${await listen(app)}`)
   const server = createLimitedServer({ key, cert }, forward, forwardWebSocket, {
     ...LIMITS,
     ...limits,

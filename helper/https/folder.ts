@@ -1,0 +1,63 @@
+/** The certificate store on the pod's volume. The entries are authenticated and hold no secret. @module */
+import { createHash } from 'node:crypto'
+import { open, readFile, rename, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { CertificateStore } from '../../sdk/tls.ts'
+import { type Log, messageOf } from './log.ts'
+
+const RETRY_MS = 60_000
+
+export function openFolder(folder: string): CertificateStore {
+  /** A file name has at most 255 bytes, and a domain 253. */
+  const locate = (name: string) => join(folder, createHash('sha256').update(name).digest('hex'))
+  return {
+    get: (name) =>
+      readFile(locate(name), 'utf8').catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT') throw error
+        return undefined
+      }),
+    async set(name, value) {
+      const draft = `${locate(name)}.new`
+      await writeFile(draft, value, { flush: true })
+      await rename(draft, locate(name))
+      // A podVM can end at any moment, and a lost certificate costs another order.
+      const handle = await open(folder)
+      await handle.sync().finally(() => handle.close())
+    },
+  }
+}
+
+/** Keeps entries in memory while the volume is full, and stores them once it has room. Only one pod uses a volume. */
+export function bufferFailedWrites(store: CertificateStore, log: Log): CertificateStore {
+  const unsaved = new Map<string, string>()
+  let queue = Promise.resolve()
+  let retry: NodeJS.Timeout | undefined
+
+  async function saveAll(): Promise<void> {
+    clearTimeout(retry)
+    try {
+      for (const [name, value] of unsaved) {
+        await store.set(name, value)
+        if (unsaved.get(name) === value) unsaved.delete(name)
+      }
+      if (retry) log('The volume can be written again.')
+      retry = undefined
+    } catch (error) {
+      const risk = 'a restart would lose a new certificate'
+      if (!retry) log(`The volume cannot be written, so ${risk}. ${messageOf(error)}`)
+      retry = setTimeout(save, RETRY_MS).unref()
+    }
+  }
+  function save(): Promise<void> {
+    queue = queue.then(saveAll)
+    return queue
+  }
+
+  return {
+    get: (name) => unsaved.get(name) ?? store.get(name),
+    set(name, value) {
+      unsaved.set(name, value)
+      return save()
+    },
+  }
+}
