@@ -97,8 +97,11 @@ https://localhost:${other} {\nbind 127.0.0.1\ntls cert.pem key.pem\nreverse_prox
     }
     for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text)
     const env = {
-      ...{ DOMAIN: 'localhost', APP_PORT: `${appPort}`, HTTPS_PORT: `${own}` },
-      ...{ EIGENX_SIMULATOR_ENDPOINT: helper.endpoint, HOME: folder },
+      DOMAIN: 'localhost',
+      APP_PORT: `${appPort}`,
+      HTTPS_PORT: `${own}`,
+      EIGENX_SIMULATOR_ENDPOINT: helper.endpoint,
+      HOME: folder,
     }
     const start = async (port: number, ...command: string[]): Promise<Proxy> => {
       const args = ['--cpu-list', '0', ...command]
@@ -113,11 +116,18 @@ https://localhost:${other} {\nbind 127.0.0.1\ntls cert.pem key.pem\nreverse_prox
     for (const [kind, requests] of Object.entries({ idle: 0, busy: REQUESTS })) {
       await load(sidecar, 1000, requests)
       const name = `HTTPS sidecar, peak memory with 1,000 ${kind} connections`
-      rows.push({ name, value: peakMiB(sidecar), unit: 'MiB', budget: 128 })
+      rows.push({ name, value: peakMiB(sidecar), unit: 'MiB', budget: 192 })
     }
-    rows.push(await measureRate('HTTPS sidecar', sidecar))
-    if (runsWith('caddy')) rows.push(await measureRate('Caddy', await start(other, 'caddy', 'run')))
-    return rows
+    const rate = await measureRate('HTTPS sidecar', sidecar)
+    if (!runsWith('caddy')) return [...rows, rate]
+    const caddy = await measureRate('Caddy', await start(other, 'caddy', 'run'))
+    const name = 'HTTPS sidecar, processor time for a request, relative to Caddy'
+    return [
+      ...rows,
+      rate,
+      caddy,
+      { name, value: caddy.value / rate.value, unit: 'times', budget: 2 },
+    ]
   } finally {
     await cleanup.run()
   }

@@ -14,6 +14,7 @@ import { type AcmeAccountOptions, type DnsProvider, openAcme } from './tls/acme.
 import { type CertificateStore, openEntries } from './tls/entries.ts'
 import { serveChallenges, thumbprintOf } from './tls/http-01.ts'
 import { type RenewalDeps, type StartHooks, startRenewal, unavailable } from './tls/renewal.ts'
+import { systemClock } from './tls/retry.ts'
 
 export type { AcmeAccountOptions, CertificateStore, DnsProvider }
 
@@ -131,7 +132,7 @@ async function startAcme(
   const { domain, key, signal } = deps
   const { dns, port = 80, store = new Map<string, string>() } = options
   const accountKey = await accountKeyOf(client)
-  const acme = await openAcme(accountKey, options, signal)
+  const acme = await openAcme(accountKey, options, systemClock(signal))
   const own = thumbprintOf(accountKey)
   // During a key rotation, the challenge of a new pod may reach an old one. The store says whose
   // it is, but is not trusted: it only chooses among accounts that this pod has derived.

@@ -132,8 +132,8 @@ function relay(app: App, reply: IncomingMessage, response: ServerResponse): void
   }
   reply.on('error', () => response.destroy())
   const length = reply.headers['content-length']
-  // A stream of events may send nothing for a long time.
-  if (length === undefined) response.flushHeaders()
+  // A stream of events may send nothing for a long time. `flushHeaders` would garble non-ASCII headers.
+  if (length === undefined) response.write(Buffer.alloc(0))
   if (Number(length) <= SMALL_BYTES) reply.pipe(response)
   else joinChunks(reply).pipe(oneWriteAtATime(response))
 }

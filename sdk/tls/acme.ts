@@ -1,7 +1,6 @@
 /** The ACME protocol (RFC 8555) through `acme-client`, extended with ARI (RFC 9773). @module */
 import type { KeyObject } from 'node:crypto'
 import https from 'node:https'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client as AcmeClient } from 'acme-client'
 import { configInvalid } from '../errors.ts'
 import { trustedContext } from '../http/trust.ts'
@@ -9,7 +8,7 @@ import { secretPem } from '../node/secret-pem.ts'
 import { NO_ADVICE, NO_ADVICE_YET, parseAdvice } from './ari.ts'
 import { renewalIdOf } from './certificate.ts'
 import type { Advice } from './renewal.ts'
-import { addRetries, type RetryingClient, TransientError } from './retry.ts'
+import { addRetries, type RetryingClient, systemClock, TransientError } from './retry.ts'
 
 export type AcmeAccountOptions = {
   /** The CA's ACME directory. By using it you accept its terms. @default Let's Encrypt */
@@ -53,7 +52,7 @@ const MAX_RESPONSE_BYTES = 64 * 1024
 export async function openAcme(
   accountKey: string,
   options: AcmeAccountOptions,
-  signal?: AbortSignal,
+  clock = systemClock(),
 ): Promise<Acme> {
   const binding = parseBinding(options.externalAccountBinding)
   // With `catch`, bundlers leave the import alone if this optional package is not installed.
@@ -74,8 +73,6 @@ export async function openAcme(
   const get = (url: string) =>
     axios.get(url, { validateStatus: null, maxContentLength: MAX_RESPONSE_BYTES })
   const directory = async () => Object((await get(directoryUrl)).data)
-
-  const clock = { now: Date.now, sleep: (ms: number) => sleep(ms, undefined, { signal }) }
 
   const signIn = async (): Promise<RetryingClient> => {
     const plain = new acme.Client({

@@ -3,6 +3,7 @@
  * spent nonce, and wait as long as the CA says, which is days after a rate limit.
  * @module
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client as AcmeClient } from 'acme-client'
 import { parseRetryAfter } from './ari.ts'
 
@@ -30,6 +31,11 @@ export type RetryingClient = AcmeClient & {
 }
 
 export type Clock = { now(): number; sleep(ms: number): Promise<unknown> }
+
+export const systemClock = (signal?: AbortSignal): Clock => ({
+  now: Date.now,
+  sleep: (ms) => sleep(ms, undefined, { signal }),
+})
 
 export class TransientError extends Error {
   retryAfterMs = 0

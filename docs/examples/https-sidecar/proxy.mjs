@@ -92,7 +92,7 @@ function relay(app, reply, response) {
   }
   reply.on("error", () => response.destroy());
   const length = reply.headers["content-length"];
-  if (length === void 0) response.flushHeaders();
+  if (length === void 0) response.write(Buffer.alloc(0));
   if (Number(length) <= SMALL_BYTES) reply.pipe(response);
   else joinChunks(reply).pipe(oneWriteAtATime(response));
 }

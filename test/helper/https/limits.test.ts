@@ -1,9 +1,10 @@
 /** The limits of the HTTPS sidecar, with its proxy behind them. */
+
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, type RequestListener, type Server } from 'node:http'
+import { createServer, type RequestListener } from 'node:http'
 import { request } from 'node:https'
-import { type AddressInfo, connect as connectTcp, type Socket } from 'node:net'
+import { connect as connectTcp, type Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { connect } from 'node:tls'
@@ -14,17 +15,12 @@ import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { selfSign } from '../../../sdk/node/self-signed.ts'
 import { serveChallenges } from '../../../sdk/tls/http-01.ts'
 import { findFreePorts } from '../../../toolkit/sim/operators.ts'
+import { listen } from '../../kit/listen.ts'
 
 const { privateKey } = createKeyPair('ec', { namedCurve: 'P-256' })
 const key = privateKey.export({ type: 'pkcs8', format: 'pem' })
 const cert = await selfSign(privateKey, { type: 'dns', value: 'localhost' })
 const GET = 'GET / HTTP/1.1\r\nhost: a\r\n\r\n'
-
-async function listen(server: Server): Promise<number> {
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => server.close().closeAllConnections())
-  return (server.address() as AddressInfo).port
-}
 
 function watch<T extends Socket>(socket: T): T & { ended: Promise<unknown> } {
   onTestFinished(() => void socket.destroy())
@@ -172,3 +168,46 @@ test('silent clients of port 80 cannot keep the CA out', async () => {
   await silent[0]?.ended
   expect(silent.at(-1)?.destroyed).toBe(false)
 })
+
+const TINY = `transfer-encoding: chunked\r\n\r\n${'1\r\na\r\n'.repeat(5000)}0\r\n\r\n`
+
+test.each([
+  ['an upload', ''],
+  ['a pipelined upload', GET],
+])('the one-byte chunks of %s are joined', async (_, before) => {
+  const chunks: Buffer[] = []
+  const { open } = await start({}, (upload, response) =>
+    upload.on('data', (chunk) => chunks.push(chunk)).on('end', () => response.end()),
+  )
+  await text(await open(`${before}POST / HTTP/1.1\r\nhost: a\r\nconnection: close\r\n${TINY}`))
+  expect(chunks.join('')).toBe('a'.repeat(5000))
+  expect(chunks.length).toBeLessThan(50)
+})
+
+test('the one-byte chunks of a response are joined', async () => {
+  const { target } = await start({}, ({ socket }) => socket.end(`HTTP/1.1 200 OK\r\n${TINY}`))
+  const [response] = await once(request(target).end(), 'response')
+  const { socket } = response
+  expect(await text(response)).toBe('a'.repeat(5000))
+  expect(socket.bytesRead).toBeLessThan(6000)
+})
+
+test.each([
+  ['keep-alive', 'content-length: 9\r\n'],
+  ['close', 'content-length: 9\r\n'],
+  ['close', ''],
+])(
+  'an early 413 reaches a client that first sends its whole body (%s, %j)',
+  async (mode, length) => {
+    const { open } = await start({}, ({ socket }) =>
+      socket.write(`HTTP/1.1 413 Refused\r\n${length}\r\ntoo large`, () => socket.destroy()),
+    )
+    const body = Buffer.alloc(8 << 20)
+    const socket = await open(
+      `PUT / HTTP/1.1\r\nhost: a\r\nconnection: ${mode}\r\ncontent-length: ${body.length}\r\n\r\n`,
+    )
+    expect(await new Promise((resolve) => socket.write(body, resolve))).toBeFalsy()
+    const response = await (mode === 'close' ? text(socket) : firstChunk(socket))
+    expect(response).toMatch(/^HTTP\/1.1 413.*too large/s)
+  },
+)

@@ -1,19 +1,16 @@
 /** The proxy of the HTTPS sidecar. acme.long.test.ts and examples.long.test.ts run the whole sidecar. */
+
 import { once } from 'node:events'
-import { createServer, type Server } from 'node:http'
-import { type AddressInfo, connect } from 'node:net'
-import { expect, onTestFinished, test } from 'vitest'
+import { createServer } from 'node:http'
+import { connect } from 'node:net'
+import { expect, test } from 'vitest'
 import { createProxy } from '../../../helper/https/proxy.ts'
+import { listen } from '../../kit/listen.ts'
 
 const WEBSOCKET = 'connection: upgrade\r\nupgrade: websocket'
 
-async function listen(server: Server): Promise<number> {
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  onTestFinished(() => server.close().closeAllConnections())
-  return (server.address() as AddressInfo).port
-}
-
-async function start() {
+async function start(domain = 'app.test') {
+  const lines: string[] = []
   const app = createServer((request, response) => {
     response.setHeader('seen', JSON.stringify(request.headers))
     request.pipe(response)
@@ -21,14 +18,14 @@ async function start() {
     socket.write(`HTTP/1.1 101 Switching Protocols\r\n${WEBSOCKET}\r\n\r\n`)
     socket.once('data', (frame) => socket.end(`echo ${frame}`))
   })
-  const proxy = createProxy(`${await listen(app)}`, 'app.test')
+  const proxy = createProxy(`${await listen(app)}`, domain, (line) => lines.push(line))
   const port = await listen(createServer(proxy.forward).on('upgrade', proxy.forwardWebSocket))
   const send = async (target: string, headers: string, body = '') => {
     const socket = connect(port, '127.0.0.1')
     socket.write(`${target} HTTP/1.1\r\n${headers}\r\nconnection: close\r\n\r\n${body}`)
     return (await socket.toArray()).join('')
   }
-  return { app, proxy, send }
+  return { app, proxy, send, lines }
 }
 
 test('the proxy forwards a body, and replaces a forged client address', async () => {
@@ -78,12 +75,13 @@ test.each([
 })
 
 test('the proxy responds with 503 once the app has stopped', async () => {
-  const { app, proxy, send } = await start()
+  const { app, proxy, send, lines } = await start()
   expect(await proxy.isAppListening()).toBe(true)
   await once(app.close(), 'close')
   expect(await proxy.isAppListening()).toBe(false)
   expect(await send('GET /', 'host: a')).toContain(' 503 ')
   expect(await send('GET /', `host: a\r\n${WEBSOCKET}`)).toContain(' 503 ')
+  expect(lines).toEqual([expect.stringContaining('nothing listens on 127.0.0.1:')])
 })
 
 test.each(['8006', '8009', '8010', '0x1f4a', '73546', '', undefined])(
@@ -165,4 +163,65 @@ test('a request is repeated if the app closes the shared connection', async () =
   await send('GET /', 'host: a')
   app.prependOnceListener('request', ({ socket }) => socket.destroy())
   expect(await send('GET /', 'host: a')).toContain(' 200 ')
+})
+
+/** @returns What a visitor gets, and the log, if the app responds with these bytes. */
+async function relay(reply: string, host = 'app.test') {
+  const { app, send, lines } = await start(host.split(':')[0])
+  app.removeAllListeners('request').on('request', ({ socket }) => {
+    socket.end(reply.replace('APP_PORT', `${socket.localPort}`))
+  })
+  return { response: await send('GET /?token=private', `host: ${host}`), lines }
+}
+
+const withHeader = (header: string) => `HTTP/1.1 301 Moved\r\n${header}\r\n\r\n`
+
+test('responses have HSTS, unless the app sends its own or the domain is localhost', async () => {
+  const hstsOf = (response: string) => response.match(/(?<=strict-transport-security: ).*/gi)
+  const { app, send } = await start()
+  const year = ['max-age=31536000']
+  expect(hstsOf(await send('GET /', 'host: a'))).toEqual(year)
+  expect(hstsOf(await send('GET /', `host: a\r\n${WEBSOCKET}`, 'ping'))).toEqual(year)
+  await once(app.close(), 'close')
+  expect(hstsOf(await send('GET /', 'host: a'))).toEqual(year)
+  const own = await relay(withHeader('Strict-Transport-Security: max-age=0'))
+  expect(hstsOf(own.response)).toEqual(['max-age=0'])
+  expect(hstsOf((await relay(withHeader('a: b'), 'localhost')).response)).toBeNull()
+})
+
+test.each([
+  ['http://app.test/docs/?next=http://app.test/', 'https://app.test/docs/?next=http://app.test/'],
+  ['HTTP://App.Test.:80?a', 'https://app.test?a'],
+  ['http://app.test:443/日本/../%2f', 'https://app.test/日本/../%2f'],
+  ['http://app.test:APP_PORT/a', 'https://app.test/a'],
+  ['http:\\\\user:word@app.test#a', 'https://user:word@app.test#a'],
+  ['http://app.test:900/', 'https://app.test:900/'],
+  ['http://app.test/', 'https://app.test:844/', 'app.test:844'],
+  ['http://localhost:844/', 'https://localhost:844/', 'localhost:844'],
+  ['http://localhost:900/', 'http://localhost:900/', 'localhost:844'],
+  ...[
+    'http://app.test.other.test/',
+    'http://app.test@other.test/',
+    'http://a.app.test/',
+    'http:[',
+    '/a',
+  ].map((same) => [same, same]),
+])('the Location %s reaches the visitor as %s', async (...[sent, expected, host]) => {
+  const { response } = await relay(withHeader(`location: ${sent}`), host)
+  expect(response).toContain(`location: ${expected}\r\n`)
+})
+
+test.each([
+  ['closed the connection', ''],
+  ['no valid HTTP/1.1 response', 'private bytes'],
+  ['exceed 64 KiB', withHeader(`private: ${'a'.repeat(66_000)}`)],
+])('a 503 is logged with its cause, and without content: %s', async (cause, reply) => {
+  const { response, lines } = await relay(reply)
+  expect(response).toContain(' 503 ')
+  expect(lines).toEqual([expect.stringContaining(cause)])
+  expect(lines.join()).not.toContain('private')
+})
+
+test('a response may have 60 KB of headers', async () => {
+  expect((await relay(withHeader(`a: ${'a'.repeat(60_000)}`))).response).toContain(' 301 ')
 })

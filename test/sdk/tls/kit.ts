@@ -28,8 +28,13 @@ export function createApp(): (...generations: number[]) => TlsClient {
 export const tlsKeyOf = async (pod: TlsClient, domain: string): Promise<KeyObject> =>
   createPrivateKey((await pod.getTlsKey({ domain })).privateKey)
 
-/** Valid from now, and signed by a CA that nobody trusts. */
-export async function certificateFor(key: KeyObject, domain: string, hours = 72): Promise<string> {
+/** Signed by a CA that nobody trusts. */
+export async function certificateFor(
+  key: KeyObject,
+  domain: string,
+  hours = 72,
+  pastHours = 0,
+): Promise<string> {
   const spki = createPublicKey(key).export({ type: 'spki', format: 'der' })
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256' }
   const der = await makeCertificate({
@@ -38,7 +43,7 @@ export async function certificateFor(key: KeyObject, domain: string, hours = 72)
     publicKey: await crypto.subtle.importKey('spki', spki, algorithm, true, ['verify']),
     signingKey: (await makeKeys('P-256')).privateKey,
     signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
-    notBefore: Date.now() / 1000,
+    notBefore: Date.now() / 1000 - pastHours * 3600,
     notAfter: Date.now() / 1000 + hours * 3600,
   })
   return encodeCertificatePem(der)

@@ -123,6 +123,16 @@ test('a failed renewal is reported with the expiry, at a start too, and tried ag
   expect(world.served).toHaveLength(1)
 })
 
+test('after a start in the last hour, a failed renewal is tried again before the expiry', async () => {
+  const { world, start } = await setUp()
+  await pass(71.5)
+  world.down = ['order']
+  await start()
+  world.down = []
+  await pass(0.4)
+  expect(world.served).toHaveLength(1)
+})
+
 test('it takes a newer certificate of another replica, and never an older one', async () => {
   const { world, start, first, next } = await setUp()
   await start()
