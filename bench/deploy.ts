@@ -24,7 +24,10 @@ export async function deployRows(devnet: Devnet): Promise<Row[]> {
   const runs: Times[] = []
   for (let run = 0; run < RUNS; run++) runs.push(await measure(devnet, project, run))
   const row = (name: string, key: keyof Times, budget: number): Row => ({
-    ...{ name, budget, unit: 's', note: `median of ${RUNS}` },
+    name,
+    budget,
+    unit: 's',
+    note: `median of ${RUNS}`,
     value: median(runs.map((one) => one[key] / 1000)),
   })
   return [

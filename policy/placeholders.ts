@@ -13,7 +13,7 @@ export type TextKind = 'variable' | 'file'
 /** A variable or a pinned file with placeholders. `name` is the variable, or the file's path. */
 export type Template = { container: string; kind: TextKind; name: string; text: string }
 
-export type Place = {
+export type PlaceholderSite = {
   secret: string
   start: number
   end: number
@@ -29,7 +29,7 @@ export const MAX_FILLED_LENGTH: Readonly<Record<TextKind, number>> = {
 }
 
 const PLACEHOLDER = /\$\{sealed\.(\w{1,128})\}/g
-const VALUES: Readonly<Record<Place['allows'], RegExp | undefined>> = {
+const VALUES: Readonly<Record<PlaceholderSite['allows'], RegExp | undefined>> = {
   nothing: undefined,
   word: /^\w[\w-]*$/,
   base64: /^[\w.+/=][\w.+/=-]*$/,
@@ -66,8 +66,8 @@ export const listPlaceholders = (text: string): string[] => [
 ]
 
 /** @param text - As the container would get it without the guard. */
-export function findPlaces(text: string, kind: TextKind): Place[] {
-  const places: Place[] = []
+export function findPlaces(text: string, kind: TextKind): PlaceholderSite[] {
+  const places: PlaceholderSite[] = []
   let offset = 0
   // URL parsers drop the line ends of a variable.
   for (const line of kind === 'file' ? text.split(LINE_END) : [text]) {
@@ -81,7 +81,7 @@ export function findPlaces(text: string, kind: TextKind): Place[] {
   return text.includes('\0') ? places.map((place) => ({ ...place, allows: 'nothing' })) : places
 }
 
-function findPlacesInLine(line: string, isOnlyLine: boolean): Place[] {
+function findPlacesInLine(line: string, isOnlyLine: boolean): PlaceholderSite[] {
   const firstSign = `${line}/`.search(URL_SIGN_BEFORE)
   const lastSign = Math.max(...URL_SIGNS_AFTER.map((sign) => line.lastIndexOf(sign)))
   let end = 0
@@ -97,10 +97,10 @@ function findPlacesInLine(line: string, isOnlyLine: boolean): Place[] {
   })
 }
 
-export const fitsPlace = ({ allows }: Place, value: string): boolean =>
+export const fitsPlace = ({ allows }: PlaceholderSite, value: string): boolean =>
   VALUES[allows]?.test(value) === true
 
-export type Filled = { text: string } | { misfit: Place } | { isTooLong: true }
+export type Filled = { text: string } | { misfit: PlaceholderSite } | { isTooLong: true }
 
 /**
  * Replaces each placeholder once. A filled value is never searched again.

@@ -132,7 +132,11 @@ async function putSdk(
   const content = {
     name: 'eigenx-tee-sdk',
     description,
-    ...{ version, license, type, sideEffects, engines },
+    version,
+    license,
+    type,
+    sideEffects,
+    engines,
     // npm compares this field with the provenance. Only the workflow that publishes sets it.
     repository: Object(manifest).repository,
     exports: { ...JSON.parse(exports), './package.json': './package.json' },

@@ -35,13 +35,13 @@ const REPORT = 'attestation_report'
  * The offset and size of each member in the report, or the layout of a nested struct. A member that
  * the report lacks must be null in the JSON; if it is `undefined` here, agents may also omit it.
  */
-export type Layout = { readonly [member: string]: Place | Layout | null | undefined }
-type Place = readonly [at: number, size: number, form: 'integer' | 'array']
+export type Layout = { readonly [member: string]: FieldLayout | Layout | null | undefined }
+type FieldLayout = readonly [at: number, size: number, form: 'integer' | 'array']
 
-const u8 = (at: number): Place => [at, 1, 'integer']
-const u32 = (at: number): Place => [at, 4, 'integer']
-const u64 = (at: number): Place => [at, 8, 'integer']
-const array = (at: number, size: number): Place => [at, size, 'array']
+const u8 = (at: number): FieldLayout => [at, 1, 'integer']
+const u32 = (at: number): FieldLayout => [at, 4, 'integer']
+const u64 = (at: number): FieldLayout => [at, 8, 'integer']
+const array = (at: number, size: number): FieldLayout => [at, size, 'array']
 
 /** The fields that both formats share. */
 const commonLayout = (tcb: (at: number) => Layout) => ({
@@ -110,7 +110,7 @@ const OLD_LAYOUT: Layout = {
  * @param family - The CPU family. Only family 1Ah has an FMC, and its TCB has a different order.
  */
 export function layoutOf(version: unknown, family: unknown): Layout {
-  const since = (first: number, place: Place) => (Number(version) < first ? undefined : place)
+  const since = (first: number, place: FieldLayout) => (Number(version) < first ? undefined : place)
   const firmware = (at: number) => ({ build: u8(at), minor: u8(at + 1), major: u8(at + 2) })
   return {
     ...commonLayout(Number(family) === 0x1a ? turinTcb : (at) => ({ fmc: null, ...milanTcb(at) })),
@@ -167,9 +167,9 @@ function writeStruct(
   }
 }
 
-export const isPlace = (place: Place | Layout): place is Place => Array.isArray(place)
+export const isPlace = (place: FieldLayout | Layout): place is FieldLayout => Array.isArray(place)
 
-function readPlace(value: unknown, [, size, form]: Place, field: string): Uint8Array {
+function readPlace(value: unknown, [, size, form]: FieldLayout, field: string): Uint8Array {
   if (form === 'integer') {
     if (typeof value !== 'bigint' || value >> BigInt(8 * size) !== 0n)
       throw malformed(field, `${field} is not an integer of ${size} bytes`)

@@ -40,7 +40,12 @@ export function createRefusals(): Refusals {
       const { method, machine, caller, step, code = 'INTERNAL', findings } = decision
       // A copy: a substring of the request would keep all of the request in memory.
       const { app, ...facts } = structuredClone({
-        ...{ app: decision.app.toLowerCase(), method, machine, caller, step, code },
+        app: decision.app.toLowerCase(),
+        method,
+        machine,
+        caller,
+        step,
+        code,
         reason: (decision.reason ?? '').slice(0, MAX_REASON_CHARS),
         findings: findings.slice(0, MAX_FINDINGS),
       })

@@ -26,7 +26,7 @@ import type { MembershipDeps } from '../membership/deps.ts'
 import { surveyHolders } from '../membership/holders.ts'
 import type { ChecklistItem } from '../membership/membership.ts'
 import { listReleases } from '../releases/peers.ts'
-import { nameOf } from '../releases/store.ts'
+import { storedReleaseName } from '../releases/store.ts'
 import { CHAIN_UNREADABLE, type StatusReport } from '../telemetry/report.ts'
 
 /** Far more than the 128 blocks of a full node: a finality stall of a day and a half on Ethereum. */
@@ -142,7 +142,7 @@ async function checkReleases(reader: ChainReader, config: KmsConfig): Promise<Ch
     const names = new Set<string>()
     for await (const place of listReleases(url))
       if (policy.allowedApps?.some((app) => app.toLowerCase() === place.app) ?? true)
-        names.add(nameOf(place))
+        names.add(storedReleaseName(place))
     return names
   }
   const set = await readOperatorSet(reader, config.contracts).catch(refusalAsNothing())

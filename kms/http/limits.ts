@@ -13,35 +13,35 @@ export function overloaded(limit: number, retryAfterSeconds = 1): EigenxError<'O
 }
 
 /** A bounded pool of slots for connections that may be slow. */
-export type SlotPool<Holder> = {
-  /** @param evict - Called when the slot is taken away for a new holder. */
-  enter: (holder: Holder, caller: string, evict: () => void) => void
-  leave: (holder: Holder) => void
+export type SlotPool<Occupant> = {
+  /** @param evict - Called when the slot is taken away for a new occupant. */
+  enter: (occupant: Occupant, caller: string, evict: () => void) => void
+  leave: (occupant: Occupant) => void
 }
 
 /**
- * When the pool is full, a new holder evicts the oldest holder of the client with the most slots.
+ * When the pool is full, a new occupant evicts the oldest occupant of the client with the most slots.
  * Slow senders therefore cannot lock others out.
  */
-export function createSlotPool<Holder>(limit: number): SlotPool<Holder> {
-  const holders = new Map<Holder, { caller: string; evict: () => void }>()
+export function createSlotPool<Occupant>(limit: number): SlotPool<Occupant> {
+  const occupants = new Map<Occupant, { caller: string; evict: () => void }>()
   const makeRoom = () => {
     const counts = new Map<string, number>()
-    for (const { caller } of holders.values()) counts.set(caller, (counts.get(caller) ?? 0) + 1)
+    for (const { caller } of occupants.values()) counts.set(caller, (counts.get(caller) ?? 0) + 1)
     const most = [...counts.values()].reduce((a, b) => Math.max(a, b), 0)
-    for (const [holder, { caller, evict }] of holders)
+    for (const [occupant, { caller, evict }] of occupants)
       if (counts.get(caller) === most) {
-        holders.delete(holder)
+        occupants.delete(occupant)
         evict()
         return
       }
   }
   return {
-    enter: (holder, caller, evict) => {
-      if (holders.size >= limit) makeRoom()
-      holders.set(holder, { caller, evict })
+    enter: (occupant, caller, evict) => {
+      if (occupants.size >= limit) makeRoom()
+      occupants.set(occupant, { caller, evict })
     },
-    leave: (holder) => void holders.delete(holder),
+    leave: (occupant) => void occupants.delete(occupant),
   }
 }
 

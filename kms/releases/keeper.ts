@@ -24,7 +24,7 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { addressTopic, type ChainLog, compareLogs } from '../../sdk/chain/wire.ts'
 import { LruMap } from '../../sdk/lru.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
-import { MAX_STORED_BYTES, nameOf, type ReleaseStore } from './store.ts'
+import { MAX_STORED_BYTES, type ReleaseStore, storedReleaseName } from './store.ts'
 
 export type KeeperDeps = {
   reader: ChainReader
@@ -87,9 +87,9 @@ export function createReleaseKeeper(deps: KeeperDeps): ReleaseKeeper {
     void log.warn(errorFields(error), 'a release cannot be stored or loaded')
   const inProgress = new LruMap<string, true>(1024)
   const keepWithConfirmation = async (place: ReleaseLocation): Promise<void> => {
-    if (store.has(place) || inProgress.has(nameOf(place))) return
-    inProgress.set(nameOf(place), true)
-    const isStored = await keep(place).finally(() => inProgress.delete(nameOf(place)))
+    if (store.has(place) || inProgress.has(storedReleaseName(place))) return
+    inProgress.set(storedReleaseName(place), true)
+    const isStored = await keep(place).finally(() => inProgress.delete(storedReleaseName(place)))
     const confirmation = isStored && !canVerify && (await findConfirmationPlace(deps, place))
     if (confirmation) await keep(confirmation)
   }

@@ -9,7 +9,7 @@ import { RELEASES_PATH, type ReleaseLocation } from '../../sdk/chain/release-cop
 import { EigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { requestBytes } from '../../sdk/http/node-http.ts'
 import type { ReleaseKeeper } from './keeper.ts'
-import { nameOf, PAGE_SIZE, parsePlace } from './store.ts'
+import { PAGE_SIZE, parsePlace, storedReleaseName } from './store.ts'
 
 /** More than a full store of the smallest releases. */
 const MAX_PAGES = 1024
@@ -47,8 +47,8 @@ export async function* listReleases(
     const places = names.flatMap((name) => parsePlace(name) ?? [])
     yield* places
     const last = places.at(-1)
-    if (last === undefined || places.length < PAGE_SIZE || nameOf(last) <= after) return
-    after = nameOf(last)
+    if (last === undefined || places.length < PAGE_SIZE || storedReleaseName(last) <= after) return
+    after = storedReleaseName(last)
   }
 }
 

@@ -33,7 +33,8 @@ export type ReleaseStore = {
   refresh(): Promise<void>
 }
 
-export const nameOf = ({ app, blockHash }: ReleaseLocation): string => `${app}/${blockHash}`
+export const storedReleaseName = ({ app, blockHash }: ReleaseLocation): string =>
+  `${app}/${blockHash}`
 
 export function parsePlace(name: string): ReleaseLocation | undefined {
   const [, app, blockHash] = /^(0x[0-9a-f]{40})\/(0x[0-9a-f]{64})$/.exec(name) ?? []
@@ -59,16 +60,16 @@ export async function openReleaseStore(store: Store): Promise<ReleaseStore> {
   }
   await refresh()
   return {
-    has: (place) => sizes.has(nameOf(place)),
+    has: (place) => sizes.has(storedReleaseName(place)),
     load: async (place) => {
-      const size = sizes.get(nameOf(place))
+      const size = sizes.get(storedReleaseName(place))
       const bytes = size === undefined ? undefined : await store.secret(recordName(place, size))
       return bytes && parseLogs(tryJson(bytes), Number.POSITIVE_INFINITY)
     },
     save: async (place, events) => {
       const value = encode(events)
       await store.commit([{ type: 'putSecret', name: recordName(place, value.length), value }])
-      index(nameOf(place), value.length)
+      index(storedReleaseName(place), value.length)
     },
     bytes: () => total,
     list: (after) => {
@@ -84,7 +85,7 @@ export async function openReleaseStore(store: Store): Promise<ReleaseStore> {
 const recordName = (place: ReleaseLocation, size: number): SecretName => ({
   kind: 'release',
   epoch: 0,
-  id: `${nameOf(place)} ${size}`,
+  id: `${storedReleaseName(place)} ${size}`,
 })
 
 /** As JSON-RPC does. */

@@ -115,7 +115,10 @@ function assessGuests(
       state: severityOf(tolerance),
       summary: notes.filter(Boolean).join('; '),
       isDue: isCurrent(guest, nowSeconds),
-      ...{ serving, unknown, tolerance, refusals },
+      serving,
+      unknown,
+      tolerance,
+      refusals,
     }
   })
 }

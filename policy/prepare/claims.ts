@@ -78,7 +78,7 @@ export const specOf = ({ object }: Claim): Readonly<Record<string, unknown>> =>
 
 const modesOf = (claim: Claim): unknown[] => [specOf(claim).accessModes].flat()
 
-export const nameOf = ({ claimName, volume }: Claim): string => quote(claimName ?? volume)
+export const quoteClaimName = ({ claimName, volume }: Claim): string => quote(claimName ?? volume)
 
 export type ClaimContext = {
   /** Of a mount of the claim, for refusals and findings. */
@@ -93,7 +93,7 @@ export function planOneWriter(
   { path, refuse, server }: ClaimContext & { server?: string },
 ): ClaimPlan {
   const plan: ClaimPlan = { pod: manifest.pod, edits: [], findings: [] }
-  const [name, modes] = [nameOf(claim), modesOf(claim)]
+  const [name, modes] = [quoteClaimName(claim), modesOf(claim)]
   if (modes.includes('ReadWriteMany')) refuse('claim-many-nodes', path, name)
   if (claim.isReadOnly || modes.includes('ReadOnlyMany')) refuse('claim-read-only', path, name)
   const others = findOtherUsers(manifest, claim, server ?? manifest.name)
@@ -120,7 +120,7 @@ export function planAttachedClaim(
 ): ClaimPlan {
   const [edits, findings]: [ManifestEdit[], Finding[]] = [[], []]
   const { object } = claim
-  const [name, spec] = [nameOf(claim), specOf(claim)]
+  const [name, spec] = [quoteClaimName(claim), specOf(claim)]
   if (object === undefined) findings.push(finding('CLAIM_NOT_CHECKED', `pod.yaml#${path}`, name))
   else if (spec.volumeMode !== 'Block') {
     const source = EXISTING_DATA.find((field) => spec[field])

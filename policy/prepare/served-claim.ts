@@ -6,8 +6,8 @@ import {
   type Claim,
   type ClaimContext,
   type ClaimPlan,
-  nameOf,
   planOneWriter,
+  quoteClaimName,
   recordClaim,
   separate,
   specOf,
@@ -40,9 +40,9 @@ export function planServedClaim(
   const { claimName, object } = claim
   const { bytes } = recordClaim(manifest, claim, name)
   if (diskServer === undefined) refuse('claim-no-server', path)
-  if (specOf(claim).volumeMode === 'Block') refuse('claim-block', path, nameOf(claim))
+  if (specOf(claim).volumeMode === 'Block') refuse('claim-block', path, quoteClaimName(claim))
   else if (object !== undefined && (bytes ?? 0) < MIN_CLAIM_MIB * 2 ** 20)
-    refuse('claim-size', path, nameOf(claim), MIN_CLAIM_MIB)
+    refuse('claim-size', path, quoteClaimName(claim), MIN_CLAIM_MIB)
   if (OTHER_DNS.includes(manifest.pod.dnsPolicy)) refuse('claim-dns', 'spec.dnsPolicy')
   refuseHostFiles(manifest, claim, refuse)
   for (const { value } of manifest.neighbours)
@@ -71,7 +71,9 @@ export function planServedClaim(
     findings: [
       finding('DISK_SERVER', `pod.yaml#${path}`, name),
       ...(hasSpares ? [finding('DISK_SERVER:autoscaled', `pod.yaml#${path}`, servers)] : []),
-      ...(object ? [] : [finding('CLAIM_NOT_CHECKED:served', `pod.yaml#${path}`, nameOf(claim))]),
+      ...(object
+        ? []
+        : [finding('CLAIM_NOT_CHECKED:served', `pod.yaml#${path}`, quoteClaimName(claim))]),
       ...plan.findings,
       ...probed.map((one) => finding('VOLUME_LIVENESS', `pod.yaml#${one.name}.livenessProbe`)),
     ],

@@ -28,8 +28,19 @@ const FLOAT = /^[-+]?(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?$/i
 const MAX_DIGITS = 66
 
 const ESCAPES: Readonly<Record<string, string>> = {
-  ...{ 0: '\0', a: '\x07', b: '\b', t: '\t', n: '\n', v: '\v', f: '\f', r: '\r', e: '\x1b' },
-  ...{ N: '\x85', _: '\xa0', L: '\u2028', P: '\u2029' },
+  0: '\0',
+  a: '\x07',
+  b: '\b',
+  t: '\t',
+  n: '\n',
+  v: '\v',
+  f: '\f',
+  r: '\r',
+  e: '\x1b',
+  N: '\x85',
+  _: '\xa0',
+  L: '\u2028',
+  P: '\u2029',
 }
 const ESCAPE_OR_BLANKS = /\\(?:\n[ \t\n]*|x..|u.{4}|U.{8}|.)|[ \t\n]+/g
 

@@ -5,7 +5,7 @@
  */
 import {
   findPlaces,
-  type Place,
+  type PlaceholderSite,
   placeholderOf,
   type TextKind,
   withoutPlaceholders,
@@ -40,7 +40,11 @@ export function listHostPlaceholders(text: string, kind: TextKind, name: string)
     .map(({ secret }) => `${placeholderOf(secret)} in ${name}`)
 }
 
-function isAtHost(text: string, { secret, start, end }: Place, isAddress: boolean): boolean {
+function isAtHost(
+  text: string,
+  { secret, start, end }: PlaceholderSite,
+  isAddress: boolean,
+): boolean {
   const flatten = (part: string): string => withoutPlaceholders(part, 'x')
   const line =
     flatten(text.slice(Math.max(0, start - WINDOW), start))

@@ -7,7 +7,7 @@ import type { AppReleases, ReleaseContent } from '../../sdk/chain/app-releases.t
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import type { Change } from '../chain/changes.ts'
 import { needs } from '../chain/confirmations.ts'
-import type { AppPlace } from '../chain/status.ts'
+import type { AppRef } from '../chain/status.ts'
 import { type Assessment, assessRelease, assessReleases, findHolders, keysOf } from './release.ts'
 import { worstVerdict } from './verdict.ts'
 import type { Workload } from './workload.ts'
@@ -48,7 +48,7 @@ export function forecastFindings(
 
 /** For the plan of a disclosed release. It also names an earlier release that exposed the key. */
 export async function forecastChanges(
-  { reader, appController, app }: AppPlace,
+  { reader, appController, app }: AppRef,
   { latest, current }: AppReleases,
   content: ReleaseContent,
 ): Promise<Change[]> {

@@ -92,8 +92,15 @@ export function assessReleases(
     )
     return {
       ...place,
-      ...{ release: undefined, pins: [], workloads: [], images: [], generations: undefined },
-      ...{ runs: [], code: verdict, custody: verdict, identity: verdict },
+      release: undefined,
+      pins: [],
+      workloads: [],
+      images: [],
+      generations: undefined,
+      runs: [],
+      code: verdict,
+      custody: verdict,
+      identity: verdict,
       reviews: { code: [], identity: [] },
     }
   })

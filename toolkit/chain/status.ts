@@ -25,7 +25,7 @@ import type { AppChain } from './app-chain.ts'
 export const AWAITS_FINALITY =
   'It counts once its block is final, on Ethereum after about 15 minutes.'
 
-export type AppPlace = Pick<AppChain, 'reader' | 'appController' | 'app'>
+export type AppRef = Pick<AppChain, 'reader' | 'appController' | 'app'>
 
 export type ReleaseView = {
   releases: AppReleases
@@ -35,7 +35,7 @@ export type ReleaseView = {
   previous?: Release | undefined
 }
 
-export async function readView({ reader, appController, app }: AppPlace): Promise<ReleaseView> {
+export async function readView({ reader, appController, app }: AppRef): Promise<ReleaseView> {
   const [releases, served] = await Promise.all([
     readAppReleases(reader, { appController }, app),
     readAppDecision(reader, { appController }, app).catch((error: unknown) => {
@@ -67,7 +67,7 @@ export function describeView(
   const until = isFinal ? windowEnd(releases) : undefined
   const before = previous ? `Release ${previous.rmsReleaseId}` : 'The release before'
   return [
-    `Release ${nameOf(served.release)} is in effect.`,
+    `Release ${releaseLabel(served.release)} is in effect.`,
     service,
     ...(isFinal ? [] : ['The newer release takes effect once its confirmation is final.']),
     ...(until === undefined ? [] : [`${before} stays valid until ${formatTime(until)}.`]),
@@ -80,7 +80,7 @@ export const finalBlockOf = ({ served }: ReleaseView): bigint | undefined =>
 
 /** What a release that is not served yet waits for. */
 export async function describeWait(
-  { reader, appController }: AppPlace,
+  { reader, appController }: AppRef,
   { pending, latest, timelock }: AppReleases,
 ): Promise<string> {
   if (timelock?.pending !== undefined) return describeTimelock(timelock.pending)
@@ -131,7 +131,7 @@ export function publishable(release: ReleaseContent, abi: Release['abi']): Relea
   return { imageDigest, registry, encryptedEnv, publicEnv, containerPolicy }
 }
 
-export function nameOf({ rmsReleaseId, block, imageDigest }: Release): string {
+export function releaseLabel({ rmsReleaseId, block, imageDigest }: Release): string {
   return `${rmsReleaseId} of ${formatTime(block.timestamp)} (${shortenDigest(imageDigest)})`
 }
 

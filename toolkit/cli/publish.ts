@@ -22,9 +22,9 @@ import {
   describeTransfer,
   describeView,
   describeWait,
-  nameOf,
   type ReleaseView,
   readView,
+  releaseLabel,
   windowEnd,
 } from '../chain/status.ts'
 import { readEigenxToml } from '../eigenx-toml.ts'
@@ -242,7 +242,7 @@ function describeControl({ releases }: ReleaseView, waitsFor: string): string[] 
     )
     if (timelock.transfer !== undefined) lines.push(describeTransfer(timelock.transfer))
   }
-  if (pending !== undefined) lines.push(`Release ${nameOf(pending)} is pending. ${waitsFor}`)
+  if (pending !== undefined) lines.push(`Release ${releaseLabel(pending)} is pending. ${waitsFor}`)
   return lines
 }
 

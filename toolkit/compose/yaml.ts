@@ -82,7 +82,10 @@ export function parseYaml(given: string): Node {
     const scalar = isSeq(node) || isMap(node) ? {} : readScalar(node, text)
     const parts = items ?? [...(entries?.values() ?? [])]
     const tree = {
-      ...{ ...place, ...scalar, ...(items && { items }), ...(entries && { entries }) },
+      ...place,
+      ...scalar,
+      ...(items && { items }),
+      ...(entries && { entries }),
       size: parts.reduce((sum, one) => sum + one.size + one.key.length, scalar.text?.length || 1),
       depth: 1 + parts.reduce((most, { depth }) => Math.max(most, depth), 0),
     }

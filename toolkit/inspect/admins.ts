@@ -6,11 +6,11 @@ import { appControllerAbi, appControllerV14Abi } from '../../sdk/chain/abi/app-c
 import { findPermissions } from '../../sdk/chain/app-releases.ts'
 import { contractAt } from '../../sdk/chain/contract.ts'
 import type { BlockRef } from '../../sdk/chain/types.ts'
-import type { AppPlace } from '../chain/status.ts'
+import type { AppRef } from '../chain/status.ts'
 
 /** @returns Its admins, and the accounts that they appointed to upgrade it. @throws EigenxError */
 export async function readUpgraders(
-  { reader, appController, app }: AppPlace,
+  { reader, appController, app }: AppRef,
   block: BlockRef,
 ): Promise<string[]> {
   const call = contractAt(reader, await findPermissions(reader, { appController }, block))

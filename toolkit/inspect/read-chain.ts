@@ -23,7 +23,7 @@ import { refusalAsNothing } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
 import { establishedMembers } from '../../sdk/protocol/removals.ts'
 import type { Trust } from '../assessment/release.ts'
-import { type AppPlace, readView } from '../chain/status.ts'
+import { type AppRef, readView } from '../chain/status.ts'
 import type { NetworkChain } from '../network/open.ts'
 import { readFeatures } from '../network/operator-features.ts'
 import { readActive } from '../network/status.ts'
@@ -110,7 +110,7 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
 
 /** @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED */
 export async function readApp(
-  place: AppPlace,
+  place: AppRef,
   given: readonly Workload[],
   trust: Trust,
 ): Promise<AppFacts & { block: number }> {

@@ -15,10 +15,10 @@ import { KnownTeam } from './trust.ts'
 export const KNOWN_TEAMS = join(dirname(SECRETS_KEY), 'teams')
 const FILE = { field: 'a known team', maxBytes: 8 * 1024 * 1024 }
 
-type Place = { scope: string; folder: string }
+type TeamLocation = { scope: string; folder: string }
 
 /** The same for every checkout. In hex, because file systems may ignore case. */
-function pathOf(recipient: string, { scope, folder }: Place): string {
+function pathOf(recipient: string, { scope, folder }: TeamLocation): string {
   const digest = digestOf(`${recipient} ${scope} ${basename(resolve(folder))}`)
   const name = Buffer.from(digest, 'base64url').toString('hex')
   return join(KNOWN_TEAMS, `${name}.json`)
@@ -28,7 +28,7 @@ function pathOf(recipient: string, { scope, folder }: Place): string {
 export async function readKnownTeam(
   io: Io,
   { recipients }: DeveloperKey,
-  place: Place,
+  place: TeamLocation,
 ): Promise<KnownTeam | undefined> {
   for (const path of recipients.map((recipient) => pathOf(recipient, place))) {
     const text = await readIfThere(io, path, FILE).catch((error) => {
@@ -49,7 +49,7 @@ export async function readKnownTeam(
 export async function writeKnownTeam(
   io: Io,
   { recipients }: DeveloperKey,
-  place: Place,
+  place: TeamLocation,
   known: KnownTeam,
 ): Promise<void> {
   try {

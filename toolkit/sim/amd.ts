@@ -162,7 +162,10 @@ export async function createAmd(
       const report = {
         ...healthy,
         cpuid_mod_id: MODELS[processor].id,
-        ...{ current_tcb: tcb, reported_tcb: tcb, committed_tcb: tcb, launch_tcb: tcb },
+        current_tcb: tcb,
+        reported_tcb: tcb,
+        committed_tcb: tcb,
+        launch_tcb: tcb,
         ...(kind === 'VLEK' && { key_info: SIGNED_BY_VLEK, chip_id: repeat(0, 64) }),
         policy: debug ? healthy.policy | DEBUG : healthy.policy,
         ...(measurement && { measurement: [...measurement] }),

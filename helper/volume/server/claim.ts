@@ -5,7 +5,7 @@ import { open, readdir, rename, rm, stat, statfs, truncate, writeFile } from 'no
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { encodeHolder, HOLDER_FILE, noHolder } from './holder.ts'
+import { encodeLease, LEASE_FILE, noLease } from './lease.ts'
 import { ServerRefusal } from './refusal.ts'
 import { chooseGrowth, chooseSize, MIB } from './size.ts'
 import { DISK_FILE, type Store } from './store.ts'
@@ -33,9 +33,9 @@ export async function lockClaim(folder: string, tries = 40): Promise<void> {
 /** Never replaces a disk that has vanished, and never hides a claim's files. @throws ServerRefusal */
 export async function prepareClaim(folder: string, requested: number | undefined): Promise<void> {
   const names = await readdir(folder)
-  const [disk, holder] = [join(folder, DISK_FILE), join(folder, HOLDER_FILE)]
+  const [disk, lease] = [join(folder, DISK_FILE), join(folder, LEASE_FILE)]
   if (!names.includes(DISK_FILE)) {
-    if (names.includes(HOLDER_FILE))
+    if (names.includes(LEASE_FILE))
       throw new ServerRefusal('disk-missing', `${DISK_FILE} has been deleted from the claim`)
     const other = names.find((name) => !['lost+found', DISK_FILE + DRAFT].includes(name))
     if (other !== undefined)
@@ -50,18 +50,18 @@ export async function prepareClaim(folder: string, requested: number | undefined
     if (failure !== undefined) throw new ServerRefusal('io-failed', failure)
     await publish(folder, disk)
   }
-  if (!names.includes(HOLDER_FILE)) {
+  if (!names.includes(LEASE_FILE)) {
     // An interrupted growth may have left a part of a block.
     const bytes = Math.floor((await stat(disk)).size / MIB) * MIB
-    await writeFile(holder + DRAFT, encodeHolder(noHolder(bytes)))
-    await publish(folder, holder)
+    await writeFile(lease + DRAFT, encodeLease(noLease(bytes)))
+    await publish(folder, lease)
   }
   // A killed server may have renamed a file without syncing.
   await sync(folder)
 }
 
 /**
- * Extends the disk as far as the request and the claim allow. Guests see only the holder's size, which
+ * Extends the disk as far as the request and the claim allow. Guests see only the lease's size, which
  * changes last. So a kill leaves at most a longer file, and the next call finishes the work.
  * @returns Whether the disk has grown. @throws ServerRefusal if the disk keeps its size
  */
@@ -70,7 +70,7 @@ export async function growDisk(
   requested: number | undefined,
   store: Store,
 ): Promise<boolean> {
-  const [disk, { diskBytes }] = [join(folder, DISK_FILE), store.holder()]
+  const [disk, { diskBytes }] = [join(folder, DISK_FILE), store.lease()]
   const { size, blocks } = await stat(disk)
   const sizes = { fileBytes: size, diskBytes, allocatedBytes: 512 * blocks }
   const bytes = chooseGrowth(requested, await statfs(folder), sizes)
@@ -84,7 +84,7 @@ export async function growDisk(
     const reason = String(error).trim().split('\n').at(-1)
     throw new ServerRefusal('io-failed', `cannot grow to ${bytes / MIB} MiB: ${reason}`)
   }
-  await store.setHolder({ diskBytes: bytes })
+  await store.setLease({ diskBytes: bytes })
   return true
 }
 

@@ -33,7 +33,7 @@ async function keepGrowing(grow: () => Promise<boolean>, store: Store): Promise<
   for (;;) {
     await sleep(GROW_MS)
     try {
-      if (await grow()) log('grown', { bytes: store.holder().diskBytes })
+      if (await grow()) log('grown', { bytes: store.lease().diskBytes })
     } catch (error) {
       const failure = describeFailure(error)
       if (failure !== lastFailure) log('not-grown', { failure })
@@ -71,7 +71,7 @@ async function main([folder, name, size, ...others]: readonly string[]): Promise
   const listener = createServer({ noDelay: true }, server.accept).listen(DISK_SERVER_PORT)
   listener.on('connection', () => addGarbage(CONNECTION_BYTES))
   await once(listener, 'listening')
-  log('listening', { name, bytes: store.holder().diskBytes })
+  log('listening', { name, bytes: store.lease().diskBytes })
   void keepGrowing(grow, store)
   await stopped
   server.stop()

@@ -11,11 +11,11 @@ import {
   parseHello,
   type Verdict,
 } from '../network/wire.ts'
-import { decide } from './holder.ts'
+import { decide } from './lease.ts'
 import type { Store } from './store.ts'
 import { allocateBuffers, transmit } from './transmit.ts'
 
-/** A newcomer gets the disk once its holder has been silent for this long. */
+/** A newcomer gets the disk once the lease's guest has been silent for this long. */
 export const LEASE_MS = 30_000
 /** Connections that have not been accepted. A further one evicts the oldest. */
 export const MAX_WAITING = 64
@@ -45,7 +45,7 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
   /** With the hello of each that has sent one. */
   const waiting = new Map<Duplex, Applicant | undefined>()
   let current: { socket: Duplex; ended: Promise<void> } | undefined
-  /** After a restart, the last holder has the first turn. */
+  /** After a restart, the guest of the last lease has the first turn. */
   let heardMs = now()
   let isOwned = false
   let isAdmitting = false
@@ -57,13 +57,13 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
   }
 
   async function updateOwnership(): Promise<void> {
-    isOwned ||= store.holder().counter > 0 && (await store.isLabelled())
+    isOwned ||= store.lease().counter > 0 && (await store.isLabelled())
   }
 
   async function evaluate({ hello, greetedAt }: Applicant): Promise<Verdict> {
     if (isStopping && hello.purpose === 'take') return 'in-use'
     await updateOwnership()
-    return decide(store.holder(), hello, { isOwned, isLeased: isLeased(), greetedAt })
+    return decide(store.lease(), hello, { isOwned, isLeased: isLeased(), greetedAt })
   }
 
   async function admit(socket: Duplex, applicant: Applicant): Promise<void> {
@@ -77,9 +77,9 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
       // One of those writes may have been the label.
       verdict = await evaluate(applicant)
     }
-    const { diskBytes, counter } = store.holder()
+    const { diskBytes, counter } = store.lease()
     if (verdict === 'ok') {
-      await store.setHolder({ ...hello, counter: counter + 1 })
+      await store.setLease({ ...hello, counter: counter + 1 })
       heardMs = now()
     }
     onHello(hello, verdict, socket)
@@ -105,13 +105,13 @@ export async function createDiskServer(options: ServerOptions): Promise<DiskServ
   }
 
   async function greet(socket: Duplex): Promise<void> {
-    const holder = store.holder()
-    const generation = isOwned ? holder.generation : undefined
+    const lease = store.lease()
+    const generation = isOwned ? lease.generation : undefined
     const greeting = encodeGreeting(name, randomBytes(NONCE_BYTES), { generation })
     socket.write(greeting)
     const hello = parseHello(await receive(socket, Buffer.alloc(HELLO_BYTES)), greeting)
     if (hello === undefined || !waiting.has(socket)) return void socket.destroy()
-    waiting.set(socket, { hello, greetedAt: holder.counter })
+    waiting.set(socket, { hello, greetedAt: lease.counter })
     admitWaiting().catch(onFailure)
   }
 

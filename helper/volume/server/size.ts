@@ -4,7 +4,7 @@ import { ServerRefusal } from './refusal.ts'
 export const MIB: number = 2 ** 20
 /** The smallest disk that a guest formats. */
 const MIN_DISK_BYTES = 16 * MIB
-/** The usual alert for a full claim fires below 3 %. The holder and the disk's block map need room too. */
+/** The usual alert for a full claim fires below 3 %. The lease and the disk's block map need room too. */
 const FREE_PART = 0.04
 /** Free space varies a little, and each growth costs the guest a resize. */
 const MIN_GROWTH_BYTES = 16 * MIB

@@ -2,7 +2,7 @@
 import { constants } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { encodeHolder, HOLDER_BYTES, HOLDER_FILE, type Holder, parseHolder } from './holder.ts'
+import { type DiskLease, encodeLease, LEASE_BYTES, LEASE_FILE, parseLease } from './lease.ts'
 import { ServerRefusal } from './refusal.ts'
 
 export const DISK_FILE = 'eigenx-disk'
@@ -21,9 +21,9 @@ export type StoredFile = {
 }
 
 export type Store = {
-  holder(): Holder
+  lease(): DiskLease
   /** Changes are applied in turn, so a hello cannot undo a growth. After a failure, all fail. */
-  setHolder(change: Partial<Holder>): Promise<void>
+  setLease(change: Partial<DiskLease>): Promise<void>
   isLabelled(): Promise<boolean>
   read(into: Buffer, at: number): Promise<void>
   write(bytes: Buffer, at: number): Promise<void>
@@ -35,27 +35,27 @@ export async function openStore(
   openFile: (path: string, flags: number) => Promise<StoredFile> = open,
 ): Promise<Store> {
   const disk = await openFile(join(folder, DISK_FILE), DURABLE)
-  const record = await openFile(join(folder, HOLDER_FILE), DURABLE)
+  const record = await openFile(join(folder, LEASE_FILE), DURABLE)
   // A killed server may have left a write in the cache, which a guest must not read and then lose.
   await Promise.all([disk.sync(), record.sync()])
-  const stored = Buffer.alloc(HOLDER_BYTES)
+  const stored = Buffer.alloc(LEASE_BYTES)
   await record.read(stored, 0, stored.length, 0)
-  let holder = parseHolder(stored)
+  let lease = parseLease(stored)
   const { size } = await disk.stat()
   // A longer file is an interrupted growth.
-  if (size < holder.diskBytes)
+  if (size < lease.diskBytes)
     throw new ServerRefusal(
       'disk-resized',
-      `${DISK_FILE} has ${size} bytes, but had ${holder.diskBytes}`,
+      `${DISK_FILE} has ${size} bytes, but had ${lease.diskBytes}`,
     )
   let written = Promise.resolve()
   return {
-    holder: () => holder,
-    setHolder(change) {
+    lease: () => lease,
+    setLease(change) {
       written = written.then(async () => {
-        const next = { ...holder, ...change }
-        await write(record, encodeHolder(next), 0)
-        holder = next
+        const next = { ...lease, ...change }
+        await write(record, encodeLease(next), 0)
+        lease = next
       })
       return written
     },

@@ -56,7 +56,7 @@ export async function transmit(socket: Duplex, transmission: Transmission): Prom
   async function serveRequests(): Promise<void> {
     for (;;) {
       const buffer = await takeBuffer()
-      const request = parseRequest(await receive(socket, head), store.holder().diskBytes)
+      const request = parseRequest(await receive(socket, head), store.lease().diskBytes)
       if (request === undefined) return
       if (request.isWrite) await receive(socket, dataOf(buffer, request))
       onRequest()

@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from 'vitest'
 import type { Release } from '../../../sdk/chain/types.ts'
-import { nameOf } from '../../../toolkit/chain/status.ts'
+import { releaseLabel } from '../../../toolkit/chain/status.ts'
 import { createBundleVerifier } from '../../../toolkit/inspect/sigstore.ts'
 import { parseRepository, sourceRow } from '../../../toolkit/inspect/source.ts'
 import { PLACEHOLDER_PREFIX } from '../../../toolkit/oci/placeholder.ts'
@@ -43,7 +43,7 @@ test('a simulated digest is shortened to the digits that differ', async () => {
   const imageDigest = `${PLACEHOLDER_PREFIX}0123456789abcdef`
   const { reason } = await check({ bundles: [] }, [`simulator.invalid/app@${imageDigest}`])
   const release = { rmsReleaseId: 0n, block: { timestamp: 0 }, imageDigest } as Release
-  for (const text of [reason, nameOf(release)]) expect(text).toContain('sha256:…456789abcdef')
+  for (const text of [reason, releaseLabel(release)]) expect(text).toContain('sha256:…456789abcdef')
 })
 
 test('given bundles are used offline, and every image needs one', async () => {

@@ -11,7 +11,7 @@ import {
   parseHello,
   parseRequest,
 } from '../../../helper/volume/network/wire.ts'
-import { encodeHolder, noHolder, parseHolder } from '../../../helper/volume/server/holder.ts'
+import { encodeLease, noLease, parseLease } from '../../../helper/volume/server/lease.ts'
 import { ServerRefusal } from '../../../helper/volume/server/refusal.ts'
 import { DISK, encodeRequest, MIB, SIGNERS } from '../../helper/volume/network/kit.ts'
 import { canonical, type Target, textual, total, verifier } from './kit.ts'
@@ -75,15 +75,15 @@ export const DISK_TARGETS: readonly Target[] = [
   {
     ...COMMON,
     name: 'disk-holder',
-    seeds: () => [encodeHolder(noHolder(MIB))],
+    seeds: () => [encodeLease(noLease(MIB))],
     prepare: () =>
       canonical(
         (bytes) =>
           unlessRefused(
-            () => parseHolder(Buffer.from(bytes)),
+            () => parseLease(Buffer.from(bytes)),
             (error) => error instanceof ServerRefusal,
           ),
-        encodeHolder,
+        encodeLease,
       ),
   },
   textual(

@@ -2,7 +2,7 @@ import { x25519 } from '@noble/curves/ed25519.js'
 import { bech32 } from '@scure/base'
 import { encryptAge, readRecipient } from '../../../helper/logs/age.ts'
 import { parseKeystore } from '../../../kms/custody/keystore.ts'
-import { nameOf, parsePlace } from '../../../kms/releases/store.ts'
+import { parsePlace, storedReleaseName } from '../../../kms/releases/store.ts'
 import { toBase64Url, tryJson, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { fingerprint, parseReleaseInfo, RELEASE_INFO } from '../../../toolkit/chain/release-info.ts'
 import { createDecrypter } from '../../../toolkit/logs/decrypt.ts'
@@ -84,7 +84,7 @@ export const RELEASE_TARGETS: readonly Target[] = [
   ),
   target(
     'release-place',
-    nameOf({ app: `0x${'ab'.repeat(20)}`, blockHash: `0x${'cd'.repeat(32)}` }),
+    storedReleaseName({ app: `0x${'ab'.repeat(20)}`, blockHash: `0x${'cd'.repeat(32)}` }),
     parsePlace,
   ),
   target('release-settings', '[pins]\nmethods = ["gcp"]\n[public_env]\nA = "1"\n', (text) =>

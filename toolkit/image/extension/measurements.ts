@@ -111,7 +111,10 @@ export async function writeMeasurements(
       ? {}
       : preflightChart({
           ...(await readPreflightImage(io, options.preflight)),
-          ...{ runtimeClass, cmdline, guests, otherFeatures: `0x${otherFeatures.toString(16)}` },
+          runtimeClass,
+          cmdline,
+          guests,
+          otherFeatures: `0x${otherFeatures.toString(16)}`,
         })
 
   for (const [name, text] of Object.entries(chart)) {

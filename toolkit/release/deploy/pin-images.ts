@@ -14,8 +14,8 @@ import {
   follow,
   listContainers,
   nameAt,
-  type Place,
   type TextEdit,
+  type YamlPosition,
 } from '../prepare/manifest-edit.ts'
 import type { EarlierOutput } from '../prepare/output.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
@@ -140,7 +140,7 @@ async function keep(
 }
 
 /** Replaces only the image's scalar, so comments and layout stay. */
-function editImage(text: string, { tree, offset }: Place, image: string): TextEdit {
+function editImage(text: string, { tree, offset }: YamlPosition, image: string): TextEdit {
   const [start = 0, end = 0] = tree.node?.range.map((at) => at + offset) ?? []
   const written = text.slice(start, end)
   const old = String(tree.value)

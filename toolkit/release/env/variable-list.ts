@@ -23,8 +23,8 @@ import {
   listContainers,
   nameAt,
   type ParsedText,
-  type Place,
   type TextEdit,
+  type YamlPosition,
 } from '../prepare/manifest-edit.ts'
 
 export type Addition = {
@@ -35,7 +35,7 @@ export type Addition = {
 }
 
 type MarkedList = ParsedText & {
-  container: Place
+  container: YamlPosition
   /** Where the comment's line starts, if the comment is in the container's list. */
   mark: number | undefined
 }
@@ -97,12 +97,12 @@ function findList(text: string): MarkedList | string | undefined {
   const containers = file.workloads.flatMap(({ object: { document }, path }) =>
     listContainers(file, { document, path }),
   )
-  const holding = (at: number): Place[] =>
+  const holding = (at: number): YamlPosition[] =>
     containers.filter((one) => {
       const [start, end] = blockOfEnv(text, one)
       return start <= at && at < end
     })
-  const isBelowHeader = (one: Place): boolean =>
+  const isBelowHeader = (one: YamlPosition): boolean =>
     ownList(one) !== undefined &&
     text.slice(0, blockOfEnv(text, one)[0]).trimEnd().endsWith(SET_AND_RM)
   const [marked] = holding(mark)
@@ -119,19 +119,19 @@ function findList(text: string): MarkedList | string | undefined {
 }
 
 /** The container's `env`, unless an alias or a merge key takes that list from elsewhere. */
-function ownList(container: Place): Place | undefined {
+function ownList(container: YamlPosition): YamlPosition | undefined {
   const [key, env] = [keyOfEnv(container), follow(container, 'env')]
   if (key === undefined || env === undefined) return undefined
   return startOf(container) <= startOf(key) && startOf(key) <= startOf(env) ? env : undefined
 }
 
-function keyOfEnv({ tree, offset }: Place): Place | undefined {
+function keyOfEnv({ tree, offset }: YamlPosition): YamlPosition | undefined {
   const key = tree.entries?.get('env')?.key
   return key && { tree: key, offset }
 }
 
 /** The line `env:` and the lines below it, with the comments that are indented at least as far. */
-function blockOfEnv(text: string, container: Place): [start: number, end: number] {
+function blockOfEnv(text: string, container: YamlPosition): [start: number, end: number] {
   const [key, env] = [keyOfEnv(container), ownList(container)]
   if (key === undefined || env === undefined) return [0, 0]
   const column = columnAt(text, startOf(key))
@@ -200,14 +200,15 @@ function proposeEdits({ text, container, mark }: MarkedList, entries: string[]):
   return places.map((at) => [emptied, lines(at, column)])
 }
 
-const isFlow = ({ tree: { node } }: Place): boolean => isCollection(node) && node.flow === true
+const isFlow = ({ tree: { node } }: YamlPosition): boolean =>
+  isCollection(node) && node.flow === true
 
-const startOf = ({ tree, offset }: Place): number => offset + (tree.node?.range[0] ?? 0)
+const startOf = ({ tree, offset }: YamlPosition): number => offset + (tree.node?.range[0] ?? 0)
 
-const endOf = ({ tree, offset }: Place): number => offset + (tree.node?.range[1] ?? 0)
+const endOf = ({ tree, offset }: YamlPosition): number => offset + (tree.node?.range[1] ?? 0)
 
 /** The range of a block ends after its line end, and may hold the comments below it. */
-function lastCharacter(text: string, { tree, offset }: Place): number {
+function lastCharacter(text: string, { tree, offset }: YamlPosition): number {
   let node: unknown = tree.node
   while (isPair(node) || (isCollection(node) && node.flow !== true))
     node = isPair(node) ? (node.value ?? node.key) : node.items.at(-1)
@@ -216,13 +217,13 @@ function lastCharacter(text: string, { tree, offset }: Place): number {
 }
 
 /** An item of a flow list, with the comma before it or else the one after it. */
-function withComma(text: string, item: Place): [start: number, end: number] {
+function withComma(text: string, item: YamlPosition): [start: number, end: number] {
   const before = text.slice(0, startOf(item)).trimEnd()
   if (before.endsWith(',')) return [before.length - 1, endOf(item)]
   return [startOf(item), endOf(item) + (/^, */.exec(text.slice(endOf(item)))?.[0].length ?? 0)]
 }
 
-const linesOf = (text: string, place: Place): [start: number, end: number] => [
+const linesOf = (text: string, place: YamlPosition): [start: number, end: number] => [
   lineStart(text, startOf(place)),
   lineEnd(text, lastCharacter(text, place)),
 ]

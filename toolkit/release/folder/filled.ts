@@ -5,7 +5,7 @@ import {
   findPlaces,
   fitsPlace,
   MAX_FILLED_LENGTH,
-  type Place,
+  type PlaceholderSite,
   placeholderOf,
   type Template,
 } from '../../../policy/placeholders.ts'
@@ -16,7 +16,7 @@ import type { FileContents } from '../../chain/disclosed-files.ts'
 /** `undefined` for a secret that does not exist, or that the user cannot read. */
 type ReadValue = (secret: string) => string | undefined
 
-const RULES: Readonly<Record<Place['allows'], string>> = {
+const RULES: Readonly<Record<PlaceholderSite['allows'], string>> = {
   nothing: 'That place allows no value.',
   word: 'That place may be inside a URL, so it allows only letters, digits, _ and -, with no - at the start, and no empty value.',
   base64:

@@ -40,7 +40,10 @@ export async function draftFromCompose(io: Io, folder: string, app: ComposeApp):
   const ownerKeys = Object.fromEntries(OWNER_KEY_VARIABLES.map((one) => [one, imported[one] ?? '']))
   const convertAs = (appName: string | undefined): Promise<Conversion> =>
     convert(io, {
-      ...{ ...app, text, imported, folder: home },
+      ...app,
+      text,
+      imported,
+      folder: home,
       file: file === '-' ? 'standard input' : file,
       roots: [home, resolve('.')].filter((root) => root === home || root !== homedir()),
       controlsApp: (one, value) =>
@@ -59,7 +62,10 @@ export async function draftFromCompose(io: Io, folder: string, app: ComposeApp):
   if (fault !== undefined)
     io.err(`warning: "deploy --env-file" cannot read ${fault}. Its values are sealed now.`)
   return {
-    ...{ path, text: result.manifest, secrets: result.secrets, imageFlags: result.imageFlags },
+    path,
+    text: result.manifest,
+    secrets: result.secrets,
+    imageFlags: result.imageFlags,
     settings: result.hasExecProbes ? { allow_exec_probes: true } : {},
     envFile: Object.keys(imported).length > 0 ? envFile : undefined,
   }

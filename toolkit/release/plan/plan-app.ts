@@ -4,7 +4,7 @@ import type { AppReleases, ReleaseContent } from '../../../sdk/chain/app-release
 import type { Release } from '../../../sdk/chain/types.ts'
 import { type Change, withoutFlag } from '../../chain/changes.ts'
 import { isSame, parseReleaseInfo, type SecretsSummary } from '../../chain/release-info.ts'
-import { nameOf } from '../../chain/status.ts'
+import { releaseLabel } from '../../chain/status.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { checkFreshGeneration, withHistory } from './history.ts'
 import { compareReleases, type Plan, planUpgrade } from './plan.ts'
@@ -62,7 +62,7 @@ function describePending(pending: Release, changes: readonly Change[]): Change[]
   if (changes.length === 0) return []
   const detail = 'is pending already; its confirmation makes these changes to the current release'
   return [
-    { subject: 'release', action: 'change', name: nameOf(pending), detail },
+    { subject: 'release', action: 'change', name: releaseLabel(pending), detail },
     ...changes.map(withoutFlag),
   ]
 }
@@ -70,7 +70,7 @@ function describePending(pending: Release, changes: readonly Change[]): Change[]
 const replaces = (pending: Release): Change => ({
   subject: 'release',
   action: 'remove',
-  name: nameOf(pending),
+  name: releaseLabel(pending),
   detail: 'is pending, and will not become current',
 })
 

@@ -9,11 +9,14 @@ import type { YamlTree } from '../../../policy/yaml/tree.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 
 /** A value of the manifest. `offset` turns the positions of its syntax into positions in the file. */
-export type Place = { tree: YamlTree; offset: number }
+export type YamlPosition = { tree: YamlTree; offset: number }
 export type TextEdit = { start: number; end: number; text: string }
 export type ParsedText = { text: string; file: ManifestFile }
 
-export function follow(from: Place | undefined, ...path: readonly string[]): Place | undefined {
+export function follow(
+  from: YamlPosition | undefined,
+  ...path: readonly string[]
+): YamlPosition | undefined {
   const tree = path.reduce(
     (at, step) => at?.entries?.get(step)?.tree ?? at?.items?.[Number(step)],
     from?.tree,
@@ -21,16 +24,16 @@ export function follow(from: Place | undefined, ...path: readonly string[]): Pla
   return from && tree && { tree, offset: from.offset }
 }
 
-export const itemsOf = (list: Place | undefined): Place[] =>
+export const itemsOf = (list: YamlPosition | undefined): YamlPosition[] =>
   list?.tree.items?.map((tree) => ({ tree, offset: list.offset })) ?? []
 
-export const nameAt = (place: Place): string => String(follow(place, 'name')?.tree.value)
+export const nameAt = (place: YamlPosition): string => String(follow(place, 'name')?.tree.value)
 
 /** @param template - A Pod, or a workload's pod template. */
 export const listContainers = (
   { documents }: ManifestFile,
   template: Pick<ManifestEdit, 'document' | 'path'>,
-): Place[] =>
+): YamlPosition[] =>
   ['containers', 'initContainers'].flatMap((list) =>
     itemsOf(follow(documents[template.document], ...template.path, 'spec', list)),
   )

@@ -54,7 +54,7 @@ export type FolderOptions = {
   mayBeNew?: boolean
 }
 
-export async function readSurroundings(
+export async function readCheckout(
   io: Io,
   chain: AppChain,
   facts: Facts,

@@ -8,9 +8,9 @@ import {
   describeWait,
   finalBlockOf,
   formatTime,
-  nameOf,
   type ReleaseView,
   readView,
+  releaseLabel,
   windowEnd,
 } from '../../chain/status.ts'
 import type { Io } from '../../io.ts'
@@ -29,7 +29,7 @@ import { needsRestart } from './secret-warnings.ts'
 /** Each costs several RPC calls, and older ones are recognised by the current release's record. */
 const MAX_SEARCHED = 8
 
-type Place = {
+type StatusInput = {
   place: 'current' | 'pending' | 'previous' | 'older' | 'not on chain'
   /** Completes "The release in FOLDER is". */
   description: string
@@ -37,7 +37,7 @@ type Place = {
   isInWindow?: boolean
 }
 
-export type FolderStatus = Place & {
+export type FolderStatus = StatusInput & {
   app: Address
   name: string | undefined
   view: ReleaseView
@@ -111,7 +111,7 @@ async function findPlace(
   chain: AppChain,
   { releases, served }: ReleaseView,
   content: ReleaseContent,
-): Promise<Place> {
+): Promise<StatusInput> {
   const { current } = releases
   const place = (['current', 'pending'] as const).find((one) => isSame(releases[one], content))
   if (place !== undefined) return { place, description: place }
@@ -124,13 +124,13 @@ async function findPlace(
     const secrets = needsRestart(current, found)
       ? '. The current release has the same pod, so starting pods get the current secrets'
       : ''
-    const description = `the previous one, ${nameOf(found)}, and ${service}${secrets}`
+    const description = `the previous one, ${releaseLabel(found)}, and ${service}${secrets}`
     return { place: 'previous', description, isInWindow: until !== undefined }
   }
   if (found !== undefined)
     return {
       place: 'older',
-      description: `an older one, ${nameOf(found)}, and is no longer served`,
+      description: `an older one, ${releaseLabel(found)}, and is no longer served`,
     }
   if (current && workloadId(current) === workloadId(content)) {
     const description =

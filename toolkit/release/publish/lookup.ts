@@ -7,13 +7,13 @@ import { readState } from '../../../sdk/chain/release.ts'
 import type { Address, AppStatus } from '../../../sdk/chain/types.ts'
 import { type ChainOptions, parseAddress } from '../../chain/app-chain.ts'
 import { numberedApps } from '../../chain/app-id.ts'
-import type { AppPlace } from '../../chain/status.ts'
+import type { AppRef } from '../../chain/status.ts'
 import { withStoredReleases } from '../../chain/stored-releases.ts'
 import type { Io } from '../../io.ts'
 import { readNetwork, requireRpcUrls, withNetworkChain } from '../../network/open.ts'
 
 export type LookupOptions = ChainOptions & { network?: string }
-type Registry = Omit<AppPlace, 'app'>
+type Registry = Omit<AppRef, 'app'>
 
 /** The registry of the network file, or with `--app-controller` alone that contract. */
 export async function withRegistry<T>(

@@ -30,7 +30,7 @@ import { checkPublicEnv } from '../../chain/limits.ts'
 import { isSame, RELEASE_INFO } from '../../chain/release-info.ts'
 import { checkFits } from '../../chain/release-size.ts'
 import { sendSteps, type Unsigned } from '../../chain/send.ts'
-import { describeTransfer, finalBlockOf, nameOf } from '../../chain/status.ts'
+import { describeTransfer, finalBlockOf, releaseLabel } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
 import { readSecrets } from '../../secrets/store.ts'
@@ -42,7 +42,7 @@ import { type Decision, decideRelease, type Publication } from '../plan/decide.t
 import { decideSending } from '../plan/must-send.ts'
 import { isUnreachable, type ProbedUrl } from './bootstrap-probe.ts'
 import { type CheckOptions, checkDecision } from './checks.ts'
-import { type FolderOptions, readFacts, readLiveApp, readSurroundings } from './facts.ts'
+import { type FolderOptions, readCheckout, readFacts, readLiveApp } from './facts.ts'
 import type { KeyService } from './key-service.ts'
 import { type CancelChoice, cancelSteps, cancels, transferSteps } from './ownership.ts'
 import { readKeyService, readReleasedPod, type ServiceQuery } from './read-service.ts'
@@ -117,8 +117,8 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     if (sealed !== undefined && isEnforced('sealed-owner', strictness)) throw new UsageError(sealed)
     if (sealed !== undefined) warn(options, sealed)
     const own = { path, folder, isOutdated: sources.warning !== undefined }
-    const surroundings = await readSurroundings(io, chain, facts, own, options)
-    const decision = decideRelease(facts, { ...options, ...own, ...surroundings, kind: 'publish' })
+    const checkout = await readCheckout(io, chain, facts, own, options)
+    const decision = decideRelease(facts, { ...options, ...own, ...checkout, kind: 'publish' })
     const { content, base } = decision
     const bootstrap = await checkDecision(chain, releases, folder, decision, options)
     // The release's record names each secret, also a removed one.
@@ -127,7 +127,7 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
       warn(options, describeRestart(folder.workload))
     const pod = await readReleasedPod(io, path, folder)
     const query = { publicEnv: content.publicEnv, pod, isCutOff: isUnreachable(bootstrap) }
-    const measure = createMeter(io, chain, folder.config, query, options)
+    const measure = createServiceCheck(io, chain, folder.config, query, options)
     let service: KeyService | undefined
     const check = async (now: AppReleases): Promise<void> => {
       service = await measure({ delaySeconds: secondsUntilEffect(now, content) })
@@ -178,7 +178,7 @@ function strictnessOf(
 }
 
 /** @returns A function that queries the operators, and reports each warning once. */
-function createMeter(
+function createServiceCheck(
   io: Io,
   { appController }: AppChain,
   config: EigenxConfig,
@@ -232,11 +232,11 @@ export async function rollBack(
     const left = releases.pending ?? releases.current
     io.err(
       releases.pending === undefined && isSame(content, left)
-        ? `Already rolled back: release ${nameOf(content)} is current.`
-        : `Back to release ${nameOf(content)} from release ${left?.rmsReleaseId}. Its copy gets a new number.`,
+        ? `Already rolled back: release ${releaseLabel(content)} is current.`
+        : `Back to release ${releaseLabel(content)} from release ${left?.rmsReleaseId}. Its copy gets a new number.`,
     )
     // Only a warning: a rollback must also be able to withdraw an upgrade during an outage.
-    const measure = createMeter(io, chain, config, { publicEnv: content.publicEnv }, options)
+    const measure = createServiceCheck(io, chain, config, { publicEnv: content.publicEnv }, options)
     await measure({ delaySeconds: secondsUntilEffect(releases, content) })
     if (needsRestart(releases.current, content)) warn(options, describeRestart())
     const intent = { ...options, to: content, initdata, secrets: secrets?.index?.base }

@@ -20,12 +20,12 @@ import { atCommit } from './git.ts'
 
 const MAX_COMMITS = 64
 
-type Place = { path: string; initdata: Initdata; base: MergeBase | undefined }
+type RestoreTarget = { path: string; initdata: Initdata; base: MergeBase | undefined }
 type Options = SignerOptions & { isFinal: boolean }
 
 export async function describeRestore(
   io: Io,
-  place: Place,
+  place: RestoreTarget,
   release: Release,
   options: Options,
 ): Promise<string[]> {
@@ -46,7 +46,7 @@ export async function describeRestore(
 
 async function findCommands(
   io: Io,
-  { path, initdata, base }: Place,
+  { path, initdata, base }: RestoreTarget,
   release: Release,
   options: Options,
 ): Promise<string[] | undefined> {

@@ -2,7 +2,7 @@
 import { PREVIOUS_RELEASE, parsePreviousPin } from '../../../sdk/chain/previous-release.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import { isSame } from '../../chain/release-info.ts'
-import { nameOf } from '../../chain/status.ts'
+import { releaseLabel } from '../../chain/status.ts'
 import { UsageError } from '../../io.ts'
 
 export const MAX_STEPS_BACK = 64
@@ -37,6 +37,6 @@ export async function chooseRollback(
   if (until > current.block.timestamp) return before
   if (pending !== undefined) return current
   throw new UsageError(
-    `the current release leaves release ${nameOf(before)} no window, as is done after a vulnerability: to return to it anyway, pass --to ${before.rmsReleaseId}`,
+    `the current release leaves release ${releaseLabel(before)} no window, as is done after a vulnerability: to return to it anyway, pass --to ${before.rmsReleaseId}`,
   )
 }

@@ -70,8 +70,12 @@ export function adoptFields(live: LiveObject, wanted: unknown): Entry[] | undefi
   const sets = adopted.map(({ fieldsV1 }) => fieldsV1)
   if (strategy) sets.push({ 'f:spec': { [`f:${strategy}`]: { 'f:rollingUpdate': defaults } } })
   const own = {
-    ...{ apiVersion: live.apiVersion, fieldsType: 'FieldsV1', ...adopted[0] },
-    ...{ manager: SERVER_SIDE, operation: 'Apply', fieldsV1: sets.reduce(unite) },
+    apiVersion: live.apiVersion,
+    fieldsType: 'FieldsV1',
+    ...adopted[0],
+    manager: SERVER_SIDE,
+    operation: 'Apply',
+    fieldsV1: sets.reduce(unite),
   }
   return [own, ...managedFields.filter((one) => !isAdopted(one))]
 }

@@ -25,7 +25,7 @@ import {
   parseAnswer,
 } from '../../../../helper/volume/network/wire.ts'
 import { growDisk, lockClaim, prepareClaim } from '../../../../helper/volume/server/claim.ts'
-import { encodeHolder, parseHolder } from '../../../../helper/volume/server/holder.ts'
+import { encodeLease, parseLease } from '../../../../helper/volume/server/lease.ts'
 import { createDiskServer, LEASE_MS, MAX_WAITING } from '../../../../helper/volume/server/serve.ts'
 import { openStore } from '../../../../helper/volume/server/store.ts'
 import { DISK, dial, encodeRequest, MIB, SIGNERS, signersOf } from './kit.ts'
@@ -107,23 +107,23 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
       store.write = async (...args) => {
         resolve()
         await closed
-        // A slow disk: a server that did not wait would save its new holder meanwhile.
+        // A slow disk: a server that did not wait would save its new lease meanwhile.
         for (let turn = 0; turn < 50; turn++) await store.isLabelled()
         await write(...args)
         order.push('write')
       }
     })
     const order: string[] = []
-    const { setHolder } = store
-    store.setHolder = (holder) => {
-      order.push('holder')
-      return setHolder(holder)
+    const { setLease } = store
+    store.setLease = (lease) => {
+      order.push('lease')
+      return setLease(lease)
     }
     first.write(MIB, 'late').catch(() => undefined)
     await isWriting
     expireLease()
     const second = await dial(connect(), 2)
-    expect([order, String(await second.read(MIB, 4))]).toEqual([['write', 'holder'], 'late'])
+    expect([order, String(await second.read(MIB, 4))]).toEqual([['write', 'lease'], 'late'])
   })
 
   it('belongs to an app only once it has a label', async () => {
@@ -241,13 +241,13 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
     expect(await (await open(folder)).isLabelled()).toBe(false)
   })
 
-  it('keeps the disk if the holder is deleted', async () => {
+  it('keeps the disk if the lease is deleted', async () => {
     const folder = await makeClaim()
     await (await open(folder)).write(Buffer.from('EIGENXV1'), 0)
     await rm(`${folder}/eigenx-holder`)
     await prepareClaim(folder, 2 * BYTES)
     const store = await open(folder)
-    expect([await store.isLabelled(), store.holder().diskBytes]).toEqual([true, BYTES])
+    expect([await store.isLabelled(), store.lease().diskBytes]).toEqual([true, BYTES])
   })
 
   it('grows under its guest, and tells it at the next renewal', async () => {
@@ -261,24 +261,24 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
     expect(await growDisk(folder, BYTES, store)).toBe(false)
     // 0.7.0 opens a claim only if these two sizes are equal.
     const { size, blocks } = await stat(`${folder}/eigenx-disk`)
-    expect([size, (await open(folder)).holder().diskBytes]).toEqual([3 * BYTES, 3 * BYTES])
+    expect([size, (await open(folder)).lease().diskBytes]).toEqual([3 * BYTES, 3 * BYTES])
     expect(512 * blocks).toBeGreaterThanOrEqual(size)
   })
 
   it.each([
     ['the same request', 3 * BYTES, false, 3 * BYTES],
     ['the earlier request', BYTES, false, 2 * BYTES + MIB],
-    ['a deleted holder', BYTES, true, 2 * BYTES + MIB],
+    ['a deleted lease', BYTES, true, 2 * BYTES + MIB],
   ])('finishes an interrupted growth, with %s', async (_, requested, isDeleted, bytes) => {
     const folder = await makeClaim()
     await (await open(folder)).write(Buffer.from('last'), BYTES - 4)
     await truncate(`${folder}/eigenx-disk`, 2 * BYTES + 1024)
     if (isDeleted) await rm(`${folder}/eigenx-holder`)
     const store = await open(folder)
-    expect(store.holder().diskBytes).toBe(isDeleted ? 2 * BYTES : BYTES)
+    expect(store.lease().diskBytes).toBe(isDeleted ? 2 * BYTES : BYTES)
     await growDisk(folder, requested, store)
     const file = await readFile(`${folder}/eigenx-disk`)
-    expect([store.holder().diskBytes, file.length]).toEqual([bytes, bytes])
+    expect([store.lease().diskBytes, file.length]).toEqual([bytes, bytes])
     expect(String(file.subarray(BYTES - 4, BYTES))).toBe('last')
   })
 
@@ -292,15 +292,15 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
       'cannot grow to 48 MiB: No space left on device',
     )
     const { size } = await stat(`${folder}/eigenx-disk`)
-    expect([size, store.holder().diskBytes]).toEqual([BYTES, BYTES])
+    expect([size, store.lease().diskBytes]).toEqual([BYTES, BYTES])
   })
 
   it('stores both a hello and a growth that overlap', async () => {
     const folder = await makeClaim()
     const store = await open(folder)
     await truncate(`${folder}/eigenx-disk`, 2 * BYTES)
-    await Promise.all([store.setHolder({ diskBytes: 2 * BYTES }), store.setHolder({ counter: 7 })])
-    expect((await open(folder)).holder()).toMatchObject({ diskBytes: 2 * BYTES, counter: 7 })
+    await Promise.all([store.setLease({ diskBytes: 2 * BYTES }), store.setLease({ counter: 7 })])
+    expect((await open(folder)).lease()).toMatchObject({ diskBytes: 2 * BYTES, counter: 7 })
   })
 
   it('gets no byte from the guest of another replica', async () => {
@@ -330,13 +330,13 @@ describe('format 1', () => {
     )
   })
 
-  it('has a known holder', () => {
+  it('has a known lease', () => {
     const record = Buffer.from(
       'RUlHRU5YSDEAAAAAAQAAAAAAAAAAAAAEAQEBAQEBAQEBAQEBAQEBAQAAAAMUCLwxQe7xURJQA8kEcpXgEIppaOwbjpvQ8tWwui+UuVtasUMrvCVRQqr8EM37xXK5/zioaQH5lvxP3N4r1uH/',
       'base64',
     )
-    const { purpose: _, ...holder } = { ...hello, diskBytes: BYTES }
-    expect(parseHolder(record)).toEqual(holder)
-    expect(encodeHolder(holder)).toEqual(record)
+    const { purpose: _, ...lease } = { ...hello, diskBytes: BYTES }
+    expect(parseLease(record)).toEqual(lease)
+    expect(encodeLease(lease)).toEqual(record)
   })
 })

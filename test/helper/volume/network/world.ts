@@ -11,7 +11,7 @@ import { afterEach, beforeEach, vi } from 'vitest'
 import { createLink, type LinkState } from '../../../../helper/volume/network/link.ts'
 import { receive } from '../../../../helper/volume/network/receive.ts'
 import { REPLY_BYTES } from '../../../../helper/volume/network/wire.ts'
-import { encodeHolder, HOLDER_FILE, noHolder } from '../../../../helper/volume/server/holder.ts'
+import { encodeLease, LEASE_FILE, noLease } from '../../../../helper/volume/server/lease.ts'
 import { createDiskServer, type DiskServer } from '../../../../helper/volume/server/serve.ts'
 import { DISK_FILE, openStore, type StoredFile } from '../../../../helper/volume/server/store.ts'
 import * as transmit from '../../../../helper/volume/server/transmit.ts'
@@ -231,7 +231,7 @@ type Files = Record<string, Buffer>
 function createClaim(random: Random, { ignoresDsync }: Sabotage, violations: string[]) {
   const copy = (files: Files): Files =>
     Object.fromEntries(Object.entries(files).map(([name, bytes]) => [name, Buffer.from(bytes)]))
-  const blank = { [DISK_FILE]: Buffer.alloc(MIB), [HOLDER_FILE]: encodeHolder(noHolder(MIB)) }
+  const blank = { [DISK_FILE]: Buffer.alloc(MIB), [LEASE_FILE]: encodeLease(noLease(MIB)) }
   let [durable, cached] = [copy(blank), copy(blank)]
   let pending: { end(): void; tear?(): void }[] = []
   let lastHolder = 0

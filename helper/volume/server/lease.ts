@@ -9,16 +9,16 @@ import { createHash } from 'node:crypto'
 import type { Hello, Verdict } from '../network/wire.ts'
 import { ServerRefusal } from './refusal.ts'
 
-export const HOLDER_FILE = 'eigenx-holder'
-export const HOLDER_BYTES = 108
+export const LEASE_FILE = 'eigenx-holder'
+export const LEASE_BYTES = 108
 
 const MAGIC = Buffer.from('EIGENXH1')
 const FIELDS_END = 76
 
 /** The last hello that was accepted. The counter is 0 before the first, and rises with each. */
-export type Holder = Omit<Hello, 'purpose'> & { diskBytes: number }
+export type DiskLease = Omit<Hello, 'purpose'> & { diskBytes: number }
 
-export const noHolder = (diskBytes: number): Holder => ({
+export const noLease = (diskBytes: number): DiskLease => ({
   diskBytes,
   counter: 0,
   session: Buffer.alloc(16),
@@ -27,48 +27,48 @@ export const noHolder = (diskBytes: number): Holder => ({
 })
 
 export type Standing = {
-  /** The disk has a holder and a label. Until then, a mistaken first attempt must not lock it. */
+  /** The disk has a lease and a label. Until then, a mistaken first attempt must not lock it. */
   isOwned: boolean
-  /** The holder was heard recently. Only this depends on a clock, and it only delays a newcomer. */
+  /** The lease's guest was heard recently. Only this depends on a clock, and it only delays a newcomer. */
   isLeased: boolean
-  /** The holder's counter when the server sent the greeting that this hello signs. */
+  /** The lease's counter when the server sent the greeting that this hello signs. */
   greetedAt: number
 }
 
-export function decide(holder: Holder, hello: Hello, standing: Standing): Verdict {
+export function decide(lease: DiskLease, hello: Hello, standing: Standing): Verdict {
   const { isOwned, isLeased, greetedAt } = standing
-  if (isOwned && !hello.publicKey.equals(holder.publicKey)) return 'wrong-key'
+  if (isOwned && !hello.publicKey.equals(lease.publicKey)) return 'wrong-key'
   // The guest's cache belongs to a later state of the disk than this one.
-  if (hello.counter > holder.counter) return 'disk-replaced'
-  if (holder.counter > 0 && hello.session.equals(holder.session)) return 'ok'
+  if (hello.counter > lease.counter) return 'disk-replaced'
+  if (lease.counter > 0 && hello.session.equals(lease.session)) return 'ok'
   // Another guest may have written since this one filled its cache.
   if (hello.purpose !== 'take') return 'superseded'
   // A delayed hello could come from a guest that has since had the disk, and lost it.
-  if (greetedAt !== holder.counter) return 'in-use'
-  return holder.counter > 0 && isLeased ? 'in-use' : 'ok'
+  if (greetedAt !== lease.counter) return 'in-use'
+  return lease.counter > 0 && isLeased ? 'in-use' : 'ok'
 }
 
 const checksumOf = (record: Buffer): Buffer =>
   createHash('sha256').update(record.subarray(0, FIELDS_END)).digest()
 
-export function encodeHolder(holder: Holder): Buffer {
-  const record = Buffer.concat([MAGIC], HOLDER_BYTES)
-  record.writeBigUInt64BE(BigInt(holder.diskBytes), 8)
-  record.writeBigUInt64BE(BigInt(holder.counter), 16)
-  holder.session.copy(record, 24)
-  record.writeUInt32BE(holder.generation, 40)
-  holder.publicKey.copy(record, 44)
+export function encodeLease(lease: DiskLease): Buffer {
+  const record = Buffer.concat([MAGIC], LEASE_BYTES)
+  record.writeBigUInt64BE(BigInt(lease.diskBytes), 8)
+  record.writeBigUInt64BE(BigInt(lease.counter), 16)
+  lease.session.copy(record, 24)
+  record.writeUInt32BE(lease.generation, 40)
+  lease.publicKey.copy(record, 44)
   checksumOf(record).copy(record, FIELDS_END)
   return record
 }
 
 /** @throws ServerRefusal */
-export function parseHolder(record: Buffer): Holder {
+export function parseLease(record: Buffer): DiskLease {
   const isOurs = record.length > 7 && record.subarray(0, 7).equals(MAGIC.subarray(0, 7))
   if (isOurs && record[7] !== MAGIC[7])
-    throw new ServerRefusal('newer-format', `${HOLDER_FILE} has an unknown format`)
+    throw new ServerRefusal('newer-format', `${LEASE_FILE} has an unknown format`)
   if (!isOurs || !checksumOf(record).equals(record.subarray(FIELDS_END)))
-    throw new ServerRefusal('holder-damaged', `${HOLDER_FILE} on the claim is damaged`)
+    throw new ServerRefusal('holder-damaged', `${LEASE_FILE} on the claim is damaged`)
   return {
     diskBytes: Number(record.readBigUInt64BE(8)),
     counter: Number(record.readBigUInt64BE(16)),
