@@ -9,7 +9,7 @@ const FOLDERS = [
   ['bench', 'scripts', 'test'],
 ]
 
-const HELPER = [
+export const HELPER = [
   ['http.ts', 'https', 'logs', 'schemas.ts'],
   ['config'],
   ['containers', 'quorum'],
@@ -22,7 +22,7 @@ const HELPER = [
   ['main.ts'],
 ]
 
-const KMS = [
+export const KMS = [
   ['errors.ts', 'rate-limiter.ts', 'decision.ts'],
   ['config', 'contracts', 'store'],
   ['epoch'],

@@ -25,7 +25,7 @@ const BOOTSTRAP_SERVERS = 4
 /** Many, because the search for an RSA key takes a random time. */
 const BOOTS = 15
 
-type Place = { bundle: string; folder: string; tls: DistantTls }
+type BootSetup = { bundle: string; folder: string; tls: DistantTls }
 type Boot = { seconds: number; connections: number; roundTrips: number }
 type Networks = Record<'young' | 'old' | 'large', PodNetwork>
 
@@ -41,17 +41,17 @@ export async function bootRows(): Promise<Row[]> {
   try {
     const folder = await mkdtemp(join(tmpdir(), 'eigenx-boot-'))
     cleanup.add(() => rm(folder, { recursive: true, force: true }))
-    const place = { bundle: join(folder, 'helper.mjs'), folder, tls }
+    const setup = { bundle: join(folder, 'helper.mjs'), folder, tls }
     await writeFile(join(folder, 'ca.pem'), tls.ca)
-    await bundleGuest(place.bundle)
+    await bundleGuest(setup.bundle)
     const networks = {
       young: await start(4, 0),
       old: await start(4, 5 * EPOCHS_A_YEAR),
       large: await start(64, 5 * EPOCHS_A_YEAR),
     }
     return [
-      ...(await measure(place, networks, 'bootstrap_urls')),
-      ...(await measure(place, networks, 'rpc_urls')),
+      ...(await measure(setup, networks, 'bootstrap_urls')),
+      ...(await measure(setup, networks, 'rpc_urls')),
     ]
   } finally {
     await cleanup.run()
@@ -59,7 +59,7 @@ export async function bootRows(): Promise<Row[]> {
 }
 
 async function measure(
-  place: Place,
+  setup: BootSetup,
   networks: Networks,
   mode: 'bootstrap_urls' | 'rpc_urls',
 ): Promise<Row[]> {
@@ -70,7 +70,7 @@ async function measure(
       const { reset, toml, view } = networks[name]
       const servers = view.operators.slice(0, BOOTSTRAP_SERVERS).map(({ url }) => url)
       reset()
-      boots[name].push(await boot(place, toml(usesRpc ? undefined : servers)))
+      boots[name].push(await boot(setup, toml(usesRpc ? undefined : servers)))
     }
   const medianOf = (name: keyof Networks, field: keyof Boot): number =>
     median(boots[name].map((one) => one[field]))
@@ -112,7 +112,7 @@ async function measure(
 }
 
 /** From the start of the process to the mnemonic. */
-async function boot({ bundle, folder, tls }: Place, toml: string): Promise<Boot> {
+async function boot({ bundle, folder, tls }: BootSetup, toml: string): Promise<Boot> {
   const [initdata, socket] = [join(folder, 'initdata'), join(folder, 'socket')]
   await writeFile(initdata, initdataToml(toml))
   const startedMs = performance.now()

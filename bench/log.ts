@@ -106,9 +106,9 @@ async function boot(chain: AgedChain): Promise<number> {
 
 async function recover(chain: AgedChain): Promise<number> {
   const reader = readerOf(chain)
-  const today = await readOperatorSet(reader, AGED_CONTRACTS)
+  const operatorSet = await readOperatorSet(reader, AGED_CONTRACTS)
   const saved = chain.registeredAt(0).winner(0).output
-  const outputs = await readLatestOutputs({ reader, domain: AGED_DOMAIN, today, saved })
+  const outputs = await readLatestOutputs({ reader, domain: AGED_DOMAIN, operatorSet, saved })
   return callsToReach(chain, outputs?.[1].output.epoch)
 }
 

@@ -1,6 +1,6 @@
 /** One operator with the default limits, behind a proxy of docs/how-to/run-an-operator.md. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CDH_WAIT_MS } from '../helper/identity/holder.ts'
+import { CDH_WAIT_MS } from '../helper/identity/cache.ts'
 import { jitteredRetryAfterMs } from '../helper/quorum/round.ts'
 import { requestBytes } from '../sdk/http/node-http.ts'
 import { TICKET_HEADER } from '../sdk/wire/limits.ts'

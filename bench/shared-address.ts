@@ -1,5 +1,5 @@
 /** Many pods behind one NAT, and a flood from one address, in the model of `herd-model.ts`. @module */
-import { CDH_WAIT_MS } from '../helper/identity/holder.ts'
+import { CDH_WAIT_MS } from '../helper/identity/cache.ts'
 import { ConfigSchema } from '../kms/config/schema.ts'
 import { type Herd, simulateHerd } from './herd-model.ts'
 import type { Row } from './row.ts'

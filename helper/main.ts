@@ -5,7 +5,7 @@
  * `helper serve` is declared in `commands.ts`. A key request passes through these files:
  *
  * 1. `socket/serve.ts` reads the configuration from the pod's initdata, and opens the app's socket.
- * 2. `identity/holder.ts` retries until it has the app key. Each attempt is `identity/obtain.ts`.
+ * 2. `identity/cache.ts` retries until it has the app key. Each attempt is `identity/obtain.ts`.
  * 3. `quorum/read-chain.ts` reads the operators and the master public key from the chain, or
  *    `quorum/bootstrap.ts` gets them from bootstrap URLs.
  * 4. `identity/identity.ts` gets attestation evidence that binds a new RSA key, and builds the

@@ -74,7 +74,11 @@ export async function startWithKeys(
   let current = config
   let reloadProblem: ReloadProblem | undefined
   const context: Context = {
-    ...{ config, log, metrics, now, closers },
+    config,
+    log,
+    metrics,
+    now,
+    closers,
     current: () => current,
     reloadProblem: () => reloadProblem,
   }

@@ -64,40 +64,10 @@ const ALLOWED: readonly Row[] = [
   ['the simulator imports kms', 'toolkit/sim/a.ts', '../../kms/http/app.ts'],
 ]
 
-/** The entries of kms/, lowest first. Those of one layer do not import each other. */
-const KMS_LAYERS: readonly (readonly string[])[] = [
-  ['errors.ts', 'rate-limiter.ts', 'decision.ts'],
-  ['config', 'contracts', 'store'],
-  ['epoch'],
-  ['chain', 'upgrade'],
-  ['custody', 'network'],
-  ['membership', 'telemetry'],
-  ['audit', 'releases', 'tokens'],
-  ['authorize'],
-  ['collateral', 'peer'],
-  ['http'],
-  ['threads'],
-  ['start'],
-  ['node.ts'],
-  ['commands', 'index.ts'],
-  ['compat', 'deprecated'],
-  ['main.ts'],
-]
-
-const HELPER_LAYERS: readonly (readonly string[])[] = [
-  ['http.ts', 'https', 'logs', 'schemas.ts'],
-  ['config'],
-  ['containers', 'quorum'],
-  ['identity'],
-  ['broker'],
-  ['keys'],
-  ['doctor', 'unseal', 'volume'],
-  ['socket'],
-  ['commands.ts'],
-  ['main.ts'],
-]
-
-const LAYERS = { helper: HELPER_LAYERS, kms: KMS_LAYERS }
+const { HELPER, KMS }: Record<'HELPER' | 'KMS', string[][]> = await import(
+  new URL('../.dependency-cruiser.mjs', import.meta.url).href
+)
+const LAYERS = { helper: HELPER, kms: KMS }
 const PROGRAMS = ['helper', 'kms'] as const
 
 const GLOBALS = ["Buffer.from('')", 'process.pid']

@@ -18,10 +18,10 @@ export function upgradeDeprecatedKeys(parsed: Table): { document: Table; warning
   const warnings: string[] = []
   if (isRecord(document.chain)) {
     const chain = { ...document.chain }
-    const holder = chain.rpc_url === undefined ? document : chain
-    if (chain.rpc_urls === undefined && holder.rpc_url !== undefined) {
-      chain.rpc_urls = [holder.rpc_url]
-      delete holder.rpc_url
+    const table = chain.rpc_url === undefined ? document : chain
+    if (chain.rpc_urls === undefined && table.rpc_url !== undefined) {
+      chain.rpc_urls = [table.rpc_url]
+      delete table.rpc_url
       warnings.push('rpc_url is deprecated: write rpc_urls = ["…"] under [chain]')
     }
     if (document.chain_id === chain.chain_id) delete document.chain_id

@@ -14,7 +14,7 @@ import { readGuardTable } from '../../policy/guard-table.ts'
 import { REST_PORT, readHelperAccess } from '../../policy/helper-access.ts'
 import { readOpenPorts } from '../../policy/open-ports.ts'
 import type { Initdata } from '../../policy/types.ts'
-import { nameOf } from '../../policy/variable.ts'
+import { variableName } from '../../policy/variable.ts'
 import { findInitdata, INITDATA_PATHS } from '../config/find-initdata.ts'
 import { parseFound } from '../config/initdata-file.ts'
 import { LOG_SOCKET } from '../logs/paths.ts'
@@ -82,7 +82,7 @@ export function requireUnsealed({ process: { env }, mounts }: OciSpec, policy: s
   if (sealed.length > 0) throw new Refusal('the CDH did not unseal', sealed)
   // No process can have such a variable, and its opened value must not get into a diagnostic.
   const binary = env.filter((one) => one.includes('\0'))
-  if (binary.length > 0) throw new Refusal('there is a NUL byte in', binary.map(nameOf))
+  if (binary.length > 0) throw new Refusal('there is a NUL byte in', binary.map(variableName))
 }
 
 type OutputTarget = Pick<GuardOptions, 'folder' | 'pid'>

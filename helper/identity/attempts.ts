@@ -2,7 +2,7 @@
 import type { PodConfig } from '../config/initdata-file.ts'
 import { waitForGuard } from '../containers/required.ts'
 import type { QuorumCache } from '../quorum/types.ts'
-import type { HolderOptions } from './holder.ts'
+import type { IdentityCacheOptions } from './cache.ts'
 import { createRequestKey, type RequestKey } from './request-key.ts'
 
 /** The RSA key is the most expensive part of an attempt, so it is kept until one succeeds. */
@@ -10,7 +10,7 @@ export function createAttempts(
   pod: PodConfig,
   memory: QuorumCache,
   guardFile?: string,
-): HolderOptions['obtain'] {
+): IdentityCacheOptions['obtain'] {
   let pendingKey: Promise<RequestKey> | undefined
   return async (signal) => {
     // The key is generated on another thread while this one loads the quorum client.

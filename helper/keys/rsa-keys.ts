@@ -11,7 +11,7 @@ import { rsaKeyPair } from '../../sdk/crypto/rsa.ts'
 import type { RsaBits, RsaKeyPair } from '../../sdk/crypto/rsa-seed.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { LruMap } from '../../sdk/lru.ts'
-import { stoppedError } from '../identity/holder.ts'
+import { stoppedError } from '../identity/cache.ts'
 
 type RsaJob = { seed: Uint8Array; bits: RsaBits }
 

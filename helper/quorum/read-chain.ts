@@ -119,10 +119,16 @@ async function readOutputs(
   reader: ChainReader,
   domain: Domain,
   contracts: OperatorContracts,
-  today: OperatorSet,
+  operatorSet: OperatorSet,
   memory: LogProgress,
 ): Promise<{ outputs: readonly CertifiedOutput[]; now: number }> {
-  const { log, finalized, latest } = await followLog({ reader, domain, contracts, today, memory })
+  const { log, finalized, latest } = await followLog({
+    reader,
+    domain,
+    contracts,
+    operatorSet,
+    memory,
+  })
   const outputs = log.winners.filter(({ output }) => output.vetoBy < finalized.timestamp)
   return { outputs, now: latest.timestamp }
 }

@@ -21,8 +21,8 @@ import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { memoize } from '../../sdk/memoize.ts'
 import type { CdhRefusal } from '../broker/app.ts'
 import { type App, type AppRequest, type AppResponse, json } from '../http.ts'
+import type { IdentityCache } from '../identity/cache.ts'
 import { generationsOf, withGeneration } from '../identity/generations.ts'
-import type { IdentityHolder } from '../identity/holder.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import type { Attester } from '../keys/attest.ts'
 import { createKeyring, type Keyring, originOf } from '../keys/keyring.ts'
@@ -33,7 +33,7 @@ import { rewriteDeprecated } from './deprecated.ts'
 import { STATUSES } from './statuses.ts'
 
 export type HelperAppDeps = {
-  identity: IdentityHolder
+  identity: IdentityCache
   rsa: Pick<RsaKeys, 'make'>
   attest: Attester
   /** See `requestSession` of `identity/obtain.ts`. */
@@ -192,7 +192,7 @@ function parseRequest(name: Endpoint, value: unknown): unknown {
 
 /** Caches one keyring per identity and key generation. A refreshed identity gets new ones. */
 function cacheKeyrings({
-  identity: holder,
+  identity: identityCache,
   rsa,
 }: HelperAppDeps): (
   waitMs: number | undefined,
@@ -200,7 +200,7 @@ function cacheKeyrings({
 ) => Promise<AppKeys> {
   const keyringsOf = memoize((_: AppIdentity) => new Map<number, AppKeys>())
   return async (waitMs, request) => {
-    const active = await holder.get(waitMs)
+    const active = await identityCache.get(waitMs)
     const { generation = active.generation ?? 0 } = request
     const identity = withGeneration(active, generation)
     const keyrings = keyringsOf(active)

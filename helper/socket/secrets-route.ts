@@ -10,7 +10,7 @@ import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { memoize } from '../../sdk/memoize.ts'
 import { SECRETS_ROUTE, WALLET_ROUTE } from '../containers/paths.ts'
 import { type App, json } from '../http.ts'
-import { CDH_WAIT_MS, type IdentityHolder } from '../identity/holder.ts'
+import { CDH_WAIT_MS, type IdentityCache } from '../identity/cache.ts'
 import type { AppIdentity } from '../identity/identity.ts'
 import { MNEMONIC_SECRET } from '../identity/mnemonic-secret.ts'
 import { selectMnemonic } from '../keys/keyring.ts'
@@ -25,7 +25,7 @@ const walletLineOf = memoize(formatWalletLine)
 export function withSecretsRoute(
   app: App,
   initdata: Initdata,
-  holder: Pick<IdentityHolder, 'get'>,
+  identityCache: Pick<IdentityCache, 'get'>,
 ): App {
   const table = readGuardTable(initdata.data)
   if (table === undefined) return app
@@ -40,7 +40,7 @@ export function withSecretsRoute(
       if (!isGuard || (container === undefined && path !== WALLET_ROUTE))
         return await app.handle(request)
       try {
-        const identity = await holder.get(CDH_WAIT_MS)
+        const identity = await identityCache.get(CDH_WAIT_MS)
         requirePinned(identity, initdata)
         if (container === undefined) return json(walletLineOf(identity))
         return json(listSecretsOf(container).map((name) => [name, readSecret(identity, name)]))

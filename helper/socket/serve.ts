@@ -1,6 +1,6 @@
 /**
  * `helper serve`. Reads the pod's configuration from the initdata, starts to obtain the identity
- * (`identity/holder.ts`) and opens the socket at once. An early request waits for the identity.
+ * (`identity/cache.ts`) and opens the socket at once. An early request waits for the identity.
  *
  * The modules that read the chain are large, so they are loaded while the socket already listens.
  * @module
@@ -20,7 +20,7 @@ import { makePodFolder, podSocketOf } from '../containers/pod-socket.ts'
 import { waitForGuard } from '../containers/required.ts'
 import { type App, createAppServer } from '../http.ts'
 import { createAttempts } from '../identity/attempts.ts'
-import { CDH_WAIT_MS, createIdentityHolder, type HolderState } from '../identity/holder.ts'
+import { CDH_WAIT_MS, createIdentityCache, type IdentityState } from '../identity/cache.ts'
 import type { Attester } from '../keys/attest.ts'
 import { createRsaKeys } from '../keys/rsa-keys.ts'
 import { createQuorumCache } from '../quorum/round.ts'
@@ -73,7 +73,7 @@ export type HelperOptions = {
 export type RunningHelper = {
   socketPath: string
   port: number | undefined
-  state: () => HolderState
+  state: () => IdentityState
   stop(): Promise<void>
 }
 
@@ -91,7 +91,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   for (const warning of pod.config.warnings) log('warn', 'config-warning', { warning })
   const cache = createQuorumCache()
   const obtain = createAttempts(pod, cache, options.guardFile)
-  const holder = createIdentityHolder({
+  const identityCache = createIdentityCache({
     obtain: async (signal) => {
       const identity = await obtain(signal)
       log('info', 'granted', { receipts: identity.receipts.join(' ') })
@@ -122,7 +122,11 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   const doctor = (): Promise<DoctorReport> => {
     diagnosis ??= import('../doctor/run.ts')
       .then(({ reportOnHelper }) =>
-        reportOnHelper(pod, () => ({ ...holder.state(), hubRefusals, volume: volumeStatus?.() })),
+        reportOnHelper(pod, () => ({
+          ...identityCache.state(),
+          hubRefusals,
+          volume: volumeStatus?.(),
+        })),
       )
       .then(async ({ healthy, findings }) => {
         const { examineVolumeSupport } = await import('../volume/network/support.ts')
@@ -135,7 +139,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
   }
   const createApp = (carrier: HelperAppDeps['carrier']) =>
     createHelperApp({
-      identity: holder,
+      identity: identityCache,
       rsa,
       attest,
       doctor,
@@ -152,7 +156,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
       log: logRequest,
     })
   const stop = async (): Promise<void> => {
-    holder.stop()
+    identityCache.stop()
     rsa.stop()
     await Promise.all(servers.map(closeServer))
   }
@@ -166,19 +170,23 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
         hubRefusals.splice(MAX_CDH_REFUSALS)
         log('info', 'resource-refused', refusal)
       }
-      const broker = createBrokerApp({ identity: () => holder.get(CDH_WAIT_MS), onRefusal })
+      const broker = createBrokerApp({ identity: () => identityCache.get(CDH_WAIT_MS), onRefusal })
       log('info', 'listening', {
         kbs: await listenOnLoopback(addServer(broker), { port: kbs }, warn),
       })
     }
     const isRestricted = pod.config.containerGuard?.helperAccess !== undefined
     if (isRestricted) await listenForContainers(addServer(createApp('pod-socket')), socketPath)
-    const socketApp = withSecretsRoute(createApp('socket'), pod.initdata, holder)
+    const socketApp = withSecretsRoute(createApp('socket'), pod.initdata, identityCache)
     await listenOnSocket(addServer(socketApp), socketPath, socketMode)
     log('info', 'listening', { socket: socketPath })
     if (volume !== undefined && volumeSocket !== undefined) {
       await prepareSocket(volumeSocket)
-      await listenOnSocket(addServer(createVolumeKeyApp(volume, holder)), volumeSocket, 0o600)
+      await listenOnSocket(
+        addServer(createVolumeKeyApp(volume, identityCache)),
+        volumeSocket,
+        0o600,
+      )
     }
     let port: number | undefined
     if (options.port !== undefined) {
@@ -186,7 +194,7 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
       port = await listenOnLoopback(server, { port: options.port, fd: options.portSocket }, warn)
       log('info', 'listening', { port })
     }
-    return { socketPath, port, state: holder.state, stop }
+    return { socketPath, port, state: identityCache.state, stop }
   } catch (error) {
     await stop()
     throw error
@@ -201,7 +209,7 @@ async function listenForContainers(server: Server, socketPath: string): Promise<
   await listenOnSocket(server, path, 0o666)
 }
 
-function logAttempt(log: HelperLog, state: HolderState): void {
+function logAttempt(log: HelperLog, state: IdentityState): void {
   const { attempts } = state
   if (state.status === 'ready') log('info', 'identity-ready', { attempts })
   else if (state.status === 'retrying')

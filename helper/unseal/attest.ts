@@ -2,7 +2,7 @@
 import type { FoundInitdata } from '../config/find-initdata.ts'
 import { parsePod } from '../config/initdata-file.ts'
 import { createAttempts } from '../identity/attempts.ts'
-import { CDH_WAIT_MS, createIdentityHolder } from '../identity/holder.ts'
+import { CDH_WAIT_MS, createIdentityCache } from '../identity/cache.ts'
 import { createQuorumCache } from '../quorum/round.ts'
 import type { OpenedEnvironment } from './cache.ts'
 
@@ -13,7 +13,7 @@ export async function obtainValues(
 ): Promise<OpenedEnvironment> {
   const pod = parsePod(found)
   for (const warning of pod.config.warnings) warn(warning)
-  const holder = createIdentityHolder({ obtain: createAttempts(pod, createQuorumCache()) })
-  const { appId, environment } = await holder.get(CDH_WAIT_MS).finally(holder.stop)
+  const identityCache = createIdentityCache({ obtain: createAttempts(pod, createQuorumCache()) })
+  const { appId, environment } = await identityCache.get(CDH_WAIT_MS).finally(identityCache.stop)
   return { appId, values: new Map([...environment].map(([name, { value }]) => [name, value])) }
 }

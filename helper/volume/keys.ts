@@ -11,8 +11,8 @@ import { isEigenxError } from '../../sdk/errors.ts'
 import { requestDirect } from '../../sdk/http/node-http.ts'
 import type { VolumeConfig } from '../config/volume.ts'
 import { type App, json } from '../http.ts'
+import type { IdentityCache } from '../identity/cache.ts'
 import { generationsOf, withGeneration } from '../identity/generations.ts'
-import type { IdentityHolder } from '../identity/holder.ts'
 import type { VolumeKeys } from './label.ts'
 
 export type VolumeAccess = { config: VolumeConfig; keys: VolumeKeys }
@@ -29,9 +29,12 @@ export function deriveVolumeKey(appKey: Uint8Array, name: string): Uint8Array {
 }
 
 /** The request has no parameters: the attested configuration alone selects the keys. */
-export function createVolumeKeyApp(config: VolumeConfig, holder: Pick<IdentityHolder, 'get'>): App {
+export function createVolumeKeyApp(
+  config: VolumeConfig,
+  identityCache: Pick<IdentityCache, 'get'>,
+): App {
   const readKeys = async (): Promise<KeyResponse> => {
-    const identity = await holder.get(0)
+    const identity = await identityCache.get(0)
     const keys = generationsOf(identity).map((generation): [number, string] => {
       const { appKey } = withGeneration(identity, generation)
       return [generation, bytesToHex(deriveVolumeKey(appKey, config.name))]

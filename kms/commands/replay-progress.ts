@@ -11,9 +11,9 @@ export async function followWithProgress(
   input: FollowInput,
   report: (line: string) => void,
 ): Promise<FollowedLog> {
-  const { reader, domain, today, memory } = input
+  const { reader, domain, operatorSet, memory } = input
   const source = { epochLog: domain.epochLog, set: epochSetId(domain) }
-  const { count } = await readLogHead({ reader, source }, today.block)
+  const { count } = await readLogHead({ reader, source }, operatorSet.block)
   const downloaded = { posts: 0n }
   const logs: ChainReader['logs'] = async (filter) => {
     const found = await reader.logs(filter)

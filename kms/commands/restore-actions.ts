@@ -235,9 +235,15 @@ function readKeyState(
 ): Promise<Reading | undefined> {
   return withChain<Reading | undefined>(config, async (deps) => {
     const key = deps.tenants?.[index - 1] ?? deps
-    const today = await deps.membership.current()
+    const operatorSet = await deps.membership.current()
     const saved = shares.at(-1)?.output
-    const input = { ...deps, domain: key.domain, today, memory: {}, masterPublicKey: saved?.mpk }
+    const input = {
+      ...deps,
+      domain: key.domain,
+      operatorSet,
+      memory: {},
+      masterPublicKey: saved?.mpk,
+    }
     const report = (line: string) => process.stderr.write(`${labelOf(key.domain)}: ${line}\n`)
     const probeHistory = createHistoryProbe(deps.reader, config.contracts, key.domain)
     let outputs: readonly CertifiedOutput[]
@@ -254,7 +260,7 @@ function readKeyState(
     }
     const latest = outputs.at(-1)
     if (latest === undefined) return undefined
-    const { timestamp } = today.block
+    const { timestamp } = operatorSet.block
     const active =
       outputs.findLast(
         ({ output }) => output.activateAt <= timestamp && output.vetoBy < timestamp,

@@ -30,7 +30,7 @@ export type LatestInput = {
   reader: ChainReader
   domain: Domain
   /** The operator set at the final block. */
-  today: OperatorSet
+  operatorSet: OperatorSet
   /** The newest output of which the backups hold a share. */
   saved: Output
 }
@@ -43,11 +43,11 @@ export type LatestInput = {
 export async function readLatestOutputs(
   input: LatestInput,
 ): Promise<readonly [CertifiedOutput, CertifiedOutput] | undefined> {
-  const { reader, domain, today } = input
+  const { reader, domain, operatorSet } = input
   const source = { epochLog: domain.epochLog, set: epochSetId(domain) }
   const access = { reader, source, span: createSpan() }
   const posts: Post[] = []
-  let next = (await readLogHead(access, today.block)).lastBlock
+  let next = (await readLogHead(access, operatorSet.block)).lastBlock
   while (next > 0n) {
     posts.unshift(...(await readPageBefore(access, 0n, next)))
     const found = lastTwo(input, await toEvents(reader, posts.slice(-MAX_POSTS)))
@@ -65,7 +65,7 @@ export async function readLatestOutputs(
  * @returns `undefined` if the predecessor is further back.
  */
 function lastTwo(
-  { domain, today }: LatestInput,
+  { domain, operatorSet }: LatestInput,
   events: LogEvents,
 ): readonly [CertifiedOutput, CertifiedOutput] | 'contested' | undefined {
   let latest: CertifiedOutput | undefined
@@ -77,7 +77,7 @@ function lastTwo(
     if (entry === undefined || claimsOf(domain, [entry]).length === 0) continue
     const claim = { ...parseCertifiedBody(entry.body), hash: entry.outputHash }
     if (claim.hash === latest?.output.prev) return [claim, latest]
-    if (countSigners(domain, claim, today.operators) === 0) continue
+    if (countSigners(domain, claim, operatorSet.operators) === 0) continue
     if (latest !== undefined && claim.hash !== latest.hash) return 'contested'
     latest ??= claim
   }
@@ -87,11 +87,11 @@ function lastTwo(
 /** Whether the certificate is valid, and includes an honest member. */
 function isHonestlyCertified(
   latest: CertifiedOutput,
-  { domain, today, saved }: LatestInput,
+  { domain, operatorSet, saved }: LatestInput,
 ): boolean {
   const { output, certificate } = latest
   const registeredOf = ({ members }: Output): OperatorInfo[] =>
-    today.operators.filter((operator) =>
+    operatorSet.operators.filter((operator) =>
       members.some(({ address }) => address === lowerHex(operator.address)),
     )
   const signers = countSigners(domain, latest, registeredOf(output))
@@ -100,7 +100,7 @@ function isHonestlyCertified(
     equalBytes(output.mpk, saved.mpk) &&
     output.epoch >= saved.epoch &&
     signers === certificate.signatures.length &&
-    signers > faultsOf(today.operators.length) &&
+    signers > faultsOf(operatorSet.operators.length) &&
     countSigners(domain, latest, registeredOf(saved)) > faultsOf(saved.members.length)
   )
 }

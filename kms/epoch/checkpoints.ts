@@ -61,21 +61,21 @@ const LONG_REPLAY_SECONDS = 12 * 3_600
 export type FetchedCheckpoint = AcceptedCheckpoint & { isOriginVerified: boolean }
 
 /**
- * @param today - The operator set at the final block.
+ * @param operatorSet - The operator set at the final block.
  * @returns `undefined` if no checkpoint is available: the operator then replays the log.
  * `undecided` if a replay would take long and most peers responded, because they may agree shortly.
  */
 export async function fetchCheckpoint(
   cache: EpochCache,
-  today: OperatorSet,
+  operatorSet: OperatorSet,
   search: OriginSearch,
 ): Promise<FetchedCheckpoint | 'undecided' | undefined> {
   const { deps, self, state } = cache.runtime
   const { domain, checkpoints: port } = deps
   if (port === undefined) return undefined
-  const anchor = await findAnchor(cache, port, today, search)
+  const anchor = await findAnchor(cache, port, operatorSet, search)
   if (anchor === undefined) return undefined
-  const { operators } = today
+  const { operators } = operatorSet
   const { mpk, isVerified: isOriginVerified } = anchor
   let responses = 0
   const checkpoint = await collectCheckpoint({
@@ -91,7 +91,7 @@ export async function fetchCheckpoint(
     isTrusted: (active) =>
       (mpk === undefined || equalBytes(active.output.mpk, mpk)) &&
       (isOriginVerified || hasHonestSigner(domain, active, operators)),
-    final: today.block,
+    final: operatorSet.block,
     blockAt: port.blockAt,
   })
   if (checkpoint !== undefined)
@@ -100,7 +100,7 @@ export async function fetchCheckpoint(
       log: withRemovals(state(), checkpoint.log, cache.confirmations),
       isOriginVerified,
     }
-  const isLongReplay = today.block.timestamp - anchor.since > LONG_REPLAY_SECONDS
+  const isLongReplay = operatorSet.block.timestamp - anchor.since > LONG_REPLAY_SECONDS
   return isLongReplay && 2 * responses > operators.length ? 'undecided' : undefined
 }
 
@@ -110,14 +110,14 @@ type Anchor = { mpk: Uint8Array | undefined; isVerified: boolean; since: number 
 async function findAnchor(
   { runtime, operatorsAt }: EpochCache,
   port: CheckpointPort,
-  today: OperatorSet,
+  operatorSet: OperatorSet,
   search: OriginSearch,
 ): Promise<Anchor | undefined> {
   const own = lastWinner(runtime.state().log)?.output
   if (own !== undefined) return { mpk: own.mpk, isVerified: true, since: own.activateAt }
   if (port.masterPublicKey !== undefined)
     return { mpk: port.masterPublicKey, isVerified: true, since: 0 }
-  const scan: OriginSource['scan'] = (cursor) => port.scan(today.block, cursor)
+  const scan: OriginSource['scan'] = (cursor) => port.scan(operatorSet.block, cursor)
   try {
     const origin = await findOrigin({ domain: runtime.deps.domain, scan, operatorsAt }, search)
     if (origin === undefined) return undefined

@@ -7,7 +7,7 @@ import { hostFiles } from '../read/eigenx-data.ts'
 import { type PodPolicyContainer as Container, readPodPolicy } from '../read/policy-data.ts'
 import { DATA_PATH } from '../read/shape.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../types.ts'
-import { nameOf } from '../variable.ts'
+import { variableName } from '../variable.ts'
 
 const PATH = `eigenx.toml#${GUARD_TABLE}.containers`
 /** The first of our rule sets that pins the whole image annotation, which the guard pulls. */
@@ -71,7 +71,7 @@ function readContainers(
 function isGuarded({ name, args, exec, env, mounts }: Container, table: GuardTable): boolean {
   const entry = table.get(name)
   if (entry === undefined) return false
-  const [variables, names] = [new Set(env), new Set(env.map(nameOf))]
+  const [variables, names] = [new Set(env), new Set(env.map(variableName))]
   const copied = new Set(
     mounts.flatMap(({ kind, destination }) =>
       kind === 'files' || kind === 'file' ? destination : [],

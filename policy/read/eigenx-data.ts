@@ -34,7 +34,7 @@ import {
   SERVICE_ACCOUNT,
 } from '../mount-path.ts'
 import type { Finding, PolicyContainer } from '../types.ts'
-import { nameOf } from '../variable.ts'
+import { variableName } from '../variable.ts'
 import {
   DATA_PATH,
   type DataReading,
@@ -133,7 +133,7 @@ function readVariables(
   findings: FindingSink,
 ): readonly string[] {
   const items = readStrings(value, path, findings)
-  const padded = items.map(nameOf).find(isPaddedName)
+  const padded = items.map(variableName).find(isPaddedName)
   if (padded !== undefined) findings.push(finding('ENV_NAME_PADDED', path, quote(padded)))
   return items
 }

@@ -34,7 +34,7 @@ export type FollowInput = {
   domain: Domain
   contracts: OperatorContracts
   /** The operator set at the final block. */
-  today: OperatorSet
+  operatorSet: OperatorSet
   memory: LogProgress
   /** If the caller knows it, a checkpoint with this key is accepted without reading the origin. */
   masterPublicKey?: Uint8Array | undefined
@@ -64,8 +64,8 @@ const sourceOf = (domain: Domain): EpochLogSource => ({
 })
 
 async function catchUp(input: FollowInput): Promise<FollowedLog> {
-  const { reader, domain, contracts, today, memory } = input
-  if (today.operators.some(({ signingKey }) => signingKey.curve === 'bn254'))
+  const { reader, domain, contracts, operatorSet, memory } = input
+  if (operatorSet.operators.some(({ signingKey }) => signingKey.curve === 'bn254'))
     await (await import('../protocol/bn254-mcl.ts')).startBn254()
   // A devnet can revert blocks that it called final.
   if (memory.known !== undefined && !(await isCanonical(reader, memory.known.through))) {
@@ -95,7 +95,7 @@ async function catchUp(input: FollowInput): Promise<FollowedLog> {
         entries: slice.entries.filter(isFinal),
         complaints: slice.complaints.filter(isFinal),
       },
-      today,
+      operatorSet,
       known: work.sets,
       readSetAt: (block) => readOperatorSetAt(reader, contracts, block),
     })
@@ -113,9 +113,9 @@ async function catchUp(input: FollowInput): Promise<FollowedLog> {
 }
 
 async function skipToCheckpoint(input: FollowInput, work: Work): Promise<void> {
-  const { reader, domain, today, memory } = input
+  const { reader, domain, operatorSet, memory } = input
   const { known } = memory
-  const final = today.block
+  const final = operatorSet.block
   if (known !== undefined && final.timestamp - known.through.timestamp <= CHECKPOINT_LAG_SECONDS)
     return
   const { count } = await readLogHead({ reader, source: sourceOf(domain) }, final)
@@ -125,7 +125,7 @@ async function skipToCheckpoint(input: FollowInput, work: Work): Promise<void> {
   const done = new AbortController()
   const checkpoint = await collectCheckpoint({
     domain,
-    peers: today.operators.filter(({ socket }) => socket !== ''),
+    peers: operatorSet.operators.filter(({ socket }) => socket !== ''),
     fetch: (peer) => fetchEndorsement(domain, peer, done.signal),
     isTrusted: ({ output }) => equalBytes(output.mpk, mpk),
     final,
@@ -140,7 +140,7 @@ async function skipToCheckpoint(input: FollowInput, work: Work): Promise<void> {
 
 /** A client derives its identity from this key, so an unverified origin is never enough. */
 async function trustedKey(
-  { reader, domain, contracts, today, memory }: FollowInput,
+  { reader, domain, contracts, operatorSet, memory }: FollowInput,
   work: Work,
 ): Promise<Uint8Array | undefined> {
   const winner = memory.known && lastWinner(memory.known.log)
@@ -148,7 +148,7 @@ async function trustedKey(
   const origin = await findOrigin(
     {
       domain,
-      scan: (cursor) => work.stream.scan(reader, today.block, cursor),
+      scan: (cursor) => work.stream.scan(reader, operatorSet.block, cursor),
       operatorsAt: (block) => readOperatorSetAt(reader, contracts, block),
     },
     work.origin,

@@ -33,7 +33,7 @@ export type PastSetsInput = {
   /** The state before `events`. */
   start: LogState
   events: LogEvents
-  today: OperatorSet
+  operatorSet: OperatorSet
   /** Sets that were read earlier; new ones are added. */
   known: OperatorSetCache
   /** @throws EigenxError CHAIN_* if the set cannot be read */
@@ -85,7 +85,7 @@ async function inferSet(
   { number }: BlockRef,
 ): Promise<OperatorSet | undefined> {
   for (;;) {
-    const sets = [...input.known.values(), input.today]
+    const sets = [...input.known.values(), input.operatorSet]
       .filter((set) => set !== undefined)
       .sort((a, b) => Number(a.block.number - b.block.number))
     const before = sets.findLast(({ block }) => block.number <= number)

@@ -72,13 +72,13 @@ export function isForged(
   domain: Domain,
   certified: Certified,
   previous: Pick<Winner, 'output' | 'tenures'>,
-  { before, today }: Record<'before' | 'today', OperatorSet>,
+  { before, operatorSet }: Record<'before' | 'operatorSet', OperatorSet>,
 ): boolean {
   // A devnet has no newcomer rule, and may replace all members at once.
   if (previous.output.admission.newcomerSeconds === 0) return false
   const { output } = certified
   const signers = new Set(
-    [before, today]
+    [before, operatorSet]
       .flatMap(({ operators }) => signersAmong(domain, certified, operators))
       .filter((signer) => previous.tenures.has(signer)),
   )
@@ -92,7 +92,7 @@ export function isForged(
     output.leaves.some((leave) =>
       isActiveLeaveOf(domain, operator, leave, output.configBlock.timestamp),
     )
-  return today.operators.some(
+  return operatorSet.operators.some(
     (one) => established.includes(one.address) && !members.includes(one.address) && !hasLeft(one),
   )
 }

@@ -99,6 +99,6 @@ export async function followAsClient(
   memory: LogProgress = {},
 ): Promise<FollowedLog> {
   const reader = readerOf(chain)
-  const today = await readOperatorSet(reader, AGED_CONTRACTS)
-  return followLog({ reader, domain: AGED_DOMAIN, contracts: AGED_CONTRACTS, today, memory })
+  const operatorSet = await readOperatorSet(reader, AGED_CONTRACTS)
+  return followLog({ reader, domain: AGED_DOMAIN, contracts: AGED_CONTRACTS, operatorSet, memory })
 }

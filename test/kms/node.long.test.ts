@@ -504,24 +504,24 @@ describe('four operators', () => {
     const reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId })
     for (const domain of [apps, { ...apps, delegation: { chainId, contract } }]) {
       const compare = async (): Promise<void> => {
-        const today = await readOperatorSet(reader, devnet)
+        const operatorSet = await readOperatorSet(reader, devnet)
         const offline = {
-          ...today,
-          operators: today.operators.map((one) => ({ ...one, socket: '' })),
+          ...operatorSet,
+          operators: operatorSet.operators.map((one) => ({ ...one, socket: '' })),
         }
         const { log } = await followLog({
           reader,
           domain,
           contracts: devnet,
-          today: offline,
+          operatorSet: offline,
           memory: {},
         })
         const checkpoint = await collectCheckpoint({
           domain,
-          peers: today.operators,
+          peers: operatorSet.operators,
           fetch: createPeerTransport({ timeoutMs: 10_000, domain }).fetchCheckpoint,
           isTrusted: ({ hash }) => log.winners.some((winner) => winner.hash === hash),
-          final: today.block,
+          final: operatorSet.block,
           blockAt: reader.blockByNumber,
         })
         expect(checkpoint?.log).toEqual({ ...log, winners: log.winners.slice(-1) })

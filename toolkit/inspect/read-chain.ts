@@ -37,37 +37,37 @@ const MAX_DIFFERENCES = 4
 /** @throws EigenxError CHAIN_*, OPERATOR_SET_INVALID, CONTRACT_UNEXPECTED */
 export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<SetFacts> {
   const { reader, config, network } = chain
-  const today = await readOperatorSet(reader, config.contracts)
+  const operatorSet = await readOperatorSet(reader, config.contracts)
   const pinnedKey = network.masterPublicKey ?? config.epoch.masterPublicKey
   const { avs, allocationManager } = config.contracts
   const registry = { contract: 'operator registry', address: avs, abi: operatorRegistryAbi }
   const [{ output: winner, failure }, features, policies, registrar] = await Promise.all([
-    readActive(chain, domainOf(config), today),
+    readActive(chain, domainOf(config), operatorSet),
     Promise.all(
-      today.operators.map(async ({ address, socket: url }) =>
+      operatorSet.operators.map(async ({ address, socket: url }) =>
         url === '' ? undefined : readFeatures({ address, url }, false),
       ),
     ),
     Promise.all(
-      today.operators.map((one) =>
+      operatorSet.operators.map((one) =>
         one.socket && isSecureUrl(one.socket) ? fetchPolicy(one) : undefined,
       ),
     ),
     // Only our own registry is also the AllocationManager.
     avs === allocationManager
-      ? contractAt(reader, { ...registry, block: today.block })('owner', []).catch(
+      ? contractAt(reader, { ...registry, block: operatorSet.block })('owner', []).catch(
           refusalAsNothing('CONTRACT_UNEXPECTED'),
         )
       : undefined,
   ])
-  const established = winner && establishedMembers(winner, today.block.timestamp)
-  const members = (winner?.output.members ?? today.operators).map(({ address }) => {
-    const index = today.operators.findIndex((one) => one.address === address)
+  const established = winner && establishedMembers(winner, operatorSet.block.timestamp)
+  const members = (winner?.output.members ?? operatorSet.operators).map(({ address }) => {
+    const index = operatorSet.operators.findIndex((one) => one.address === address)
     const announced = features[index] ?? []
     const servesAppSign = announced.includes(APP_SIGN_FEATURE)
     return {
       address,
-      url: today.operators[index]?.socket ?? '',
+      url: operatorSet.operators[index]?.socket ?? '',
       isNewcomer: established?.includes(address) === false,
       enforcesPins: announced.includes(GENERATIONS_FEATURE) && !servesAppSign,
       servesAppSign,
@@ -75,7 +75,7 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
   })
   const shared = publishPolicy(config)
   const published = members.map(
-    ({ address }) => policies[today.operators.findIndex((one) => one.address === address)],
+    ({ address }) => policies[operatorSet.operators.findIndex((one) => one.address === address)],
   )
   const differences = members.map(({ address }, index) => {
     const policy = published[index]

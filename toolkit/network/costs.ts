@@ -60,7 +60,7 @@ export function describeFounding(
   else {
     const amount = `about ${(Number(gas) / 1e6).toFixed(1)} million`
     const price =
-      prices && `, or ${ether(Number(formatEther(gas * prices.feePerGas)))} ${today(prices)}`
+      prices && `, or ${ether(Number(formatEther(gas * prices.feePerGas)))} ${atCurrentFee(prices)}`
     lines.push(`  gas  ${amount}${price ?? ''}`)
   }
   if (transfers > 0n)
@@ -88,13 +88,13 @@ export function describeCosts(
 
 function describeGas(wallet: Wallet, epoch: KmsConfig['epoch'], members: number): string {
   const { year, balance } = estimateFunding(wallet, epoch, members)
-  const cost = `about ${ether(members * year)} ${today(wallet)}`
+  const cost = `about ${ether(members * year)} ${atCurrentFee(wallet)}`
   if (balance === 0) return cost
   const months = (12 * balance) / year
   return `${cost}; --fund lasts ${months > 120 ? 'over ten years' : `about ${rounded(months)} months`}`
 }
 
-const today = ({ feePerGas }: Prices): string =>
+const atCurrentFee = ({ feePerGas }: Prices): string =>
   `at today's ${rounded(Number(formatGwei(feePerGas)))} gwei`
 
 const rounded = (value: number): string =>

@@ -59,11 +59,11 @@ export async function readNetworkStatus(
   const reference = { policy, hash: hashPolicy(policy), isNetworkFile: true }
   return withNetworkChain(network, options.rpcUrl, async (chain) => {
     const { config, reader } = chain
-    const today = await readOperatorSet(reader, config.contracts)
+    const operatorSet = await readOperatorSet(reader, config.contracts)
     const logs = await Promise.all(
       [undefined, ...config.delegation].map(async (platform) => ({
         key: platform === undefined ? MASTER_KEY : tenantName(platform),
-        ...(await readActive(chain, domainOf(config, platform), today)),
+        ...(await readActive(chain, domainOf(config, platform), operatorSet)),
       })),
     )
     for (const { key, failure } of logs)
@@ -78,7 +78,7 @@ export async function readNetworkStatus(
       appController: config.contracts.appController,
       nowSeconds: io.now().getTime() / 1000,
     }
-    const { policies, ...set } = await surveyOnce(today.operators, keys, {
+    const { policies, ...set } = await surveyOnce(operatorSet.operators, keys, {
       reference: () => reference,
       probe: createFullProbe(healths, expected),
       whyNoGuestIsServed: (operator, own, platform) => {
@@ -93,10 +93,12 @@ export async function readNetworkStatus(
         return [operator, own ? describeDifferences(policy, own, MAX_DIFFERENCES) : null]
       })
     const list = config.epoch.exactMembers
-    const registered = today.operators.map(({ address }) => lowerHex(address))
+    const registered = operatorSet.operators.map(({ address }) => lowerHex(address))
     return {
       ...set,
-      memberList: assessMemberList(list && compareWithList(list, registered, today.operators))[0],
+      memberList: assessMemberList(
+        list && compareWithList(list, registered, operatorSet.operators),
+      )[0],
       differences: Object.fromEntries(differences),
       reports: Object.fromEntries(
         set.operators.map(({ operator }) => [
@@ -106,7 +108,7 @@ export async function readNetworkStatus(
       ),
       selected,
       chainId: config.chain.chainId,
-      block: Number(today.block.number),
+      block: Number(operatorSet.block.number),
       verified: logs.every(({ failure }) => failure === undefined),
       providers: assessProviders(reader.providers?.() ?? [], config.chain.quorum),
     }
@@ -134,7 +136,7 @@ function createFullProbe(
 export async function readActive(
   { network, reader, config }: NetworkChain,
   domain: Domain,
-  today: OperatorSet,
+  operatorSet: OperatorSet,
 ): Promise<{ output?: Winner | undefined; failure?: string }> {
   const done = new AbortController()
   // With the pin, a checkpoint can be taken although the providers have pruned the DKG's state.
@@ -145,7 +147,7 @@ export async function readActive(
         reader,
         domain,
         contracts: config.contracts,
-        today,
+        operatorSet,
         memory: {},
         masterPublicKey,
       }),

@@ -78,12 +78,13 @@ export async function foundTeam(
       options.exactMembers === true || network.config.epoch.exactMembers !== undefined
     const networkText = formatNetworkFile(hasMemberList ? withMembers(network, list, out) : network)
     const config = await planConfig(SHARED_ADDRESS, {
-      ...{ curve: 'ecdsa', network: out, publicUrl: SHARED_URL, deploy: 'kubernetes' },
-      ...{
-        networkText,
-        rpcUrl: settings.rpcUrls,
-        ...(backupTo && { backupTo }),
-      },
+      curve: 'ecdsa',
+      network: out,
+      publicUrl: SHARED_URL,
+      deploy: 'kubernetes',
+      networkText,
+      rpcUrl: settings.rpcUrls,
+      ...(backupTo && { backupTo }),
     })
     if (kept !== undefined) requireSameSettings(kept, config, configPath)
     await makeOutputFolder(io, folder)

@@ -7,8 +7,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createAppServer } from '../../helper/http.ts'
+import { createIdentityCache } from '../../helper/identity/cache.ts'
 import { openEnvironment } from '../../helper/identity/environment.ts'
-import { createIdentityHolder } from '../../helper/identity/holder.ts'
 import type { AppIdentity } from '../../helper/identity/identity.ts'
 import { createRsaKeys } from '../../helper/keys/rsa-keys.ts'
 import { createHelperApp, type HelperAppDeps } from '../../helper/socket/app.ts'
@@ -31,12 +31,12 @@ const NOT_A_POD = 'this is a test helper: its keys are public, and it cannot att
 export async function startTestHelper(options: TestHelperOptions): Promise<TestHelper> {
   await startMcl()
   const identity = testIdentity(options)
-  const holder = createIdentityHolder({ obtain: async () => identity })
+  const identityCache = createIdentityCache({ obtain: async () => identity })
   const rsa = createRsaKeys()
   const serve = (carrier: HelperAppDeps['carrier']) =>
     createAppServer(
       createHelperApp({
-        identity: holder,
+        identity: identityCache,
         rsa,
         attest: refuseToAttest,
         requestSession: refuseToAttest,
@@ -55,7 +55,7 @@ export async function startTestHelper(options: TestHelperOptions): Promise<TestH
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-test-'))
   const endpoint = join(folder, 'eigenx.sock')
   const stop = async (): Promise<void> => {
-    holder.stop()
+    identityCache.stop()
     rsa.stop()
     for (const server of [socket, loopback]) server.close().closeAllConnections()
     await rm(folder, { recursive: true, force: true })

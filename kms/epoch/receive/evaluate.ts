@@ -54,7 +54,7 @@ export function createPendingResolver(): PendingResolver {
     postponed: 0,
     origin: {},
     finalSets: new Map(),
-    resolve: async (cache, start, { entries, complaints, today, quota }) => {
+    resolve: async (cache, start, { entries, complaints, operatorSet, quota }) => {
       const events = [...entries, ...complaints]
         .map(({ block, logIndex }) => `${block.hash}/${logIndex}`)
         .join()
@@ -62,7 +62,12 @@ export function createPendingResolver(): PendingResolver {
       const postBlocks = new Set(entries.map(({ block }) => block.hash))
       for (const [block, { postBlock }] of setCache)
         if (!postBlocks.has(postBlock)) setCache.delete(block)
-      const result = await resolve(cache, start, { entries, complaints, today, quota }, setCache)
+      const result = await resolve(
+        cache,
+        start,
+        { entries, complaints, operatorSet, quota },
+        setCache,
+      )
       known = quota?.hasDeferred ? undefined : { start, events, result }
       return result
     },
@@ -116,7 +121,7 @@ async function setFor(
   if (block === undefined) return NO_SETS
   const name = `${block.hash}/${block.number}/${block.timestamp}`
   const known = setCache.get(name)
-  if (known === undefined && quota && mustDefer(cache, quota, state, entry, evidence.today))
+  if (known === undefined && quota && mustDefer(cache, quota, state, entry, evidence.operatorSet))
     return NO_SETS
   let set = known?.set
   try {

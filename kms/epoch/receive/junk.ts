@@ -44,11 +44,12 @@ export function mustDefer(
   quota: ReadQuota,
   state: LogState,
   entry: LogEntry,
-  today: OperatorSet,
+  operatorSet: OperatorSet,
 ): boolean {
   const { deps, self } = cache.runtime
   quota.until ??= deps.clock() + self.options.patienceMs
-  if (deps.clock() <= quota.until || isSignedByKnownKeys(cache, state, entry, today)) return false
+  if (deps.clock() <= quota.until || isSignedByKnownKeys(cache, state, entry, operatorSet))
+    return false
   quota.hasDeferred = true
   return true
 }
@@ -58,15 +59,15 @@ function isSignedByKnownKeys(
   { runtime, sets }: EpochCache,
   state: LogState,
   { body, outputHash }: LogEntry,
-  today: OperatorSet,
+  operatorSet: OperatorSet,
 ): boolean {
   const { domain } = runtime.deps
   const { output, certificate } = parseCertifiedBody(body)
   const previous = lastWinner(state)?.output
-  const n = (previous?.members ?? today.operators).length
+  const n = (previous?.members ?? operatorSet.operators).length
   if (certificate.signatures.length <= n - thresholdOf(n)) return false
   const before = previous && sets.get(previous.configBlock.hash)
-  const known = [today, before].map((set) => operatorsByAddress(set?.operators ?? []))
+  const known = [operatorSet, before].map((set) => operatorsByAddress(set?.operators ?? []))
   const statement = outputStatement(domain, attemptIdOf(domain, output), outputHash)
   return certificate.signatures.every(({ operator, signature }) =>
     known.some((operators) => {

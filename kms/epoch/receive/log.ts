@@ -58,7 +58,7 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
     quota,
     entries: snapshot.entries.filter(isFinal),
     complaints: snapshot.complaints.filter(isFinal),
-    today: operators,
+    operatorSet: operators,
     toHead: snapshot.partial === undefined ? snapshot.entries : undefined,
   }
   const progress: { log: LogState; block?: BlockRef } = { log }
@@ -87,7 +87,7 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   const [pending] = await Promise.allSettled([
     heads.resolve(cache, final, {
       quota,
-      today: operators,
+      operatorSet: operators,
       entries: snapshot.entries.filter((entry) => !isFinal(entry)),
       complaints: snapshot.complaints.filter((complaint) => !isFinal(complaint)),
     }),
@@ -130,11 +130,11 @@ async function skipToCheckpoint(
   const isDue = (seconds: number): boolean => heads.isBehind || seconds - finalTime > lagSeconds
   // The clock only saves a request; the chain decides. The read that follows reports a failure.
   if (!isDue(deps.clock() / 1000)) return undefined
-  const today = await deps.membership.current().catch(() => undefined)
-  if (today === undefined || !isDue(today.block.timestamp)) return undefined
-  const checkpoint = await fetchCheckpoint(cache, today, heads.origin)
+  const operatorSet = await deps.membership.current().catch(() => undefined)
+  if (operatorSet === undefined || !isDue(operatorSet.block.timestamp)) return undefined
+  const checkpoint = await fetchCheckpoint(cache, operatorSet, heads.origin)
   if (checkpoint === undefined || checkpoint === 'undecided') return checkpoint
-  await adopt(cache, heads, checkpoint, today.block)
+  await adopt(cache, heads, checkpoint, operatorSet.block)
   return undefined
 }
 

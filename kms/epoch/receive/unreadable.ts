@@ -17,7 +17,7 @@ import type { EpochCache } from '../memory/cache.ts'
 const RECENT_SECONDS = 3600
 
 export type SkipContext = {
-  today: OperatorSet
+  operatorSet: OperatorSet
   /** All entries up to the head, unless the log is being replayed in slices. */
   toHead?: readonly LogEntry[] | undefined
 }
@@ -27,19 +27,19 @@ export function canSkip(
   { runtime, sets }: EpochCache,
   state: LogState,
   entry: LogEntry,
-  { today, toHead }: SkipContext,
+  { operatorSet, toHead }: SkipContext,
 ): boolean {
   const { domain, checkpoints } = runtime.deps
   const certified = parseCertifiedBody(entry.body)
   const previous = lastWinner(state)
   if (previous !== undefined) {
     const before = sets.get(previous.output.configBlock.hash)
-    return before !== undefined && isForged(domain, certified, previous, { before, today })
+    return before !== undefined && isForged(domain, certified, previous, { before, operatorSet })
   }
   const pinned = checkpoints?.masterPublicKey
   if (pinned !== undefined) return !equalBytes(pinned, certified.output.mpk)
-  if (hasRegisteredSigners(domain, certified, today)) return false
-  if (today.block.timestamp - entry.block.timestamp <= RECENT_SECONDS) return true
+  if (hasRegisteredSigners(domain, certified, operatorSet)) return false
+  if (operatorSet.block.timestamp - entry.block.timestamp <= RECENT_SECONDS) return true
   // The founders may all have been replaced. Today's operators have then signed a reshare of that key.
   const isReshare = ({ body }: LogEntry): boolean => {
     const later = unlessRefused(() => parseCertifiedBody(body))
@@ -47,7 +47,7 @@ export function canSkip(
       later !== undefined &&
       !isOrigin(later.output) &&
       equalBytes(later.output.mpk, certified.output.mpk) &&
-      hasRegisteredSigners(domain, later, today)
+      hasRegisteredSigners(domain, later, operatorSet)
     )
   }
   return toHead !== undefined && !toHead.some(isReshare)

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { createIdentityHolder, type HolderState } from '../../../helper/identity/holder.ts'
+import { createIdentityCache, type IdentityState } from '../../../helper/identity/cache.ts'
 import type { AppIdentity } from '../../../helper/identity/identity.ts'
 import { responseSchemas } from '../../../helper/socket/api.ts'
 import type { HelperAppDeps } from '../../../helper/socket/app.ts'
@@ -340,23 +340,23 @@ test('openapi.json names every endpoint', async () => {
 describe('the identity', () => {
   test('the identity is obtained once for all waiting requests', async () => {
     let attempts = 0
-    const holder = createIdentityHolder({
+    const cache = createIdentityCache({
       obtain: async () => {
         attempts++
         return makeIdentity()
       },
     })
-    const [a, b] = await Promise.all([holder.get(), holder.get()])
+    const [a, b] = await Promise.all([cache.get(), cache.get()])
     expect(a).toBe(b)
     expect(attempts).toBe(1)
-    holder.stop()
+    cache.stop()
     expect(a.appKey.every((byte) => byte === 0)).toBe(true)
   })
 
   test('obtaining the identity is retried with backoff, and the last error is reported meanwhile', async () => {
-    const states: HolderState[] = []
+    const states: IdentityState[] = []
     let attempts = 0
-    const holder = createIdentityHolder({
+    const cache = createIdentityCache({
       obtain: async () => {
         if (++attempts < 3) throw new Error('operators are starting')
         return makeIdentity()
@@ -365,17 +365,17 @@ describe('the identity', () => {
       firstPauseMs: 5,
       longestPauseMs: 10,
     })
-    await expect(holder.get()).rejects.toThrow()
-    await expect.poll(() => holder.state().status).toBe('ready')
-    expect((await holder.get()).appId).toBe(APP_ID)
+    await expect(cache.get()).rejects.toThrow()
+    await expect.poll(() => cache.state().status).toBe('ready')
+    expect((await cache.get()).appId).toBe(APP_ID)
     expect(states.map(({ status }) => status)).toEqual(['retrying', 'retrying', 'ready'])
-    holder.stop()
+    cache.stop()
   })
 
   test('a refresh updates the environment, keeps the key, and merges concurrent calls', async () => {
     const found = [makeIdentity()]
     let attempts = 0
-    const holder = createIdentityHolder({
+    const cache = createIdentityCache({
       obtain: async () => {
         const next = { ...makeIdentity(), environmentSha256: String(attempts++) }
         found.push(next)
@@ -383,28 +383,28 @@ describe('the identity', () => {
       },
       freshMs: 0,
     })
-    const first = await holder.get()
-    const [a, b] = await Promise.all([holder.refresh(), holder.refresh()])
-    expect([a, await holder.get()]).toEqual([b, b])
+    const first = await cache.get()
+    const [a, b] = await Promise.all([cache.refresh(), cache.refresh()])
+    expect([a, await cache.get()]).toEqual([b, b])
     expect([first.environmentSha256, a.environmentSha256]).toEqual(['0', '1'])
     expect(a.appKey).toBe(first.appKey)
     expect(a.appKey).toEqual(cluster.appKey)
     expect(found.at(-1)?.appKey.every((byte) => byte === 0)).toBe(true)
-    holder.stop()
+    cache.stop()
     expect(first.appKey.every((byte) => byte === 0)).toBe(true)
   })
 
   test('the identity is unchanged if a refresh is refused or comes too soon', async () => {
     const answers = [async () => makeIdentity(), () => Promise.reject(new Error('refused'))]
     const obtain = () => answers.shift()?.() ?? Promise.reject(new Error('asked too often'))
-    const holder = createIdentityHolder({ obtain, freshMs: 0 })
-    const first = await holder.get()
-    await expect(holder.refresh()).rejects.toThrow('refused')
-    expect(await holder.get()).toBe(first)
+    const cache = createIdentityCache({ obtain, freshMs: 0 })
+    const first = await cache.get()
+    await expect(cache.refresh()).rejects.toThrow('refused')
+    expect(await cache.get()).toBe(first)
     expect(first.appKey).toEqual(cluster.appKey)
-    expect(holder.state().status).toBe('ready')
-    holder.stop()
-    const patient = createIdentityHolder({ obtain: async () => makeIdentity() })
+    expect(cache.state().status).toBe('ready')
+    cache.stop()
+    const patient = createIdentityCache({ obtain: async () => makeIdentity() })
     expect(await patient.refresh()).toBe(await patient.get())
     patient.stop()
   })
@@ -412,11 +412,11 @@ describe('the identity', () => {
   test('an identity that arrives after shutdown is wiped', async () => {
     const identity = makeIdentity()
     let deliver: (identity: AppIdentity) => void = () => {}
-    const holder = createIdentityHolder({
+    const cache = createIdentityCache({
       obtain: () => new Promise((resolve) => (deliver = resolve)),
     })
-    const waiting = holder.get()
-    holder.stop()
+    const waiting = cache.get()
+    cache.stop()
     deliver(identity)
     await expect(waiting).rejects.toMatchObject({ code: 'KEY_NOT_READY' })
     expect(identity.appKey.every((byte) => byte === 0)).toBe(true)

@@ -19,8 +19,8 @@ async function open(settings: Partial<AgedChain>, epoch = LAST) {
   onTestFinished(chain.stop)
   Object.assign(chain, { isArchive: false, endorsing: undefined }, settings)
   const reader = readerOf(chain)
-  const today = await readOperatorSet(reader, AGED_CONTRACTS)
-  return { chain, input: { reader, today, domain: AGED_DOMAIN } }
+  const operatorSet = await readOperatorSet(reader, AGED_CONTRACTS)
+  return { chain, input: { reader, operatorSet, domain: AGED_DOMAIN } }
 }
 
 async function latestWith(settings: Partial<AgedChain>, saved = log.winner(0).output) {

@@ -23,7 +23,7 @@ export const DOMAIN: Domain = {
 const BLOCK_SECONDS = 2
 
 type Block = BlockRef & { entries: LogEntry[]; complaints: LogComplaint[] }
-type Place = Pick<LogEntry, 'block' | 'logIndex' | 'poster'>
+type LogPosition = Pick<LogEntry, 'block' | 'logIndex' | 'poster'>
 type Transaction = (block: Block) => void
 
 /** How one node reaches the chain. */
@@ -109,7 +109,7 @@ export function createChain(
       block: ref(block),
     }
   }
-  const place = (block: Block): Place => ({
+  const place = (block: Block): LogPosition => ({
     block: ref(block),
     logIndex: block.entries.length + block.complaints.length,
     poster: DOMAIN.avs,
@@ -121,12 +121,12 @@ export function createChain(
   const includeAll = (transactions: readonly Transaction[]): void => {
     for (const transaction of transactions) transaction(tip())
   }
-  const addComplaint = (block: Block, complaint: Omit<LogComplaint, keyof Place>): void => {
+  const addComplaint = (block: Block, complaint: Omit<LogComplaint, keyof LogPosition>): void => {
     const placed = { ...complaint, ...place(block) }
     block.complaints.push(placed)
     allComplaints.push(placed)
   }
-  const addEntry = (block: Block, entry: Omit<LogEntry, keyof Place>): void => {
+  const addEntry = (block: Block, entry: Omit<LogEntry, keyof LogPosition>): void => {
     const placed = { ...entry, ...place(block) }
     block.entries.push(placed)
     allEntries.push(placed)

@@ -23,7 +23,7 @@ it.each([
       domain: DOMAIN,
       start: EMPTY_LOG,
       events: { entries: [entryOf(GENESIS, 1_010)], complaints: [] },
-      today: setAt(blockAt(CONFIG_BLOCK.number + 100n)),
+      operatorSet: setAt(blockAt(CONFIG_BLOCK.number + 100n)),
       known: new Map([[blockKeyOf(earlier), setAt(earlier)]]),
       readSetAt: async (block) => setAt(block, then),
     })

@@ -64,8 +64,8 @@ it.each([
       operator: address,
       signature: signStatement(key, statement),
     }))
-    const today = setOf([...log.members.slice(0, registered), ...newcomers])
-    const sets = { before: setOf(log.members), today }
+    const operatorSet = setOf([...log.members.slice(0, registered), ...newcomers])
+    const sets = { before: setOf(log.members), operatorSet }
     expect(isForged(AGED_DOMAIN, { output, certificate: { signatures } }, previous, sets)).toBe(
       forged,
     )

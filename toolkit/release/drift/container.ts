@@ -14,7 +14,7 @@ import type { Refuse } from '../../../policy/prepare/refusals.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { isServiceLink } from '../../../policy/prepare/service-links.ts'
 import { isFiles, isInMemory, isScratch } from '../../../policy/prepare/volumes.ts'
-import { nameOf } from '../../../policy/variable.ts'
+import { variableName } from '../../../policy/variable.ts'
 import { VOLUME_DEVICE_PATH } from '../../../policy/volume-device.ts'
 import type { Container } from '../../assessment/policy-data.ts'
 import { listFields } from '../folder/manifest-facts.ts'
@@ -86,7 +86,7 @@ function inferImage(released: Container, fields: readonly string[]): ImageConfig
   const ownArgs = fields.filter((field) => field.startsWith('args[')).length
   return {
     entrypoint: written.has('command') ? [] : args.slice(0, args.length - ownArgs),
-    env: [...overridden_env, ...env.filter((one) => !written.has(`env.${nameOf(one)}`))],
+    env: [...overridden_env, ...env.filter((one) => !written.has(`env.${variableName(one)}`))],
     workingDir: cwd,
     user: String(user.uid),
     passwd: `user:x:${user.uid}:${user.gid}`,
@@ -129,7 +129,7 @@ function* compareVariables(
     new Map(Object.entries({ ...one.env_shapes, ...one.boot_values }))
   // `NAME=value`, or only the name if the cluster fills in the value.
   const variablesOf = ({ env, open_env }: Container): Map<string, string> =>
-    new Map([...env, ...open_env].map((one) => [nameOf(one), one]))
+    new Map([...env, ...open_env].map((one) => [variableName(one), one]))
   const [found, expected] = [variablesOf(actual), variablesOf(released)]
   const [shapes, expectedShapes] = [shapesOf(actual), shapesOf(released)]
   for (const [name, variable] of expected)
@@ -148,8 +148,11 @@ function* compareVariables(
   }
   // containerd sends the image's value too, and the rules deny a repeated name.
   for (const variable of without(actual.overridden_env ?? [], released.overridden_env ?? []))
-    if (found.get(nameOf(variable)) === variable && !isServiceLink(manifest, nameOf(variable)))
-      yield [`env.${nameOf(variable)}`, 'In the release, only the image sets this variable.']
+    if (
+      found.get(variableName(variable)) === variable &&
+      !isServiceLink(manifest, variableName(variable))
+    )
+      yield [`env.${variableName(variable)}`, 'In the release, only the image sets this variable.']
 }
 
 function* compareMounts(

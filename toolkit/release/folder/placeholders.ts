@@ -7,7 +7,7 @@ import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { allContainers } from '../../../policy/prepare/pod-spec.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Finding } from '../../../policy/types.ts'
-import { nameOf } from '../../../policy/variable.ts'
+import { variableName } from '../../../policy/variable.ts'
 
 type Container = {
   name: string
@@ -61,7 +61,7 @@ export function checkCommandPlaceholders(
   { name: container, args, exec, env, open_env: open }: Container,
   ofImages: readonly string[],
 ): Finding[] {
-  const variables = new Set([...env, ...open].map(nameOf))
+  const variables = new Set([...env, ...open].map(variableName))
   return [args, ...exec].flatMap((words) => {
     const subject = words === args ? 'The command' : 'A probe or hook'
     const script = findScript(words)

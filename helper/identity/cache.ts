@@ -1,6 +1,6 @@
 /**
- * Holds the identity of a running helper. While it cannot be obtained (the network is late,
- * operators are down, the release is not confirmed), the holder retries with backoff. Requests wait
+ * Caches the identity of a running helper. While it cannot be obtained (the network is late,
+ * operators are down, the release is not confirmed), the cache retries with backoff. Requests wait
  * through transient failures, because the CDH asks only once for each sealed value.
  *
  * A refresh fetches the environment of a newer release. It never changes the app key or the
@@ -21,7 +21,7 @@ const RETRY_WINDOW_MS = 55_000
 /** Caps the backoff while a request is waiting. */
 const WAITING_PAUSE_MS = 3000
 
-export type HolderState =
+export type IdentityState =
   | { status: 'starting'; attempts: number }
   | {
       status: 'retrying'
@@ -32,7 +32,7 @@ export type HolderState =
     }
   | { status: 'ready'; attempts: number; marks: AppIdentity['marks'] }
 
-export type IdentityHolder = {
+export type IdentityCache = {
   /**
    * Waits through transient failures. Any other failure is thrown at once, until the next attempt.
    * @param waitMs - After this long the last failure is thrown, if there is one. Default: 55 s.
@@ -43,14 +43,14 @@ export type IdentityHolder = {
    * @throws the round's error; the identity is then unchanged.
    */
   refresh(): Promise<AppIdentity>
-  state(): HolderState
+  state(): IdentityState
   /** Ends retries and overwrites the app key. */
   stop(): void
 }
 
-export type HolderOptions = {
+export type IdentityCacheOptions = {
   obtain: (signal: AbortSignal) => Promise<AppIdentity>
-  onAttempt?: (state: HolderState) => void
+  onAttempt?: (state: IdentityState) => void
   firstPauseMs?: number
   longestPauseMs?: number
   /** Minimum age of an identity before it is refreshed. @default 10000 */
@@ -63,12 +63,12 @@ type Waiter = {
   reject: (reason: unknown) => void
 }
 
-export function createIdentityHolder(options: HolderOptions): IdentityHolder {
+export function createIdentityCache(options: IdentityCacheOptions): IdentityCache {
   const { obtain, onAttempt, firstPauseMs = 1000, longestPauseMs = 30_000 } = options
   const { freshMs = 10_000 } = options
   const stopped = new AbortController()
   const waiters = new Set<Waiter>()
-  let state: HolderState = { status: 'starting', attempts: 0 }
+  let state: IdentityState = { status: 'starting', attempts: 0 }
   let identity: AppIdentity | undefined
   let failure: { reason: unknown; atMs: number; jitter: number } | undefined
   /** Set between two attempts. */
@@ -174,7 +174,7 @@ function wipe({ appKey, keys }: AppIdentity): void {
   for (const key of [appKey, ...(keys?.values() ?? [])]) key.fill(0)
 }
 
-function describeFailure(reason: unknown, attempts: number): HolderState {
+function describeFailure(reason: unknown, attempts: number): IdentityState {
   return {
     status: 'retrying',
     attempts,

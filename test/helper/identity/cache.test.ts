@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   CDH_WAIT_MS,
-  createIdentityHolder,
-  type IdentityHolder,
-} from '../../../helper/identity/holder.ts'
+  createIdentityCache,
+  type IdentityCache,
+} from '../../../helper/identity/cache.ts'
 import type { AppIdentity } from '../../../helper/identity/identity.ts'
 import { verifyKeyProof } from '../../../sdk/browser.ts'
 import type { Client } from '../../../sdk/client/client.ts'
@@ -32,7 +32,7 @@ function refusedWith(...codes: string[]): EigenxError {
   return new EigenxError('QUORUM_NOT_REACHED', 'refused', { needed: 2, got: 0, refusals })
 }
 
-const clientFor = (identity: IdentityHolder): Client =>
+const clientFor = (identity: IdentityCache): Client =>
   clientOf(makeHelper(identityWith(), { identity }))
 
 describe('a request before the helper has the key', () => {
@@ -42,15 +42,15 @@ describe('a request before the helper has the key', () => {
 
   test('waits through retries, and cuts a long backoff short', async () => {
     const obtain = vi.fn<() => Promise<AppIdentity>>().mockRejectedValue(outage)
-    const holder = createIdentityHolder({ obtain })
+    const cache = createIdentityCache({ obtain })
     await vi.advanceTimersByTimeAsync(120_000)
     obtain.mockClear()
-    const waiting = Promise.all(Array.from({ length: 50 }, () => holder.get(CDH_WAIT_MS)))
+    const waiting = Promise.all(Array.from({ length: 50 }, () => cache.get(CDH_WAIT_MS)))
     await vi.advanceTimersByTimeAsync(15_000)
     expect(obtain.mock.calls.length).toBeLessThanOrEqual(11)
     obtain.mockResolvedValue(identityWith())
     await vi.advanceTimersByTimeAsync(3000)
-    expect(holder.state().status).toBe('ready')
+    expect(cache.state().status).toBe('ready')
     expect(await waiting).toHaveLength(50)
   })
 
@@ -61,7 +61,7 @@ describe('a request before the helper has the key', () => {
     'a request with a limit of %i ms gets the last error after %i to %i ms',
     async (waitMs, least, most) => {
       const failed = vi.fn()
-      createIdentityHolder({ obtain: () => Promise.reject(outage) })
+      createIdentityCache({ obtain: () => Promise.reject(outage) })
         .get(waitMs)
         .catch(failed)
       await vi.advanceTimersByTimeAsync(least - 1)
@@ -73,9 +73,9 @@ describe('a request before the helper has the key', () => {
 
   test('gets a permanent refusal at once', async () => {
     const refusal = refusedWith('TIMEOUT', 'RELEASE_MISMATCH', 'RELEASE_MISMATCH')
-    const holder = createIdentityHolder({ obtain: () => Promise.reject(refusal) })
-    await expect(holder.get()).rejects.toBe(refusal)
-    await expect(holder.get()).rejects.toBe(refusal)
+    const cache = createIdentityCache({ obtain: () => Promise.reject(refusal) })
+    await expect(cache.get()).rejects.toBe(refusal)
+    await expect(cache.get()).rejects.toBe(refusal)
   })
 })
 
@@ -87,7 +87,7 @@ describe.each<[string, Record<string, string>, Record<string, string>]>([
   test('a refresh updates a running pod’s secrets, but not its mnemonic', async () => {
     let secrets = before
     const client = clientFor(
-      createIdentityHolder({ obtain: async () => identityWith(secrets), freshMs: 0 }),
+      createIdentityCache({ obtain: async () => identityWith(secrets), freshMs: 0 }),
     )
     const mnemonic = await client.getMnemonic()
     secrets = { ...after, DB: 'new' }
@@ -96,10 +96,10 @@ describe.each<[string, Record<string, string>, Record<string, string>]>([
   })
 
   test('a running client detects that its helper restarted with another mnemonic', async () => {
-    const holder = createIdentityHolder({ obtain: async () => identityWith(before) })
-    const client = clientFor(holder)
+    const cache = createIdentityCache({ obtain: async () => identityWith(before) })
+    const client = clientFor(cache)
     await client.getMnemonic()
-    holder.get = async () => identityWith(after)
+    cache.get = async () => identityWith(after)
     await expect(client.getStorageKey()).rejects.toMatchObject({ code: 'KEY_MISMATCH' })
     expect(await client.getStorageKey('named')).toHaveLength(32)
   })
@@ -108,10 +108,10 @@ describe.each<[string, Record<string, string>, Record<string, string>]>([
 test.each([{ appId: `0x${'b'.repeat(40)}` }, { masterPublicKey: new Uint8Array(96) }])(
   'a client refuses a helper that restarts with another origin (%#)',
   async (change) => {
-    const holder = createIdentityHolder({ obtain: async () => identityWith() })
-    const client = clientFor(holder)
+    const cache = createIdentityCache({ obtain: async () => identityWith() })
+    const client = clientFor(cache)
     await client.info()
-    holder.get = async () => ({ ...identityWith(), ...change })
+    cache.get = async () => ({ ...identityWith(), ...change })
     await expect(client.getMnemonic()).rejects.toMatchObject({ code: 'KEY_MISMATCH' })
   },
 )
@@ -148,7 +148,7 @@ test('onChange reports a listener that throws or rejects, and keeps watching', a
     })
     .mockRejectedValueOnce(new Error('rejected'))
   const third = new Promise((resolve) => listener.mockImplementation(resolve))
-  const stop = clientFor(createIdentityHolder({ obtain, freshMs: 0 })).onChange(listener, 1)
+  const stop = clientFor(createIdentityCache({ obtain, freshMs: 0 })).onChange(listener, 1)
   await third
   stop()
   expect(logged.mock.calls.map(([, error]) => error.message)).toEqual(['thrown', 'rejected'])
