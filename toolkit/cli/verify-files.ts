@@ -23,11 +23,7 @@ export type GivenFiles = {
 }
 
 /** @throws UsageError */
-export async function readFiles(
-  io: Io,
-  paths: readonly string[],
-  certificates: readonly Uint8Array[],
-): Promise<GivenFiles> {
+export async function readFiles(io: Io, paths: readonly string[]): Promise<GivenFiles> {
   const found = new Map<'evidence' | 'NitroTPM document' | 'initdata', Uint8Array>()
   for (const path of paths) {
     const saved = await readInput(io, path, DOCUMENT)
@@ -43,7 +39,7 @@ export async function readFiles(
     found.set(kind, bytes ?? saved)
   }
   const [bytes, document] = [found.get('evidence'), found.get('NitroTPM document')]
-  const evidence = bytes && recogniseEvidence(bytes, certificates)
+  const evidence = bytes && recogniseEvidence(bytes)
   const initdata = found.get('initdata')
   return evidence && document
     ? { evidence: withDocument(evidence, document), initdata }

@@ -18,6 +18,7 @@ import { newestCollateral } from '../../certs/intel/collateral-choice.ts'
 import { checkReplay } from '../../certs/intel/event-log.ts'
 import type { TdxSources } from '../../certs/intel/verify.ts'
 import type { KeptEvidence } from '../../certs/kinds.ts'
+import { addCertificates } from '../../certs/missing-vcek.ts'
 import { AWS_METHOD, PROCESSORS } from '../../certs/platforms.ts'
 import {
   appraiseEvidence,
@@ -73,16 +74,14 @@ export type VerifyInput = AppOptions &
 const REPORT_DATA_BYTES = 64
 
 export async function verifyFiles(io: Io, input: VerifyInput): Promise<ExitCode> {
-  const certificates = await readCertificates(io, input.certificate ?? [])
-  const files = await readFiles(io, input.files, certificates)
+  const files = await readFiles(io, input.files)
   if (files.ofApp !== undefined) {
     if ((input.reportData ?? input.eventLog) !== undefined)
       throw new UsageError(
         `--report-data and --event-log do not go with an app's ${files.ofApp.kind}`,
       )
     const nowSeconds = Math.floor(parseDate(input.at, io).getTime() / 1000)
-    const verifier = await readVerifier(io, input, nowSeconds)
-    return verifyAppDocument(io, files.ofApp, input, { ...verifier, certificates })
+    return verifyAppDocument(io, files.ofApp, input, await readVerifier(io, input, nowSeconds))
   }
   const { verification } = await runVerification(io, input, files)
   if (input.json) io.out(JSON.stringify(verification, null, 2))
@@ -100,8 +99,7 @@ export async function runVerification(
 ): Promise<Opened & { verification: Verification; hasEvidence: boolean }> {
   const at = parseDate(input.at, io)
   const wanted = parseReportData(input.reportData)
-  const files =
-    given ?? (await readFiles(io, input.files, await readCertificates(io, input.certificate ?? [])))
+  const files = given ?? (await readFiles(io, input.files))
   const { evidence, document } = files
   rejectUnusedOptions(input, files)
   const nowSeconds = Math.floor(at.getTime() / 1000)
@@ -119,6 +117,8 @@ export async function runVerification(
 type Verifier = {
   trust: EvidenceTrust
   policy: EvidencePolicy
+  /** Those of `--certificate`. */
+  certificates: readonly Uint8Array[]
   /** A CCEL that must replay to the registers of a TDX quote. */
   eventLog: Uint8Array | undefined
   /** Unix seconds. */
@@ -149,6 +149,7 @@ async function readVerifier(io: Io, input: VerifyInput, nowSeconds: number): Pro
       azure: { ...INSPECTION_POLICY.azure, snp: inspection },
       crl: { required: crls.length > 0, graceSeconds: 0 },
     },
+    certificates: await readCertificates(io, input.certificate ?? []),
     eventLog: input.eventLog === undefined ? undefined : await readEventLog(io, input.eventLog),
     nowSeconds,
   }
@@ -237,10 +238,11 @@ function verifyAll(input: Verifiable): Opened & Omit<Verification, 'at' | 'trust
 
 function open(
   kept: KeptEvidence,
-  { trust, policy, eventLog, nowSeconds }: Verifier,
+  { trust, policy, certificates, eventLog, nowSeconds }: Verifier,
   checks: Check[],
 ): Claims | AzureClaims {
-  const claims = verifyEvidence(kept.parse(), trust, policy, nowSeconds, checks)
+  const evidence = addCertificates(kept.parse(), certificates, trust.anchors)
+  const claims = verifyEvidence(evidence, trust, policy, nowSeconds, checks)
   if (eventLog !== undefined && claims.tee === 'tdx')
     checkReplay(parseCcel(eventLog), claims.rtmrs, checks)
   return claims

@@ -1,6 +1,7 @@
 /** `verify` with files as tools print and editors save them, and with NitroTPM documents. */
 import { describe, expect, it } from 'vitest'
 import { encodeSnpRoots } from '../../../certs/amd/anchors.ts'
+import { openVcek } from '../../../certs/amd/vcek.ts'
 import { encodeWireSnpEvidence } from '../../../certs/amd/wire.ts'
 import { encodeWireAwsEvidence } from '../../../certs/aws/wire.ts'
 import { encodeCertificatePem } from '../../../certs/x509/pem.ts'
@@ -10,7 +11,7 @@ import { SIMULATED_INSTANCE, SIMULATED_PCR4 } from '../../../toolkit/sim/aws.ts'
 import { amd, issueAws, nitro } from '../../certs/aws/kit.ts'
 import { issueTdx } from '../../certs/intel/kit.ts'
 import { runCli } from '../../kit/cli.ts'
-import { NOW } from '../../kit/snp-authority.ts'
+import { authorityOf, NOW } from '../../kit/snp-authority.ts'
 import { annotated, makeInitdata } from '../../kms/kit.ts'
 
 const toml = makeInitdata()
@@ -77,6 +78,20 @@ it.each<[string, string | Uint8Array]>([
   ['bare base64', toBase64(leaf)],
 ])('a certificate with %s is read', async (_, leaf) => {
   expect(await verify(`report --certificate leaf ${AMD}`, { leaf })).toMatchObject({ code: 0 })
+})
+
+it('--certificate replaces a host’s outdated VCEK', async () => {
+  const { anchors, issue } = await authorityOf()
+  const {
+    report,
+    certificates: [leaf = new Uint8Array()],
+  } = await issue()
+  const { tcb } = openVcek(leaf, anchors).id
+  const earlier = await issue({}, { leaf: { tcb: { ...tcb, snp: tcb.snp - 1 } } })
+  const file = encodeWireSnpEvidence({ report, certificates: earlier.certificates })
+  const files = { file, leaf, 'amd.json': encodeSnpRoots(anchors) }
+  expect(await verify(`file ${AMD}`, files)).toMatchObject({ code: 1 })
+  expect(await verify(`file --certificate leaf ${AMD}`, files)).toMatchObject({ code: 0 })
 })
 
 it('a truncated certificate is refused with file, line and cause', async () => {
