@@ -37,14 +37,15 @@ export async function* listReleases(
       signal,
     })
     if (status === 404) return
-    const names = ReleaseList.safeParse(tryJson(body)).data?.releases
-    if (names === undefined)
+    const list = tryJson(body)
+    // Unlike `safeParse`, `validate` stops at the first value of a wrong type.
+    if (!z.validate(ReleaseList, list))
       throw new EigenxError(
         'BODY_UNAVAILABLE',
         `An operator sent no list of releases (status ${status}).`,
         { hash: '' },
       )
-    const places = names.flatMap((name) => parsePlace(name) ?? [])
+    const places = list.releases.flatMap((name) => parsePlace(name) ?? [])
     yield* places
     const last = places.at(-1)
     if (last === undefined || places.length < PAGE_SIZE || storedReleaseName(last) <= after) return
