@@ -239,7 +239,7 @@ describe('init', () => {
     `---\nkind: Service\nspec:\n  ports: [${ports.map((port) => `{ port: 8${port}, targetPort: ${port} }`)}]\n`
 
   test('writes the domain and the port, and publishes that port no longer', async () => {
-    expect(await plan('App.Example.com.', PLAIN + serviceOf(3000))).toEqual({
+    expect(await plan('App.Example.com.', PLAIN + serviceOf(3000))).toMatchObject({
       settings: { https: DOMAIN, https_port: 3000 },
       draft: PLAIN,
     })
@@ -249,12 +249,23 @@ describe('init', () => {
 
   test('takes a published port for the port behind it, unless the pod declares both', async () => {
     const service = '---\nkind: Service\nspec: { ports: [{ port: 80, targetPort: 3000 }] }\n'
-    expect(await plan(`${DOMAIN}=80`, PLAIN + service)).toEqual({
+    expect(await plan(`${DOMAIN}=80`, PLAIN + service)).toMatchObject({
       settings: { https: DOMAIN, https_port: 3000 },
       draft: PLAIN,
     })
     const both = withLines('ports: [{ containerPort: 80 }, { containerPort: 3000 }]')
     expect((await plan(`${DOMAIN}=80`, both + service)).settings.https_port).toBe(80)
+  })
+
+  test('writes a public Service, which an existing app does not get', async () => {
+    const { all, said } = await prepare(PLAIN + (await plan(DOMAIN, PLAIN)).service)
+    const [{ metadata, spec }] = first.all('Service')
+    const annotations = { 'service.beta.kubernetes.io/aws-load-balancer-scheme': 'internet-facing' }
+    expect(metadata).toEqual({ name: 'web-https' })
+    expect(all('Service').filter((one) => one.spec.type === 'LoadBalancer')).toMatchObject([
+      { metadata: { ...metadata, annotations }, spec },
+    ])
+    expect(said).not.toContain('PORT_')
   })
 
   test('says how to name a port that is not obvious', async () => {

@@ -99,7 +99,8 @@ export async function initApp(
 
   const settings = settingsPath(path)
   await makeOutputFolder(io, folder)
-  if (manifest) await writeOutput(io, manifest.path, https?.draft ?? manifest.text)
+  if (manifest)
+    await writeOutput(io, manifest.path, (https?.draft ?? manifest.text) + (https?.service ?? ''))
   if (settingsText !== undefined) await writeOutput(io, settings, settingsText)
   // eigenx.toml comes last: an interrupted run can be repeated.
   await writeOutput(io, path, config)

@@ -4,13 +4,20 @@ import { domainToASCII } from 'node:url'
 import { isPeerPod } from '../../../policy/prepare/persistent-volume.ts'
 import { parseManifestFile, parsePod } from '../../../policy/prepare/pod.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
+import { formatObjects } from '../../compose/format.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
+import { AWS_SCHEME, PUBLIC_SCHEME } from '../../load-balancers.ts'
 import { isHttpsDomain, type PrepareTable } from '../../settings/prepare-options.ts'
 import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
 import { findHttpsObstacle } from '../prepare/https.ts'
+import { makeServices, nameService } from '../prepare/https-objects.ts'
 import { chooseAppPort, findPublishedTarget, listTcpPorts } from '../prepare/https-port.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
 import { isSimulatedClass } from '../prepare/volume.ts'
+
+const COMMENTS = {
+  apiVersion: 'The load balancer of the HTTPS sidecar, which "deploy" adds to the pod.',
+}
 
 export type HttpsFlag = { domain: string; port: number | undefined }
 
@@ -35,6 +42,7 @@ export function parseHttpsFlag(
 
 /**
  * @param draft - The manifest that `init` is about to write. Without it, the folder has its own.
+ * @returns `service` is the sidecar's public Service, to be appended to the draft. No conversion writes it.
  * @throws UsageError, for a pod that `deploy` would refuse
  */
 export async function planInitHttps(
@@ -45,7 +53,7 @@ export async function planInitHttps(
     draft,
     runtimeClass,
   }: { folder: string; draft: string | undefined; runtimeClass: string | undefined },
-): Promise<{ settings: PrepareTable; draft: string | undefined }> {
+): Promise<{ settings: PrepareTable; draft: string | undefined; service: string }> {
   const text = draft ?? (await readTextInput(io, join(folder, DEFAULT_MANIFEST), MANIFEST))
   const manifest = parsePod(text, undefined, () => {})
   const pod = { ...manifest.pod, ...(runtimeClass && { runtimeClassName: runtimeClass }) }
@@ -64,7 +72,15 @@ export async function planInitHttps(
   io.err(
     `"deploy" closes port ${port}, and serves it as https://${domain} through a load balancer. The certificate is kept on a volume. It comes from Let’s Encrypt, whose terms you accept by deploying.`,
   )
-  return { settings: { https: domain, https_port: port }, draft: draft && unpublish(draft, port) }
+  if (draft === undefined)
+    io.err(
+      `note: --https: with the AWS Load Balancer Controller, the Service ${nameService(manifest.name)} needs the annotation ${AWS_SCHEME}: ${PUBLIC_SCHEME}. See docs/how-to/https.md#the-load-balancer`,
+    )
+  return {
+    settings: { https: domain, https_port: port },
+    draft: draft && unpublish(draft, port),
+    service: `---\n${formatObjects(makeServices(manifest, true), COMMENTS)}`,
+  }
 }
 
 /** Takes the port out of the manifest's Services, and drops a Service that has no other. */

@@ -98,10 +98,15 @@ export const makeProgram = (manifest: Manifest, program: string): Fields => ({
   binaryData: { [posix.basename(SIDECAR_PATH)]: Buffer.from(program).toString('base64') },
 })
 
-export const makeServices = (manifest: Manifest, selector: Fields, isPublic: boolean): Fields[] =>
+export function selectorOf({ workload, template }: Manifest): Fields {
+  const { matchLabels } = asRecord(asRecord(workload.value.spec).selector)
+  return asRecord(matchLabels ?? asRecord(template.value.metadata).labels)
+}
+
+export const makeServices = (manifest: Manifest, isPublic: boolean): Fields[] =>
   makeLoadBalancers({
     ...metadataOf(manifest, nameService(manifest.name)),
-    selector,
+    selector: selectorOf(manifest),
     ports: [
       { name: 'https', port: 443, targetPort: SIDECAR_PORTS.https },
       { name: 'http', port: 80, targetPort: SIDECAR_PORTS.http },

@@ -24,6 +24,7 @@ import {
   nameService,
   PROGRAM_VOLUME,
   SIDECAR,
+  selectorOf,
 } from './https-objects.ts'
 import { chooseAppPort, closePort } from './https-port.ts'
 import { isSimulatedClass } from './volume.ts'
@@ -93,9 +94,8 @@ export async function planHttps(
     )
   const closed = closePort(manifest.pod, appPort)
   const objects = [
-    ...(lacks('Service')
-      ? makeServices({ ...manifest, pod: closed.pod }, selectorOf(manifest), false)
-      : []),
+    // Not public: version 0.8.0 wrote this Service too, and a controller may have made it internal.
+    ...(lacks('Service') ? makeServices({ ...manifest, pod: closed.pod }, false) : []),
     ...(!claim && lacks('PersistentVolumeClaim') ? [makeClaim(manifest, !isServed)] : []),
     makeProgram(manifest, program),
   ]
@@ -142,11 +142,6 @@ function findMountedClaim(manifest: Manifest): Claim | undefined {
   const claims = listClaims(manifest)
   const mounts = allContainers(manifest.pod).flatMap(({ volumeMounts = [] }) => volumeMounts)
   return mounts.map(({ name }) => claims.get(name)).find((claim) => claim !== undefined)
-}
-
-function selectorOf({ workload, template }: Manifest): Readonly<Record<string, unknown>> {
-  const { matchLabels } = asRecord(asRecord(workload.value.spec).selector)
-  return asRecord(matchLabels ?? asRecord(template.value.metadata).labels)
 }
 
 const reportWholeMount = (container: string): Finding =>
