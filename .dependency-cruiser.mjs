@@ -44,7 +44,7 @@ export const KMS = [
 const TOOLKIT = [
   ['built', 'io.ts'],
   ['app-label.ts', 'ignore-files.ts', 'lock.ts', 'terminal.ts', 'toml-edit.ts'],
-  ['eigenx-toml.ts', 'logs', 'manager', 'oci'],
+  ['eigenx-toml.ts', 'load-balancers.ts', 'logs', 'manager', 'oci'],
   ['chain', 'image'],
   ['settings'],
   ['network', 'secrets'],
@@ -95,12 +95,6 @@ export default {
       severity: 'error',
       from: {},
       to: { circular: true },
-    },
-    {
-      name: 'only init imports the conversion of Compose files',
-      severity: 'error',
-      from: { pathNot: '^(toolkit/compose/|toolkit/release/init/compose\\.ts$|test/)' },
-      to: { path: '^toolkit/compose/' },
     },
     {
       name: 'the conversion of Compose files does no I/O',

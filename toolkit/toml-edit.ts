@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { parse as parseToml, TomlError } from 'smol-toml'
 
 /** No string may contain `#`, here or in the value that is replaced. */
-export type TomlValue = string | readonly string[] | readonly number[]
+export type TomlValue = string | true | readonly string[] | readonly number[]
 
 type Table = Record<string, unknown>
 type Statement = { lines: string[]; header: string }
@@ -71,6 +71,7 @@ function format(old: readonly string[], value: TomlValue | undefined): string[] 
   const start = `${first.slice(0, first.indexOf('=') + 1)} `
   const withComment = (code: string, line?: string): string =>
     `${code} ${commentOf(line)}`.trimEnd()
+  if (value === true) return [...above, withComment(`${start}true`, last)]
   if (typeof value === 'string') return [...above, withComment(`${start}"${value}"`, last)]
   if (value.every((item) => typeof item === 'number'))
     return [...above, withComment(`${start}[${value.join(', ')}]`, last)]

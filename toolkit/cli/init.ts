@@ -3,14 +3,23 @@
 import { isAbsolute, join, relative } from 'node:path'
 import { RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
-import type { Io } from '../io.ts'
+import { type Io, readIfThere, UsageError } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
+import { LOCK_FILE } from '../release/folder/compose-lock.ts'
+import { convertAgain } from '../release/init/again.ts'
 import { initApp } from '../release/init/app.ts'
 import type { InitAppOptions } from '../release/init/flags.ts'
-import { DEFAULT_ENV_FILE } from '../release/prepare/deployment.ts'
+import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
+import { GUEST_FILE } from '../release/prepare/prepare.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 
 export async function init(io: Io, folder: string, options: InitAppOptions): Promise<void> {
+  const { compose } = options
+  if (compose === undefined && options.envFile !== undefined)
+    throw new UsageError('--env-file: pass --compose too, or use "deploy --env-file"')
+  const toml = compose && (await readIfThere(io, join(folder, 'eigenx.toml'), GUEST_FILE))
+  if (compose !== undefined && toml !== undefined)
+    return initAgain(io, folder, toml, { ...options, compose })
   // `initApp` reports an unreadable network file, and standard input can be read only once.
   const network =
     options.network === '-'
@@ -30,7 +39,9 @@ export async function init(io: Io, folder: string, options: InitAppOptions): Pro
     const hasEnv = options.image !== undefined && names?.includes(DEFAULT_ENV_FILE)
     const envFile = hasEnv ? join(folder, DEFAULT_ENV_FILE) : manifest?.envFile
     const flags = [
-      ...(envFile === undefined ? [] : [` --env-file ${shellWord(relative(folder, envFile))}`]),
+      ...(envFile === undefined
+        ? []
+        : [` --env-file ${shellWord(envFile === '-' ? envFile : relative(folder, envFile))}`]),
       ...(manifest?.imageFlags ?? []).map((image) => ` --image ${image}`),
     ]
     return io.out(`Wrote ${result.files.join(', ')} for app ${result.app}.
@@ -42,6 +53,16 @@ Next${folder === '.' ? '' : `, in ${folder}`}:
   eigenx-tee release prepare pod.yaml --config ${shellWord(result.files[0] ?? '')} --out ${shellWord(release)}
   eigenx-tee release publish ${shellWord(release)}${formatSigner(options, '.')}`)
   io.err(`Publishing needs --rpc-url or ${RPC_VARIABLE}.`)
+}
+
+async function initAgain(...given: Parameters<typeof convertAgain>): Promise<void> {
+  const [io, folder, , options] = given
+  const { app } = await convertAgain(...given)
+  const files = [DEFAULT_MANIFEST, LOCK_FILE].map((name) => join(folder, name))
+  if (options.json) return io.out(JSON.stringify({ app, files }, null, 2))
+  io.out(`Converted into ${files.join(' and ')} for app ${app}.
+Next${folder === '.' ? '' : `, in ${folder}`}:
+  eigenx-tee deploy${formatSigner(options, folder)}`)
 }
 
 /** The signer's flags again, for a command that runs in `folder`. A Web3Signer's URL may hold a password. */

@@ -57,7 +57,7 @@ export async function setSecret(
 
 export async function importSecrets(io: Io, file: string, options: SetOptions): Promise<void> {
   const delivery = deliveryOf(options)
-  const sealed = await importEnvFile(io, file, { ...options, delivery, requireVariables: true })
+  const sealed = await importEnvFile(io, file, { ...options, delivery })
   if (io.isTerminal === true && !options.json && (await hasGuardedStart(io, options.config)))
     io.out(
       `Secrets encrypted: ${sealed.length}. A container gets one as the variable value sealed.NAME.\nNext: eigenx-tee deploy`,

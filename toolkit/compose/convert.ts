@@ -12,10 +12,12 @@ import { describeDifferences } from './differences.ts'
 import { convertHosts } from './hosts.ts'
 import { convertImage } from './images.ts'
 import { formatManifest, ifAny, protocolOf } from './manifest.ts'
-import { convertPorts, type Published } from './ports.ts'
+import { convertPorts, isBehindSidecar, type Published } from './ports.ts'
 import { loadPrivateFiles } from './private-files.ts'
 import type { Project } from './project.ts'
 import { type Obstacle, Reader } from './reader.ts'
+import { type Reading, readingOf } from './reading.ts'
+import { assignNames, type NamedSecret } from './secret-names.ts'
 import { listServices, type Service } from './services.ts'
 import {
   addPodSettings,
@@ -24,8 +26,9 @@ import {
   type PodSettings,
   refuseHostAccess,
 } from './settings.ts'
+import { variableOrigin } from './sources.ts'
 import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
-import { formatVariables, loadDotenv, readVariables } from './variables.ts'
+import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
 import { convertVolumes } from './volumes.ts'
 import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
 
@@ -35,12 +38,15 @@ export type Conversion = {
   manifest: string
   /** One message for each way in which the pod differs from the Compose file. */
   differences: string[]
-  /** By name, the secrets that an import of `.env` does not supply. */
-  secrets: Map<string, string>
+  /** Those that the pod gets, and the other variables of `.env`. */
+  secrets: NamedSecret[]
   hasExecProbes: boolean
   /** Values of `deploy --image`, for the images that are still to be built. */
   imageFlags: string[]
 }
+
+export type Attempt = { reading: Reading } & (Conversion | { obstacles: Obstacle[] })
+type Draft = Omit<Conversion, 'secrets' | 'differences'>
 
 const TOP_KEYS = [
   ...['version', 'name', 'services', 'networks', 'volumes', 'configs', 'secrets'],
@@ -50,21 +56,44 @@ const TOP_KEYS = [
 const AWS_ROOM = 1500
 
 /** @returns The obstacles in the order of their lines, if there are any. */
-export function convertCompose(project: Project): Conversion | { obstacles: Obstacle[] } {
-  const root = new Reader(project)
-  let conversion: Conversion | undefined
-  try {
-    conversion = convert(root)
-  } catch (fault) {
-    if (!(fault instanceof SyntaxFault)) throw fault
-    root.refuse(fault, fault.message)
-  }
-  const distinct = new Map(root.findings.obstacles.map((one) => [JSON.stringify(one), one]))
-  const obstacles = [...distinct.values()].sort((a, b) => a.line - b.line)
-  return conversion === undefined || obstacles.length > 0 ? { obstacles } : conversion
+export function convertCompose(project: Project): Attempt {
+  const { earlier = { locked: [], sealed: new Map() } } = project
+  // A secret's name depends on all other secrets, so a first pass collects them.
+  const first = new Reader(project)
+  if (attempt(first) === undefined) return refusalOf(first)
+  const { sealedFiles, sources } = first.findings
+  // One mount may have pinned a file that a later mount seals.
+  if ([...sources.values()].some(({ id, fingerprint }) => fingerprint && sealedFiles.has(id)))
+    return convertCompose({ ...project, earlier: { ...earlier, sealedFiles: [...sealedFiles] } })
+  const secrets = assignNames([...first.secrets.named.values()], earlier)
+  const names = secrets.flatMap(({ name, origins }) => origins.map((one) => [one, name] as const))
+  const root = new Reader(project, new Map(names))
+  const draft = attempt(root)
+  if (draft === undefined) return refusalOf(root)
+  for (const { name, value, origins, source } of secrets)
+    if (value !== undefined && !origins.includes(variableOrigin(name)))
+      root.differ('sealed', `${name} (${source})`)
+  const differences = describeDifferences(root.findings.differences)
+  return { ...draft, secrets, differences, reading: readingOf(root) }
 }
 
-function convert(root: Reader): Conversion | undefined {
+function attempt(root: Reader): Draft | undefined {
+  try {
+    const draft = convert(root)
+    return root.findings.obstacles.length > 0 ? undefined : draft
+  } catch (fault) {
+    if (!(fault instanceof SyntaxFault)) throw fault
+    return root.refuse(fault, fault.message)
+  }
+}
+
+function refusalOf(root: Reader): Attempt {
+  const distinct = new Map(root.findings.obstacles.map((one) => [JSON.stringify(one), one]))
+  const obstacles = [...distinct.values()].sort((a, b) => a.line - b.line)
+  return { obstacles, reading: readingOf(root) }
+}
+
+function convert(root: Reader): Draft | undefined {
   const { project } = root
   const file = parseYaml(project.text)
   if (!['services', 'include'].some((key) => file.entries?.has(key)))
@@ -112,21 +141,19 @@ function convert(root: Reader): Conversion | undefined {
     (container) => storage.pinned.get(container) ?? 0,
   )
   if (project.isAws && bytes > AWS_ROOM) root.differ('user-data', text)
-  const secrets = new Map<string, string>()
-  for (const [key, { value, origin }] of root.secrets.listUnimported()) {
-    if (value === undefined) continue
-    secrets.set(key, value)
-    root.differ('sealed', `${key} (${origin})`)
-  }
+  importDotenv(root)
   return {
     name,
     manifest: formatManifest({
-      ...{ name, hostAliases, settings, storage, ports, isOwnHosts: project.isOwnHosts },
+      name,
+      hostAliases,
+      settings,
+      storage,
+      ports: ports.filter((one) => !isBehindSidecar(root, one)),
+      isOwnHosts: project.isOwnHosts,
       containers: toContainers(services.filter(({ role }) => role === 'main')),
       initContainers: toContainers(orderDependencies(services)),
     }),
-    differences: describeDifferences(root.findings.differences),
-    secrets,
     hasExecProbes: root.findings.differences.has('exec'),
     imageFlags: [...images.values()].flatMap(({ flag }) => flag ?? []),
   }

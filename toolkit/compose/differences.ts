@@ -30,11 +30,10 @@ const DIFFERENCES = {
     `note: only a peer pod can mount the volume in ${names}. Your own hosts allow one main container, and no sidecar.`,
   pinned: (paths) => `Pinned as public, read-only files: ${paths}.`,
   'sealed-file': (paths) => `Sealed, read-only files: ${paths}.`,
-  sealed: (names) =>
-    `Sealed in release/, because an import of .env would not supply these as Compose does: ${names}. To change one, run "eigenx-tee secrets set NAME", with the value on standard input.`,
+  sealed: (names) => `Sealed from other sources than .env, or under another name: ${names}.`,
   'sealed-whole': (places) =>
-    `note: sealed as a whole, because a secret in it has characters that could change the text around it: ${places}. Users cannot review that text, and it does not follow .env. If the value is public, write it into pod.yaml.`,
-  'empty-secret': (places) => `note: empty in .env, and so left out for good: ${places}.`,
+    `note: sealed as a whole, because a secret in it has characters that could change the text around it: ${places}. Users cannot review that text. If the value is public, write it into the Compose file.`,
+  'empty-secret': (places) => `note: empty in .env, and so left out: ${places}.`,
   shell: (names) => `note: the shell reads these from variables, and not as script text: ${names}.`,
   wallet: (names) =>
     `note: ${names} gets the app’s own wallet. To import the phrase that Compose uses, run "eigenx-tee secrets set MNEMONIC", with the phrase on standard input.`,
@@ -55,17 +54,17 @@ const DIFFERENCES = {
   public: (places) =>
     `warning: these values of .env must be public, and are in pod.yaml: ${places}.`,
   unset: (names) =>
-    `warning: not in .env, and so empty, as in Compose: ${names}. Your shell’s variables are not read. For a secret, add it to .env, and write sealed.NAME in pod.yaml.`,
+    `warning: not in .env, and so empty, as in Compose: ${names}. Your shell’s variables are not read.`,
   'not-passed': (names) => `warning: not in .env, and so not set, as in Compose: ${names}.`,
   'to-set': (commands) => `warning: these secrets have no value yet. Run:\n  ${commands}`,
   'controls-app': (names) =>
     `warning: left out, because they control the app’s releases or secrets: ${names}.`,
   credential: (places) =>
-    `warning: these look like credentials, and are public in pod.yaml: ${places}. "deploy" does not disclose them without a flag. Move each to .env, and write sealed.NAME or \${sealed.NAME} in its place.`,
+    `warning: these look like credentials, and are public in pod.yaml: ${places}. "deploy" does not disclose them without a flag. Move each to .env, and write \${NAME} in its place in the Compose file.`,
   'maybe-key': (lines) =>
-    `warning: these lines may be the end of a key, and their text is now a public name in pod.yaml: ${lines}. Write each value on one line after NAME=, and an empty value as NAME="".`,
+    `warning: these lines may be the end of a key, and their text is now a public name: ${lines}. Write each value on one line after NAME=, and an empty value as NAME="".`,
   'runtime-setting': (names) =>
-    `warning: ${names} can make a runtime load code, so "inspect" fails a release that seals it. If the value is public, write it into pod.yaml.`,
+    `warning: ${names} can make a runtime load code, so "inspect" fails a release that seals it. If the value is public, write it into the Compose file.`,
   trimmed: (names) => `warning: the container gets ${names} without the white space at its ends.`,
   'sealed-text': (places) =>
     `warning: ${places} begins with "sealed.", so the container gets the secret of that name.`,

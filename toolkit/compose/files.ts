@@ -4,11 +4,13 @@ import { countPlaceholders } from '../../policy/placeholders.ts'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
+import { fingerprint } from '../chain/release-info.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
 import { isInProject, type Mount } from './mounts.ts'
-import { type Reader, show } from './reader.ts'
-import { formatValue } from './sealing.ts'
+import { type Location, type Reader, show } from './reader.ts'
+import { formatValue, sealedMountId } from './sealing.ts'
 import { MARK } from './secrets.ts'
+import { childId, fileOrigin } from './sources.ts'
 import type { Node } from './yaml.ts'
 
 /** `isLiteral`: the guard must not search the text for placeholders. `path` is empty for a single file. */
@@ -50,15 +52,15 @@ export function readDefinedFile(
     text: formatFile(reader, template, { node, name: target, wholeName: name }),
     isLiteral: isLiteral(template),
   })
-  const toBeSet = (argument: string): File => {
-    const secret = { name, value: undefined, origin: title }
+  const toBeSet = (argument: string, origin: string): File => {
+    const secret = { name, value: undefined, origin, source: title }
     reader.differ('to-set', `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`)
     return format(definition, reader.secrets.mark(secret))
   }
   if (content && kind === 'config') return format(content, reader.template(content))
   if (environment) {
     const variable = reader.text(environment)
-    const marker = reader.dotenv.get(variable)?.marker
+    const marker = reader.lookUp(variable)?.marker
     if (marker !== undefined) return format(environment, marker)
     return reader.refuse(
       environment,
@@ -66,23 +68,27 @@ export function readDefinedFile(
     )
   }
   if (file === undefined) {
-    if (kind === 'secret' && (external?.entries || reader.flag(external))) return toBeSet('FILE')
+    if (kind === 'secret' && (external?.entries || reader.flag(external)))
+      return toBeSet('FILE', title)
     return reader.refuse(
       definition,
       `The ${title} needs a file${kind === 'config' ? ', content' : ''} or environment.`,
     )
   }
   const [written, given] = [show(file.text), reader.peek(file)]
-  const path = reader.resolve(given)
+  const { path, id } = reader.locate(reader.template(file))
   if (kind === 'config' && (given.startsWith('~') || !isInProject(reader, path)))
     return reader.refuse(
       file,
       `${written} is a path of the host, and a config is public. Copy the file into the project.`,
     )
-  if (kind === 'secret' && reader.project.entry(path).kind === 'missing')
-    return toBeSet(shellWord(written))
+  if (kind === 'secret' && reader.project.entry(path).kind === 'missing') {
+    reader.record({ path, id }, { kind: 'absent' })
+    return toBeSet(shellWord(written), fileOrigin(id))
+  }
   const found = readLocalFile(reader, file, {
     path,
+    id,
     written,
     target,
     secretName: kind === 'secret' ? name : undefined,
@@ -90,14 +96,12 @@ export function readDefinedFile(
   return found && { ...found, mode: mode | (found.mode & 0o111) }
 }
 
-type LocalFile = { path: string; written: string; target: string; secretName?: string | undefined }
+type LocalFile = Location & { written: string; target: string; secretName?: string | undefined }
 
-export function readLocalFile(
-  reader: Reader,
-  node: Node,
-  { path, written, target, secretName }: LocalFile,
-): File | undefined {
+export function readLocalFile(reader: Reader, node: Node, local: LocalFile): File | undefined {
+  const { path, id, written, target, secretName } = local
   const entry = reader.project.entry(path)
+  if (entry.kind === 'missing') reader.record(local, { kind: 'absent' })
   if (entry.kind === 'unreadable')
     return reader.refuse(node, `${written} cannot be read: ${entry.reason}.`)
   if (entry.kind !== 'file') return reader.refuse(node, `The file ${written} does not exist.`)
@@ -110,11 +114,7 @@ export function readLocalFile(
   const file = { path: '', mode: text.startsWith('#!') ? 0o755 : 0o644 }
   const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
   const place = { node, name: target, wholeName: name }
-  if (
-    secretName !== undefined ||
-    isSealed(text) ||
-    isKeyFile(reader, { path, written, target }, text)
-  ) {
+  if (secretName !== undefined || isSealed(text) || isKeyFile(reader, local, text)) {
     if (entry.bytes.length > MAX_SECRETS_BYTES)
       return reader.refuse(
         node,
@@ -126,11 +126,11 @@ export function readLocalFile(
         node,
         `${written} holds a credential that controls the app’s releases or secrets. Remove that line.`,
       )
-    return {
-      ...file,
-      text: formatFile(reader, reader.secrets.mark({ name, value: text, origin: written }), place),
-    }
+    reader.record(local, { kind: 'private' })
+    const secret = { name, value: text, origin: fileOrigin(id), source: written }
+    return { ...file, text: formatFile(reader, reader.secrets.mark(secret), place) }
   }
+  reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
   return { ...file, text: formatFile(reader, text, place), isLiteral: isLiteral(text) }
 }
 
@@ -143,18 +143,20 @@ function formatFile(
   place: { node: Node; name: string; wholeName: string },
 ): string {
   const text = formatValue(reader, template, { kind: 'file', ...place })
+  if (isSealed(text)) reader.findings.sealedFiles.add(sealedMountId(reader.service, place.name))
   reader.differ(isSealed(text) ? 'sealed-file' : 'pinned', `${reader.service}:${show(place.name)}`)
   return text
 }
 
 function isKeyFile(
-  { findings }: Reader,
-  { path, written, target }: LocalFile,
+  { findings, service }: Reader,
+  { path, id, written, target }: LocalFile,
   text: string,
 ): boolean {
   const isOnlyKey =
     /^(?:0x)?[\da-f]{64}\s*$/i.test(text) || /^\[(?:\d{1,3}, ?){63}\d{1,3}\]\s*$/.test(text)
   return (
+    [id, sealedMountId(service, target)].some((one) => findings.sealedFiles.has(one)) ||
     [path, target].some((one) => KEY_NAME.test(posix.basename(one))) ||
     [written, target].some((one) => SECRETS_FOLDER.test(one)) ||
     PRIVATE_KEY.test(text) ||
@@ -168,20 +170,25 @@ function isKeyFile(
 export function readLocalFolder(
   reader: Reader,
   node: Node,
-  { path, written, target }: LocalFile,
+  { path, id, written, target }: LocalFile,
 ): File[] {
+  const locate = (relative: string): Location => ({
+    path: posix.join(path, relative),
+    id: relative === '' ? id : childId(id, relative),
+  })
   const found: string[] = []
   const pending = ['']
   for (const relative of pending) {
     const entry = reader.project.entry(posix.join(path, relative))
-    if (entry.kind === 'folder')
+    if (entry.kind === 'folder') {
+      reader.record(locate(relative), { kind: 'folder' })
       pending.push(
         ...entry.names
           .toSorted()
           .slice(0, 2 * MAX_FOLDER_FILES)
           .map((name) => posix.join(relative, name)),
       )
-    else if (entry.kind !== 'missing') found.push(relative)
+    } else if (entry.kind !== 'missing') found.push(relative)
     if (pending.length > MAX_FOLDER_FILES + 1 || relative.split('/').length > MAX_FOLDER_DEPTH)
       return (
         reader.refuse(
@@ -192,7 +199,7 @@ export function readLocalFolder(
   }
   return found.flatMap((relative) => {
     const file = readLocalFile(reader, node, {
-      path: posix.join(path, relative),
+      ...locate(relative),
       written: `${written}/${show(relative)}`,
       target: posix.join(target, relative),
     })

@@ -17,7 +17,7 @@ export type Parts = {
 }
 
 const HEADER =
-  '# Edit this file, then run "eigenx-tee deploy", which applies a prepared copy from release/.\n'
+  '# Edit this file or the Compose file, then run "eigenx-tee deploy", which applies a prepared copy from release/.\n'
 const COMMENTS = {
   strategy: 'Only one pod can have the volume.',
   automountServiceAccountToken: 'The host would choose the contents of both.',

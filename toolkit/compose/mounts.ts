@@ -1,7 +1,7 @@
 /** Reads what a service mounts: `volumes`, `volumes_from`, `tmpfs`, `configs` and `secrets`. @module */
 import { posix } from 'node:path'
 import { isUnmountable } from '../../policy/mount-path.ts'
-import { type Fields, type Reader, show } from './reader.ts'
+import { type Fields, type Location, type Reader, show } from './reader.ts'
 import { MARK } from './secrets.ts'
 import type { Service } from './services.ts'
 import type { Node } from './yaml.ts'
@@ -10,7 +10,7 @@ export type Source =
   /** A folder of the persistent volume. */
   | { kind: 'volume'; folder: string }
   /** A file or folder of the project. `folder` is its name in the volume, if it holds data. */
-  | { kind: 'local'; path: string; written: string; folder: string }
+  | (Location & { kind: 'local'; written: string; folder: string })
   | { kind: 'memory'; name: string; size: string | undefined }
   | { kind: 'config' | 'secret'; definition: Node; mode: number }
 
@@ -165,7 +165,7 @@ export const isInProject = ({ project }: Reader, path: string): boolean =>
 function findLocal(reader: Reader, node: Node, template: string): Source | undefined {
   const { secrets, project } = reader
   const revealed = secrets.reveal(template)
-  const path = reader.resolve(revealed)
+  const { path, id } = reader.locate(template)
   // A value of .env stays out of messages and of the folder's name.
   const spelled = secrets.render(template, ({ name }) => `$${name}`)
   const written = show(revealed === '~' && node.text ? node.text : spelled)
@@ -188,7 +188,7 @@ function findLocal(reader: Reader, node: Node, template: string): Source | undef
     : posix.relative(project.folder, path)
   const steps = name.split('/').filter((step) => step !== '' && step !== '.')
   const folder = ['@local', ...steps.map((step) => (step === '..' ? '@up' : step))].join('/')
-  return { kind: 'local', path, written, folder }
+  return { kind: 'local', path, id, written, folder }
 }
 
 function readTmpfs({ reader, container }: Service, node: Node): Mount {

@@ -43,7 +43,8 @@ export function convertPorts(
   })
   for (const { port, names } of findSharedPorts(listeners))
     root.differ('shared-port', `${port} (${names.join(', ')})`)
-  for (const { service, port, target, protocol } of open)
+  const exposed = open.filter((one) => !isBehindSidecar(root, one))
+  for (const { service, port, target, protocol } of exposed)
     root.differ(
       'open',
       `${port}${protocol === 'tcp' ? '' : '/udp'} to ${service.reader.service}:${target}`,
@@ -52,6 +53,9 @@ export function convertPorts(
   if (open.length === 0) root.differ('closed')
   return open
 }
+
+export const isBehindSidecar = ({ project }: Reader, { target, protocol }: Published): boolean =>
+  protocol === 'tcp' && target === project.httpsPort
 
 function publish(open: Published[], one: Published, node: Node): void {
   const { service, port, target, protocol } = one

@@ -7,6 +7,7 @@ import { parseUtf8 } from '../../sdk/bytes.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import { isInProject } from './mounts.ts'
 import { type Fields, Reader } from './reader.ts'
+import { fileOrigin } from './sources.ts'
 import { loadDotenv } from './variables.ts'
 import type { Node } from './yaml.ts'
 
@@ -51,4 +52,11 @@ export function loadPrivateFiles(
   }
   for (const { key, entries } of reader.entries(secrets))
     for (const path of pathOf(entries?.get('file'))) addValue(key, addText(path).trim())
+  // This checkout may have other private files than the one from which the secrets were sealed.
+  for (const { name, origins } of project.earlier?.locked ?? []) {
+    const value = project.earlier?.sealed.get(name) ?? ''
+    if (origins.some((one) => one.startsWith(fileOrigin(''))) && value.trim() !== '')
+      findings.privateTexts.add(value)
+    addValue(name, value.trim())
+  }
 }

@@ -1,5 +1,6 @@
 /** What the conversion of a Compose file is given. The caller does all I/O. @module */
 import type { ImageConfig } from '../../policy/prepare/container.ts'
+import type { EarlierSecrets } from './secret-names.ts'
 
 export type Entry =
   | { kind: 'missing' }
@@ -19,8 +20,12 @@ export type Project = {
   entry: (path: string) => Entry
   /** @returns `undefined` if the image cannot be read. */
   image: (name: string, withUsers: boolean) => ImageConfig | undefined
-  /** What `deploy --env-file` reads from `.env`. Its parser differs from that of Compose. */
-  imported: Readonly<Record<string, string>>
+  /** What earlier conversions leave to this one. */
+  earlier?: EarlierSecrets & { sealedFiles: readonly string[] }
+  /** Unless the file has a `name`. Default: the folder's name. */
+  projectName?: string | undefined
+  /** The HTTPS sidecar serves this port, so no Service publishes it. */
+  httpsPort?: number | undefined
   /** Whether the value controls the app's releases or secrets, so that no pod may get it. */
   controlsApp: (name: string, value: string) => boolean
   /** The Deployment's name, a DNS label. */

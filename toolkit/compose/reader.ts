@@ -13,6 +13,7 @@ import { type DotenvOptions, parseDotenv } from './dotenv.ts'
 import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
 import type { Entry, Project } from './project.ts'
 import { createSecrets, MARK, type Secrets } from './secrets.ts'
+import { DOTENV, type Source, toId } from './sources.ts'
 import { type Node, SyntaxFault } from './yaml.ts'
 
 export type Obstacle = { file: string; line: number; service: string | undefined; message: string }
@@ -29,7 +30,19 @@ type Findings = {
   privateTexts: Set<string>
   /** The values in those files that look like credentials. */
   credentials: Set<string>
+  /** By id. */
+  sources: Map<string, Source>
+  /** The ids of the sources that do not exist. */
+  missing: Set<string>
+  /** The sources and the mounts that must be sealed, as in the lock file. */
+  sealedFiles: Set<string>
+  /** The names that were looked for in `.env`, and those whose values are in the manifest. */
+  wanted: Set<string>
+  publicNames: Set<string>
 }
+
+/** A file or folder that the Compose file names. `id` is that of its `Source`. */
+export type Location = { path: string; id: string }
 
 const PATH_KEYS = /^(?:volumes|source|device|file|env_file|path)$/
 const MAX_QUOTED = 100
@@ -52,21 +65,34 @@ export class Reader {
   /** Empty outside the services. */
   readonly service: string
 
-  constructor(project: Project, parent?: Reader, service = '') {
+  /** @param given - The parent, or the names of the secrets, by origin. */
+  constructor(
+    project: Project,
+    given: Reader | ReadonlyMap<string, string> = new Map(),
+    service = '',
+  ) {
+    const parent = given instanceof Reader ? given : undefined
     this.project = project
     this.service = show(service)
-    this.secrets = parent?.secrets ?? createSecrets(project)
+    this.secrets = given instanceof Reader ? given.secrets : createSecrets(given)
     this.dotenv = parent?.dotenv ?? new Map()
     this.findings = parent?.findings ?? {
       obstacles: [],
       differences: new Map(),
       privateTexts: new Set(),
       credentials: new Set(),
+      sources: new Map(),
+      missing: new Set(),
+      sealedFiles: new Set(project.earlier?.sealedFiles),
+      wanted: new Set(),
+      publicNames: new Set(),
       room: 16 * MAX_INTERPOLATED,
-      projectName: posix
-        .basename(project.folder)
-        .toLowerCase()
-        .replace(/[^\w-]/g, ''),
+      projectName:
+        project.projectName ??
+        posix
+          .basename(project.folder)
+          .toLowerCase()
+          .replace(/[^\w-]/g, ''),
     }
   }
 
@@ -123,6 +149,12 @@ export class Reader {
     return node?.items?.map((item) => ({ ...item, key: node.key })) ?? []
   }
 
+  /** A variable of `.env`. The lock file records that the conversion depends on it. */
+  lookUp(name: string): { value: string; marker: string } | undefined {
+    this.findings.wanted.add(name)
+    return this.dotenv.get(name)
+  }
+
   /** The interpolated text, with a marker for each value of `.env`. */
   template(node: Node): string {
     if (node.text === undefined || node.text.includes(MARK))
@@ -132,7 +164,7 @@ export class Reader {
       )
     return interpolate(node.text, {
       get: (name) => {
-        const found = this.dotenv.get(name)
+        const found = this.lookUp(name)
         if (found === undefined && name === 'COMPOSE_PROJECT_NAME')
           return { text: this.findings.projectName, isEmpty: false }
         // The shell's variable, with which many files spell a path of the project.
@@ -163,6 +195,7 @@ export class Reader {
             `${show(node.key)} must be public, and ${name} looks like a credential. If it is public, write the value itself.`,
           ) ?? ''
         )
+      this.findings.publicNames.add(name)
       if (value !== '') this.differ('public', `${name} in ${this.place(node.key)}`)
       return value
     })
@@ -224,6 +257,23 @@ export class Reader {
   /** The absolute path that a text of the Compose file names. */
   resolve(path: string): string {
     return posix.resolve(this.project.folder, path)
+  }
+
+  locate(template: string): Location {
+    const { secrets, project } = this
+    const path = this.resolve(secrets.reveal(template))
+    const relative = posix.relative(project.folder, path) || '.'
+    if (relative === DOTENV || !template.includes(MARK)) return { path, id: toId(relative) }
+    const spelled = secrets.render(template, ({ name }) => `\${${name}}`, toId)
+    return { path, id: spelled.replace(/^\.\/(?!\$)/, '').replace(/\/$/, '') }
+  }
+
+  /** Notes that the conversion depends on this file or folder. */
+  record({ path, id }: Location, source: Omit<Source, 'id'>): void {
+    const { sources, missing, sealedFiles } = this.findings
+    if (this.project.entry(path).kind === 'missing') missing.add(id)
+    if (source.kind === 'private') sealedFiles.add(id)
+    sources.set(id, { ...sources.get(id), id, ...source })
   }
 
   /** @param file - Its name for messages. */

@@ -4,6 +4,8 @@ import { isSealed } from '../../policy/prepare/resources.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import { type Reader, show } from './reader.ts'
 import { isWallet, MARK, type Secret } from './secrets.ts'
+import { toLabel } from './services.ts'
+import { textOrigin } from './sources.ts'
 import type { Node } from './yaml.ts'
 
 export type Target = {
@@ -18,6 +20,9 @@ export type Target = {
 /** Kubernetes reads `$$` and `$(NAME)`, and the guard reads `${sealed.NAME}`. */
 export const escapeDollars = (text: string): string =>
   text.replace(/\$(?=[$(]|\{sealed\.)/g, '$$$$')
+
+export const sealedMountId = (service: string, path: string): string =>
+  `${toLabel(service)}:${path}`
 
 export function formatValue(reader: Reader, given: string, target: Target): string {
   const { secrets, project } = reader
@@ -36,7 +41,7 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
     else if (!isWallet(secret) && project.controlsApp(secret.name, secret.value ?? ''))
       reader.refuse(
         node,
-        `${show(name)} would hold a credential that controls the app’s releases or secrets. Remove it from ${secret.origin}.`,
+        `${show(name)} would hold a credential that controls the app’s releases or secrets. Remove it from ${secret.source}.`,
       )
   const formatWhole = (secret: Secret): string => {
     if (isWallet(secret)) reader.differ('wallet', place)
@@ -52,9 +57,16 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
     reader.differ('empty-secret', `${show(secret.name)} in ${place}`)
     return ''
   })
-  if (!canFill(reader, template, kind)) {
-    reader.differ('sealed-whole', place)
-    return formatWhole({ name: target.wholeName, value: secrets.reveal(template), origin: place })
+  const wasSealed =
+    kind === 'file' &&
+    first !== undefined &&
+    reader.findings.sealedFiles.has(sealedMountId(reader.service, name))
+  if (wasSealed || !canFill(reader, template, kind)) {
+    if (!wasSealed) reader.differ('sealed-whole', place)
+    const value = secrets.fill(template)
+    const origin = textOrigin(`${reader.service} ${name}`)
+    const parts = listParts(reader, template)
+    return formatWhole({ name: target.wholeName, value, origin, source: place, parts })
   }
   const text = secrets.render(
     template,
@@ -65,6 +77,15 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
   else if (holdsCredential(kind === 'variable' ? name : '', text))
     reader.differ('credential', place)
   return text
+}
+
+/** Each part is sealed too, so that a command without the Compose file can rebuild the text. */
+function listParts({ secrets }: Reader, template: string): (string | number)[] {
+  const used = secrets.listIn(template)
+  for (const secret of used) secrets.nameOf(secret)
+  return template
+    .split(MARK)
+    .map((text, at) => (at % 2 === 0 ? text.length : (used[(at - 1) / 2]?.origin ?? '')))
 }
 
 /** Whether the guard would fill in each secret, and nothing else. */

@@ -4,15 +4,19 @@
  * @module
  */
 import { isMnemonicName, isVariableName, MNEMONIC } from '../secrets/entries.ts'
-import type { Project } from './project.ts'
+import { dotenvNameOf } from './sources.ts'
 
 export type Secret = {
   /** Its name in `.env`, or the name that suits it best. */
   name: string
   /** `undefined` if only the user can supply it. */
   value: string | undefined
-  /** For messages: `.env`, `db.env`, or the variable that it fills. */
+  /** Identifies the secret from one conversion to the next. See `sources.ts`. */
   origin: string
+  /** For messages: `.env`, `db.env`, or the variable that it fills. */
+  source: string
+  /** Of a text that is sealed whole: the origins of its secrets, and the lengths of the texts between them. */
+  parts?: readonly (string | number)[]
 }
 
 export type Secrets = {
@@ -25,20 +29,26 @@ export type Secrets = {
     onSecret: (secret: Secret) => string,
     onText?: (text: string) => string,
   ) => string
+  /** The text, as the value of a secret. */
+  fill: (template: string) => string
+  /** The text, for a decision of the conversion. */
   reveal: (template: string) => string
-  /** The name under which the secret is sealed. Call it only for a secret that the pod gets. */
+  /** The name under which the secret is sealed. Call it only for a secret that must be sealed. */
   nameOf: (secret: Secret) => string
-  /** Those that the pod gets, by name, except what an import of `.env` supplies. */
-  listUnimported: () => Map<string, Secret>
+  /** By origin, the secrets that have been given a name. */
+  named: ReadonlyMap<string, Secret>
+  /** The variables of `.env` that have been revealed. */
+  decisive: ReadonlySet<string>
 }
 
 /** No text of a Compose file that we accept has this character. */
 export const MARK = '\0'
 
-export function createSecrets({ imported }: Pick<Project, 'imported'>): Secrets {
+/** @param names - By origin. A secret without an entry gets its preferred name. */
+export function createSecrets(names: ReadonlyMap<string, string>): Secrets {
   const marked: Secret[] = []
   const named = new Map<string, Secret>()
-  const isImported = (name: string): boolean => Object.hasOwn(imported, name)
+  const decisive = new Set<string>()
   const render: Secrets['render'] = (template, onSecret, onText = String) =>
     template
       .split(MARK)
@@ -52,21 +62,30 @@ export function createSecrets({ imported }: Pick<Project, 'imported'>): Secrets 
     listIn: (template) =>
       template.split(MARK).flatMap((part, at) => (at % 2 === 1 && marked[Number(part)]) || []),
     render,
-    reveal: (template) => render(template, ({ value = '' }) => value),
+    fill: (template) => render(template, ({ value = '' }) => value),
+    reveal: (template) =>
+      render(template, ({ origin, value = '' }) => {
+        decisive.add(dotenvNameOf(origin) ?? origin)
+        return value
+      }),
     nameOf: (secret) => {
       if (isWallet(secret)) return MNEMONIC
-      const word = secret.name.replace(/\W/g, '_').slice(0, 100)
-      const base = isVariableName(word) && !isMnemonicName(word) ? word : `SECRET_${word}`
-      for (let count = 1; ; count++) {
-        const name = count === 1 ? base : `${base}_${count}`
-        // An import would overwrite another value of that name.
-        if (isImported(name) && imported[name] !== secret.value) continue
-        if (!named.has(name)) named.set(name, secret)
-        if (named.get(name)?.value === secret.value) return name
-      }
+      let { origin } = secret
+      // A line of an `env_file` can have another value in each service.
+      for (let count = 2; (named.get(origin) ?? secret).value !== secret.value; count++)
+        origin = `${secret.origin} (${count})`
+      if (!named.has(origin)) named.set(origin, { ...secret, origin })
+      return names.get(origin) ?? preferredName(secret)
     },
-    listUnimported: () => new Map([...named].filter(([name]) => !isImported(name))),
+    named,
+    decisive,
   }
+}
+
+export function preferredName({ name }: Secret): string {
+  if (isVariableName(name) && !isMnemonicName(name)) return name
+  const word = name.replace(/\W/g, '_').slice(0, 100)
+  return isVariableName(word) && !isMnemonicName(word) ? word : `SECRET_${word}`
 }
 
 /** As in an import, a development wallet never becomes the app's wallet. */

@@ -66,10 +66,12 @@ export function listServices(root: Reader, nodes: readonly Node[]): Service[] {
 }
 
 function isActive(reader: Reader, { entries }: Node): boolean {
-  const wanted = (reader.dotenv.get('COMPOSE_PROFILES')?.value ?? '')
+  const profiles = reader.list(entries?.get('profiles')).map((one) => reader.peek(one))
+  const { marker = '' } = (profiles.length > 0 && reader.lookUp('COMPOSE_PROFILES')) || {}
+  const wanted = reader.secrets
+    .reveal(marker)
     .split(',')
     .map((one) => one.trim())
-  const profiles = reader.list(entries?.get('profiles')).map((one) => reader.peek(one))
   const replicas = entries?.get('deploy')?.entries?.get('replicas') ?? entries?.get('scale')
   const isChosen = profiles.length === 0 || [...profiles, '*'].some((one) => wanted.includes(one))
   if (isChosen && (replicas?.text === undefined || reader.peek(replicas) !== '0')) return true

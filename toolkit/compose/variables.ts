@@ -1,19 +1,52 @@
 /** A service's `env_file` and `environment`. @module */
 import { posix } from 'node:path'
 import { powerOf } from '../assessment/variables.ts'
+import { isMnemonicName, isVariableName } from '../secrets/entries.ts'
 import type { DotenvOptions } from './dotenv.ts'
+import type { Project } from './project.ts'
 import { type Fields, type Reader, show } from './reader.ts'
 import { formatValue } from './sealing.ts'
-import { isWallet, MARK } from './secrets.ts'
+import { isWallet, MARK, type Secret } from './secrets.ts'
+import { DOTENV, variableOrigin } from './sources.ts'
 import type { Node } from './yaml.ts'
 
 export type Variables = Map<string, { node: Node; template: string }>
 
 /** Reads the `.env` beside the Compose file, from which `${NAME}` takes its values. */
 export function loadDotenv(reader: Reader): void {
-  const entry = reader.project.entry(reader.resolve('.env'))
-  for (const [name, value] of reader.variablesIn(entry, '.env'))
-    reader.dotenv.set(name, { value, marker: reader.secrets.mark({ name, value, origin: '.env' }) })
+  const values = reader.variablesIn(reader.project.entry(reader.resolve(DOTENV)), DOTENV, {
+    outer: (name) => void reader.lookUp(name),
+    onDoubtfulName: (line) => reader.differ('maybe-key', `${DOTENV}, line ${line}`),
+  })
+  for (const [name, value] of values)
+    reader.dotenv.set(name, { value, marker: reader.secrets.mark(dotenvSecret(name, value)) })
+}
+
+export const dotenvSecret = (name: string, value: string): Secret => ({
+  name,
+  value,
+  origin: variableOrigin(name),
+  source: DOTENV,
+})
+
+/** Whether a variable of `.env` is sealed although no container gets it, for code with the SDK. */
+export const isImported = (
+  { controlsApp }: Pick<Project, 'controlsApp'>,
+  name: string,
+  value: string,
+): boolean =>
+  isVariableName(name) &&
+  !isMnemonicName(name) &&
+  powerOf(name) !== 'loads' &&
+  !controlsApp(name, value)
+
+/** Also seals what only steers the conversion, so that a later command can tell whether it has changed. */
+export function importDotenv({ project, dotenv, secrets, findings }: Reader): void {
+  for (const [name, { value }] of dotenv) {
+    const isDecisive = secrets.decisive.has(name) || findings.publicNames.has(name)
+    if (isImported(project, name, value) || (isDecisive && !project.controlsApp(name, value)))
+      secrets.nameOf(dotenvSecret(name, value))
+  }
 }
 
 export function readVariables(
@@ -26,18 +59,20 @@ export function readVariables(
   const outer = (name: string): string | undefined => {
     const { template } = own.findLast((one) => one.name === name) ?? {}
     return (
-      reader.dotenv.get(name)?.value ??
-      (template === undefined ? undefined : reader.secrets.reveal(template))
+      reader.lookUp(name)?.value ??
+      (template === undefined ? undefined : reader.secrets.fill(template))
     )
   }
   for (const node of reader.list(env_file)) {
-    const { origin, found } = readEnvFile(reader, node, { outer, earlier: values })
+    const { id, source, found } = readEnvFile(reader, node, { outer, earlier: values })
     for (const [name, value] of found) {
       values.set(name, value)
-      variables.set(name, { node, template: reader.secrets.mark({ name, value, origin }) })
+      const isOtherValue = id === DOTENV && reader.lookUp(name)?.value !== value
+      const origin = variableOrigin(name, isOtherValue ? `${id} as an env_file` : id)
+      variables.set(name, { node, template: reader.secrets.mark({ name, value, origin, source }) })
     }
   }
-  for (const { node, name, template = reader.dotenv.get(name)?.marker } of own)
+  for (const { node, name, template = reader.lookUp(name)?.marker } of own)
     if (template !== undefined) variables.set(name, { node, template })
     else {
       variables.delete(name)
@@ -50,24 +85,34 @@ function readEnvFile(
   reader: Reader,
   node: Node,
   options: DotenvOptions,
-): { origin: string; found: Map<string, string> } {
+): { id: string; source: string; found: Map<string, string> } {
   const {
     path = node,
     required,
     format,
   } = node.entries ? reader.fields(node, ['path', 'required', 'format']) : {}
-  const origin = show(path.text?.startsWith('/') ? posix.basename(path.text) : path.text)
-  const entry = reader.project.entry(reader.resolve(reader.peek(path)))
+  const source = show(path.text?.startsWith('/') ? posix.basename(path.text) : path.text)
+  const location = reader.locate(reader.template(path))
+  const entry = reader.project.entry(location.path)
   if (entry.kind === 'folder' || (entry.kind === 'missing' && reader.flag(required, true)))
-    reader.refuse(node, `The env_file ${origin} does not exist. Create it.`)
+    reader.refuse(node, `The env_file ${source} does not exist. Create it.`)
   if (format !== undefined && reader.peek(format) !== 'raw')
     reader.refuse(format, 'The only known format is raw.')
-  const found = reader.variablesIn(entry, origin, {
+  const found = reader.variablesIn(entry, source, {
     ...options,
     isRaw: format !== undefined,
-    onDoubtfulName: (line) => reader.differ('maybe-key', `${origin}, line ${line}`),
+    // `loadDotenv` has checked the names of `.env`.
+    ...(location.id !== DOTENV && {
+      onDoubtfulName: (line) => reader.differ('maybe-key', `${source}, line ${line}`),
+    }),
   })
-  return { origin, found }
+  reader.record(location, {
+    kind: entry.kind === 'missing' ? 'absent' : 'private',
+    // The lock file lists the variables of `.env` apart, and without those that control the app.
+    variables: location.id === DOTENV ? undefined : [...found.keys()].sort(),
+    isRaw: format !== undefined || undefined,
+  })
+  return { id: location.id, source, found }
 }
 
 export function formatVariables(

@@ -4,6 +4,7 @@ import { type File, readDefinedFile, readLocalFile, readLocalFolder } from './fi
 import { type Definitions, type Mount, readMounts } from './mounts.ts'
 import { type Reader, show } from './reader.ts'
 import { type Service, toLabel, uniqueName } from './services.ts'
+import { hasFiles } from './sources.ts'
 
 type VolumeMount = { name: string; mountPath: string; subPath?: string; readOnly?: true }
 type Local = Extract<Mount['source'], { kind: 'local' }>
@@ -18,7 +19,7 @@ export type Storage = {
   hasClaim: boolean
 }
 
-const CLAIM_VOLUME = 'data'
+export const CLAIM_VOLUME = 'data'
 /** Kubernetes takes 1 MiB, and base64 adds a third. */
 const MAX_FILE_BYTES = 768 * 1024
 /** A folder here is configuration even without `:ro`. Elsewhere its files may be private data. */
@@ -86,12 +87,10 @@ function findFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string
   const alike = all.filter((one) => one.source.kind === 'local' && one.source.path === source.path)
   const isWritten = alike.some((one) => !one.isReadOnly && !CONFIGURATION.test(one.target))
   if (entry.kind === 'file' || (entry.kind === 'unreadable' && !entry.isFolder)) return undefined
-  const hasFiles =
-    entry.kind === 'unreadable' ||
-    (entry.kind === 'folder' &&
-      entry.names.some((name) => !/^\.(?:git)?(?:keep|ignore)$/.test(name)))
-  if (hasFiles && !isWritten) return undefined
-  if (hasFiles) reader.differ('not-copied', source.written)
+  const isFilled = entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
+  if (isFilled && !isWritten) return undefined
+  reader.record(source, { kind: isWritten ? 'data' : 'empty' })
+  if (isFilled) reader.differ('not-copied', source.written)
   if (entry.kind === 'missing' && /\w\.(?!d$)[a-z]{1,5}\d?$|file$|\/\.env$/.test(target))
     reader.differ('maybe-file', source.written)
   return (alike[0]?.source as Local | undefined)?.folder

@@ -27,7 +27,7 @@ import { followTeam } from './log-readers.ts'
 import { followsSecrets, setMnemonicLine } from './mnemonic-line.ts'
 import { chooseWallet, type NewWallet } from './mnemonics.ts'
 import { addVerificationKey, signReference } from './references.ts'
-import { hasRecordOf, ReplacedValueError, textOf, wasReplaced } from './replaced.ts'
+import { hasRecordOf, oldValueError, textOf, wasReplaced } from './replaced.ts'
 import { reviewSecret } from './review.ts'
 import { readSecrets } from './store.ts'
 import {
@@ -39,8 +39,12 @@ import {
   type SecretsFiles,
   tooLarge,
 } from './transaction.ts'
+import { variablesOf } from './values.ts'
 
 export type { NewWallet, SecretsFiles }
+
+/** A shorter value may be part of another one by chance. */
+const MIN_COPIED_VALUE = 8
 
 export type NewSecret = {
   name: string
@@ -94,6 +98,7 @@ export async function setSecrets(
         )
     }
     Object.assign(draft.values, written)
+    warnOfCopies(io, draft)
     draft.choosesWallet = isByName && draft.named.has(MNEMONIC)
   })
   return listEntries(written, index.references)
@@ -185,10 +190,7 @@ function checkReturning(
   const returning = changed.flatMap(({ name, text }) =>
     wasReplaced(replaced, name, text) ? name : [],
   )
-  if (returning.length > 0)
-    throw new ReplacedValueError(
-      `${source} has an old value of ${returning.join(', ')}, which has since been replaced or removed. No secret was changed. Update or delete the line in ${source}. To go back to the old value on purpose, run "secrets set ${returning[0]}".`,
-    )
+  if (returning.length > 0) throw oldValueError(source, returning)
   // An earlier version of the tool drops all records, so the oldest value tells.
   const unknown = changed.flatMap(({ name }) => {
     const [oldest] = earlierVersions(index?.lineage, name)
@@ -198,6 +200,18 @@ function checkReturning(
     io.err(
       `warning: ${source} changes ${unknown.join(', ')}. Versions before 0.7.0 keep no record of replaced values, so check that this is not an old value.`,
     )
+}
+
+/** A password that was changed because it leaked may live on inside a URL or a file. */
+function warnOfCopies(io: Io, { values, before }: Draft): void {
+  const now = variablesOf(values)
+  for (const [name, text] of variablesOf(before.content.values)) {
+    const old = text.trim()
+    if (old.length < MIN_COPIED_VALUE || (now.get(name)?.includes(old) ?? true)) continue
+    const copies = [...now].flatMap(([other, value]) => (value.includes(old) ? other : []))
+    if (copies.length > 0)
+      io.err(`warning: the old value of ${name} is still in ${copies.join(', ')}.`)
+  }
 }
 
 /** A secret that was set by name gets only a warning. An imported file may be the wrong one. */

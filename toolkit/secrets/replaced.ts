@@ -20,6 +20,12 @@ const Stored = z.array(z.tuple([z.string(), z.array(z.string())]))
 
 export class ReplacedValueError extends UsageError {}
 
+/** @param source - The file that has the values. */
+export const oldValueError = (source: string, names: readonly string[]): Error =>
+  new ReplacedValueError(
+    `${source} has an old value of ${names.join(', ')}, which has since been replaced or removed. No secret was changed. Update or delete the line in ${source}. To go back to the old value on purpose, run "secrets set ${names[0]}".`,
+  )
+
 /**
  * Versions up to 0.6.0 refuse an unknown member of the plaintext, but take any text as its seed.
  * So the hashes follow the seed, and those versions drop them when they write the file.

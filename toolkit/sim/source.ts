@@ -1,8 +1,9 @@
 /** The manifest and secrets that `sim` releases, from its options and the working directory. @module */
-import { join, resolve } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { tryJson } from '../../sdk/bytes.ts'
 import { type Io, readIfThere, readTextInput, writeOutput } from '../io.ts'
 import { PLACEHOLDER_REGISTRY } from '../oci/placeholder.ts'
+import { parseComposeEnv } from '../release/env/compose/import-values.ts'
 import {
   explainCredential,
   explainSettings,
@@ -10,6 +11,7 @@ import {
   isRuntimeSetting,
 } from '../release/env/env-rules.ts'
 import { readOwners } from '../release/env/owners.ts'
+import { readAppLock } from '../release/folder/compose-lock.ts'
 import {
   DEFAULT_ENV_FILE,
   DEFAULT_MANIFEST,
@@ -70,7 +72,12 @@ export async function readSource(io: Io, files: SourceFiles): Promise<SimSource>
   const env = await read(files.secrets, DEFAULT_ENV_FILE, ENV_FILE)
   const yaml = await read(files.pod, DEFAULT_MANIFEST, MANIFEST)
   const named = listSealedNames(yaml ?? '')
-  const values = parseEnvFile(env ?? '', files.secrets ?? DEFAULT_ENV_FILE, io.err, named)
+  const name = files.secrets ?? DEFAULT_ENV_FILE
+  const folder = files.pod === undefined ? project : dirname(files.pod)
+  const isConverted = folder !== undefined && (await readAppLock(io, join(folder, 'eigenx.toml')))
+  const values = isConverted
+    ? Object.fromEntries(parseComposeEnv(io, { name, bytes: Buffer.from(env ?? '') }))
+    : parseEnvFile(env ?? '', name, io.err, named)
   const credentials = findCredentials(values, await readOwners(io))
   for (const name of credentials)
     io.err(`${named.has(name) ? 'warning' : 'Skipped'}: ${explainCredential(name)}`)

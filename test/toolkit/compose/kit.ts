@@ -4,7 +4,7 @@ import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { readYaml } from '../../../policy/yaml/pod-yaml.ts'
 import { convertCompose } from '../../../toolkit/compose/convert.ts'
 import type { Entry, Project } from '../../../toolkit/compose/project.ts'
-import { parseEnvFile } from '../../../toolkit/secrets/env-file.ts'
+import { variableOrigin } from '../../../toolkit/compose/sources.ts'
 
 type Files = Record<string, string | Uint8Array>
 type World = Partial<Project> & { images?: Record<string, ImageConfig> }
@@ -22,7 +22,6 @@ export function attempt(text: string, files: Files = {}, { images = {}, ...world
   return convertCompose({
     ...{ file: 'compose.yaml', text, folder: '/app', roots: ['/app'], entry },
     image: (name) => images[name],
-    imported: world.imported ?? parseEnvFile(String(files['.env'] ?? ''), '.env'),
     controlsApp: (name) => name === 'EIGENX_PRIVATE_KEY',
     ...{ nameOf: () => 'shop', isOwnHosts: false, isAws: false, ...world },
   })
@@ -52,7 +51,13 @@ export function convert(...given: Parameters<typeof attempt>) {
         one.value,
       ]),
     )
-  return { ...result, said: result.differences.join('\n'), object, pod, container, env }
+  /** By name, those that are no variable of .env under its own name. */
+  const secrets = new Map(
+    result.secrets.flatMap(({ name, value, origins }) =>
+      value === undefined || origins.includes(variableOrigin(name)) ? [] : [[name, value] as const],
+    ),
+  )
+  return { ...result, secrets, said: result.differences.join('\n'), object, pod, container, env }
 }
 
 /** A file with the one service `app`. */

@@ -26,7 +26,7 @@ it.each([
   expect(env()).toEqual({ N: value })
 })
 
-it('init seals what an import would miss or misread, under a name that no import overwrites', () => {
+it('a value of another source gets a name that .env does not have', () => {
   const { env, secrets, manifest, said } = convert(
     app('env_file: [app.env]\nenvironment: [URL, A=$A, "LINK=x://$HOST/", GONE]'),
     {
@@ -35,11 +35,11 @@ it('init seals what an import would miss or misread, under a name that no import
     },
   )
   expect(env()).toEqual({
-    ...{ A: 'sealed.A', URL: 'sealed.URL_2', HOST: 'sealed.HOST_2' },
+    ...{ A: 'sealed.A', URL: 'sealed.URL', HOST: 'sealed.HOST_2' },
     ...{ OWN: 'sealed.OWN', LINK: 'sealed.APP_LINK' },
   })
   expect(Object.fromEntries(secrets)).toEqual({
-    ...{ URL_2: 'x/first-value', HOST_2: 'other\tvalue' },
+    ...{ HOST_2: 'other\tvalue' },
     ...{ OWN: 'b#c', APP_LINK: 'x://shop.example/' },
   })
   expect(manifest + said).not.toMatch(/first-value|shop\.example|b#c/)
@@ -111,10 +111,9 @@ it('in an env_file, a line above wins over an earlier file', () => {
 })
 
 it.each(['app.env', '.env'])('a key on a line of its own in %s becomes no name', (file) => {
-  const given = (text: string) =>
-    [app(`env_file: ${file}`), { [file]: text }, { imported: {} }] as const
+  const given = (text: string) => [app(`env_file: ${file}`), { [file]: text }] as const
   const refused = obstaclesOf(...given('TOKEN=\nc2VjcmV0c2VjcmV0cw==\n'))
-  expect(refused).toEqual([expect.stringMatching(/^2 app: .*looks like base64/)])
+  expect(refused).toEqual([expect.stringMatching(/^2 \w*: .*looks like base64/)])
   expect(refused.join()).not.toContain('c2Vj')
   expect(convert(...given('KEY=q7Zx9Lm2Vb8Rt4Yw\nVERBOSE=\n')).said).toContain(`${file}, line 2`)
   expect(convert(...given('S3_BUCKET=\nspring.datasource.hikari.password=\n')).said).not.toContain(

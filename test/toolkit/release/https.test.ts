@@ -235,23 +235,15 @@ describe('init', () => {
     planInitHttps(io, parseHttpsFlag(flag, true) ?? expect.unreachable(), {
       ...{ folder: '.', draft, runtimeClass: 'kata-remote' },
     })
-  const serviceOf = (...ports: number[]) =>
-    `---\nkind: Service\nspec:\n  ports: [${ports.map((port) => `{ port: 8${port}, targetPort: ${port} }`)}]\n`
-
-  test('writes the domain and the port, and publishes that port no longer', async () => {
-    expect(await plan('App.Example.com.', PLAIN + serviceOf(3000))).toMatchObject({
-      settings: { https: DOMAIN, https_port: 3000 },
-      draft: PLAIN,
-    })
-    const { draft } = await plan(`${DOMAIN}=22`, PLAIN + serviceOf(22, 23))
-    expect(draft?.match(/targetPort: \d+/g)).toEqual(['targetPort: 23'])
+  test('writes the domain and the port', async () => {
+    const { settings } = await plan('App.Example.com.', PLAIN)
+    expect(settings).toEqual({ https: DOMAIN, https_port: 3000 })
   })
 
   test('takes a published port for the port behind it, unless the pod declares both', async () => {
     const service = '---\nkind: Service\nspec: { ports: [{ port: 80, targetPort: 3000 }] }\n'
     expect(await plan(`${DOMAIN}=80`, PLAIN + service)).toMatchObject({
       settings: { https: DOMAIN, https_port: 3000 },
-      draft: PLAIN,
     })
     const both = withLines('ports: [{ containerPort: 80 }, { containerPort: 3000 }]')
     expect((await plan(`${DOMAIN}=80`, both + service)).settings.https_port).toBe(80)

@@ -1,6 +1,6 @@
 /** What a refusal leaves behind, and what follows a merge conflict in generated files. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { withUnsavedFiles } from '../../../toolkit/release/deploy/unsaved.ts'
+import { withUnsavedFiles } from '../../../toolkit/release/folder/unsaved.ts'
 import { describeMissingFlags } from '../../../toolkit/release/publish/outcome-text.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles } from './deploy-kit.ts'

@@ -15,12 +15,11 @@ const SEEDS = [
   ),
 ]
 
-/** Neither the manifest nor a message has the password. */
-const isDiscreet = (result: object): boolean => !JSON.stringify(result).includes(HIDDEN)
+/** Neither the manifest, nor a message, nor what the lock file gets has the password. */
+const isDiscreet = (result: object): boolean =>
+  !JSON.stringify({ ...result, secrets: undefined }).includes(HIDDEN)
 
 export const COMPOSE_TARGETS: readonly Target[] = [
   textual('compose-file', SEEDS, (text) => attempt(text, { '.env': DOTENV }), isDiscreet, TOKENS),
-  textual('compose-dotenv', [DOTENV], (text) =>
-    attempt(app('env_file: .env'), { '.env': text }, { imported: {} }),
-  ),
+  textual('compose-dotenv', [DOTENV], (text) => attempt(app('env_file: .env'), { '.env': text })),
 ]

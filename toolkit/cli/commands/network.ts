@@ -256,7 +256,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .action(async (options) => (await handlers()).exportFile(io, options))
 
   sending(program, 'init', 'write an app’s eigenx.toml and release pins from a network file')
-    .argument('[folder]', 'created if missing; no file is overwritten', '.')
+    .argument('[folder]', 'created if missing; only --compose edits an existing app', '.')
     .option(...NETWORK)
     .option('--from <address>', 'the Safe or other wallet that will own the app')
     .option(
@@ -266,9 +266,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .addOption(
       new Option(
         '--compose <file>',
-        'as --image, but write pod.yaml from this Compose file, and say what differs',
+        'as --image, but write pod.yaml from this Compose file, and say what differs; in an existing app, convert again',
       ).conflicts(['image', 'volume']),
     )
+    .option('--env-file <file>', 'with --compose: read this file in place of .env, and seal it')
     .option(
       '--volume <path>',
       'with --image: keep this folder in an encrypted persistent volume',
@@ -312,6 +313,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
         'Verifies the master public key against the EpochLog, and sends nothing. Without --name it takes the next app id of your account that is not on chain or in a folder nearby. The default account is that of "deploy".',
         '$ eigenx-tee init --image registry.example.com/my-app:1.0 --helper-access app --disclose',
         '$ eigenx-tee init --compose compose.yaml --helper-access none --disclose',
+        '$ eigenx-tee init --compose compose.yaml --env-file .env',
         '$ eigenx-tee init staging --name staging --image registry.example.com/my-app:1.0 --no-disclose',
       ),
     )

@@ -17,8 +17,9 @@ import { settingsPath } from '../../settings/settings.ts'
 import { importEnvFile } from '../env/import.ts'
 import { readOwners } from '../env/owners.ts'
 import { refuseOwnKey } from '../folder/own-key.ts'
+import { withUnsavedFiles } from '../folder/unsaved.ts'
 import { imagesOf } from '../plan/plan.ts'
-import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../prepare/deployment.ts'
+import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
 import { openSettings } from '../prepare/open-settings.ts'
 import { type EarlierOutput, readEarlierOutput } from '../prepare/output.ts'
 import { GUEST_FILE, MANIFEST, type Preparation, preparePod } from '../prepare/prepare.ts'
@@ -29,7 +30,7 @@ import { findSealedOwner } from '../publish/sealed-owner.ts'
 import { createProgress } from '../rollout/progress.ts'
 import type { PodOutcome, Target } from '../rollout/target.ts'
 import { pinImages } from './pin-images.ts'
-import { withUnsavedFiles } from './unsaved.ts'
+import { warnOfUnread } from './unread.ts'
 
 const CONFIG = 'eigenx.toml'
 export const FOLDER = 'release'
@@ -120,6 +121,14 @@ async function prepareSources(
   const path = DEFAULT_MANIFEST
   const { aa = [], cdh = [] } = prepare
   const commit = await readCleanCommit(io, [path, CONFIG, settingsPath(CONFIG), aa, cdh].flat())
+  const committed = await readTextInput(io, path, MANIFEST)
+  const files = { config: CONFIG, ...(key !== undefined && { key }) }
+  const { trust, disclose } = options
+  const secrets = { ...files, release: FOLDER, ...(trust && { trust }) }
+  // First, because a Compose file may add a service or change an image.
+  if (envFile !== undefined) await importEnvFile(io, envFile, { ...secrets, owner, disclose })
+  await warnOfUnread(io, { config: CONFIG, envFile, manifest: committed })
+  const isCommitted = (await readTextInput(io, path, MANIFEST)) === committed
   const requested = await pinImages(io, {
     path,
     workload: prepare.workload,
@@ -127,34 +136,18 @@ async function prepareSources(
     earlier,
     readReleased,
   })
-  const pinned = await readTextInput(io, path, MANIFEST)
-  const files = { config: CONFIG, ...(key !== undefined && { key }) }
-  const { trust } = options
-  if (envFile !== undefined)
-    await importEnvFile(io, envFile, {
-      ...files,
-      release: FOLDER,
-      owner,
-      requireVariables: true,
-      disclose: options.disclose,
-      ...(trust && { trust }),
-    })
-  else if ((await io.listFolder('.').catch(() => undefined))?.includes(DEFAULT_ENV_FILE))
-    io.err(
-      `note: ${DEFAULT_ENV_FILE} was not read; existing secrets stay. To seal its values, pass --env-file ${DEFAULT_ENV_FILE}`,
-    )
   const owners = owner === undefined ? await readOwners(io, CONFIG) : [owner]
-  const sealed = await findSealedOwner(io, { ...files, release: FOLDER, trust }, config, owners)
+  const sealed = await findSealedOwner(io, secrets, config, owners)
   if (sealed !== undefined) throw new UsageError(sealed)
-  const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose: options.disclose }
+  const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose }
   const manifest = await readTextInput(io, path, MANIFEST)
-  const release = await preparePod(io, flags, manifest)
+  const release = await preparePod(io, { ...flags, isImported: envFile !== undefined }, manifest)
   // Before the cluster's check, which shows the manifest to the host.
   const { initdataToml, podYaml } = release.prepared
   const initdata = parseInitdata(utf8ToBytes(initdataToml))
   refuseOwnKey(release.release, owners, { initdata, podYaml, workload: release.release.workload })
-  // An import may have added variables, which no commit holds.
-  return { release, requested, commit: manifest === pinned ? commit : undefined }
+  // An import may have edited the manifest, and no commit holds that edit.
+  return { release, requested, commit: isCommitted ? commit : undefined }
 }
 
 /** Running pods keep their key, so they are replaced only once new pods are known to get one. */

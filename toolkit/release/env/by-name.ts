@@ -4,6 +4,7 @@ import type { Io } from '../../io.ts'
 import { type NewSecret, removeSecret, type SecretsFiles, setSecrets } from '../../secrets/edit.ts'
 import type { ListedSecret } from '../../secrets/listing.ts'
 import { hasGuardedStart } from '../../settings/settings.ts'
+import { planSetByName } from './compose/set-by-name.ts'
 import { explainCredential, findCredentials } from './env-rules.ts'
 import { readSecretNames } from './import.ts'
 import { followNewSecret, followRemoval } from './manifest.ts'
@@ -21,11 +22,13 @@ export async function setByName(
     isGuarded && delivery !== 'app-only' && !(await readSecretNames(io, files)).has(name)
   const owners = await readOwners(io, files.config)
   await checkPlacesOf(io, files, [secret])
-  const sealed = await setSecrets(io, files, [secret], { isByName: true, isGuarded })
+  const { texts, finish } = await planSetByName(io, files, secret)
+  const sealed = await setSecrets(io, files, [secret, ...texts], { isByName: true, isGuarded })
+  await finish()
   if (findCredentials({ [name]: parseUtf8(value) ?? '' }, owners).length > 0)
     io.err(`warning: ${explainCredential(name)} To undo this, run "secrets rm ${name}".`)
   else if (isNewVariable) await followNewSecret(io, files.config, name)
-  return sealed
+  return sealed.filter((one) => !texts.some((text) => text.name === one.name))
 }
 
 export async function removeByName(io: Io, files: SecretsFiles, name: string): Promise<void> {

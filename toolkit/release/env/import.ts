@@ -3,13 +3,16 @@ import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
-import { type NewSecret, type SecretsFiles, setSecrets } from '../../secrets/edit.ts'
+import { type SecretsFiles, setSecrets } from '../../secrets/edit.ts'
 import { isMnemonicName, isVariableName, MNEMONIC } from '../../secrets/entries.ts'
 import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
 import { type ListedSecret, listStored } from '../../secrets/listing.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { hasGuardedStart } from '../../settings/settings.ts'
+import { readAppLock } from '../folder/compose-lock.ts'
 import { listNames, listSealedNames } from '../prepare/deployment.ts'
+import { readEnvFile } from './compose/convert-project.ts'
+import { followCompose } from './compose/follow.ts'
 import {
   explainCredential,
   explainSettings,
@@ -17,21 +20,11 @@ import {
   isRuntimeSetting,
 } from './env-rules.ts'
 import { type AppManifest, addToContainer, readAppManifest } from './manifest.ts'
+import type { ImportOptions } from './options.ts'
 import { readOwners } from './owners.ts'
 import { checkPlacesOf } from './places.ts'
 import { noteSealedUrls } from './sealed-urls.ts'
-
-export type ImportOptions = SecretsFiles & {
-  /** The address of the account that publishes the app. */
-  owner?: string | undefined
-  delivery?: NewSecret['delivery']
-  /** An empty value may replace one that is not empty. */
-  allowEmpty?: boolean
-  /** A file without variables is an error. */
-  requireVariables?: boolean
-  /** The next release is published with `--disclose`. */
-  disclose?: boolean | undefined
-}
+import { describeUnused, listUsedSecrets } from './used-secrets.ts'
 
 /**
  * Prints only to standard error. Unchanged values change no file.
@@ -44,12 +37,13 @@ export async function importEnvFile(
   options: ImportOptions,
 ): Promise<ListedSecret[]> {
   const { config, delivery } = options
+  if ((await readAppLock(io, config)) !== undefined)
+    return followCompose(io, { ...options, env: await readEnvFile(io, file) })
   const source = file === '-' ? 'standard input' : printable(file)
   const text = await readTextInput(io, file, ENV_FILE)
   const stored = await readSecretNames(io, options)
   const values = parseEnvFile(text, file, io.err, stored)
-  if (options.requireVariables && Object.keys(values).length === 0)
-    throw new UsageError(`${file} has no variables`)
+  if (Object.keys(values).length === 0) throw new UsageError(`${file} has no variables`)
   const isGuarded = await hasGuardedStart(io, config)
   const isForContainer = delivery !== 'app-only'
   const manifest = isGuarded && isForContainer ? await readAppManifest(io, config) : undefined
@@ -87,7 +81,18 @@ export async function importEnvFile(
       : await setSecrets(io, options, secrets, { isGuarded, mayErase, source })
   const variables = names.filter((name) => !isRuntimeSetting(name))
   if (manifest) await addToContainer(io, manifest, variables)
-  for (const line of describeResult(source, values, stored, sealed)) io.err(line)
+  for (const line of describeResult(source, stored, sealed)) io.err(line)
+  const { text: yaml = '' } =
+    manifest ?? (await readAppManifest(io, config).catch(() => undefined)) ?? {}
+  const used = listUsedSecrets(yaml)
+  const unused = [...stored].filter(
+    (name) =>
+      isVariableName(name) &&
+      !isMnemonicName(name) &&
+      !Object.hasOwn(values, name) &&
+      !used.has(name),
+  )
+  if (unused.length > 0) io.err(describeUnused(source, unused))
   const added = secrets.filter(({ name }) => !stored.has(name))
   await noteSealedUrls(io, options, added)
   return sealed
@@ -130,7 +135,6 @@ function skipSettings(
 
 function describeResult(
   source: string,
-  values: Readonly<Record<string, string>>,
   stored: ReadonlySet<string>,
   sealed: readonly ListedSecret[],
 ): string[] {
@@ -145,13 +149,6 @@ function describeResult(
   if (meantPublic.length > 0)
     lines.push(
       `note: sealed like any other name, unlike in EigenCompute: ${meantPublic.join(', ')}. To let users see a value, move the value into the manifest.`,
-    )
-  const absent = [...stored].filter(
-    (name) => isVariableName(name) && !isMnemonicName(name) && !Object.hasOwn(values, name),
-  )
-  if (absent.length > 0)
-    lines.push(
-      `note: not in ${source}, but still sealed for the app: ${absent.join(', ')}. To remove a secret, run "secrets rm ${absent[0]}".`,
     )
   return lines
 }

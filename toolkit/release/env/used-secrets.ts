@@ -10,6 +10,10 @@ import { listSealedNames } from '../prepare/deployment.ts'
 export const listUsedSecrets = (yaml: string): Set<string> =>
   unlessRefused(() => listInPods(yaml)) ?? listSealedNames(yaml)
 
+/** @param source - The imported file. */
+export const describeUnused = (source: string, names: readonly string[]): string =>
+  `note: not in ${source}, and no container gets them, but still sealed for the app: ${names.join(', ')}. Unless code with the SDK reads such a secret, remove it with "secrets rm ${names[0]}".`
+
 function listInPods(yaml: string): Set<string> {
   const { documents, workloads } = parseManifestFile(yaml)
   const texts = new Set(workloads.flatMap(({ template }) => listTexts(template.spec)))

@@ -1,15 +1,20 @@
 /** Reads and writes the lock file of an app that follows a Compose file. @module */
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { formatLock, type Lock, MAX_LOCK_BYTES, parseLock } from '../../compose/lock.ts'
 import { type Io, readIfThere, rewriteText, UsageError, writeOutput } from '../../io.ts'
 
 export const LOCK_FILE = 'eigenx.lock.json'
 const LIMIT = { field: 'a lock file', maxBytes: MAX_LOCK_BYTES }
 
-/** @param folder - That of the app's eigenx.toml. @throws UsageError */
-export async function readComposeLock(io: Io, folder: string): Promise<Lock | undefined> {
-  const path = join(folder, LOCK_FILE)
-  const text = await readIfThere(io, path, LIMIT)
+/** `parseLock` names every fault, so that each gets the same remedy. */
+const decode = (bytes: Uint8Array): string =>
+  new TextDecoder().decode(bytes).replaceAll('\r\n', '\n')
+
+/** @param config - The path of the app's eigenx.toml. A file of another name is another app's. @throws UsageError */
+export async function readAppLock(io: Io, config: string): Promise<Lock | undefined> {
+  if (basename(config) !== 'eigenx.toml') return undefined
+  const path = join(dirname(config), LOCK_FILE)
+  const text = await readIfThere(io, path, LIMIT, decode)
   const lock = text === undefined ? undefined : parseLock(text)
   if (typeof lock !== 'string') return lock
   throw new UsageError(
@@ -23,11 +28,11 @@ export async function writeComposeLock(io: Io, folder: string, lock: Lock): Prom
     throw new UsageError(
       `${path} would exceed ${MAX_LOCK_BYTES} bytes: put large files into an image`,
     )
-  const before = await readIfThere(io, path, LIMIT)
+  const before = await readIfThere(io, path, LIMIT, decode)
   if (before !== text) await (before === undefined ? writeOutput : rewriteText)(io, path, text)
 }
 
 /** The variables of `.env` that the conversion has made public, such as an image's tag. */
 export async function readPublicNames(io: Io, config: string): Promise<string[]> {
-  return Object.keys((await readComposeLock(io, dirname(config)))?.publicValues ?? {})
+  return (await readAppLock(io, config))?.dotenv.public ?? []
 }

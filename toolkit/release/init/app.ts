@@ -11,7 +11,14 @@ import { rowOfMethod, usesCloudTpm } from '../../../sdk/wire/platforms.ts'
 import { readSender } from '../../chain/app-chain.ts'
 import { namedAppId, nextAppId } from '../../chain/app-id.ts'
 import { pinItems } from '../../chain/pins.ts'
-import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../../io.ts'
+import {
+  type Io,
+  makeOutputFolder,
+  readIfThere,
+  readTextInput,
+  UsageError,
+  writeOutput,
+} from '../../io.ts'
 import { awaitKey } from '../../network/await-key.ts'
 import { readNetwork, readSetFacts, withNetworkChain } from '../../network/open.ts'
 import { MNEMONIC } from '../../secrets/entries.ts'
@@ -19,11 +26,13 @@ import { hasEntry } from '../../secrets/listing.ts'
 import { TEAM } from '../../secrets/log-readers.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { parseSettings, readSettingsText, settingsPath } from '../../settings/settings.ts'
+import { LOCK_FILE } from '../folder/compose-lock.ts'
 import { findNeighbours } from '../folder/neighbours.ts'
+import { withUnsavedFiles } from '../folder/unsaved.ts'
 import { DEFAULT_ENV_FILE } from '../prepare/deployment.ts'
 import { followNetwork, runtimeClassFor } from '../prepare/network-pins.ts'
-import { checkLogRecipient } from '../prepare/prepare.ts'
-import { draftFromCompose, sealSecrets } from './compose.ts'
+import { checkLogRecipient, MANIFEST } from '../prepare/prepare.ts'
+import { draftFromCompose } from './compose.ts'
 import { checkNameFlags, type InitAppOptions, refuseSettingFlags } from './flags.ts'
 import { chooseHelperAccess, describeExpectations } from './helper-access.ts'
 import { parseHttpsFlag, planInitHttps } from './https.ts'
@@ -98,17 +107,24 @@ export async function initApp(
   const settingsText = hasSettings ? undefined : pinGuests(io, newApp, options, appConfig, draft)
 
   const settings = settingsPath(path)
-  await makeOutputFolder(io, folder)
-  if (manifest)
-    await writeOutput(io, manifest.path, (https?.draft ?? manifest.text) + (https?.service ?? ''))
-  if (settingsText !== undefined) await writeOutput(io, settings, settingsText)
-  // eigenx.toml comes last: an interrupted run can be repeated.
-  await writeOutput(io, path, config)
-  if (manifest) await sealSecrets(io, path, manifest)
+  const { save, ...unsaved } = withUnsavedFiles(io)
+  await makeOutputFolder(unsaved, folder)
+  if (manifest && !manifest.write) await writeOutput(unsaved, manifest.path, manifest.text)
+  if (settingsText !== undefined) await writeOutput(unsaved, settings, settingsText)
+  await writeOutput(unsaved, path, config)
+  await manifest?.write?.(unsaved, path)
+  if (manifest && https) {
+    const text = await readTextInput(unsaved, manifest.path, MANIFEST)
+    await writeOutput(unsaved, manifest.path, text + https.service)
+  }
+  await save()
+  const written = manifest
+    ? [manifest.path, ...(manifest.write ? [join(folder, LOCK_FILE)] : [])]
+    : []
   return {
     app,
     ...(manifest && { manifest }),
-    files: hasSettings ? [path] : [path, settings, ...(manifest ? [manifest.path] : [])],
+    files: hasSettings ? [path] : [path, settings, ...written],
   }
 }
 
@@ -183,10 +199,12 @@ async function draftManifest(
     manifest = await draftFromCompose(io, folder, {
       ...naming,
       file: compose,
+      envFile: options.envFile,
       isOwnHosts: !runsPeerPods({ runtimeClass, methods }),
       isAws: methods.some((one) => rowOfMethod(one)?.cloud === 'AWS'),
     })
-  await warnOfEnvInGit(io, manifest?.envFile ?? join(folder, DEFAULT_ENV_FILE))
+  if (options.envFile !== '-')
+    await warnOfEnvInGit(io, manifest?.envFile ?? join(folder, DEFAULT_ENV_FILE))
   const https =
     httpsFlag &&
     (await planInitHttps(io, httpsFlag, { folder, draft: manifest?.text, runtimeClass }))

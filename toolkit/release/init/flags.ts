@@ -9,6 +9,7 @@ export type InitAppOptions = NetworkOptions &
     name?: string
     image?: string
     compose?: string
+    envFile?: string
     volume?: readonly string[]
     https?: string
     helperAccess?: readonly string[]

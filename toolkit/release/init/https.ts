@@ -2,8 +2,7 @@
 import { join } from 'node:path'
 import { domainToASCII } from 'node:url'
 import { isPeerPod } from '../../../policy/prepare/persistent-volume.ts'
-import { parseManifestFile, parsePod } from '../../../policy/prepare/pod.ts'
-import { asRecord } from '../../../policy/prepare/resources.ts'
+import { parsePod } from '../../../policy/prepare/pod.ts'
 import { formatObjects } from '../../compose/format.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { AWS_SCHEME, PUBLIC_SCHEME } from '../../load-balancers.ts'
@@ -53,7 +52,7 @@ export async function planInitHttps(
     draft,
     runtimeClass,
   }: { folder: string; draft: string | undefined; runtimeClass: string | undefined },
-): Promise<{ settings: PrepareTable; draft: string | undefined; service: string }> {
+): Promise<{ settings: PrepareTable; service: string }> {
   const text = draft ?? (await readTextInput(io, join(folder, DEFAULT_MANIFEST), MANIFEST))
   const manifest = parsePod(text, undefined, () => {})
   const pod = { ...manifest.pod, ...(runtimeClass && { runtimeClassName: runtimeClass }) }
@@ -78,21 +77,6 @@ export async function planInitHttps(
     )
   return {
     settings: { https: domain, https_port: port },
-    draft: draft && unpublish(draft, port),
     service: `---\n${formatObjects(makeServices(manifest, true), COMMENTS)}`,
   }
-}
-
-/** Takes the port out of the manifest's Services, and drops a Service that has no other. */
-export function unpublish(manifest: string, port: number): string {
-  const texts = parseManifestFile(manifest).documents.map((document) => {
-    const { kind, spec } = asRecord(document.value)
-    const ports = [asRecord(spec).ports ?? []].flat().map(asRecord)
-    const kept = ports.filter(
-      (one) => (one.targetPort ?? one.port) !== port || (one.protocol ?? 'TCP') !== 'TCP',
-    )
-    if (kind !== 'Service' || kept.length === ports.length) return document.write([])
-    return kept.length === 0 ? '' : document.write([[['spec', 'ports'], kept]])
-  })
-  return texts.filter(Boolean).join('---\n')
 }

@@ -26,8 +26,8 @@ export type Draft = {
   text: string
   /** What the manifest needs under `[prepare]`. */
   settings?: PrepareTable
-  /** By name, the values that `init` seals itself. */
-  secrets?: ReadonlyMap<string, string>
+  /** Writes the manifest with its secrets and lock file, once eigenx.toml exists. */
+  write?: (io: Io, config: string) => Promise<void>
   /** The file for `deploy --env-file`, and the values for `deploy --image`. */
   envFile?: string | undefined
   imageFlags?: readonly string[]

@@ -48,6 +48,7 @@ import {
   withSettings,
 } from '../../settings/prepare-options.ts'
 import { settingsPath } from '../../settings/settings.ts'
+import { checkComposeSources } from '../folder/compose-sources.ts'
 import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
 import { listOverridden, listSettings } from '../folder/list-settings.ts'
@@ -100,6 +101,8 @@ export type PrepareOptions = SourceOptions & {
   isFromStdin?: boolean
   /** The simulator itself prepares the pod. */
   isSimulator?: boolean
+  /** An import has just said which sources of a Compose app it could not read. */
+  isImported?: boolean
   /** Opens a vault that has no index. */
   key?: string
   changeWallet?: boolean
@@ -136,6 +139,14 @@ export async function preparePod(
   const { out, check, withHelper, runtimeClass } = options
   const guardedStart = options.guardedStart === true
   const folder = out ?? check ?? DEFAULT_FOLDER
+  const converted =
+    flags.config === undefined || flags.isSimulator
+      ? []
+      : await checkComposeSources(
+          io,
+          { config: flags.config, release: folder, key: options.key },
+          flags.isImported === true,
+        )
   const files = await readGuestFiles(io, toml, options)
   const secrets = await readSecrets(io, folder, options.key)
   const logReaders = resolveLogReaders(options.logsTo, secrets)
@@ -257,6 +268,7 @@ export async function preparePod(
   if (check === undefined && !isRefused) await settings.save()
   if (out !== undefined && !isRefused) {
     const paths = [flags.pod, flags.config, path, options.aa, options.cdh]
+    if (flags.pod !== undefined && flags.pod !== '-') paths.push(...converted)
     const sources = {
       initdataSha384: prepared.initdataSha384,
       files: await fingerprintFiles(io, out, paths),

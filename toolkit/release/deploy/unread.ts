@@ -1,0 +1,25 @@
+/** Names the files of the app's folder that `deploy` does not read, although a user may expect it to. @module */
+import type { Io } from '../../io.ts'
+import { readAppLock } from '../folder/compose-lock.ts'
+import { DEFAULT_ENV_FILE, END_OF_VARIABLES } from '../prepare/deployment.ts'
+
+const COMPOSE_NAME = /^(?:docker-)?compose\.ya?ml$/
+
+export async function warnOfUnread(
+  io: Io,
+  { config, envFile, manifest }: { config: string; envFile: string | undefined; manifest: string },
+): Promise<void> {
+  const names = (await io.listFolder('.').catch(() => undefined)) ?? []
+  if (envFile === undefined && names.includes(DEFAULT_ENV_FILE))
+    io.err(
+      `note: ${DEFAULT_ENV_FILE} was not read; existing secrets stay. To seal its values, pass --env-file ${DEFAULT_ENV_FILE}`,
+    )
+  const compose = names.find((name) => COMPOSE_NAME.test(name))
+  // `init --image` writes the same header, and also the marker.
+  const isConverted =
+    manifest.startsWith('# Edit this file') && !manifest.includes(END_OF_VARIABLES)
+  if (compose !== undefined && isConverted && (await readAppLock(io, config)) === undefined)
+    io.err(
+      `warning: the pod gets no edit of ${compose}, or of a file that it names. To follow them, run "eigenx-tee init --compose ${compose}${envFile === undefined ? '' : ' --env-file FILE'}" once.`,
+    )
+}

@@ -1,0 +1,131 @@
+/** Reads the files and images that the conversion of a Compose file needs. @module */
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { parseImageReference } from '../../../../policy/image.ts'
+import type { ImageConfig } from '../../../../policy/prepare/container.ts'
+import { printable } from '../../../../sdk/node/printable.ts'
+import { type Attempt, type Conversion, convertCompose } from '../../../compose/convert.ts'
+import type { Lock } from '../../../compose/lock.ts'
+import type { Entry, Project } from '../../../compose/project.ts'
+import { Reader } from '../../../compose/reader.ts'
+import { DOTENV } from '../../../compose/sources.ts'
+import { type Io, readInput, UsageError } from '../../../io.ts'
+import { ENV_FILE } from '../../../secrets/env-file.ts'
+import { readEntry } from '../../folder/compose-entries.ts'
+import { findCredentials, OWNER_KEY_VARIABLES } from '../env-rules.ts'
+
+const MAX_PROJECT_BYTES = 16 * 1024 * 1024
+const MAX_LISTED = 100
+
+/** The file of `--env-file`. It takes the place of `.env`, also as an `env_file` or a mount. */
+export type EnvFile = { name: string; bytes: Uint8Array }
+
+export const readEnvFile = async (io: Io, file: string): Promise<EnvFile> => ({
+  name: file === '-' ? 'standard input' : printable(file),
+  bytes: await readInput(io, file, ENV_FILE),
+})
+
+export type Setup = Pick<Lock, 'file' | 'folder' | 'root' | 'isOwnHosts' | 'isAws'> &
+  Pick<Project, 'text' | 'nameOf' | 'projectName'>
+
+export type ProjectInput = Pick<Project, 'earlier' | 'httpsPort'> & {
+  /** The app's folder, at which the paths of `setup` begin. */
+  app: string
+  setup: Setup
+  env: EnvFile | undefined
+  owners: readonly string[]
+}
+
+/** `images` tells for each image whether it could be read. `file` is for messages. */
+export type Converted = Attempt & { file: string; images: ReadonlyMap<string, boolean> }
+
+/** The owner's key counts under any name if `.env` also has it under one of ours. */
+export const credentialTest = (
+  dotenv: ReadonlyMap<string, string>,
+  owners: readonly string[],
+): Project['controlsApp'] => {
+  const keys = Object.fromEntries(OWNER_KEY_VARIABLES.map((one) => [one, dotenv.get(one) ?? '']))
+  return (name, value) => findCredentials({ ...keys, [name]: value }, owners).includes(name)
+}
+
+/** The conversion is pure, so it runs again until it asks for no file or image that is still unread. */
+export async function convertProject(io: Io, input: ProjectInput): Promise<Converted> {
+  const { app, setup, env, owners, ...rest } = input
+  const [folder, root] = [resolve(app, setup.folder), resolve(app, setup.root)]
+  const file = setup.file === '-' ? 'standard input' : join(app, setup.file)
+  const dotenv: Entry = env
+    ? { kind: 'file', bytes: env.bytes }
+    : await readEntry(io, app, join(folder, DOTENV))
+  const entries = new Map([[join(folder, DOTENV), dotenv]])
+  const images = new Map<string, ImageConfig | undefined>()
+  const paths = new Set<string>()
+  const names = new Map<string, [name: string, withUsers: boolean]>()
+  const project: Project = {
+    ...setup,
+    ...rest,
+    file,
+    folder,
+    roots: root === homedir() ? [folder] : [folder, root],
+    controlsApp: () => false,
+    entry: (path) => {
+      if (!entries.has(path)) paths.add(path)
+      return entries.get(path) ?? { kind: 'missing' }
+    },
+    image: (name, withUsers) => {
+      names.set(`${withUsers} ${name}`, [name, withUsers])
+      return images.get(`${withUsers} ${name}`)
+    },
+  }
+  const controlsApp = credentialTest(new Reader(project).variablesIn(dotenv, DOTENV), owners)
+  let room = MAX_PROJECT_BYTES
+  for (;;) {
+    paths.clear()
+    names.clear()
+    const result = convertCompose({ ...project, controlsApp })
+    for (const path of paths) {
+      const entry = await readEntry(io, app, path)
+      room -= entry.kind === 'file' ? entry.bytes.length : 0
+      if (room < 0)
+        throw new UsageError(
+          `${printable(file)}: the mounted files have more than ${MAX_PROJECT_BYTES} bytes; put them into an image`,
+        )
+      entries.set(path, entry)
+    }
+    // An image's name may depend on a file that was unread.
+    if (paths.size > 0) continue
+    const unread = [...names].filter(([key]) => !images.has(key))
+    if (unread.length === 0) {
+      const isRead = [...names].map(
+        ([key, [name]]) => [name, images.get(key) !== undefined] as const,
+      )
+      return { ...result, file, images: new Map(isRead) }
+    }
+    await Promise.all(
+      unread.map(async ([key, one]) => images.set(key, await readConfig(io, ...one))),
+    )
+  }
+}
+
+/** An image that cannot be read, as before it is pushed, is no obstacle. `deploy` says why. */
+async function readConfig(io: Io, name: string, layers: boolean): Promise<ImageConfig | undefined> {
+  const reference = parseImageReference(name)
+  return reference && (await io.readImage(reference, { layers }).catch(() => undefined))?.config
+}
+
+/** @throws UsageError, which names every obstacle */
+export function requireConversion(converted: Converted, env: EnvFile | undefined): Conversion {
+  if (!('obstacles' in converted)) return converted
+  const { obstacles } = converted
+  const lines = obstacles.slice(0, MAX_LISTED).map(({ file, line, service, message }) => {
+    const name = (file === DOTENV && env?.name) || file
+    const place = [name, line > 0 && `line ${line}`, service && `service ${service}`]
+    return printable(`- ${place.filter(Boolean).join(', ')}: ${message}`)
+  })
+  if (obstacles.length > MAX_LISTED) lines.push(`- and ${obstacles.length - MAX_LISTED} more`)
+  throw new UsageError(
+    [
+      `${printable(converted.file)} cannot become a pod as it is, so nothing was written:`,
+      ...lines,
+    ].join('\n'),
+  )
+}

@@ -1,0 +1,197 @@
+/**
+ * Converts an app's Compose file, merges the result into pod.yaml, and seals the secrets. Either all
+ * of that is written, or nothing. `init --compose`, `deploy --env-file` and `secrets import` come here.
+ * @module
+ */
+import { dirname, join } from 'node:path'
+import { printable, printableLines } from '../../../../sdk/node/printable.ts'
+import { fingerprint } from '../../../chain/release-info.ts'
+import { listSealedMounts } from '../../../compose/adoption.ts'
+import type { Conversion } from '../../../compose/convert.ts'
+import type { Lock } from '../../../compose/lock.ts'
+import { type Lack, listLacks } from '../../../compose/reading.ts'
+import { DOTENV } from '../../../compose/sources.ts'
+import { type Io, UsageError } from '../../../io.ts'
+import type { ListedSecret } from '../../../secrets/listing.ts'
+import { readSealedValues, type SealedValues } from '../../../secrets/values.ts'
+import { parseReleaseSettings, readSettingsText, settingsPath } from '../../../settings/settings.ts'
+import { readAppLock, writeComposeLock } from '../../folder/compose-lock.ts'
+import { formatInit, type LockedApp, readComposeText } from '../../folder/compose-sources.ts'
+import { withUnsavedFiles } from '../../folder/unsaved.ts'
+import { DEFAULT_MANIFEST } from '../../prepare/deployment.ts'
+import { readAppManifest } from '../manifest.ts'
+import type { ImportOptions } from '../options.ts'
+import { readOwners } from '../owners.ts'
+import { listUsedSecrets } from '../used-secrets.ts'
+import {
+  type Converted,
+  convertProject,
+  type EnvFile,
+  requireConversion,
+  type Setup,
+} from './convert-project.ts'
+import { importValues } from './import-values.ts'
+import { sealConversion } from './seal.ts'
+import { updateManifest } from './update-manifest.ts'
+
+/** Only `init` names a Compose file, and accepts that something of the last conversion is gone. */
+export type Request = ImportOptions &
+  ({ setup: Setup; env: EnvFile | undefined } | { setup?: undefined; env: EnvFile })
+
+/**
+ * Prints only to standard error.
+ * @returns The secrets that are sealed from the sources.
+ * @throws UsageError, such as ReplacedValueError; EigenxError
+ */
+export async function followCompose(given: Io, request: Request): Promise<ListedSecret[]> {
+  const { save, ...io } = withUnsavedFiles(given)
+  const followed = await follow(io, request)
+  await save()
+  return followed
+}
+
+async function follow(io: Io, request: Request): Promise<ListedSecret[]> {
+  const { config, env } = request
+  const folder = dirname(config)
+  const lock = await readAppLock(io, config)
+  const app = lock && { folder, lock }
+  const sealed = await readSealedValues(io, request)
+  const owners = await readOwners(io, config, request.owner)
+  const manifest = (await readAppManifest(io, config))?.text
+  const withoutConversion = async (causes: readonly string[]): Promise<ListedSecret[]> => {
+    if (app === undefined || env === undefined) throw new UsageError(causes.join(', and '))
+    const cause = causes.join(', and ')
+    return importValues(io, app, { ...request, env }, { sealed, owners, cause })
+  }
+  const setup = request.setup ?? (app && (await readSetup(io, app)))
+  if (setup === undefined)
+    return withoutConversion([
+      lock?.file === '-' ? 'the Compose file came from a pipe' : `${lock?.file} is missing`,
+    ])
+  if (manifest === undefined && request.setup === undefined)
+    return withoutConversion([`${join(folder, DEFAULT_MANIFEST)} is missing`])
+
+  const path = settingsPath(config)
+  const { prepare } = parseReleaseSettings((await readSettingsText(io, path)) ?? '', path)
+  const httpsPort = prepare.https === undefined ? undefined : prepare.https_port
+  const earlier = earlierOf(lock, manifest, sealed)
+  const converted = await convertProject(io, {
+    app: folder,
+    setup,
+    env,
+    owners,
+    earlier,
+    httpsPort,
+  })
+  const lacks = lock === undefined ? [] : listAllLacks(lock, converted, env)
+  if (request.setup === undefined && lacks.length > 0)
+    return withoutConversion(lacks.map(({ text }) => text))
+  const conversion = requireConversion(converted, env)
+  acceptRemovals(io, lacks)
+  if (app && request.setup === undefined) refuseNewPublic(app, converted, sealed)
+
+  printNotes(io, conversion, request.setup === undefined ? lock?.notes : undefined)
+  const { file, reading } = converted
+  await updateManifest(io, { config, file, lock, manifest, conversion, prepare })
+  const { listed, locked } = await sealConversion(io, request, {
+    conversion,
+    reading,
+    lock,
+    sealed,
+  })
+  await writeComposeLock(io, folder, lockOf(setup, converted, conversion, locked))
+  return listed
+}
+
+async function readSetup(io: Io, app: LockedApp): Promise<Setup | undefined> {
+  const text = await readComposeText(io, app)
+  return text === undefined ? undefined : { ...app.lock, text, nameOf: () => app.lock.name }
+}
+
+/** Without a lock file, the manifest tells which files are sealed, and which secrets are in use. */
+function earlierOf(
+  lock: Lock | undefined,
+  manifest: string | undefined,
+  { values }: SealedValues,
+): NonNullable<Parameters<typeof convertProject>[1]['earlier']> {
+  if (lock) return { locked: lock.secrets, sealed: values, sealedFiles: lock.sealedFiles }
+  return {
+    locked: [],
+    sealed: values,
+    sealedFiles: listSealedMounts(manifest ?? ''),
+    adopted: listUsedSecrets(manifest ?? ''),
+  }
+}
+
+function listAllLacks(
+  lock: Lock,
+  { reading, images }: Converted,
+  env: EnvFile | undefined,
+): Lack[] {
+  // An image decides how a command is split, and which group a user has.
+  const unread = lock.images.filter((name) => images.get(name) === false)
+  return [
+    ...listLacks(lock, reading, env?.name ?? DOTENV),
+    ...unread.map((name) => ({ text: `the image ${name} cannot be read`, isRemoval: false })),
+  ]
+}
+
+/** @throws UsageError */
+function acceptRemovals(io: Io, lacks: readonly Lack[]): void {
+  const lasting = lacks.filter(({ isRemoval }) => !isRemoval).map(({ text }) => text)
+  if (lasting.length > 0)
+    throw new UsageError(
+      printable(
+        `${lasting.join(', and ')}, so nothing was changed. Restore what the last conversion had, or take it out of the Compose file.`,
+      ),
+    )
+  for (const { text } of lacks)
+    io.err(printable(`warning: ${text}. The pod follows, so check that no public default applies.`))
+}
+
+/** `deploy` would publish the value before the user could read a warning. @throws UsageError */
+function refuseNewPublic(app: LockedApp, { reading }: Converted, { values }: SealedValues): void {
+  const { used, public: known } = app.lock.dotenv
+  const names = reading.dotenv.public.filter(
+    (name) => !known.includes(name) && (used.includes(name) || values.has(name)),
+  )
+  if (names.length > 0)
+    throw new UsageError(
+      printableLines(
+        `the Compose file now needs ${names.join(', ')} where no secret can stand, so nothing was changed. To make the value public, run "${formatInit(app)}".`,
+      ),
+    )
+}
+
+/** @param known - An import repeats no note of an earlier conversion, except that a file is not read. */
+function printNotes(io: Io, { differences }: Conversion, known: readonly string[] = []): void {
+  for (const line of differences)
+    if (!known.includes(fingerprint(line)) || line.includes(' was not read.')) io.err(line)
+}
+
+function lockOf(
+  { file, folder, root, isOwnHosts, isAws, text }: Setup,
+  { reading, images }: Converted,
+  { name, manifest, differences, hasExecProbes }: Conversion,
+  secrets: Lock['secrets'],
+): Lock {
+  const { projectName, dotenv, sources, sealedFiles } = reading
+  return {
+    file,
+    fingerprint: fingerprint(text),
+    folder,
+    root,
+    name,
+    projectName,
+    isOwnHosts,
+    isAws,
+    hasExecProbes,
+    dotenv,
+    images: [...images].flatMap(([image, isRead]) => (isRead ? image : [])).sort(),
+    sources,
+    sealedFiles,
+    secrets,
+    notes: differences.map(fingerprint),
+    manifest: manifest.split('\n'),
+  }
+}

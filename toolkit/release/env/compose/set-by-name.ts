@@ -1,0 +1,46 @@
+/** What `secrets set` must also do in an app that follows a Compose file. @module */
+import { dirname } from 'node:path'
+import { utf8ToBytes } from '../../../../sdk/bytes.ts'
+import { rebuildTexts } from '../../../compose/edits.ts'
+import type { Io } from '../../../io.ts'
+import type { NewSecret, SecretsFiles } from '../../../secrets/edit.ts'
+import { readSealedValues } from '../../../secrets/values.ts'
+import { readAppLock, writeComposeLock } from '../../folder/compose-lock.ts'
+import { formatInit } from '../../folder/compose-sources.ts'
+import { readAppManifest } from '../manifest.ts'
+import { listUsedSecrets } from '../used-secrets.ts'
+import { needsConversion } from './import-values.ts'
+import { isOfDotenv } from './seal.ts'
+
+/** `texts` are sealed together with the secret. `finish` follows the sealing. */
+type Consequences = { texts: NewSecret[]; finish: () => Promise<void> }
+
+export async function planSetByName(
+  io: Io,
+  files: SecretsFiles,
+  { name, value: bytes }: NewSecret,
+): Promise<Consequences> {
+  const lock = await readAppLock(io, files.config)
+  if (lock === undefined) return { texts: [], finish: async () => {} }
+  const app = { folder: dirname(files.config), lock }
+  const { values } = await readSealedValues(io, files)
+  const value = Buffer.from(bytes).toString()
+  const texts = rebuildTexts(lock, values, new Map([[name, value]]))
+  // During a git merge, the manifest may have conflict markers.
+  const manifest = await readAppManifest(io, files.config).catch(() => undefined)
+  const used = listUsedSecrets(manifest?.text ?? '')
+  return {
+    texts: [...texts].map(([one, text]) => ({ name: one, value: utf8ToBytes(text) })),
+    finish: async () => {
+      const secrets = lock.secrets.map((one) =>
+        one.name === name && !isOfDotenv(one) ? { ...one, isSetByName: true as const } : one,
+      )
+      await writeComposeLock(io, app.folder, { ...lock, secrets })
+      if (texts.size > 0) io.err(`Sealed again with ${name}: ${[...texts.keys()].join(', ')}`)
+      if (needsConversion(lock, name, [values.get(name), value], used))
+        io.err(
+          `warning: the pod gets this ${name} only through a conversion. Write the value into .env too, and run "${formatInit(app)}".`,
+        )
+    },
+  }
+}

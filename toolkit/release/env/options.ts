@@ -1,0 +1,11 @@
+import type { NewSecret, SecretsFiles } from '../../secrets/edit.ts'
+
+export type ImportOptions = SecretsFiles & {
+  /** The address of the account that publishes the app. */
+  owner?: string | undefined
+  delivery?: NewSecret['delivery']
+  /** An empty value may replace one that is not empty. */
+  allowEmpty?: boolean
+  /** The next release is published with `--disclose`. */
+  disclose?: boolean | undefined
+}

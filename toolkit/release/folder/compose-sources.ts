@@ -1,0 +1,156 @@
+/** For a command that does not convert: compares the sources of a Compose app with its lock file. @module */
+import { dirname, join, resolve } from 'node:path'
+import { parseUtf8 } from '../../../sdk/bytes.ts'
+import { isEigenxError } from '../../../sdk/errors.ts'
+import { printable, printableLines } from '../../../sdk/node/printable.ts'
+import { shellWord } from '../../../sdk/node/shell.ts'
+import { fingerprint } from '../../chain/release-info.ts'
+import { listEditedSecrets, sealedDotenv } from '../../compose/edits.ts'
+import type { Lock } from '../../compose/lock.ts'
+import type { Entry } from '../../compose/project.ts'
+import { childId, DOTENV, hasFiles, isBelow, pathOfId, type Source } from '../../compose/sources.ts'
+import { MAX_COMPOSE_BYTES } from '../../compose/yaml.ts'
+import { type Io, readIfThere, UsageError } from '../../io.ts'
+import type { SecretsFiles } from '../../secrets/transaction.ts'
+import { readSealedValues, type SealedValues } from '../../secrets/values.ts'
+import { fromHere, readEntry } from './compose-entries.ts'
+import { LOCK_FILE, readAppLock } from './compose-lock.ts'
+
+export const COMPOSE_FILE = { field: 'a Compose file', maxBytes: MAX_COMPOSE_BYTES }
+
+/** `folder` is that of the lock file. */
+export type LockedApp = { folder: string; lock: Lock }
+
+export type Comparison = {
+  /** The public sources that differ from the lock file. */
+  changed: string[]
+  unchanged: string[]
+  /** The sources that do not exist, or that only the secrets could be compared with. */
+  unread: string[]
+  /** The private files whose values differ from the sealed ones. */
+  edited: { file: string; secrets: string[] }[]
+}
+
+/** @returns `undefined` if the file came from a pipe, or is missing. */
+export const readComposeText = async (
+  io: Io,
+  { folder, lock }: LockedApp,
+): Promise<string | undefined> =>
+  lock.file === '-' ? undefined : readIfThere(io, join(folder, lock.file), COMPOSE_FILE)
+
+export const usesDotenv = ({ dotenv, sources }: Lock): boolean =>
+  dotenv.used.length > 0 || sources.some(({ id, kind }) => id === DOTENV && kind === 'private')
+
+/** The command that converts again, and accepts removals. */
+export function formatInit({ folder, lock }: LockedApp): string {
+  const file = lock.file === '-' ? '-' : join(folder, lock.file)
+  const words = [folder === '.' ? [] : folder, '--compose', file].flat().map(shellWord)
+  return `eigenx-tee init ${words.join(' ')}${usesDotenv(lock) ? ' --env-file FILE' : ''}`
+}
+
+/** @param sealed - Absent if the user cannot open the secrets. */
+export async function compareSources(
+  io: Io,
+  app: LockedApp,
+  sealed: SealedValues | undefined,
+): Promise<Comparison> {
+  const { folder, lock } = app
+  const result: Comparison = { changed: [], unchanged: [], unread: [], edited: [] }
+  const text = await readComposeText(io, app)
+  const compose = join(folder, lock.file)
+  if (text !== undefined)
+    result[fingerprint(text) === lock.fingerprint ? 'unchanged' : 'changed'].push(compose)
+  else if (lock.file !== '-') result.unread.push(compose)
+
+  const home = resolve(folder, lock.folder)
+  const variables = sealedDotenv(lock, sealed?.values ?? new Map())
+  const ids = new Set(lock.sources.map(({ id }) => id))
+  const folders: string[] = []
+  for (const source of lock.sources.filter(({ id }) => id !== DOTENV)) {
+    const { id, kind } = source
+    const path = pathOfId(home, id, variables)
+    const entry = path === undefined ? undefined : await readEntry(io, folder, path)
+    // A path with a variable would show the variable's value.
+    const isSpelled = path === undefined || id.includes('${')
+    const name = isSpelled ? id : fromHere(path)
+    if (entry === undefined || entry.kind === 'missing') {
+      const isDeleted = entry && kind === 'public' && folders.some((one) => isBelow(id, one))
+      if (isDeleted) result.changed.push(name)
+      else if (kind === 'public' || kind === 'private') result.unread.push(name)
+    } else if (kind === 'private' || kind === 'absent') {
+      const secrets = sealed && listEditedSecrets(lock, source, entry, sealed)
+      if (secrets === undefined) result.unread.push(name)
+      else if (secrets.length > 0) result.edited.push({ file: name, secrets })
+    } else if (!isAsLocked(source, entry)) result.changed.push(name)
+    else if (kind === 'public' && !isSpelled) result.unchanged.push(name)
+    else if (kind === 'folder' && entry.kind === 'folder') {
+      folders.push(id)
+      for (const child of entry.names.filter((one) => !ids.has(childId(id, one))))
+        if ((await readEntry(io, folder, join(path ?? '', child))).kind !== 'missing')
+          result.changed.push(join(name, child))
+    }
+  }
+  return result
+}
+
+function isAsLocked({ kind, fingerprint: locked }: Source, entry: Entry): boolean {
+  if (entry.kind === 'unreadable') return kind === 'data' && entry.isFolder
+  if (entry.kind === 'folder') return kind === 'empty' ? !hasFiles(entry.names) : kind !== 'public'
+  const text = (entry.kind === 'file' && parseUtf8(entry.bytes)) || ''
+  // git on Windows checks a file out with CRLF.
+  return [text, text.replaceAll('\r\n', '\n')].some((one) => fingerprint(one) === locked)
+}
+
+/** @param cause - Why an import cannot convert. @throws UsageError */
+export function refuseChanged(app: LockedApp, changed: readonly string[], cause?: string): void {
+  if (changed.length === 0) return
+  const manifest = join(app.folder, 'pod.yaml')
+  const remedy =
+    cause === undefined
+      ? `Where the private files are, run "${usesDotenv(app.lock) && app.lock.file !== '-' ? 'eigenx-tee deploy --env-file FILE' : formatInit(app)}"`
+      : `This command cannot convert, because ${cause}. Add what is lacking, or accept a removal with "${formatInit(app)}"`
+  throw new UsageError(
+    printableLines(
+      `${manifest} lacks the edits of ${changed.join(', ')}, so nothing was changed.\n${remedy}. Then commit ${manifest}, ${LOCK_FILE} and the release folder.`,
+    ),
+  )
+}
+
+/**
+ * Without the private files, a conversion would give passwords their public defaults. So the command
+ * uses what is committed, and stops if a public source says otherwise.
+ * @param isQuiet - An import has said what it could not read.
+ * @returns The lock file and the public sources.
+ * @throws UsageError
+ */
+export async function checkComposeSources(
+  io: Io,
+  files: SecretsFiles,
+  isQuiet: boolean,
+): Promise<string[]> {
+  const lock = await readAppLock(io, files.config)
+  if (lock === undefined) return []
+  const app = { folder: dirname(files.config), lock }
+  const needsValues = lock.sources.some(
+    ({ id, kind }) => id.includes('${') || (!isQuiet && ['private', 'absent'].includes(kind)),
+  )
+  const sealed = needsValues
+    ? await readSealedValues(io, files).catch((error) => {
+        if (error instanceof UsageError || isEigenxError(error)) return undefined
+        throw error
+      })
+    : undefined
+  const { changed, unchanged, unread, edited } = await compareSources(io, app, sealed)
+  refuseChanged(app, changed)
+  const lines = edited.map(
+    ({ file, secrets }) =>
+      `warning: ${file} differs from what is sealed, and the pod keeps the sealed state of ${secrets.join(', ')}. To seal the file, run "${formatInit(app)}".`,
+  )
+  const dotenv = usesDotenv(lock) ? [join(app.folder, lock.folder, DOTENV)] : []
+  if (unread.length + dotenv.length > 0)
+    lines.push(
+      `note: not read, so the pod has them as they were last converted: ${[...dotenv, ...unread].join(', ')}.`,
+    )
+  if (!isQuiet) for (const line of lines) io.err(printable(line))
+  return [join(app.folder, LOCK_FILE), ...unchanged]
+}

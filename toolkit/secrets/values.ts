@@ -1,0 +1,39 @@
+/** The values of a folder's secrets, for a command that compares them with its sources. @module */
+import { parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { readEigenxToml } from '../eigenx-toml.ts'
+import type { Io } from '../io.ts'
+import { isVariableName, nameOfEntry } from './entries.ts'
+import { wasReplaced } from './replaced.ts'
+import { unlockSecrets } from './store.ts'
+import type { SecretsFiles } from './transaction.ts'
+
+export type SealedValues = {
+  /** By name. CDH resources are left out. */
+  values: ReadonlyMap<string, string>
+  /** Whether the secret had this value before, and has another one now, or none. */
+  isOld: (name: string, value: string) => boolean
+}
+
+export const variablesOf = (entries: Readonly<Record<string, string>>): Map<string, string> =>
+  new Map(
+    Object.entries(entries).flatMap(([entry, stored]) => {
+      const name = nameOfEntry(entry)
+      const value = name === entry ? stored : Buffer.from(stored, 'base64').toString()
+      return isVariableName(name) ? [[name, value] as const] : []
+    }),
+  )
+
+/** @throws UsageError if the user's key does not open the secrets */
+export async function readSealedValues(io: Io, files: SecretsFiles): Promise<SealedValues> {
+  const { appId, operators } = parseStoredEigenxToml(await readEigenxToml(io, files.config))
+  const app = { appId, masterPublicKey: operators.masterPublicKey ?? '' }
+  const { vault } = (await unlockSecrets(io, files.release, { ...files, app })) ?? {}
+  const values = variablesOf(vault?.content.values ?? {})
+  return {
+    values,
+    isOld: (name, value) =>
+      value.trim() !== '' &&
+      value.trim() !== values.get(name)?.trim() &&
+      wasReplaced(vault?.replaced ?? new Map(), name, value.trim()),
+  }
+}
