@@ -32,6 +32,8 @@ export default defineConfig({
     execArgv: ['--max-semi-space-size=64'],
     sequence: { sequencer: SlowestFirst },
     typecheck: { enabled: false },
+    // The projects and later runs share each transformed module, by the hash of its source.
+    experimental: { fsModuleCache: true },
     // A worker loads and compiles the modules once for all its files: half of the simulations' time.
     // No module keeps state that a test could feel, and the tests that exchange modules (twins and
     // mocks) have projects of their own, and so workers of their own.

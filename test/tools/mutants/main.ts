@@ -96,6 +96,8 @@ const vitest = await createVitest('test', {
   root: ROOT,
   config: false,
   watch: false,
+  // The cache knows a module by its file, and would mistake one run's mutants for another's.
+  experimental: { fsModuleCache: false },
   ...(values.name !== undefined && { testNamePattern: values.name }),
   reporters: [
     {
