@@ -282,6 +282,28 @@ describe.skipIf(process.platform !== 'linux')('a disk server', () => {
     expect(String(file.subarray(BYTES - 4, BYTES))).toBe('last')
   })
 
+  // Otherwise a power cut could leave a lease that is longer than the file.
+  it('records the grown size only after the longer file is synced', async () => {
+    const folder = await makeClaim()
+    const store = await open(folder)
+    const disk = await openFile(`${folder}/eigenx-disk`)
+    onTestFinished(() => disk.close())
+    const [{ ino }, { sync }] = [await disk.stat(), disk]
+    const steps: string[] = []
+    const spy = vi.spyOn(Object.getPrototypeOf(disk), 'sync')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementation(async function (this: typeof disk) {
+      const file = await this.stat()
+      await sync.call(this)
+      if (file.ino === ino) steps.push(`synced ${file.size}`)
+    })
+    vi.spyOn(store, 'setLease').mockImplementation(async ({ diskBytes }) => {
+      steps.push(`recorded ${diskBytes}`)
+    })
+    await growDisk(folder, 2 * BYTES, store)
+    expect(steps).toEqual([`synced ${2 * BYTES}`, `recorded ${2 * BYTES}`])
+  })
+
   it('keeps its size, and frees the space, if the allocation fails halfway', async () => {
     const [{ folder, store }, programs] = [await serve(), await makeClaim()]
     const script = '#!/bin/sh\necho half >>"$5"; echo No space left on device >&2; exit 1'
