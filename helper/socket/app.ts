@@ -89,8 +89,7 @@ async function dispatch(
     const message = `the request is larger than ${MAX_BODY_BYTES} bytes`
     throw inputTooLarge('request', 'body', MAX_BODY_BYTES, message)
   }
-  const servesDeprecated = deps.carrier === 'socket' && deps.allowSocketGet !== false
-  const request = servesDeprecated ? rewriteDeprecated(received) : received
+  const request = servesDeprecated(deps, received) ? rewriteDeprecated(received) : received
   const { method, path } = request
   if (method === 'GET' && path === '/health') return serveHealth(deps)
   if (method === 'GET' && path === '/openapi.json')
@@ -107,6 +106,14 @@ async function dispatch(
   requireRequestHeader(request)
   return json(await endpoint(request))
 }
+
+/** The SDK of the first release sends a POST without the header, also in a container of `helper_access`. */
+const servesDeprecated = (
+  { carrier, allowSocketGet }: HelperAppDeps,
+  { method }: AppRequest,
+): boolean =>
+  allowSocketGet !== false &&
+  (carrier === 'socket' || (carrier === 'pod-socket' && method === 'POST'))
 
 function serveHealth({ identity, hubRefusals, volumeStatus }: HelperAppDeps): AppResponse {
   const state = identity.state()

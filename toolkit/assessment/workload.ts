@@ -212,10 +212,12 @@ const listOlderRules = (
     ? [['rule set', analysis.rules.version]]
     : []
 
-const describeSocket = (config?: EigenxConfig): Detail[] =>
-  config === undefined || config.allowSocketGet === false || config.containerGuard?.helperAccess
-    ? []
-    : [['helper socket', 'also serves keys to deprecated GET requests']]
+function describeSocket(config?: EigenxConfig): Detail[] {
+  const listed = config?.containerGuard?.helperAccess
+  if (config === undefined || config.allowSocketGet === false || listed?.length === 0) return []
+  const requests = listed ? 'POST requests without the header' : 'GET requests'
+  return [['helper socket', `also serves keys to deprecated ${requests}`]]
+}
 
 function listUnguarded(containers: readonly Container[], config?: EigenxConfig): Line[] {
   const hasSealed = containers.some(({ env }) => env.some((item) => parseVariable(item).isSealed))

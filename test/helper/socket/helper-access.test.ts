@@ -21,11 +21,11 @@ function makeFolder(): string {
   return folder
 }
 
-async function start(line: string, folder = makeFolder()) {
+async function start(line: string, folder = makeFolder(), top = '') {
   const [initdata, socketPath] = [join(folder, 'initdata'), join(folder, 'eigenx.sock')]
   const urls = { kmsUrl: 'http://127.0.0.1:1', aaUrl: `unix://${folder}/absent` }
   const table = `\n[container_guard]\nopen_ports = []\n${line}\n[container_guard.containers.app]\n`
-  writeFileSync(initdata, initdataToml(singleOperatorToml({ ...urls, cluster }) + table))
+  writeFileSync(initdata, initdataToml(top + singleOperatorToml({ ...urls, cluster }) + table))
   const options = { initdataPaths: [initdata], socketPath, port: 0, version: '0', log: () => {} }
   const { port, stop } = await startHelper(options)
   onTestFinished(stop)
@@ -62,13 +62,21 @@ it.each(['[]', '["app"]'])(
   },
 )
 
-it('the containers’ socket has neither the guard’s routes nor the deprecated requests', async () => {
+it('the containers’ socket has neither the guard’s routes nor the deprecated GET', async () => {
   const { socket } = await start('helper_access = ["app"]')
   expect(await post(socket, '/Version')).toBe(200)
   expect(await statusOf(socket, 'GET', '/Version')).toBe(405)
-  expect(await statusOf(socket, 'POST', '/Version')).toBe(403)
   for (const path of [WALLET_ROUTE, `${SECRETS_ROUTE}app`])
     expect(await post(socket, path)).toBe(404)
+})
+
+it.each([
+  ['', 200],
+  ['allow_socket_get = false\n', 403],
+])('with %j, the first SDK’s POST without the header gets status %i', async (top, status) => {
+  const { socket, url } = await start('helper_access = ["app"]', makeFolder(), top)
+  expect(await statusOf(socket, 'POST', '/Version')).toBe(status)
+  expect(await statusOf(url, 'POST', '/Version')).toBe(403)
 })
 
 it('each start of the helper uses the folder that the guard made, and opens it to every user', async () => {
