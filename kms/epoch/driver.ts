@@ -41,6 +41,7 @@ import {
   hasInvalidShare,
   isRotationDue,
   loadEncryptionKeys,
+  overdueSeconds,
   retiredKeys,
   rotateEncryptionKey,
 } from './memory/own-keys.ts'
@@ -182,6 +183,7 @@ function statusOf(cache: EpochCache): EpochStatus {
     failures: cache.failures.list(),
     unverifiedEpoch: unverifiedLink(cache)?.successor.output.epoch,
     unconfirmed: unconfirmedMembers(cache),
+    keyOverdueSeconds: overdueSeconds(cache.keys, state().log, self.options.keyRotationSeconds),
   }
 }
 

@@ -26,6 +26,7 @@ import {
   assessClock,
   assessCollateral,
   assessConfiguration,
+  assessEncryptionKey,
   assessGas,
   assessGuestDates,
   assessHistory,
@@ -244,6 +245,7 @@ function dependenciesOf(
       assessTenantChain(name, chains.tenantProblem(name)),
       ...assessProviders(key.reader.providers?.() ?? [], majorityOf(key.rpcUrls), name),
       assessStore({ outage, ...stores.get(name) }, name),
+      ...assessEncryptionKey(key.node.status().keyOverdueSeconds, name),
       assessBackup(report, name),
       ...assessMemberList(report.protocol?.listDifference, name),
     ]
@@ -255,6 +257,7 @@ function dependenciesOf(
     assessHistory(chains.history()),
     assessStore({ outage, ...stores.get(MASTER_KEY) }),
     ...urls.assess(),
+    ...assessEncryptionKey(keys.apps.node.status().keyOverdueSeconds),
     assessAuditLog(standardOutputHealth(), audit.failedStep()),
     assessGas(own.money),
     assessCollateral({ needs, expiries, warnDays: current().collateral.warnDays }, nowSeconds),

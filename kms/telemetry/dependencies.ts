@@ -34,6 +34,7 @@ const NAMES = {
   proxy: 'proxy',
   url: 'registered URL',
   audit: 'audit log',
+  encryption: 'encryption key',
 } as const
 type Subject = { kind: keyof typeof NAMES; position?: number; platform?: string | undefined }
 
@@ -291,6 +292,18 @@ export function assessMemberList(
       action,
     ),
   ]
+}
+
+/** A reshare that began before a key was due still deals to that key. */
+const MAX_KEY_OVERDUE_SECONDS = 7200
+
+/** @returns Nothing unless the operator's last share was dealt to a long overdue key. */
+export function assessEncryptionKey(overdueSeconds = 0, platform?: string): Dependency[] {
+  if (overdueSeconds <= MAX_KEY_OVERDUE_SECONDS) return []
+  const summary = `NOT REPLACED: the last share was dealt to a key that was ${describeSeconds(overdueSeconds)} overdue`
+  const action =
+    "After an outage or a late first share, the next reshare ends this. Otherwise treat this operator's keys as stolen: docs/how-to/alert-runbook.md#encryptionkeynotreplaced."
+  return [stateOf({ kind: 'encryption', platform }, 'warning', summary, action)]
 }
 
 /** @param failedStep - What the audit log last failed to do, apart from writing to the output. */

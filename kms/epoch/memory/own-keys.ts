@@ -15,7 +15,7 @@
 import { equalBytes, type Hex, parseHex, toHex } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { storeCorrupt } from '../../../sdk/errors.ts'
-import type { LogState, Winner } from '../../../sdk/protocol/log.ts'
+import { type LogState, lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
 import {
   parseRistrettoScalar,
   randomRistrettoScalar,
@@ -127,6 +127,23 @@ export function isRotationDue(
   const age = now / 1000 - createdAt
   const isOld = age < 0 || age >= rotationSeconds
   return rotationSeconds > 0 && isOld && isInUse(keys, state)
+}
+
+/**
+ * How long after its replacement was due the last output still dealt to one of these keys. Peers
+ * accept the last output's key again, so a thief of the signing key can keep that key in use.
+ * @returns 0 if the key was not overdue, or if keys are not rotated.
+ */
+export function overdueSeconds(
+  keys: EncryptionKeys,
+  log: LogState,
+  rotationSeconds: number,
+): number {
+  const output = lastWinner(log)?.output
+  const own = output?.members.find(({ address }) => address === keys.record.operator)
+  const key = own && keys.secrets.get(toHex(own.encryptionKey))
+  if (output === undefined || key === undefined || rotationSeconds === 0) return 0
+  return Math.max(0, output.activateAt - key.sequence - rotationSeconds)
 }
 
 /** The public keys (hex) whose secrets are no longer needed. */

@@ -37,6 +37,8 @@ export type EpochStatus = ReturnType<typeof epochStatus> & {
   unverifiedEpoch?: number | undefined
   /** Members that have not confirmed their share, so that this operator keeps an older one. */
   unconfirmed?: readonly Address[] | undefined
+  /** How long the encryption key in the last output was overdue for replacement. */
+  keyOverdueSeconds?: number | undefined
 }
 
 /** An epoch counts as stalled after this many attempt timeouts. */

@@ -40,6 +40,7 @@ const CASES: [string, ...[string, number | string, number | string][]][] = [
   ['KeyShareMissing', ['key_share_held{}', 1, 0], ['key_epoch{}', 3, 3]],
   ['RegisteredUrlChanged', [state('"url"'), 0, 1]],
   ['RegisteredUrlChanged', [state('"url"'), 0, 2]],
+  ['EncryptionKeyNotReplaced', [state('"encryption"'), 0, 1]],
   ['AuditLogFailing', [state('"audit"'), 0, 2]],
   ['RpcProviderFailing', [state('"rpc",position="3"'), 0, 1]],
   ['ProviderContradicts', ['chain_alarms_total{kind="disagrees"}', '0', '1']],
@@ -84,7 +85,7 @@ const CASES: [string, ...[string, number | string, number | string][]][] = [
 
 const seriesOf = (name: string, value: number | string) => ({
   series: `${name.startsWith('up{') ? '' : 'eigenx_tee_'}${name.replace('{', '{instance="a",')}`,
-  values: typeof value === 'string' ? `0+${value}x70` : `${value}+0x70`,
+  values: typeof value === 'string' ? `0+${value}x190` : `${value}+0x190`,
 })
 
 describe.skipIf(!hasPromtool)('promtool', () => {

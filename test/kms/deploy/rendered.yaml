@@ -314,6 +314,15 @@ spec:
             action: "`eigenx-tee kms doctor` names the URL. Unless you changed it, have this operator replaced now."
             panel: Dependencies
             runbook: docs/how-to/alert-runbook.md#registeredurlchanged
+        - alert: EncryptionKeyNotReplaced
+          expr: eigenx_tee_dependency_state{dependency="encryption"} > 0
+          for: 3h
+          labels: { severity: critical }
+          annotations:
+            summary: "The shares of {{ $labels.instance }} are still dealt to an encryption key that is overdue for replacement."
+            action: "Unless peers cannot reach this operator or reshares have stalled, have this operator replaced now."
+            panel: Dependencies
+            runbook: docs/how-to/alert-runbook.md#encryptionkeynotreplaced
         - alert: AuditLogFailing
           expr: eigenx_tee_dependency_state{dependency="audit"} > 0
           for: 2m

@@ -1,0 +1,39 @@
+/** A thief with a copy of an operator's disk, but without the operator's URL or account. */
+import { expect, it } from 'vitest'
+import { assessEncryptionKey } from '../../../kms/telemetry/dependencies.ts'
+import { ADMISSION } from '../../../sdk/protocol/admission.ts'
+import { parseEncryptionKey } from '../../../sdk/protocol/terms.ts'
+import { createAdversary, lootOf } from './adversary.ts'
+import { announcementOf } from './byzantine/keys.ts'
+import { nodeAt } from './kit.ts'
+import { establish, goOn, newest } from './scenario-kit.ts'
+
+const HOUR = 3600
+const options = { admission: ADMISSION, reshareSeconds: 10, keyRotationSeconds: 60 }
+
+it('keeps the stolen encryption key in use, and only its operator reports an overdue key', async () => {
+  const { world, sealed } = await establish({ seed: 3108, n: 4, options })
+  const victim = nodeAt(world, 3)
+  const loot = { keys: lootOf(victim).keys, shares: [] }
+  const stolen = parseEncryptionKey(
+    (await victim.node?.handler.encryptionKey()) ?? new Uint8Array(),
+  )
+  const renumbered = await announcementOf(victim, stolen.encryptionKey, 4_000_000_000)
+  for (const sim of world.nodes.slice(0, 3)) await sim.node?.handler.receive(renumbered)
+  await goOn(world, sealed, { epochs: 5 })
+
+  const adversary = createAdversary(world, [loot])
+  await goOn(world, sealed, { epochs: 2 })
+  for (const sim of world.nodes.slice(0, 2)) adversary.visit(sim)
+  expect(newest(world).output.members[3]?.encryptionKey).toEqual(stolen.encryptionKey)
+  expect(adversary.hasMasterSecret(world.witness.history.map(({ output }) => output))).toBe(true)
+  const overdue = world.nodes.map(({ node }) => node?.status().keyOverdueSeconds ?? 0)
+  expect(overdue.map((seconds) => seconds > 90)).toEqual([false, false, false, true])
+})
+
+it('a key that is over two hours overdue is a warning', () => {
+  expect([undefined, 2 * HOUR].flatMap((seconds) => assessEncryptionKey(seconds))).toEqual([])
+  expect(assessEncryptionKey(2 * HOUR + 1)).toMatchObject([
+    { kind: 'encryption', state: 'warning' },
+  ])
+})
