@@ -9,6 +9,7 @@ import { parseArgs } from 'node:util'
 import { answerRows } from './answers.ts'
 import { bootRows } from './boot.ts'
 import { costlyRows, LIMITED } from './costly.ts'
+import { composeRows } from './compose.ts'
 import { cryptoRows } from './crypto.ts'
 import { delegationRows } from './delegation.ts'
 import { deployRows } from './deploy.ts'
@@ -73,6 +74,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   'traefik-nat': alone(behind('Traefik', natRows)),
   inspect: inDevnet(OWN_CONTRACTS, inspectRows),
   deploy: inDevnet(OWN_CONTRACTS, deployRows),
+  compose: alone(composeRows),
   testing: alone(testingRows),
   fleet: alone(fleetRows),
   aws: alone(awsRows),

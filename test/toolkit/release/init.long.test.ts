@@ -4,7 +4,6 @@ import { parse as parseToml } from 'smol-toml'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { EigenxError } from '../../../sdk/errors.ts'
 import { run } from '../../../toolkit/cli/program.ts'
-import type { Io } from '../../../toolkit/io.ts'
 import * as open from '../../../toolkit/network/open.ts'
 import { addVariables } from '../../../toolkit/release/env/variable-list.ts'
 import * as neighbours from '../../../toolkit/release/folder/neighbours.ts'
@@ -12,6 +11,7 @@ import * as bootstrap from '../../../toolkit/release/publish/bootstrap-probe.ts'
 import { deployDevnet, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, mineBlocks, startAnvil } from '../../kit/anvil.ts'
 import { runCli } from '../../kit/cli.ts'
+import { containersOf, ioOf } from '../compose/follow-kit.ts'
 import { deployFiles } from './deploy-kit.ts'
 import { type Checkout, checkout, MASTER_PUBLIC_KEY, podOf, readerOf, WORDS } from './kit.ts'
 
@@ -432,19 +432,11 @@ it('init --compose and deploy release an app, its database and a proxy', async (
   // Unlike `project.run`, this reads what it has just written, as sealing does.
   const { files } = project
   const lines: string[] = []
-  const write: Io['writeFile'] = async (path, content) => {
-    files[path] = content
-  }
-  await run(init.split(' '), {
-    ...readerOf(files),
-    listFolder: async (path) => (path in files ? undefined : readerOf(files).listFolder(path)),
-    ...{ out: (line) => void lines.push(line), err: (line) => void lines.push(line) },
-    ...{ writeFile: write, rewriteFile: write, makeFolder: async () => {} },
-    ...{ withLock: (_, work) => work(), now: () => new Date(), readImage: async () => undefined },
-  })
+  const { listFolder } = ioOf(files)
+  await run(init.split(' '), { ...ioOf(files, lines), now: () => new Date() })
   expect(lines.join()).toContain('eigenx-tee deploy --env-file .env')
   const readImage = async () => ({ digest: `sha256:${'ee'.repeat(32)}`, config: { cmd: ['/app'] } })
-  const { publication, said } = await deployFiles(project.files, { envFile: '.env' }, { readImage })
+  const { publication, said } = await deployFiles(project.files, { envFile: '.env' }, { readImage, listFolder })
   expect(publication?.status, said).toMatch(/^(?!refused)/)
   expect(
     await project.secrets(
@@ -461,4 +453,28 @@ it('init --compose and deploy release an app, its database and a proxy', async (
   expect(String(files['release/pod.yaml']).match(/containerPort: (?!10809)\d+/g)).toEqual([
     'containerPort: 8080',
   ])
+
+  const deploy = async (options: object) => {
+    await mineBlocks(anvil.url, 3)
+    const result = await deployFiles(files, options, { readImage, listFolder })
+    expect(result.publication?.status, result.said).toMatch(/^(?!refused)/)
+    return String(files['release/pod.yaml'])
+  }
+  // Without --env-file, deploy takes an image, and stops at an edit that nobody has converted.
+  const image = ['app=registry.example.com/app:2']
+  await deploy({ image })
+  files['compose.yaml'] = String(files['compose.yaml']).replace('=info', '=debug')
+  await expect(deployFiles(files, {}, { readImage, listFolder })).rejects.toThrow(
+    'lacks the edits of compose.yaml',
+  )
+  // A password that no longer fits its URL, and then one that fits again, need no flag.
+  for (const password of ['example+/second', 'example-third']) {
+    files['.env'] = `DB_PASSWORD=${password}\nGATE_TOKEN=example-token\n`
+    expect(await deploy({ envFile: '.env' })).toContain('value: debug')
+    const secrets = project.secrets(/app_id = "(.*)"/.exec(String(files['eigenx.toml']))?.[1])
+    expect(containersOf(String(files['pod.yaml']), secrets).app).toMatchObject({
+      image: expect.stringContaining('app:2@'),
+      DATABASE_URL: `postgres://postgres:${password}@db/app`,
+    })
+  }
 })
