@@ -45,7 +45,15 @@ export const credentialTest = (
   owners: readonly string[],
 ): Project['controlsApp'] => {
   const keys = Object.fromEntries(OWNER_KEY_VARIABLES.map((one) => [one, dotenv.get(one) ?? '']))
-  return (name, value) => findCredentials({ ...keys, [name]: value }, owners).includes(name)
+  // Deriving accounts is slow, and each pass of a conversion tests every value.
+  const known = new Map<string, boolean>()
+  return (name, value) => {
+    const line = `${name}=${value}`
+    const isCredential =
+      known.get(line) ?? findCredentials({ ...keys, [name]: value }, owners).includes(name)
+    known.set(line, isCredential)
+    return isCredential
+  }
 }
 
 /** The conversion is pure, so it runs again until it asks for no file or image that is still unread. */
