@@ -1,6 +1,7 @@
 /**
- * npm's `prepare` hook, the only one that runs for an install from a git URL. npm also runs it after
- * `npm ci` and when a project links this checkout, so it keeps a build that exists. Plain JavaScript,
+ * Builds the package for an install from a git URL, for which npm runs `npm install` in a clone. The
+ * hook is `postprepare`, because npm 11 warns of a `prepare` hook in every tarball that it installs.
+ * npm also runs the hook in a developer's checkout, so it keeps a build that exists. Plain JavaScript,
  * because `npm ci --omit=dev` runs it without the compiler.
  */
 import { spawnSync } from 'node:child_process'

@@ -292,6 +292,7 @@ describe('the tutorial', () => {
     terminals.push(terminal)
     return terminal
   }
+  let warnings = ''
   const simulator = () => terminals.find((one) => one.output().includes(READY))
   beforeAll(async () => {
     home = await mkdtemp(join(tmpdir(), 'eigenx-tee-tutorial-'))
@@ -300,13 +301,18 @@ describe('the tutorial', () => {
     // The tarball's dependencies are installed beforehand, so that the tutorial's commands need no registry.
     await mkdir(app)
     await copyFile(tarball, join(app, basename(tarball)))
-    await install(app, `./${basename(tarball)}`)
+    warnings = await install(app, `./${basename(tarball)}`)
   }, 600_000)
   afterAll(async () => {
     for (const terminal of terminals) terminal.interrupt()
     await Promise.all(terminals.map(({ ended }) => ended))
     for (const terminal of terminals) terminal.remove()
     await rm(home, { recursive: true, force: true })
+  })
+
+  test('the tarball installs without a warning', () => {
+    // A registry may add that prom-client is deprecated: CONTRIBUTING.md says why the package stays.
+    expect(warnings.replace(/^npm warn deprecated prom-client@.*\n/m, '')).toBe('')
   })
 
   test('each block of the tutorial runs and prints the documented output', async () => {

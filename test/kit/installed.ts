@@ -41,9 +41,11 @@ export async function snapshotCheckout(folder: string): Promise<void> {
   await run('git', [...git, ...settings.flatMap((one) => ['-c', one]), ...commit], ROOT)
 }
 
-/** Creates the project and runs `npm install` in it. */
-export async function install(project: string, ...packages: readonly string[]): Promise<void> {
+/** Creates the project and runs `npm install` in it. @returns npm's warnings. */
+export async function install(project: string, ...packages: readonly string[]): Promise<string> {
   await mkdir(project, { recursive: true })
   await writeFile(join(project, 'package.json'), '{ "private": true }\n')
-  await run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', ...packages], project)
+  // `npm run --silent` would pass its level on.
+  const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=warn']
+  return (await run('npm', ['install', ...flags, ...packages], project)).stderr
 }
