@@ -1,5 +1,5 @@
 /** Finds the private key or seed phrase of a known Ethereum account in a text, however it is spelled. Pure. @module */
-import { createECDH, pbkdf2Sync } from 'node:crypto'
+import { createECDH, createHash, pbkdf2Sync } from 'node:crypto'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
 import { base58 } from '@scure/base'
@@ -7,6 +7,7 @@ import { HDKey } from '@scure/bip32'
 import { wordlists } from 'bip39'
 import { bytesToHex, toHex } from '../../sdk/bytes.ts'
 import { isMnemonic } from '../../sdk/crypto/mnemonic.ts'
+import { LruMap } from '../../sdk/lru.ts'
 import { isKnownMnemonic } from './known-mnemonics.ts'
 
 const PHRASE_ACCOUNTS = 10
@@ -14,6 +15,17 @@ const PHRASE_LENGTHS = [24, 21, 18, 15, 12]
 const WORDS: ReadonlySet<string> = new Set(wordlists.english)
 /** SEC 1's version and the head of the key's octet string, which PKCS #8 wraps too. */
 const DER_KEY = /0201010420([0-9a-f]{64})/g
+
+/** One `deploy` scans a release three times, and each hash in it costs a multiplication on the curve. */
+const accountsByInput = new LruMap<string, readonly string[]>(4096)
+
+/** The cache holds only hashes and addresses, and so keeps no key in memory. */
+function cacheAccounts(kind: string, input: string, list: () => string[]): readonly string[] {
+  const id = `${kind} ${createHash('sha256').update(input, 'utf16le').digest('hex')}`
+  const accounts = accountsByInput.get(id) ?? list()
+  accountsByInput.set(id, accounts)
+  return accounts
+}
 
 /**
  * @param accounts - Addresses.
@@ -26,13 +38,20 @@ export function holdsKeyOf(
 ): boolean {
   if (accounts.length === 0) return false
   const wanted = new Set(accounts.map((account) => account.toLowerCase()))
+  return cacheAccounts(`text ${countsKnown}`, text, () => listAccounts(text, countsKnown)).some(
+    (account) => wanted.has(account),
+  )
+}
+
+function listAccounts(text: string, countsKnown: boolean): string[] {
   const views = listReadings(text)
   const keys = new Set(views.flatMap(listKeys))
   const phrases = [...new Set(views.flatMap((one) => [...findSeedPhrases(one)]))].filter(
     (one) => countsKnown || !isKnownMnemonic(one),
   )
-  const isWanted = (key: string): boolean => wanted.has(addressOf(key) ?? '')
-  return [...keys].some(isWanted) || phrases.some((phrase) => listPhraseKeys(phrase).some(isWanted))
+  return [...keys, ...phrases.flatMap(listPhraseKeys)].flatMap((key) =>
+    cacheAccounts('key', key, () => accountsIn(key)),
+  )
 }
 
 /** The keys of `evmAccount`, from one derivation of their parent: a list of words has a phrase for every eighth word. */
@@ -79,7 +98,9 @@ const unwrap = (text: string): string =>
 
 const listBase64 = (text: string): string[] =>
   [text, unwrap(text)].flatMap((one) =>
-    [/[A-Za-z\d+/]{43,}/g, /[\w-]{43,}/g].flatMap((run) => one.match(run) ?? []),
+    [/(?<![A-Za-z\d+/])[A-Za-z\d+/]{43,}/g, /(?<![\w-])[\w-]{43,}/g].flatMap(
+      (run) => one.match(run) ?? [],
+    ),
   )
 
 /** Everything that may be a key of 32 bytes, in hex. */
