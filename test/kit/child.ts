@@ -47,9 +47,11 @@ export function startChild(
   child.stdout?.on('data', append)
   child.stderr?.on('data', append)
   const ended = new Promise<number | null>((resolve) => child.once('close', resolve))
+  const releaseGuard = guardGroup(child.pid)
   let over = false
   void ended.then(() => {
     over = true
+    releaseGuard()
   })
   return {
     pid: child.pid ?? -1,
@@ -72,6 +74,20 @@ export function startChild(
     leftFiles: () => readdirSync(folder).filter((name) => name.startsWith('eigenx-tee-')),
     remove: () => rmSync(folder, { recursive: true, force: true }),
   }
+}
+
+/**
+ * The terminal's Ctrl-C does not reach another process group, and ends a worker before its hooks run.
+ * So a shell waits for EOF on a pipe that only this process holds open, and then kills the group.
+ * @returns Stops the guard.
+ */
+function guardGroup(leader: number | undefined): () => void {
+  if (leader === undefined) return () => {}
+  const guard = spawn('sh', ['-c', 'read -r _; kill -s KILL -- "-$1"', 'sh', String(leader)], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  })
+  return () => guard.kill('SIGKILL')
 }
 
 /** Process ids that the program names in its output (`process 123`). */
