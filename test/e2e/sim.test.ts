@@ -6,10 +6,12 @@ import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { locateCli } from '../../scripts/checkout/programs.ts'
 import { createClient } from '../../sdk/index.ts'
 import { DEMO_SECRET } from '../../toolkit/sim/app.ts'
 import { type Child, isRunning, namedProcesses, startChild } from '../kit/child.ts'
 import { runCli } from '../kit/cli.ts'
+import { DEVNET_START_MS } from '../kit/devnet.ts'
 import { checkout } from '../toolkit/release/kit.ts'
 
 let child: Child
@@ -19,10 +21,11 @@ let socketPath: string
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'sim-'))
   state = join(folder, 'dev')
-  child = startChild('npm', ['run', 'sim', '--', '--operators', '2', '--state', state])
-  await child.waitFor(/Ctrl-C/, 110_000)
+  const cli = await locateCli()
+  child = startChild(process.execPath, [cli, 'sim', '--operators', '2', '--state', state])
+  await child.waitFor(/Ctrl-C/, DEVNET_START_MS)
   socketPath = join(state, 'eigenx.sock')
-}, 120_000)
+}, DEVNET_START_MS + 60_000)
 afterAll(async () => {
   child.interrupt()
   await child.ended

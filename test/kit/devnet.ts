@@ -8,6 +8,9 @@ import {
 } from '../../toolkit/sim/devnet.ts'
 import { type PruningProvider, startPruningProvider } from './pruning-provider.ts'
 
+/** Only against hangs. A start needs some 20 s of CPU time, and an overloaded machine may give it a tenth of a core. */
+export const DEVNET_START_MS = 600_000
+
 /** `chain.url` is the node itself, and `contracts.rpcUrl` the provider. */
 export type Devnet = PlainDevnet & { provider: PruningProvider }
 

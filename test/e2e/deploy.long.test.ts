@@ -3,6 +3,7 @@ import { existsSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { PublishedApp } from '../../toolkit/sim/app.ts'
 import { type Devnet, startDevnet } from '../../toolkit/sim/devnet.ts'
+import { DEVNET_START_MS } from '../kit/devnet.ts'
 import { createProject } from '../toolkit/release/rollout/stand-in.ts'
 
 const DEPLOY = 'deploy --context chosen --env-file .env'
@@ -16,7 +17,7 @@ beforeAll(async () => {
   project = await createProject(devnet)
   const { code, err } = await project.run('init --image simulator.invalid/app:1 --disclose')
   if (code !== 0) throw new Error(err)
-})
+}, DEVNET_START_MS)
 afterAll(() => devnet?.stop())
 
 async function deploy(flags = '') {
