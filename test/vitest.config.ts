@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os'
+import { setFlagsFromString } from 'node:v8'
 import { defaultExclude, defineConfig } from 'vitest/config'
 import { findStandIn } from '../scripts/checkout/stand-ins.ts'
 import { CountReporter } from './kit/count-reporter.ts'
@@ -9,6 +10,11 @@ import { twinsInVitest } from './twin/swap.ts'
 
 const selected = selectTestFiles(selectedTiers())
 const unselected = listTestFiles().filter((path) => !selected.includes(path))
+
+/** Unit tests run much code briefly, so V8's inlining costs more CPU time than it saves. */
+const QUICK_COMPILER = '--no-turbo-inlining'
+const isOnlyUnit = selectedTiers().join() === 'unit'
+if (isOnlyUnit) setFlagsFromString(QUICK_COMPILER)
 
 export default defineConfig({
   plugins: [
@@ -28,8 +34,13 @@ export default defineConfig({
     expect: { poll: { timeout: 30_000 }, requireAssertions: true },
     // Many tests wait for blocks and processes: on two cores one worker would leave a core idle.
     maxWorkers: Math.max(2, availableParallelism() - 1),
-    // BigInt arithmetic makes much short-lived garbage.
-    execArgv: ['--max-semi-space-size=64'],
+    execArgv: [
+      // BigInt arithmetic makes much short-lived garbage.
+      ...['--min-semi-space-size=64', '--max-semi-space-size=64'],
+      // The workers leave no core idle for the collector's threads, and run old code again in later files.
+      ...['--single-threaded-gc', '--no-flush-bytecode'],
+      ...(isOnlyUnit ? [QUICK_COMPILER] : []),
+    ],
     sequence: { sequencer: SlowestFirst },
     typecheck: { enabled: false },
     // The projects and later runs share each transformed module, by the hash of its source.

@@ -8,8 +8,9 @@ import { setEngine } from '../../sdk/crypto/bls.ts'
 import { setSecp256k1Engine } from '../../sdk/crypto/secp256k1-sums.ts'
 import { MCL } from './mcl.ts'
 
-/** What apps and browsers compute with @noble/curves. All other files get mcl, as operators and helpers do. */
-const BLS_WITHOUT_MCL = /\/test\/sdk\/(?!chain\/|protocol\/|crypto\/(recombine|shamir)\.)/
+/** The tests of what apps and browsers compute with @noble/curves. All other files get mcl, which is five times as fast. */
+const BLS_WITHOUT_MCL =
+  /\/test\/sdk\/(delegation\.|client\/browser\.|crypto\/(?!recombine\.|shamir\.))/
 /** The only programs that start this engine. */
 const SECP256K1_WITH_MCL = /\/test\/(kms|toolkit\/manager)\//
 

@@ -11,26 +11,25 @@ import {
 } from 'node:crypto'
 import { invert } from '@noble/curves/abstract/modular.js'
 import { numberToVarBytesBE } from '@noble/curves/utils.js'
-import { createKeyPair } from '../../sdk/node/key-pair.ts'
 
-const BITS = 2048
 const EXPONENT = 65537n
 
-function* listPrimePairs(): Generator<[bigint, bigint], never> {
+function* listPrimePairs(bits: number): Generator<[bigint, bigint], never> {
   const primes: bigint[] = []
   for (;;) {
-    const p = generatePrimeSync(BITS / 2, { bigint: true })
+    const p = generatePrimeSync(bits / 2, { bigint: true })
     // With its two highest bits set, every product has the full length.
-    if (p >> BigInt(BITS / 2 - 2) !== 3n || p % EXPONENT === 1n) continue
+    if (p >> BigInt(bits / 2 - 2) !== 3n || p % EXPONENT === 1n) continue
     for (const q of primes) yield [p, q]
     primes.push(p)
   }
 }
 
-const pairs = listPrimePairs()
+const pairsByBits = new Map<number, ReturnType<typeof listPrimePairs>>()
 
-export function createTestRsaKeys(bits = BITS): KeyPairKeyObjectResult {
-  if (bits !== BITS) return createKeyPair('rsa', { modulusLength: bits })
+export function createTestRsaKeys(bits = 2048): KeyPairKeyObjectResult {
+  const pairs = pairsByBits.get(bits) ?? listPrimePairs(bits)
+  pairsByBits.set(bits, pairs)
   const [p, q] = pairs.next().value
   const d = invert(EXPONENT, (p - 1n) * (q - 1n))
   const [dp, dq, qi] = [d % (p - 1n), d % (q - 1n), invert(q, p)]

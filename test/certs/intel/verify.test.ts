@@ -46,7 +46,8 @@ describe('honest TDX evidence', () => {
   })
 
   it('records the same checks when the chain and collateral are cached', async () => {
-    const { anchors } = await tdxAuthority()
+    // A copy has empty caches.
+    const anchors = { ...(await tdxAuthority()).anchors }
     const evidence = await issueTdx()
     const names = () => {
       const trace: Check[] = []

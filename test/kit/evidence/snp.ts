@@ -18,6 +18,7 @@ import { encodeWireSnpEvidence } from '../../../certs/amd/wire.ts'
 import type { SnpProduct, SnpTcb } from '../../../certs/evidence/types.ts'
 import { amdName, PSS, RSA, signReport } from '../../../toolkit/sim/amd.ts'
 import { makeCertificate, makeKeys, YEAR_SECONDS } from '../../../toolkit/sim/certificates.ts'
+import { createTestRsaKeys } from '../rsa-keys.ts'
 import { encodeAaJson } from './agent-json.ts'
 import { encodeReport, healthyReport, type SnpReportFields } from './snp-report.ts'
 
@@ -86,7 +87,15 @@ export type SnpAuthorityInput = {
 
 /** RSA-4096 keys, which take seconds. */
 export async function makeSnpKeys(): Promise<SnpKeys> {
-  const make = () => crypto.subtle.generateKey(RSA, true, ['sign', 'verify'])
+  const load = (key: KeyObject, usage: KeyUsage) =>
+    crypto.subtle.importKey('jwk', key.export({ format: 'jwk' }), RSA, true, [usage])
+  const make = async (): Promise<CryptoKeyPair> => {
+    const { privateKey, publicKey } = createTestRsaKeys(RSA.modulusLength)
+    return {
+      privateKey: await load(privateKey, 'sign'),
+      publicKey: await load(publicKey, 'verify'),
+    }
+  }
   const [ark, ask, asvk] = await Promise.all([make(), make(), make()])
   return { ark, ask, asvk }
 }

@@ -105,21 +105,55 @@ export async function createTdxAuthority({ now }: { now: number }): Promise<TdxA
   ])
   const keys = { root, platformCa, pck, tcbSigner, attestation }
   const anchor = await makeIntelCertificate(rootFields(now, keys))
+  const deps: Deps = { now, keys, root: anchor, certificates: new Map(), collateral: new Map() }
   return {
     anchors: { roots: [anchor] },
     keys,
     now,
-    issue: (options = {}) => issue({ now, keys, root: anchor }, options),
+    issue: (options = {}) => issue(deps, options),
   }
 }
 
-type Deps = { now: number; keys: TdxKeys; root: Uint8Array }
+type Deps = {
+  now: number
+  keys: TdxKeys
+  root: Uint8Array
+  /** The honest parts, which are slow to issue and to verify. */
+  certificates: Map<string, Promise<Uint8Array>>
+  collateral: Map<number, Promise<TdxCollateral>>
+}
+
+/** The options that leave the collateral honest. */
+const QUOTE_OPTIONS: readonly string[] = [
+  'version',
+  'tdVersion',
+  'at',
+  'report',
+  'quote',
+  'sgx',
+  'chain',
+  'bindKey',
+  'eventLog',
+] satisfies (keyof TdxIssueOptions)[]
+
+/** @returns A copy, which a test may change. */
+async function memoize<K, V>(
+  cache: Map<K, Promise<V>>,
+  key: K,
+  make: () => Promise<V>,
+): Promise<V> {
+  const making = cache.get(key) ?? make()
+  cache.set(key, making)
+  return structuredClone(await making)
+}
 
 async function issue(deps: Deps, options: TdxIssueOptions): Promise<IssuedTdxEvidence> {
   const at = options.at ?? deps.now
   const certificates = await makeCertificates(deps, options)
   const quote = makeQuote(deps.keys, certificates, options)
-  const collateral = await makeCollateral(deps, certificates, at, options)
+  const make = () => makeCollateral(deps, certificates, at, options)
+  const isHonest = Object.keys(options).every((name) => QUOTE_OPTIONS.includes(name))
+  const collateral = await (isHonest ? memoize(deps.collateral, at, make) : make())
   return {
     quote,
     collateral,
@@ -174,7 +208,10 @@ async function makeCertificates(deps: Deps, options: TdxIssueOptions): Promise<C
       signingKey: keys[issuer].privateKey,
       ...rest,
     }
-    return makeIntelCertificate({ ...fields, ...(await options.certificates?.[role]?.(fields)) })
+    const override = options.certificates?.[role]
+    if (override === undefined && (role !== 'pck' || options.sgx === undefined))
+      return memoize(deps.certificates, role, () => makeIntelCertificate(fields))
+    return makeIntelCertificate({ ...fields, ...(await override?.(fields)) })
   }
   return {
     root:

@@ -1,5 +1,5 @@
 import { createCipheriv, createHash } from 'node:crypto'
-import { crc32, deflateRawSync, gzipSync } from 'node:zlib'
+import { constants, crc32, deflateRawSync, gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -174,7 +174,7 @@ describe('gzip', () => {
   })
 
   it('stops inflating a bomb at the cap', () => {
-    const bomb = gzipSync(new Uint8Array(256 * 1024 * 1024))
+    const bomb = gzipSync(new Uint8Array(256 * 1024 * 1024), { strategy: constants.Z_RLE })
     expect(bomb.length).toBeLessThan(MAX_INITDATA_ENCODED / 2)
     const before = process.memoryUsage().rss
     expect(codeOf(wrap(bomb))).toBe('INPUT_TOO_LARGE')

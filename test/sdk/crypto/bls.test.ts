@@ -4,6 +4,7 @@ import { keccak_256 } from '@noble/hashes/sha3.js'
 import { describe, expect, test } from 'vitest'
 import { bytesToHex, concatBytes, fromUintBE, uintBE } from '../../../sdk/bytes.ts'
 import * as bls from '../../../sdk/crypto/bls.ts'
+import { MCL } from '../../kit/mcl.ts'
 import { findOffSubgroup, findOffSubgroupG2 } from './points.ts'
 import { hex, readVectors } from './vectors.ts'
 
@@ -246,7 +247,9 @@ describe('scalars and groups', () => {
 
   test('hashToG1 stays correct after its cache overflows', () => {
     const first = bls.serializeG1(bls.hashToG1('app-0'))
+    bls.setEngine(MCL.bls)
     for (let i = 0; i < 300; i++) bls.hashToG1(`app-${i}`)
+    bls.setEngine(undefined)
     expect(bls.serializeG1(bls.hashToG1('app-0'))).toEqual(first)
     const long = 'x'.repeat(256)
     expect(bls.hashToG1(long)).not.toBe(bls.hashToG1(long))

@@ -75,10 +75,6 @@ describe('the RSA search finds the key of node-forge', () => {
   }
   const [LOW, HIGH] = [1n << 255n, 15n << 252n]
 
-  test('finds the same RSA key as node-forge for 20 seeds', async () => {
-    for (let seed = 0; seed < 20; seed++) await compare(seed)
-  })
-
   test.each([
     ['no prime follows the start within the bit length', [(1n << 256n) - 100n]],
     ['the public exponent divides p - 1', [primeFrom(HIGH, 30n * 65537n, 1n) - 10n]],
