@@ -1,5 +1,5 @@
 /**
- * `eigenx-tee helper serve`, `volume`, `guard`, `relay`, `logs`, `roots`, `unseal` and `doctor`.
+ * `eigenx-tee helper serve`, `volume`, `guard`, `relay`, `logs`, `expand`, `roots`, `unseal` and `doctor`.
  *
  * Flags select only local paths and ports. The app, the operators and the chain come from the
  * attested initdata. Each command loads its own modules on demand.
@@ -152,6 +152,18 @@ export function registerHelperCommands(program: Command): void {
       const { readVolumeStatus } = await import('./volume/status.ts')
       await once(runLogUnit(folder, readVolumeStatus, socketOfSystemd()), 'close')
     })
+
+  group
+    .command('expand')
+    .description('put the agent policy’s rules back into initdata that is in the short form')
+    .addHelpText(
+      'after',
+      help(
+        'Only for a podVM, which runs it before it measures the initdata.',
+        '$ eigenx-tee helper expand',
+      ),
+    )
+    .action(async () => (await import('./config/expand.ts')).expandInitdataFiles())
 
   group
     .command('roots')

@@ -407,10 +407,17 @@ export const FINDING_TEXTS = {
   'SYSCTL:loopback': refuse(
     (name: string) => `With the sysctl ${name}, the host can reach the guest’s loopback ports.`,
   ),
+  SHORT_INITDATA: info(
+    'This pod needs a podVM of eigenx-tee 0.9.0 or later, and an older podVM starts no container. To fit AWS’s user data, the annotation leaves out the agent policy’s rules, which the podVM puts back.',
+  ),
   TERMINAL: warn('The container is attached to a terminal.'),
   USER_DATA_TOO_LARGE: warn(
     (cloud: string, size: number, limit: number, parts: string) =>
-      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Its largest parts are ${parts}. Set strip_comments = true under [prepare], move long commands into a pinned file, put many files into the image, or remove variables or containers; those of "secrets set --app-only" take no space.`,
+      `As a peer pod on ${cloud} this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. Its largest parts are ${parts}. Move long commands and values into a pinned file, put many files into the image, or remove variables or containers. Secrets of "secrets set --app-only" take no space.${cloud === 'GCP' ? '' : ` The limit is higher on ${cloud === 'AWS' ? 'Azure and ' : ''}Google Cloud.`}`,
+  ),
+  'USER_DATA_TOO_LARGE:full-form': warn(
+    (size: number, limit: number, hasMethod: boolean) =>
+      `As a peer pod on AWS this needs about ${size} bytes of user data, plus imagePullSecrets, and the limit is ${limit}. With ${hasMethod ? '' : 'the method aws-snp-nitrotpm in eigenx.toml and '}strict = "0.9" in eigenx.release.toml, the pod needs about 8,800 bytes less, and a podVM of eigenx-tee 0.9.0 or later.`,
   ),
   USER_NOT_IN_IMAGE: info(
     'The image does not name the user or its group. CRI-O would mount an /etc/passwd or /etc/group of the host there, which the guest refuses: add both to the image, or use containerd.',

@@ -19,7 +19,13 @@ export function createPaint(color: boolean): Paint {
 /** Whether brief output shows the finding: a refusal, a warning, or a note that asks for an action. */
 export function needsAttention({ severity, code, failsInspection }: Finding): boolean {
   if (severity !== 'info' || failsInspection) return true
-  return ['SECRET_UNUSED', 'OPTIONS_NOT_SAVED', 'OPEN_PORTS', 'PORT_CLOSED'].includes(code)
+  return [
+    'SECRET_UNUSED',
+    'OPTIONS_NOT_SAVED',
+    'OPEN_PORTS',
+    'PORT_CLOSED',
+    'SHORT_INITDATA',
+  ].includes(code)
 }
 
 /** Two lines for each. */

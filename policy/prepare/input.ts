@@ -4,6 +4,7 @@ import type { InitdataAlgorithm } from '../types.ts'
 import type { ImageConfig } from './container.ts'
 import type { IsTemplate } from './filled.ts'
 import type { VolumeContext } from './persistent-volume.ts'
+import type { Manifest } from './pod.ts'
 import type { Pod } from './pod-spec.ts'
 
 export type PrepareInput = {
@@ -66,4 +67,9 @@ export type ToolkitInput = PrepareInput &
   Partial<Pick<VolumeContext, 'diskServer' | 'isSimulated'>> & {
     isTemplate?: IsTemplate
     usesImageOwners?: boolean
+    /**
+     * Bytes of user data that the pod's registry logins may take. With this, a pod that may not fit
+     * AWS gets the short form of its initdata. Without it, only a pod that cannot fit does.
+     */
+    estimateLogins?: ((manifest: Manifest) => number) | undefined
   }

@@ -17,6 +17,7 @@ import {
   parseInitdata,
   stringifyInitdata,
 } from '../initdata/parse.ts'
+import { parseAnnotation, shortenInitdata } from '../initdata/short-form.ts'
 import { brokerPort } from '../judge/guest-settings.ts'
 import { judgePolicy } from '../judge/judge.ts'
 import { PIN_KEYS } from '../judge/release.ts'
@@ -27,7 +28,7 @@ import { writeNewYaml } from '../yaml/write.ts'
 import { type Draft, draftRelease } from './draft.ts'
 import { guestFiles } from './guest-config.ts'
 import type { PrepareInput, ToolkitInput } from './input.ts'
-import { checkSizes, longestLine, MAX_POLICY_LINE } from './limits.ts'
+import { checkSizes, longestLine, MAX_POLICY_LINE, needsShortForm } from './limits.ts'
 import { parsePod } from './pod.ts'
 import { createRefusalReport } from './refusals.ts'
 
@@ -40,6 +41,7 @@ export type PreparedRelease = {
   initdataToml: string
   /** SHA-384 of the document, lower-case hex. */
   initdataSha384: string
+  /** For a pod that does not fit AWS otherwise, in the short form, which `describeInitdata` reads. */
   annotation: { name: string; value: string }
   /**
    * The entries for the release's publicEnv. The initdata determines everything that runs, so
@@ -89,9 +91,11 @@ export function prepareWithManifest(
     algorithm: input.algorithm ?? 'sha384',
     data: { ...files, 'policy.rego': policyRego },
   })
+  const full = encodeInitdata(utf8ToBytes(initdataToml))
+  const isShort = needsShortForm(full, files, input.estimateLogins?.(manifest))
   const annotation = {
     name: INITDATA_ANNOTATION,
-    value: encodeInitdata(utf8ToBytes(initdataToml)),
+    value: isShort ? encodeInitdata(shortenInitdata(parseInitdata(utf8ToBytes(full))).toml) : full,
   }
   // Parse the output again, so that the pin covers the initdata as an operator reads it.
   const { initdata, pins, verdict } = describeInitdata(utf8ToBytes(annotation.value))
@@ -119,7 +123,7 @@ export function prepareWithManifest(
     sealed: brokerPort(files) === undefined ? [] : draft.sealed,
     findings: [
       ...draft.findings,
-      ...checkSizes(manifest, annotation, policyRego, files),
+      ...checkSizes(manifest, annotation, policyRego, files, isShort),
       ...verdict.findings,
     ],
   }
@@ -133,11 +137,12 @@ export type InitdataDescription = {
 }
 
 /**
- * The pins of existing initdata, and the findings that remain under those pins.
+ * The pins of existing initdata, and the findings that remain under those pins. The short form is
+ * described as the initdata that a podVM makes of it.
  * @throws EigenxError INITDATA_INVALID
  */
 export function describeInitdata(received: Uint8Array): InitdataDescription {
-  const initdata = parseInitdata(received)
+  const initdata = parseAnnotation(received)
   const initdataSha384 = bytesToHex(initdata.sha384)
   const demand: ReleaseDemand = {
     imageDigest: '',

@@ -9,7 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { privateKeyToAddress } from 'viem/accounts'
 import { requestWalletLine } from '../../helper/containers/secrets-client.ts'
 import { formatNetwork } from '../../kms/network/file.ts'
-import { INITDATA_ANNOTATION, parseInitdata } from '../../policy/initdata/parse.ts'
+import { INITDATA_ANNOTATION } from '../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../policy/initdata/short-form.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { createClient } from '../../sdk/client/client.ts'
 import type { Cleanup } from '../../toolkit/sim/cleanup.ts'
@@ -75,7 +76,7 @@ export async function createApp(cluster: Cluster, devnet: Devnet, cleanup: Clean
   const boot = async (annotation: string, image: string): Promise<Guest> => {
     const pod = await devnet.machine.boot({
       ...host,
-      initdata: parseInitdata(utf8ToBytes(annotation)),
+      initdata: parseAnnotation(utf8ToBytes(annotation)),
     })
     const client = createClient({ endpoint: pod.socketPath, retry: false })
     try {

@@ -8,7 +8,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { INITDATA_ANNOTATION, parseInitdata } from '../../policy/initdata/parse.ts'
+import { INITDATA_ANNOTATION } from '../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../policy/initdata/short-form.ts'
 import { locateCli, locateGuestBundle } from '../../scripts/checkout/programs.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { startAttestationAgent } from '../../toolkit/sim/aa.ts'
@@ -163,7 +164,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     const pod = parseAllDocuments(read('guest/preflight/templates/pods.yaml'))[0]?.toJSON()
     const annotation = pod.metadata.annotations[INITDATA_ANNOTATION]
     writeFileSync(join(cluster.folder, 'initdata'), annotation)
-    const genuine = { digest: parseInitdata(utf8ToBytes(annotation)).digest, debug: false }
+    const genuine = { digest: parseAnnotation(utf8ToBytes(annotation)).digest, debug: false }
     let launch = genuine
     // Like most hosts, this one provides no VCEK.
     const vendor = await createVendor('snp', 'kds')

@@ -2,7 +2,8 @@
 import { statfsSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { INITDATA_ANNOTATION, parseInitdata } from '../../policy/initdata/parse.ts'
+import { INITDATA_ANNOTATION } from '../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../policy/initdata/short-form.ts'
 import { splitPolicy } from '../../policy/read/rego.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
@@ -63,7 +64,7 @@ export async function driftOf(folder: string, output: string | Pod): Promise<str
 
 /** As Kata gets it: from the sandbox's spec. */
 export function initdataOf([sandbox]: readonly Container[]): Initdata {
-  return parseInitdata(utf8ToBytes(sandbox?.spec.annotations[INITDATA_ANNOTATION] ?? ''))
+  return parseAnnotation(utf8ToBytes(sandbox?.spec.annotations[INITDATA_ANNOTATION] ?? ''))
 }
 
 /** The parts of a Kubernetes Pod that are read here. */

@@ -122,6 +122,8 @@ const TABLE = {
   'image-owners': { since: '0.9', optIns: [] },
   /** A Node.js container gets HOSTNAME=0.0.0.0, which changes the initdata. */
   'listen-address': { since: '0.9', optIns: [] },
+  /** A pod that only may exceed AWS's user data gets the short form too, which needs a newer podVM. */
+  'short-initdata': { since: '0.9', optIns: [] },
 } as const satisfies Record<string, Row | Rule>
 
 type Check = keyof typeof TABLE

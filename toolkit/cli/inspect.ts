@@ -1,6 +1,7 @@
 /** `inspect`: reads the command line's files, and prints the report. @module */
 
-import { MAX_INITDATA_ENCODED, parseInitdata } from '../../policy/initdata/parse.ts'
+import { MAX_INITDATA_ENCODED } from '../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../policy/initdata/short-form.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
@@ -107,7 +108,7 @@ function parseTarget(target: string, expected?: Address): { url?: URL; app: Addr
 async function readWorkload(io: Io, path: string): Promise<Workload> {
   const bytes = await readInput(io, path, INITDATA)
   try {
-    return toWorkload(parseInitdata(bytes))
+    return toWorkload(parseAnnotation(bytes))
   } catch (error) {
     throw isEigenxError(error) ? new UsageError(`${path}: ${error.shortMessage}`) : error
   }

@@ -28,7 +28,7 @@ import {
   INSPECTION_POLICY,
   verifyEvidence,
 } from '../../certs/verify.ts'
-import { parseInitdata } from '../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../policy/initdata/short-form.ts'
 import { analyseFiles } from '../../policy/judge/judge.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, equalBytes, parseHex, utf8ToBytes } from '../../sdk/bytes.ts'
@@ -214,7 +214,7 @@ function verifyAll(input: Verifiable): Opened & Omit<Verification, 'at' | 'trust
       input.document && verifyNitroTpm(input.document, trust.aws ?? AWS_ANCHORS, nowSeconds, checks)
     if (nitroTpm !== undefined) found.evidence = summariseDocument(nitroTpm)
     if (input.initdata !== undefined) {
-      const document = parseInitdata(input.initdata)
+      const document = parseAnnotation(input.initdata)
       found.initdata = summariseInitdata(document)
       if (claims !== undefined) {
         found.binding = bindEvidence(claims, document, policy, checks).binding

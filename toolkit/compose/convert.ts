@@ -52,8 +52,8 @@ const TOP_KEYS = [
   ...['version', 'name', 'services', 'networks', 'volumes', 'configs', 'secrets'],
   ...['include', 'models'],
 ] as const
-/** Compressed bytes that a pod's own settings can add to the smallest pod's user data on AWS. */
-const AWS_ROOM = 1500
+/** Compressed bytes that a pod's own settings can add to the smallest pod's user data on AWS, in the short form. */
+const AWS_ROOM = 10_000
 
 /** @returns The obstacles in the order of their lines, if there are any. */
 export function convertCompose(project: Project): Attempt {

@@ -95,8 +95,11 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   const warnings = hasNitroTpm
     ? validateNitroProgram(root, layout, options.nitroTpmAttest ?? root.bytes(NITRO_PROGRAM))
     : []
+  const helper = helperCommand(node, HELPER_PROGRAM)
   const dropIns =
-    layout === 'podvm' ? podVmDropIns(root, anchor, hasNitroTpm) : { [REST_UNIT]: RESOURCES_ONLY }
+    layout === 'podvm'
+      ? podVmDropIns(root, anchor, hasNitroTpm, helper)
+      : { [REST_UNIT]: RESOURCES_ONLY }
   for (const tool of new Set([...ANCHOR_TOOLS[anchor], ...(hasNitroTpm ? NITRO_TOOLS : [])]))
     if (!hasProgram(root, tool))
       warnings.push(`Install ${tool} in the image: without it the guest powers off at boot.`)
@@ -112,8 +115,7 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   changes.push(...enableHelper(root, layout ?? 'podvm', node))
   if (layout !== undefined) changes.push(enableVolume(root, layout, node))
   if (layout === 'podvm') changes.push(...closeLauncherInputs(root))
-  if (layout === 'kata' || findAgent(root) !== undefined)
-    changes.push(installGuard(root, helperCommand(node, HELPER_PROGRAM)))
+  if (layout === 'kata' || findAgent(root) !== undefined) changes.push(installGuard(root, helper))
   for (const [unit, text] of layout === 'kata' ? [] : Object.entries(dropIns)) {
     root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
     changes.push(`Added a drop-in to ${unit}`)

@@ -50,6 +50,9 @@ EnvironmentFile=-/run/eigenx-cdh.env
 UnsetEnvironment=${CREDENTIALS}=unset
 `
 
+/** systemd runs this after the unit's own command, and before any ExecStartPost, which may extend PCR 8. */
+export const expandsInitdata = (helper: string): string => `[Service]\nExecStart=${helper} expand\n`
+
 export const needsInitdata = (hasNitroTpm: boolean): string =>
   NEEDS_INITDATA + (hasNitroTpm ? NEEDS_PCR_8 : '')
 
@@ -86,11 +89,16 @@ export function defaultAnchor(root: Rootfs): AnchorChoice {
   return provision.values('Service.ExecStartPost').some(extendsPcr8) ? 'pcr8' : 'none'
 }
 
-/** For `add-helper`. @returns Drop-ins by the name of their unit. */
+/**
+ * For `add-helper`.
+ * @param helper - Node.js with its flags, and the helper's file.
+ * @returns Drop-ins by the name of their unit.
+ */
 export function podVmDropIns(
   root: Rootfs,
   anchor: AnchorChoice,
   hasNitroTpm: boolean,
+  helper: string,
 ): Record<string, string> {
   const original = (name: string): Unit => readUnit(root, name, DROP_IN)
   const compares = anchor === 'host_data' || anchor === 'mr_config_id'
@@ -98,10 +106,13 @@ export function podVmDropIns(
   const extend =
     anchor === 'pcr8' ? requirePcr8(original(PROVISION_UNIT).values('Service.ExecStartPost')) : ''
   const noDisk = anchor === 'pcr8' || hasNitroTpm ? dropConfigDisk(original(PROVISION_UNIT)) : ''
+  // No other type of unit may have a second command.
+  const isOneshot = original(PROVISION_UNIT).values('Service.Type').at(-1) === 'oneshot'
+  const expand = isOneshot ? expandsInitdata(helper) : ''
   return composeDropIns(
     hasNitroTpm,
     {
-      [PROVISION_UNIT]: `${extend}${noDisk}[X-Eigenx]\nAnchor=${anchor}\n`,
+      [PROVISION_UNIT]: `${expand}${extend}${noDisk}[X-Eigenx]\nAnchor=${anchor}\n`,
       [AA_UNIT]: compares ? POWER_OFF + compareInitdata(original(AA_UNIT)) : '',
       [CDH_UNIT]: gate,
       [AGENT_UNIT]: gate,

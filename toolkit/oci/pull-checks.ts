@@ -41,6 +41,7 @@ export type PullInput = {
   sealed: string | undefined
 }
 
+type PodImages = Pick<PullInput, 'manifest' | 'imageConfigs'>
 type Image = ImageConfig & { name: string; host: string }
 /** `logins` is absent if they cannot be read here. */
 type Source = { path: string; logins: Logins | undefined }
@@ -60,13 +61,11 @@ export function checkPulls(input: PullInput): Finding[] {
       ...checkLogin(image, ofGuest, manifest),
       ...checkEncrypted(image, manifest),
     ]),
-    ...(ofCluster && namedPlatform(data)?.cloud === 'AWS'
-      ? [checkRoom(input.annotation, images, ofCluster)]
-      : []),
+    ...(ofCluster && namedPlatform(data)?.cloud === 'AWS' ? [checkRoom(input, ofCluster)] : []),
   ]
 }
 
-function listImages({ manifest: { pod }, imageConfigs }: PullInput): Image[] {
+function listImages({ manifest: { pod }, imageConfigs }: PodImages): Image[] {
   const configs = new Map(
     Object.entries(imageConfigs).map(([image, config]) => [repositoryOf(image), config]),
   )
@@ -128,16 +127,23 @@ export function describeExpiry(
   return `The login for ${host} in ${path} expires after ${lifetime}. The guest keeps its first login, so containers cannot restart after that time. Use ${isEcr ? 'another registry with ' : ''}a lasting token (${GUIDE}).`
 }
 
-function checkRoom(annotation: string, images: readonly Image[], { logins }: Source): Finding {
-  const room = Math.max(0, MAX_USER_DATA.AWS - ADAPTOR_USER_DATA - annotation.length)
+/** Bytes of user data that the pod's imagePullSecrets take, or may take if they cannot be read here. */
+export function estimateLogins(input: PodImages): number {
+  const source = readPullSecrets(input.manifest)
+  if (source === undefined) return 0
+  if (source.logins !== undefined) return measureLogins(source.logins)
+  const images = listImages(input)
   const known = images.filter(({ isPrivate, host }) => isPrivate || ECR.test(host))
   const hosts = new Set((known.length > 0 ? known : images).map(({ host }) => host))
-  const needed = logins
-    ? measureLogins(logins)
-    : [...hosts].reduce(
-        (sum, host) => sum + LOGIN_BYTES[SHORT_TOKENS.includes(host) ? 'short' : 'long'],
-        0,
-      )
+  return [...hosts].reduce(
+    (sum, host) => sum + LOGIN_BYTES[SHORT_TOKENS.includes(host) ? 'short' : 'long'],
+    0,
+  )
+}
+
+function checkRoom(input: PullInput, { logins }: Source): Finding {
+  const room = Math.max(0, MAX_USER_DATA.AWS - ADAPTOR_USER_DATA - input.annotation.length)
+  const needed = estimateLogins(input)
   const size = logins
     ? `The pod’s logins take ${needed} bytes.`
     : `A short token takes up to ${LOGIN_BYTES.short} bytes, and an ECR login or a Google key up to ${LOGIN_BYTES.long}.`

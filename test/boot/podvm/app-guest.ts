@@ -6,17 +6,18 @@
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { encodeInitdata, parseInitdata } from '../../../policy/initdata/parse.ts'
+import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { shortenInitdata } from '../../../policy/initdata/short-form.ts'
 import { readConfigMap } from '../../../policy/prepare/pinned-files.ts'
 import { type Manifest, parsePod } from '../../../policy/prepare/pod.ts'
 import type { PodContainer as Written } from '../../../policy/prepare/pod-spec.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import { splitPolicy } from '../../../policy/read/rego.ts'
 import { DISK_SERVER_PORT } from '../../../policy/volume-device.ts'
-import { bytesToHex } from '../../../sdk/bytes.ts'
 import { CLOUDS } from '../../../toolkit/image/podvm/clouds.ts'
 import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
 import { ROOT } from '../../kit/child.ts'
+import { provisionedFiles } from '../../kit/provisioned.ts'
 import { INIT_COMMAND, quote } from '../container-agent.ts'
 import { copyHostFiles } from '../disk-server.ts'
 import { untilOn } from '../live-guest.ts'
@@ -50,10 +51,13 @@ export async function bootAppGuest(launch: Launch, cleanup: Cleanup) {
   await mkdir(folder)
   await shell(`cp --sparse=always ${team.project}/guest/podvm.raw podvm.raw`, folder)
   const released = (name: string) => readFile(join(team.project, 'release', name))
-  const { toml, digest, data } = parseInitdata(await released('initdata.toml'))
+  const initdata = parseInitdata(await released('initdata.toml'))
   const { workload } = JSON.parse(String(await released('release.json')))
   const manifest = parsePod(String(await released('pod.yaml')), workload)
-  const pod: AppPod = { containers: listContainers(manifest, data['policy.rego'] ?? ''), roots }
+  const pod: AppPod = {
+    containers: listContainers(manifest, initdata.data['policy.rego'] ?? ''),
+    roots,
+  }
   const { outputFiles } = await build({
     entryPoints: [join(ROOT, 'test/boot/podvm/app-pod.ts')],
     bundle: true,
@@ -62,11 +66,8 @@ export async function bootAppGuest(launch: Launch, cleanup: Cleanup) {
     write: false,
   })
   const userData = {
-    ...Object.fromEntries(
-      ['aa.toml', 'cdh.toml', 'policy.rego'].map((name) => [`/peerpod/${name}`, data[name]]),
-    ),
-    '/peerpod/initdata': encodeInitdata(toml),
-    '/peerpod/initdata.digest': bytesToHex(digest),
+    // The other boot tests send the full form.
+    ...provisionedFiles(shortenInitdata(initdata), '/peerpod/'),
     '/test/init': INIT_COMMAND,
     '/test/pod.mjs': outputFiles[0]?.text,
     '/test/pod.json': JSON.stringify(pod),

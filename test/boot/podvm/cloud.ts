@@ -10,13 +10,12 @@ import { validateMnemonic } from 'bip39'
 import { build } from 'esbuild'
 import { mnemonicToAccount } from 'viem/accounts'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { encodeInitdata } from '../../../policy/initdata/parse.ts'
 import { analysePolicy } from '../../../policy/read/analyse.ts'
 import type { Initdata } from '../../../policy/types.ts'
-import { bytesToHex } from '../../../sdk/bytes.ts'
 import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
 import { createCleanup } from '../../../toolkit/sim/cleanup.ts'
 import { ROOT } from '../../kit/child.ts'
+import { provisionedFiles } from '../../kit/provisioned.ts'
 import type { Files } from '../../toolkit/image/kit.ts'
 import { INIT_COMMAND, quote } from '../container-agent.ts'
 import { GATEWAY } from '../qemu.ts'
@@ -172,8 +171,8 @@ ip address add 198.51.100.1/24 dev tunnel; ip link set tunnel up'`)
 }
 
 /** What `process-user-data` writes, and the test's pod. */
-async function userDataOf({ toml, digest, data }: Initdata): Promise<Files> {
-  const { containers } = analysePolicy(data['policy.rego'] ?? '')
+async function userDataOf(initdata: Initdata): Promise<Files> {
+  const { containers } = analysePolicy(initdata.data['policy.rego'] ?? '')
   const { args, env } = containers.find(({ isSandbox }) => !isSandbox) ?? expect.unreachable()
   const { outputFiles } = await build({
     entryPoints: [join(ROOT, 'test/boot/podvm/pod.ts')],
@@ -183,11 +182,7 @@ async function userDataOf({ toml, digest, data }: Initdata): Promise<Files> {
     write: false,
   })
   return {
-    ...Object.fromEntries(
-      ['aa.toml', 'cdh.toml', 'policy.rego'].map((name) => [`/peerpod/${name}`, data[name]]),
-    ),
-    '/peerpod/initdata': encodeInitdata(toml),
-    '/peerpod/initdata.digest': bytesToHex(digest),
+    ...provisionedFiles(initdata, '/peerpod/'),
     '/test/init': INIT_COMMAND,
     '/test/pod.mjs': outputFiles[0]?.text,
     '/test/process.json': JSON.stringify({ args, env }),

@@ -77,7 +77,7 @@ describe('a pod names each limit that it exceeds', () => {
 
   it('the severity of an exceeded limit depends on the target platform', () => {
     expect(exceeded(5, { runtimeClassName: 'kata-qemu-snp' })).toEqual(['info AWS'])
-    expect(exceeded(5, {}, '[attestation]\nmethod = "aws-snp-nitrotpm"')).toEqual(['refuse AWS'])
+    expect(exceeded(15, {}, '[attestation]\nmethod = "aws-snp-nitrotpm"')).toEqual(['refuse AWS'])
   })
 
   it('counts the pod’s other annotations towards the size limit', () => {

@@ -121,7 +121,7 @@ it('dstack’s socket, a build and keys without effect are said aloud', () => {
 })
 
 it('a pod that is large for AWS is told which part is', () => {
-  const script = Array.from({ length: 900 }, (_, at) => (at ** 5).toString(36)).join(' ')
+  const script = Array.from({ length: 2500 }, (_, at) => (at ** 5).toString(36)).join(' ')
   expect(convert(app(`command: ${script}`), {}, { isAws: true }).said).toContain(
     'largest parts are the command of app',
   )

@@ -161,6 +161,16 @@ test('a builder’s own unit stays enabled, and gets a warning', () => {
   expect(install().warnings).toContainEqual(expect.stringMatching(/masks them: metrics\.service$/))
 })
 
+test('the short form of initdata is expanded after it is written, and before PCR 8 is extended', () => {
+  install({ anchor: 'pcr8' })
+  const { values } = readUnit(new Rootfs(image), 'process-user-data.service')
+  expect(['Service.ExecStart', 'Service.ExecStartPost'].flatMap(values)).toEqual([
+    `${BIN}/process-user-data`,
+    expect.stringMatching(/^\/usr\/bin\/node .*helper\.mjs expand$/),
+    expect.stringContaining('tpm2_pcrextend'),
+  ])
+})
+
 test('outside a cloud, user data may still come from a disk', async () => {
   install({ anchor: 'host_data' })
   const { values } = readUnit(new Rootfs(image), 'process-user-data.service')

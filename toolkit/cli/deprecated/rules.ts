@@ -1,6 +1,6 @@
 /** `policy rules review` and `policy rules add`. @module */
 
-import { parseInitdata } from '../../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../../policy/initdata/short-form.ts'
 import { MAX_POLICY, splitPolicy } from '../../../policy/read/rego.ts'
 import { findRuleSet, RULE_SETS } from '../../../policy/rule-sets/known.ts'
 import {
@@ -62,7 +62,7 @@ async function readRules(io: Io, path: string): Promise<string> {
   const bytes = await readInput(io, path, POLICY)
   const text = parseUtf8(bytes) ?? ''
   const isRego = /^[ \t]*package\s/m.test(text) && !/^[ \t]*\[data\]/m.test(text)
-  const rego = isRego ? text : parseInitdata(bytes).data['policy.rego']
+  const rego = isRego ? text : parseAnnotation(bytes).data['policy.rego']
   if (rego === undefined) throw new UsageError(`${path} has no policy.rego`)
   return splitPolicy(rego)?.rules ?? rego
 }

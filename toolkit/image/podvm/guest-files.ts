@@ -20,6 +20,7 @@ import { versionIn } from '../node-runtime.ts'
 import {
   composeDropIns,
   DROP_IN,
+  expandsInitdata,
   needsInitdata,
   POWER_OFF,
   requirePcr8,
@@ -145,8 +146,7 @@ function dropIns(
     [PROVISION_UNIT]: `[Unit]
 Requires=${SELF_TEST_UNIT}
 After=${SELF_TEST_UNIT}
-[Service]
-ExecStartPre=
+${expandsInitdata(`/usr/bin/env LD_LIBRARY_PATH=${LIBRARIES} ${helper}`)}ExecStartPre=
 ${hasNitroTpm ? 'ExecStartPost=\n' : requirePcr8([])}`,
     [AA_UNIT]: `[Service]
 ExecStart=

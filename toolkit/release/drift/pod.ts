@@ -1,6 +1,7 @@
 /** Compares a pod with its release: what the agent policy denies, and what changes the guest. Pure. @module */
 import { makeFinding, quote, refusal } from '../../../policy/findings.ts'
-import { INITDATA_ANNOTATION, parseInitdata } from '../../../policy/initdata/parse.ts'
+import { INITDATA_ANNOTATION } from '../../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../../policy/initdata/short-form.ts'
 import { readOpenPorts } from '../../../policy/open-ports.ts'
 import { isPeerPod } from '../../../policy/prepare/persistent-volume.ts'
 import { checkPod, type Manifest } from '../../../policy/prepare/pod.ts'
@@ -57,7 +58,8 @@ export function collectRefusals(findings: Finding[]): Refuse {
 
 export function hasInitdata(annotations: Manifest['annotations'], { sha384 }: Initdata): boolean {
   const value = annotations[INITDATA_ANNOTATION]
-  const found = typeof value === 'string' && unlessRefused(() => parseInitdata(utf8ToBytes(value)))
+  const found =
+    typeof value === 'string' && unlessRefused(() => parseAnnotation(utf8ToBytes(value)))
   return found ? equalBytes(found.sha384, sha384) : false
 }
 

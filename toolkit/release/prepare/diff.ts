@@ -4,7 +4,8 @@
  * @module
  */
 import { basename, dirname, join } from 'node:path'
-import { MAX_INITDATA_ENCODED, parseInitdata } from '../../../policy/initdata/parse.ts'
+import { MAX_INITDATA_ENCODED } from '../../../policy/initdata/parse.ts'
+import { parseAnnotation } from '../../../policy/initdata/short-form.ts'
 import { isJsonArray, isJsonObject, type JsonValue } from '../../../policy/json.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { splitPolicy } from '../../../policy/read/rego.ts'
@@ -89,7 +90,7 @@ async function readSide(
 
 /** Each begins with its place in the document, and two spaces. */
 function linesOf(initdata: Uint8Array): Set<string> {
-  const { data } = parseInitdata(initdata)
+  const { data } = parseAnnotation(initdata)
   return new Set(
     Object.entries(data).flatMap(([name, text]) => {
       const policy = name === 'policy.rego' ? splitPolicy(text) : undefined

@@ -36,7 +36,7 @@ import { checkFits } from '../../chain/release-size.ts'
 import { readEigenxToml, withoutComments } from '../../eigenx-toml.ts'
 import { type Io, readTextInput, UsageError } from '../../io.ts'
 import { PLACEHOLDER_PREFIX, PLACEHOLDER_REGISTRY } from '../../oci/placeholder.ts'
-import { checkPulls } from '../../oci/pull-checks.ts'
+import { checkPulls, estimateLogins } from '../../oci/pull-checks.ts'
 import { readDeveloperKey } from '../../secrets/keys.ts'
 import { isDevnet, isKnownFingerprint } from '../../secrets/known-mnemonics.ts'
 import { checkUsable, listStored, opensReference } from '../../secrets/listing.ts'
@@ -179,6 +179,9 @@ export async function preparePod(
     secretOf: envelopes.secretOf,
     isTemplate,
     usesImageOwners: isEnforced('image-owners', { strict: settings.strict, optIns: [] }),
+    estimateLogins: isEnforced('short-initdata', { strict: settings.strict, optIns: [] })
+      ? (pod) => estimateLogins({ ...images, manifest: pod })
+      : undefined,
     ...(await readVolumeInput(manifest, config, options)),
     editPod: (pod) =>
       fillPod(https.editPod(listen.editPod(pod)), {

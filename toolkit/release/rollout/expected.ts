@@ -59,7 +59,10 @@ export function isSameInitdata(a: unknown, b: unknown): boolean {
   return hash !== undefined && hash === readIdentity(b)?.hash
 }
 
-/** By hash, because two versions of zlib may compress one initdata differently. */
+/**
+ * By hash, because two versions of zlib may compress one initdata differently. The short form is not
+ * expanded: it must replace a pod whose full form was too large to start.
+ */
 type Identity = { app: string; hash: string; hasLogRecipient: boolean }
 
 function readIdentity(annotation: unknown): Identity | undefined {

@@ -1,4 +1,5 @@
 /** The state of one pod, from its status and its events. Pure. @module */
+import { LACKS_RULES } from '../../../policy/initdata/short-form.ts'
 import type { ContainerStatus, Event, Pod } from './objects.ts'
 import { causeOf, type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
 import { quote } from './quote.ts'
@@ -13,6 +14,8 @@ const SLOW_START =
 const GUARD_FAILED = 'the container guard could not check this container'
 const OLD_GUEST =
   'The guest may be too old for a setting of this release: helper_access needs a guest of eigenx-tee 0.9.0 or later. See docs/how-to/upgrade.md#minimum-versions.'
+const OLD_PODVM =
+  'To fit AWS’s user data, this pod needs a podVM of eigenx-tee 0.9.0 or later. See docs/how-to/upgrade.md#minimum-versions.'
 /** The kubelet repeats a container's state in these events. */
 const CONTAINER_EVENTS: readonly string[] = ['Failed', 'BackOff']
 /** These no longer matter once a container has been tried. */
@@ -80,6 +83,7 @@ export function listPodObstacles(pod: Pod, events: readonly Event[]): Obstacle[]
     text: quote(`Pod ${name}, ${kind}: ${message}`),
     // An autoscaler may add a node, and a cloud may start the VM at the next attempt.
     patienceSeconds: UNTIL_TIMEOUT,
+    ...(message.includes(LACKS_RULES) && { next: OLD_PODVM, patienceSeconds: RETRY_SECONDS }),
   })
   const scheduled = conditionOf(pod, 'PodScheduled')
   const { phase, reason, message } = pod.status

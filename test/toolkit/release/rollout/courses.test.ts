@@ -1,5 +1,6 @@
 /** Rollouts over time, and a cluster that lies: recorded states with a few fields changed. */
 import { expect, test } from 'vitest'
+import { LACKS_RULES } from '../../../../policy/initdata/short-form.ts'
 import { parsePod } from '../../../../policy/prepare/pod.ts'
 import { expectManifest } from '../../../../toolkit/release/rollout/expected.ts'
 import { manifestOf, toYaml } from './manifests.ts'
@@ -100,6 +101,17 @@ test.each(['Pod', 'Job'])(
     expect([await statusWith(state.at), await statusWith(0)]).toEqual(['not-ready', 'applied'])
   },
 )
+
+test('a podVM that cannot expand the short form of initdata is named as too old', async () => {
+  const { edit, run } = open('Deployment, whose sandbox cannot be created')
+  const old = edit(({ events }) => {
+    for (const event of events)
+      event.message = `Failed to create pod sandbox: rpc error: code = Unknown desc = failed to create containerd task: failed to create shim task: "CreateSandboxRequest is blocked by policy: agent_policy:3: ${LACKS_RULES}"`
+  })
+  const result = await run({ stateAt: () => old })
+  expect(result.status).toBe('not-ready')
+  expect(JSON.stringify(result)).toContain('needs a podVM of eigenx-tee 0.9.0 or later')
+})
 
 test('a Job whose pod the operators refused is no-key, with their refusals', async () => {
   const { state, run } = open('Job, crashing')
