@@ -19,6 +19,7 @@ export const RELEASES = [
   '2531a494',
   '7872362b',
   '3c7061ca',
+  'b286ed7d',
 ] as const
 export type Release = (typeof RELEASES)[number]
 

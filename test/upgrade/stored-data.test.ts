@@ -4,6 +4,8 @@ import { readdirSync } from 'node:fs'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { parseEigenxToml } from '../../helper/config/eigenx-toml.ts'
+import { openFolder } from '../../helper/https/folder.ts'
+import { openEnvironment } from '../../helper/identity/environment.ts'
 import type { AppIdentity } from '../../helper/identity/identity.ts'
 import { createKeyring, type Keyring } from '../../helper/keys/keyring.ts'
 import { createAuditVerifier, readLogLine } from '../../kms/audit/check.ts'
@@ -20,7 +22,7 @@ import { loadOperatorSets } from '../../kms/epoch/memory/operator-sets.ts'
 import { checkNetwork, formatNetwork, parseTable } from '../../kms/network/file.ts'
 import { openReleaseStore, parsePlace } from '../../kms/releases/store.ts'
 import type { Store } from '../../kms/store/store.ts'
-import { readGuardTable } from '../../policy/guard-table.ts'
+import { listSecretsOf, readGuardTable } from '../../policy/guard-table.ts'
 import { judgePolicy, parseInitdata, releaseDemand } from '../../policy/index.ts'
 import { bytesToHex, parseHex, parseUtf8, tryJson } from '../../sdk/bytes.ts'
 import { EMPTY_POLICY } from '../../sdk/chain/release-event.ts'
@@ -31,8 +33,9 @@ import { secp256k1Group } from '../../sdk/crypto/secp256k1.ts'
 import { sharingOver } from '../../sdk/crypto/shamir.ts'
 import { encodeEndorsement, parseEndorsement } from '../../sdk/protocol/checkpoint.ts'
 import { collectCheckpoint } from '../../sdk/protocol/checkpoint-quorum.ts'
-import { applyEvent, EMPTY_LOG } from '../../sdk/protocol/log.ts'
+import { applyEvent, decidingBlock, EMPTY_LOG } from '../../sdk/protocol/log.ts'
 import { openStorage } from '../../sdk/storage.ts'
+import { validityOf } from '../../sdk/tls/certificate.ts'
 import { openEntries } from '../../sdk/tls/entries.ts'
 import { checkCmdline } from '../../toolkit/image/extension/cmdline.ts'
 import { parseKataConfig } from '../../toolkit/image/extension/kata-config.ts'
@@ -42,6 +45,7 @@ import type { Io } from '../../toolkit/io.ts'
 import { addMeasurements } from '../../toolkit/network/measurements.ts'
 import { findDrift } from '../../toolkit/release/drift/check.ts'
 import { checkSources, readSources } from '../../toolkit/release/folder/sources.ts'
+import { CERTIFICATE_FOLDER } from '../../toolkit/release/prepare/https-objects.ts'
 import { readWallet } from '../../toolkit/release/rollout/wallet.ts'
 import { readSecrets } from '../../toolkit/secrets/store.ts'
 import { parseSettings } from '../../toolkit/settings/settings.ts'
@@ -144,6 +148,7 @@ describe.each(RELEASES)('data of %s', (release) => {
     ...(since('2531a494') ? ['marked/release'] : []),
     ...(since('7872362b') ? ['deployed/release'] : []),
     ...(since('3c7061ca') ? ['served/release'] : []),
+    ...(since('b286ed7d') ? ['converted/release'] : []),
   ]
   test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
     const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))
@@ -182,12 +187,16 @@ describe.each(RELEASES)('data of %s', (release) => {
     fixture.withStore(1, async (store) => {
       const stored = [...(await loadOperatorSets(store))]
       const sets = new Map(stored.map(([hash, set]) => [hash, { ...set, ...set.block }]))
-      const log = fixture.entries.reduce(
-        (state, entry) => applyEvent(fixture.domain, state, { at: entry, entry }, sets),
-        EMPTY_LOG,
-      )
-      expect(log.winners.length).toBeGreaterThan(1)
-      expect(log).toEqual((await stateOf(store)).log)
+      // This store has dropped its oldest epochs with their operator sets, which had the same members.
+      const dropped = release === 'b286ed7d' ? 2 : 0
+      const [members = expect.unreachable()] = sets.values()
+      const log = fixture.entries.reduce((state, entry) => {
+        const block = entry.epoch < dropped && decidingBlock(fixture.domain, state, entry)
+        if (block) sets.set(block.hash, { ...members, ...block })
+        return applyEvent(fixture.domain, state, { at: entry, entry }, sets)
+      }, EMPTY_LOG)
+      expect(log.winners.length).toBeGreaterThan(dropped + 1)
+      expect({ ...log, winners: log.winners.slice(dropped) }).toEqual((await stateOf(store)).log)
     }))
 
   test('the store of a delegation key holds its share', async () => {
@@ -494,5 +503,40 @@ describe.each(RELEASES)('data of %s', (release) => {
   test('the wallet line of a pod’s log is verified', async () => {
     const { line, address } = JSON.parse(`${fixture.read('deployed-wallet.json')}`)
     expect(await readWallet(readDeployed(), 'release', line)).toMatchObject({ evm: address })
+  })
+
+  // The following formats came with b286ed7d.
+  if (!since('b286ed7d')) return
+
+  test('the HTTPS sidecar’s folder has a certificate for the app’s TLS key', async () => {
+    const { domain, directoryUrl } = JSON.parse(`${fixture.read('sidecar/settings.json')}`)
+    const key = createPrivateKey(keyring.tlsKey({ kind: 'tls', domain, version: 0 }).privateKey)
+    const store = openFolder(fixture.path(`sidecar/${CERTIFICATE_FOLDER}`))
+    const entry = await openEntries(store, { domain, directoryUrl, key }).read()
+    expect(validityOf(entry?.pem ?? '', { domain, key })).toBeDefined()
+  })
+
+  test('a converted app has its wallet, and the values of all its private files', () => {
+    const { data } = parseInitdata(fixture.read('converted/release/initdata.toml'))
+    const { appId, volume } = parseEigenxToml(data['eigenx.toml'] ?? '')
+    const appKey = partialSign(secret, appId)
+    const encryptedEnv = `${fixture.read('converted/release/encryptedEnv.hex')}`.trim()
+    const environment = openEnvironment({ appId, appKey, encryptedEnv, publicEnv: '' })
+    const identity: Partial<AppIdentity> = {
+      appId,
+      appKey,
+      environment,
+      masterPublicKey: fromHex(fixture.expected.masterPublicKey),
+    }
+    const own = createKeyring(identity as AppIdentity, { make: () => Promise.reject() })
+    expect(own.mnemonic({ scope: 'app' }).mnemonic).toBe(`${fixture.read('converted-mnemonic')}`)
+    const used = [...(readGuardTable(data)?.values() ?? [])].flatMap(listSecretsOf)
+    expect(Object.fromEntries(used.map((name) => [name, environment.get(name)?.value]))).toEqual({
+      API_TOKEN: 'the-token-of-an-env-file',
+      DB_PASSWORD: 'the-database_password',
+      SIGNING_KEY: 'the key of a Compose secret\n',
+      WEB_SMTP_URL: 'smtp://app:the/mail+password=@mail.example',
+    })
+    expect(volume?.mounts.map(({ subPath }) => subPath).sort()).toEqual(['rows', 'uploads'])
   })
 })

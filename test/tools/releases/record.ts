@@ -9,7 +9,7 @@
  */
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -29,6 +29,8 @@ import { DEMO_POD } from '../../../toolkit/sim/app.ts'
 import { callAnvil, type Devnet } from '../../../toolkit/sim/devnet.ts'
 import { startPostgres } from '../../kit/postgres.ts'
 import { pack, serialize } from './archive.ts'
+import { recordSidecarFolder } from './record-certificate.ts'
+import { recordConvertedApp } from './record-converted.ts'
 import { recordDeployedApp } from './record-deployed.ts'
 import { recordGuardedApp, recordMemberLists, recordPodVms } from './record-guarded.ts'
 import { recordBranches, recordExtension, recordVolumeRelease } from './record-guest.ts'
@@ -38,7 +40,8 @@ import { recordEncryptedLogs, recordRepudiation, recordTeam } from './record-sig
 
 const [checkout = '', name = ''] = process.argv.slice(2)
 const target = fileURLToPath(new URL(`../../fixtures/releases/${name}`, import.meta.url))
-if (existsSync(target)) throw new Error('usage: record.ts CHECKOUT NAME, with a new NAME')
+if (name === '' || existsSync(join(target, 'expected.json')))
+  throw new Error('usage: record.ts CHECKOUT NAME, with a new NAME')
 const has = (path: string): boolean => existsSync(resolve(checkout, path))
 const load = (path: string) => import(resolve(checkout, path))
 
@@ -55,6 +58,8 @@ const hasGuardedStart = has('policy/guard-table.ts')
 const hasDeploy = has('toolkit/release/deploy')
 /** From 3c7061ca on. */
 const hasDiskServer = has('helper/volume/server')
+/** From b286ed7d on. */
+const hasCompose = has('toolkit/compose')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -87,11 +92,12 @@ try {
   if (hasGuardedStart) await recordGuardedFormats()
   if (hasDeploy) await recordDeployedApp({ devnet, write, cli })
   if (hasDiskServer) await recordServedFormats()
+  if (hasCompose) await recordComposeFormats()
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
   const simulator = hasNetworks ? await recordSimulator(program, join(folder, 'sim')) : undefined
-  mkdirSync(target)
+  mkdirSync(target, { recursive: true })
   const masterPublicKey = bytesToHex(devnet.genesis.masterPublicKey)
   const expected = { masterPublicKey, appId: app.appId, ...keys, rotated, simulator }
   writeFileSync(join(target, 'expected.json'), `${JSON.stringify(expected, null, 2)}\n`)
@@ -138,6 +144,16 @@ async function recordServedFormats(): Promise<void> {
   const recording = { devnet, write, cli }
   await recordServedApp(recording)
   await recordClaim(recording, load)
+}
+
+async function recordComposeFormats(): Promise<void> {
+  const recording = { devnet, write, cli }
+  await recordConvertedApp(recording)
+  const { CERTIFICATE_FOLDER } = await load('toolkit/release/prepare/https-objects.ts')
+  const sidecar = join(program, '../https-sidecar.cjs')
+  await recordSidecarFolder(recording, { program: sidecar, folder: CERTIFICATE_FOLDER })
+  // `record-volume.ts` records a real claim, and this one would slow down each test that opens the archive.
+  rmSync(join(folder, 'disk-server/claim'), { recursive: true })
 }
 
 async function recordCertificateEntry(): Promise<void> {
