@@ -1,9 +1,7 @@
 /** What a `pod.yaml` without a lock file tells about its conversion. Pure. @module */
-import { parseManifestFile } from '../../policy/prepare/pod.ts'
-import { asRecord, isSealed } from '../../policy/prepare/resources.ts'
+import { asRecord } from '../../policy/prepare/resources.ts'
 import type { Fields } from './merge.ts'
 import { listOf, podOf, withPod } from './objects.ts'
-import { sealedMountId } from './sealing.ts'
 import { CLAIM_VOLUME } from './volumes.ts'
 
 /**
@@ -37,27 +35,4 @@ export function adoptionBase(
       .filter(([key, { kind }]) => ours.has(key) || (hasClaim && kind === 'PersistentVolumeClaim'))
       .map(([key, object]) => [key, strip(object)]),
   )
-}
-
-/** The mounts whose files are sealed, as the lock file lists them. */
-export function listSealedMounts(manifest: string): string[] {
-  const { objects, workloads } = parseManifestFile(manifest)
-  const maps = objects.flatMap(({ value }) => (value.kind === 'ConfigMap' ? [value] : []))
-  const sealedPaths = (volume: Fields | undefined): string[] => {
-    const { name, items } = asRecord(volume?.configMap)
-    const data = asRecord(maps.find(({ metadata }) => asRecord(metadata).name === name)?.data)
-    return listOf(items).flatMap(({ key, path }) =>
-      isSealed(String(data[String(key)])) ? String(path) : [],
-    )
-  }
-  return workloads.flatMap(({ template }) => {
-    const { containers, initContainers, volumes } = asRecord(template.spec)
-    return [...listOf(containers), ...listOf(initContainers)].flatMap((container) =>
-      listOf(container.volumeMounts).flatMap(({ name, mountPath, subPath }) =>
-        sealedPaths(listOf(volumes).find((volume) => volume.name === name)).map((path) =>
-          sealedMountId(String(container.name), subPath ? `${mountPath}` : `${mountPath}/${path}`),
-        ),
-      ),
-    )
-  })
 }

@@ -3,18 +3,17 @@
  * as an obstacle. Pure. Source: the Compose specification, and compose-go.
  * @module
  */
-import { posix } from 'node:path'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { describeLargeParts } from '../../policy/prepare/large-parts.ts'
 import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
 import { convertCommand, convertHealthCheck, convertHooks } from './commands.ts'
-import { describeDifferences } from './differences.ts'
+import { describeDifferences, LASTING } from './differences.ts'
 import { convertHosts } from './hosts.ts'
 import { convertImage } from './images.ts'
 import { formatManifest, ifAny, protocolOf } from './manifest.ts'
 import { convertPorts, isBehindSidecar, type Published } from './ports.ts'
 import { loadPrivateFiles } from './private-files.ts'
-import type { Project } from './project.ts'
+import type { Earlier, Project } from './project.ts'
 import { type Obstacle, Reader } from './reader.ts'
 import { type Reading, readingOf } from './reading.ts'
 import { assignNames, type NamedSecret } from './secret-names.ts'
@@ -26,7 +25,7 @@ import {
   type PodSettings,
   refuseHostAccess,
 } from './settings.ts'
-import { variableOrigin } from './sources.ts'
+import { listOverrideFiles, variableOrigin } from './sources.ts'
 import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
 import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
 import { convertVolumes } from './volumes.ts'
@@ -38,6 +37,8 @@ export type Conversion = {
   manifest: string
   /** One message for each way in which the pod differs from the Compose file. */
   differences: string[]
+  /** Those of them that every conversion must repeat, because the pod lacks a part of a file. */
+  lasting: string[]
   /** Those that the pod gets, and the other variables of `.env`. */
   secrets: NamedSecret[]
   hasExecProbes: boolean
@@ -46,8 +47,15 @@ export type Conversion = {
 }
 
 export type Attempt = { reading: Reading } & (Conversion | { obstacles: Obstacle[] })
-type Draft = Omit<Conversion, 'secrets' | 'differences'>
+type Draft = Omit<Conversion, 'secrets' | 'differences' | 'lasting'>
 
+const NOTHING_EARLIER: Earlier = {
+  locked: [],
+  sealed: new Map(),
+  sealedFiles: [],
+  mounts: [],
+  dataFolderOf: () => undefined,
+}
 const TOP_KEYS = [
   ...['version', 'name', 'services', 'networks', 'volumes', 'configs', 'secrets'],
   ...['include', 'models'],
@@ -57,7 +65,7 @@ const AWS_ROOM = 10_000
 
 /** @returns The obstacles in the order of their lines, if there are any. */
 export function convertCompose(project: Project): Attempt {
-  const { earlier = { locked: [], sealed: new Map() } } = project
+  const { earlier = NOTHING_EARLIER } = project
   // A secret's name depends on all other secrets, so a first pass collects them.
   const first = new Reader(project)
   if (attempt(first) === undefined) return refusalOf(first)
@@ -74,7 +82,8 @@ export function convertCompose(project: Project): Attempt {
     if (value !== undefined && !origins.includes(variableOrigin(name)))
       root.differ('sealed', `${name} (${source})`)
   const differences = describeDifferences(root.findings.differences)
-  return { ...draft, secrets, differences, reading: readingOf(root) }
+  const lasting = describeDifferences(root.findings.differences, LASTING)
+  return { ...draft, secrets, differences, lasting, reading: readingOf(root) }
 }
 
 function attempt(root: Reader): Draft | undefined {
@@ -159,10 +168,8 @@ function convert(root: Reader): Draft | undefined {
   }
 }
 
-/** Without `-f`, Compose merges this file too. */
 function reportOverride(root: Reader): void {
-  const [, base] = /^((?:docker-)?compose)\.ya?ml$/.exec(posix.basename(root.project.file)) ?? []
-  for (const name of base ? [`${base}.override.yaml`, `${base}.override.yml`] : [])
+  for (const name of listOverrideFiles(root.project.file))
     if (root.project.entry(root.resolve(name)).kind !== 'missing') root.differ('override', name)
 }
 

@@ -55,6 +55,8 @@ const DIFFERENCES = {
     `warning: these values of .env must be public, and are in pod.yaml: ${places}.`,
   unset: (names) =>
     `warning: not in .env, and so empty, as in Compose: ${names}. Your shell’s variables are not read.`,
+  dollar: (lines) =>
+    `warning: as in Compose, a $NAME without a value is dropped from ${lines}. Put a password that has a $ into single quotes.`,
   'not-passed': (names) => `warning: not in .env, and so not set, as in Compose: ${names}.`,
   'to-set': (commands) => `warning: these secrets have no value yet. Run:\n  ${commands}`,
   'controls-app': (names) =>
@@ -100,9 +102,16 @@ export type Difference = keyof typeof DIFFERENCES
 /** Their cases are commands, each on a line of its own. */
 const AS_LINES: readonly string[] = ['build', 'to-set'] satisfies Difference[]
 
-export function describeDifferences(found: ReadonlyMap<string, ReadonlySet<string>>): string[] {
+export const LASTING: readonly Difference[] = ['override', 'dollar']
+
+export function describeDifferences(
+  found: ReadonlyMap<string, ReadonlySet<string>>,
+  kinds: readonly string[] = Object.keys(DIFFERENCES),
+): string[] {
   return Object.entries(DIFFERENCES).flatMap(([kind, describe]) => {
     const cases = found.get(kind)
-    return cases ? describe([...cases].join(AS_LINES.includes(kind) ? '\n  ' : ', ')) : []
+    return cases && kinds.includes(kind)
+      ? describe([...cases].join(AS_LINES.includes(kind) ? '\n  ' : ', '))
+      : []
   })
 }

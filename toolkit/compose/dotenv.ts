@@ -19,17 +19,19 @@ export type DotenvOptions = {
   /** Variables that win over the file's own in a `${NAME}`. */
   outer?: (name: string) => string | undefined
   /** Variables of earlier files, over which the file's own win. */
-  earlier?: ReadonlyMap<string, string>
+  earlier?: Pick<ReadonlyMap<string, string>, 'get'>
   /** `format: raw`, which knows no quotes and no variables. */
   isRaw?: boolean
   /** Given if the names become public. Then a key as a name is refused, and a doubtful line reported. */
   onDoubtfulName?: (line: number) => void
+  /** A `$NAME` in this line becomes empty. The name may be the end of a password. */
+  onUnset?: (line: number) => void
 }
 
 /** @throws SyntaxFault */
 export function parseDotenv(
   text: string,
-  { outer, earlier, isRaw = false, onDoubtfulName }: DotenvOptions,
+  { outer, earlier, isRaw = false, onDoubtfulName, onUnset }: DotenvOptions,
 ): Map<string, string> {
   const values = new Map<string, string>()
   const lines = text.split('\n')
@@ -46,7 +48,7 @@ export function parseDotenv(
           const found = outer?.(name) ?? values.get(name) ?? earlier?.get(name)
           return found === undefined ? undefined : { text: found, isEmpty: found === '' }
         },
-        onUnset: () => {},
+        onUnset: () => onUnset?.(index + 1),
         onFault: fail,
       })
     const cut = line.search(isRaw ? /=/ : /[=:]/)

@@ -11,6 +11,16 @@ import { SyntaxFault } from './yaml.ts'
 
 type Values = ReadonlyMap<string, string>
 
+/** Stands for a variable of an earlier `env_file`, which only a conversion knows. */
+const UNKNOWN = '\0'
+
+function mayEqual(read: string | undefined, sealed: string | undefined): boolean {
+  if (read === undefined || sealed === undefined || !read.includes(UNKNOWN)) return read === sealed
+  const parts = read.split(UNKNOWN)
+  const hasEnds = sealed.startsWith(parts[0] ?? '') && sealed.endsWith(parts.at(-1) ?? '')
+  return hasEnds && parts.every((part) => sealed.includes(part))
+}
+
 export const findSecret = ({ secrets }: Lock, origin: string): LockedSecret | undefined =>
   secrets.find(({ origins }) => origins.includes(origin))
 
@@ -35,7 +45,7 @@ export function listEditedSecrets(
   if (entry.kind !== 'file') return undefined
   const differs = (origin: string, value: string | undefined): string[] => {
     const { name, isSetByName } = findSecret(lock, origin) ?? {}
-    if (name === undefined || values.get(name) === value) return []
+    if (name === undefined || mayEqual(value, values.get(name))) return []
     return isSetByName && isOld(name, value ?? '') ? [] : [name]
   }
   const whole = differs(fileOrigin(id), parseUtf8(entry.bytes))
@@ -43,7 +53,11 @@ export function listEditedSecrets(
   const dotenv = sealedDotenv(lock, values)
   const found = unlessRefused(() => {
     try {
-      return parseDotenv(decodeText(entry.bytes, id), { outer: (name) => dotenv.get(name), isRaw })
+      return parseDotenv(decodeText(entry.bytes, id), {
+        outer: (name) => dotenv.get(name),
+        earlier: { get: () => UNKNOWN },
+        isRaw,
+      })
     } catch (fault) {
       if (fault instanceof SyntaxFault) return undefined
       throw fault

@@ -8,7 +8,7 @@ import { fingerprint } from '../chain/release-info.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
 import { isInProject, type Mount } from './mounts.ts'
 import { type Location, type Reader, show } from './reader.ts'
-import { formatValue, sealedMountId } from './sealing.ts'
+import { formatValue, mountId } from './sealing.ts'
 import { MARK } from './secrets.ts'
 import { childId, fileOrigin } from './sources.ts'
 import type { Node } from './yaml.ts'
@@ -143,7 +143,7 @@ function formatFile(
   place: { node: Node; name: string; wholeName: string },
 ): string {
   const text = formatValue(reader, template, { kind: 'file', ...place })
-  if (isSealed(text)) reader.findings.sealedFiles.add(sealedMountId(reader.service, place.name))
+  if (isSealed(text)) reader.findings.sealedFiles.add(mountId(reader.service, place.name))
   reader.differ(isSealed(text) ? 'sealed-file' : 'pinned', `${reader.service}:${show(place.name)}`)
   return text
 }
@@ -156,7 +156,7 @@ function isKeyFile(
   const isOnlyKey =
     /^(?:0x)?[\da-f]{64}\s*$/i.test(text) || /^\[(?:\d{1,3}, ?){63}\d{1,3}\]\s*$/.test(text)
   return (
-    [id, sealedMountId(service, target)].some((one) => findings.sealedFiles.has(one)) ||
+    [id, mountId(service, target)].some((one) => findings.sealedFiles.has(one)) ||
     [path, target].some((one) => KEY_NAME.test(posix.basename(one))) ||
     [written, target].some((one) => SECRETS_FOLDER.test(one)) ||
     PRIVATE_KEY.test(text) ||

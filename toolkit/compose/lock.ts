@@ -24,6 +24,10 @@ const LockedSource: z.ZodType<Source> = z.strictObject({
   fingerprint: z.string().optional(),
   variables: Names.optional(),
   isRaw: z.boolean().optional(),
+  subPath: z
+    .string()
+    .regex(/^@local(?:\/(?!\.\.?(?:\/|$))[^/]+)*$/)
+    .optional(),
 })
 
 const LockedSecret = z.strictObject({
@@ -50,13 +54,15 @@ const Lock = z.strictObject({
   isOwnHosts: z.boolean(),
   isAws: z.boolean(),
   hasExecProbes: z.boolean(),
-  /** The names in `.env` that the conversion looked for. */
+  /** Names of variables in `.env`. */
   dotenv: z.strictObject({
+    /** The conversion read these, so a file without one of them is incomplete. */
     used: Names,
-    /** These decide more than a secret's value, such as a path or a profile. */
+    /** Of those, the ones that decide more than a secret's value, such as a path or a profile. */
     decisive: Names,
-    /** These stand in the manifest, such as an image's tag. */
+    /** Of those, the ones whose values stand in the manifest, such as an image's tag. */
     public: Names,
+    /** The Compose file names these, and `.env` lacked them, so their defaults apply. */
     unset: Names,
   }),
   /** Those that could be read. */

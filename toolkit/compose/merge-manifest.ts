@@ -61,6 +61,22 @@ export function mergeManifest(texts: {
   return { ...report, text: header + text }
 }
 
+/** Leaves out what every path into the pod begins with. */
+export const shortenPath = (path: string): string =>
+  path.replace(/^Deployment\.spec\.template\.spec\./, '').replace(/^containers\[(.*?)\]/, '$1')
+
+/**
+ * An edit of pod.yaml looks the same as a pod.yaml or a lock file of another commit. So each command
+ * names the places where the pod does not get what the Compose file says.
+ */
+export function describeOverrides(path: string, ours: string, theirs: string): string[] {
+  const { conflicts, added } = mergeManifest({ base: undefined, ours, theirs })
+  const paths = [...conflicts.map((one) => one.path), ...added].map(shortenPath)
+  return paths.length > 0
+    ? [`note: ${path} overrides the Compose file at ${paths.join(', ')}.`]
+    : []
+}
+
 /**
  * By kind and name. The app's Deployment is found even if the user has renamed it.
  * @param converted - The Deployment of the conversion.

@@ -17,7 +17,7 @@ export type MergeReport = {
   kept: string[]
   /** The paths that only `theirs` has. */
   added: string[]
-  /** The images of `ours` that gave way to a changed image of the Compose file. */
+  /** The images of `ours` that gave way to a changed or removed service of the Compose file. */
   replacedImages: Conflict[]
 }
 
@@ -72,6 +72,9 @@ export function mergeItem(versions: Versions, site: Site): unknown {
     site.field === 'spec.containers' ? { ...Object(item), image: '' } : item
   if (remaining !== undefined && !isDeepStrictEqual(withoutImage(base), withoutImage(remaining)))
     return conflict(versions, site)
+  const [before, own] = [Object(base).image, Object(ours).image]
+  if (theirs === undefined && own !== undefined && tagOf(own) !== tagOf(before))
+    site.report.replacedImages.push({ path: site.path, ours: own, theirs })
   return undefined
 }
 
@@ -96,6 +99,13 @@ function mergeValue(versions: Versions, site: Site): unknown {
   return merged.length > 0 ? merged : undefined
 }
 
+const tagOf = (image: unknown): string =>
+  qualifyImage(
+    String(image)
+      .replace(/@.*/, '')
+      .replace(/:latest$/, ''),
+  )
+
 function conflict({ ours, theirs }: Versions, { path, report }: Site): unknown {
   report.conflicts.push({ path, ours, theirs })
   return ours
@@ -103,14 +113,16 @@ function conflict({ ours, theirs }: Versions, { path, report }: Site): unknown {
 
 function mergeImage(versions: Versions, site: Site): unknown {
   const { base, ours, theirs } = versions
-  const nameOf = (image: unknown): string =>
-    qualifyImage(String(image).replace(/(?::latest)?(?:@.*)?$/, ''))
-  const isPinned = nameOf(ours) === nameOf(theirs) && !String(theirs).includes('@')
+  // `app@sha256:…` may be the image of any tag.
+  const isPinned =
+    base === undefined
+      ? tagOf(ours) === tagOf(theirs) && !String(theirs).includes('@')
+      : String(ours).startsWith(`${theirs}@`) && /:[^/]*$/.test(String(theirs))
   // The user builds this image, and has named it with `deploy --image`.
   const isBuilt = String(theirs).startsWith(`${PLACEHOLDER_REGISTRY}/`) && base === undefined
   if (isPinned || isBuilt) return ours
   if (base === undefined) return conflict(versions, site)
-  if (nameOf(ours) !== nameOf(base))
+  if (tagOf(ours) !== tagOf(base))
     site.report.replacedImages.push({ path: site.path, ours, theirs })
   return theirs
 }

@@ -1,5 +1,6 @@
 /** What the conversion of a Compose file is given. The caller does all I/O. @module */
 import type { ImageConfig } from '../../policy/prepare/container.ts'
+import type { EarlierMount } from './earlier-mounts.ts'
 import type { EarlierSecrets } from './secret-names.ts'
 
 export type Entry =
@@ -7,6 +8,15 @@ export type Entry =
   | { kind: 'file'; bytes: Uint8Array }
   | { kind: 'folder'; names: readonly string[] }
   | { kind: 'unreadable'; reason: string; isFolder: boolean }
+
+/** What earlier conversions leave to this one. */
+export type Earlier = EarlierSecrets & {
+  /** As in the lock file. */
+  sealedFiles: readonly string[]
+  mounts: readonly EarlierMount[]
+  /** @param usual - The folder that a first conversion chooses. @returns The path's folder in the volume, if it had one. */
+  dataFolderOf: (path: string, usual: string) => string | undefined
+}
 
 export type Project = {
   /** The Compose file's name, for messages. */
@@ -20,8 +30,7 @@ export type Project = {
   entry: (path: string) => Entry
   /** @returns `undefined` if the image cannot be read. */
   image: (name: string, withUsers: boolean) => ImageConfig | undefined
-  /** What earlier conversions leave to this one. */
-  earlier?: EarlierSecrets & { sealedFiles: readonly string[] }
+  earlier?: Earlier
   /** Unless the file has a `name`. Default: the folder's name. */
   projectName?: string | undefined
   /** The HTTPS sidecar serves this port, so no Service publishes it. */

@@ -36,8 +36,10 @@ type Findings = {
   missing: Set<string>
   /** The sources and the mounts that must be sealed, as in the lock file. */
   sealedFiles: Set<string>
-  /** The names that were looked for in `.env`, and those whose values are in the manifest. */
+  /** The names that were looked for in `.env`. One that a private file spells may be part of a password. */
   wanted: Set<string>
+  /** Those of them that the Compose file spells, and those whose values are in the manifest. */
+  spelled: Set<string>
   publicNames: Set<string>
 }
 
@@ -85,6 +87,7 @@ export class Reader {
       missing: new Set(),
       sealedFiles: new Set(project.earlier?.sealedFiles),
       wanted: new Set(),
+      spelled: new Set(),
       publicNames: new Set(),
       room: 16 * MAX_INTERPOLATED,
       projectName:
@@ -152,7 +155,14 @@ export class Reader {
   /** A variable of `.env`. The lock file records that the conversion depends on it. */
   lookUp(name: string): { value: string; marker: string } | undefined {
     this.findings.wanted.add(name)
+    this.findings.spelled.add(name)
     return this.dotenv.get(name)
+  }
+
+  /** As `lookUp`, for a name that only a private file spells. */
+  lookUpPrivately(name: string): string | undefined {
+    this.findings.wanted.add(name)
+    return this.dotenv.get(name)?.value
   }
 
   /** The interpolated text, with a marker for each value of `.env`. */

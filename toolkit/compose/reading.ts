@@ -7,6 +7,8 @@ import { DOTENV, isBelow, type Source, variableOrigin } from './sources.ts'
 export type Reading = Pick<Lock, 'projectName' | 'dotenv' | 'sources' | 'sealedFiles'> & {
   /** The ids of the sources that do not exist. */
   missing: string[]
+  /** Every name that was looked for in `.env`. It stays out of files and messages. */
+  wanted: ReadonlySet<string>
   /** The names in `.env` that are not sealed, such as the owner's key. */
   skipped: string[]
 }
@@ -25,11 +27,12 @@ export function readingOf({ project, findings, dotenv, secrets }: Reader): Readi
       used: listWanted((name) => dotenv.has(name) && name !== MNEMONIC),
       decisive: listWanted((name) => secrets.decisive.has(name) || publicNames.has(name)),
       public: listWanted((name) => publicNames.has(name)),
-      unset: listWanted((name) => !dotenv.has(name)),
+      unset: listWanted((name) => !dotenv.has(name) && findings.spelled.has(name)),
     },
     sources: [...sources.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
     sealedFiles: [...findings.sealedFiles].sort(),
     missing: [...findings.missing],
+    wanted,
     skipped: [...dotenv.keys()].filter((name) => !secrets.named.has(variableOrigin(name))),
   }
 }
@@ -44,8 +47,15 @@ export type Lack = {
   isRemoval: boolean
 }
 
-/** @param envFile - The name of the file that was read for `.env`. */
-export function listLacks(lock: Lock, reading: Reading, envFile: string): Lack[] {
+/**
+ * @param envFile - The name of the file that was read for `.env`.
+ * @param sealed - The app's secrets. A service that was switched off may need one of them again.
+ */
+export function listLacks(
+  lock: Lock,
+  reading: Reading,
+  { envFile, sealed }: { envFile: string; sealed: ReadonlyMap<string, string> },
+): Lack[] {
   const sources = new Map(reading.sources.map((one) => [one.id, one]))
   const folders = reading.sources.filter(({ kind }) => kind === 'folder')
   const ofVariables = (file: string, names: readonly string[]): Lack[] =>
@@ -69,12 +79,14 @@ export function listLacks(lock: Lock, reading: Reading, envFile: string): Lack[]
     )
   }
   const { used, unset } = reading.dotenv
-  const isWanted = (name: string): boolean => sources.has(DOTENV) || unset.includes(name)
-  return [
-    ...ofVariables(
-      envFile,
-      lock.dotenv.used.filter((name) => isWanted(name) && !used.includes(name)),
-    ),
-    ...lock.sources.flatMap(ofSource),
-  ]
+  const isWanted = (name: string): boolean => sources.has(DOTENV) || reading.wanted.has(name)
+  const isSealedVariable = (name: string): boolean =>
+    name !== MNEMONIC &&
+    sealed.has(name) &&
+    (lock.secrets.find((one) => one.name === name)?.origins.includes(variableOrigin(name)) ?? true)
+  const lost = new Set([
+    ...lock.dotenv.used.filter((name) => isWanted(name) && !used.includes(name)),
+    ...unset.filter((name) => isSealedVariable(name) && !lock.dotenv.unset.includes(name)),
+  ])
+  return [...ofVariables(envFile, [...lost]), ...lock.sources.flatMap(ofSource)]
 }

@@ -21,8 +21,7 @@ export type Target = {
 export const escapeDollars = (text: string): string =>
   text.replace(/\$(?=[$(]|\{sealed\.)/g, '$$$$')
 
-export const sealedMountId = (service: string, path: string): string =>
-  `${toLabel(service)}:${path}`
+export const mountId = (service: string, path: string): string => `${toLabel(service)}:${path}`
 
 export function formatValue(reader: Reader, given: string, target: Target): string {
   const { secrets, project } = reader
@@ -60,7 +59,7 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
   const wasSealed =
     kind === 'file' &&
     first !== undefined &&
-    reader.findings.sealedFiles.has(sealedMountId(reader.service, name))
+    reader.findings.sealedFiles.has(mountId(reader.service, name))
   if (wasSealed || !canFill(reader, template, kind)) {
     if (!wasSealed) reader.differ('sealed-whole', place)
     const value = secrets.fill(template)

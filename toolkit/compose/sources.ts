@@ -16,7 +16,7 @@ import { interpolate } from './interpolation.ts'
  * | `absent` | A private file that may be missing, and was |
  * | `folder` | A folder whose files are pinned or sealed |
  * | `data` | A folder of the volume |
- * | `empty` | A folder of the volume, until it has files to pin |
+ * | `empty` | A read-only folder of the volume, until it has files to pin |
  */
 export type Source = {
   id: string
@@ -26,6 +26,8 @@ export type Source = {
   /** Of an `env_file`. */
   variables?: string[] | undefined
   isRaw?: boolean | undefined
+  /** Of a folder of the volume. */
+  subPath?: string | undefined
 }
 
 export const DOTENV = '.env'
@@ -55,6 +57,12 @@ export function pathOfId(
     onFault: fail,
   })
   return isKnown ? posix.resolve(folder, path) : undefined
+}
+
+/** Without `-f`, Compose also merges these files from the Compose file's folder. */
+export function listOverrideFiles(file: string): string[] {
+  const [, base] = /^((?:docker-)?compose)\.ya?ml$/.exec(posix.basename(file)) ?? []
+  return base ? [`${base}.override.yaml`, `${base}.override.yml`] : []
 }
 
 /** git keeps no empty folder, so projects put such a file into one. */

@@ -15,7 +15,8 @@ export type Variables = Map<string, { node: Node; template: string }>
 /** Reads the `.env` beside the Compose file, from which `${NAME}` takes its values. */
 export function loadDotenv(reader: Reader): void {
   const values = reader.variablesIn(reader.project.entry(reader.resolve(DOTENV)), DOTENV, {
-    outer: (name) => void reader.lookUp(name),
+    outer: (name) => void reader.lookUpPrivately(name),
+    onUnset: (line) => reader.differ('dollar', `${DOTENV}, line ${line}`),
     onDoubtfulName: (line) => reader.differ('maybe-key', `${DOTENV}, line ${line}`),
   })
   for (const [name, value] of values)
@@ -59,7 +60,7 @@ export function readVariables(
   const outer = (name: string): string | undefined => {
     const { template } = own.findLast((one) => one.name === name) ?? {}
     return (
-      reader.lookUp(name)?.value ??
+      reader.lookUpPrivately(name) ??
       (template === undefined ? undefined : reader.secrets.fill(template))
     )
   }
@@ -67,7 +68,7 @@ export function readVariables(
     const { id, source, found } = readEnvFile(reader, node, { outer, earlier: values })
     for (const [name, value] of found) {
       values.set(name, value)
-      const isOtherValue = id === DOTENV && reader.lookUp(name)?.value !== value
+      const isOtherValue = id === DOTENV && reader.lookUpPrivately(name) !== value
       const origin = variableOrigin(name, isOtherValue ? `${id} as an env_file` : id)
       variables.set(name, { node, template: reader.secrets.mark({ name, value, origin, source }) })
     }
@@ -101,6 +102,7 @@ function readEnvFile(
   const found = reader.variablesIn(entry, source, {
     ...options,
     isRaw: format !== undefined,
+    onUnset: (line) => reader.differ('dollar', `${source}, line ${line}`),
     // `loadDotenv` has checked the names of `.env`.
     ...(location.id !== DOTENV && {
       onDoubtfulName: (line) => reader.differ('maybe-key', `${source}, line ${line}`),

@@ -1,8 +1,10 @@
 /** The services' mounts as volumes of the pod: one claim, one ConfigMap, and folders in memory. @module */
 import { posix } from 'node:path'
+import type { EarlierMount } from './earlier-mounts.ts'
 import { type File, readDefinedFile, readLocalFile, readLocalFolder } from './files.ts'
 import { type Definitions, type Mount, readMounts } from './mounts.ts'
 import { type Reader, show } from './reader.ts'
+import { mountId } from './sealing.ts'
 import { type Service, toLabel, uniqueName } from './services.ts'
 import { hasFiles } from './sources.ts'
 
@@ -41,7 +43,11 @@ export function convertVolumes(
     pinned: new Map(),
     hasClaim: false,
   }
-  const add = createVolumeAdder(storage, name)
+  const ids = services.flatMap((one) =>
+    (read.get(one.name) ?? []).map(({ target }) => mountId(one.name, target)),
+  )
+  const earlier = (root.project.earlier?.mounts ?? []).filter(({ id }) => ids.includes(id))
+  const add = createVolumeAdder(storage, name, earlier)
   const folders = new Map<Mount, string | undefined>()
   for (const { name: key, reader } of services)
     for (const mount of read.get(key) ?? []) folders.set(mount, findFolder(reader, mount, all))
@@ -85,15 +91,19 @@ function findFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string
   if (source.kind !== 'local') return source.kind === 'volume' ? source.folder : undefined
   const entry = reader.project.entry(source.path)
   const alike = all.filter((one) => one.source.kind === 'local' && one.source.path === source.path)
-  const isWritten = alike.some((one) => !one.isReadOnly && !CONFIGURATION.test(one.target))
+  const usual = (alike[0]?.source as Local | undefined)?.folder ?? source.folder
+  const earlier = reader.project.earlier?.dataFolderOf(source.path, usual)
+  const writable = alike.filter((one) => !one.isReadOnly)
+  // A local run fills a folder with files that must not become public.
+  const isWritten = writable.some((one) => earlier !== undefined || !CONFIGURATION.test(one.target))
   if (entry.kind === 'file' || (entry.kind === 'unreadable' && !entry.isFolder)) return undefined
   const isFilled = entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
   if (isFilled && !isWritten) return undefined
-  reader.record(source, { kind: isWritten ? 'data' : 'empty' })
+  reader.record(source, { kind: writable.length > 0 ? 'data' : 'empty', subPath: earlier ?? usual })
   if (isFilled) reader.differ('not-copied', source.written)
   if (entry.kind === 'missing' && /\w\.(?!d$)[a-z]{1,5}\d?$|file$|\/\.env$/.test(target))
     reader.differ('maybe-file', source.written)
-  return (alike[0]?.source as Local | undefined)?.folder
+  return earlier ?? usual
 }
 
 /** The guest mounts nothing inside the persistent volume. A folder that nobody shares lasts there anyway. */
@@ -137,29 +147,52 @@ type VolumeAdder = {
   files: (reader: Reader, mount: Mount, files: readonly File[]) => VolumeMount[]
 }
 
+/**
+ * The user's own mounts in pod.yaml refer to these names, so no name passes to another mount.
+ * @param earlier - Names by the id of a mount or a file.
+ */
+function createNamer(
+  earlier: ReadonlyMap<string, string>,
+): (wanted: string, id?: string) => string {
+  const [taken, free] = [new Set(earlier.values()), new Set(earlier.values())]
+  return (wanted, id = '') => {
+    const kept = earlier.get(id)
+    return kept !== undefined && free.delete(kept) ? kept : uniqueName(wanted, taken)
+  }
+}
+
 /** Equal volumes and equal files are written once. */
-function createVolumeAdder(storage: Storage, app: string): VolumeAdder {
-  const [names, keys] = [new Set([CLAIM_VOLUME]), new Set<string>()]
+function createVolumeAdder(
+  storage: Storage,
+  app: string,
+  earlier: readonly EarlierMount[],
+): VolumeAdder {
+  const withFiles = earlier.filter(({ files }) => files.length > 0)
+  const nameVolume = createNamer(new Map(withFiles.map(({ id, volume }) => [id, volume])))
+  const nameKey = createNamer(
+    new Map(withFiles.flatMap(({ files }) => files.map(({ id, key }) => [id, key] as const))),
+  )
+  nameVolume(CLAIM_VOLUME)
   const known = new Map<string, string>()
   let bytes = 0
-  const addVolume = (identity: string, wanted: string, volume: object): string => {
-    const name = known.get(identity) ?? uniqueName(toLabel(wanted), names)
+  const addVolume = (identity: string, wanted: string, volume: object, id?: string): string => {
+    const name = known.get(identity) ?? nameVolume(toLabel(wanted), id)
     if (!known.has(identity)) storage.volumes.push({ name, ...volume })
     known.set(identity, name)
     return name
   }
-  const addFile = (file: File, path: string): string => {
+  const addFile = (file: File, path: string, id: string): string => {
     const [same] =
       [...storage.files].find(
         ([, one]) => one.text === file.text && one.isLiteral === file.isLiteral,
       ) ?? []
     if (same !== undefined) return same
-    const key = uniqueName(
+    const key = nameKey(
       posix
         .basename(path)
         .replace(/[^\w.-]|^\.\./g, '_')
         .slice(0, 200),
-      keys,
+      id,
     )
     storage.files.set(key, file)
     bytes += Buffer.byteLength(file.text)
@@ -187,8 +220,9 @@ function createVolumeAdder(storage: Storage, app: string): VolumeAdder {
           node,
           `The last part of ${show(target)} may have only letters, digits and ._-`,
         )
+      const id = mountId(reader.service, target)
       const items = files.map((file) => ({
-        key: addFile(file, file.path || last),
+        key: addFile(file, file.path || last, file.path ? `${id}/${file.path}` : id),
         path: file.path || last,
         ...(file.mode !== 0o644 && { mode: file.mode }),
       }))
@@ -197,9 +231,12 @@ function createVolumeAdder(storage: Storage, app: string): VolumeAdder {
           node,
           `With ${show(target)}, the pinned files exceed ${MAX_FILE_BYTES} bytes. Put large files into the image.`,
         )
-      const name = addVolume(JSON.stringify(items), last, {
-        configMap: { name: `${app}-files`, items },
-      })
+      const name = addVolume(
+        JSON.stringify(items),
+        last,
+        { configMap: { name: `${app}-files`, items } },
+        id,
+      )
       return [
         {
           name,

@@ -198,7 +198,6 @@ describe('a command that does not convert', () => {
 
   it('prepares what is committed, and lists what it has not read', async () => {
     const app = await job()
-    app.edit('list.txt', '\n', '\r\n')
     expect(await app.run(PREPARE)).toMatch(
       /not read.*\.env, app\.env, conf\/tls\.key, session\.txt/,
     )

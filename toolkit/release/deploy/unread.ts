@@ -14,12 +14,14 @@ export async function warnOfUnread(
     io.err(
       `note: ${DEFAULT_ENV_FILE} was not read; existing secrets stay. To seal its values, pass --env-file ${DEFAULT_ENV_FILE}`,
     )
-  const compose = names.find((name) => COMPOSE_NAME.test(name))
   // `init --image` writes the same header, and also the marker.
   const isConverted =
     manifest.startsWith('# Edit this file') && !manifest.includes(END_OF_VARIABLES)
-  if (compose !== undefined && isConverted && (await readAppLock(io, config)) === undefined)
+  const compose = names.find((name) => COMPOSE_NAME.test(name))
+  // A staging folder has no Compose file, but only a conversion writes names in this style.
+  const hasSource = compose !== undefined || /^metadata: \{ name: /m.test(manifest)
+  if (isConverted && hasSource && (await readAppLock(io, config)) === undefined)
     io.err(
-      `warning: the pod gets no edit of ${compose}, or of a file that it names. To follow them, run "eigenx-tee init --compose ${compose}${envFile === undefined ? '' : ' --env-file FILE'}" once.`,
+      `warning: the pod gets no edit of ${compose ?? 'its Compose file'}, or of a file that it names. To follow them, run "eigenx-tee init --compose ${compose ?? 'FILE'}${envFile === undefined ? '' : ' --env-file FILE'}" once.`,
     )
 }

@@ -1,20 +1,30 @@
 /** For a command that does not convert: compares the sources of a Compose app with its lock file. @module */
 import { dirname, join, resolve } from 'node:path'
 import { parseUtf8 } from '../../../sdk/bytes.ts'
-import { isEigenxError } from '../../../sdk/errors.ts'
+import { isEigenxError, unlessRefused } from '../../../sdk/errors.ts'
 import { printable, printableLines } from '../../../sdk/node/printable.ts'
 import { shellWord } from '../../../sdk/node/shell.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { listEditedSecrets, sealedDotenv } from '../../compose/edits.ts'
-import type { Lock } from '../../compose/lock.ts'
+import { type Lock, manifestOf } from '../../compose/lock.ts'
+import { describeOverrides } from '../../compose/merge-manifest.ts'
 import type { Entry } from '../../compose/project.ts'
-import { childId, DOTENV, hasFiles, isBelow, pathOfId, type Source } from '../../compose/sources.ts'
+import {
+  childId,
+  DOTENV,
+  hasFiles,
+  isBelow,
+  listOverrideFiles,
+  pathOfId,
+  type Source,
+} from '../../compose/sources.ts'
 import { MAX_COMPOSE_BYTES } from '../../compose/yaml.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
 import type { SecretsFiles } from '../../secrets/transaction.ts'
 import { readSealedValues, type SealedValues } from '../../secrets/values.ts'
 import { fromHere, readEntry } from './compose-entries.ts'
 import { LOCK_FILE, readAppLock } from './compose-lock.ts'
+import { POD_FILE } from './folder.ts'
 
 export const COMPOSE_FILE = { field: 'a Compose file', maxBytes: MAX_COMPOSE_BYTES }
 
@@ -25,6 +35,8 @@ export type Comparison = {
   /** The public sources that differ from the lock file. */
   changed: string[]
   unchanged: string[]
+  /** git on Windows checks a file out with CRLF. */
+  otherLineEnds: string[]
   /** The sources that do not exist, or that only the secrets could be compared with. */
   unread: string[]
   /** The private files whose values differ from the sealed ones. */
@@ -55,12 +67,18 @@ export async function compareSources(
   sealed: SealedValues | undefined,
 ): Promise<Comparison> {
   const { folder, lock } = app
-  const result: Comparison = { changed: [], unchanged: [], unread: [], edited: [] }
+  const result: Comparison = {
+    changed: [],
+    unchanged: [],
+    otherLineEnds: [],
+    unread: [],
+    edited: [],
+  }
   const text = await readComposeText(io, app)
   const compose = join(folder, lock.file)
   if (text !== undefined)
     result[fingerprint(text) === lock.fingerprint ? 'unchanged' : 'changed'].push(compose)
-  else if (lock.file !== '-') result.unread.push(compose)
+  else result.unread.push(lock.file === '-' ? 'the Compose file, which came from a pipe' : compose)
 
   const home = resolve(folder, lock.folder)
   const variables = sealedDotenv(lock, sealed?.values ?? new Map())
@@ -81,7 +99,8 @@ export async function compareSources(
       const secrets = sealed && listEditedSecrets(lock, source, entry, sealed)
       if (secrets === undefined) result.unread.push(name)
       else if (secrets.length > 0) result.edited.push({ file: name, secrets })
-    } else if (!isAsLocked(source, entry)) result.changed.push(name)
+    } else if (!isAsLocked(source, entry))
+      result[hasOtherLineEnds(source, entry) ? 'otherLineEnds' : 'changed'].push(name)
     else if (kind === 'public' && !isSpelled) result.unchanged.push(name)
     else if (kind === 'folder' && entry.kind === 'folder') {
       folders.push(id)
@@ -96,9 +115,12 @@ export async function compareSources(
 function isAsLocked({ kind, fingerprint: locked }: Source, entry: Entry): boolean {
   if (entry.kind === 'unreadable') return kind === 'data' && entry.isFolder
   if (entry.kind === 'folder') return kind === 'empty' ? !hasFiles(entry.names) : kind !== 'public'
-  const text = (entry.kind === 'file' && parseUtf8(entry.bytes)) || ''
-  // git on Windows checks a file out with CRLF.
-  return [text, text.replaceAll('\r\n', '\n')].some((one) => fingerprint(one) === locked)
+  return entry.kind === 'file' && fingerprint(parseUtf8(entry.bytes) ?? '\0') === locked
+}
+
+function hasOtherLineEnds({ fingerprint: locked }: Source, entry: Entry): boolean {
+  const lines = entry.kind === 'file' ? parseUtf8(entry.bytes)?.split(/\r?\n/) : undefined
+  return ['\n', '\r\n'].some((end) => lines && fingerprint(lines.join(end)) === locked)
 }
 
 /** @param cause - Why an import cannot convert. @throws UsageError */
@@ -140,7 +162,11 @@ export async function checkComposeSources(
         throw error
       })
     : undefined
-  const { changed, unchanged, unread, edited } = await compareSources(io, app, sealed)
+  const { changed, unchanged, otherLineEnds, unread, edited } = await compareSources(
+    io,
+    app,
+    sealed,
+  )
   refuseChanged(app, changed)
   const lines = edited.map(
     ({ file, secrets }) =>
@@ -151,6 +177,23 @@ export async function checkComposeSources(
     lines.push(
       `note: not read, so the pod has them as they were last converted: ${[...dotenv, ...unread].join(', ')}.`,
     )
+  if (otherLineEnds.length > 0)
+    lines.push(
+      `warning: the pod has ${otherLineEnds.join(', ')} with other line ends than this checkout.`,
+    )
+  lines.push(...(isQuiet ? [] : await describeOtherFiles(io, app)))
   if (!isQuiet) for (const line of lines) io.err(printable(line))
   return [join(app.folder, LOCK_FILE), ...unchanged]
+}
+
+/** What pod.yaml and an override file say differently from the Compose file. */
+async function describeOtherFiles(io: Io, { folder, lock }: LockedApp): Promise<string[]> {
+  const path = join(folder, 'pod.yaml')
+  // `release prepare` reports a manifest that cannot be read.
+  const text = await readIfThere(io, path, POD_FILE).catch(() => undefined)
+  const lines = (text && unlessRefused(() => describeOverrides(path, text, manifestOf(lock)))) || []
+  for (const name of listOverrideFiles(lock.file).map((one) => join(folder, lock.folder, one)))
+    if ((await readEntry(io, folder, name)).kind !== 'missing')
+      lines.push(`warning: ${name} was not read.`)
+  return lines
 }

@@ -3,11 +3,11 @@
  * of that is written, or nothing. `init --compose`, `deploy --env-file` and `secrets import` come here.
  * @module
  */
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { printable, printableLines } from '../../../../sdk/node/printable.ts'
 import { fingerprint } from '../../../chain/release-info.ts'
-import { listSealedMounts } from '../../../compose/adoption.ts'
 import type { Conversion } from '../../../compose/convert.ts'
+import { earlierOf } from '../../../compose/earlier.ts'
 import type { Lock } from '../../../compose/lock.ts'
 import { type Lack, listLacks } from '../../../compose/reading.ts'
 import { DOTENV } from '../../../compose/sources.ts'
@@ -74,7 +74,13 @@ async function follow(io: Io, request: Request): Promise<ListedSecret[]> {
   const path = settingsPath(config)
   const { prepare } = parseReleaseSettings((await readSettingsText(io, path)) ?? '', path)
   const httpsPort = prepare.https === undefined ? undefined : prepare.https_port
-  const earlier = earlierOf(lock, manifest, sealed)
+  const earlier = earlierOf({
+    lock,
+    folder: resolve(folder, lock?.folder ?? '.'),
+    manifest: manifest ?? '',
+    used: listUsedSecrets(manifest ?? ''),
+    sealed: sealed.values,
+  })
   const converted = await convertProject(io, {
     app: folder,
     setup,
@@ -83,14 +89,16 @@ async function follow(io: Io, request: Request): Promise<ListedSecret[]> {
     earlier,
     httpsPort,
   })
-  const lacks = lock === undefined ? [] : listAllLacks(lock, converted, env)
+  const envFile = env?.name ?? DOTENV
+  const lacks = lock ? listAllLacks(lock, converted, { envFile, sealed: sealed.values }) : []
   if (request.setup === undefined && lacks.length > 0)
     return withoutConversion(lacks.map(({ text }) => text))
   const conversion = requireConversion(converted, env)
   acceptRemovals(io, lacks)
   if (app && request.setup === undefined) refuseNewPublic(app, converted, sealed)
 
-  printNotes(io, conversion, request.setup === undefined ? lock?.notes : undefined)
+  printNotes(io, conversion, request.setup === undefined ? lock : undefined)
+  if (lock) warnOfDefaults(io, lock, converted, envFile)
   const { file, reading } = converted
   await updateManifest(io, { config, file, lock, manifest, conversion, prepare })
   const { listed, locked } = await sealConversion(io, request, {
@@ -108,30 +116,15 @@ async function readSetup(io: Io, app: LockedApp): Promise<Setup | undefined> {
   return text === undefined ? undefined : { ...app.lock, text, nameOf: () => app.lock.name }
 }
 
-/** Without a lock file, the manifest tells which files are sealed, and which secrets are in use. */
-function earlierOf(
-  lock: Lock | undefined,
-  manifest: string | undefined,
-  { values }: SealedValues,
-): NonNullable<Parameters<typeof convertProject>[1]['earlier']> {
-  if (lock) return { locked: lock.secrets, sealed: values, sealedFiles: lock.sealedFiles }
-  return {
-    locked: [],
-    sealed: values,
-    sealedFiles: listSealedMounts(manifest ?? ''),
-    adopted: listUsedSecrets(manifest ?? ''),
-  }
-}
-
 function listAllLacks(
   lock: Lock,
   { reading, images }: Converted,
-  env: EnvFile | undefined,
+  given: Parameters<typeof listLacks>[2],
 ): Lack[] {
   // An image decides how a command is split, and which group a user has.
   const unread = lock.images.filter((name) => images.get(name) === false)
   return [
-    ...listLacks(lock, reading, env?.name ?? DOTENV),
+    ...listLacks(lock, reading, given),
     ...unread.map((name) => ({ text: `the image ${name} cannot be read`, isRemoval: false })),
   ]
 }
@@ -163,10 +156,18 @@ function refuseNewPublic(app: LockedApp, { reading }: Converted, { values }: Sea
     )
 }
 
-/** @param known - An import repeats no note of an earlier conversion, except that a file is not read. */
-function printNotes(io: Io, { differences }: Conversion, known: readonly string[] = []): void {
+/** @param lock - Given for an import, which repeats no note of an earlier conversion. */
+function printNotes(io: Io, { differences, lasting }: Conversion, lock: Lock | undefined): void {
   for (const line of differences)
-    if (!known.includes(fingerprint(line)) || line.includes(' was not read.')) io.err(line)
+    if (!lock?.notes.includes(fingerprint(line)) || lasting.includes(line)) io.err(line)
+}
+
+/** A variable that was renamed only in the Compose file gets its default. */
+function warnOfDefaults(io: Io, lock: Lock, { reading }: Converted, envFile: string): void {
+  const { used, unset } = lock.dotenv
+  const names = reading.dotenv.unset.filter((name) => ![...used, ...unset].includes(name))
+  if (names.length > 0)
+    io.err(printable(`warning: not in ${envFile}, so any default applies: ${names.join(', ')}.`))
 }
 
 function lockOf(

@@ -17,6 +17,7 @@ import {
   compareSources,
   formatInit,
   type LockedApp,
+  readComposeText,
   refuseChanged,
 } from '../../folder/compose-sources.ts'
 import { addToContainer, readAppManifest } from '../manifest.ts'
@@ -42,8 +43,14 @@ export async function importValues(
   const manifest = await readAppManifest(io, options.config)
   const used = listUsedSecrets(manifest?.text ?? '')
   const { changed, edited } = await compareSources(io, app, sealed)
+  // Without a Compose file, pod.yaml is where a user gives a container a new secret.
+  const hasCompose = (await readComposeText(io, app)) !== undefined
+  const isAddedByUser = (name: string): boolean =>
+    !hasCompose && used.has(name) && lock.dotenv.unset.includes(name)
   const decisive = [...given].flatMap(([name, value]) =>
-    needsConversion(lock, name, [before.get(name), value], used) ? `${name} in ${env.name}` : [],
+    needsConversion(lock, name, [before.get(name), value]) && !isAddedByUser(name)
+      ? `${name} in ${env.name}`
+      : [],
   )
   const files = edited.map(({ file, secrets }) => `${file} (${secrets.join(', ')})`)
   refuseChanged(app, [...changed, ...files, ...decisive], cause)
@@ -105,6 +112,10 @@ export function parseComposeEnv(io: Io, env: EnvFile, earlier: Values = new Map(
   try {
     return parseDotenv(decodeText(env.bytes, env.name), {
       earlier,
+      onUnset: (line) =>
+        io.err(
+          `warning: ${env.name}, line ${line}: as in Compose, a $NAME without a value is dropped.`,
+        ),
       onDoubtfulName: (line) =>
         io.err(`warning: ${env.name}, line ${line} may be the end of a key, and names are public.`),
     })
@@ -117,18 +128,16 @@ export function parseComposeEnv(io: Io, env: EnvFile, earlier: Values = new Map(
 /**
  * Whether the manifest would differ with the variable's new value: it is an image's tag or a path,
  * or a default applied in its place.
- * @param used - The secrets that pod.yaml names.
+ * @param before - The value that is sealed.
  */
 export function needsConversion(
   { dotenv }: Lock,
   name: string,
   [before = '', value]: readonly [before: string | undefined, value: string],
-  used: ReadonlySet<string>,
 ): boolean {
-  if (before === value) return false
-  if (dotenv.unset.includes(name)) return !used.has(name)
-  const isFilled = dotenv.used.includes(name) && before === '' && !used.has(name)
-  return isFilled || dotenv.decisive.includes(name)
+  if (dotenv.unset.includes(name)) return value !== ''
+  const isEmptiedOrFilled = dotenv.used.includes(name) && (before === '' || value === '')
+  return before !== value && (isEmptiedOrFilled || dotenv.decisive.includes(name))
 }
 
 /** A new variable gets a name that no secret of another source has. */

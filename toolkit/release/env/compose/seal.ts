@@ -3,6 +3,7 @@ import { parseStoredEigenxToml } from '../../../../helper/config/eigenx-toml.ts'
 import { utf8ToBytes } from '../../../../sdk/bytes.ts'
 import { printable } from '../../../../sdk/node/printable.ts'
 import type { Conversion } from '../../../compose/convert.ts'
+import { findSecret } from '../../../compose/edits.ts'
 import type { Lock, LockedSecret } from '../../../compose/lock.ts'
 import type { Reading } from '../../../compose/reading.ts'
 import type { NamedSecret } from '../../../compose/secret-names.ts'
@@ -41,7 +42,16 @@ export async function sealConversion(
   const { conversion, reading, lock, sealed } = sealing
   const secrets = options.env ? conversion.secrets : await chooseUnasked(io, options, sealing)
   const setByName = new Set(lock?.secrets.flatMap((one) => (one.isSetByName ? one.name : [])))
-  const old = secrets.filter(({ name, value = '' }) => sealed.isOld(name, value))
+  // Two files that shared a secret get two names once one of them differs, also if it is only stale.
+  const namesOf = ({ name, origins }: NamedSecret): string[] => [
+    name,
+    ...origins.flatMap((origin) => (lock && findSecret(lock, origin)?.name) ?? []),
+  ]
+  const old = secrets.filter(
+    (one) =>
+      one.value !== sealed.values.get(one.name) &&
+      namesOf(one).some((name) => sealed.isOld(name, one.value ?? '')),
+  )
   // Before the lock file, `secrets set` was the only way to change such a secret.
   const outlasted = old.filter(
     (one) => !isOfDotenv(one) && sealed.values.has(one.name) && (!lock || setByName.has(one.name)),
@@ -55,7 +65,7 @@ export async function sealConversion(
   if (returning.length > 0)
     throw oldValueError(
       [...new Set(returning.map(sourceOf))].join(' or '),
-      returning.map(({ name }) => name),
+      returning.map((one) => namesOf(one).at(-1) ?? one.name),
     )
   for (const { name, source } of outlasted)
     io.err(

@@ -7,8 +7,6 @@ import type { NewSecret, SecretsFiles } from '../../../secrets/edit.ts'
 import { readSealedValues } from '../../../secrets/values.ts'
 import { readAppLock, writeComposeLock } from '../../folder/compose-lock.ts'
 import { formatInit } from '../../folder/compose-sources.ts'
-import { readAppManifest } from '../manifest.ts'
-import { listUsedSecrets } from '../used-secrets.ts'
 import { needsConversion } from './import-values.ts'
 import { isOfDotenv } from './seal.ts'
 
@@ -26,9 +24,6 @@ export async function planSetByName(
   const { values } = await readSealedValues(io, files)
   const value = Buffer.from(bytes).toString()
   const texts = rebuildTexts(lock, values, new Map([[name, value]]))
-  // During a git merge, the manifest may have conflict markers.
-  const manifest = await readAppManifest(io, files.config).catch(() => undefined)
-  const used = listUsedSecrets(manifest?.text ?? '')
   return {
     texts: [...texts].map(([one, text]) => ({ name: one, value: utf8ToBytes(text) })),
     finish: async () => {
@@ -37,7 +32,7 @@ export async function planSetByName(
       )
       await writeComposeLock(io, app.folder, { ...lock, secrets })
       if (texts.size > 0) io.err(`Sealed again with ${name}: ${[...texts.keys()].join(', ')}`)
-      if (needsConversion(lock, name, [values.get(name), value], used))
+      if (needsConversion(lock, name, [values.get(name), value]))
         io.err(
           `warning: the pod gets this ${name} only through a conversion. Write the value into .env too, and run "${formatInit(app)}".`,
         )

@@ -5,7 +5,7 @@ import { printableLines } from '../../../../sdk/node/printable.ts'
 import type { Conversion } from '../../../compose/convert.ts'
 import { type Lock, manifestOf } from '../../../compose/lock.ts'
 import type { Conflict } from '../../../compose/merge.ts'
-import { mergeManifest } from '../../../compose/merge-manifest.ts'
+import { describeOverrides, mergeManifest, shortenPath } from '../../../compose/merge-manifest.ts'
 import { type Io, rewriteInput, rewriteText, UsageError, writeOutput } from '../../../io.ts'
 import type { PrepareTable } from '../../../settings/prepare-options.ts'
 import { readSettingsText, settingsPath } from '../../../settings/settings.ts'
@@ -54,17 +54,19 @@ export async function updateManifest(io: Io, update: Update): Promise<void> {
   if (lock === undefined && merged.added.length > 0)
     say(`warning: ${path} lacked these, and gets them from ${file}: ${listPaths(merged.added)}.`)
   for (const { ours, theirs } of merged.replacedImages)
-    say(`note: ${file} has the new image ${theirs}, which replaces ${ours} in ${path}.`)
+    say(
+      theirs === undefined
+        ? `warning: ${ours} leaves ${path} with its service. If you only renamed the service, pass that image to "deploy --image" again.`
+        : `note: ${file} has the new image ${theirs}, which replaces ${ours} in ${path}.`,
+    )
+  describeOverrides(path, merged.text, conversion.manifest).forEach(say)
   if (merged.text === manifest) return
   checkHttpsPort(update, [manifest, merged.text])
   await rewriteText(io, path, merged.text)
   say(`Updated ${path} from ${file}.`)
 }
 
-const shorten = (path: string): string =>
-  path.replace(/^Deployment\.spec\.template\.spec\./, '').replace(/^containers\[(.*?)\]/, '$1')
-
-const listPaths = (paths: readonly string[]): string => paths.map(shorten).join(', ')
+const listPaths = (paths: readonly string[]): string => paths.map(shortenPath).join(', ')
 
 /** Of two long values, it shows the part where they begin to differ. */
 function describe({ path, ours, theirs }: Conflict, manifest: string, compose: string): string {
@@ -74,7 +76,7 @@ function describe({ path, ours, theirs }: Conflict, manifest: string, compose: s
   const start = Math.max(left.length, right.length) > MAX_SHOWN ? Math.max(0, same - 40) : 0
   const cut = (text: string): string =>
     `${start > 0 ? '…' : ''}${text.slice(start, start + MAX_SHOWN)}${text.length > start + MAX_SHOWN ? '…' : ''}`
-  return `- ${shorten(path)}: ${manifest} has ${cut(left)}, and ${compose} gives ${cut(right)}`
+  return `- ${shortenPath(path)}: ${manifest} has ${cut(left)}, and ${compose} gives ${cut(right)}`
 }
 
 /** The sidecar would forward to a port on which nothing listens, and the new port would be open without TLS. */

@@ -1,0 +1,44 @@
+/** What a conversion keeps of the earlier ones: names, folders, and which files are sealed. Pure. @module */
+import { listMounts, listSealedFiles } from './earlier-mounts.ts'
+import { sealedDotenv } from './edits.ts'
+import { type Lock, manifestOf } from './lock.ts'
+import type { Earlier } from './project.ts'
+import { pathOfId } from './sources.ts'
+
+type App = {
+  lock: Lock | undefined
+  /** The absolute path at which the lock file's sources begin. */
+  folder: string
+  /** The text of pod.yaml, and the secrets that it names. */
+  manifest: string
+  used: ReadonlySet<string>
+  /** By name, the values that are sealed. */
+  sealed: ReadonlyMap<string, string>
+}
+
+/** Without a lock file, pod.yaml is the only record. */
+export function earlierOf({ lock, folder, manifest, used, sealed }: App): Earlier {
+  const own = listMounts(manifest)
+  if (lock === undefined)
+    return {
+      locked: [],
+      sealed,
+      adopted: used,
+      sealedFiles: listSealedFiles(own),
+      mounts: own,
+      dataFolderOf: (_, usual) => own.find(({ subPath }) => subPath === usual)?.subPath,
+    }
+  const mounts = listMounts(manifestOf(lock))
+  const converted = listSealedFiles(mounts)
+  const byUser = listSealedFiles(own).filter((id) => !converted.includes(id))
+  const variables = sealedDotenv(lock, sealed)
+  return {
+    locked: lock.secrets,
+    sealed,
+    sealedFiles: [...lock.sealedFiles, ...byUser],
+    mounts,
+    dataFolderOf: (path) =>
+      lock.sources.find(({ id, subPath }) => subPath && pathOfId(folder, id, variables) === path)
+        ?.subPath,
+  }
+}
