@@ -50,7 +50,11 @@ export async function runCli(
       requireWritable()
       result.files.set(path, content)
     },
-    rewriteFile: (path, content) => io.writeFile(path, content),
+    rewriteFile: async (path, content) => {
+      if (files[path] === undefined && !result.files.has(path))
+        throw Object.assign(new Error('no such file'), { code: 'ENOENT' })
+      await io.writeFile(path, content)
+    },
     makeFolder: async () => requireWritable(),
     withLock: (_path, work) => work(),
     readImage: async (reference, options) => {

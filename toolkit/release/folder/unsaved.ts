@@ -13,6 +13,8 @@ export function withUnsavedFiles(io: Io): UnsavedIo {
   /** By path, whether the file is still as this command first read it. */
   const checks = new Map<string, () => Promise<boolean>>()
   const [folders, locks] = [new Set<string>(), new Map<string, string>()]
+  /** These may not be on the disk yet, where only an existing file can be rewritten. */
+  const written = new Set<string>()
   let isSaved = false
 
   const hold = async (path: string, content: string | Uint8Array, write: () => Promise<void>) =>
@@ -39,14 +41,16 @@ export function withUnsavedFiles(io: Io): UnsavedIo {
         checks.set(resolve(path), async () => isDeepStrictEqual(await read(), first))
       return reading
     },
-    writeFile: (path, content) =>
-      isSaved
-        ? io.writeFile(path, content)
-        : hold(path, content, () => writeOutput(io, path, content)),
-    rewriteFile: (path, content) =>
-      isSaved
-        ? io.rewriteFile(path, content)
-        : hold(path, content, () => rewriteInput(io, path, content)),
+    writeFile: (path, content) => {
+      if (isSaved) return io.writeFile(path, content)
+      written.add(resolve(path))
+      return hold(path, content, () => writeOutput(io, path, content))
+    },
+    rewriteFile: (path, content) => {
+      if (isSaved) return io.rewriteFile(path, content)
+      const write = written.has(resolve(path)) ? writeOutput : rewriteInput
+      return hold(path, content, () => write(io, path, content))
+    },
     makeFolder: async (path) => (isSaved ? io.makeFolder(path) : void folders.add(path)),
     withLock: (path, work) => {
       if (isSaved) return io.withLock(path, work)
