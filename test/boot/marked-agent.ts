@@ -8,7 +8,7 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, constants, mkdirSync, openSync, rmSync, writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { openPipe, quote } from './container-agent.ts'
@@ -47,6 +47,16 @@ export function encode(body: string, type = 3): Buffer {
   header.writeUInt32BE(Buffer.byteLength(body), 4)
   return Buffer.concat([header, Buffer.from(body)])
 }
+
+/** Shell commands that apply a spec's mounts, and create their mount points. */
+export const mountBelow = (root: string, mounts: readonly Mount[]): string =>
+  mounts
+    .map(({ source, destination, options }) => {
+      const point = root + destination
+      return `if [ -d ${source} ]; then mkdir -p ${point}; else mkdir -p ${dirname(point)}; : >> ${point}; fi
+mount -o ${options.join()} ${source} ${point}`
+    })
+    .join('\n')
 
 const enterHere = (_: Spec, { env, args }: Process): string =>
   `${READY}; exec env -i ${[...env, ...args].map(quote).join(' ')}`

@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CDH_SOCKET, GUARD_FOLDER } from '../../helper/containers/paths.ts'
 import { HOST_FILES } from '../../helper/containers/sealed.ts'
 import { CDI_FILE, DATA_FOLDER } from '../../helper/volume/cdi.ts'
+import { checkHelperAccess } from './access-pod.ts'
 import { readEdits } from './container.ts'
 import { describeSpec, quote, startProcess } from './container-agent.ts'
 import { type Mount, type Process, READY, type Spec, startMarkedProcess } from './marked-agent.ts'
@@ -122,6 +123,12 @@ report('proxy', await run(proxy))
 await run(proxy, {
   become: () => `${READY}; export PATH=/usr/local/bin:/usr/bin\n${START_SERVICES}`,
 })
+const access = await checkHelperAccess({
+  probe: '/launch/probe.mjs',
+  network: '/proc/1/ns/net',
+  start: (role, become) => run(role === 'listed' ? wallet : proxy, { become }),
+}).then(JSON.stringify, String)
+report('access', access)
 report('unguarded', await run(wallet, { agent: `${GUARD_FOLDER}/kata-agent` }))
 isRegistryUp = false
 report('swapped', await run(wallet, { root: proxy.image }))

@@ -70,6 +70,7 @@ min_binding = "launch"
 [prepare]
 guarded_start = true
 declared_ports_only = true
+helper_access = ["wallet"]
 allow_logs = true
 image_config = "${PROXY}=proxy.json"
 `,
@@ -109,7 +110,7 @@ export async function writeImages(rootfs: string): Promise<void> {
     at('wallet', 'app.mjs'),
     await bundle({ stdin: { contents: APP, resolveDir: ROOT } }),
   )
-  mkdirSync(at('wallet', 'data'))
+  for (const point of ['data', 'run/eigenx']) mkdirSync(at('wallet', point), { recursive: true })
   cpSync('/bin/cat', at('proxy', 'program'))
   mkdirSync(at('proxy', 'etc/proxy'), { recursive: true })
 }

@@ -25,6 +25,7 @@ import { ROOT } from '../kit/child.ts'
 import { install, pack } from '../kit/installed.ts'
 import { container, podYaml, prepare } from '../policy/prepare/kit.ts'
 import { CDH_SOCKET, type Files, writeFiles } from '../toolkit/image/kit.ts'
+import { bundleAccessProbe, expectedAccess } from './access.ts'
 import { copyBaseWithPackages } from './base.ts'
 import { INIT_COMMAND } from './container-agent.ts'
 import { agent, buildExtensionGuest, INITDATA } from './extension.ts'
@@ -93,7 +94,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
         expect(log + JSON.stringify(results)).not.toContain(secret)
     })
 
-    test('a guest built with "image add-helper" runs unmodified images with guarded start, and also guards a pod without it', async () => {
+    test('a guest built with "image add-helper" runs unmodified images with guarded start and helper_access, and also guards a pod without it', async () => {
       const sources = join(folder, 'marked')
       await mkdir(sources)
       await symlink(join(project, 'node_modules'), join(sources, 'node_modules'))
@@ -136,6 +137,7 @@ cp /launch/initdata.toml ${INITDATA}`
         ...(await markedPodFiles(launch.initdata)),
         ...(await podFiles(parseInitdata(Buffer.from(initdataToml)), agentScript)),
         '/launch/initdata.toml': initdataToml,
+        '/launch/probe.mjs': await bundleAccessProbe(sources),
       })
       await eigenxTee(project, 'image', 'add-helper', rootfs, '--node', process.execPath)
       await writeImages(rootfs)
@@ -163,6 +165,7 @@ cp /launch/initdata.toml ${INITDATA}`
         wallet: `${address} uid 1000 pid 1`,
         volume: `${STATE}, uid 1000`,
         proxy: `${SITE} | ${PASSWORD}`,
+        access: JSON.stringify(expectedAccess(mnemonic)),
         unguarded: 'the file /proc/eigenx-guard/2/wallet was not found',
         changed: expect.stringMatching(/does not start.* released file "\/etc\/proxy\/site.conf"$/),
         swapped: expect.stringMatching(/does not start, because the CDH did not pull/),

@@ -25,6 +25,10 @@ const COMPOSE = `services:
 volumes: { rows: {} }
 `
 
+/** A request that a user of an app can write. */
+const WEBHOOK = `const request = { method: 'POST', headers: { 'eigenx-request': 'true' }, body: '{}' }
+fetch(process.env.EIGENX_SIMULATOR_ENDPOINT + '/GetMnemonic', request).then((one) => one.text()).then(console.log)`
+
 let folder = ''
 const read = (path: string) => readFile(join(folder, 'app', path), 'utf8')
 
@@ -45,6 +49,7 @@ cp .eigenx-sim/network.toml .
 ${fromGuide('init')} --method aws-snp-nitrotpm
 echo 'https_image = "simulator.invalid/node@sha256:${'51'.repeat(32)}"' >> eigenx.release.toml
 ${fromGuide('deploy')} > deploy.txt
+eigenx-tee sim run --container db -- sh -c 'echo $POSTGRES_PASSWORD; node ../webhook.cjs' > unlisted.txt
 node -e 'http.createServer().listen(${appPort}, "127.0.0.1")' & app=$!
 trap 'kill $app $proxy' EXIT
 ${fromGuide('sim run').replace(/node .*/, `APP_PORT=${appPort} HTTPS_PORT=${httpsPort} node "$sidecar"`)} > sidecar.txt & proxy=$!
@@ -55,6 +60,7 @@ ${inspect} $(grep -oE -e '--accept [0-9a-f]+' review.txt) > report.txt`
   const files = {
     'eigenx-tee': `#!/bin/sh\nexec node -- '${cli}' "$@"\n`,
     'guide.sh': script,
+    'webhook.cjs': WEBHOOK,
     'app/compose.yaml': COMPOSE,
     'app/.env': 'DB_PASSWORD=the-database_password\n',
   }
@@ -72,6 +78,13 @@ test('only the sidecar’s ports are open, and no bucket is needed', async () =>
   expect(readOpenPorts(data)).toEqual(['28443/tcp', '28880/tcp'])
   expect(manifest).toContain('port: 443')
   expect(manifest).not.toMatch(/(containerPort|targetPort): 3000|name: S3_BUCKET/)
+})
+
+test('a container that helper_access does not list gets its password, and no key', async () => {
+  const [password, response = ''] = (await read('unlisted.txt')).split('\n')
+  expect(password).toBe('the-database_password')
+  expect(response).toMatch(/METHOD_DISABLED/)
+  expect(response).toContain('helper_access')
 })
 
 test('the pod fits AWS’s user data', async () => {

@@ -12,7 +12,14 @@ import { CDH_SOCKET } from '../../../helper/containers/paths.ts'
 import { HOST_FILES } from '../../../helper/containers/sealed.ts'
 import { CDI_FILE, readEdits } from '../container.ts'
 import { describeSpec, quote, startProcess } from '../container-agent.ts'
-import { type Mount, type Process, READY, type Spec, startMarkedProcess } from '../marked-agent.ts'
+import {
+  type Mount,
+  mountBelow,
+  type Process,
+  READY,
+  type Spec,
+  startMarkedProcess,
+} from '../marked-agent.ts'
 
 export type PodContainer = Required<Process> & {
   name: string
@@ -69,13 +76,7 @@ const prepareRoot = ({ root, mounts }: Spec): string => `mount -t tmpfs -o mode=
 for part in ${root.path}/*; do [ $part = ${root.path}/usr ] || cp -a $part /mnt; done
 mkdir -p /mnt/usr /mnt/dev /mnt/proc /mnt/etc /mnt/tmp; chmod 1777 /mnt/tmp
 mount --bind ${root.path}/usr /mnt/usr; mount --rbind /dev /mnt/dev; mount -t proc proc /mnt/proc
-${mounts
-  .map(({ source, destination, options }) => {
-    const point = `/mnt${destination}`
-    return `if [ -d ${source} ]; then mkdir -p ${point}; else mkdir -p ${dirname(point)}; : >> ${point}; fi
-mount -o ${options.join()} ${source} ${point}`
-  })
-  .join('\n')}`
+${mountBelow('/mnt', mounts)}`
 
 /** Writes the output and the exit status of the process into files named `id`. */
 function become(id: string, enter: string, setup: string, cwd: string, process: Process): string {

@@ -17,6 +17,7 @@ import { createCleanup } from '../../../toolkit/sim/cleanup.ts'
 import { ROOT } from '../../kit/child.ts'
 import { provisionedFiles } from '../../kit/provisioned.ts'
 import type { Files } from '../../toolkit/image/kit.ts'
+import { bundleAccessProbe, expectedAccess } from '../access.ts'
 import { INIT_COMMAND, quote } from '../container-agent.ts'
 import { GATEWAY } from '../qemu.ts'
 import { PASSWORD } from '../release.ts'
@@ -29,8 +30,10 @@ import { followGuide } from './release.ts'
 import { startSigner } from './signer.ts'
 import { UNUSED } from './stand-ins.ts'
 
-const GET_MNEMONIC = String.raw`printf 'POST /GetMnemonic HTTP/1.0\r\nhost: 127.0.0.1:8010\r\neigenx-request: true\r\ncontent-length: 2\r\n\r\n{}' |
-  socat -t 600 - TCP:127.0.0.1:8010,shut-none | tail -1`
+const GET_MNEMONIC = String.raw`printf 'POST /GetMnemonic HTTP/1.0\r\nhost: localhost\r\neigenx-request: true\r\ncontent-length: 2\r\n\r\n{}' |
+  socat -t 600 - UNIX-CONNECT:/run/eigenx/pod/eigenx.sock,shut-none | tail -1`
+
+const RUN_POD = 'cd /run/eigenx-podvm; LD_LIBRARY_PATH=lib ./node /run/test/pod.mjs "$AGENT"'
 
 export function describeCloud(cloud: Cloud): void {
   describe.skipIf(lacksParts)(`a podVM for ${cloud}`, { timeout: PODVM_MS }, () => {
@@ -50,7 +53,7 @@ export function describeCloud(cloud: Cloud): void {
         ...(await startSigner(vendor, folder, cleanup)),
       ])
       const disk = join(team.project, 'guest/podvm.raw')
-      const userData = await userDataOf(team.initdata)
+      const userData = await userDataOf(team.initdata, team.project)
       guest = await bootPodVm(
         { folder, disk, bank, userData, forwards, google: vendor.google },
         cleanup,
@@ -91,13 +94,11 @@ nsenter --net=/run/netns/podns sh -ec 'ip address add 192.0.2.1/32 dev lo; iptab
 
     test('gives its pod the sealed variable and the mnemonic, and only the team reads its log', async () => {
       await guest.agent(`tries=60
-until nsenter --net=/run/netns/podns /run/test/bin/get-mnemonic | grep -q '"mnemonic"'; do
+until /run/test/bin/get-mnemonic | grep -q '"mnemonic"'; do
   [ $((tries -= 1)) -gt 0 ] || { journalctl -u eigenx-helper -u attestation-agent -o cat | tail -30; exit 1; }
   sleep 3
 done`)
-      const log = await guest.agent(
-        'cd /run/eigenx-podvm; LD_LIBRARY_PATH=lib ./node /run/test/pod.mjs "$AGENT"',
-      )
+      const log = await guest.agent(RUN_POD)
       await writeFile(join(team.project, 'pod.log'), log)
       const [password, response = ''] = (
         await team.type('eigenx-tee logs pod.log 2>/dev/null')
@@ -122,6 +123,11 @@ done`)
       ).toBe('')
       expect(await guest.agent('ls /run')).not.toContain('asked-before-network')
       expect(await guest.agent('cat /run/rest-options')).toBe('--features resource')
+    })
+
+    test('gives keys only to the container of helper_access, also after the helper has crashed', async () => {
+      const { mnemonic } = JSON.parse(await guest.agent('/run/test/bin/get-mnemonic'))
+      expect(JSON.parse(await guest.agent(`${RUN_POD} access`))).toEqual(expectedAccess(mnemonic))
     })
 
     test('starts the CDH with the helper’s roots, and with no folder of the base', async () => {
@@ -171,9 +177,11 @@ ip address add 198.51.100.1/24 dev tunnel; ip link set tunnel up'`)
 }
 
 /** What `process-user-data` writes, and the test's pod. */
-async function userDataOf(initdata: Initdata): Promise<Files> {
+async function userDataOf(initdata: Initdata, project: string): Promise<Files> {
   const { containers } = analysePolicy(initdata.data['policy.rego'] ?? '')
-  const { args, env } = containers.find(({ isSandbox }) => !isSandbox) ?? expect.unreachable()
+  const [listed, unlisted] = containers
+    .filter(({ isSandbox }) => !isSandbox)
+    .map(({ args, env }) => ({ args, env }))
   const { outputFiles } = await build({
     entryPoints: [join(ROOT, 'test/boot/podvm/pod.ts')],
     bundle: true,
@@ -185,7 +193,8 @@ async function userDataOf(initdata: Initdata): Promise<Files> {
     ...provisionedFiles(initdata, '/peerpod/'),
     '/test/init': INIT_COMMAND,
     '/test/pod.mjs': outputFiles[0]?.text,
-    '/test/process.json': JSON.stringify({ args, env }),
+    '/test/processes.json': JSON.stringify({ listed, unlisted }),
+    '/test/probe.mjs': await bundleAccessProbe(project),
     '/test/bin/get-mnemonic': script(GET_MNEMONIC),
     '/test/bin/app': script(`${START_SERVICES}\necho "$DB_PASSWORD"\n${GET_MNEMONIC}`),
   }

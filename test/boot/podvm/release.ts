@@ -114,7 +114,12 @@ export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup
   }
   await apply()
 
-  await type(fromGuide('init').replace(/--image \S+/, source))
+  const init = fromGuide('init').replace(/--image \S+/, source)
+  await type(app ? init.replace('--helper-access app', '--helper-access none') : init)
+  // For `access-pod.ts`. An app of the first release has no `allow_socket_get`.
+  if (app === undefined)
+    await type(`printf '        - %s\\n          %s\\n' 'name: unlisted' 'image: ${image}' >> pod.yaml
+sed -i /^allow_socket_get/d eigenx.toml`)
   await appendFile(join(project, 'eigenx.release.toml'), settings)
   /** The guide's `deploy`, up to the manifest that it applies. */
   const publishRelease = async (): Promise<void> => {
