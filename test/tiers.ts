@@ -39,6 +39,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'cluster/rollouts.',
     'cluster/specs.',
     'e2e/change-guest.',
+    'e2e/https-cloud.',
     'e2e/independent-operators.',
     'e2e/platforms.',
     'e2e/pruned.',
@@ -49,6 +50,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'toolkit/release/model.',
     'tools/evidence/every-byte.',
     'upgrade/filled.',
+    'upgrade/from-b286ed7d.',
   ],
   // Programs that `.ci/install-*` installs.
   system: [

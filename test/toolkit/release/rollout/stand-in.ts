@@ -6,7 +6,7 @@
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { parse } from 'yaml'
+import { parseAllDocuments } from 'yaml'
 import { requestWalletLine } from '../../../../helper/containers/secrets-client.ts'
 import { formatNetwork } from '../../../../kms/network/file.ts'
 import { parseInitdata } from '../../../../policy/initdata/parse.ts'
@@ -25,6 +25,7 @@ case "$*" in
   apply*--dry-run*) cat > /dev/null ;;
   apply*) cat > draft; [ ! -e denial ] || { cat denial >&2; exit 1; }; mv draft applied.yaml ;;
   'get Deployment/'*) [ ! -e workload ] || cat workload ;;
+  'get service/'*) cat service ;;
   'get pods'*) cat pods ;;
   'get events'*) echo '{"items":[]}' ;;
   logs*) cat log ;;
@@ -67,7 +68,9 @@ export async function createProject(devnet: Devnet) {
 
   /** The cluster reports a ready pod of the applied manifest. */
   function reportPod(createdAt: Date, readyAt: Date): void {
-    const { metadata, spec } = parse(read('cluster/applied.yaml'))
+    const { metadata, spec } = parseAllDocuments(read('cluster/applied.yaml'))
+      .map((document) => document.toJS())
+      .find(({ kind }) => kind === 'Deployment')
     const [workload, { items }] = Object.values(
       readRecording()['Deployment, healthy']?.[0]?.responses ?? {},
     ).map((json) =>
