@@ -38,6 +38,7 @@ import { type EpochDeps, loadRuntime } from './memory/commit.ts'
 import { loadOperatorSets } from './memory/operator-sets.ts'
 import {
   eraseEncryptionKeys,
+  followKeyUse,
   hasInvalidShare,
   isRotationDue,
   loadEncryptionKeys,
@@ -183,7 +184,7 @@ function statusOf(cache: EpochCache): EpochStatus {
     failures: cache.failures.list(),
     unverifiedEpoch: unverifiedLink(cache)?.successor.output.epoch,
     unconfirmed: unconfirmedMembers(cache),
-    keyOverdueSeconds: overdueSeconds(cache.keys, state().log, self.options.keyRotationSeconds),
+    keyOverdueSeconds: overdueSeconds(cache.keyUse, self.options.keyRotationSeconds),
   }
 }
 
@@ -339,6 +340,7 @@ async function maintain(cache: EpochCache, done: { sweptFor: number }): Promise<
   const { deps, self } = runtime
   const state = runtime.state()
   const { pending } = runtime.view()
+  cache.keyUse = followKeyUse(cache.keys, state, cache.keyUse)
   const isOld = isRotationDue(
     cache.keys,
     state,

@@ -31,7 +31,7 @@ import type { AttemptEvent } from '../rules/attempt.ts'
 import { NO_CONFIRMATIONS } from '../rules/erasure.ts'
 import { type Attempt, isWinner, type Millis } from '../rules/state.ts'
 import type { Runtime } from './commit.ts'
-import type { EncryptionKeys } from './own-keys.ts'
+import type { EncryptionKeys, KeyUse } from './own-keys.ts'
 
 /** A peer's verified encryption key record. */
 export type KnownKey = EncryptionKeyRecord & {
@@ -79,6 +79,7 @@ export function createCache(
     keys,
     /** When this process created the announced key, Unix seconds; unset if it loaded the key. */
     keyCreatedAt: undefined as number | undefined,
+    keyUse: undefined as KeyUse | undefined,
     /**
      * Operator sets by block hash. Only final blocks are cached: the set of a block that a reorg
      * removed must not stay valid on the nodes that happened to read it.

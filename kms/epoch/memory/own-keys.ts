@@ -15,7 +15,7 @@
 import { equalBytes, type Hex, parseHex, toHex } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { storeCorrupt } from '../../../sdk/errors.ts'
-import { type LogState, lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
+import type { LogState, Winner } from '../../../sdk/protocol/log.ts'
 import {
   parseRistrettoScalar,
   randomRistrettoScalar,
@@ -129,21 +129,36 @@ export function isRotationDue(
   return rotationSeconds > 0 && isOld && isInUse(keys, state)
 }
 
+/** The key that the newest settled output deals to. Times are Unix seconds. */
+export type KeyUse = { publicKey: Hex; createdBy: number; usedAt: number }
+
 /**
- * How long after its replacement was due the last output still dealt to one of these keys. Peers
- * accept the last output's key again, so a thief of the signing key can keep that key in use.
+ * A sequence number can lie in the future, so a key is at least as old as its first known use. An
+ * output that can still be voided does not count, or voiding it would interrupt an alert.
+ * @param before - The previous result.
+ */
+export function followKeyUse(
+  keys: EncryptionKeys,
+  state: NodeState,
+  before: KeyUse | undefined,
+): KeyUse | undefined {
+  const usedAt = newestSettled(state)?.output.activateAt
+  const inUse = keyInUse(keys.record.operator, state)
+  const key = inUse && keys.secrets.get(toHex(inUse))
+  if (usedAt === undefined || inUse === undefined || key === undefined) return undefined
+  const publicKey = toHex(inUse)
+  const known = before?.publicKey === publicKey ? before.createdBy : key.sequence
+  return { publicKey, createdBy: Math.min(known, usedAt), usedAt }
+}
+
+/**
+ * How long after its replacement was due a share was still dealt to the key. Peers accept the last
+ * output's key again, so a thief of the signing key can keep that key in use.
  * @returns 0 if the key was not overdue, or if keys are not rotated.
  */
-export function overdueSeconds(
-  keys: EncryptionKeys,
-  log: LogState,
-  rotationSeconds: number,
-): number {
-  const output = lastWinner(log)?.output
-  const own = output?.members.find(({ address }) => address === keys.record.operator)
-  const key = own && keys.secrets.get(toHex(own.encryptionKey))
-  if (output === undefined || key === undefined || rotationSeconds === 0) return 0
-  return Math.max(0, output.activateAt - key.sequence - rotationSeconds)
+export function overdueSeconds(use: KeyUse | undefined, rotationSeconds: number): number {
+  if (use === undefined || rotationSeconds === 0) return 0
+  return Math.max(0, use.usedAt - use.createdBy - rotationSeconds)
 }
 
 /** The public keys (hex) whose secrets are no longer needed. */

@@ -105,7 +105,7 @@ describe.skipIf(!hasPromtool)('promtool', () => {
       const faulty = series.map(([name, , value]) => seriesOf(name, value))
       const before = minutes > 0 && { [minutes - 1]: [] }
       return [
-        firingCase(`${alert}, healthy`, healthy, { 65: [] }),
+        firingCase(`${alert}, healthy`, healthy, { [Math.max(65, minutes + 2)]: [] }),
         firingCase(alert, faulty, { ...before, [minutes + 2]: [alert] }),
       ]
     })

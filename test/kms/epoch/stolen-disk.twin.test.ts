@@ -7,13 +7,19 @@ import { createAdversary, lootOf } from './adversary.ts'
 import { announcementOf } from './byzantine/keys.ts'
 import { nodeAt } from './kit.ts'
 import { establish, goOn, newest } from './scenario-kit.ts'
+import type { World } from './world.ts'
 
 const HOUR = 3600
 const options = { admission: ADMISSION, reshareSeconds: 10, keyRotationSeconds: 60 }
 
-it('keeps the stolen encryption key in use, and only its operator reports an overdue key', async () => {
-  const { world, sealed } = await establish({ seed: 3108, n: 4, options })
+it.each([
+  ['a key', 0],
+  ['a key that a wrong clock dated in the future', 1000 * HOUR],
+])('keeps %s in use, and only its operator reports an overdue key', async (_, skewMs) => {
+  const prepare = (world: World) => Object.assign(nodeAt(world, 3), { skewMs })
+  const { world, sealed } = await establish({ seed: 3108, n: 4, options, prepare })
   const victim = nodeAt(world, 3)
+  victim.skewMs = 0
   const loot = { keys: lootOf(victim).keys, shares: [] }
   const stolen = parseEncryptionKey(
     (await victim.node?.handler.encryptionKey()) ?? new Uint8Array(),

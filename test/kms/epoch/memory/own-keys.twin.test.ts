@@ -4,8 +4,10 @@ import {
   type EncryptionKeys,
   encryptionKeyName,
   eraseEncryptionKeys,
+  followKeyUse,
   isRotationDue,
   loadEncryptionKeys,
+  overdueSeconds,
   retiredKeys,
   rotateEncryptionKey,
 } from '../../../../kms/epoch/memory/own-keys.ts'
@@ -92,6 +94,21 @@ describe('key rotation', () => {
       false,
       true,
     ])
+  })
+
+  it('is overdue until a settled output deals to another key', async () => {
+    const { old, current, dealtTo } = await keys()
+    const { sequence } = old.record
+    const at = (epoch: number, key: EncryptionKeys, seconds: number) =>
+      winnerOf(epoch, { ...dealtTo(key), vetoBy: epoch, activateAt: sequence + seconds })
+    const winners = [at(0, old, -500), at(1, old, -200), at(2, current, 50)]
+    const useAt = (finalTime: number, before?: ReturnType<typeof followKeyUse>) =>
+      followKeyUse(current, stateOf(winners, { finalTime }), before)
+    const second = useAt(2, useAt(1))
+    const uses = [useAt(0), useAt(1), second, useAt(3, second)]
+    expect(uses.map((use) => overdueSeconds(use, 100))).toEqual([0, 0, 200, 0])
+    expect(overdueSeconds(second, 0)).toBe(0)
+    expect(overdueSeconds(useAt(3), 40)).toBe(9)
   })
 
   it('erases an older key once nothing references it', async () => {
