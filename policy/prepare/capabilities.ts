@@ -33,6 +33,10 @@ const LINUX_CAPABILITIES: ReadonlySet<string> = new Set([
 ])
 const PREFIX = /^CAP_/i
 
+/** Spelled as `granted` has it. kata-agent also reads a name without `CAP_`, or as a JSON string. */
+export const isKnownCapability = (name: string): boolean =>
+  name.startsWith('CAP_') && LINUX_CAPABILITIES.has(name.slice('CAP_'.length))
+
 const bare = (name: string): string => name.replace(PREFIX, '').toUpperCase()
 
 /**

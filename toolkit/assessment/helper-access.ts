@@ -2,6 +2,7 @@
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { type GuardTable, listSecretsOf } from '../../policy/guard-table.ts'
 import { describeHelperAccess } from '../../policy/helper-access.ts'
+import { isKnownCapability } from '../../policy/prepare/capabilities.ts'
 import { canRemoveFilter } from '../../policy/prepare/ports.ts'
 import { MNEMONIC } from '../secrets/entries.ts'
 import type { Container } from './policy-data.ts'
@@ -9,9 +10,13 @@ import type { Detail } from './verdict.ts'
 
 const LABEL = 'helper access'
 
+/** In a hand-written policy, a name that is not known may be another spelling of any capability. */
+export const mayRemoveFilter = (capability: string): boolean =>
+  !isKnownCapability(capability) || canRemoveFilter(capability)
+
 /** With a device node, a container requests evidence itself, and with that the app key. */
 const bypassesHelper = (capability: string): boolean =>
-  capability === 'CAP_MKNOD' || canRemoveFilter(capability)
+  capability === 'CAP_MKNOD' || mayRemoveFilter(capability)
 
 /** @param table - Only if the policy enforces it. */
 export function listHelperAccess(

@@ -8,7 +8,6 @@ import { readGuardTable } from '../../policy/guard-table.ts'
 import { listLogRecipients } from '../../policy/judge/container-guard.ts'
 import { analyseFiles } from '../../policy/judge/judge.ts'
 import { describePorts } from '../../policy/open-ports.ts'
-import { canRemoveFilter } from '../../policy/prepare/ports.ts'
 import { readPolicyData } from '../../policy/read/policy-data.ts'
 import type { Finding, Initdata, PolicyAnalysis } from '../../policy/types.ts'
 import { bytesToHex } from '../../sdk/bytes.ts'
@@ -24,7 +23,7 @@ import {
 } from './container.ts'
 import { listFileSettings } from './file-settings.ts'
 import { applyGuard } from './guarded.ts'
-import { listHelperAccess } from './helper-access.ts'
+import { listHelperAccess, mayRemoveFilter } from './helper-access.ts'
 import { type Label, type Line, PHRASES } from './labels.ts'
 import { BoundedPolicyData, type Container, type PolicyData } from './policy-data.ts'
 import { assumeKnownSidecar, UNKNOWN_SIDECAR } from './sidecar.ts'
@@ -104,7 +103,7 @@ export function toWorkload(
   const shown = withVolume(config?.volume)
   const containers = isReviewedAsPlaceholder(config?.volume) ? withVolume(undefined) : shown
   const isFilterKept =
-    table && policy?.containers.every(({ capabilities }) => !capabilities.some(canRemoveFilter))
+    table && policy?.containers.every(({ capabilities }) => !capabilities.some(mayRemoveFilter))
   const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
   const pod = {
     enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,

@@ -1,5 +1,6 @@
 /** `helper_access` in `init`, the plan, `inspect` and `deploy`. */
 import { describe, expect, it } from 'vitest'
+import { describePorts } from '../../../policy/open-ports.ts'
 import { toWorkload } from '../../../toolkit/assessment/workload.ts'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import { type ReleaseFolder, readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
@@ -74,6 +75,22 @@ it('inspect counts a mnemonic variable as access, and believes only a list that 
     'container_guard.helper_access = ["storefront"]',
   ])
 })
+
+it.each(['MKNOD', 'NET_ADMIN', 'CAP_CAP_SYS_ADMIN', '"MKNOD"'])(
+  'inspect believes neither the list nor the filter with the capability %s, which kata-agent also reads',
+  (capability) => {
+    const { initdata } = listed
+    const policy = initdata.data['policy.rego']?.replace('"CAP_CHOWN"', JSON.stringify(capability))
+    const { runs } = toWorkload({
+      ...initdata,
+      data: { ...initdata.data, 'policy.rego': policy ?? '' },
+    })
+    expect(Object.fromEntries(runs)).toMatchObject({
+      'helper access': expect.stringMatching(/^all containers/),
+      'open ports': describePorts(undefined),
+    })
+  },
+)
 
 it('deploy names the needed guest if an older guard refuses the pod', () => {
   const message = 'eigenx-tee: the container guard could not check this container'
