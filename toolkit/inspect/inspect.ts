@@ -85,7 +85,9 @@ export async function inspectApp(input: Inspection): Promise<Report> {
     inspectedAt: input.now().toISOString(),
     url: url?.origin ?? null,
     app: app ?? null,
-    isAppClaimed: expected === undefined && app !== undefined,
+    // Saving a report does not make the server's claim the user's.
+    isAppClaimed:
+      input.app === undefined && (earlier ? earlier.isAppClaimed === true : app !== undefined),
     chainId,
     replacedRoots: input.replacedRoots,
     isStrict: input.strict === true,

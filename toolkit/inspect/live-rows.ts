@@ -64,10 +64,10 @@ export async function liveRows(input: LiveInput): Promise<LiveResult> {
   const release = (served[0] ?? all.at(-1) ?? facts.served[0])?.release
   const generation = release === undefined ? 0 : activeOf(release)
   const signer = { appId: visit.document.appId, masterPublicKey, generation }
-  const { running, ...live } = await liveRow(input, signer, { served, all })
+  const { running, mnemonic, ...live } = await liveRow(input, signer, { served, all })
   if (live.result !== 'passed') return { rows: [live, ...dependentRows(wallets)] }
   const kindOf: KindOf = (kind, key) => findProofKind(visit.document, signer, kind, key)
-  const connection = connectionRow(input, kindOf)
+  const connection = connectionRow(input, kindOf, mnemonic)
   const details = connection.result === 'passed' ? describeAccounts(input, running) : []
   const rows = [live, { ...connection, details }, walletRow(input, kindOf)]
   return { rows, generation, release: String(running?.id) }
@@ -90,7 +90,7 @@ async function liveRow(
   { visit, app, facts, verify }: LiveInput,
   signer: Signer,
   pinning: Record<'served' | 'all', readonly Assessed[]>,
-): Promise<Row & { running?: Assessed }> {
+): Promise<Row & { running?: Assessed; mnemonic?: string }> {
   const fail = (reason: string, details: Detail[] = []): Row =>
     required('Live', 'failed', reason, { details })
   if (signer.appId.toLowerCase() !== app)
@@ -168,12 +168,14 @@ async function liveRow(
   if (running !== facts.served[0])
     warnings.push(`Release ${running.id} is the previous one, and still in its rollout window.`)
   const reason = `Fresh evidence from a listed guest image shows a pod of release ${running.id}.`
-  return { ...required('Live', 'passed', reason, { details, warnings }), running }
+  const { mnemonic } = environment
+  return { ...required('Live', 'passed', reason, { details, warnings }), running, mnemonic }
 }
 
 type KindOf = (kind: string, key: Uint8Array) => string | undefined
 
-function connectionRow({ visit, isAppClaimed }: LiveInput, kindOf: KindOf): Row {
+/** @param mnemonic - Its source, as the pod attests it. */
+function connectionRow({ visit, isAppClaimed }: LiveInput, kindOf: KindOf, mnemonic?: string): Row {
   const { host, spki, certificateProblem, document } = visit
   const toRow = (result: Row['result'], reason: string): Row =>
     required('Connection', result, reason, {
@@ -192,6 +194,9 @@ function connectionRow({ visit, isAppClaimed }: LiveInput, kindOf: KindOf): Row 
     )
   if (kind !== 'tls')
     return toRow('failed', 'The TLS key comes from an imported mnemonic, which its author knows.')
+  // A proof from before the import stays valid, and the derived mnemonic may have leaked.
+  if (mnemonic !== 'derived')
+    return toRow('failed', 'The TLS key comes from a mnemonic that the pod no longer uses.')
   // Any app can prove a key for any domain. Only a CA or the user ties the domain to this app.
   if (certificateProblem !== undefined && isAppClaimed)
     return toRow('unknown', `Nothing ties ${host} to this app: name the app with --app.`)

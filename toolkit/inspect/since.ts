@@ -14,6 +14,7 @@ const release = z.object({
 const Earlier = z.object({
   version: z.literal(1),
   app: z.string(),
+  isAppClaimed: z.boolean().optional(),
   chainId: z.number(),
   state: z.object({
     owner: z.string(),

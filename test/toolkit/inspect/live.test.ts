@@ -209,6 +209,16 @@ describe('the CAA record', () => {
     expect(rows[1]?.result).toBe(result)
     expect(JSON.stringify(rows)).not.toContain(url)
   })
+
+  test('is not shown for the derived TLS key, once the pod has an imported mnemonic', async () => {
+    const value = `${'abandon '.repeat(11)}about`
+    const environment = new Map([['MNEMONIC', { value, sealed: true }]])
+    const { nonce, document } = await visitOf(podOn(amd, { environment }))
+    const relayed = { ...withAccount({ attestation: document.attestation }), nonce }
+    const rows = await rowsOf({ visit: relayed })
+    expect(JSON.stringify(rows)).not.toContain(url)
+    expect(rows.slice(0, 2)).toMatchObject([{ result: 'passed' }, says('failed', 'no longer uses')])
+  })
 })
 
 test('an app that proves no key passes neither Connection nor Wallet', async () => {
