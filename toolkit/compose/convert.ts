@@ -55,6 +55,7 @@ const NOTHING_EARLIER: Earlier = {
   sealedFiles: [],
   mounts: [],
   dataFolderOf: () => undefined,
+  mayPublish: true,
 }
 const TOP_KEYS = [
   ...['version', 'name', 'services', 'networks', 'volumes', 'configs', 'secrets'],

@@ -81,7 +81,9 @@ const DIFFERENCES = {
   'own-hosts': (names) =>
     `warning: your own hosts can mount the volume in one main container, and in no sidecar, so "deploy" refuses the mounts of ${names}. Make one service an app of its own, or use a peer pod.`,
   'not-copied': (paths) =>
-    `warning: the local files of ${paths} are not copied to the volume. To pin them as public files, mount them with :ro.`,
+    `warning: the local files of ${paths} are not copied to the volume. To pin them as public files, mount them with :ro, and repeat "init".`,
+  'not-pinned': (paths) =>
+    `warning: ${paths} stays a folder of the volume, so the pod does not get its local files. To pin them as public files, mount them with :ro, and repeat "init".`,
   'maybe-file': (paths) =>
     `warning: ${paths} does not exist, so it becomes a folder, as in Docker.`,
   external: (names) => `warning: the data of the external volume ${names} is not copied.`,
@@ -102,7 +104,7 @@ export type Difference = keyof typeof DIFFERENCES
 /** Their cases are commands, each on a line of its own. */
 const AS_LINES: readonly string[] = ['build', 'to-set'] satisfies Difference[]
 
-export const LASTING: readonly Difference[] = ['override', 'dollar']
+export const LASTING: readonly Difference[] = ['override', 'dollar', 'not-pinned']
 
 export function describeDifferences(
   found: ReadonlyMap<string, ReadonlySet<string>>,

@@ -5,7 +5,9 @@ import { type Lock, manifestOf } from './lock.ts'
 import type { Earlier } from './project.ts'
 import { pathOfId } from './sources.ts'
 
-type App = {
+const PROJECT = /^@local(?:\/@up)*$/
+
+type App = Pick<Earlier, 'mayPublish'> & {
   lock: Lock | undefined
   /** The absolute path at which the lock file's sources begin. */
   folder: string
@@ -17,7 +19,7 @@ type App = {
 }
 
 /** Without a lock file, pod.yaml is the only record. */
-export function earlierOf({ lock, folder, manifest, used, sealed }: App): Earlier {
+export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: App): Earlier {
   const own = listMounts(manifest)
   if (lock === undefined)
     return {
@@ -27,18 +29,31 @@ export function earlierOf({ lock, folder, manifest, used, sealed }: App): Earlie
       sealedFiles: listSealedFiles(own),
       mounts: own,
       dataFolderOf: (_, usual) => own.find(({ subPath }) => subPath === usual)?.subPath,
+      mayPublish: false,
     }
   const mounts = listMounts(manifestOf(lock))
   const converted = listSealedFiles(mounts)
   const byUser = listSealedFiles(own).filter((id) => !converted.includes(id))
   const variables = sealedDotenv(lock, sealed)
+  const folders = lock.dataFolders.map(([id, name]) => ({
+    id,
+    name,
+    path: pathOfId(folder, id, variables),
+  }))
   return {
     locked: lock.secrets,
     sealed,
     sealedFiles: [...lock.sealedFiles, ...byUser],
     mounts,
-    dataFolderOf: (path) =>
-      lock.sources.find(({ id, subPath }) => subPath && pathOfId(folder, id, variables) === path)
-        ?.subPath,
+    dataFolderOf: ({ id, path }) => {
+      if (lock.sources.some((one) => one.id === id && one.kind === 'folder')) return undefined
+      const own = folders.find((one) => one.id === id) ?? folders.find((one) => one.path === path)
+      // A mount of the whole project says nothing about its subfolders.
+      const above = folders.find(
+        (one) => path.startsWith(`${one.path}/`) && !PROJECT.test(one.name),
+      )
+      return own?.name ?? (above && above.name + path.slice(above.path?.length))
+    },
+    mayPublish,
   }
 }

@@ -14,13 +14,6 @@ type Values = ReadonlyMap<string, string>
 /** Stands for a variable of an earlier `env_file`, which only a conversion knows. */
 const UNKNOWN = '\0'
 
-function mayEqual(read: string | undefined, sealed: string | undefined): boolean {
-  if (read === undefined || sealed === undefined || !read.includes(UNKNOWN)) return read === sealed
-  const parts = read.split(UNKNOWN)
-  const hasEnds = sealed.startsWith(parts[0] ?? '') && sealed.endsWith(parts.at(-1) ?? '')
-  return hasEnds && parts.every((part) => sealed.includes(part))
-}
-
 export const findSecret = ({ secrets }: Lock, origin: string): LockedSecret | undefined =>
   secrets.find(({ origins }) => origins.includes(origin))
 
@@ -35,7 +28,7 @@ export const sealedDotenv = ({ secrets }: Lock, sealed: Values): Map<string, str
     ),
   )
 
-/** @returns The secrets and variables in which the file differs; `undefined` if it cannot be read. */
+/** @returns The secrets and variables in which the file differs; `undefined` if that is unknown. */
 export function listEditedSecrets(
   lock: Lock,
   { id, variables, isRaw = false }: Source,
@@ -45,7 +38,7 @@ export function listEditedSecrets(
   if (entry.kind !== 'file') return undefined
   const differs = (origin: string, value: string | undefined): string[] => {
     const { name, isSetByName } = findSecret(lock, origin) ?? {}
-    if (name === undefined || mayEqual(value, values.get(name))) return []
+    if (name === undefined || values.get(name) === value || value?.includes(UNKNOWN)) return []
     return isSetByName && isOld(name, value ?? '') ? [] : [name]
   }
   const whole = differs(fileOrigin(id), parseUtf8(entry.bytes))
@@ -69,7 +62,9 @@ export function listEditedSecrets(
   )
   // A new name may be the end of a key, so it stays out of messages.
   const isExtended = [...found.keys()].some((name) => !variables.includes(name))
-  return [...whole, ...edited, ...(isExtended ? ['its list of variables'] : [])]
+  const all = [...whole, ...edited, ...(isExtended ? ['its list of variables'] : [])]
+  const isUncertain = [...found.values()].some((value) => value.includes(UNKNOWN))
+  return all.length === 0 && isUncertain ? undefined : all
 }
 
 /**

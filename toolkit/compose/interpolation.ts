@@ -9,6 +9,8 @@ export type Variables = {
   get: (name: string) => { text: string; isEmpty: boolean } | undefined
   /** Called for a variable that becomes empty because it has no value and no default. */
   onUnset: (name: string) => void
+  /** Called for `${NAME:-operand}` and its relatives, with the operand as it is written. */
+  onOperand?: (name: string, operand: string) => void
   /** Called for what Compose refuses. The message quotes no value. */
   onFault: (message: string) => void
 }
@@ -28,6 +30,7 @@ export function interpolate(text: string, variables: Variables, depth = 0): stri
     if (dollar === undefined && (name === undefined || end < 0))
       return fail(`A \${…} is malformed. Write $$ for a dollar sign.`)
     const operand = (): string => interpolate(text.slice(start, end), variables, depth + 1)
+    if (name !== undefined && operator !== '}') variables.onOperand?.(name, text.slice(start, end))
     result += text.slice(done, head.index)
     result += name === undefined ? '$' : substitute(name, operator, operand, variables)
     if (result.length > MAX_INTERPOLATED)

@@ -24,10 +24,6 @@ const LockedSource: z.ZodType<Source> = z.strictObject({
   fingerprint: z.string().optional(),
   variables: Names.optional(),
   isRaw: z.boolean().optional(),
-  subPath: z
-    .string()
-    .regex(/^@local(?:\/(?!\.\.?(?:\/|$))[^/]+)*$/)
-    .optional(),
 })
 
 const LockedSecret = z.strictObject({
@@ -62,6 +58,8 @@ const Lock = z.strictObject({
     decisive: Names,
     /** Of those, the ones whose values stand in the manifest, such as an image's tag. */
     public: Names,
+    /** Of those, the ones that only repeat their default in the Compose file. */
+    defaults: Names,
     /** The Compose file names these, and `.env` lacked them, so their defaults apply. */
     unset: Names,
   }),
@@ -70,6 +68,8 @@ const Lock = z.strictObject({
   sources: z.array(LockedSource),
   /** Every source that has ever been private, and each sealed mount as `CONTAINER:PATH`. */
   sealedFiles: Names,
+  /** Every local folder that has ever been a writable folder of the volume, with its name there. */
+  dataFolders: z.array(z.tuple([Path, z.string().regex(/^@local(?:\/(?!\.\.?(?:\/|$))[^/]+)*$/)])),
   secrets: z.array(LockedSecret),
   /** Fingerprints of the notes that were printed. */
   notes: Names,

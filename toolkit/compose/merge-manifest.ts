@@ -18,6 +18,8 @@ import { listOf, podOf, withPod } from './objects.ts'
 const WORKLOAD = 'Deployment'
 /** Tells an init container from the others while both are in one list. */
 const LIST = 'list'
+/** A container, or its variables, ports or mounts; or a Service's port. */
+const DECIDED = /(?:\]|\.(?:env|ports|volumeMounts))$/
 const HEADER = /^# Edit this file.*\n/
 
 /**
@@ -67,13 +69,17 @@ export const shortenPath = (path: string): string =>
 
 /**
  * An edit of pod.yaml looks the same as a pod.yaml or a lock file of another commit. So each command
- * names the places where the pod does not get what the Compose file says.
+ * names the places where the pod does not get exactly what the Compose file says.
  */
 export function describeOverrides(path: string, ours: string, theirs: string): string[] {
-  const { conflicts, added } = mergeManifest({ base: undefined, ours, theirs })
-  const paths = [...conflicts.map((one) => one.path), ...added].map(shortenPath)
+  const { conflicts, added, kept } = mergeManifest({ base: undefined, ours, theirs })
+  const paths = [
+    ...conflicts.map((one) => one.path),
+    ...added,
+    ...kept.filter((one) => DECIDED.test(one)),
+  ].map(shortenPath)
   return paths.length > 0
-    ? [`note: ${path} overrides the Compose file at ${paths.join(', ')}.`]
+    ? [`note: ${path} differs from the Compose file at ${paths.join(', ')}.`]
     : []
 }
 

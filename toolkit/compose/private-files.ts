@@ -52,11 +52,15 @@ export function loadPrivateFiles(
   }
   for (const { key, entries } of reader.entries(secrets))
     for (const path of pathOf(entries?.get('file'))) addValue(key, addText(path).trim())
+  const sealedOrigins = new Set(project.earlier?.sealedFiles.map(fileOrigin))
   // This checkout may have other private files than the one from which the secrets were sealed.
   for (const { name, origins } of project.earlier?.locked ?? []) {
     const value = project.earlier?.sealed.get(name) ?? ''
-    if (origins.some((one) => one.startsWith(fileOrigin(''))) && value.trim() !== '')
+    const isFile = origins.some((one) => one.startsWith(fileOrigin('')))
+    if (!isFile) addValue(name, value.trim())
+    else if (value.trim() !== '' && origins.some((one) => sealedOrigins.has(one))) {
       findings.privateTexts.add(value)
-    addValue(name, value.trim())
+      addValue(name, value.trim())
+    }
   }
 }

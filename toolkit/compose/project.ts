@@ -14,8 +14,13 @@ export type Earlier = EarlierSecrets & {
   /** As in the lock file. */
   sealedFiles: readonly string[]
   mounts: readonly EarlierMount[]
-  /** @param usual - The folder that a first conversion chooses. @returns The path's folder in the volume, if it had one. */
-  dataFolderOf: (path: string, usual: string) => string | undefined
+  /**
+   * @param usual - The folder in the volume that a first conversion chooses.
+   * @returns The folder in the volume, if the path or a folder above it has ever been one, and is not pinned.
+   */
+  dataFolderOf: (local: { id: string; path: string }, usual: string) => string | undefined
+  /** The command is `init`, whose output the user reads before anything is published. */
+  mayPublish: boolean
 }
 
 export type Project = {

@@ -41,6 +41,10 @@ type Findings = {
   /** Those of them that the Compose file spells, and those whose values are in the manifest. */
   spelled: Set<string>
   publicNames: Set<string>
+  /** Those whose values equal their defaults. */
+  defaults: Set<string>
+  /** By the id of a local folder, its name in the volume. */
+  dataFolders: Map<string, string>
 }
 
 /** A file or folder that the Compose file names. `id` is that of its `Source`. */
@@ -89,6 +93,8 @@ export class Reader {
       wanted: new Set(),
       spelled: new Set(),
       publicNames: new Set(),
+      defaults: new Set(),
+      dataFolders: new Map(),
       room: 16 * MAX_INTERPOLATED,
       projectName:
         project.projectName ??
@@ -184,6 +190,12 @@ export class Reader {
         if (this.findings.room < 0)
           throw new SyntaxFault(node.line, 'The values of .env make the file too large.')
         return found && { text: found.marker, isEmpty: found.value === '' }
+      },
+      onOperand: (name, operand) => {
+        const { value, marker = '' } = this.dotenv.get(name) ?? {}
+        if (value === operand) this.findings.defaults.add(name)
+        // With a value, the text would be another one.
+        if (value === '') this.secrets.reveal(marker)
       },
       onUnset: (name) => this.differ('unset', show(name)),
       onFault: (message) => this.refuse(node, message),

@@ -4,7 +4,10 @@ import type { Lock } from './lock.ts'
 import type { Reader } from './reader.ts'
 import { DOTENV, isBelow, type Source, variableOrigin } from './sources.ts'
 
-export type Reading = Pick<Lock, 'projectName' | 'dotenv' | 'sources' | 'sealedFiles'> & {
+export type Reading = Pick<
+  Lock,
+  'projectName' | 'dotenv' | 'sources' | 'sealedFiles' | 'dataFolders'
+> & {
   /** The ids of the sources that do not exist. */
   missing: string[]
   /** Every name that was looked for in `.env`. It stays out of files and messages. */
@@ -27,10 +30,12 @@ export function readingOf({ project, findings, dotenv, secrets }: Reader): Readi
       used: listWanted((name) => dotenv.has(name) && name !== MNEMONIC),
       decisive: listWanted((name) => secrets.decisive.has(name) || publicNames.has(name)),
       public: listWanted((name) => publicNames.has(name)),
+      defaults: listWanted((name) => findings.defaults.has(name)),
       unset: listWanted((name) => !dotenv.has(name) && findings.spelled.has(name)),
     },
     sources: [...sources.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
     sealedFiles: [...findings.sealedFiles].sort(),
+    dataFolders: [...findings.dataFolders],
     missing: [...findings.missing],
     wanted,
     skipped: [...dotenv.keys()].filter((name) => !secrets.named.has(variableOrigin(name))),

@@ -54,7 +54,7 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
   const template = secrets.render(given, (secret) => {
     if (secret.value !== '') return secrets.mark(secret)
     reader.differ('empty-secret', `${show(secret.name)} in ${place}`)
-    return ''
+    return secrets.reveal(secrets.mark(secret))
   })
   const wasSealed =
     kind === 'file' &&

@@ -26,8 +26,6 @@ export type Source = {
   /** Of an `env_file`. */
   variables?: string[] | undefined
   isRaw?: boolean | undefined
-  /** Of a folder of the volume. */
-  subPath?: string | undefined
 }
 
 export const DOTENV = '.env'

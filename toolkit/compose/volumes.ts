@@ -91,19 +91,29 @@ function findFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string
   if (source.kind !== 'local') return source.kind === 'volume' ? source.folder : undefined
   const entry = reader.project.entry(source.path)
   const alike = all.filter((one) => one.source.kind === 'local' && one.source.path === source.path)
-  const usual = (alike[0]?.source as Local | undefined)?.folder ?? source.folder
-  const earlier = reader.project.earlier?.dataFolderOf(source.path, usual)
-  const writable = alike.filter((one) => !one.isReadOnly)
-  // A local run fills a folder with files that must not become public.
-  const isWritten = writable.some((one) => earlier !== undefined || !CONFIGURATION.test(one.target))
   if (entry.kind === 'file' || (entry.kind === 'unreadable' && !entry.isFolder)) return undefined
+  const { earlier } = reader.project
+  const usual = (alike[0]?.source as Local | undefined)?.folder ?? source.folder
+  const kept = earlier?.dataFolderOf(source, usual)
+  const isWritable = alike.some((one) => !one.isReadOnly)
+  const isData = alike.some((one) => !one.isReadOnly && !CONFIGURATION.test(one.target))
+  const isShared = all.some(
+    (one) =>
+      one.source.kind === 'local' &&
+      !one.isReadOnly &&
+      source.path.startsWith(`${one.source.path}/`),
+  )
+  // A local run fills a folder of the volume with private files. So only `init` pins one, on request.
+  const staysData = kept !== undefined && (isWritable || isShared || !earlier?.mayPublish)
   const isFilled = entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
-  if (isFilled && !isWritten) return undefined
-  reader.record(source, { kind: writable.length > 0 ? 'data' : 'empty', subPath: earlier ?? usual })
-  if (isFilled) reader.differ('not-copied', source.written)
+  if (isFilled && !isData && !staysData) return undefined
+  const isLasting = isWritable || isShared || staysData
+  reader.record(source, { kind: isLasting ? 'data' : 'empty' })
+  if (isLasting) reader.findings.dataFolders.set(source.id, kept ?? usual)
+  if (isFilled) reader.differ(isData ? 'not-copied' : 'not-pinned', source.written)
   if (entry.kind === 'missing' && /\w\.(?!d$)[a-z]{1,5}\d?$|file$|\/\.env$/.test(target))
     reader.differ('maybe-file', source.written)
-  return earlier ?? usual
+  return kept ?? usual
 }
 
 /** The guest mounts nothing inside the persistent volume. A folder that nobody shares lasts there anyway. */

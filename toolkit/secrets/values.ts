@@ -3,7 +3,7 @@ import { parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { readEigenxToml } from '../eigenx-toml.ts'
 import type { Io } from '../io.ts'
 import { isVariableName, nameOfEntry } from './entries.ts'
-import { wasReplaced } from './replaced.ts'
+import { type Replaced, wasReplaced } from './replaced.ts'
 import { unlockSecrets } from './store.ts'
 import type { SecretsFiles } from './transaction.ts'
 
@@ -12,6 +12,8 @@ export type SealedValues = {
   values: ReadonlyMap<string, string>
   /** Whether the secret had this value before, and has another one now, or none. */
   isOld: (name: string, value: string) => boolean
+  /** Whether any secret had this value before, and none has it now. */
+  isRetired: (value: string) => boolean
 }
 
 export const variablesOf = (entries: Readonly<Record<string, string>>): Map<string, string> =>
@@ -29,11 +31,16 @@ export async function readSealedValues(io: Io, files: SecretsFiles): Promise<Sea
   const app = { appId, masterPublicKey: operators.masterPublicKey ?? '' }
   const { vault } = (await unlockSecrets(io, files.release, { ...files, app })) ?? {}
   const values = variablesOf(vault?.content.values ?? {})
+  const replaced: Replaced = vault?.replaced ?? new Map()
+  const current = new Set([...values.values()].map((value) => value.trim()))
   return {
     values,
+    isRetired: (value) =>
+      !current.has(value.trim()) &&
+      [...replaced.keys()].some((name) => wasReplaced(replaced, name, value.trim())),
     isOld: (name, value) =>
       value.trim() !== '' &&
       value.trim() !== values.get(name)?.trim() &&
-      wasReplaced(vault?.replaced ?? new Map(), name, value.trim()),
+      wasReplaced(replaced, name, value.trim()),
   }
 }

@@ -56,7 +56,7 @@ describe('passwords', () => {
     Object.assign(app.files, { 'a.env': 'API_KEY=example-new', 'b.env': 'API_KEY=example-new' })
     await app.run(IMPORT)
     app.files['b.env'] = 'API_KEY=example-leaked'
-    expect(await app.refused(IMPORT)).toContain('b.env has an old value of API_KEY,')
+    expect(await app.refused(IMPORT)).toContain('b.env has an old value of API_KEY_2,')
   })
 
   it('a sealed password does not give way to its default when its service returns', async () => {
@@ -114,7 +114,9 @@ describe('edits', () => {
     app.files[path] = old
     if (path === LOCK) app.edit('compose.yaml', 'open', 'closed')
     for (const line of [INIT, PREPARE])
-      expect(await app.run(line)).toContain('overrides the Compose file at app.env[SIGNUP].value')
+      expect(await app.run(line)).toContain(
+        'differs from the Compose file at app.env[SIGNUP].value',
+      )
   })
 
   it('a changed tag wins over a digest that has no tag', async () => {
@@ -203,5 +205,158 @@ secrets: { reader: { file: reader.txt }, admin: { file: admin.txt } }
     app.edit('compose.yaml', 'image: a,', 'image: a, depends_on: [b],')
     await app.run(IMPORT)
     expect(app.pod().metrics?.['/pw']).toBe('example-reader')
+  })
+})
+
+describe('a local run makes nothing public', () => {
+  it('through a read-only mount of a part of a data folder', async () => {
+    const app = await converted({
+      'compose.yaml': one(
+        '    volumes: [./data:/var/lib/app]\n  web: { image: web, volumes: ["./data/shared:/shared:ro"] }\n',
+      ),
+      '.env': '',
+    })
+    const before = app.pod()
+    expect(before.web?.['/shared']).toBe('volume @local/data/shared')
+    app.files['data/shared/cookie'] = 'example-generated'
+    await app.run(IMPORT)
+    expect(app.committed()).not.toContain('example-generated')
+    expect(app.pod()).toEqual(before)
+  })
+
+  it('when its service is switched off and on', async () => {
+    const app = await converted({
+      'compose.yaml': one('  dns:\n    image: dns\n    volumes: [./etc-dns:/etc/dns]\n'),
+      '.env': '',
+    })
+    app.files['etc-dns/cli_pw'] = 'example-generated'
+    app.edit('compose.yaml', 'image: dns\n', 'image: dns\n    profiles: [off]\n')
+    await app.run(IMPORT)
+    app.edit('compose.yaml', '    profiles: [off]\n', '')
+    await app.run(IMPORT)
+    expect(app.committed().includes('example-generated')).toBe(false)
+  })
+})
+
+describe('a replaced password', () => {
+  it('a password that the user took out of a pinned file in pod.yaml stays out of messages', async () => {
+    const app = await converted({
+      'compose.yaml': one('    volumes: [./users.acl:/etc/users.acl]\n'),
+      '.env': '',
+      'users.acl': 'user admin on >example-first',
+    })
+    await app.run('secrets set ADMIN', 'example-first')
+    app.edit('pod.yaml', 'example-first', '${sealed.ADMIN}')
+    await app.run(IMPORT)
+    await app.run('secrets set ADMIN', 'example-second')
+    app.edit('users.acl', 'first', 'second')
+    expect(await app.refused(IMPORT)).not.toContain('example-second')
+  })
+
+  it.each([['a new service', '  b: { image: b }', '  b: { image: b, env_file: b.env }']])(
+    'a stale env_file of %s does not bring a replaced value back',
+    async (_, old, now) => {
+      const app = await converted({
+        'compose.yaml': 'services:\n  a: { image: a, env_file: a.env }\n  b: { image: b }',
+        '.env': '',
+        'a.env': 'API_KEY=example-leaked',
+        'b.env': 'API_KEY=example-leaked',
+      })
+      app.files['a.env'] = 'API_KEY=example-new'
+      await app.run(IMPORT)
+      app.edit('compose.yaml', old, now)
+      expect(await app.refused(IMPORT)).toContain('old value of API_KEY')
+    },
+  )
+})
+
+describe('what a command cannot apply', () => {
+  it.each([
+    ['SIGNUP=${SIGNUP_MODE:-open}', 'SIGNUP=${SIGNUP_MODE:-closed}'],
+    ['PASSWORD=example-leaked', 'PASSWORD=$Example9new'],
+  ])('prepare names an env_file that went from %s to %s', async (before, after) => {
+    const compose = one('    env_file: app.env\n')
+    const app = await converted({ 'compose.yaml': compose, '.env': '', 'app.env': before })
+    app.files['app.env'] = after
+    expect(await app.run(PREPARE)).toContain('app.env')
+  })
+
+  it('a pod.yaml of another commit is noticed if the edit was a removal', async () => {
+    const app = await converted({
+      'compose.yaml': one('    environment: { A: b, SKIP_LOGIN: "1" }\n'),
+      '.env': '',
+    })
+    const old = app.text('pod.yaml')
+    app.edit('compose.yaml', ', SKIP_LOGIN: "1"', '')
+    await app.run(IMPORT)
+    app.files['pod.yaml'] = old
+    expect((await app.run(IMPORT)) + (await app.run(PREPARE))).toContain('SKIP_LOGIN')
+  })
+
+  it('a configuration folder that was empty at first is named after each edit, until init pins it', async () => {
+    const app = await converted({
+      'compose.yaml': one('    volumes: [./conf.d:/etc/nginx/conf.d]\n'),
+      '.env': '',
+      'conf.d/.gitkeep': '',
+    })
+    app.files['conf.d/site.conf'] = 'allow all;'
+    await app.run(IMPORT)
+    app.files['conf.d/site.conf'] = 'deny all;'
+    expect(await app.run(IMPORT)).toContain('conf.d stays a folder of the volume')
+    app.edit('compose.yaml', 'nginx/conf.d', 'nginx/conf.d:ro')
+    await app.run(IMPORT)
+    expect(app.committed()).not.toContain('deny all')
+    await app.run(INIT)
+    await app.run(IMPORT)
+    expect(app.pod().app?.['/etc/nginx/conf.d/site.conf']).toBe('deny all;')
+  })
+
+  it('deleting the two entries of sealedFiles makes a file public', async () => {
+    const app = await converted({
+      'compose.yaml': one('    volumes: [./app.ini:/etc/app.ini]\n'),
+      '.env': 'DB_PASSWORD=example-strong',
+      'app.ini': 'x example-strong',
+    })
+    app.files['app.ini'] = 'level = 3'
+    await app.run(IMPORT)
+    const lock = JSON.parse(app.text(LOCK))
+    expect(lock.sealedFiles).toHaveLength(2)
+    app.files[LOCK] = JSON.stringify({ ...lock, sealedFiles: [] })
+    await app.run(INIT)
+    expect(app.text('pod.yaml').includes('level = 3')).toBe(true)
+  })
+
+  it('a new mount below a kept data folder shares it', async () => {
+    const app = await converted({
+      'compose.yaml': one('    volumes: ["${DATA:-./data}:/data"]\n'),
+      '.env': '',
+    })
+    app.files['.env'] = 'DATA=./data'
+    await app.run(IMPORT)
+    app.files['compose.yaml'] += '  web: { image: web, volumes: ["${DATA:-./data}/uploads:/up"] }\n'
+    await app.run(IMPORT)
+    expect(app.pod().web?.['/up']).toBe(`${app.pod().app?.['/data']}/uploads`)
+  })
+})
+
+describe('a variable that was empty, and that a container gets whole', () => {
+  const sources = {
+    'compose.yaml': one('    environment: { API_KEY: "${API_KEY}" }\n'),
+    '.env': 'API_KEY=\n',
+  }
+
+  it('can be imported into an app from a pipe', async () => {
+    const app = appOf(sources)
+    await app.run('init --compose -', sources['compose.yaml'])
+    expect(app.text('pod.yaml')).toContain('sealed.API_KEY')
+    app.files['.env'] = 'API_KEY=example-strong\n'
+    await app.run(IMPORT)
+  })
+
+  it('needs no conversion after secrets set', async () => {
+    const app = await converted(sources)
+    const said = await app.run('secrets set API_KEY', 'example-strong')
+    expect(app.pod().app?.API_KEY).toBe('example-strong')
+    expect(said).not.toContain('only through a conversion')
   })
 })

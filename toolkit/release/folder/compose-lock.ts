@@ -32,7 +32,8 @@ export async function writeComposeLock(io: Io, folder: string, lock: Lock): Prom
   if (before !== text) await (before === undefined ? writeOutput : rewriteText)(io, path, text)
 }
 
-/** The variables of `.env` that the conversion has made public, such as an image's tag. */
+/** The variables of `.env` whose values are public on purpose, such as an image's tag. */
 export async function readPublicNames(io: Io, config: string): Promise<string[]> {
-  return (await readAppLock(io, config))?.dotenv.public ?? []
+  const lock = await readAppLock(io, config)
+  return lock ? [...lock.dotenv.public, ...lock.dotenv.defaults] : []
 }

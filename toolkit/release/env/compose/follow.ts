@@ -80,6 +80,7 @@ async function follow(io: Io, request: Request): Promise<ListedSecret[]> {
     manifest: manifest ?? '',
     used: listUsedSecrets(manifest ?? ''),
     sealed: sealed.values,
+    mayPublish: request.setup !== undefined,
   })
   const converted = await convertProject(io, {
     app: folder,
@@ -107,7 +108,12 @@ async function follow(io: Io, request: Request): Promise<ListedSecret[]> {
     lock,
     sealed,
   })
-  await writeComposeLock(io, folder, lockOf(setup, converted, conversion, locked))
+  const dataFolders = [...new Map([...(lock?.dataFolders ?? []), ...reading.dataFolders])].sort()
+  await writeComposeLock(io, folder, {
+    ...lockOf(setup, converted, conversion),
+    secrets: locked,
+    dataFolders,
+  })
   return listed
 }
 
@@ -174,8 +180,7 @@ function lockOf(
   { file, folder, root, isOwnHosts, isAws, text }: Setup,
   { reading, images }: Converted,
   { name, manifest, differences, hasExecProbes }: Conversion,
-  secrets: Lock['secrets'],
-): Lock {
+): Omit<Lock, 'secrets' | 'dataFolders'> {
   const { projectName, dotenv, sources, sealedFiles } = reading
   return {
     file,
@@ -191,7 +196,6 @@ function lockOf(
     images: [...images].flatMap(([image, isRead]) => (isRead ? image : [])).sort(),
     sources,
     sealedFiles,
-    secrets,
     notes: differences.map(fingerprint),
     manifest: manifest.split('\n'),
   }

@@ -136,8 +136,7 @@ export function needsConversion(
   [before = '', value]: readonly [before: string | undefined, value: string],
 ): boolean {
   if (dotenv.unset.includes(name)) return value !== ''
-  const isEmptiedOrFilled = dotenv.used.includes(name) && (before === '' || value === '')
-  return before !== value && (isEmptiedOrFilled || dotenv.decisive.includes(name))
+  return before !== value && dotenv.decisive.includes(name)
 }
 
 /** A new variable gets a name that no secret of another source has. */

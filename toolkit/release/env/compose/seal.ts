@@ -3,13 +3,13 @@ import { parseStoredEigenxToml } from '../../../../helper/config/eigenx-toml.ts'
 import { utf8ToBytes } from '../../../../sdk/bytes.ts'
 import { printable } from '../../../../sdk/node/printable.ts'
 import type { Conversion } from '../../../compose/convert.ts'
-import { findSecret } from '../../../compose/edits.ts'
 import type { Lock, LockedSecret } from '../../../compose/lock.ts'
 import type { Reading } from '../../../compose/reading.ts'
 import type { NamedSecret } from '../../../compose/secret-names.ts'
 import { DOTENV, dotenvNameOf, isTextOrigin } from '../../../compose/sources.ts'
 import { readEigenxToml } from '../../../eigenx-toml.ts'
 import { type Io, UsageError } from '../../../io.ts'
+import { holdsCredential } from '../../../secrets/detector.ts'
 import { removeSecret, setSecrets } from '../../../secrets/edit.ts'
 import { isMnemonicName } from '../../../secrets/entries.ts'
 import type { ListedSecret } from '../../../secrets/listing.ts'
@@ -21,6 +21,8 @@ import type { ImportOptions } from '../options.ts'
 import { checkPlacesOf } from '../places.ts'
 import { describeUnused, listUsedSecrets } from '../used-secrets.ts'
 import type { EnvFile } from './convert-project.ts'
+
+const MIN_UNIQUE_VALUE = 16
 
 type Options = ImportOptions & { env: EnvFile | undefined }
 type Sealing = {
@@ -42,15 +44,13 @@ export async function sealConversion(
   const { conversion, reading, lock, sealed } = sealing
   const secrets = options.env ? conversion.secrets : await chooseUnasked(io, options, sealing)
   const setByName = new Set(lock?.secrets.flatMap((one) => (one.isSetByName ? one.name : [])))
-  // Two files that shared a secret get two names once one of them differs, also if it is only stale.
-  const namesOf = ({ name, origins }: NamedSecret): string[] => [
-    name,
-    ...origins.flatMap((origin) => (lock && findSecret(lock, origin)?.name) ?? []),
-  ]
+  // A stale file may bring a leaked key back under a new name. Short settings repeat by chance.
   const old = secrets.filter(
-    (one) =>
-      one.value !== sealed.values.get(one.name) &&
-      namesOf(one).some((name) => sealed.isOld(name, one.value ?? '')),
+    ({ name, value = '' }) =>
+      sealed.isOld(name, value) ||
+      (value !== sealed.values.get(name) &&
+        (value.length >= MIN_UNIQUE_VALUE || holdsCredential(name, value)) &&
+        sealed.isRetired(value)),
   )
   // Before the lock file, `secrets set` was the only way to change such a secret.
   const outlasted = old.filter(
@@ -65,7 +65,7 @@ export async function sealConversion(
   if (returning.length > 0)
     throw oldValueError(
       [...new Set(returning.map(sourceOf))].join(' or '),
-      returning.map((one) => namesOf(one).at(-1) ?? one.name),
+      returning.map(({ name }) => name),
     )
   for (const { name, source } of outlasted)
     io.err(

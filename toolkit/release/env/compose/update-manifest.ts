@@ -71,6 +71,9 @@ const listPaths = (paths: readonly string[]): string => paths.map(shortenPath).j
 /** Of two long values, it shows the part where they begin to differ. */
 function describe({ path, ours, theirs }: Conflict, manifest: string, compose: string): string {
   const [left = '', right = ''] = [ours, theirs].map((one) => JSON.stringify(one) ?? 'nothing')
+  // The user has replaced a password with a secret, so the source's text may hold a new password.
+  if (left.includes('sealed.') && !right.includes('sealed.') && theirs !== undefined)
+    return `- ${shortenPath(path)}: ${manifest} has ${left.slice(0, MAX_SHOWN)}, and ${compose} gives a new text without a secret`
   let same = 0
   while (same < left.length && left[same] === right[same]) same++
   const start = Math.max(left.length, right.length) > MAX_SHOWN ? Math.max(0, same - 40) : 0
