@@ -118,5 +118,7 @@ export const listFilledFiles = ({
   filled.filter((entry) => 'file' in entry)
 
 /** The file's path in the container. */
-export const pathInContainer = ({ destination }: PinnedMount, { path }: PinnedFile): string =>
-  path === '' ? destination : `${destination}/${path}`
+export const pathInContainer = (
+  { destination }: Pick<PinnedMount, 'destination'>,
+  { path }: Pick<PinnedFile, 'path'>,
+): string => (path === '' ? destination : `${destination}/${path}`)

@@ -28,6 +28,7 @@ export const MAX_FILLED_LENGTH: Readonly<Record<TextKind, number>> = {
   file: MAX_PINNED_FILE_BYTES,
 }
 
+export const PLACEHOLDER_START = `\${sealed.`
 const PLACEHOLDER = /\$\{sealed\.(\w{1,128})\}/g
 const VALUES: Readonly<Record<PlaceholderSite['allows'], RegExp | undefined>> = {
   nothing: undefined,

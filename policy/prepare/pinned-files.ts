@@ -30,8 +30,8 @@ type VolumeMount = NonNullable<PodContainer['volumeMounts']>[number]
 /** `template` is the text of a file that has placeholders. */
 type Content = { sha256: string; template?: string | undefined } | { secret: string }
 /** `content` is absent if the host chooses it. An empty path stands for files of unknown names. */
-type VolumeFile = { path: string; mode: number; content?: Content | undefined }
-const UNKNOWN: VolumeFile = { path: '', mode: 0 }
+type VolumeFile<T = Content> = { path: string; mode: number; content?: T | undefined }
+const UNKNOWN: VolumeFile<never> = { path: '', mode: 0 }
 
 /** @returns `undefined` for a mount that has any file of the host's choice. */
 export type PinMount = (mount: VolumeMount) => PinnedMount | undefined
@@ -66,13 +66,11 @@ export function createPinner(manifest: Manifest, refuse: Refuse, secretOf: Secre
       .map((volume) => [volume.name, listFiles(volume, contents)]),
   )
   const select = ({ name, mountPath, subPath = '' }: VolumeMount) => {
-    const part = cleanPath(subPath)
     const files: (PinnedFile & { template?: string | undefined })[] = []
-    for (const { path, mode, content } of listed.get(name) ?? [UNKNOWN]) {
-      if (path !== '' && part !== '' && !`${path}/`.startsWith(`${part}/`)) continue
+    for (const { path, mode, content } of selectPart(listed.get(name) ?? [UNKNOWN], subPath)) {
       if (content === undefined) return undefined
       files.push({
-        path: part === '' ? path : path.slice(part.length + 1),
+        path,
         mode: fsGroup === undefined ? mode : mode | GROUP_READABLE,
         ...content,
       })
@@ -95,6 +93,29 @@ export function createPinner(manifest: Manifest, refuse: Refuse, secretOf: Secre
   }
 }
 
+/** The files that a mount with this subPath has, by their paths below the mount. */
+function selectPart<T>(files: readonly VolumeFile<T>[], subPath: string): VolumeFile<T>[] {
+  const part = cleanPath(subPath)
+  return files
+    .filter(({ path }) => path === '' || part === '' || `${path}/`.startsWith(`${part}/`))
+    .map((file) => (part === '' ? file : { ...file, path: file.path.slice(part.length + 1) }))
+}
+
+/** The files of a mount whose text the manifest has, pinned or not. `binaryData` is no text. */
+export function listMountedTexts(
+  { pod, configMaps, secrets }: Manifest,
+  { name, mountPath, subPath = '' }: VolumeMount,
+): { name: string; text: string }[] {
+  const volume = pod.volumes?.find((one) => one.name === name) ?? {}
+  const files = listFiles(volume, (kind, object) => {
+    const data = (kind === 'secret' ? secrets : configMaps).get(object)
+    return data && new Map(Object.entries(data))
+  })
+  return selectPart(files, subPath).flatMap(({ path, content: text }) =>
+    text === undefined ? [] : { name: pathInContainer({ destination: mountPath }, { path }), text },
+  )
+}
+
 /** The files of a ConfigMap, by key. */
 export function readConfigMap(
   { configMaps, binaryData }: Resources,
@@ -109,8 +130,8 @@ export function readConfigMap(
 }
 
 /** By key; `undefined` if the manifest lacks the object. */
-type Contents = ReadonlyMap<string, Content | undefined> | undefined
-type ContentReader = (kind: 'configMap' | 'secret', name: string) => Contents
+type Contents<T = Content> = ReadonlyMap<string, T | undefined> | undefined
+type ContentReader<T = Content> = (kind: 'configMap' | 'secret', name: string) => Contents<T>
 
 /** Hashes each ConfigMap once, however many volumes have it. */
 function createContentReader(
@@ -151,7 +172,10 @@ function createContentReader(
   }
 }
 
-function listFiles(volume: Readonly<Record<string, unknown>>, read: ContentReader): VolumeFile[] {
+function listFiles<T>(
+  volume: Readonly<Record<string, unknown>>,
+  read: ContentReader<T>,
+): VolumeFile<T>[] {
   const { sources } = asRecord(volume.projected)
   const { defaultMode = DEFAULT_MODE } = asRecord(
     volume.projected ?? volume.configMap ?? volume.secret,
@@ -166,7 +190,7 @@ function listFiles(volume: Readonly<Record<string, unknown>>, read: ContentReade
       .map(asRecord)
       .filter(({ key }) => optional !== true || contents.has(String(key)))
       .map(
-        ({ key, path, mode = defaultMode }): VolumeFile => ({
+        ({ key, path, mode = defaultMode }): VolumeFile<T> => ({
           path: cleanPath(String(path)),
           mode: Number(mode),
           content: contents.get(String(key)),

@@ -1,6 +1,6 @@
 /** The content of `configs`, `secrets` and mounted local files: public and pinned, or sealed. @module */
 import { posix } from 'node:path'
-import { countPlaceholders } from '../../policy/placeholders.ts'
+import { PLACEHOLDER_START } from '../../policy/placeholders.ts'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
@@ -135,7 +135,7 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
 }
 
 const isLiteral = (template: string): boolean =>
-  !template.includes(MARK) && countPlaceholders(template) > 0
+  !template.includes(MARK) && template.includes(PLACEHOLDER_START)
 
 function formatFile(
   reader: Reader,

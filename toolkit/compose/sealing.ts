@@ -1,5 +1,10 @@
 /** Writes a template as the value of a variable or a pinned file, with its secrets by name. @module */
-import { findPlaces, fitsPlace, placeholderOf } from '../../policy/placeholders.ts'
+import {
+  findPlaces,
+  fitsPlace,
+  PLACEHOLDER_START,
+  placeholderOf,
+} from '../../policy/placeholders.ts'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import { type Reader, show } from './reader.ts'
@@ -96,6 +101,7 @@ function canFill({ secrets }: Reader, template: string, kind: Target['kind']): b
   return (
     !isSealed(text) &&
     places.length === used.length &&
+    (kind === 'variable' || text.split(PLACEHOLDER_START).length === used.length + 1) &&
     places.every((place, at) => fitsPlace(place, used[at]?.value ?? ''))
   )
 }

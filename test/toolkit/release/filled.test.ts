@@ -128,7 +128,7 @@ it.each([variable('CODE', 'n = ${sealed.length}'), withFile('price = `$${sealed.
   },
 )
 
-describe('a placeholder that nothing fills', () => {
+describe('a reference that nothing replaces', () => {
   const HAS_TOKEN = variable('TOKEN', 'sealed.TOKEN')
 
   it.each([
@@ -136,9 +136,9 @@ describe('a placeholder that nothing fills', () => {
     [withFile('token: ${TOKEN}', HAS_TOKEN), '/conf/a holds that public text'],
     [withFile('token: ${TOKEN:-none}'), 'write ${sealed.TOKEN} in the file'],
     [withFile('#!/bin/sh\nexec app "$TOKEN"'), '/conf/a holds that public text'],
-    [withFile('token: ${sealed.TOKEN:-none}'), 'write exactly ${sealed.TOKEN}'],
     [variable('HEADER', 'Bearer $TOKEN'), 'HEADER holds that public text'],
-    [podOf(0).replace('[/app]', '[/app, "${sealed.TOKEN}"]'), 'The guard fills no command'],
+    [podOf(0).replace('[/app]', '[/app, sealed.TOKEN]'), 'The guard fills no command'],
+    [withFile(btoa(URL)).replace(' data:', ' binaryData:'), 'sealed.TOKEN, which is not replaced'],
   ])('gets a warning, case %#', async (pod, warning) => {
     expect(await warningsOf(pod)).toContain(warning)
   })
@@ -150,18 +150,82 @@ describe('a placeholder that nothing fills', () => {
   ])('is not confused with a reference that the program reads, case %#', async (pod) => {
     expect(await warningsOf(pod)).not.toContain('VARIABLE_PLACEHOLDER')
   })
+})
 
-  it('is named without guarded start, and in a volume that is not pinned', async () => {
-    const unguarded = SETTINGS.replace('guarded_start = true', '')
-    expect(await warningsOf(variable('A', URL), unguarded)).toMatch(
-      /public text sealed.TOKEN.* guarded_start = true/,
-    )
-    expect(await warningsOf(withFile(URL), unguarded)).toContain('fills only pinned files')
-    const unpinned = withFile(URL).replace(
-      '{ name: app }',
-      '{ name: app, annotations: { eigenx.dev/unpinned-volumes: v } }',
-    )
-    expect(await warningsOf(unpinned, SETTINGS)).toContain('fills only pinned files')
+describe('a placeholder that the guard will not fill', () => {
+  const inContainer = (field: string): string => `${podOf(0)}      ${field}\n`
+  const inSecret = (text: string): string =>
+    withFile(text)
+      .replace('configMap: { name: v }', 'secret: { secretName: v }')
+      .replace('ConfigMap', 'Secret')
+      .replace(' data:', ' stringData:')
+  const unpinned = (pod: string): string =>
+    pod.replace('{ name: app }', '{ name: app, annotations: { eigenx.dev/unpinned-volumes: v } }')
+  const fromConfigMap = (text: string): string =>
+    withFile(text).replace(/volumeMounts: .*/, 'envFrom: [{ configMapRef: { name: v } }]')
+
+  async function prepareWith(pod: string, settings: string) {
+    const app = appWith(pod, settings)
+    await app.run('secrets set TOKEN', 'example-value')
+    const { code, text } = await app.prepare()
+    return { code, text, count: text.match(/VARIABLE_PLACEHOLDER/g)?.length ?? 0 }
+  }
+
+  it.each([
+    [
+      variable('USERS', 'admin:${sealed.api-token}'),
+      /USERS .*api-token\}, which is no placeholder/,
+    ],
+    [variable('A', `${URL} \${sealed.TOKEN:-hunter2}`), /A .*TOKEN…, which is no placeholder/],
+    [variable('A', '$$${sealed.TOKEN'), /which is no placeholder/],
+    [fromConfigMap('$${sealed.a.b}'), /a holds .* which is no placeholder/],
+    [withFile('token: ${sealed. TOKEN}'), /\/conf\/a .* which is no placeholder/],
+    [inSecret(URL), /\/conf\/a .* fills only pinned files/],
+    [unpinned(withFile(URL)), /\/conf\/a .* fills only pinned files/],
+    [inContainer('args: ["--token=${sealed.TOKEN}"]'), /The field args /],
+    [inContainer('args: ["--token=${sealed.UNKNOWN}"]'), /The field args /],
+    [
+      inContainer(
+        'readinessProbe: { httpGet: { port: 80, httpHeaders: [{ name: a, value: "${sealed.TOKEN}" }] } }',
+      ),
+      /The field readinessProbe /,
+    ],
+  ])('is refused by strict = "0.9", case %#', async (pod, message) => {
+    const { code, text, count } = await prepareWith(pod, `strict = "0.9"\n${SETTINGS}`)
+    expect([code, count]).toEqual([1, 1])
+    expect(text).toMatch(message)
+    expect(text).not.toContain('hunter2')
+  })
+
+  it('gets a warning in an older app', async () => {
+    const pod = variable('USERS', 'admin:${sealed.api-token}')
+    expect(await prepareWith(pod, `strict = "0.8"\n${SETTINGS}`)).toMatchObject({
+      code: 0,
+      text: expect.stringMatching(/USERS holds the public text .* With strict = "0.9"/),
+    })
+  })
+
+  it('is refused without guarded start', async () => {
+    const settings = `strict = "0.9"\n${SETTINGS.replace('guarded_start = true', '')}`
+    const { code, text, count } = await prepareWith(withFile(URL, variable('A', URL)), settings)
+    expect([code, count]).toEqual([1, 2])
+    expect(text).toContain('Write guarded_start = true')
+  })
+
+  it.each([
+    variable('A', '$${sealed.api-token}'),
+    inContainer('args: ["$${sealed.length}"]'),
+    withFile(btoa('${sealed.items.length}')).replace(' data:', ' binaryData:'),
+    fromConfigMap(URL),
+    withFile(URL, variable('A', URL)).replace('/conf }', '/conf.txt, subPath: a }'),
+    withFile('${sealed.a-b}')
+      .replace('/conf }', '/conf, subPath: b }')
+      .replace('data: {', 'data: { b: x,'),
+  ])('is not confused with an escaped, filled or unmounted one, case %#', async (pod) => {
+    expect(await prepareWith(pod, `strict = "0.9"\n${SETTINGS}`)).toMatchObject({
+      code: 0,
+      count: 0,
+    })
   })
 })
 

@@ -1,11 +1,6 @@
 /** Finds placeholders, such as Compose's `${NAME}`, where nothing expands them. Pure. @module */
 import { basename } from 'node:path'
 import { makeFinding } from '../../../policy/findings.ts'
-import type { GuardTable } from '../../../policy/guard-table.ts'
-import { listPlaceholders as listSealed, placeholderOf } from '../../../policy/placeholders.ts'
-import type { Manifest } from '../../../policy/prepare/pod.ts'
-import { allContainers } from '../../../policy/prepare/pod-spec.ts'
-import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Finding } from '../../../policy/types.ts'
 import { variableName } from '../../../policy/variable.ts'
 
@@ -33,27 +28,6 @@ export function findShellReference(
   for (const { 1: name = '', index } of text.matchAll(/\$\{?(?!sealed\.)([A-Za-z_]\w*)/g))
     if (isWanted(name, text[index - 1])) return name
   return undefined
-}
-
-/** Finds `${sealed.NAME}` in the files of a volume that is not pinned, which the guard does not fill. */
-export function checkUnfilledFiles(
-  { pod, configMaps }: Manifest,
-  table: GuardTable | undefined,
-): Finding[] {
-  const unpinned = allContainers(pod).flatMap(({ name, volumeMounts = [] }) => {
-    const pinned = table?.get(name)?.mounts.map(({ destination }) => destination) ?? []
-    return volumeMounts.flatMap((mount) => (pinned.includes(mount.mountPath) ? [] : mount.name))
-  })
-  return (pod.volumes ?? []).flatMap((volume) => {
-    if (!unpinned.includes(volume.name)) return []
-    const { sources } = asRecord(volume.projected)
-    const [secret] = (Array.isArray(sources) ? sources : [volume])
-      .map((source) => configMaps.get(String(asRecord(asRecord(source).configMap).name)))
-      .flatMap((files) => Object.values(files ?? {}).flatMap(listSealed))
-    if (secret === undefined) return []
-    const message = `A file of the volume ${volume.name} holds the public text ${placeholderOf(secret)}, because the guard fills only pinned files. Those need guarded_start = true, and a volume without files of the host.`
-    return makeFinding('warn', 'VARIABLE_PLACEHOLDER', 'spec.volumes', message)
-  })
 }
 
 /** @param ofImages - The words of the images' own commands, which the developer did not write. */

@@ -15,9 +15,9 @@ import { hasEntry, listStored } from '../../secrets/listing.ts'
 import { secretNamedBy } from '../../secrets/references.ts'
 import type { StoredSecrets } from '../../secrets/store.ts'
 import { listTemplates } from './filled.ts'
-import { checkCommandPlaceholders, checkUnfilledFiles, findShellReference } from './placeholders.ts'
+import { checkCommandPlaceholders, findShellReference } from './placeholders.ts'
+import { checkUnfilled, OPT_IN } from './unfilled.ts'
 
-export const OPT_IN = 'guarded_start = true under [prepare] in eigenx.release.toml'
 /** Two attestations, and Azure's attester waits three seconds for each report. */
 const AZURE_SECONDS_EACH = 6
 /** Compose's `${NAME}` and `${NAME:-default}` anywhere in a value, or `$NAME` as the whole value. */
@@ -36,11 +36,13 @@ export type SecretUse = {
   images: readonly ImageConfig[]
   /** The files of the manifest's ConfigMaps. */
   files: FileContents
+  /** As the user wrote it. */
   manifest: Manifest
+  strict: string | undefined
 }
 
 export function checkSecretUse(use: SecretUse): Finding[] {
-  const { data, secrets, methods, images, files, manifest } = use
+  const { data, secrets, methods, images, files, manifest, strict } = use
   const imageVariables = images.flatMap(({ env = [] }) => env)
   const imageWords = images.flatMap(({ entrypoint = [], cmd = [] }) => [...entrypoint, ...cmd])
   const containers = readContainers(data)
@@ -51,12 +53,16 @@ export function checkSecretUse(use: SecretUse): Finding[] {
   const names = new Set(listStored(secrets).map(({ name }) => name))
   const pinned = listPinnedTexts(data, files)
   const templates = listTemplates(data, files)
+  const unfilled = checkUnfilled(manifest, readGuardTable(data), strict)
+  const otherTexts = listWrittenTexts(data, written, pinned, templates).filter(
+    ({ path }) => !unfilled.some((one) => one.path === path),
+  )
   return [
     ...written.flatMap((variable) => checkPlaceholder(variable, names)),
     ...pinned.flatMap((file) => checkPinnedFile(file, names, variables)),
-    ...checkUnfilledFiles(manifest, readGuardTable(data)),
+    ...unfilled,
     ...containers.flatMap((one) => checkCommandPlaceholders(one, imageWords)),
-    ...checkEmbedded(listPublicTexts(data, written, pinned, templates), names),
+    ...checkEmbedded(otherTexts, names),
     ...checkUnused(data, variables, secrets),
     ...(methods.some(isAzure) ? checkUnsealingTime(variables) : []),
   ]
@@ -152,18 +158,18 @@ function checkPinnedFile(
   return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.volumeMounts`, message)]
 }
 
-type PublicText = { path: string; subject: string; text: string; hint: (secret: string) => string }
+type WrittenText = { path: string; subject: string; text: string; hint: (secret: string) => string }
 
 /** The values, commands and pinned files, without the placeholders that the guard fills. */
-function listPublicTexts(
+function listWrittenTexts(
   data: Data,
   variables: readonly Variable[],
   pinned: readonly PinnedText[],
   templates: readonly Template[],
-): PublicText[] {
+): WrittenText[] {
   const filled = new Set(templates.map(({ container, name }) => `${container} ${name}`))
   const isGuarded = readGuardTable(data) !== undefined
-  const describe = (path: string, { container, name, text }: PinnedText): PublicText => ({
+  const describe = (path: string, { container, name, text }: PinnedText): WrittenText => ({
     path,
     subject: name,
     text: filled.has(`${container} ${name}`) ? withoutPlaceholders(text) : text,
@@ -184,7 +190,7 @@ function listPublicTexts(
 }
 
 /** Finds `sealed.NAME` inside a longer text, such as `postgres://app:sealed.PASSWORD@db`. */
-function checkEmbedded(texts: readonly PublicText[], secrets: ReadonlySet<string>): Finding[] {
+function checkEmbedded(texts: readonly WrittenText[], secrets: ReadonlySet<string>): Finding[] {
   return texts.flatMap(({ path, subject, text, hint }) => {
     const found = text
       .match(/(?<=\bsealed\.)\w+/g)

@@ -11,7 +11,7 @@ import { splitVariable } from '../../../policy/variable.ts'
 import type { Io } from '../../io.ts'
 import { isMnemonicName, MNEMONIC } from '../../secrets/entries.ts'
 import { nameInEnvelope, secretForGuard } from '../../secrets/references.ts'
-import { OPT_IN } from '../folder/secret-use.ts'
+import { OPT_IN } from '../folder/unfilled.ts'
 import { readEarlierInitdata } from './output.ts'
 
 type Data = Initdata['data']

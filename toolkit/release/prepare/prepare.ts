@@ -52,7 +52,6 @@ import { checkComposeSources } from '../folder/compose-sources.ts'
 import { checkFilledValues } from '../folder/filled-values.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
 import { listOverridden, listSettings } from '../folder/list-settings.ts'
-import { checkLiteralPlaceholders, chooseTemplates } from '../folder/literal-placeholders.ts'
 import { toManifestFacts } from '../folder/manifest-facts.ts'
 import { checkMethod } from '../folder/method.ts'
 import { refuseOwnKey } from '../folder/own-key.ts'
@@ -65,6 +64,7 @@ import {
   secretsVersionOf,
   teamOf,
 } from '../folder/sources.ts'
+import { chooseTemplates } from '../folder/unfilled.ts'
 import { checkGuest } from '../folder/vcpus.ts'
 import { sidecarSetting } from '../plan/plan-https.ts'
 import { diffInitdata } from './diff.ts'
@@ -162,7 +162,6 @@ export async function preparePod(
   const secretsVersion = ROLLING_KINDS.includes(manifest.kind)
     ? secretsVersionOf(secrets)
     : undefined
-  const isTemplate = chooseTemplates(secrets, settings.strict)
   const envelopes = await openEnvelopes(io, out === undefined && guardedStart ? folder : undefined)
   const {
     manifest: deployed,
@@ -177,7 +176,7 @@ export async function preparePod(
     ...toPolicyOptions(options),
     logsTo: logReaders.recipients.map(checkLogRecipient),
     secretOf: envelopes.secretOf,
-    isTemplate,
+    isTemplate: chooseTemplates(secrets, settings.strict),
     usesImageOwners: isEnforced('image-owners', { strict: settings.strict, optIns: [] }),
     estimateLogins: isEnforced('short-initdata', { strict: settings.strict, optIns: [] })
       ? (pod) => estimateLogins({ ...images, manifest: pod })
@@ -255,9 +254,9 @@ export async function preparePod(
       ],
       files: pinnedFiles ?? new Map(),
       images: Object.values(images.imageConfigs),
-      manifest: deployed,
+      manifest,
+      strict: settings.strict,
     }),
-    ...(guardedStart ? checkLiteralPlaceholders(manifest, isTemplate) : []),
     ...(await checkFilledValues(io, { release: folder, key: options.key }, data, pinnedFiles)),
     ...(await checkSealed(io, { ...options, out: folder }, secrets, prepared)),
     ...(check === undefined ? [] : await checkAgainst(io, check, prepared)),
