@@ -24,7 +24,7 @@ import { findEndpointProblem, withLiteralLoopback } from './endpoints.ts'
 import { findTomlLine } from './toml-line.ts'
 import { readVolume, VolumeSchema } from './volume.ts'
 
-export const MAX_CONFIG_BYTES = 64 * 1024
+const MAX_CONFIG_BYTES = 64 * 1024
 
 export type EigenxConfig = ReturnType<typeof readConfig>
 

@@ -445,7 +445,7 @@ const REFUSALS = {
   'guard-table-size': (size: number, limit: number) =>
     text(
       `The list of the pod’s pinned files, sealed variables and settings takes ${size} bytes. Together with eigenx.toml, the limit is ${limit} bytes.`,
-      'Put files into the image, mount them in fewer containers, or shorten eigenx.toml.',
+      'Put files into the image, and give each container only the files and variables that it needs. Every line of an env_file counts for each service that has the file, so delete the lines without a value.',
     ),
   'pinned-file-covered': (path: string) =>
     text(
