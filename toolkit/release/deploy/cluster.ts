@@ -1,13 +1,14 @@
 /** A Kubernetes cluster as the target of `deploy`. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Manifest, parsePod } from '../../../policy/prepare/pod.ts'
+import { parseQuantity } from '../../../policy/prepare/quantity.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Io } from '../../io.ts'
 import { visitApp } from '../../live/visit.ts'
 import { nameService } from '../prepare/https-objects.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
-import { findVolumeClaims, readLiveClaims } from '../rollout/claims.ts'
+import { findVolumeClaims, readLiveClaims, requestOf } from '../rollout/claims.ts'
 import { replacesPods } from '../rollout/controllers.ts'
 import { type Expected, expectManifest } from '../rollout/expected.ts'
 import { openKeyRecords } from '../rollout/key-records.ts'
@@ -24,7 +25,7 @@ import { readWallet, type WalletResult } from '../rollout/wallet.ts'
 import { watchRollout } from '../rollout/watch.ts'
 import { applyManifest, readLiveObjects } from './apply.ts'
 import { describeDomain } from './domain.ts'
-import { adviseOnFixedClass, adviseOnSize, followExpansion } from './expansion.ts'
+import { adviseOnFixedClass, adviseOnSize, followExpansion, watchExpansion } from './expansion.ts'
 import { checkMissingClaim } from './missing-claim.ts'
 
 const TIMEOUT_SECONDS = 600
@@ -101,6 +102,14 @@ export async function openCluster(
     return hasClaim ? [] : checkMissingClaim(io, release, where, options)
   }
 
+  const readClaimBytes: Target['readClaimBytes'] = async (release) => {
+    const { manifest, scoped } = openManifest(release)
+    const claims = findVolumeClaims(manifest)
+    const found = (claims && (await readLiveClaims(scoped, claims))) ?? []
+    const sizes = found.flatMap((one) => parseQuantity(requestOf(one)) ?? [])
+    return sizes.length === 0 ? undefined : Math.min(...sizes)
+  }
+
   const start: Target['start'] = async (release, signal) => {
     // Not the file, which a checkout of another branch may have replaced during the wait.
     const { podYaml } = release.prepared
@@ -117,13 +126,14 @@ export async function openCluster(
     const claims = findVolumeClaims(manifest)
     const before = (claims && (await readLiveClaims(scoped, claims))) ?? []
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
+    const appliedAt = Date.now()
     const applied = await applyManifest(run, podYaml, live, 'apply')
     for (const line of quoteLines(applied.out)) showLine(io, line)
     if (!applied.isOk) return fail(applied.err, signal)
 
     const timeoutSeconds = options.timeout ?? TIMEOUT_SECONDS
-    if (claims !== undefined) {
-      const expansion = { claims, before, live, expected }
+    const expansion = claims && { claims, before, live, expected }
+    if (expansion !== undefined) {
       const endMs = performance.now() + 1000 * timeoutSeconds
       const wait = async (seconds: number): Promise<boolean> =>
         performance.now() < endMs && sleep(1000 * seconds, true, { signal }).catch(() => false)
@@ -137,6 +147,7 @@ export async function openCluster(
     const { pods, ...outcome } = await watchRollout(
       {
         expected,
+        change: { appliedAt, isExpanding: expansion && watchExpansion(expansion, scoped) },
         observe: (isWide) => observe(scoped, manifest, isWide),
         readRecords: openKeyRecords(io, folder, release.release, options, !replacesPods(expected)),
         seconds: () => performance.now() / 1000,
@@ -165,7 +176,7 @@ export async function openCluster(
     }
     return { ...outcome, reasons, ...(wallet && { wallet }) }
   }
-  return { name: { kind: 'kubernetes', context }, check, start }
+  return { name: { kind: 'kubernetes', context }, check, readClaimBytes, start }
 }
 
 /** @returns A function that pauses, and resolves with `false` once the time is up. */

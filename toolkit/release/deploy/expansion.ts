@@ -2,6 +2,10 @@
 import type { ManifestEdit, ManifestFile } from '../../../policy/prepare/pod.ts'
 import { parseQuantity } from '../../../policy/prepare/quantity.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
+import type { Change } from '../../chain/changes.ts'
+import type { EarlierOutput } from '../prepare/output.ts'
+import type { Preparation } from '../prepare/prepare.ts'
+import { formatSize } from '../prepare/volume.ts'
 import {
   type LiveClaim,
   readLiveClaims,
@@ -9,9 +13,11 @@ import {
   templatesOf,
   type VolumeClaims,
 } from '../rollout/claims.ts'
+import type { AppliedChange } from '../rollout/earlier-crashes.ts'
 import type { Expected } from '../rollout/expected.ts'
 import type { Kubectl } from '../rollout/kubectl.ts'
 import type { LiveObject } from '../rollout/ownership.ts'
+import type { Target } from '../rollout/target.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -137,6 +143,33 @@ export async function followExpansion(
   while (!isExpanded((await readLiveClaims(run, claims))?.[0], request))
     if (!(await sleep(POLL_SECONDS))) return [advice]
   return (await run(restartOf(expected).split(' '))).isOk ? [] : [advice]
+}
+
+/** @returns `undefined` if every claim had its size before. Otherwise a test of whether one still lacks it. */
+export function watchExpansion(
+  { claims, before }: Expansion,
+  run: Kubectl['run'],
+): AppliedChange['isExpanding'] {
+  const lacksSize = (claim: LiveClaim): boolean =>
+    isLess(claim.status?.capacity?.storage, claims.request)
+  if (!before.some(lacksSize)) return undefined
+  return async () => (await readLiveClaims(run, claims))?.some(lacksSize) === true
+}
+
+/** The plan's line for a larger claim, whose size is no part of a release. */
+export async function planGrowth(
+  target: Target,
+  preparation: Preparation,
+  earlier: EarlierOutput,
+): Promise<Change[]> {
+  const [old, next] = [earlier.json?.baseline?.claim, preparation.release.baseline?.claim]
+  if (next?.bytes === undefined) return []
+  // The folder may have the new size already, from a teammate or an interrupted deployment.
+  const bytes =
+    (await target.readClaimBytes?.(preparation)) ?? (old?.id === next.id ? old.bytes : undefined)
+  if (bytes === undefined || bytes >= next.bytes) return []
+  const detail = `its claim grows from ${formatSize(bytes)} to ${formatSize(next.bytes)}`
+  return [{ subject: 'volume', action: 'change', detail }]
 }
 
 /** With that condition, the node finishes the expansion for the next pod. */

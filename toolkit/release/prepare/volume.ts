@@ -68,5 +68,5 @@ function checkSize(before?: ClaimRecord, after?: ClaimRecord): Finding[] {
   return [makeFinding('warn', 'VOLUME_SIZE', path, message)]
 }
 
-const formatSize = (bytes: number): string =>
+export const formatSize = (bytes: number): string =>
   bytes % 2 ** 30 === 0 ? `${bytes / 2 ** 30}Gi` : `${Math.round(bytes / 2 ** 20)}Mi`

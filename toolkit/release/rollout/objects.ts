@@ -31,7 +31,15 @@ const State = z
   .partial()
   .default({})
 const Containers = z
-  .array(z.object({ name: Name, restartCount: Count, state: State, lastState: State }))
+  .array(
+    z.object({
+      name: Name,
+      ready: z.boolean().catch(false),
+      restartCount: Count,
+      state: State,
+      lastState: State,
+    }),
+  )
   .default([])
 export type ContainerStatus = z.infer<typeof Containers>[number]
 

@@ -17,6 +17,8 @@ export type Obstacle = {
   next?: string
   /** The name of a container whose program ran, and failed. */
   crashed?: string
+  /** The number of the container's attempt that has failed, while the kubelet waits to make the next. */
+  failedAttempt?: number | undefined
   /** How to read that container's log. */
   log?: string
   /** `deploy` gives up once the obstacle has lasted this long. 0: only the user can remove it. */

@@ -54,6 +54,13 @@ export const hasSandbox = (pod: Pod): boolean =>
 export const isBooting = (pod: Pod): boolean =>
   conditionOf(pod, 'PodScheduled')?.status === 'True' && !hasSandbox(pod)
 
+/** The containers that keep a pod from being ready, without those that only wait for an init container. */
+export function listAwaitedContainers(pod: Pod): string[] {
+  const unready = containersOf(pod).filter(({ ready }) => !ready)
+  const begun = unready.filter(({ state }) => state.waiting?.reason !== 'PodInitializing')
+  return (begun.length > 0 ? begun : unready.slice(0, 1)).map(({ name }) => name)
+}
+
 /** A time in which a pod is ready, and none of its containers restarts. */
 export type ReadyPeriod = {
   id: string
@@ -161,6 +168,7 @@ function describeContainer(
     ...(isSlow && !isPull && { next: SLOW_START }),
     ...(why.includes(GUARD_FAILED) && { next: OLD_GUEST }),
     ...(hasCrashed && { crashed: name }),
+    ...(isDown && exit && !isFinished(pod) && { failedAttempt: restartCount }),
     patienceSeconds:
       isDown && !isFinished(pod) && (isPull || !isSlow) ? RETRY_SECONDS : UNTIL_TIMEOUT,
   }

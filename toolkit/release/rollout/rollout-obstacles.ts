@@ -8,6 +8,7 @@ import {
   replacesPods,
   revisionOf,
 } from './controllers.ts'
+import { awaitNextAttempt } from './earlier-crashes.ts'
 import type { Expected } from './expected.ts'
 import type { Pod } from './objects.ts'
 import { type Obstacle, RETRY_SECONDS, UNTIL_TIMEOUT } from './obstacle.ts'
@@ -45,13 +46,14 @@ export function listObstacles(facts: RolloutFacts, progress: RolloutProgress): R
 }
 
 function listFailingPods(
-  { expected, events, disk }: RolloutFacts,
+  { expected, events, disk, isEarlierCrash }: RolloutFacts,
   { current, unsettled, failed: [failure], hasEnded, isUp }: RolloutProgress,
 ): Obstacle[] {
   const explain = (pod: Pod): Obstacle[] =>
     listPodObstacles(pod, events)
       .map((one) => explainContainer(one, pod, disk !== undefined))
       .map((one) => withLogCommand(one, pod, expected))
+      .flatMap((one) => (isEarlierCrash?.(pod, one) ? awaitNextAttempt(one) : one))
   return [
     ...(!isUp && failure ? describeFailure(failure, current, explain(failure)) : []),
     ...(hasEnded ? [] : withNewestTemplate(unsettled).flatMap(explain)),

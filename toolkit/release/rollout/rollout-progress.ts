@@ -1,5 +1,6 @@
 /** How far a rollout has come: which pods are of this release, are up, and have their key. Pure. @module */
 import { changedAtOf, type Goal, isUpToDate, owns, readGoal, replacesPods } from './controllers.ts'
+import type { IsEarlierCrash } from './earlier-crashes.ts'
 import type { Expected } from './expected.ts'
 import type { Event, Pod, Workload } from './objects.ts'
 import { hasSandbox, hasSucceeded, isFinished, isReady, isTerminating } from './pods.ts'
@@ -21,6 +22,8 @@ export type RolloutFacts = ClusterState & {
   records: KeyRecords | NoRecords
   /** For how long a pod has been ready without a restart. */
   upSecondsOf: (pod: Pod) => number
+  /** Default: every crash counts. */
+  isEarlierCrash?: IsEarlierCrash
 }
 
 export type RolloutProgress = SortedPods & {

@@ -12,9 +12,11 @@ import { listNames } from './controllers.ts'
 import type { Expected } from './expected.ts'
 import type { Pod } from './objects.ts'
 import { type Obstacle, UNTIL_TIMEOUT } from './obstacle.ts'
-import { isBooting } from './pods.ts'
+import { hasSandbox, isBooting, isReady, listAwaitedContainers } from './pods.ts'
 import { listObstacles } from './rollout-obstacles.ts'
 import { type RolloutFacts, type RolloutProgress, readProgress } from './rollout-progress.ts'
+
+const MAX_CONTAINERS = 8
 
 export type RolloutVerdict = {
   /** The result if the wait ends now. */
@@ -74,9 +76,13 @@ const countPods = (
 
 function listAwaitedPods({ running, outdated, leaving }: RolloutProgress): string[] {
   const booting = running.filter(isBooting)
+  const unready = running.filter((pod) => hasSandbox(pod) && !isReady(pod))
+  const containers = [...new Set(unready.flatMap(listAwaitedContainers))].slice(0, MAX_CONTAINERS)
+  const awaited = `container${containers.length > 1 ? 's' : ''} ${containers.join(', ')}`
   const old = [...outdated, ...leaving]
   return [
     ...(booting.length > 0 ? [`${namePods(booting)} starting (VM, volume, image or key).`] : []),
+    ...(containers.length > 0 ? [`Waiting for the ${awaited}.`] : []),
     ...(old.length > 0 ? [`${namePods(old)} outdated, and still there.`] : []),
   ]
 }

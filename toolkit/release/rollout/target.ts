@@ -15,6 +15,8 @@ export type Target = {
   name: { kind: 'kubernetes'; context: string } | { kind: 'simulator' }
   /** Changes nothing. @returns Why the target would not run the manifest. */
   check: (release: Preparation) => Promise<readonly string[]>
+  /** @returns The smallest request, in bytes, among the claims that the release's volume has there. */
+  readClaimBytes?: (release: Preparation) => Promise<number | undefined>
   /** Applies the manifest of a release that operators serve, and waits for its pods. */
   start: (release: Preparation, signal: AbortSignal) => Promise<PodOutcome>
 }

@@ -110,6 +110,8 @@ export function explainContainer(obstacle: Obstacle, pod: Pod, hasServer: boolea
   if (reason !== undefined)
     return {
       id: `${obstacle.id}/${code}`,
+      container: name,
+      failedAttempt: obstacle.failedAttempt,
       cause: `volume ${code}`,
       text: quote(`Pod ${pod.metadata.name}, container ${name}: ${reason}`),
       next: 'Correct the cause, and deploy again. See docs/reference/volume-format.md#refusals.',

@@ -1,5 +1,6 @@
 /** Follows a rollout until its verdict is final, and shows each obstacle once. @module */
 import { createAges, trackUptimes } from './ages.ts'
+import { type AppliedChange, trackEarlierCrashes } from './earlier-crashes.ts'
 import type { Expected } from './expected.ts'
 import type { Pod } from './objects.ts'
 import type { Obstacle } from './obstacle.ts'
@@ -8,6 +9,7 @@ import { pollRecords } from './record-poller.ts'
 import { decideRollout, type RolloutVerdict } from './rollout.ts'
 import type { ClusterState } from './rollout-progress.ts'
 import type { PodOutcome } from './target.ts'
+import { listServerObstacles } from './volume.ts'
 
 const POLL_SECONDS = 1.5
 const MAX_REASONS = 6
@@ -21,6 +23,7 @@ export type Observation = ClusterState | RolloutVerdict
 
 export type WatchDeps = {
   expected: Expected
+  change: AppliedChange
   /** @param isWide - With all pods of the namespace, which may be many. */
   observe: (isWide: boolean) => Promise<Observation>
   readRecords: () => Promise<KeyRecords | NoRecords>
@@ -45,6 +48,7 @@ export async function watchRollout(
   const { expected, seconds } = deps
   const startedAt = seconds()
   const uptimes = trackUptimes(deps.now)
+  const crashes = trackEarlierCrashes(deps.change)
   const obstacleAges = createAges()
   const records = pollRecords(deps.readRecords, seconds)
   const shown = new Set<string>()
@@ -56,14 +60,15 @@ export async function watchRollout(
     const polledAt = seconds()
     records.refresh()
     const seen = await deps.observe(isWide)
+    const isPending = 'pods' in seen && (await isChangePending(deps, seen))
     if (signal.aborted) break
     const elapsed = seconds() - startedAt
+    if ('pods' in seen) crashes.update(elapsed, seen.pods, isPending)
+    const history = { upSecondsOf: uptimes.of, isEarlierCrash: crashes.has }
     const hasNewStart = 'pods' in seen && uptimes.update(elapsed, seen)
     if (hasNewStart) records.expire()
     const decide = (known: KeyRecords | NoRecords): RolloutVerdict =>
-      'pods' in seen
-        ? decideRollout({ ...seen, expected, records: known, upSecondsOf: uptimes.of })
-        : seen
+      'pods' in seen ? decideRollout({ ...seen, expected, records: known, ...history }) : seen
     const ends = (one: RolloutVerdict): boolean =>
       isSuccess(one) || isLate(one, elapsed - timeoutSeconds) || one.obstacles.some(isOverdue)
 
@@ -92,6 +97,14 @@ export async function watchRollout(
     await deps.sleep(Math.max(POLL_SECONDS / 3, polledAt + POLL_SECONDS - seconds()))
   }
   return { status: 'interrupted', reasons: [], pods: [] }
+}
+
+async function isChangePending(
+  { expected, change }: WatchDeps,
+  { disk, workload, events }: ClusterState,
+): Promise<boolean> {
+  if (disk && listServerObstacles({ expected, workload, events }, disk).length > 0) return true
+  return (await change.isExpanding?.()) === true
 }
 
 const isSuccess = ({ status }: RolloutVerdict): boolean =>

@@ -1,14 +1,17 @@
 /** What `deploy` does about a volume's servers and claims. test/cluster/disk-server.long.test.ts has a real API server. */
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { parsePod } from '../../../../policy/prepare/pod.ts'
 import * as appReleases from '../../../../sdk/chain/app-releases.ts'
 import * as appChain from '../../../../toolkit/chain/app-chain.ts'
 import { openCluster } from '../../../../toolkit/release/deploy/cluster.ts'
+import { planGrowth, watchExpansion } from '../../../../toolkit/release/deploy/expansion.ts'
 import { findVolumeUse } from '../../../../toolkit/release/deploy/missing-claim.ts'
 import { readReleaseFolder } from '../../../../toolkit/release/folder/folder.ts'
 import { planPublication } from '../../../../toolkit/release/plan/plan-app.ts'
 import { formatDeployment } from '../../../../toolkit/release/prepare/deployment.ts'
 import { preparePod } from '../../../../toolkit/release/prepare/prepare.ts'
+import { findVolumeClaims } from '../../../../toolkit/release/rollout/claims.ts'
 import * as keyRecords from '../../../../toolkit/release/rollout/key-records.ts'
 import { checkout, readerOf } from '../kit.ts'
 
@@ -93,6 +96,7 @@ async function open(app: Awaited<ReturnType<typeof prepare>>, state: State, opti
   })
   return {
     calls,
+    target,
     check: () => target.check(app.release),
     async start(): Promise<(name: string) => Json> {
       await target.start(app.release, new AbortController().signal)
@@ -190,6 +194,42 @@ describe('a larger request', () => {
     )
     expect(restarts).toEqual(isDone ? ['rollout restart deployment/app'] : [])
     expect(said.includes('run "kubectl rollout restart deployment/app')).toBe(!isDone)
+  })
+
+  it('is in the plan if the cluster has a smaller claim, or else the folder had', async () => {
+    const [small, large] = [await prepare(deployment()), await prepare(deployment('20Gi'))]
+    const planWith = async (size: string | undefined, { release }: typeof small) => {
+      const lists = { 'get persistent': size ? [claimOf('app-data', size)] : undefined }
+      const { target } = await open(large, { lists })
+      const changes = await planGrowth(target, large.release, { json: release.release })
+      return changes.map(({ detail }) => detail).join()
+    }
+    expect([
+      await planWith('15Gi', large),
+      await planWith('20Gi', small),
+      await planWith(undefined, small),
+    ]).toEqual(['its claim grows from 15Gi to 20Gi', '', 'its claim grows from 10Gi to 20Gi'])
+  })
+
+  it('is awaited until the claim has the capacity', async () => {
+    const claims = findVolumeClaims(
+      parsePod((await prepare(deployment('20Gi'))).release.prepared.podYaml, 'Deployment/app'),
+    )
+    const sized = (storage: string) => [claimOf('app-data', '20Gi', { capacity: { storage } })]
+    const states = [sized('10Gi'), sized('20Gi')]
+    const run = async () => ({
+      isOk: true,
+      out: JSON.stringify({ items: states.shift() }),
+      err: '',
+    })
+    const watch = (storage: string) =>
+      watchExpansion(Object({ claims, before: sized(storage) }), run)
+    const isExpanding = watch('10Gi')
+    expect([watch('20Gi'), await isExpanding?.(), await isExpanding?.()]).toEqual([
+      undefined,
+      true,
+      false,
+    ])
   })
 
   it('is not undone by a smaller one', async () => {

@@ -50,6 +50,8 @@ export async function replay(situation: Situation, states: State[], options: Opt
   const notices: [seconds: number, line: string][] = []
   const deps: WatchDeps = {
     expected: expectManifest(manifest, ['--context=test']),
+    // The recorded pods are newer than their manifest.
+    change: { appliedAt: 0 },
     observe: (isWide) => observe(run, manifest, isWide),
     readRecords: async () => recordsOf(situation.receipts, first.at),
     seconds: () => seconds,
