@@ -35,27 +35,48 @@ const SETTINGS = [
   String.raw`<([\w.-]{1,128})>([^<\n]{1,1024})</`,
 ].map((source) => new RegExp(source, 'gm'))
 
+/** PostgreSQL's `PASSWORD 'x'`, and MySQL's `IDENTIFIED BY 'x'` and `PASSWORD('x')`. */
+const SQL_PASSWORD =
+  /(?<![\w$'"-])(?:PASSWORD(?:\s{1,32}|\()|IDENTIFIED\s{1,32}(?:WITH\s{1,32}\w{1,64}\s{1,32})?BY\s{1,32})[EN]?'([^'\s][^'\n]{0,1024})'/gi
+/** What a shell or a format string fills in, such as `$password` or `%s`. */
+const SQL_PARAMETER = /^(?:\$\w+|%[sL])$|^"?\$[{(]?\w[^"]*"$/
+
 /**
  * @param name - Of a variable. A command or a file has none.
  * @param accounts - Addresses whose private keys count in any spelling.
  */
-export function holdsCredential(
+export const holdsCredential = (
   name: string,
   text: string,
   accounts: readonly string[] = [],
-): boolean {
+): boolean => findCredential(name, text, accounts) !== undefined
+
+/** As `holdsCredential`. @returns The confirmation that makes the text public: SQL is found only since 0.9. */
+export function findCredential(
+  name: string,
+  text: string,
+  accounts: readonly string[] = [],
+): 'other-credential' | 'sql-password' | undefined {
+  const readings = listReadings(text)
   const isFoundIn = (one: string): boolean =>
     !findSeedPhrases(one).next().done ||
     hasPrivateKey(one) ||
     hasApiToken(one) ||
     hasUrlCredential(name, one) ||
     hasSetting(one)
-  return (
+  if (
     isNamedCredential(name, text.trim(), true) ||
-    listReadings(text).some(isFoundIn) ||
+    readings.some(isFoundIn) ||
     holdsKeyOf(text, accounts)
   )
+    return 'other-credential'
+  return readings.some(hasSqlPassword) ? 'sql-password' : undefined
 }
+
+const hasSqlPassword = (text: string): boolean =>
+  [...text.matchAll(SQL_PASSWORD)].some(
+    ([, value = '']) => !isReference(value) && !SQL_PARAMETER.test(value),
+  )
 
 function hasPrivateKey(text: string): boolean {
   const encoded = text.match(/\b[1-9A-HJ-NP-Za-km-z]{86,88}\b/g) ?? []

@@ -139,3 +139,21 @@ test('bare hex counts if it is the key of a known account', () => {
     true,
   ])
 })
+
+test.each([
+  ["CREATE USER app WITH PASSWORD 'hunter2';", true],
+  ["alter role app encrypted password\n  E'it\\'s';", true],
+  ["CREATE USER 'app'@'%' IDENTIFIED BY 'hunter2';", true],
+  ["ALTER USER app IDENTIFIED WITH mysql_native_password BY 'hunter2';", true],
+  ["SET PASSWORD FOR app = PASSWORD('hunter2');", true],
+  ["CREATE USER app PASSWORD '$APP_PASSWORD';", false],
+  [`CREATE USER app PASSWORD '\${sealed.DB}';`, false],
+  [`psql -c 'CREATE USER app PASSWORD '"$password"';'`, false],
+  ["CREATE USER app PASSWORD '$password' VALID UNTIL 'infinity';", false],
+  ["CREATE USER app PASSWORD :'given';", false],
+  ["CREATE USER app PASSWORD '';", false],
+  ["echo 'Enter the password ' && echo 'now'", false],
+  ["SELECT 'password', 'name';", false],
+])('the SQL %j holds a password: %s', (text, holds) => {
+  expect(holdsCredential('', text)).toBe(holds)
+})

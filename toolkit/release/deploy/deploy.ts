@@ -12,6 +12,7 @@ import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { readSender, withAppChain } from '../../chain/app-chain.ts'
 import { finalBlockOf, type ReleaseView } from '../../chain/status.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
+import { readSealedValues, type SealedValues } from '../../secrets/readable.ts'
 import { ReplacedValueError } from '../../secrets/replaced.ts'
 import { settingsPath } from '../../settings/settings.ts'
 import { importEnvFile } from '../env/import.ts'
@@ -23,12 +24,15 @@ import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
 import { openSettings } from '../prepare/open-settings.ts'
 import { type EarlierOutput, readEarlierOutput } from '../prepare/output.ts'
 import { GUEST_FILE, MANIFEST, type Preparation, preparePod } from '../prepare/prepare.ts'
+import type { Notice } from '../publish/checks.ts'
+import { checkExposedSecrets } from '../publish/exposed-secrets.ts'
 import { readCleanCommit } from '../publish/git.ts'
 import { describeNotice, describeOutcome } from '../publish/outcome-text.ts'
 import { type Outcome, type PublishOptions, publishFolder } from '../publish/publish.ts'
 import { findSealedOwner } from '../publish/sealed-owner.ts'
 import { createProgress } from '../rollout/progress.ts'
 import type { PodOutcome, Target } from '../rollout/target.ts'
+import { planGrowth } from './expansion.ts'
 import { pinImages } from './pin-images.ts'
 import { warnOfUnread } from './unread.ts'
 
@@ -80,24 +84,30 @@ export async function deploy(
   })
   if (sources instanceof ReplacedValueError)
     return { status: 'refused', findings: [], reasons: [sources.message] }
-  const { release, ...origin } = sources
+  const { release, values, ...origin } = sources
   const { findings } = release
   options.onFindings?.(findings)
   if (release.isRefused) return { status: 'refused', findings, reasons: [] }
+  const onNotice = (notice: Notice): void => io.err(describeNotice(notice))
+  const exposed = await checkExposedSecrets(io, FOLDER, values, { ...options, onNotice })
+  if (exposed) return { status: 'refused', findings, reasons: [], publication: exposed }
   const reasons = await target.check(release)
   if (reasons.length > 0) return { status: 'refused', findings, reasons }
 
   const showProgress = createProgress(io)
-  const publication = await publishFolder(io, FOLDER, {
+  const growth = await planGrowth(target, release, earlier)
+  const published = await publishFolder(io, FOLDER, {
     ...options,
     ...origin,
+    onPlan: (changes) => options.onPlan?.([...changes, ...growth]),
     mayBeNew: true,
     isDeploy: true,
-    onNotice: (notice) => io.err(describeNotice(notice)),
+    onNotice,
     earlier,
     onAccept: save,
     onWait: (view, seconds) => showProgress(seconds, describeFinality(view)),
   })
+  const publication = { ...published, changes: [...(published.changes ?? []), ...growth] }
   const outcome =
     findObstacle(publication, options) ?? (await target.start(release, interruption.signal))
   return { ...outcome, findings, publication }
@@ -108,7 +118,9 @@ async function prepareSources(
   config: EigenxConfig,
   earlier: EarlierOutput,
   options: DeployOptions,
-): Promise<Pick<PublishOptions, 'commit' | 'requested'> & { release: Preparation }> {
+): Promise<
+  Pick<PublishOptions, 'commit' | 'requested'> & { release: Preparation; values: SealedValues }
+> {
   const { key, envFile, image = [], changeWallet = false } = options
   const owner = options.dryRun ? undefined : (await readSender(options)).sender
   const { prepare } = await openSettings(io, settingsPath(CONFIG), config, undefined)
@@ -137,7 +149,8 @@ async function prepareSources(
     readReleased,
   })
   const owners = owner === undefined ? await readOwners(io, CONFIG) : [owner]
-  const sealed = await findSealedOwner(io, secrets, config, owners)
+  const values = await readSealedValues(io, secrets, config)
+  const sealed = findSealedOwner(values, owners)
   if (sealed !== undefined) throw new UsageError(sealed)
   const flags = { ...files, pod: path, out: FOLDER, changeWallet, disclose }
   const manifest = await readTextInput(io, path, MANIFEST)
@@ -147,7 +160,7 @@ async function prepareSources(
   const initdata = parseInitdata(utf8ToBytes(initdataToml))
   refuseOwnKey(release.release, owners, { initdata, podYaml, workload: release.release.workload })
   // An import may have edited the manifest, and no commit holds that edit.
-  return { release, requested, commit: isCommitted ? commit : undefined }
+  return { release, values, requested, commit: isCommitted ? commit : undefined }
 }
 
 /** Running pods keep their key, so they are replaced only once new pods are known to get one. */

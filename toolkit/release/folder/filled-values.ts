@@ -3,11 +3,10 @@ import { type EigenxConfig, parseStoredEigenxToml } from '../../../helper/config
 import { makeFinding } from '../../../policy/findings.ts'
 import type { Template } from '../../../policy/placeholders.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
-import { isEigenxError } from '../../../sdk/errors.ts'
 import { type FileContents, readManifestFiles } from '../../chain/disclosed-files.ts'
 import { type Io, UsageError } from '../../io.ts'
-import { entryOf } from '../../secrets/entries.ts'
-import { unlockSecrets, VAULT } from '../../secrets/store.ts'
+import { readSealedValues } from '../../secrets/readable.ts'
+import { VAULT } from '../../secrets/store.ts'
 import type { SecretsFiles } from '../../secrets/transaction.ts'
 import { findMisfits, listTemplates } from './filled.ts'
 
@@ -49,17 +48,9 @@ export async function refuseMisfits(
 export async function findSealedMisfits(
   io: Io,
   files: Files,
-  { appId, operators }: EigenxConfig,
+  config: EigenxConfig,
   templates: readonly Template[],
 ): Promise<string[]> {
-  const app = { appId, masterPublicKey: operators.masterPublicKey ?? '' }
-  const opened = await unlockSecrets(io, files.release, { ...files, app }).catch((error) => {
-    if (error instanceof UsageError || isEigenxError(error)) return undefined
-    throw error
-  })
-  const values = new Map(Object.entries(opened?.vault.content.values ?? {}))
-  return findMisfits(templates, (secret) => {
-    const encoded = values.get(entryOf(secret, 'kbs'))
-    return values.get(secret) ?? (encoded && Buffer.from(encoded, 'base64').toString())
-  })
+  const values = await readSealedValues(io, files, config)
+  return findMisfits(templates, (secret) => values.get(secret))
 }

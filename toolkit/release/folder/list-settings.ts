@@ -73,6 +73,10 @@ const toSettings = (entries: readonly Entry[]): Settings =>
 const fingerprintOf = (value: unknown): string =>
   fingerprint(JSON.stringify(value, sortKeys)).slice(0, 8)
 
+/** Whether the option of `[prepare]` has this value. */
+export const hasOption = (settings: Settings | undefined, key: string, value: unknown): boolean =>
+  settings?.[`option ${key}`] === fingerprintOf(value)
+
 /** The setting of a container that runs this image. */
 export const imageSetting = (image: string): string => fingerprintOf(withoutTag(image) ?? null)
 

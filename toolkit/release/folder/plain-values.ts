@@ -6,8 +6,11 @@ import type { Finding, Initdata } from '../../../policy/types.ts'
 import { parseVariable } from '../../assessment/variables.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 import type { FileContents } from '../../chain/disclosed-files.ts'
-import { holdsCredential } from '../../secrets/detector.ts'
+import { findCredential } from '../../secrets/detector.ts'
 import { withoutMnemonicLine } from '../../secrets/mnemonic-line.ts'
+
+/** By the version whose detector first found such a credential, since older scripts expect no refusal. */
+export const CREDENTIAL_ROWS = ['plain-credential', 'other-credential', 'sql-password'] as const
 
 export type PlainValue = {
   subject: 'command' | 'variable' | 'file'
@@ -17,10 +20,8 @@ export type PlainValue = {
   value: string
   /** The value only names a secret. */
   isSealed?: boolean
-  /** Looks like a credential, so no command prints it. */
-  isSensitive?: boolean
-  /** Version 0.6.0 took it for a credential too, so its scripts are prepared for a refusal. */
-  wasSensitive?: boolean
+  /** Present if it looks like a credential, which no command prints: the confirmation that discloses it. */
+  credential?: (typeof CREDENTIAL_ROWS)[number] | undefined
 }
 
 /** A value with the text that becomes public. */
@@ -96,8 +97,8 @@ export function listPlainValues(initdata: Initdata, files: FileContents = new Ma
   const accounts = texts.flatMap(({ text }) => text.match(/\b0x[0-9a-f]{40}\b/gi) ?? [])
   const judge = (one: PlainText): PlainValue => {
     const { text, variable = '', ...value } = one
-    const isSensitive = !value.isSealed && holdsCredential(variable, text, accounts)
-    return { ...value, isSensitive, wasSensitive: isSensitive && wasDetected(one) }
+    const found = value.isSealed ? undefined : findCredential(variable, text, accounts)
+    return { ...value, credential: found && wasDetected(one) ? 'plain-credential' : found }
   }
   const ofGuest = Object.entries(initdata.data).flatMap(([name, text]) =>
     name === 'policy.rego'
@@ -108,7 +109,7 @@ export function listPlainValues(initdata: Initdata, files: FileContents = new Ma
           withoutMnemonicLine(text),
         ),
   )
-  return [...texts.map(judge), ...ofGuest.map(judge).filter(({ isSensitive }) => isSensitive)]
+  return [...texts.map(judge), ...ofGuest.map(judge).filter(({ credential }) => credential)]
 }
 
 /** For a release that will be disclosed. */
@@ -116,7 +117,7 @@ export function checkPlainSecrets(initdata: Initdata, files?: FileContents): Fin
   const message =
     'This looks like a credential, and disclosure makes it public for ever. Remove it from the manifest or the image, and use a variable with the value sealed.NAME.'
   return listPlainValues(initdata, files)
-    .filter(({ isSensitive }) => isSensitive)
+    .filter(({ credential }) => credential)
     .map(({ subject, name }) =>
       makeFinding(
         'warn',

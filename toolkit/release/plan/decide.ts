@@ -35,6 +35,7 @@ import {
 } from '../folder/base.ts'
 import { isDisclosed, withDisclosure } from '../folder/disclosure.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
+import { CREDENTIAL_ROWS } from '../folder/plain-values.ts'
 import { append, follow, moveBase, returnTo, withdraw } from './lineage.ts'
 import { decideSending, type Sending } from './must-send.ts'
 import type { Plan } from './plan.ts'
@@ -206,9 +207,7 @@ function decideReturn({ releases, head, record: before, base }: State, intent: R
   const plan = planRollback(releases, intent.to, intent.secrets)
   // The values of an earlier disclosed release are public already.
   const changes = explainPod(plan, current, [intent]).changes.map((change) =>
-    change.confirmation === 'plain-credential' || change.confirmation === 'other-credential'
-      ? withoutFlag(change)
-      : change,
+    CREDENTIAL_ROWS.some((row) => row === change.confirmation) ? withoutFlag(change) : change,
   )
   const sending = decideSending(releases, plan.content, intent)
   const mustSend = intent.kind === 'cancel' ? pending !== undefined : sending.mustSend

@@ -14,7 +14,7 @@ import { needs } from '../../chain/confirmations.ts'
 import { parseDisclosedFiles } from '../../chain/disclosed-files.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
-import { holdsCredential } from '../../secrets/detector.ts'
+import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
@@ -48,8 +48,8 @@ export function explainPod(
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
   const named = changes.map((change): Change => {
     const { detail, ...rest } = change
-    if (isPublicCredential(change, content))
-      return { ...rest, detail: `${HIDDEN}  (public)`, ...needs('other-credential') }
+    const credential = findPublicCredential(change, content)
+    if (credential) return { ...rest, detail: `${HIDDEN}  (public)`, ...needs(credential) }
     // With guarded start, containers get these secrets too.
     if (isGuarded && change.subject === 'secret' && detail === 'app-only') return rest
     const name =
@@ -76,12 +76,15 @@ export function explainPod(
 }
 
 /** A line about an entry of `[public_env]`, which every release publishes. */
-function isPublicCredential({ subject, name = '' }: Change, content: ReleaseContent): boolean {
+function findPublicCredential(
+  { subject, name = '' }: Change,
+  content: ReleaseContent,
+): PlainValue['credential'] {
   // What publishing adds is compressed, so parts of it look like keys by chance.
   const publicEnv = declaredEnv(content)
   const isOwn =
     subject === 'variable' && Object.hasOwn(publicEnv, name) && !name.startsWith('EIGENX_TEE_')
-  return isOwn && holdsCredential(name, publicEnv[name] ?? '')
+  return isOwn ? findCredential(name, publicEnv[name] ?? '') : undefined
 }
 
 function findInitdata(
@@ -112,9 +115,7 @@ function compareValues(
     const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
     const detail = isPublic && !isSealed ? `${values}  (public)` : values
     const change: Change = { subject, action: old ? 'change' : 'add', name, detail }
-    const row = next.wasSensitive ? 'plain-credential' : 'other-credential'
-    const needsFlag = isPublic && next.isSensitive
-    return [needsFlag ? { ...change, ...needs(row) } : change]
+    return [isPublic && next.credential ? { ...change, ...needs(next.credential) } : change]
   })
   const removed = before.filter(({ name }) => !kept.has(name))
   return [
@@ -123,8 +124,8 @@ function compareValues(
   ]
 }
 
-function show({ value, isSensitive }: PlainValue): string {
-  if (isSensitive) return HIDDEN
+function show({ value, credential }: PlainValue): string {
+  if (credential) return HIDDEN
   return value.length > MAX_SHOWN ? `${value.slice(0, MAX_SHOWN)}…` : value || '""'
 }
 

@@ -33,6 +33,7 @@ import { sendSteps, type Unsigned } from '../../chain/send.ts'
 import { describeTransfer, finalBlockOf, releaseLabel } from '../../chain/status.ts'
 import { requireReadable } from '../../chain/stored-releases.ts'
 import { type Io, UsageError } from '../../io.ts'
+import { readSealedValues } from '../../secrets/readable.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { isDisclosed } from '../folder/disclosure.ts'
 import { readFolderConfig, readPublishableFolder, readStrict } from '../folder/folder.ts'
@@ -42,6 +43,7 @@ import { type Decision, decideRelease, type Publication } from '../plan/decide.t
 import { decideSending } from '../plan/must-send.ts'
 import { isUnreachable, type ProbedUrl } from './bootstrap-probe.ts'
 import { type CheckOptions, checkDecision } from './checks.ts'
+import { checkExposedSecrets } from './exposed-secrets.ts'
 import { type FolderOptions, readCheckout, readFacts, readLiveApp } from './facts.ts'
 import type { KeyService } from './key-service.ts'
 import { type CancelChoice, cancelSteps, cancels, transferSteps } from './ownership.ts'
@@ -110,12 +112,16 @@ export async function publishFolder(io: Io, path: string, given: PublishOptions)
     const owners = options.isSimulated ? [] : listOwners(releases, options)
     refuseOwnKey(folder.content, owners, folder)
     // `deploy` has checked the secrets, with the secrets key that only that command takes.
-    const sealed = options.isDeploy
-      ? undefined
-      : await findSealedOwner(io, { release: path, trust: options.trust }, folder.config, owners)
+    const values =
+      options.isDeploy || options.isSimulated
+        ? new Map<string, string>()
+        : await readSealedValues(io, { release: path, trust: options.trust }, folder.config)
+    const sealed = findSealedOwner(values, owners)
     const strictness = strictnessOf(io, folder, options)
     if (sealed !== undefined && isEnforced('sealed-owner', strictness)) throw new UsageError(sealed)
     if (sealed !== undefined) warn(options, sealed)
+    const exposed = await checkExposedSecrets(io, path, values, options)
+    if (exposed !== undefined) return exposed
     const own = { path, folder, isOutdated: sources.warning !== undefined }
     const checkout = await readCheckout(io, chain, facts, own, options)
     const decision = decideRelease(facts, { ...options, ...own, ...checkout, kind: 'publish' })

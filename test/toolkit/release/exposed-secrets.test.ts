@@ -1,0 +1,176 @@
+/** A sealed value that is also in public text, and a password in SQL. */
+import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
+import { searchText } from '../../../toolkit/secrets/exposure.ts'
+import { type FakeChain, fakeChain } from './chain-kit.ts'
+import { deployFiles, manifestOf } from './deploy-kit.ts'
+import { APP, checkout, committed, configOf, type Files } from './kit.ts'
+
+const VALUE = 'sixteen-letters!'
+const STRICT = 'strict = "0.9"\n'
+const FLAG = '--allow-plain-credentials'
+const LOCK = 'eigenx.lock.json'
+
+let chain: FakeChain
+let sealed: Files
+beforeAll(async () => {
+  const app = checkout()
+  const values = { SIGNER: VALUE, SHORT: 'fifteen-letters', TAG: 'version-2027.01.01' }
+  const more = { API_TOKEN: 'a-token-of-some-length', DOMAIN: 'shop.example.com' }
+  const lines = Object.entries({ ...values, ...more }).map((entry) => entry.join('='))
+  await app.run('secrets import -', lines.join('\n'))
+  sealed = app.files
+})
+beforeEach(() => {
+  chain = fakeChain()
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+})
+
+const appWith = (files: Files): Files => ({
+  ...sealed,
+  'pod.yaml': manifestOf(),
+  'eigenx.release.toml': STRICT,
+  ...files,
+})
+const neighbour = (kind: string, fields: string) =>
+  `${manifestOf()}---\napiVersion: v1\nkind: ${kind}\nmetadata: { name: other }\n${fields}\n`
+
+test.each<[string, Files]>([
+  ['the variable app.env.A', { 'pod.yaml': manifestOf({ A: `x=${VALUE}` }) }],
+  ['the command app', { 'pod.yaml': manifestOf().replace('[/app]', `[/app, "-p${VALUE}"]`) }],
+  ['the ConfigMap other', { 'pod.yaml': neighbour('ConfigMap', `data: { a: "${VALUE}" }`) }],
+  ['the Secret other', { 'pod.yaml': neighbour('Secret', `data: { a: ${btoa(`x${VALUE}`)} }`) }],
+  ['the text of the manifest', { 'pod.yaml': `${manifestOf()}# ${VALUE}\n` }],
+  ['the public variable A', { 'eigenx.release.toml': `${STRICT}[public_env]\nA = "${VALUE}"` }],
+  ['a name', { 'eigenx.release.toml': `${STRICT}[public_env]\n"${VALUE}" = "x"` }],
+  ['the file eigenx.toml', { 'eigenx.toml': `${configOf(APP)}# ${VALUE}\n` }],
+  ['the file eigenx.release.toml', { 'eigenx.release.toml': `${STRICT}# ${VALUE}\n` }],
+])(
+  'deploy stops before the cluster and the chain get a sealed value in %s',
+  async (place, more) => {
+    const files = appWith(more)
+    const target = { check: () => expect.unreachable('the cluster got the manifest') }
+    const { status, flags, publication, said } = await deployFiles(files, {}, {}, target)
+    expect([status, flags]).toEqual(['refused', [FLAG]])
+    expect(publication?.changes).toMatchObject([
+      { name: 'SIGNER', detail: expect.stringContaining(`in ${place}.`) },
+    ])
+    expect(said + JSON.stringify(publication?.changes)).not.toContain(VALUE)
+    expect([chain.current, files['release/pod.yaml']]).toEqual([undefined, undefined])
+  },
+)
+
+test('a value of the image counts', async () => {
+  const readImage = async ({ digest = '' }) => ({ digest, config: { env: [`BUILT=${VALUE}`] } })
+  expect((await deployFiles(appWith({}), {}, { readImage })).flags).toEqual([FLAG])
+})
+
+describe('a variable with a sealed value', () => {
+  const exposed = { 'pod.yaml': manifestOf({ A: VALUE }) }
+
+  test('is deployed with the flag, and a warning', async () => {
+    expect(await deployFiles(appWith(exposed), { allowPlainCredentials: true })).toMatchObject({
+      status: 'applied',
+      said: expect.stringContaining('warning: SIGNER: its value is also public'),
+    })
+  })
+
+  test('gets one warning in an older app', async () => {
+    const files = appWith({ ...exposed, 'eigenx.release.toml': 'strict = "0.8"' })
+    const { status, said } = await deployFiles(files)
+    expect([status, said.match(/also public, in the variable app.env.A/g)?.length]).toEqual([
+      'applied',
+      1,
+    ])
+    expect(said).toContain('write strict = "0.9"')
+  })
+
+  test('is refused by release publish, unless the job cannot read the value', async () => {
+    const app = checkout(appWith(exposed))
+    await app.prepare()
+    const { code, said } = await app.run('release publish --no-probe')
+    expect([code, chain.current]).toEqual([1, undefined])
+    expect(said).toMatch(/SIGNER .* also public.*--allow-plain-credentials/s)
+    expect(said).not.toContain(VALUE)
+    const job = await checkout(committed(app)).run('release publish --no-probe --dry-run')
+    expect(job.code).toBe(0)
+  })
+})
+
+describe('the lock file', () => {
+  async function listRefused(lock: string, pod = manifestOf()): Promise<string[]> {
+    const app = checkout(appWith({ 'pod.yaml': pod }))
+    await app.prepare()
+    app.files[LOCK] = lock
+    const { text } = await app.run('release publish --no-probe --dry-run')
+    return text.match(/(?<=secret +)\w+(?= +its value is also public)/g) ?? []
+  }
+
+  test.each([JSON.stringify({ manifest: [`value: "${VALUE}"`] }), `<<<<<<< ours\n${VALUE}`])(
+    'is public text, case %#',
+    async (lock) => expect(await listRefused(lock)).toEqual(['SIGNER']),
+  )
+
+  test('exempts a value that the conversion made public, but no credential', async () => {
+    const publicValues = { TAG: 'version-2027.01.01', API_TOKEN: 'a-token-of-some-length' }
+    const pod = manifestOf({ VERSION: publicValues.TAG })
+    expect(await listRefused(JSON.stringify({ publicValues }), pod)).toEqual(['API_TOKEN'])
+  })
+})
+
+test('a short value may be public', async () => {
+  const { status, said } = await deployFiles(
+    appWith({ 'pod.yaml': manifestOf({ A: 'fifteen-letters' }) }),
+  )
+  expect([status, said.includes('also public')]).toEqual(['applied', false])
+})
+
+test('the HTTPS sidecar’s domain, and the words of our own programs, may be sealed too', async () => {
+  const prepare = 'guarded_start = true\ndeclared_ports_only = true\nruntime_class = "kata-remote"'
+  const app = checkout(
+    appWith({
+      'pod.yaml': manifestOf().replace('  template:\n', '$&    metadata: { labels: { a: b } }\n'),
+      'eigenx.release.toml': `${STRICT}[prepare]\n${prepare}\nhttps = "shop.example.com"\nhttps_port = 3000`,
+    }),
+  )
+  await app.run('secrets import -', 'TYPE=application/json\nWORDS=has been deleted from the claim')
+  const readImage = async ({ digest = '' }) => ({ digest, config: { cmd: ['node'] } })
+  const result = await deployFiles(app.files, { dryRun: true }, { readImage })
+  expect(result.findings.filter(({ severity }) => severity === 'refuse')).toEqual([])
+  expect(result.flags).toEqual([])
+  expect(result.status).toBe('planned')
+})
+
+test.each([
+  ['p@ss/word+of-sixteen', 'postgres://app:p%40ss%2Fword%2Bof-sixteen@db'],
+  ['pässword of sixteen', 'p%C3%A4ssword%20of%20sixteen'],
+  ['0x5EED12345EED12345EED', 'key: 5eed12345eed12345eed'],
+  ['a "quoted" pass\\word', '{"a":"a \\"quoted\\" pass\\\\word"}'],
+  ["it's a long password", "PASSWORD 'it''s a long password'"],
+  ['a$long$password$here', 'a$$long$$password$$here'],
+  ['first line\nsecond line\n', 'a: |\n  first line\n  second line'],
+  ...['u:', 'us:', 'use:'].map((user) => [VALUE, `Basic ${btoa(user + VALUE)}`]),
+])('%j is found in %j', (value, text) => {
+  expect([searchText(text)(value), searchText(text)(`other${value}other`)]).toEqual([true, false])
+})
+
+test.each([
+  ['0.8', 'applied'],
+  ['0.9', 'refused'],
+])('with strict = "%s", the disclosure of an SQL password is %s', async (strict, expected) => {
+  const pod = manifestOf({ INIT: "CREATE USER app PASSWORD 'hunter2'" })
+  const { files } = checkout({ 'pod.yaml': pod, 'eigenx.release.toml': `strict = "${strict}"` })
+  const { status, publication } = await deployFiles(files, {
+    disclose: true,
+    allowUnverifiable: true,
+  })
+  expect(status).toBe(expected)
+  expect(publication?.changes).toContainEqual(
+    expect.objectContaining({
+      name: 'app.env.INIT',
+      detail: '[looks like a credential]  (public)',
+    }),
+  )
+})
