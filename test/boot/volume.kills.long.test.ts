@@ -15,7 +15,7 @@ import { DISK_SERVER_PORT } from '../../policy/volume-device.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { readProgram } from '../../toolkit/image/input.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
-import { FIXTURE, MIB, readFixtureDisk } from '../helper/volume/disk-image.ts'
+import { FIXTURE, MIB, readFixtureDisk, readGrownVolume } from '../helper/volume/disk-image.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
 import {
   copyHostFiles,
@@ -177,6 +177,18 @@ tail -f /dev/null <> /run/reached >/dev/null 2>&1 &`)
         await unplug()
         const start = (await readFile(claim())).subarray(0, MIB)
         expect(start.equals(readFixtureDisk().subarray(0, MIB))).toBe(true)
+        await writeFile(claim(), '')
+      })
+
+      test('a volume that 0.8.0 has grown opens with its files, and grows again', async () => {
+        const { disk: grown, files } = readGrownVolume('b286ed7d')
+        await writeFile(claim(), grown)
+        await truncate(claim(), 300 * MIB)
+        disk = await guest.plug(claim())
+        await untilGrown(guest, 300 * MIB)
+        for (const [name, text] of Object.entries(files))
+          expect(await guest.sh(`cat ${DATA_FOLDER}/${name}`)).toBe(text)
+        await unplug()
         await writeFile(claim(), '')
       })
 

@@ -1,6 +1,7 @@
 /** A sealed value that is also in public text, and a password in SQL. */
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { searchText } from '../../../toolkit/secrets/exposure.ts'
+import { converted, IMPORT, PREPARE } from '../compose/follow-kit.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, manifestOf } from './deploy-kit.ts'
 import { APP, checkout, committed, configOf, type Files } from './kit.ts'
@@ -8,16 +9,15 @@ import { APP, checkout, committed, configOf, type Files } from './kit.ts'
 const VALUE = 'sixteen-letters!'
 const STRICT = 'strict = "0.9"\n'
 const FLAG = '--allow-plain-credentials'
-const LOCK = 'eigenx.lock.json'
 
 let chain: FakeChain
 let sealed: Files
 beforeAll(async () => {
   const app = checkout()
-  const values = { SIGNER: VALUE, SHORT: 'fifteen-letters', TAG: 'version-2027.01.01' }
-  const more = { API_TOKEN: 'a-token-of-some-length', DOMAIN: 'shop.example.com' }
-  const lines = Object.entries({ ...values, ...more }).map((entry) => entry.join('='))
-  await app.run('secrets import -', lines.join('\n'))
+  await app.run(
+    'secrets import -',
+    `SIGNER=${VALUE}\nSHORT=fifteen-letters\nDOMAIN=shop.example.com`,
+  )
   sealed = app.files
 })
 beforeEach(() => {
@@ -99,24 +99,37 @@ describe('a variable with a sealed value', () => {
   })
 })
 
-describe('the lock file', () => {
-  async function listRefused(lock: string, pod = manifestOf()): Promise<string[]> {
-    const app = checkout(appWith({ 'pod.yaml': pod }))
-    await app.prepare()
-    app.files[LOCK] = lock
-    const { text } = await app.run('release publish --no-probe --dry-run')
-    return text.match(/(?<=secret +)\w+(?= +its value is also public)/g) ?? []
-  }
+describe('a converted app', () => {
+  const PUBLISH = 'release publish --no-probe --dry-run'
 
-  test.each([JSON.stringify({ manifest: [`value: "${VALUE}"`] }), `<<<<<<< ours\n${VALUE}`])(
-    'is public text, case %#',
-    async (lock) => expect(await listRefused(lock)).toEqual(['SIGNER']),
-  )
+  test('is refused for a value of .env in its Compose file, until the lock file lacks it too', async () => {
+    const app = await converted({
+      'compose.yaml': `services: { app: { image: "registry.example.com/app:\${TAG}", environment: ["SIGNER=${VALUE}"] } }`,
+      '.env': `SIGNER=${VALUE}\nTAG=version-2027.01.01\n`,
+    })
+    const listPlaces = async () => {
+      await app.run(PREPARE)
+      return (await app.refused(PUBLISH)).match(/\w+ +its value is also public, in .*?\. /g)
+    }
+    expect(await listPlaces()).toEqual([expect.stringMatching(/^SIGNER .* app.env.SIGNER/)])
+    app.edit('pod.yaml', VALUE, 'sealed.SIGNER')
+    expect(await listPlaces()).toEqual([expect.stringMatching(/^SIGNER .* eigenx.lock.json/)])
+    app.edit('compose.yaml', `=${VALUE}`, '')
+    await app.run(IMPORT)
+    await app.run(PREPARE)
+    expect(await app.run(PUBLISH)).not.toContain('also public')
+  })
 
-  test('exempts a value that the conversion made public, but no credential', async () => {
-    const publicValues = { TAG: 'version-2027.01.01', API_TOKEN: 'a-token-of-some-length' }
-    const pod = manifestOf({ VERSION: publicValues.TAG })
-    expect(await listRefused(JSON.stringify({ publicValues }), pod)).toEqual(['API_TOKEN'])
+  test('keeps text that only looks like a placeholder', async () => {
+    const script = `n = \${sealed.items.length}`
+    const app = await converted({
+      'compose.yaml': `services: { app: { image: registry.example.com/app:1, volumes: [./a.js:/a.js], configs: [b] } }
+configs: { b: { content: "$${script} \${A}" } }`,
+      'a.js': script,
+      '.env': 'A=word\n',
+    })
+    expect(await app.run(PREPARE)).not.toContain('VARIABLE_PLACEHOLDER')
+    expect(app.pod().app).toMatchObject({ '/a.js': script, '/b': `${script} word` })
   })
 })
 

@@ -39,7 +39,9 @@ export async function checkExposedSecrets(
   const searched = [...values].filter(([, value]) => isSearched(value))
   if (searched.length === 0) return undefined
   const folder = await readReleaseFolder(io, path)
-  const publicNames = await readPublicNames(io, join(dirname(path), 'eigenx.toml')).catch((): string[] => [])
+  const publicNames = await readPublicNames(io, join(dirname(path), 'eigenx.toml')).catch(
+    (): string[] => [],
+  )
   const podYaml = folder.podYaml && withoutOwnPrograms(folder.podYaml)
   const texts = [
     ...listPublicTexts(folder.content, { ...folder, podYaml }),
