@@ -124,7 +124,7 @@ describe('a converted app', () => {
     const script = `n = \${sealed.items.length}`
     const app = await converted({
       'compose.yaml': `services: { app: { image: registry.example.com/app:1, volumes: [./a.js:/a.js], configs: [b] } }
-configs: { b: { content: "$${script} \${A}" } }`,
+configs: { b: { content: "${script.replace('$', '$$$$')} \${A}" } }`,
       'a.js': script,
       '.env': 'A=word\n',
     })

@@ -91,6 +91,7 @@ test.each<[string, Course, number]>([
   expect(result.said.filter((line) => line.includes('container db'))).toEqual([
     expect.stringContaining('CrashLoopBackOff'),
     expect.stringMatching(/before this deployment took effect.*next attempt/),
+    expect.stringContaining('restarted'),
   ])
 })
 
