@@ -233,6 +233,10 @@ export const STRONG_CAPABILITIES: readonly string[] = [
   '$(privileged_caps)',
 ]
 
+/** kata-agent also reads a name without `CAP_`, or as a JSON string, whose escapes can spell any name. */
+const mayBeStrong = (name: string): boolean =>
+  name.includes('"') || STRONG_CAPABILITIES.includes(name.replace(/^(?:CAP_){0,2}/, 'CAP_'))
+
 /** Shared with genpolicy's format, in which the list has the same meaning. */
 export function reportCapabilities(
   capabilities: readonly string[],
@@ -240,6 +244,9 @@ export function reportCapabilities(
   findings: FindingSink,
 ): void {
   const strong = capabilities.filter((name) => STRONG_CAPABILITIES.includes(name))
+  const others = capabilities.filter((name) => !STRONG_CAPABILITIES.includes(name))
+  const respelled = others.filter(mayBeStrong)
+  if (respelled.length > 0) strong.push(quoteList(respelled))
   if (strong.length > 0) findings.push(finding('CONTAINER_PRIVILEGED', path, strong.join(', ')))
 }
 

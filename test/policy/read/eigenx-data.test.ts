@@ -227,6 +227,17 @@ describe('a container', () => {
     expect(findings[0]?.message).toContain(`guest: ${name}.`)
   })
 
+  it.each([
+    ['SYS_ADMIN', true],
+    ['CAP_CAP_BPF', true],
+    ['"\\u0053YS_ADMIN"', true],
+    ['CHOWN', false],
+    ['$(default_caps)', false],
+  ])('reads the capability %s as kata-agent does', (name, isPrivileged) => {
+    const { findings } = read({ containers: [{ ...APP, capabilities: [name] }] })
+    expect(findings.map(({ code }) => code)).toEqual(isPrivileged ? ['CONTAINER_PRIVILEGED'] : [])
+  })
+
   it('may start in a directory of its image alone', () => {
     const severities = (cwd: string) => inApp({ cwd }).map((item) => item.split(' ')[0])
     for (const cwd of ['/srv', '/srv/app', '/running', '/.config/..x', '/srv/', '//srv', '/./srv'])
