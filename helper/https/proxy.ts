@@ -142,7 +142,7 @@ function tunnel(app: Target, request: IncomingMessage, client: Duplex, head: Buf
   const hsts = Object.entries(hstsHeader(app.domain)).flat()
   const close = () => client.destroy()
   const refuse = (status?: number): void =>
-    void client.end(formatHead(`${status} Refused`, ['connection', 'close']), close)
+    void client.end(formatHead(`${status} Refused`, ['connection', 'close', ...hsts]), close)
   client.on('error', close)
   const isWebSocket = request.headers.upgrade?.toLowerCase() === 'websocket'
   if (!isPath(request.url) || !isWebSocket || hasBody(request)) return void refuse(400)

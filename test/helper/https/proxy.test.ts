@@ -80,7 +80,7 @@ test('the proxy responds with 503 once the app has stopped', async () => {
   await once(app.close(), 'close')
   expect(await proxy.isAppListening()).toBe(false)
   expect(await send('GET /', 'host: a')).toContain(' 503 ')
-  expect(await send('GET /', `host: a\r\n${WEBSOCKET}`)).toContain(' 503 ')
+  expect(await send('GET /', `host: a\r\n${WEBSOCKET}`)).toMatch(/ 503 .*strict-transport/s)
   expect(lines).toEqual([expect.stringContaining('nothing listens on 127.0.0.1:')])
 })
 
