@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CDH_WAIT_MS } from '../helper/identity/cache.ts'
 import { jitteredRetryAfterMs } from '../helper/quorum/round.ts'
+import { refusalAsNothing } from '../sdk/errors.ts'
 import { requestBytes } from '../sdk/http/node-http.ts'
 import { TICKET_HEADER } from '../sdk/wire/limits.ts'
 import { parseSecretsRequest } from '../sdk/wire/secrets.ts'
@@ -17,6 +18,7 @@ import {
   measureGrants,
   measureIdle,
   nextAddress,
+  send,
   sendRaw,
   timesIdle,
 } from './flood.ts'
@@ -27,6 +29,7 @@ const PROXIES = { nginx: startNginx, Traefik: startTraefik }
 const PODS = 1000
 /** The shorter wait of a helper, which is that for a view. */
 const TIMEOUT_MS = 10_000
+const MAX_RUN_MS = 180_000
 
 type Measure = (proxy: string, operator: Operator, honest: () => string) => Promise<Row[]>
 
@@ -60,27 +63,33 @@ export const behind =
     }
   }
 
-/** The worst malformed request of `costly.ts`, through the proxy and past it. */
+/**
+ * The worst malformed request of `costly.ts`, through the proxy and past it. The guide's nginx drops
+ * chunked requests, so the same body is also sent whole.
+ */
 export const floodRows: Measure = async (proxy, operator, honest) => {
   const idleMs = await measureIdle(operator, honest)
-  const request = inChunks('/unknown', '!'.repeat(2 ** 21), nextAddress())
-  const flood = async (name: string, url: string): Promise<Row> => {
-    const ms = await duringFlood(
-      () => sendRaw(url, request),
-      () => measureGrants(operator, honest),
-    )
-    return timesIdle(`median grant in a flood of chunks, ${name}`, ms, idleMs)
+  const [path, body, address] = ['/unknown', '!'.repeat(2 ** 21), nextAddress()]
+  const chunks = inChunks(path, body, address)
+  const flood = async (name: string, sendOne: () => Promise<string>): Promise<Row> => {
+    const ms = await duringFlood(sendOne, () => measureGrants(operator, honest))
+    return timesIdle(`median grant in a flood of ${name}`, ms, idleMs)
   }
+  const proxied = [
+    await flood(`whole bodies, through ${proxy}`, () => send(operator, { path, body }, address)),
+    await flood(`chunks, through ${proxy}`, () => sendRaw(operator.url, chunks)),
+  ]
+  const direct = `http://${UPSTREAM}:${operator.port}`
   return [
-    { ...(await flood(`through ${proxy}`, operator.url)), budget: 2 },
-    await flood(`without ${proxy}`, `http://${UPSTREAM}:${operator.port}`),
+    ...proxied.map((row) => ({ ...row, budget: 2 })),
+    await flood(`chunks, without ${proxy}`, () => sendRaw(direct, chunks)),
   ]
 }
 
 /** Each pod requests a view, and then a partial key with evidence of its own. */
 export const natRows: Measure = async (proxy, { url }, honest) => {
   const bodies = Array.from({ length: PODS }, honest)
-  const statuses = new Map<number, number>()
+  const statuses = new Map<number | string, number>()
   const started = performance.now()
   const obtain = async (path: string, body?: string): Promise<void> => {
     for (let ticket: string | undefined; ; ) {
@@ -91,12 +100,14 @@ export const natRows: Measure = async (proxy, { url }, honest) => {
         timeoutMs: TIMEOUT_MS,
         maxBytes: MAX_VIEW_BYTES,
         peer: proxy,
-      })
-      const { status, retryAfter } = response
+      }).catch(refusalAsNothing('TIMEOUT'))
+      // A helper repeats a request that has timed out.
+      const { status, retryAfter } = response ?? { status: 'timeout', retryAfter: 1 }
       statuses.set(status, (statuses.get(status) ?? 0) + 1)
       if (status === 200) return
-      if (retryAfter === undefined) throw new Error(`a pod got status ${status} for ${path}`)
-      ticket = response.ticket ?? ticket
+      if (retryAfter === undefined || performance.now() - started > MAX_RUN_MS)
+        throw new Error(`a pod got status ${status} for ${path}`)
+      ticket = response?.ticket ?? ticket
       await sleep(jitteredRetryAfterMs(retryAfter, Math.random()))
     }
   }

@@ -131,6 +131,9 @@ describe.runIf(runsWith('nginx') && runsWith('traefik'))('operators', { timeout:
   it('behind nginx have a limit for each client, get large requests, and serve a pod', async () => {
     await useNginx(NGINX_SITE)
     await expectSoundProxy(['127.0.0.5', '127.0.0.6'])
+    const headers = { 'transfer-encoding': 'chunked' }
+    const chunked = request(`${first.url}/secrets`, { method: 'POST', headers }).end('{}')
+    await expect(once(chunked, 'response')).rejects.toMatchObject({ code: 'ECONNRESET' })
     const pod = await devnet.machine.boot({ initdata: devnet.app.initdata })
     onTestFinished(pod.stop)
     expect(
