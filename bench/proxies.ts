@@ -101,8 +101,9 @@ export const natRows: Measure = async (proxy, { url }, honest) => {
         maxBytes: MAX_VIEW_BYTES,
         peer: proxy,
       }).catch(refusalAsNothing('TIMEOUT'))
-      // A helper repeats a request that has timed out.
-      const { status, retryAfter } = response ?? { status: 'timeout', retryAfter: 1 }
+      const status = response?.status ?? 'timeout'
+      // A helper repeats a request after a timeout or a proxy's 502.
+      const retryAfter = status === 'timeout' || status === 502 ? 1 : response?.retryAfter
       statuses.set(status, (statuses.get(status) ?? 0) + 1)
       if (status === 200) return
       if (retryAfter === undefined || performance.now() - started > MAX_RUN_MS)
