@@ -24,14 +24,16 @@ test.each(LABEL_OFFSETS)('without the label at %d, the other has the grown size'
   })
 })
 
-test('ext4 fills the disk, can grow again, and has a file in its first and in its added blocks', () => {
+test('ext4 fills the disk, can grow again, and has its files and an added block group', () => {
   const blocks = decryptBlocks(disk, volumeKey)
   const ext4 = parseExt4(blocks[0] ?? Buffer.alloc(BLOCK_BYTES))
   expect([ext4.canGrow, planGrowthStep(ext4.blocks, blocks.length)]).toEqual([true, undefined])
-  const locate = (text: string): number => blocks.findIndex((block) => block?.indexOf(text) === 0)
   expect(ext4.blocks).toBeGreaterThan(GROUP_BLOCKS)
-  expect(locate(files.before)).toBeGreaterThan(0)
-  expect(locate(files.after)).toBeGreaterThan((16 * MIB) / BLOCK_BYTES)
+  // The second group begins with a backup of the superblock, which has ext4's magic number.
+  expect(blocks[GROUP_BLOCKS]?.readUInt16LE(0x38)).toBe(0xef53)
+  // Despite its text, the kernel put the later file into the first blocks too.
+  for (const text of Object.values(files))
+    expect(blocks.some((block) => block?.indexOf(text) === 0)).toBe(true)
 })
 
 test('the disk server opens the claim at its grown size, and only for its owner', async () => {

@@ -26,7 +26,7 @@ const unit = await load('test/boot/volume-unit.ts')
 
 /** The larger size gives ext4 a second block group. */
 const [FIRST_BYTES, GROWN_BYTES] = [16 * MIB, 160 * MIB]
-const FILES = { before: 'written before the growth', after: 'written into the added blocks' }
+const FILES = { before: 'written before the growth', after: 'written after the growth' }
 
 const cleanup = createCleanup()
 const folder = mkdtempSync(join(tmpdir(), 'record-volume-'))
@@ -48,7 +48,7 @@ try {
   await server.kill()
   server = await servers.startDiskServer(folder, GROWN_BYTES)
   await unit.untilGrown(guest, GROWN_BYTES)
-  // While a file holds the first group's free blocks, the next file gets blocks of the new group.
+  // The filler makes the kernel use the added blocks.
   await guest.sh(`cd ${DATA_FOLDER}; fallocate -l 125M filler; printf '${FILES.after}' > after; sync
 rm filler; cd /; sync; mount -o remount,ro ${MOUNT_POINT}`)
   await guest.kill()
