@@ -85,7 +85,7 @@ async function start(name: string, services: Record<string, object>, strict = '0
 
 describe.runIf(runsCluster).concurrent('a Compose app', { timeout: TIMEOUT_MS }, () => {
   beforeAll(async () => {
-    cli = await locateCli(cleanup)
+    cli = await locateCli()
     cluster = await startCluster({ runtimes: RUNC_AS_KATA })
     cleanup.add(cluster.stop)
     image = cluster.push('node', await nodeImage({ Env: [PATH] }, { '/server.js': SERVER }))

@@ -16,6 +16,7 @@ import {
   type PrepareOptions,
   preparePod,
 } from '../release/prepare/prepare.ts'
+import { warnOfExposedSecrets } from '../release/publish/exposed-secrets.ts'
 import { openStandingWarnings, readAppId } from './standing-warnings.ts'
 import { createPaint, describeFindings, needsAttention, type Paint } from './terminal.ts'
 
@@ -52,6 +53,7 @@ export async function prepareReleaseFiles(
   const { podYaml } = prepared
   if (!isRefused && input.pod !== '-' && (input.out ?? input.check) === undefined)
     io.err('note: no release folder was written. To write one, add --out release')
+  if (!isRefused && input.out !== undefined) await warnOfExposedSecrets(io, input.out, input.key)
   if (input.json) {
     const first = findings.find(({ severity }) => severity === 'refuse')
     const error = first && { code: first.code, message: `${first.path}: ${first.message}` }

@@ -2,7 +2,7 @@
 import { parseUtf8 } from '../../sdk/bytes.ts'
 import { unlessRefused } from '../../sdk/errors.ts'
 import { decodeText } from '../../sdk/node/text.ts'
-import type { SealedValues } from '../secrets/values.ts'
+import type { OpenVariables } from '../secrets/variables.ts'
 import { parseDotenv } from './dotenv.ts'
 import type { Lock, LockedSecret } from './lock.ts'
 import type { Entry } from './project.ts'
@@ -33,7 +33,7 @@ export function listEditedSecrets(
   lock: Lock,
   { id, variables, isRaw = false }: Source,
   entry: Entry,
-  { values, isOld }: SealedValues,
+  { values, isOld }: OpenVariables,
 ): string[] | undefined {
   if (entry.kind !== 'file') return undefined
   const differs = (origin: string, value: string | undefined): string[] => {

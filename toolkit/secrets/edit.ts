@@ -39,7 +39,7 @@ import {
   type SecretsFiles,
   tooLarge,
 } from './transaction.ts'
-import { variablesOf } from './values.ts'
+import { variablesOf } from './variables.ts'
 
 export type { NewWallet, SecretsFiles }
 

@@ -4,7 +4,7 @@ import { fillPlaces } from '../../../policy/placeholders.ts'
 import { parseManifestFile } from '../../../policy/prepare/pod.ts'
 import { run } from '../../../toolkit/cli/program.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { readSealedValues } from '../../../toolkit/secrets/values.ts'
+import { openVariables } from '../../../toolkit/secrets/variables.ts'
 import { APP, configOf, decrypt, type Files } from '../release/kit.ts'
 
 export const INIT = 'init --compose compose.yaml --env-file .env'
@@ -99,7 +99,7 @@ export function appOf(sources: Files) {
     secrets,
     /** As the team's key opens them, for an app of another network. */
     sealed: async () =>
-      (await readSealedValues(ioOf(files), { config: 'eigenx.toml', release: 'release' })).values,
+      (await openVariables(ioOf(files), { config: 'eigenx.toml', release: 'release' })).values,
     /** @returns What the command said. */
     async run(line: string, stdin?: string) {
       const { code, said } = await attempt(line, stdin)

@@ -187,3 +187,19 @@ test.each([
     }),
   )
 })
+
+test('release prepare warns, because the job that publishes may have no secrets key', async () => {
+  const { code, said } = await checkout(appWith({ 'pod.yaml': manifestOf({ A: VALUE }) })).prepare()
+  expect([code, said]).toEqual([0, expect.stringContaining('SIGNER: its value is also public')])
+})
+
+test.each([
+  ['TZ', false],
+  ['DB_PASSWORD', true],
+])('%s that repeats its default in the Compose file is reported: %s', async (name, isReported) => {
+  const app = await converted({
+    'compose.yaml': `services: { app: { image: app, environment: { A: "\${${name}:-America/Los_Angeles}" } } }`,
+    '.env': `${name}=America/Los_Angeles`,
+  })
+  expect((await app.run(PREPARE)).includes('also public')).toBe(isReported)
+})

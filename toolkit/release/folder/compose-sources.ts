@@ -21,7 +21,7 @@ import {
 import { MAX_COMPOSE_BYTES } from '../../compose/yaml.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
 import type { SecretsFiles } from '../../secrets/transaction.ts'
-import { readSealedValues, type SealedValues } from '../../secrets/values.ts'
+import { type OpenVariables, openVariables } from '../../secrets/variables.ts'
 import { fromHere, readEntry } from './compose-entries.ts'
 import { LOCK_FILE, readAppLock } from './compose-lock.ts'
 import { POD_FILE } from './folder.ts'
@@ -64,7 +64,7 @@ export function formatInit({ folder, lock }: LockedApp): string {
 export async function compareSources(
   io: Io,
   app: LockedApp,
-  sealed: SealedValues | undefined,
+  sealed: OpenVariables | undefined,
 ): Promise<Comparison> {
   const { folder, lock } = app
   const result: Comparison = {
@@ -157,7 +157,7 @@ export async function checkComposeSources(
     ({ id, kind }) => id.includes('${') || (!isQuiet && ['private', 'absent'].includes(kind)),
   )
   const sealed = needsValues
-    ? await readSealedValues(io, files).catch((error) => {
+    ? await openVariables(io, files).catch((error) => {
         if (error instanceof UsageError || isEigenxError(error)) return undefined
         throw error
       })

@@ -36,7 +36,7 @@ export function findPublishedTarget(
   const targets = neighbours
     .filter(({ value }) => value.kind === 'Service')
     .flatMap(({ value }) => [asRecord(value.spec).ports ?? []].flat().map(asRecord))
-    .flatMap((one) => (isTcp(one) && one.port === port ? [one.targetPort ?? port] : []))
+    .flatMap((one): unknown[] => (isTcp(one) && one.port === port ? [one.targetPort ?? port] : []))
   const target = tcpPortsOf(pod).find(
     ({ name, containerPort }) => targets.includes(containerPort) || targets.includes(name),
   )

@@ -12,9 +12,14 @@ import { needs } from '../../chain/confirmations.ts'
 import { type Io, readIfThere } from '../../io.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
 import { isSearched, searchText } from '../../secrets/exposure.ts'
-import type { SealedValues } from '../../secrets/readable.ts'
+import { readSealedValues, type SealedValues } from '../../secrets/readable.ts'
 import { LOCK_FILE, readPublicNames } from '../folder/compose-lock.ts'
-import { POD_FILE, type ReleaseFolder, readReleaseFolder } from '../folder/folder.ts'
+import {
+  POD_FILE,
+  type ReleaseFolder,
+  readFolderConfig,
+  readReleaseFolder,
+} from '../folder/folder.ts'
 import { hasOption } from '../folder/list-settings.ts'
 import {
   listManifestTexts,
@@ -23,6 +28,8 @@ import {
   type PublicText,
 } from '../folder/public-texts.ts'
 import { readSources } from '../folder/sources.ts'
+import type { Notice } from './checks.ts'
+import { describeNotice } from './outcome-text.ts'
 import type { Outcome, PublishOptions } from './publish.ts'
 
 /**
@@ -67,6 +74,19 @@ export async function checkExposedSecrets(
   const places = changes.map(({ name, detail }) => `${name}: ${detail}.`)
   for (const text of [...places, ...warnings]) options.onNotice?.({ level: 'warning', text })
   return undefined
+}
+
+/** For `release prepare`: the job that publishes the folder may have no secrets key, and then checks nothing. */
+export async function warnOfExposedSecrets(
+  io: Io,
+  path: string,
+  key: string | undefined,
+): Promise<void> {
+  const { config } = (await readFolderConfig(io, path).catch(() => undefined)) ?? {}
+  if (config === undefined) return
+  const values = await readSealedValues(io, { release: path, key }, config)
+  const onNotice = (notice: Notice): void => io.err(describeNotice(notice))
+  await checkExposedSecrets(io, path, values, { allowPlainCredentials: true, onNotice })
 }
 
 /** One line for each secret, with the first place that has its value. No line quotes a value. */

@@ -13,7 +13,7 @@ import { type Lack, listLacks } from '../../../compose/reading.ts'
 import { DOTENV } from '../../../compose/sources.ts'
 import { type Io, UsageError } from '../../../io.ts'
 import type { ListedSecret } from '../../../secrets/listing.ts'
-import { readSealedValues, type SealedValues } from '../../../secrets/values.ts'
+import { type OpenVariables, openVariables } from '../../../secrets/variables.ts'
 import { parseReleaseSettings, readSettingsText, settingsPath } from '../../../settings/settings.ts'
 import { readAppLock, writeComposeLock } from '../../folder/compose-lock.ts'
 import { formatInit, type LockedApp, readComposeText } from '../../folder/compose-sources.ts'
@@ -55,7 +55,7 @@ async function follow(io: Io, request: Request): Promise<ListedSecret[]> {
   const folder = dirname(config)
   const lock = await readAppLock(io, config)
   const app = lock && { folder, lock }
-  const sealed = await readSealedValues(io, request)
+  const sealed = await openVariables(io, request)
   const owners = await readOwners(io, config, request.owner)
   const manifest = (await readAppManifest(io, config))?.text
   const withoutConversion = async (causes: readonly string[]): Promise<ListedSecret[]> => {
@@ -149,7 +149,7 @@ function acceptRemovals(io: Io, lacks: readonly Lack[]): void {
 }
 
 /** `deploy` would publish the value before the user could read a warning. @throws UsageError */
-function refuseNewPublic(app: LockedApp, { reading }: Converted, { values }: SealedValues): void {
+function refuseNewPublic(app: LockedApp, { reading }: Converted, { values }: OpenVariables): void {
   const { used, public: known } = app.lock.dotenv
   const names = reading.dotenv.public.filter(
     (name) => !known.includes(name) && (used.includes(name) || values.has(name)),

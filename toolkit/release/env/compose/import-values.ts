@@ -11,7 +11,7 @@ import { SyntaxFault } from '../../../compose/yaml.ts'
 import { type Io, UsageError } from '../../../io.ts'
 import type { ListedSecret } from '../../../secrets/listing.ts'
 import { oldValueError } from '../../../secrets/replaced.ts'
-import type { SealedValues } from '../../../secrets/values.ts'
+import type { OpenVariables } from '../../../secrets/variables.ts'
 import { writeComposeLock } from '../../folder/compose-lock.ts'
 import {
   compareSources,
@@ -27,7 +27,7 @@ import { credentialTest, type EnvFile } from './convert-project.ts'
 import { describeSkipped, sealValues } from './seal.ts'
 
 type Values = ReadonlyMap<string, string>
-type Context = { sealed: SealedValues; owners: readonly string[]; cause: string }
+type Context = { sealed: OpenVariables; owners: readonly string[]; cause: string }
 
 /** @throws UsageError if a source has an edit that only a conversion could apply */
 export async function importValues(

@@ -15,7 +15,7 @@ import { isMnemonicName } from '../../../secrets/entries.ts'
 import type { ListedSecret } from '../../../secrets/listing.ts'
 import { oldValueError } from '../../../secrets/replaced.ts'
 import { reviewSecret } from '../../../secrets/review.ts'
-import type { SealedValues } from '../../../secrets/values.ts'
+import type { OpenVariables } from '../../../secrets/variables.ts'
 import { readAppManifest } from '../manifest.ts'
 import type { ImportOptions } from '../options.ts'
 import { checkPlacesOf } from '../places.ts'
@@ -29,7 +29,7 @@ type Sealing = {
   conversion: Conversion
   reading: Reading
   lock: Lock | undefined
-  sealed: SealedValues
+  sealed: OpenVariables
 }
 
 export const isOfDotenv = ({ origins }: LockedSecret): boolean =>

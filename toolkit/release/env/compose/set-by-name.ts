@@ -4,7 +4,7 @@ import { utf8ToBytes } from '../../../../sdk/bytes.ts'
 import { rebuildTexts } from '../../../compose/edits.ts'
 import type { Io } from '../../../io.ts'
 import type { NewSecret, SecretsFiles } from '../../../secrets/edit.ts'
-import { readSealedValues } from '../../../secrets/values.ts'
+import { openVariables } from '../../../secrets/variables.ts'
 import { readAppLock, writeComposeLock } from '../../folder/compose-lock.ts'
 import { formatInit } from '../../folder/compose-sources.ts'
 import { needsConversion } from './import-values.ts'
@@ -21,7 +21,7 @@ export async function planSetByName(
   const lock = await readAppLock(io, files.config)
   if (lock === undefined) return { texts: [], finish: async () => {} }
   const app = { folder: dirname(files.config), lock }
-  const { values } = await readSealedValues(io, files)
+  const { values } = await openVariables(io, files)
   const value = Buffer.from(bytes).toString()
   const texts = rebuildTexts(lock, values, new Map([[name, value]]))
   return {

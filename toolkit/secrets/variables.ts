@@ -1,4 +1,4 @@
-/** The values of a folder's secrets, for a command that compares them with its sources. @module */
+/** The secrets that are variables, with their history, for a command that compares them with their sources. @module */
 import { parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { readEigenxToml } from '../eigenx-toml.ts'
 import type { Io } from '../io.ts'
@@ -7,7 +7,7 @@ import { type Replaced, wasReplaced } from './replaced.ts'
 import { unlockSecrets } from './store.ts'
 import type { SecretsFiles } from './transaction.ts'
 
-export type SealedValues = {
+export type OpenVariables = {
   /** By name. CDH resources are left out. */
   values: ReadonlyMap<string, string>
   /** Whether the secret had this value before, and has another one now, or none. */
@@ -26,7 +26,7 @@ export const variablesOf = (entries: Readonly<Record<string, string>>): Map<stri
   )
 
 /** @throws UsageError if the user's key does not open the secrets */
-export async function readSealedValues(io: Io, files: SecretsFiles): Promise<SealedValues> {
+export async function openVariables(io: Io, files: SecretsFiles): Promise<OpenVariables> {
   const { appId, operators } = parseStoredEigenxToml(await readEigenxToml(io, files.config))
   const app = { appId, masterPublicKey: operators.masterPublicKey ?? '' }
   const { vault } = (await unlockSecrets(io, files.release, { ...files, app })) ?? {}
