@@ -99,7 +99,7 @@ function relay(app, reply, response) {
 function tunnel(app, request, client, head) {
   const hsts = Object.entries(hstsHeader(app.domain)).flat();
   const close = () => client.destroy();
-  const refuse = (status) => void client.end(formatHead(`${status} Refused`, ["connection", "close"]), close);
+  const refuse = (status) => void client.end(formatHead(`${status} Refused`, ["connection", "close", ...hsts]), close);
   client.on("error", close);
   const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
   if (!isPath(request.url) || !isWebSocket || hasBody(request)) return void refuse(400);
