@@ -52,6 +52,7 @@ async function startApp(): Promise<void> {
 async function startPod() {
   const objects = parseAllDocuments(project.read('cluster/applied.yaml')).map((one) => one.toJS())
   const find = (kind: string) => objects.find((one) => one.kind === kind)
+  project.reportDiskServer(find('StatefulSet').metadata.name)
   project.reportPod(new Date(), new Date(0))
   await project.bootGuest()
   const initdata = parseInitdata(Buffer.from(project.read('app/release/initdata.toml')))

@@ -26,6 +26,8 @@ case "$*" in
   apply*) cat > draft; [ ! -e denial ] || { cat denial >&2; exit 1; }; mv draft applied.yaml ;;
   'get Deployment/'*) [ ! -e workload ] || cat workload ;;
   'get service/'*) cat service ;;
+  'get StatefulSet/'*) [ ! -e server ] || cat server ;;
+  'get pods --selector=eigenx.dev/disk-server='*) cat server-pods ;;
   'get pods'*) cat pods ;;
   'get events'*) echo '{"items":[]}' ;;
   logs*) cat log ;;
@@ -47,6 +49,7 @@ export async function createProject(devnet: Devnet) {
   write('app/network.toml', formatNetwork(await networkOf(devnet)))
   write('app/.env', 'MNEMONIC=\n')
   write('cluster/pods', '{"items":[]}')
+  write('cluster/server-pods', '{"items":[]}')
   write('cluster/log', '')
 
   const run = (line: string, onError?: (text: string) => void) =>
@@ -87,6 +90,15 @@ export async function createProject(devnet: Devnet) {
     write('cluster/pods', JSON.stringify({ items }))
   }
 
+  /** The cluster reports a ready disk server of this name. */
+  function reportDiskServer(name: string): void {
+    const [server = '', pods = ''] = Object.values(
+      readRecording()['StatefulSet, healthy']?.[0]?.responses ?? {},
+    ).map((json) => json.replaceAll(/"name":"app(?=["-])/g, `"name":"${name}`))
+    write('cluster/server', server)
+    write('cluster/server-pods', pods)
+  }
+
   /** A guest with the folder's initdata gets its key, and logs its wallet. @returns The wallet's address. */
   async function bootGuest(): Promise<string | undefined> {
     const initdata = parseInitdata(Buffer.from(read('app/release/initdata.toml')))
@@ -96,5 +108,5 @@ export async function createProject(devnet: Devnet) {
     await pod.stop()
     return evm[0]?.address
   }
-  return { at, read, write, run, reportPod, bootGuest }
+  return { at, read, write, run, reportPod, reportDiskServer, bootGuest }
 }
