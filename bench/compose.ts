@@ -35,5 +35,7 @@ export async function composeRows(): Promise<Row[]> {
     seconds.push((user + system) / 1e6)
   }
   const name = `convert, merge and seal ${SERVICES} services again`
-  return [{ name, value: median(seconds), unit: 's', budget: 1, note: `CPU time, median of ${RUNS}` }]
+  return [
+    { name, value: median(seconds), unit: 's', budget: 1, note: `CPU time, median of ${RUNS}` },
+  ]
 }

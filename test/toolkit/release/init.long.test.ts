@@ -436,7 +436,11 @@ it('init --compose and deploy release an app, its database and a proxy', async (
   await run(init.split(' '), { ...ioOf(files, lines), now: () => new Date() })
   expect(lines.join()).toContain('eigenx-tee deploy --env-file .env')
   const readImage = async () => ({ digest: `sha256:${'ee'.repeat(32)}`, config: { cmd: ['/app'] } })
-  const { publication, said } = await deployFiles(project.files, { envFile: '.env' }, { readImage, listFolder })
+  const { publication, said } = await deployFiles(
+    project.files,
+    { envFile: '.env' },
+    { readImage, listFolder },
+  )
   expect(publication?.status, said).toMatch(/^(?!refused)/)
   expect(
     await project.secrets(
