@@ -44,7 +44,7 @@ export const KMS = [
 const TOOLKIT = [
   ['built', 'io.ts'],
   ['app-label.ts', 'ignore-files.ts', 'lock.ts', 'terminal.ts', 'toml-edit.ts'],
-  ['eigenx-toml.ts', 'load-balancers.ts', 'logs', 'manager', 'oci'],
+  ['eigenx-toml.ts', 'live', 'load-balancers.ts', 'logs', 'manager', 'oci'],
   ['chain', 'image'],
   ['settings'],
   ['network', 'secrets'],

@@ -6,8 +6,9 @@ import { asRecord } from '../../../policy/prepare/resources.ts'
 import { tryJson } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
+import { printableLines } from '../../../sdk/node/printable.ts'
 import { findSidecarVersion } from '../../built/https-sidecar.ts'
-import { applyStrictness, type Change, missingFlags } from '../../chain/changes.ts'
+import { type Approvals, applyStrictness, type Change, missingFlags } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
 import { type Io, readIfThere } from '../../io.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
@@ -29,8 +30,17 @@ import {
 } from '../folder/public-texts.ts'
 import { readSources } from '../folder/sources.ts'
 import type { Notice } from './checks.ts'
-import { describeNotice } from './outcome-text.ts'
-import type { Outcome, PublishOptions } from './publish.ts'
+
+type Options = Approvals & {
+  onPlan?: (changes: readonly Change[]) => void
+  onNotice?: (notice: Notice) => void
+}
+type Refusal = {
+  status: 'refused'
+  app: Address
+  changes: readonly Change[]
+  missingFlags: readonly string[]
+}
 
 /**
  * Call it before the plan, which prints plain values, and before the cluster sees the manifest.
@@ -41,8 +51,8 @@ export async function checkExposedSecrets(
   io: Io,
   path: string,
   values: SealedValues,
-  options: PublishOptions,
-): Promise<Outcome | undefined> {
+  options: Options,
+): Promise<Refusal | undefined> {
   const searched = [...values].filter(([, value]) => isSearched(value))
   if (searched.length === 0) return undefined
   const folder = await readReleaseFolder(io, path)
@@ -85,7 +95,7 @@ export async function warnOfExposedSecrets(
   const { config } = (await readFolderConfig(io, path).catch(() => undefined)) ?? {}
   if (config === undefined) return
   const values = await readSealedValues(io, { release: path, key }, config)
-  const onNotice = (notice: Notice): void => io.err(describeNotice(notice))
+  const onNotice = ({ text }: Notice): void => io.err(printableLines(`warning: ${text}`))
   await checkExposedSecrets(io, path, values, { allowPlainCredentials: true, onNotice })
 }
 
