@@ -11,10 +11,12 @@ import { twinsInVitest } from './twin/swap.ts'
 const selected = selectTestFiles(selectedTiers())
 const unselected = listTestFiles().filter((path) => !selected.includes(path))
 
-/** Unit tests run much code briefly, so V8's inlining costs more CPU time than it saves. */
-const QUICK_COMPILER = '--no-turbo-inlining'
-const isOnlyUnit = selectedTiers().join() === 'unit'
-if (isOnlyUnit) setFlagsFromString(QUICK_COMPILER)
+/**
+ * Tests run much code briefly, and Node 20 spends more CPU time on optimizing that code than it saves.
+ * This budget is nine times the default. Newer versions have a quicker compiler, and reject the flag.
+ */
+const LATE_OPTIMIZER = process.version.startsWith('v20.') ? ['--interrupt-budget=600000'] : []
+for (const flag of LATE_OPTIMIZER) setFlagsFromString(flag)
 
 export default defineConfig({
   plugins: [
@@ -39,7 +41,7 @@ export default defineConfig({
       ...['--min-semi-space-size=64', '--max-semi-space-size=64'],
       // The workers leave no core idle for the collector's threads, and run old code again in later files.
       ...['--single-threaded-gc', '--no-flush-bytecode'],
-      ...(isOnlyUnit ? [QUICK_COMPILER] : []),
+      ...LATE_OPTIMIZER,
     ],
     sequence: { sequencer: SlowestFirst },
     typecheck: { enabled: false },

@@ -5,7 +5,11 @@ import { expectManifest } from '../../../../toolkit/release/rollout/expected.ts'
 import type { Kubectl } from '../../../../toolkit/release/rollout/kubectl.ts'
 import { observe } from '../../../../toolkit/release/rollout/observe.ts'
 import type { KeyRecords } from '../../../../toolkit/release/rollout/receipts.ts'
-import { type WatchDeps, watchRollout } from '../../../../toolkit/release/rollout/watch.ts'
+import {
+  type Observation,
+  type WatchDeps,
+  watchRollout,
+} from '../../../../toolkit/release/rollout/watch.ts'
 import { toYaml } from './manifests.ts'
 import type { State } from './recording.ts'
 import type { Situation } from './situations.ts'
@@ -43,16 +47,25 @@ export async function replay(situation: Situation, states: State[], options: Opt
   const cycle = (at: number) => states[Math.floor(at / STATE_SECONDS) % states.length] ?? first
   const { timeout = 600, stateAt = cycle } = options
   let seconds = 0
-  const run: Kubectl['run'] = async (args) => {
-    const out = stateAt(seconds).responses[args.join(' ')] ?? expect.unreachable(args.join(' '))
-    return { isOk: true, out, err: '' }
+  // A wait polls hundreds of times, and mostly gets the same responses.
+  const observations = new Map<State, Partial<Record<`${boolean}`, Promise<Observation>>>>()
+  const observeState = (isWide: boolean): Promise<Observation> => {
+    const state = stateAt(seconds)
+    const run: Kubectl['run'] = async (args) => {
+      const out = state.responses[args.join(' ')] ?? expect.unreachable(args.join(' '))
+      return { isOk: true, out, err: '' }
+    }
+    const known = observations.get(state)
+    const observation = known?.[`${isWide}`] ?? observe(run, manifest, isWide)
+    observations.set(state, { ...known, [`${isWide}`]: observation })
+    return observation
   }
   const notices: [seconds: number, line: string][] = []
   const deps: WatchDeps = {
     expected: expectManifest(manifest, ['--context=test']),
     // The recorded pods are newer than their manifest.
     change: { appliedAt: 0 },
-    observe: (isWide) => observe(run, manifest, isWide),
+    observe: observeState,
     readRecords: async () => recordsOf(situation.receipts, first.at),
     seconds: () => seconds,
     now: () => new Date(first.at + 1000 * seconds),
