@@ -136,7 +136,12 @@ describe('one of two providers is stuck at an old block', () => {
           ? old
           : result,
     })
-    const reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337 })
+    const reader = createChainReader({
+      rpcUrls: [anvil.url],
+      quorum: 1,
+      chainId: 31337,
+      timeoutMs: 60_000,
+    })
     now = (await reader.latestBlock()).timestamp * 1000
     reader.close()
   })

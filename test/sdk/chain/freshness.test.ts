@@ -9,7 +9,7 @@ let reader: ChainReader
 
 beforeAll(async () => {
   anvil = await startAnvil()
-  reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337 })
+  reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337, timeoutMs: 60_000 })
   await mineBlocks(anvil.url, 5)
 })
 

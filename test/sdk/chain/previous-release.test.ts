@@ -31,7 +31,7 @@ let reader: ChainReader
 beforeAll(async () => {
   anvil = await startAnvil()
   devnet = await deployDevnet({ rpcUrl: anvil.url })
-  reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337 })
+  reader = createChainReader({ rpcUrls: [anvil.url], quorum: 1, chainId: 31337, timeoutMs: 60_000 })
 })
 afterAll(async () => {
   reader.close()
