@@ -4,7 +4,7 @@
  * @module
  */
 import { isDeepStrictEqual } from 'node:util'
-import { qualifyImage } from '../../policy/image.ts'
+import { parseImageReference, qualifyImage } from '../../policy/image.ts'
 import { PLACEHOLDER_REGISTRY } from '../oci/placeholder.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -117,7 +117,8 @@ function mergeImage(versions: Versions, site: Site): unknown {
   const isPinned =
     base === undefined
       ? tagOf(ours) === tagOf(theirs) && !String(theirs).includes('@')
-      : String(ours).startsWith(`${theirs}@`) && /:[^/]*$/.test(String(theirs))
+      : String(ours).startsWith(`${theirs}@`) &&
+        parseImageReference(String(theirs))?.tag !== undefined
   // The user builds this image, and has named it with `deploy --image`.
   const isBuilt = String(theirs).startsWith(`${PLACEHOLDER_REGISTRY}/`) && base === undefined
   if (isPinned || isBuilt) return ours

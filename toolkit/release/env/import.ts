@@ -85,13 +85,13 @@ export async function importEnvFile(
   const { text: yaml = '' } =
     manifest ?? (await readAppManifest(io, config).catch(() => undefined)) ?? {}
   const used = listUsedSecrets(yaml)
-  const unused = [...stored].filter(
-    (name) =>
-      isVariableName(name) &&
-      !isMnemonicName(name) &&
-      !Object.hasOwn(values, name) &&
-      !used.has(name),
+  const absent = [...stored].filter(
+    (name) => isVariableName(name) && !isMnemonicName(name) && !Object.hasOwn(values, name),
   )
+  const inUse = absent.filter((name) => used.has(name))
+  const unused = absent.filter((name) => !used.has(name))
+  if (inUse.length > 0)
+    io.err(`note: not in ${source}, so the containers keep the sealed values: ${inUse.join(', ')}.`)
   if (unused.length > 0) io.err(describeUnused(source, unused))
   const added = secrets.filter(({ name }) => !stored.has(name))
   await noteSealedUrls(io, options, added)
