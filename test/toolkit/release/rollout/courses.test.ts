@@ -106,7 +106,7 @@ test('a podVM that cannot expand the short form of initdata is named as too old'
   const { edit, run } = open('Deployment, whose sandbox cannot be created')
   const old = edit(({ events }) => {
     for (const event of events)
-      event.message = `Failed to create pod sandbox: rpc error: code = Unknown desc = failed to create containerd task: failed to create shim task: "CreateSandboxRequest is blocked by policy: agent_policy:3: ${LACKS_RULES}"`
+      event.message = `Failed to create pod sandbox: rpc error: code = Unknown desc = failed to create containerd task: failed to create shim task: "CreateSandboxRequest is blocked by policy: /etc/kata-opa/default-policy.rego:3: ${LACKS_RULES}"`
   })
   const result = await run({ stateAt: () => old })
   expect(result.status).toBe('not-ready')
