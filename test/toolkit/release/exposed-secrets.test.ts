@@ -1,7 +1,7 @@
 /** A sealed value that is also in public text, and a password in SQL. */
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { searchText } from '../../../toolkit/secrets/exposure.ts'
-import { converted, IMPORT, PREPARE } from '../compose/follow-kit.ts'
+import { appOf, converted, IMPORT, PREPARE } from '../compose/follow-kit.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, manifestOf } from './deploy-kit.ts'
 import { APP, checkout, committed, configOf, type Files } from './kit.ts'
@@ -189,8 +189,8 @@ test.each([
 })
 
 test('release prepare warns, because the job that publishes may have no secrets key', async () => {
-  const { code, said } = await checkout(appWith({ 'pod.yaml': manifestOf({ A: VALUE }) })).prepare()
-  expect([code, said]).toEqual([0, expect.stringContaining('SIGNER: its value is also public')])
+  const app = appOf(appWith({ 'pod.yaml': manifestOf({ A: VALUE }) }))
+  expect(await app.run(PREPARE)).toContain('SIGNER: its value is also public')
 })
 
 test.each([

@@ -34,8 +34,9 @@ describe('[prepare]', () => {
     const keys = release.commands[0]?.options.map((option) =>
       option.name().replace(/^no-/, '').replaceAll('-', '_'),
     )
+    const withoutFlag = ['vcpus', 'disk_server_image', 'helper_access']
     const ofHttps = ['https', 'https_port', 'https_image', 'acme_directory']
-    expect(new Set([...(keys ?? []), 'vcpus', 'disk_server_image', ...ofHttps])).toEqual(
+    expect(new Set([...(keys ?? []), ...withoutFlag, ...ofHttps])).toEqual(
       new Set([...Object.keys(PrepareTable.shape), ...ofOneRun]),
     )
   })

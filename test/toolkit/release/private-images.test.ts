@@ -30,8 +30,8 @@ it('prepare asks whether an image is private, and reads its links only if a cont
   for (const volumeMounts of [[], [{ name: 'v', mountPath: '/v' }]])
     await readImages({ readImage } as unknown as Io, podYaml({}, [container({ volumeMounts })]), {})
   expect(readImage.mock.calls.map(([, depth]) => depth)).toEqual([
-    { links: false, access: true },
-    { links: true, access: true },
+    { links: false, access: true, folders: [] },
+    { links: true, access: true, folders: [] },
   ])
 })
 
