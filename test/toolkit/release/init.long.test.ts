@@ -129,7 +129,8 @@ it('status says which release a folder is', async () => {
     folderIsServed: true,
   })
   expect((await statusOf('v0')).text).toMatch(/v0 is an older one, 0 of .* no longer served/)
-  await follow(project, 'secrets set A pod.yaml --config app/eigenx.toml --release app/release')
+  project.files.token = 'example'
+  await follow(project, 'secrets set A token --config app/eigenx.toml --release app/release')
   expect((await statusOf('app/release')).text).toContain('but other secrets')
   await publish(project, 'app', 2, '--keep-previous 0')
   expect((await statusOf('v2')).text).toMatch(/the previous one, 2 of .* no longer served/)
@@ -243,7 +244,7 @@ it('a correct new app gets no warning', async () => {
   })
   for (const file of ['eigenx.toml', 'pod.yaml']) delete project.files[file]
   for (const line of [
-    'init --name quiet --image registry.example.com/app:1 --disclose --method aws-snp-nitrotpm',
+    'init --name quiet --image registry.example.com/app:1 --helper-access app --disclose --method aws-snp-nitrotpm',
     'secrets import .env',
     'release prepare --runtime-class kata-remote --image-config registry.example.com/app:1=image.json',
     'release publish --dry-run --no-probe',
