@@ -32,7 +32,7 @@ test(
   async () => {
     const state = await mkdtemp(join(tmpdir(), 'sim-'))
     onTestFinished(() => rm(state, { recursive: true, force: true }))
-    const sim = startChild('npm', ['run', 'sim', '--', '--operators', '1', '--state', state])
+    const sim = startChild('npm', ['run', 'sim', '--', '--operators', '2', '--state', state])
     onTestFinished(sim.remove)
     await sim.waitFor(/Ctrl-C/, DEVNET_START_MS)
     sim.interrupt()
