@@ -140,11 +140,10 @@ function describeVm({ hardware, vtpm, vm }: PodVmClaims, missing?: VcekId): Doct
       ? [`PCR${index} ${bytesToHex(value)}`]
       : [],
   )
+  const finding = describeEvidence(`${processor} below an Azure paravisor, ${paravisor}`, missing)
   return [
-    {
-      hint: 'Operators must list this paravisor (attestation.azure).',
-      ...describeEvidence(`${processor} below an Azure paravisor, ${paravisor}`, missing),
-    },
+    // The preflight's script reads these fields in their order.
+    { ...finding, hint: finding.hint ?? 'Operators must list this paravisor (attestation.azure).' },
     ...describeLimits(hardware),
     {
       subject: 'vtpm',
