@@ -11,7 +11,7 @@ type App = Pick<Earlier, 'mayPublish'> & {
   lock: Lock | undefined
   /** The absolute path at which the lock file's sources begin. */
   folder: string
-  /** The text of pod.yaml, and the secrets that it names. */
+  /** The text of pod.yaml, and without a lock file the secrets that it names. */
   manifest: string
   used: ReadonlySet<string>
   /** By name, the values that are sealed. */

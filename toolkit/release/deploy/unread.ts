@@ -1,6 +1,6 @@
 /** Names the files of the app's folder that `deploy` does not read, although a user may expect it to. @module */
 import type { Io } from '../../io.ts'
-import { readAppLock } from '../folder/compose-lock.ts'
+import { hasAppLock } from '../folder/compose-lock.ts'
 import { DEFAULT_ENV_FILE, END_OF_VARIABLES } from '../prepare/deployment.ts'
 
 const COMPOSE_NAME = /^(?:docker-)?compose\.ya?ml$/
@@ -20,7 +20,7 @@ export async function warnOfUnread(
   const compose = names.find((name) => COMPOSE_NAME.test(name))
   // A staging folder has no Compose file, but only a conversion writes names in this style.
   const hasSource = compose !== undefined || /^metadata: \{ name: /m.test(manifest)
-  if (isConverted && hasSource && (await readAppLock(io, config)) === undefined)
+  if (isConverted && hasSource && !(await hasAppLock(io, config)))
     io.err(
       `warning: the pod gets no edit of ${compose ?? 'its Compose file'}, or of a file that it names. To follow them, run "eigenx-tee init --compose ${compose ?? 'FILE'}${envFile === undefined ? '' : ' --env-file FILE'}" once.`,
     )

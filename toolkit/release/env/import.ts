@@ -9,7 +9,7 @@ import { ENV_FILE, parseEnvFile } from '../../secrets/env-file.ts'
 import { type ListedSecret, listStored } from '../../secrets/listing.ts'
 import { readSecrets } from '../../secrets/store.ts'
 import { hasGuardedStart } from '../../settings/settings.ts'
-import { readAppLock } from '../folder/compose-lock.ts'
+import { hasAppLock } from '../folder/compose-lock.ts'
 import { listNames, listSealedNames } from '../prepare/deployment.ts'
 import { readEnvFile } from './compose/convert-project.ts'
 import { followCompose } from './compose/follow.ts'
@@ -37,7 +37,7 @@ export async function importEnvFile(
   options: ImportOptions,
 ): Promise<ListedSecret[]> {
   const { config, delivery } = options
-  if ((await readAppLock(io, config)) !== undefined)
+  if (await hasAppLock(io, config))
     return followCompose(io, { ...options, env: await readEnvFile(io, file) })
   const source = file === '-' ? 'standard input' : printable(file)
   const text = await readTextInput(io, file, ENV_FILE)

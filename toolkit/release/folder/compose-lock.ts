@@ -10,11 +10,19 @@ const LIMIT = { field: 'a lock file', maxBytes: MAX_LOCK_BYTES }
 const decode = (bytes: Uint8Array): string =>
   new TextDecoder().decode(bytes).replaceAll('\r\n', '\n')
 
-/** @param config - The path of the app's eigenx.toml. A file of another name is another app's. @throws UsageError */
+/** @param config - The path of the app's eigenx.toml. A file of another name is another app's. */
+const readLockText = async (io: Io, config: string): Promise<string | undefined> =>
+  basename(config) === 'eigenx.toml'
+    ? readIfThere(io, join(dirname(config), LOCK_FILE), LIMIT, decode)
+    : undefined
+
+export const hasAppLock = async (io: Io, config: string): Promise<boolean> =>
+  (await readLockText(io, config)) !== undefined
+
+/** @throws UsageError */
 export async function readAppLock(io: Io, config: string): Promise<Lock | undefined> {
-  if (basename(config) !== 'eigenx.toml') return undefined
   const path = join(dirname(config), LOCK_FILE)
-  const text = await readIfThere(io, path, LIMIT, decode)
+  const text = await readLockText(io, config)
   const lock = text === undefined ? undefined : parseLock(text)
   if (typeof lock !== 'string') return lock
   throw new UsageError(

@@ -78,7 +78,7 @@ async function follow(io: Io, request: Request): Promise<ListedSecret[]> {
     lock,
     folder: resolve(folder, lock?.folder ?? '.'),
     manifest: manifest ?? '',
-    used: listUsedSecrets(manifest ?? ''),
+    used: lock ? new Set() : listUsedSecrets(manifest ?? ''),
     sealed: sealed.values,
     mayPublish: request.setup !== undefined,
   })

@@ -148,10 +148,12 @@ async function clearLeftovers(
   { lock, sealed }: Sealing,
   current: ReadonlySet<string>,
 ): Promise<void> {
-  const used = listUsedSecrets((await readAppManifest(io, options.config))?.text ?? '')
-  const unused = [...sealed.values.keys()].filter(
-    (name) => !current.has(name) && !used.has(name) && !isMnemonicName(name),
+  const left = [...sealed.values.keys()].filter(
+    (name) => !current.has(name) && !isMnemonicName(name),
   )
+  if (left.length === 0) return
+  const used = listUsedSecrets((await readAppManifest(io, options.config))?.text ?? '')
+  const unused = left.filter((name) => !used.has(name))
   const texts = unused.filter((name) =>
     lock?.secrets.some((one) => one.name === name && one.origins.every(isTextOrigin)),
   )
