@@ -40,13 +40,20 @@ export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: 
     name,
     path: pathOfId(folder, id, variables),
   }))
+  const pinned = new Set(
+    lock.sources.flatMap(({ id, kind }) => (kind === 'public' || kind === 'folder' ? id : [])),
+  )
   return {
     locked: lock.secrets,
     sealed,
     sealedFiles: [...lock.sealedFiles, ...byUser],
     mounts,
+    pinned,
+    dataPaths: folders
+      .filter(({ id, name }) => !pinned.has(id) || mounts.some(({ subPath }) => subPath === name))
+      .flatMap(({ path }) => path ?? []),
     dataFolderOf: ({ id, path }) => {
-      if (lock.sources.some((one) => one.id === id && one.kind === 'folder')) return undefined
+      if (pinned.has(id)) return undefined
       const own = folders.find((one) => one.id === id) ?? folders.find((one) => one.path === path)
       // A mount of the whole project says nothing about its subfolders.
       const above = folders.find(

@@ -10,7 +10,7 @@ import { isInProject, type Mount } from './mounts.ts'
 import { type Location, type Reader, show } from './reader.ts'
 import { formatValue, mountId } from './sealing.ts'
 import { MARK } from './secrets.ts'
-import { childId, fileOrigin } from './sources.ts'
+import { childId, fileOrigin, isBelow } from './sources.ts'
 import type { Node } from './yaml.ts'
 
 /** `isLiteral`: the guard must not search the text for placeholders. `path` is empty for a single file. */
@@ -131,7 +131,22 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
     return { ...file, text: formatFile(reader, reader.secrets.mark(secret), place) }
   }
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
+  if (!mayPin(reader, local))
+    return reader.refuse(
+      node,
+      `A local run may have written ${written}, and a pinned file is public. Remove the file, or repeat "init" to pin it.`,
+    )
   return { ...file, text: formatFile(reader, text, place), isLiteral: isLiteral(text) }
+}
+
+/** `deploy` would publish a file of a local run before the user could read a warning. */
+function mayPin({ project, findings }: Reader, { id, path }: Location): boolean {
+  const { mayPublish, pinned } = project.earlier ?? {}
+  if (mayPublish || pinned === undefined || pinned.has(id)) return true
+  // A mount of the whole project says nothing about its files.
+  return ![...findings.writable].some(
+    (folder) => isBelow(path, folder) && !isBelow(`${project.folder}/`, folder),
+  )
 }
 
 const isLiteral = (template: string): boolean =>

@@ -19,6 +19,10 @@ export type Earlier = EarlierSecrets & {
    * @returns The folder in the volume, if the path or a folder above it has ever been one, and is not pinned.
    */
   dataFolderOf: (local: { id: string; path: string }, usual: string) => string | undefined
+  /** The ids of the files and folders that the last conversion pinned. Unknown without a lock file. */
+  pinned?: ReadonlySet<string>
+  /** The local paths of all folders of the volume, also of former ones that are not pinned. */
+  dataPaths?: readonly string[]
   /** The command is `init`, whose output the user reads before anything is published. */
   mayPublish: boolean
 }

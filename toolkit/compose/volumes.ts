@@ -6,7 +6,7 @@ import { type Definitions, type Mount, readMounts } from './mounts.ts'
 import { type Reader, show } from './reader.ts'
 import { mountId } from './sealing.ts'
 import { type Service, toLabel, uniqueName } from './services.ts'
-import { hasFiles } from './sources.ts'
+import { hasFiles, isBelow } from './sources.ts'
 
 type VolumeMount = { name: string; mountPath: string; subPath?: string; readOnly?: true }
 type Local = Extract<Mount['source'], { kind: 'local' }>
@@ -101,13 +101,16 @@ function findFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string
     (one) =>
       one.source.kind === 'local' &&
       !one.isReadOnly &&
-      source.path.startsWith(`${one.source.path}/`),
+      (isBelow(source.path, one.source.path) || isBelow(one.source.path, source.path)),
   )
+  if (isWritable) reader.findings.writable.add(source.path)
   // A local run fills a folder of the volume with private files. So only `init` pins one, on request.
   const staysData = kept !== undefined && (isWritable || isShared || !earlier?.mayPublish)
   const isFilled = entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
   if (isFilled && !isData && !staysData) return undefined
-  const isLasting = isWritable || isShared || staysData
+  // A pinned folder is empty in a checkout that lacks its private files.
+  const isEmptied = !isData && earlier?.pinned?.has(source.id)
+  const isLasting = !isEmptied && (isWritable || isShared || staysData)
   reader.record(source, { kind: isLasting ? 'data' : 'empty' })
   if (isLasting) reader.findings.dataFolders.set(source.id, kept ?? usual)
   if (isFilled) reader.differ(isData ? 'not-copied' : 'not-pinned', source.written)

@@ -360,3 +360,39 @@ describe('a variable that was empty, and that a container gets whole', () => {
     expect(said).not.toContain('only through a conversion')
   })
 })
+
+describe('an import that cannot convert', () => {
+  async function fromPipe(body: string, dotenv: string) {
+    const app = appOf({ '.env': dotenv })
+    await app.run('init --compose - --env-file .env', one(body))
+    return app
+  }
+
+  it('does not bring a replaced key back under another name', async () => {
+    const app = await fromPipe(
+      '    env_file: .env\n',
+      'API_KEY=example-leaked\nJOB_KEY=example-job',
+    )
+    await app.run('secrets set API_KEY', 'example-new')
+    app.files['.env'] = 'API_KEY=example-new\nJOB_KEY=example-leaked'
+    expect(await app.refused(IMPORT)).toContain('old value of JOB_KEY')
+  })
+
+  it('does not empty a variable on which a text depends', async () => {
+    const app = await fromPipe('    environment: { SKIP_LOGIN: "${DEMO:+yes}" }\n', 'DEMO=1')
+    app.files['.env'] = 'DEMO='
+    expect(await app.refused(`${IMPORT} --allow-empty`)).toContain('edits of DEMO in .env')
+  })
+
+  it('keeps a sealed file of a writable folder that is empty in this checkout', async () => {
+    const app = await converted({
+      'compose.yaml': one('    volumes: [./certs:/etc/certs]\n'),
+      '.env': '',
+      'certs/.gitkeep': '',
+      'certs/tls.key': 'example-key',
+    })
+    delete app.files['certs/tls.key']
+    await app.run(IMPORT)
+    expect(app.pod().app?.['/etc/certs/tls.key']).toBe('example-key')
+  })
+})

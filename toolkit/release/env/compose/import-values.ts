@@ -24,7 +24,7 @@ import { addToContainer, readAppManifest } from '../manifest.ts'
 import type { ImportOptions } from '../options.ts'
 import { listUsedSecrets } from '../used-secrets.ts'
 import { credentialTest, type EnvFile } from './convert-project.ts'
-import { describeSkipped, sealValues } from './seal.ts'
+import { describeSkipped, isStale, sealValues } from './seal.ts'
 
 type Values = ReadonlyMap<string, string>
 type Context = { sealed: OpenVariables; owners: readonly string[]; cause: string }
@@ -70,7 +70,9 @@ export async function importValues(
       value,
     ]),
   )
-  const returning = [...values].flatMap(([name, value]) => (sealed.isOld(name, value) ? name : []))
+  const returning = [...values].flatMap(([name, value]) =>
+    isStale(sealed, name, value) ? name : [],
+  )
   if (returning.length > 0) throw oldValueError(env.name, returning)
   const all = new Map([...values, ...rebuildTexts(lock, sealed.values, values)])
   const listed = await sealValues(io, options, all)
@@ -127,7 +129,7 @@ export function parseComposeEnv(io: Io, env: EnvFile, earlier: Values = new Map(
 
 /**
  * Whether the manifest would differ with the variable's new value: it is an image's tag or a path,
- * or a default applied in its place.
+ * or a default applied in its place, or may apply now.
  * @param before - The value that is sealed.
  */
 export function needsConversion(
@@ -136,7 +138,8 @@ export function needsConversion(
   [before = '', value]: readonly [before: string | undefined, value: string],
 ): boolean {
   if (dotenv.unset.includes(name)) return value !== ''
-  return before !== value && dotenv.decisive.includes(name)
+  const isEmptied = value === '' && dotenv.used.includes(name)
+  return before !== value && (isEmptied || dotenv.decisive.includes(name))
 }
 
 /** A new variable gets a name that no secret of another source has. */

@@ -35,6 +35,13 @@ type Sealing = {
 export const isOfDotenv = ({ origins }: LockedSecret): boolean =>
   origins.some((one) => dotenvNameOf(one) !== undefined)
 
+/** A stale file may also bring a leaked key back under another name. Short settings repeat by chance. */
+export const isStale = (sealed: OpenVariables, name: string, value: string): boolean =>
+  sealed.isOld(name, value) ||
+  (value !== sealed.values.get(name) &&
+    (value.length >= MIN_UNIQUE_VALUE || holdsCredential(name, value)) &&
+    sealed.isRetired(value))
+
 /** Call it after pod.yaml is updated. @throws UsageError, such as ReplacedValueError */
 export async function sealConversion(
   io: Io,
@@ -44,14 +51,7 @@ export async function sealConversion(
   const { conversion, reading, lock, sealed } = sealing
   const secrets = options.env ? conversion.secrets : await chooseUnasked(io, options, sealing)
   const setByName = new Set(lock?.secrets.flatMap((one) => (one.isSetByName ? one.name : [])))
-  // A stale file may bring a leaked key back under a new name. Short settings repeat by chance.
-  const old = secrets.filter(
-    ({ name, value = '' }) =>
-      sealed.isOld(name, value) ||
-      (value !== sealed.values.get(name) &&
-        (value.length >= MIN_UNIQUE_VALUE || holdsCredential(name, value)) &&
-        sealed.isRetired(value)),
-  )
+  const old = secrets.filter(({ name, value = '' }) => isStale(sealed, name, value))
   // Before the lock file, `secrets set` was the only way to change such a secret.
   const outlasted = old.filter(
     (one) => !isOfDotenv(one) && sealed.values.has(one.name) && (!lock || setByName.has(one.name)),
