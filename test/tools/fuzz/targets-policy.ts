@@ -4,7 +4,8 @@ import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { formatHosts } from '../../../policy/hosts.ts'
 import { parseImageReference } from '../../../policy/image.ts'
 import { decodeBasicString } from '../../../policy/initdata/basic-string.ts'
-import { encodeInitdata, parseInitdata } from '../../../policy/initdata/parse.ts'
+import { encodeInitdata, parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
+import { expandInitdata, shortenInitdata } from '../../../policy/initdata/short-form.ts'
 import { readStrictJson } from '../../../policy/json.ts'
 import { PIN_KEYS, releaseDemand } from '../../../policy/judge/release.ts'
 import { parseTcbFloor } from '../../../policy/judge/tcb-floor.ts'
@@ -12,6 +13,7 @@ import { checkPod, parsePod } from '../../../policy/prepare/pod.ts'
 import { prepareRelease } from '../../../policy/prepare/prepare.ts'
 import { analysePolicy } from '../../../policy/read/analyse.ts'
 import { joinPolicy, splitPolicy } from '../../../policy/read/rego.ts'
+import { EIGENX_RULES } from '../../../policy/rule-sets/eigenx/rules.ts'
 import { equalBytes, utf8ToBytes } from '../../../sdk/bytes.ts'
 import {
   JSON_TOKENS,
@@ -24,6 +26,8 @@ import {
   textOf,
   textual,
   total,
+  Unfaithful,
+  type Verdict,
 } from './kit.ts'
 
 const pinKeys: readonly string[] = Object.values(PIN_KEYS)
@@ -86,6 +90,31 @@ function released() {
     files: { 'eigenx.toml': `version = 1\napp_id = "${APP}"\n` },
   })
   return prepared
+}
+
+function shortForms(): Uint8Array[] {
+  const policy = `${EIGENX_RULES}\npolicy_data := {"a": "$& é"}\n`
+  const data = { 'aa.toml': 'a = "\\"\r\n', 'cdh.toml': '[kbc]\n', 'policy.rego': policy }
+  const full = parseInitdata(utf8ToBytes(stringifyInitdata({ algorithm: 'sha384', data })))
+  const { toml, received } = shortenInitdata(full)
+  return [toml, received]
+}
+
+/** A guest keeps the short form's other files, writes the expanded policy, and measures the full form. */
+function checkExpansion(bytes: Uint8Array): Verdict {
+  const short = parseInitdata(bytes)
+  const full = expandInitdata(short)
+  if (full === short) return 'refused'
+  const policy = full.data['policy.rego']
+  const enforced = { ...Object(parseToml(textOf(short.toml)).data), 'policy.rego': policy }
+  if (
+    !policy?.startsWith(`${EIGENX_RULES}\n`) ||
+    !same(parseToml(textOf(full.toml)).data, enforced)
+  )
+    throw new Unfaithful('the guest enforces other files than it measures')
+  if (!equalBytes(shortenInitdata(full).toml, short.toml))
+    throw new Unfaithful('two short forms have one full form')
+  return 'accepted'
 }
 
 const EIGENX_TOML = `version = 1
@@ -273,6 +302,13 @@ export const POLICY_TARGETS: readonly Target[] = [
     ],
     4,
   ),
+  {
+    name: 'initdata-short-form',
+    seeds: shortForms,
+    dictionary: [...TOML_TOKENS, '\\n', '\\r', '\\u0070', '\\ud800', '\\u007f', '"z.toml" = ""\n'],
+    prepare: () => checkExpansion,
+    cost: 1,
+  },
   textual(
     'toml-basic-string',
     ['"a\\n\\"b\\" \\\\ \\u007f é"'],
