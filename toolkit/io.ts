@@ -44,6 +44,8 @@ export type Io = {
   readFile: (path: string, limit: ReadLimit) => Promise<Uint8Array>
   /** The names in a folder; `undefined` if the path is not a folder. */
   listFolder: (path: string) => Promise<readonly string[] | undefined>
+  /** Follows symbolic links. `undefined` if that fails. */
+  stat?: (path: string) => Promise<{ realPath: string; mode: number; uid: number } | undefined>
   readStdin: (limit: ReadLimit) => Promise<Uint8Array>
   /** Writes atomically, with mode 600. */
   writeFile: (path: string, content: string | Uint8Array) => Promise<void>

@@ -3,7 +3,7 @@
  * The entry point of `eigenx-tee`, the full command line.
  * @module
  */
-import { mkdir, readdir, stat } from 'node:fs/promises'
+import { mkdir, readdir, realpath, stat } from 'node:fs/promises'
 import { isatty } from 'node:tty'
 import { openOutput } from '../../sdk/node/command-line.ts'
 import {
@@ -38,6 +38,11 @@ const io: Io = {
     }),
   readFile: readFileBounded,
   listFolder: async (path) => ((await stat(path)).isDirectory() ? readdir(path) : undefined),
+  stat: (path) =>
+    Promise.all([realpath(path), stat(path)]).then(
+      ([realPath, { mode, uid }]) => ({ realPath, mode, uid }),
+      () => undefined,
+    ),
   readStdin: (limit) => collectBounded(process.stdin, limit),
   // The output may be a decrypted secret, and the file may already exist with wider permissions.
   writeFile: writePrivateFile,

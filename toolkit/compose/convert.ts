@@ -37,7 +37,7 @@ export type Conversion = {
   manifest: string
   /** One message for each way in which the pod differs from the Compose file. */
   differences: string[]
-  /** Those of them that every conversion must repeat, because the pod lacks a part of a file. */
+  /** Those of them that are printed whenever they apply, such as that the pod lacks a part of a file. */
   lasting: string[]
   /** Those that the pod gets, and the other variables of `.env`. */
   secrets: NamedSecret[]
@@ -69,11 +69,12 @@ export function convertCompose(project: Project): Attempt {
   const { earlier = NOTHING_EARLIER } = project
   // A secret's name depends on all other secrets, so a first pass collects them.
   const first = new Reader(project)
-  if (attempt(first) === undefined) return refusalOf(first)
+  const isRefused = attempt(first) === undefined
   const { sealedFiles, sources } = first.findings
   // One mount may have pinned a file that a later mount seals.
   if ([...sources.values()].some(({ id, fingerprint }) => fingerprint && sealedFiles.has(id)))
     return convertCompose({ ...project, earlier: { ...earlier, sealedFiles: [...sealedFiles] } })
+  if (isRefused) return refusalOf(first)
   const secrets = assignNames([...first.secrets.named.values()], earlier)
   const names = secrets.flatMap(({ name, origins }) => origins.map((one) => [one, name] as const))
   const root = new Reader(project, new Map(names))

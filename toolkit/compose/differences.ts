@@ -5,6 +5,9 @@ const GUIDE = 'docs/how-to/port-an-app.md'
 const RUN_ONCE =
   'To run a job once at the pod’s start, let another service depend on it with "condition: service_completed_successfully".'
 
+export const describeUncopied = (paths: string): string =>
+  `warning: the pod gets a folder of the volume, and none of the local files, for ${paths}. To pin the files, which makes them public, add :ro to every mount that overlaps that folder, and repeat "init". If the app must write there, see docs/how-to/change-a-compose-app.md#mounted-files-and-folders`
+
 /** Each text gets the list of its cases. They are printed in this order, so warnings come last. */
 const DIFFERENCES = {
   open: (ports) => `Open ports, behind a Service: ${ports}. The host can read plain HTTP there.`,
@@ -80,10 +83,7 @@ const DIFFERENCES = {
     `warning: a pod ignores an image’s HEALTHCHECK, so nothing waits until ${names} is healthy. Add a startupProbe.`,
   'own-hosts': (names) =>
     `warning: your own hosts can mount the volume in one main container, and in no sidecar, so "deploy" refuses the mounts of ${names}. Make one service an app of its own, or use a peer pod.`,
-  'not-copied': (paths) =>
-    `warning: the local files of ${paths} are not copied to the volume. To pin them as public files, mount them with :ro, and repeat "init".`,
-  'not-pinned': (paths) =>
-    `warning: ${paths} stays a folder of the volume, so the pod does not get its local files. To pin them as public files, mount them with :ro, and repeat "init".`,
+  'not-copied': describeUncopied,
   'maybe-file': (paths) =>
     `warning: ${paths} does not exist, so it becomes a folder, as in Docker.`,
   external: (names) => `warning: the data of the external volume ${names} is not copied.`,
@@ -97,6 +97,8 @@ const DIFFERENCES = {
   override: (file) => `warning: ${file} was not read. ${MERGE_FIRST}`,
   'user-data': (parts) =>
     `warning: the pod may exceed the user data of AWS. Its largest parts are ${parts}. Move long commands and values into configs or the image.`,
+  'maybe-private': (files) =>
+    `warning: these files may be private, and their text is now public in pod.yaml and the lock file: ${files}. To seal a file, list it under "secrets" in the Compose file, and repeat "init" before you commit or deploy.`,
 } satisfies Record<string, (cases: string) => string>
 
 export type Difference = keyof typeof DIFFERENCES
@@ -104,7 +106,7 @@ export type Difference = keyof typeof DIFFERENCES
 /** Their cases are commands, each on a line of its own. */
 const AS_LINES: readonly string[] = ['build', 'to-set'] satisfies Difference[]
 
-export const LASTING: readonly Difference[] = ['override', 'dollar', 'not-pinned']
+export const LASTING: readonly Difference[] = ['override', 'dollar', 'not-copied', 'maybe-private']
 
 export function describeDifferences(
   found: ReadonlyMap<string, ReadonlySet<string>>,

@@ -40,8 +40,10 @@ export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: 
     name,
     path: pathOfId(folder, id, variables),
   }))
-  const pinned = new Set(
-    lock.sources.flatMap(({ id, kind }) => (kind === 'public' || kind === 'folder' ? id : [])),
+  const pinned = new Map(
+    lock.sources
+      .filter(({ kind }) => kind === 'public' || kind === 'folder')
+      .map(({ id }) => [id, pathOfId(folder, id, variables)]),
   )
   return {
     locked: lock.secrets,

@@ -131,22 +131,27 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
     return { ...file, text: formatFile(reader, reader.secrets.mark(secret), place) }
   }
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
-  if (!mayPin(reader, local))
-    return reader.refuse(
-      node,
-      `A local run may have written ${written}, and a pinned file is public. Remove the file, or repeat "init" to pin it.`,
-    )
+  checkPin(reader, node, local)
   return { ...file, text: formatFile(reader, text, place), isLiteral: isLiteral(text) }
 }
 
-/** `deploy` would publish a file of a local run before the user could read a warning. */
-function mayPin({ project, findings }: Reader, { id, path }: Location): boolean {
+/** Only `init` newly pins a file that may be private: `deploy` would publish it before the user could read a warning. */
+function checkPin(reader: Reader, node: Node, { id, path, written }: LocalFile): void {
+  const { project, findings } = reader
   const { mayPublish, pinned } = project.earlier ?? {}
-  if (mayPublish || pinned === undefined || pinned.has(id)) return true
+  if (pinned?.has(id) && (pinned.get(id) ?? path) === path) return
   // A mount of the whole project says nothing about its files.
-  return ![...findings.writable].some(
+  const isData = [...findings.dataPaths].some(
     (folder) => isBelow(path, folder) && !isBelow(`${project.folder}/`, folder),
   )
+  const reason = isData ? 'its folder is or was part of the volume' : project.whyPrivate?.(path)
+  if (reason === undefined) return
+  if (mayPublish || pinned === undefined) reader.differ('maybe-private', `${written} (${reason})`)
+  else
+    reader.refuse(
+      node,
+      `${written} would become public, but may be private: ${reason}. List the file under "secrets" in the Compose file to seal it, or remove it. To pin it as a public file, repeat "init".`,
+    )
 }
 
 const isLiteral = (template: string): boolean =>

@@ -19,8 +19,8 @@ export type Earlier = EarlierSecrets & {
    * @returns The folder in the volume, if the path or a folder above it has ever been one, and is not pinned.
    */
   dataFolderOf: (local: { id: string; path: string }, usual: string) => string | undefined
-  /** The ids of the files and folders that the last conversion pinned. Unknown without a lock file. */
-  pinned?: ReadonlySet<string>
+  /** By id, the paths that the last conversion pinned, which may depend on `.env`. Unknown without a lock file. */
+  pinned?: ReadonlyMap<string, string | undefined>
   /** The local paths of all folders of the volume, also of former ones that are not pinned. */
   dataPaths?: readonly string[]
   /** The command is `init`, whose output the user reads before anything is published. */
@@ -37,6 +37,8 @@ export type Project = {
   roots: readonly string[]
   /** @param path - Absolute. */
   entry: (path: string) => Entry
+  /** @returns In what way the file is less public than the Compose file, if it is. */
+  whyPrivate?: (path: string) => string | undefined
   /** @returns `undefined` if the image cannot be read. */
   image: (name: string, withUsers: boolean) => ImageConfig | undefined
   earlier?: Earlier

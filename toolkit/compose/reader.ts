@@ -45,8 +45,8 @@ type Findings = {
   defaults: Set<string>
   /** By the id of a local folder, its name in the volume. */
   dataFolders: Map<string, string>
-  /** The paths of the folders that a local run may have written to. */
-  writable: Set<string>
+  /** The local paths of the volume's present and former folders. */
+  dataPaths: Set<string>
 }
 
 /** A file or folder that the Compose file names. `id` is that of its `Source`. */
@@ -97,7 +97,7 @@ export class Reader {
       publicNames: new Set(),
       defaults: new Set(),
       dataFolders: new Map(),
-      writable: new Set(project.earlier?.dataPaths),
+      dataPaths: new Set(project.earlier?.dataPaths),
       room: 16 * MAX_INTERPOLATED,
       projectName:
         project.projectName ??

@@ -103,17 +103,22 @@ function findFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string
       !one.isReadOnly &&
       (isBelow(source.path, one.source.path) || isBelow(one.source.path, source.path)),
   )
-  if (isWritable) reader.findings.writable.add(source.path)
   // A local run fills a folder of the volume with private files. So only `init` pins one, on request.
   const staysData = kept !== undefined && (isWritable || isShared || !earlier?.mayPublish)
   const isFilled = entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
   if (isFilled && !isData && !staysData) return undefined
   // A pinned folder is empty in a checkout that lacks its private files.
-  const isEmptied = !isData && earlier?.pinned?.has(source.id)
+  const isEmptied =
+    !isData &&
+    earlier?.pinned?.has(source.id) &&
+    earlier.sealedFiles.some((id) => isBelow(id, source.id))
   const isLasting = !isEmptied && (isWritable || isShared || staysData)
   reader.record(source, { kind: isLasting ? 'data' : 'empty' })
-  if (isLasting) reader.findings.dataFolders.set(source.id, kept ?? usual)
-  if (isFilled) reader.differ(isData ? 'not-copied' : 'not-pinned', source.written)
+  if (isLasting) {
+    reader.findings.dataFolders.set(source.id, kept ?? usual)
+    reader.findings.dataPaths.add(source.path)
+  }
+  if (isFilled) reader.differ('not-copied', source.written)
   if (entry.kind === 'missing' && /\w\.(?!d$)[a-z]{1,5}\d?$|file$|\/\.env$/.test(target))
     reader.differ('maybe-file', source.written)
   return kept ?? usual

@@ -19,7 +19,7 @@ type Service = {
 const HIDDEN = 'zq7hush'
 const NAMES = ['TOKEN', 'DB_PASSWORD', 'SITE']
 const ENV_FILES = ['.env', 'a.env', 'b.env']
-const MOUNTS = ['./list.txt:/etc/list.txt', './conf:/etc/conf:ro', 'data:/data', './.env:/app/.env']
+const MOUNTS = ['./list.txt:/etc/list.txt', './conf:/etc/conf', 'data:/data', './.env:/app/.env']
 const TEXTS = [
   '${TOKEN}',
   'x://u:${DB_PASSWORD:-public}@h',

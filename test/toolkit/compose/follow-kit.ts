@@ -81,12 +81,12 @@ export function containersOf(manifest: string, secrets: Record<string, string>) 
   return containers
 }
 
-export function appOf(sources: Files) {
+export function appOf(sources: Files, more: Partial<Io> = {}) {
   const files: Files = { 'eigenx.toml': configOf(APP), 'eigenx.release.toml': SETTINGS, ...sources }
   const text = (path: string) => Buffer.from(files[path] ?? '').toString()
   const attempt = async (line: string, stdin = '') => {
     const said: string[] = []
-    const io = { ...ioOf(files, said), readStdin: async () => Buffer.from(stdin) }
+    const io = { ...ioOf(files, said), ...more, readStdin: async () => Buffer.from(stdin) }
     return { code: await run(line.split(' '), io), said: said.join('\n') }
   }
   const secrets = () => {
@@ -129,8 +129,8 @@ export function appOf(sources: Files) {
   }
 }
 
-export async function converted(sources: Files) {
-  const app = appOf(sources)
+export async function converted(sources: Files, more?: Partial<Io>) {
+  const app = appOf(sources, more)
   await app.run(INIT)
   return app
 }

@@ -15,7 +15,7 @@ const SOURCES = {
       URL: postgres://app:\${DB_PASSWORD:-postgres}@db/app
       ACCOUNTS: admin:\${LOGIN}
       ADMIN: \${ADMIN:-admin}
-    volumes: [files:/srv/files, ./list.txt:/etc/list.txt, ./conf:/etc/conf:ro]
+    volumes: [files:/srv/files, ./list.txt:/etc/list.txt, ./conf:/etc/conf]
     secrets: [session]
   db:
     image: registry.example.com/db:17

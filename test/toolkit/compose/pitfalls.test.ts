@@ -302,7 +302,7 @@ describe('what a command cannot apply', () => {
     app.files['conf.d/site.conf'] = 'allow all;'
     await app.run(IMPORT)
     app.files['conf.d/site.conf'] = 'deny all;'
-    expect(await app.run(IMPORT)).toContain('conf.d stays a folder of the volume')
+    expect(await app.run(IMPORT)).toContain('none of the local files, for ./conf.d')
     app.edit('compose.yaml', 'nginx/conf.d', 'nginx/conf.d:ro')
     await app.run(IMPORT)
     expect(app.committed()).not.toContain('deny all')

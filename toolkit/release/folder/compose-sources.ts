@@ -5,6 +5,7 @@ import { isEigenxError, unlessRefused } from '../../../sdk/errors.ts'
 import { printable, printableLines } from '../../../sdk/node/printable.ts'
 import { shellWord } from '../../../sdk/node/shell.ts'
 import { fingerprint } from '../../chain/release-info.ts'
+import { describeUncopied } from '../../compose/differences.ts'
 import { listEditedSecrets, sealedDotenv } from '../../compose/edits.ts'
 import { type Lock, manifestOf } from '../../compose/lock.ts'
 import { describeOverrides } from '../../compose/merge-manifest.ts'
@@ -39,6 +40,8 @@ export type Comparison = {
   otherLineEnds: string[]
   /** The sources that do not exist, or that only the secrets could be compared with. */
   unread: string[]
+  /** The folders of the volume that have local files. */
+  uncopied: string[]
   /** The private files whose values differ from the sealed ones. */
   edited: { file: string; secrets: string[] }[]
 }
@@ -72,6 +75,7 @@ export async function compareSources(
     unchanged: [],
     otherLineEnds: [],
     unread: [],
+    uncopied: [],
     edited: [],
   }
   const text = await readComposeText(io, app)
@@ -102,6 +106,8 @@ export async function compareSources(
     } else if (!isAsLocked(source, entry))
       result[hasOtherLineEnds(source, entry) ? 'otherLineEnds' : 'changed'].push(name)
     else if (kind === 'public' && !isSpelled) result.unchanged.push(name)
+    else if (kind === 'data' && entry.kind === 'folder' && hasFiles(entry.names))
+      result.uncopied.push(name)
     else if (kind === 'folder' && entry.kind === 'folder') {
       folders.push(id)
       for (const child of entry.names.filter((one) => !ids.has(childId(id, one))))
@@ -162,7 +168,7 @@ export async function checkComposeSources(
         throw error
       })
     : undefined
-  const { changed, unchanged, otherLineEnds, unread, edited } = await compareSources(
+  const { changed, unchanged, otherLineEnds, unread, uncopied, edited } = await compareSources(
     io,
     app,
     sealed,
@@ -177,6 +183,7 @@ export async function checkComposeSources(
     lines.push(
       `note: not read, so the pod has them as they were last converted: ${[...dotenv, ...unread].join(', ')}.`,
     )
+  if (uncopied.length > 0) lines.push(describeUncopied(uncopied.join(', ')))
   if (otherLineEnds.length > 0)
     lines.push(
       `warning: the pod has ${otherLineEnds.join(', ')} with other line ends than this checkout.`,

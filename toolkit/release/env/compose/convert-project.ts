@@ -12,7 +12,9 @@ import { DOTENV } from '../../../compose/sources.ts'
 import { type Io, readInput, UsageError } from '../../../io.ts'
 import { ENV_FILE } from '../../../secrets/env-file.ts'
 import { readEntry } from '../../folder/compose-entries.ts'
+import { LOCK_FILE } from '../../folder/compose-lock.ts'
 import { findCredentials, OWNER_KEY_VARIABLES } from '../env-rules.ts'
+import { findWhyPrivate } from './privacy.ts'
 
 const MAX_PROJECT_BYTES = 16 * 1024 * 1024
 const MAX_LISTED = 100
@@ -68,6 +70,10 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
   const images = new Map<string, ImageConfig | undefined>()
   const paths = new Set<string>()
   const names = new Map<string, [name: string, withUsers: boolean]>()
+  const compose = setup.file === '-' ? folder : resolve(file)
+  const places = { folder, compose, lock: resolve(app, LOCK_FILE) }
+  const reasons = new Map<string, string | undefined>()
+  const unchecked = new Set<string>()
   const project: Project = {
     ...setup,
     ...rest,
@@ -79,6 +85,10 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
       if (!entries.has(path)) paths.add(path)
       return entries.get(path) ?? { kind: 'missing' }
     },
+    whyPrivate: (path) => {
+      if (!reasons.has(path)) unchecked.add(path)
+      return reasons.get(path)
+    },
     image: (name, withUsers) => {
       names.set(`${withUsers} ${name}`, [name, withUsers])
       return images.get(`${withUsers} ${name}`)
@@ -89,6 +99,7 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
   for (;;) {
     paths.clear()
     names.clear()
+    unchecked.clear()
     const result = convertCompose({ ...project, controlsApp })
     for (const path of paths) {
       const entry = await readEntry(io, app, path)
@@ -101,8 +112,9 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
     }
     // An image's name may depend on a file that was unread.
     if (paths.size > 0) continue
+    for (const path of unchecked) reasons.set(path, await findWhyPrivate(io, places, path))
     const unread = [...names].filter(([key]) => !images.has(key))
-    if (unread.length === 0) {
+    if (unread.length === 0 && ![...unchecked].some((path) => reasons.get(path))) {
       const isRead = [...names].map(
         ([key, [name]]) => [name, images.get(key) !== undefined] as const,
       )

@@ -179,7 +179,7 @@ function warnOfDefaults(io: Io, lock: Lock, { reading }: Converted, envFile: str
 function lockOf(
   { file, folder, root, isOwnHosts, isAws, text }: Setup,
   { reading, images }: Converted,
-  { name, manifest, differences, hasExecProbes }: Conversion,
+  { name, manifest, differences, lasting, hasExecProbes }: Conversion,
 ): Omit<Lock, 'secrets' | 'dataFolders'> {
   const { projectName, dotenv, sources, sealedFiles } = reading
   return {
@@ -196,7 +196,7 @@ function lockOf(
     images: [...images].flatMap(([image, isRead]) => (isRead ? image : [])).sort(),
     sources,
     sealedFiles,
-    notes: differences.map(fingerprint),
+    notes: differences.filter((line) => !lasting.includes(line)).map(fingerprint),
     manifest: manifest.split('\n'),
   }
 }
