@@ -11,6 +11,7 @@ import { STYLE } from './html-style.ts'
 import {
   count,
   type Detail,
+  describeEarlierImages,
   describeRoots,
   listCaveats,
   listLimits,
@@ -20,6 +21,7 @@ import {
   type ReviewEntry,
   type Row,
   summarise,
+  withFirstRelease,
 } from './report.ts'
 
 export const REPORT_CSP = "default-src 'none'; style-src 'unsafe-inline'"
@@ -124,10 +126,10 @@ const table = (details: readonly Detail[]): Html =>
 function reviews({ reviews = [], isStrict }: Report): Html | '' {
   if (reviews.length === 0) return ''
   const card = (review: ReviewEntry): Html => {
-    const { hash, question, lines, isAccepted } = review
+    const { hash, question, isAccepted } = review
     const acceptance = html`${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code>`
     return html`<section class="card padded review ${isAccepted ? 'passed' : 'unknown'}">
-  <p><b>${question}</b> <small>${nameReleases(review)}</small></p>${table(lines)}
+  <p><b>${question}</b> <small>${nameReleases(review)}</small></p>${table(withFirstRelease(review))}
   <p class="finding">${isStrict ? acceptance : html`${isAccepted && 'Accepted. '}For the whole review and its hash, pass <code>--strict</code>`}</p></section>`
   }
   return html`<h2>${reviews.every(({ isAccepted }) => isAccepted) ? 'Accepted reviews' : 'To review'}</h2>${reviews.map(card)}`
@@ -200,7 +202,7 @@ function chainOfTrust({
       'Source commit',
       commit && commit + (unattested?.length ? '' : more),
       unattested?.length
-        ? `${count(unattested.length, 'image')} accepted without provenance`
+        ? `${count(unattested.length, 'image')} accepted without provenance${describeEarlierImages({ unattested, releases })}`
         : 'Signed build provenance',
     ),
   ]

@@ -242,6 +242,22 @@ export function summarise({ rows, verdict, reviews = [] }: Report): {
   }
 }
 
+/** Follows the number of images without provenance, which covers every release that had the key. */
+export function describeEarlierImages({
+  unattested = [],
+  releases,
+}: Pick<Report, 'unattested' | 'releases'>): string {
+  const ahead = releases.filter(({ state }) => state === 'current' || state === 'pending')
+  const { length } = unattested.filter((one) => !ahead.some(({ images }) => images.includes(one)))
+  return length === 0 ? '' : ` (${length} only in earlier releases)`
+}
+
+/** A review of changing settings begins with those of its first release. */
+export const withFirstRelease = ({ lines, releases }: ReviewEntry): readonly Detail[] =>
+  lines.some(([label]) => label === 'release')
+    ? [['release', `${releases[0]} has these settings`], ...lines]
+    : lines
+
 /** What a reader must know beside the verdict, even if that is "Verified". */
 export function listCaveats(report: Report): string[] {
   const { isOwnerRegistrar, unattested = [], unreviewed = [], trustedClouds = [] } = report
@@ -255,7 +271,7 @@ export function listCaveats(report: Report): string[] {
       'The app’s owner is also the registrar, who chooses the operators. With operators of its own, the owner can obtain the app key.',
     describeSecretAddresses(report),
     unattested.length > 0 &&
-      `${count(unattested.length, 'image')} without provenance: ${PHRASES.sourceUnknown}.`,
+      `${count(unattested.length, 'image')} without provenance${describeEarlierImages(report)}: ${PHRASES.sourceUnknown}.`,
     unreviewed.length > 0 &&
       `Nobody reviewed ${count(unreviewed.length, 'setting')} that no provenance covers.`,
     !report.isStrict && 'Pass --strict to review every setting, with one hash to accept.',

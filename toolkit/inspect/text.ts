@@ -13,6 +13,7 @@ import {
   type ReviewEntry,
   type Row,
   summarise,
+  withFirstRelease,
 } from './report.ts'
 
 const STYLES = { passed: 'green', failed: 'red', unknown: 'yellow' } as const
@@ -90,7 +91,8 @@ function formatReview(
   isBrief: boolean,
   isStrict = false,
 ): string[] {
-  const { hash, question, lines, isAccepted } = review
+  const { hash, question, isAccepted } = review
+  const lines = withFirstRelease(review)
   const title = `${isAccepted ? 'Accepted' : 'Review'} for ${nameReleases(review)}.`
   if (isBrief && isStrict && isAccepted)
     return [paint('green', `You accepted the settings of ${nameReleases(review)}.`)]

@@ -129,6 +129,14 @@ describe('--strict', () => {
   })
 })
 
+test('a report says which settings and images are those of earlier releases', async () => {
+  const history = [8, 9].map((version) => releaseOf([{}, { image: postgresOf(version) }]))
+  for (const form of formsOf((await inspect(history, { strict })).report)) {
+    expect(form).toMatch(/0 has these settings.*1 changes the settings above/s)
+    expect(form).toContain('2 images without provenance (1 only in earlier releases)')
+  }
+})
+
 describe.each([false, true])('with strict = %s', (strict) => {
   test('an image without provenance is accepted only with its digest and its settings', async () => {
     const beside = (version: number, more = {}) => [
