@@ -5,6 +5,7 @@ import type { Finding } from '../../policy/types.ts'
 import { isOwnRegistry, readAppHistory } from '../../sdk/chain/app-history.ts'
 import type { AppReleases, ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
+import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import type { Change } from '../chain/changes.ts'
 import { needs } from '../chain/confirmations.ts'
 import type { AppRef } from '../chain/status.ts'
@@ -15,6 +16,7 @@ import type { Workload } from './workload.ts'
 /** Names no hash, because the hash depends on the app's history and on the images' provenance. */
 const PASSES =
   'This release can be "Verified". "inspect --strict" says "Needs review" until the user accepts its settings, and any image without build provenance.'
+const ON_SIMULATOR = ' On the simulator, start "sim --verifiable" with a new state folder.'
 const LASTS = 'That lasts until the app rotates its key, which changes its wallet.'
 
 type Obstacle = { message: string; failsInspection?: true }
@@ -70,7 +72,7 @@ export async function forecastChanges(
       `"inspect" also evaluates release ${first.id}, which had this key and ${first.custody.reason}.`,
     current && history === undefined && 'The earlier releases could not be read.',
     !isOwnRegistry(appController) &&
-      '"inspect" cannot verify the history of an app in this AppController.',
+      `"inspect" cannot verify the history of an app in this AppController.${reader.chainId === DEVNET_CHAIN_ID ? ON_SIMULATOR : ''}`,
   ].flatMap((message): Obstacle[] => (message ? [{ message }] : []))
   const obstacles = own ? [own, ...others] : others
   return obstacles.length === 0

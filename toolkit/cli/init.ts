@@ -39,9 +39,7 @@ export async function init(io: Io, folder: string, options: InitAppOptions): Pro
     const hasEnv = options.image !== undefined && names?.includes(DEFAULT_ENV_FILE)
     const envFile = hasEnv ? join(folder, DEFAULT_ENV_FILE) : manifest?.envFile
     const flags = [
-      ...(envFile === undefined
-        ? []
-        : [` --env-file ${shellWord(envFile === '-' ? envFile : relative(folder, envFile))}`]),
+      formatEnvFile(envFile, folder),
       ...(manifest?.imageFlags ?? []).map((image) => ` --image ${image}`),
     ]
     return io.out(`Wrote ${result.files.join(', ')} for app ${result.app}.
@@ -62,8 +60,11 @@ async function initAgain(...given: Parameters<typeof convertAgain>): Promise<voi
   if (options.json) return io.out(JSON.stringify({ app, files }, null, 2))
   io.out(`Converted into ${files.join(' and ')} for app ${app}.
 Next${folder === '.' ? '' : `, in ${folder}`}:
-  eigenx-tee deploy${formatSigner(options, folder)}`)
+  eigenx-tee deploy${formatEnvFile(options.envFile, folder)}${formatSigner(options, folder)}`)
 }
+
+const formatEnvFile = (file: string | undefined, folder: string): string =>
+  file === undefined ? '' : ` --env-file ${shellWord(file === '-' ? file : relative(folder, file))}`
 
 /** The signer's flags again, for a command that runs in `folder`. A Web3Signer's URL may hold a password. */
 function formatSigner(

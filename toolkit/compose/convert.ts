@@ -162,6 +162,7 @@ function convert(root: Reader): Draft | undefined {
       storage,
       ports: ports.filter((one) => !isBehindSidecar(root, one)),
       isOwnHosts: project.isOwnHosts,
+      hasDotenv: root.dotenv.size > 0,
       containers: toContainers(services.filter(({ role }) => role === 'main')),
       initContainers: toContainers(orderDependencies(services)),
     }),

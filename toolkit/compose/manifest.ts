@@ -14,10 +14,11 @@ export type Parts = {
   storage: Storage
   ports: readonly Published[]
   isOwnHosts: boolean
+  hasDotenv: boolean
 }
 
-const HEADER =
-  '# Edit this file or the Compose file, then run "eigenx-tee deploy", which applies a prepared copy from release/.\n'
+const formatHeader = ({ hasDotenv }: Parts): string =>
+  `# Edit this file or the Compose file, then run "eigenx-tee deploy${hasDotenv ? ' --env-file FILE' : ''}", which applies a prepared copy from release/.\n`
 const COMMENTS = {
   strategy: 'Only one pod can have the volume.',
   automountServiceAccountToken: 'The host would choose the contents of both.',
@@ -63,7 +64,7 @@ export function formatManifest(parts: Parts): string {
     ...services,
     ...(storage.files.size > 0 ? [makeConfigMap(parts)] : []),
   ]
-  return HEADER + formatObjects(objects, COMMENTS)
+  return formatHeader(parts) + formatObjects(objects, COMMENTS)
 }
 
 function makeDeployment({ name, settings, storage, ...pod }: Parts): object {

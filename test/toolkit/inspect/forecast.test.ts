@@ -9,9 +9,10 @@ import { workloadOf } from './workloads.ts'
 test.each([
   [APP_REGISTRY_V1_ADDRESS, 'can be "Verified"'],
   [APP, 'cannot verify the history'],
+  [APP, 'sim --verifiable'],
 ])('the plan of a first release in the registry %s says: %s', async (appController, detail) => {
   const content = appOf([envOf(workloadOf({}))]).current?.release
-  const place = Object({ appController })
+  const place = Object({ reader: { chainId: 31337 }, appController })
   const changes = await forecastChanges(place, Object({}), Object(content))
   expect(changes).toMatchObject([{ detail: expect.stringContaining(detail) }])
 })
@@ -19,7 +20,7 @@ test.each([
 test('a release that will fail needs a confirmation, and appears in brief output', async () => {
   const { release, workloads } =
     appOf([envOf(workloadOf({}), { EIGENX_TEE_METHODS: 'ecdsa' })]).current ?? {}
-  const place = Object({ appController: APP })
+  const place = Object({ reader: { chainId: 31337 }, appController: APP })
   const changes = await forecastChanges(place, Object({}), Object(release))
   expect(changes.map(({ requires }) => requires)).toEqual(['--allow-unverifiable', undefined])
   const notes = forecastFindings(Object(release), {

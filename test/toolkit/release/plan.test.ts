@@ -483,3 +483,9 @@ describe('another app with the same id', async () => {
     expect(await count('release', recorded, false, readerOf(inside))).toBe(0)
   })
 })
+
+it('a plan names both sides if a release has no single repository', async () => {
+  const app = checkout(Object.fromEntries(prepared))
+  const { text } = await plan(app, { ...(await publish(app)), registry: '' })
+  expect(text).toContain('~ image (no single repository) -> ')
+})

@@ -181,7 +181,7 @@ export async function checkComposeSources(
   const dotenv = usesDotenv(lock) ? [join(app.folder, lock.folder, DOTENV)] : []
   if (unread.length + dotenv.length > 0)
     lines.push(
-      `note: not read, so the pod has them as they were last converted: ${[...dotenv, ...unread].join(', ')}.`,
+      `note: not read, so the pod has them as they were last converted: ${[...dotenv, ...unread].join(', ')}.${dotenv.length > 0 ? ' To seal new values, run "eigenx-tee deploy --env-file FILE".' : ''}`,
     )
   if (uncopied.length > 0) lines.push(describeUncopied(uncopied.join(', ')))
   if (otherLineEnds.length > 0)

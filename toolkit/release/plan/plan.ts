@@ -173,7 +173,9 @@ function compareContents(
     changes.push({
       subject: 'image',
       action: 'change',
-      detail: `${before.registry} -> ${after.registry}`,
+      detail: [before, after]
+        .map(({ registry }) => registry || '(no single repository)')
+        .join(' -> '),
     })
   if (!isDeepStrictEqual(before.containerPolicy, after.containerPolicy))
     changes.push({ subject: 'pin', action: 'change', name: 'container policy' })

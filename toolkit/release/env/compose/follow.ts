@@ -145,7 +145,11 @@ function acceptRemovals(io: Io, lacks: readonly Lack[]): void {
       ),
     )
   for (const { text } of lacks)
-    io.err(printable(`warning: ${text}. The pod follows, so check that no public default applies.`))
+    io.err(
+      printable(
+        `warning: ${text}. That counts as a removal. If the Compose file has a default in its place, the pod now gets that public default.`,
+      ),
+    )
 }
 
 /** `deploy` would publish the value before the user could read a warning. @throws UsageError */

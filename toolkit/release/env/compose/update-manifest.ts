@@ -63,7 +63,8 @@ export async function updateManifest(io: Io, update: Update): Promise<void> {
   if (merged.text === manifest) return
   checkHttpsPort(update, [manifest, merged.text])
   await rewriteText(io, path, merged.text)
-  say(`Updated ${path} from ${file}.`)
+  // A dry run or a refused release writes nothing.
+  say(`The conversion of ${file} has changes for ${path}.`)
 }
 
 const listPaths = (paths: readonly string[]): string => paths.map(shortenPath).join(', ')
