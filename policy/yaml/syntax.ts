@@ -4,6 +4,7 @@
  * @module
  */
 import { Composer, CST, type Document, type ErrorCode, Lexer, Parser } from 'yaml'
+import { LruMap } from '../../sdk/lru.ts'
 import { NEEDS_ESCAPE } from './scalar.ts'
 import { MAX_YAML_DEPTH, type TreeContext } from './tree.ts'
 
@@ -26,8 +27,32 @@ const KEPT_IN_QUOTES = /(?<=[^\s\\])[\u2028\u2029](?=\S)/g
 
 type SyntaxContext = Pick<TreeContext, 'refuse'> & { countToken: () => void }
 
-/** @param text - One document without `---`, with LF line ends. */
+/** One `deploy` reads the same documents dozens of times. The limits bound the cache's memory. */
+const cache = new LruMap<string, { document: Document.Parsed; tokens: number }>(16)
+const MAX_CACHED = { characters: 64 * 1024, tokens: 4096 }
+
+/**
+ * @param text - One document without `---`, with LF line ends.
+ * @returns Syntax that other callers share, and that must not be changed.
+ */
 export function parseDocument(text: string, context: SyntaxContext): Document.Parsed {
+  const cached = cache.get(text)
+  if (cached !== undefined) {
+    for (let count = 0; count < cached.tokens; count++) context.countToken()
+    return cached.document
+  }
+  let tokens = 0
+  const countToken = (): void => {
+    tokens++
+    context.countToken()
+  }
+  const document = compose(text, { ...context, countToken })
+  if (text.length <= MAX_CACHED.characters && tokens <= MAX_CACHED.tokens)
+    cache.set(text, { document, tokens })
+  return document
+}
+
+function compose(text: string, context: SyntaxContext): Document.Parsed {
   const { refuse } = context
   let first: Error | undefined
   const composer = new Composer({
@@ -65,7 +90,7 @@ function offsetOf(source: unknown): number {
 function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Generator<CST.Token> {
   const parser = new Parser()
   let previous = ''
-  for (const lexeme of createLexer().lex(text)) {
+  for (const lexeme of new GoLexer().lex(text)) {
     const { offset } = parser
     const isText = previous === CST.SCALAR
     const isMark = [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)
@@ -96,19 +121,16 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
 }
 
 /** Go ignores indentation in brackets and quotes; the library has no option for that. */
-function createLexer(): Lexer {
-  const lexer = Object(new Lexer())
-  for (const method of ['parseFlowCollection', 'parseQuotedScalar']) {
-    const strict = lexer[method]
-    lexer[method] = function* () {
-      const { indentNext, indentValue } = lexer
-      lexer.indentNext = 0
-      const next: unknown = yield* strict.call(lexer)
-      Object.assign(lexer, { indentNext, indentValue })
-      return next
-    }
+class GoLexer extends Lexer {}
+for (const method of ['parseFlowCollection', 'parseQuotedScalar']) {
+  const strict = Object(Lexer.prototype)[method]
+  Object(GoLexer.prototype)[method] = function* () {
+    const { indentNext, indentValue } = this
+    this.indentNext = 0
+    const next: unknown = yield* strict.call(this)
+    Object.assign(this, { indentNext, indentValue })
+    return next
   }
-  return lexer
 }
 
 function describeCharacter(text: string, at: number): string {
