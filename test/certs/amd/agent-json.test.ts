@@ -1,4 +1,4 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseAaSnpEvidence } from '../../../certs/amd/agent-json.ts'
 import { parseSnpReport } from '../../../certs/amd/report.ts'
@@ -9,6 +9,7 @@ import { refusalOf } from '../../kit/errors.ts'
 import { encodeAaJson } from '../../kit/evidence/agent-json.ts'
 import { encodeReport, healthyReport, type SnpReportFields } from '../../kit/evidence/snp-report.ts'
 import { type AaShape, encodeAaJsonAs } from '../../kit/older-aa-json.ts'
+import { testProperty } from '../../kit/property.ts'
 import { authorityOf, NOW } from '../../kit/snp-authority.ts'
 
 const products: SnpProduct[] = ['Milan', 'Genoa', 'Turin']
@@ -329,7 +330,7 @@ const reportFields = fc.record({
   committed: firmware,
 })
 
-test.prop([fc.constantFrom(...combinations), reportFields])(
+testProperty([fc.constantFrom(...combinations), reportFields])(
   'a report with random fields round-trips through the agent’s JSON',
   ({ product, shape, version }, fields) => {
     const bytes = report(product, { ...fields, version })
@@ -339,13 +340,13 @@ test.prop([fc.constantFrom(...combinations), reportFields])(
   },
 )
 
-test.prop([fc.oneof(fc.string(), fc.json())])('garbage gets a typed refusal', (garbage) => {
+testProperty([fc.oneof(fc.string(), fc.json())])('garbage gets a typed refusal', (garbage) => {
   expect(refusalOf(() => parseAaSnpEvidence(garbage))).toMatchObject({
     code: 'EVIDENCE_MALFORMED',
   })
 })
 
-test.prop([fc.nat(), fc.nat(255)])(
+testProperty([fc.nat(), fc.nat(255)])(
   'JSON with one changed character parses or gives EVIDENCE_MALFORMED',
   (at, code) => {
     const honest = text()

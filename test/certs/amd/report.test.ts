@@ -1,4 +1,4 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   parseSnpReport,
@@ -8,6 +8,7 @@ import {
 } from '../../../certs/amd/report.ts'
 import { refusalOf } from '../../kit/errors.ts'
 import { encodeReport, healthyReport, packTcb } from '../../kit/evidence/snp-report.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const tcb = { bootloader: 1, tee: 2, snp: 3, microcode: 219 }
 
@@ -124,7 +125,7 @@ describe('the report parser', () => {
     expect(keys).toEqual(['VCEK', 'VLEK', 'chip-secret VCEK', ...Array(4).fill('reserved'), 'none'])
   })
 
-  test.prop([fc.uint8Array({ minLength: REPORT_SIZE, maxLength: REPORT_SIZE })])(
+  testProperty([fc.uint8Array({ minLength: REPORT_SIZE, maxLength: REPORT_SIZE })])(
     'refuses random bytes',
     (bytes) => {
       expect(refusalOf(() => parseSnpReport(bytes))).toMatchObject({ code: 'EVIDENCE_MALFORMED' })
@@ -151,7 +152,7 @@ describe('the TCB', () => {
     }
   })
 
-  test.prop([fc.uint8Array({ minLength: 8, maxLength: 8 }), fc.constantFrom('Milan', 'Turin')])(
+  testProperty([fc.uint8Array({ minLength: 8, maxLength: 8 }), fc.constantFrom('Milan', 'Turin')])(
     'packs to what it was unpacked from',
     (bytes, product) => {
       const reserved = product === 'Milan' ? [2, 3, 4, 5] : [4, 5, 6]

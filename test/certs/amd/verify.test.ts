@@ -1,5 +1,5 @@
-import { fc, test } from '@fast-check/vitest'
 import { p384 } from '@noble/curves/nist.js'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AMD_ANCHORS, type SnpTrustAnchors } from '../../../certs/amd/anchors.ts'
 import { SIGNATURE_HALF, SIGNED_SIZE } from '../../../certs/amd/report.ts'
@@ -8,6 +8,7 @@ import type { Check, SnpProduct } from '../../../certs/evidence/types.ts'
 import { fromUintBE, uintBE } from '../../../sdk/bytes.ts'
 import { refusalOf } from '../../kit/errors.ts'
 import type { SnpReportFields } from '../../kit/evidence/snp-report.ts'
+import { testProperty } from '../../kit/property.ts'
 import { authorityOf, NOW } from '../../kit/snp-authority.ts'
 import { invalid, issue } from './kit.ts'
 
@@ -198,7 +199,7 @@ describe('the trace', () => {
   })
 })
 
-test.prop([fc.uint8Array({ maxLength: 1300 }), fc.array(fc.uint8Array({ maxLength: 600 }))])(
+testProperty([fc.uint8Array({ maxLength: 1300 }), fc.array(fc.uint8Array({ maxLength: 600 }))])(
   'garbage gets a typed refusal',
   (report, certificates) => {
     const refusal = refusalOf(() => verifySnp({ report, certificates }, AMD_ANCHORS, NOW))

@@ -1,9 +1,10 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { encodeWireSnpEvidence, parseWireSnpEvidence } from '../../../certs/amd/wire.ts'
 import { encodeCertificatePem, parseCertificatePem } from '../../../certs/x509/pem.ts'
 import { concatBytes, toBase64, toBase64Url, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const report = Uint8Array.from({ length: 1184 }, (_, at) => at & 0xff)
 const der = Uint8Array.from({ length: 1351 }, (_, at) => (at * 7) & 0xff)
@@ -140,7 +141,7 @@ describe('the wire form', () => {
     })
   })
 
-  test.prop([fc.uint8Array({ maxLength: 300 })])(
+  testProperty([fc.uint8Array({ maxLength: 300 })])(
     'random bytes give EVIDENCE_MALFORMED',
     (garbage) => {
       expect(refusalOf(() => parseWireSnpEvidence(garbage))).toMatchObject({
@@ -149,13 +150,13 @@ describe('the wire form', () => {
     },
   )
 
-  test.prop([fc.json()])('unrelated JSON gives EVIDENCE_MALFORMED', (json) => {
+  testProperty([fc.json()])('unrelated JSON gives EVIDENCE_MALFORMED', (json) => {
     expect(refusalOf(() => parseWireSnpEvidence(utf8ToBytes(json)))).toMatchObject({
       code: 'EVIDENCE_MALFORMED',
     })
   })
 
-  test.prop([
+  testProperty([
     fc.uint8Array({ minLength: 1184, maxLength: 1184 }),
     fc.array(fc.uint8Array({ minLength: 1, maxLength: 4096 }), { maxLength: 10 }),
   ])('SNP evidence round-trips through the wire format', (bytes, certificates) => {
@@ -164,6 +165,6 @@ describe('the wire form', () => {
   })
 })
 
-test.prop([fc.string()])('parseCertificatePem returns undefined for random text', (text) => {
+testProperty([fc.string()])('parseCertificatePem returns undefined for random text', (text) => {
   expect(parseCertificatePem(text)).toBeUndefined()
 })

@@ -1,5 +1,5 @@
-import { fc, test } from '@fast-check/vitest'
 import { sha384 } from '@noble/hashes/sha2.js'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
   checkReportData,
@@ -10,6 +10,7 @@ import {
 import type { Check } from '../../../certs/evidence/types.ts'
 import { bytesToHex, parseHex } from '../../../sdk/bytes.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 import v1 from '../../vectors/report-data/v1.json' with { type: 'json' }
 import v2 from '../../vectors/report-data/v2.json' with { type: 'json' }
 
@@ -80,7 +81,7 @@ describe('report data version 2', () => {
     })
   })
 
-  test.prop([fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ maxLength: 40 }), fc.nat(40)])(
+  testProperty([fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ maxLength: 40 }), fc.nat(40)])(
     'does not confuse a field with its neighbour',
     (key, extra, move) => {
       const moved = Math.min(move, key.length)

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto'
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseCcel } from '../../../certs/intel/ccel.ts'
 import { checkReplay, extendRtmr, replayEvents, sha384 } from '../../../certs/intel/event-log.ts'
 import { bytesToHex, concatBytes, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 import { expectTyped } from '../../kit/typed-errors.ts'
 
 const u16 = (value: number) => Uint8Array.of(value & 0xff, value >> 8)
@@ -182,7 +183,7 @@ describe('a CCEL', () => {
     expect(refusalOf(() => parseCcel(data(256 * 1024 + 1)))).toMatchObject(malformedLog)
   })
 
-  test.prop([fc.uint8Array({ maxLength: 400 })])(
+  testProperty([fc.uint8Array({ maxLength: 400 })])(
     'a CCEL of random records parses or gives a typed error',
     (bytes) => expectTyped(() => parseCcel(concatBytes(header(), bytes))),
   )

@@ -1,5 +1,5 @@
-import { fc, test } from '@fast-check/vitest'
 import { type AsnType, fromBER, Integer, Null, ObjectIdentifier, Sequence } from 'asn1js'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseAaTdxEvidence } from '../../../certs/intel/agent-json.ts'
 import { encodeTdxRoots, INTEL_ANCHORS, parseTdxRoots } from '../../../certs/intel/anchors.ts'
@@ -14,6 +14,7 @@ import { concatBytes, toBase64, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { MAX_ATTESTATION_BYTES } from '../../../sdk/wire/limits.ts'
 import { SIM_PCK } from '../../../toolkit/sim/intel.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 import { expectTyped } from '../../kit/typed-errors.ts'
 import { flipBit } from '../amd/kit.ts'
 import { issueTdx, malformed } from './kit.ts'
@@ -25,7 +26,7 @@ const text = fc.oneof(fc.string({ maxLength: 500 }), fc.json())
 describe('parsers on arbitrary input', () => {
   // A UniversalString of one byte: the ASN.1 library throws an error of its own.
   const odd = Uint8Array.of(28, 1, 0)
-  test.prop([some], { examples: [[odd]] })(
+  testProperty([some], { examples: [[odd]] })(
     'arbitrary bytes parse or give a typed error',
     (bytes) => {
       for (const parse of [
@@ -40,7 +41,7 @@ describe('parsers on arbitrary input', () => {
     },
   )
 
-  test.prop([text])('arbitrary text parses or gives a typed error', (input) => {
+  testProperty([text])('arbitrary text parses or gives a typed error', (input) => {
     for (const parse of [parseTcbInfo, parseQeIdentity, parseTdxCollateral, parseAaTdxEvidence])
       expectTyped(() => parse(input))
     expectTyped(() => parseWireTdxEvidence(utf8ToBytes(input)))
@@ -75,7 +76,7 @@ describe('honest bytes that were cut or changed somewhere', () => {
   ]
 
   for (const [name, make, parse] of mutations)
-    test.prop([places, fc.nat()], { numRuns: 200 })(
+    testProperty([places, fc.nat()], { numRuns: 200 })(
       `are refused or read: ${name}`,
       async (bits, cut) => {
         const bytes = await make()
@@ -112,7 +113,7 @@ describe('the SGX extension', () => {
   const octets = (length: number) => fc.uint8Array({ minLength: length, maxLength: length })
   const level = fc.integer({ min: 0, max: 255 })
 
-  test.prop([
+  testProperty([
     fc.record({
       ppid: octets(16),
       components: fc.array(level, { minLength: 16, maxLength: 16 }),

@@ -1,9 +1,10 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { TdxTcbStatus } from '../../../certs/evidence/types.ts'
 import type { PartLevel, PlatformLevel } from '../../../certs/intel/collateral-json.ts'
 import { evaluateTcb, moduleIdOf, type TcbInput } from '../../../certs/intel/tcb.ts'
 import type { Json } from '../../kit/evidence/tdx.ts'
+import { testProperty } from '../../kit/property.ts'
 import { claimsOf } from './kit.ts'
 
 const zeros = () => new Array<number>(16).fill(0)
@@ -337,7 +338,7 @@ it('names modules as the collateral does', () => {
 })
 
 const svns = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 16, maxLength: 16 })
-test.prop([svns, svns, fc.nat({ max: 15 })])(
+testProperty([svns, svns, fc.nat({ max: 15 })])(
   'a higher SVN never makes a status worse when levels are sorted',
   (have, needed, index) => {
     const base = input('UpToDate', 'UpToDate', 'UpToDate')

@@ -1,8 +1,9 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseJwks } from '../../../certs/tokens/jwks.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 import { makeIssuerKey, makeJwks, publicJwk, signToken } from '../../kit/token-issuer.ts'
 import { google, honest, outcome } from './kit.ts'
 
@@ -80,14 +81,14 @@ describe('the token format', () => {
     expect(await outcome(utf8ToBytes(token))).toBe('INPUT_TOO_LARGE')
   })
 
-  test.prop([fc.uint8Array({ maxLength: 400 })], { numRuns: 200 })(
+  testProperty([fc.uint8Array({ maxLength: 400 })], { numRuns: 200 })(
     'random bytes give a typed error',
     async (bytes) => {
       expect(await outcome(bytes)).toMatch(/^EVIDENCE_|^INPUT_/)
     },
   )
 
-  test.prop([fc.string({ maxLength: 60 }), fc.jsonValue({ maxDepth: 4 })], { numRuns: 100 })(
+  testProperty([fc.string({ maxLength: 60 }), fc.jsonValue({ maxDepth: 4 })], { numRuns: 100 })(
     'an arbitrary signed claim is accepted or gives a typed error',
     async (name, value) => {
       const text = JSON.stringify({ ...honest(), [name]: value })

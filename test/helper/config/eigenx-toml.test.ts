@@ -1,8 +1,9 @@
-import { fc, test as property } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { parseEigenxToml, parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { trustedSource } from '../../../helper/identity/anchored.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const APP = '0x1111111111111111111111111111111111111111'
 const MPK = 'ab'.repeat(96)
@@ -306,7 +307,7 @@ describe('a configuration that would let a third party choose the key is refused
   })
 })
 
-property.prop([fc.string({ maxLength: 400 })])('any text is read or refused', (text) => {
+testProperty([fc.string({ maxLength: 400 })])('any text is read or refused', (text) => {
   expect(pathOfRefusal(text)).not.toBe('accepted')
 })
 

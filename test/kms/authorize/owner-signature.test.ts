@@ -1,6 +1,6 @@
-import { fc, test } from '@fast-check/vitest'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
+import fc from 'fast-check'
 import { privateKeyToAddress } from 'viem/accounts'
 import { beforeAll, describe, expect, it } from 'vitest'
 import {
@@ -19,6 +19,7 @@ import {
 } from '../../../sdk/bytes.ts'
 import { startSecp256k1 } from '../../../sdk/crypto/secp256k1-mcl.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 import vectors from '../../vectors/protocol/vectors_wire.json' with { type: 'json' }
 
 // As operators do.
@@ -161,7 +162,7 @@ describe('version 2', () => {
     }
   })
 
-  test.prop([
+  testProperty([
     fc.uint8Array({ maxLength: 140 }),
     fc.uint8Array({ maxLength: 70 }),
     fc.uint8Array({ maxLength: 70 }),

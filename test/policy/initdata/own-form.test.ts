@@ -1,8 +1,9 @@
 /** The form that `release prepare` writes has its own reader, which must agree with the TOML parser. */
-import { fc, test } from '@fast-check/vitest'
-import { expect } from 'vitest'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
 import { encodeInitdata, parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const write = (text: string) => stringifyInitdata({ algorithm: 'sha384', data: { 'a.toml': text } })
 function read(toml: string) {
@@ -43,7 +44,7 @@ const PIECES = [
   '"\n"b.toml" = "',
 ]
 
-test.prop([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 1500 })(
+testProperty([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 1500 })(
   'a trailing comment, which only the TOML parser reads, changes no result',
   (pieces) => {
     const toml = write('TEXT').replace('TEXT', pieces.join(''))

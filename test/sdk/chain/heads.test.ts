@@ -1,8 +1,9 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { collectHeads } from '../../../sdk/chain/head-quorum.ts'
 import { readHeads } from '../../../sdk/chain/heads.ts'
 import type { ChainReader } from '../../../sdk/chain/reader.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const block = (number: number, hash = `0x${number}` as const) => ({
   number: BigInt(number),
@@ -38,7 +39,7 @@ it.each([
   expect(await collect(heights, 2, rule)).toEqual(expected)
 })
 
-test.prop([fc.array(fc.nat(3), { minLength: 1, maxLength: 7 }), fc.nat(3)])(
+testProperty([fc.array(fc.nat(3), { minLength: 1, maxLength: 7 }), fc.nat(3)])(
   'the responses that were not awaited never change the chosen height',
   async (heights, extra) => {
     const quorum = Math.min(heights.length, (heights.length >> 1) + 1 + extra)

@@ -1,4 +1,4 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseHex, toHex } from '../../../sdk/bytes.ts'
 import { APP_UPGRADED_V15_TOPIC } from '../../../sdk/chain/abi/app-controller.ts'
@@ -6,6 +6,7 @@ import { parseAppUpgraded } from '../../../sdk/chain/release-event.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
 import type { ChainLog } from '../../../sdk/chain/wire.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
+import { testProperty } from '../../kit/property.ts'
 import {
   APP,
   APP_TOPIC,
@@ -177,7 +178,7 @@ describe('the rest of a release', () => {
     }
   })
 
-  test.prop([fc.uint8Array({ maxLength: 600 })], { numRuns: 200 })(
+  testProperty([fc.uint8Array({ maxLength: 600 })], { numRuns: 200 })(
     'garbage is refused, never a crash',
     (bytes) => {
       expect(
@@ -186,7 +187,7 @@ describe('the rest of a release', () => {
     },
   )
 
-  test.prop([fc.nat(), fc.integer({ min: 0, max: 255 })], { numRuns: 300 })(
+  testProperty([fc.nat(), fc.integer({ min: 0, max: 255 })], { numRuns: 300 })(
     'one changed byte is a refusal or a release, never a crash',
     (at, value) => {
       const log = upgradeV15({ publicEnv: { A: 'b' }, containerPolicy: { args: ['x'] } })

@@ -1,6 +1,7 @@
-import { fc, test } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { parseCallResult, parseHeader, parseLogs } from '../../../sdk/chain/wire.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const header = { number: '0x10', hash: `0x${'AB'.repeat(32)}`, timestamp: '0x65', extra: 'ignored' }
 const log = {
@@ -69,7 +70,7 @@ describe('a provider’s response', () => {
     expect(parseLogs({ 0: log, length: 1 }, 1)).toBeUndefined()
   })
 
-  test.prop([fc.anything()])('the response parsers never throw on arbitrary values', (value) => {
+  testProperty([fc.anything()])('the response parsers never throw on arbitrary values', (value) => {
     expect(() => [
       parseHeader(value),
       parseCallResult(value),

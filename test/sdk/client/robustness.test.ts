@@ -1,5 +1,5 @@
 import { createServer } from 'node:http'
-import { fc, test as property } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { afterEach, describe, expect, expectTypeOf, test } from 'vitest'
 import { parseUnsealRequest } from '../../../helper/unseal/unseal.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
@@ -12,6 +12,7 @@ import {
   type EigenxError,
   type Transport,
 } from '../../../sdk/index.ts'
+import { testProperty } from '../../kit/property.ts'
 
 /** The value, or the code of the refusal; anything else fails the property. */
 async function outcome(asking: Promise<unknown>): Promise<unknown> {
@@ -36,7 +37,7 @@ describe('any helper response yields a typed value or an EigenxError', () => {
     (client) => client.version(),
   ]
 
-  property.prop([fc.oneof(fc.json(), fc.string()), fc.constantFrom(200, 400, 500, 503)])(
+  testProperty([fc.oneof(fc.json(), fc.string()), fc.constantFrom(200, 400, 500, 503)])(
     'any text with any status',
     async (body, status) => {
       const transport: Transport = async () => ({ status, body })
@@ -45,7 +46,7 @@ describe('any helper response yields a typed value or an EigenxError', () => {
     },
   )
 
-  property.prop([
+  testProperty([
     fc.record({
       code: fc.oneof(fc.string(), fc.constantFrom('TIMEOUT', 'QUORUM_NOT_REACHED', '__proto__')),
       message: fc.anything(),
@@ -61,7 +62,7 @@ describe('any helper response yields a typed value or an EigenxError', () => {
   })
 })
 
-property.prop([fc.oneof(fc.json().map(utf8ToBytes), fc.uint8Array({ maxLength: 200 }))])(
+testProperty([fc.oneof(fc.json().map(utf8ToBytes), fc.uint8Array({ maxLength: 200 }))])(
   'any stdin is a request or refused',
   async (bytes) => {
     await expect(outcome((async () => parseUnsealRequest(bytes))())).resolves.toBeDefined()

@@ -1,10 +1,11 @@
-import { fc, test as prop } from '@fast-check/vitest'
 import { bls12_381 } from '@noble/curves/bls12-381.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesToHex, concatBytes, fromUintBE, uintBE } from '../../../sdk/bytes.ts'
 import * as bls from '../../../sdk/crypto/bls.ts'
 import { MCL } from '../../kit/mcl.ts'
+import { testProperty } from '../../kit/property.ts'
 import { findOffSubgroup, findOffSubgroupG2 } from './points.ts'
 import { hex, readVectors } from './vectors.ts'
 
@@ -136,7 +137,7 @@ describe('strict points', () => {
     expect(() => bls.pairingProductIsOne([{ g1: point, g2: none }])).toThrow(refused('infinity'))
   })
 
-  prop.prop([fc.uint8Array({ minLength: 0, maxLength: 100 })], { numRuns: 200 })(
+  testProperty([fc.uint8Array({ minLength: 0, maxLength: 100 })], { numRuns: 200 })(
     'random bytes are refused with a typed error or survive a round trip',
     (bytes) => {
       for (const [parse, write] of [
@@ -150,7 +151,7 @@ describe('strict points', () => {
     },
   )
 
-  prop.prop([scalar], { numRuns: 25 })('the codec of G1 agrees with the engine', (k) => {
+  testProperty([scalar], { numRuns: 25 })('the codec of G1 agrees with the engine', (k) => {
     const engine = bls12_381.G1.Point.BASE.multiply(k)
     const point = bls.parseG1(engine.toBytes())
     expect(bls.serializeG1(point)).toEqual(engine.toBytes())
@@ -212,12 +213,12 @@ describe('scalars and groups', () => {
     },
   )
 
-  prop.prop([address])('the case of an address does not change its x', (operator) => {
+  testProperty([address])('the case of an address does not change its x', (operator) => {
     const upper = `0x${operator.slice(2).toUpperCase()}` as const
     expect(bls.operatorX(upper)).toBe(bls.operatorX(operator))
   })
 
-  prop.prop([scalar, scalar], { numRuns: 5 })('pairings are bilinear', (a, b) => {
+  testProperty([scalar, scalar], { numRuns: 5 })('pairings are bilinear', (a, b) => {
     const hash = bls.hashToG1('bilinear')
     const right = bls.multiplyG1(hash, (a * b) % bls.CURVE_ORDER)
     const pairs = (last: bls.G1Point) => [

@@ -1,5 +1,5 @@
-import { fc, test as prop } from '@fast-check/vitest'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesToHex, concatBytes, parseHex } from '../../../sdk/bytes.ts'
 import {
@@ -9,6 +9,7 @@ import {
   verifyDelegated,
 } from '../../../sdk/crypto/delegation.ts'
 import { decryptEcies, encryptEcies } from '../../../sdk/crypto/ecies.ts'
+import { testProperty } from '../../kit/property.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import { shareAmong } from '../delegation-kit.ts'
 
@@ -55,7 +56,7 @@ describe('the secret of a ciphertext', () => {
     )
   })
 
-  prop.prop([fc.uint8Array({ maxLength: 300 })], { numRuns: 10 })(
+  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: 10 })(
     'opens what was encrypted to the shared key',
     (plaintext) => {
       const sealed = encryptEcies(publicKey, plaintext)

@@ -1,4 +1,4 @@
-import { fc, test as prop } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesToHex } from '../../../sdk/bytes.ts'
 import {
@@ -9,6 +9,7 @@ import {
 } from '../../../sdk/crypto/derive.ts'
 import { DERIVATIONS } from '../../../sdk/crypto/labels.ts'
 import { deriveMnemonic, isMnemonic } from '../../../sdk/crypto/mnemonic.ts'
+import { testProperty } from '../../kit/property.ts'
 import { hex, readCases } from './vectors.ts'
 
 type PairCase = {
@@ -74,7 +75,7 @@ describe('labels', () => {
     path: field,
   })
 
-  prop.prop([label, label])('different labels give different keys', (a, b) => {
+  testProperty([label, label])('different labels give different keys', (a, b) => {
     const same = JSON.stringify(a) === JSON.stringify(b)
     const equal = bytesToHex(deriveKey(appKey, a, 32)) === bytesToHex(deriveKey(appKey, b, 32))
     expect(equal).toBe(same)

@@ -1,4 +1,4 @@
-import { fc, test as prop } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesToHex, concatBytes, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { partialSign, publicShareOf, randomScalar } from '../../../sdk/crypto/bls.ts'
@@ -8,6 +8,7 @@ import {
   encryptWith,
   MAX_IBE_PLAINTEXT_BYTES,
 } from '../../../sdk/crypto/ibe.ts'
+import { testProperty } from '../../kit/property.ts'
 import { hex, readVectors } from './vectors.ts'
 
 const go = readVectors<Record<string, string>>('protocol/vectors_ibe.json')
@@ -49,7 +50,7 @@ describe('the envelope of the Go implementation', () => {
 })
 
 describe('sealing to an app', () => {
-  prop.prop([fc.uint8Array({ maxLength: 300 })], { numRuns: 15 })(
+  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: 15 })(
     'opens to the same bytes, 128 bytes longer while sealed',
     (plaintext) => {
       const ciphertext = seal(plaintext)

@@ -1,6 +1,7 @@
 /** Both engines of BLS12-381 give the same answer, or refuse for the same reason. */
-import { fc } from '@fast-check/vitest'
+
 import { bls12_381 } from '@noble/curves/bls12-381.js'
+import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bytesToHex, concatBytes, uintBE, utf8ToBytes } from '../../../sdk/bytes.ts'
 import * as bls from '../../../sdk/crypto/bls.ts'

@@ -1,5 +1,5 @@
-import { fc, test as prop } from '@fast-check/vitest'
 import { bls12_381 } from '@noble/curves/bls12-381.js'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bytesToHex, uintBE } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
@@ -17,6 +17,7 @@ import {
 import { blsGroup } from '../../../sdk/crypto/group.ts'
 import { type PartialKey, recombine, verifyPartial } from '../../../sdk/crypto/recombine.ts'
 import { sharingOver } from '../../../sdk/crypto/shamir.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const { evaluatePolynomial, lagrangeAtZero, randomPolynomial } = sharingOver(blsGroup)
 
@@ -60,7 +61,7 @@ function spoil(
 }
 
 describe('recombination', () => {
-  prop.prop([fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6], { minLength: 5 })], { numRuns: 4 })(
+  testProperty([fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6], { minLength: 5 })], { numRuns: 4 })(
     'any t or more partials, in any order, give the same key',
     (chosen) => {
       const partials = chosen.flatMap((i) => seven.partials[i] ?? [])

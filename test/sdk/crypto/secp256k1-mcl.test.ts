@@ -1,6 +1,7 @@
 /** Both engines of secp256k1 give the same answer, and take and refuse the same signatures. */
-import { fc } from '@fast-check/vitest'
+
 import { secp256k1 } from '@noble/curves/secp256k1.js'
+import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { bytesToHex, concatBytes, uintBE } from '../../../sdk/bytes.ts'
 import type { EngineGroup } from '../../../sdk/crypto/bls.ts'

@@ -1,7 +1,8 @@
-import { fc, test as prop } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { groupOf } from '../../../sdk/crypto/group.ts'
 import { sharingOver } from '../../../sdk/crypto/shamir.ts'
+import { testProperty } from '../../kit/property.ts'
 
 describe.each([
   ['BLS12-381', groupOf({})],
@@ -30,7 +31,7 @@ describe.each([
   }
 
   describe('sharing', () => {
-    prop.prop([scalar, setting, fc.integer({ min: 0, max: 2 ** 30 })], { numRuns: 60 })(
+    testProperty([scalar, setting, fc.integer({ min: 0, max: 2 ** 30 })], { numRuns: 60 })(
       'any t shares give the secret, t - 1 do not',
       (secret, [threshold, xs], salt) => {
         const polynomial = shamir.randomPolynomial(secret, threshold - 1)
@@ -82,7 +83,7 @@ describe.each([
       expect(shamir.shareMatchesCommitment(share, 77n, commitment.slice(0, 2))).toBe(false)
     })
 
-    prop.prop([scalar], { numRuns: 10 })('evaluates in the exponent as in the clear', (x) => {
+    testProperty([scalar], { numRuns: 10 })('evaluates in the exponent as in the clear', (x) => {
       const share = shamir.evaluatePolynomial(polynomial, x)
       expect(serializePoint(shamir.evaluateCommitment(commitment, x))).toEqual(publicShareOf(share))
     })
@@ -98,7 +99,7 @@ describe.each([
       return { xs, points }
     }
 
-    prop.prop(
+    testProperty(
       [
         fc.integer({ min: 1, max: 5 }),
         fc.integer({ min: 0, max: 4 }),

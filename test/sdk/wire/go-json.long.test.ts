@@ -1,10 +1,11 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { fc, test as prop } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { decodeGoBase64 } from '../../../sdk/wire/go-base64.ts'
 import { encodeGoJson, type GoStruct, marshalGo, parseGoJson } from '../../../sdk/wire/go-json.ts'
+import { testProperty } from '../../kit/property.ts'
 import { readVectors } from '../crypto/vectors.ts'
 
 /**
@@ -190,14 +191,14 @@ describe('syntax', () => {
     expect(parseGoJson(`{"E":"${base64}"}`, T).E).toEqual(bytes)
   })
 
-  prop.prop([fc.json()], { numRuns: 300 })(
+  testProperty([fc.json()], { numRuns: 300 })(
     'whatever JSON.parse reads is read, or refused for its types',
     (json) => {
       expect(message(json)).not.toMatch(/invalid character|EOF/)
     },
   )
 
-  prop.prop([fc.string({ unit: 'binary', maxLength: 60 })], { numRuns: 500 })(
+  testProperty([fc.string({ unit: 'binary', maxLength: 60 })], { numRuns: 500 })(
     'garbage gives a typed refusal or a value, never another error',
     (text) => {
       message(text)
@@ -242,7 +243,7 @@ describe('base64', () => {
     expect(decodeGoBase64(text)).toBe(offset)
   })
 
-  prop.prop([fc.uint8Array({ maxLength: 40 })])('reads what it writes', (bytes) => {
+  testProperty([fc.uint8Array({ maxLength: 40 })])('reads what it writes', (bytes) => {
     const { E } = parseGoJson(marshalGo({ E: bytes }), T)
     expect(E).toEqual(bytes)
   })

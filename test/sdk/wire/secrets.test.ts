@@ -1,8 +1,9 @@
-import { fc, test as prop } from '@fast-check/vitest'
+import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import * as wire from '../../../sdk/wire/secrets.ts'
+import { testProperty } from '../../kit/property.ts'
 
 const request: wire.SecretsRequest = {
   appId: '0x144c00000000000000000000000000000000099c',
@@ -32,7 +33,7 @@ describe('POST /secrets', () => {
     )
   })
 
-  prop.prop([
+  testProperty([
     fc.record({
       appId: fc.string(),
       stackId: fc.string(),
@@ -88,7 +89,7 @@ describe('POST /secrets', () => {
     )
   })
 
-  prop.prop([
+  testProperty([
     fc.record(
       {
         encryptedEnv: fc.string(),
