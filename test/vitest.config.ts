@@ -41,8 +41,12 @@ export default defineConfig({
       ...['--min-semi-space-size=64', '--max-semi-space-size=64'],
       // The workers leave no core idle for the collector's threads, and run old code again in later files.
       ...['--single-threaded-gc', '--no-flush-bytecode'],
+      // Fewer full collections, which are slow because a worker holds every module.
+      ...['--no-memory-reducer', '--initial-old-space-size=512'],
       ...LATE_OPTIMIZER,
     ],
+    // esbuild is a Go program, and spends much of its time collecting garbage.
+    env: { GOGC: '400' },
     sequence: { sequencer: SlowestFirst },
     typecheck: { enabled: false },
     // The projects and later runs share each transformed module, by the hash of its source.

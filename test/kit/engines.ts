@@ -7,6 +7,7 @@ import { expect } from 'vitest'
 import { setEngine } from '../../sdk/crypto/bls.ts'
 import { setSecp256k1Engine } from '../../sdk/crypto/secp256k1-sums.ts'
 import { MCL } from './mcl.ts'
+import './shortcuts.ts'
 
 /** The tests of what apps and browsers compute with @noble/curves. All other files get mcl, which is five times as fast. */
 const BLS_WITHOUT_MCL =

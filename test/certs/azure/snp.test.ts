@@ -4,10 +4,10 @@ import { parseHclReport, parseHclRuntimeData } from '../../../certs/azure/hcl.ts
 import { verifyAzureSnp } from '../../../certs/azure/verify.ts'
 import type { Check } from '../../../certs/evidence/types.ts'
 import { bytesToHex, concatBytes, toBase64Url, utf8ToBytes } from '../../../sdk/bytes.ts'
-import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import type { AzureFields } from '../../../toolkit/sim/azure-vm.ts'
 import type { AzureSnpOptions } from '../../kit/azure-evidence.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { createTestRsaKeys } from '../../kit/rsa-keys.ts'
 import { authorityOf, NOW } from '../../kit/snp-authority.ts'
 import { flipBit, invalid, malformed } from '../amd/kit.ts'
 import { snpAnchors, snpVm, verifySnpVm } from './kit.ts'
@@ -191,7 +191,7 @@ const refusals: Refusal[] = [
   },
   {
     name: 'a quote by another key',
-    options: { signingKey: createKeyPair('rsa', { modulusLength: 2048 }).privateKey },
+    options: { signingKey: createTestRsaKeys().privateKey },
     expect: invalid('azure.quote-signature'),
   },
   {

@@ -4,6 +4,7 @@ import { privateKeyToAddress } from 'viem/accounts'
 import { describe, expect, it } from 'vitest'
 import { lowerHex, toBase64, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { createKeyPair } from '../../../sdk/node/key-pair.ts'
+import { createTestRsaKeys } from '../../kit/rsa-keys.ts'
 import { APP, makeBody, type SecretsBody, signedByOwner } from '../kit.ts'
 import { KNOWN_IMAGE, makeWorld, PROBLEM, post, WIDE_LIMITS, type World } from '../world.ts'
 
@@ -13,7 +14,7 @@ const TOML = `${WIDE_LIMITS}
 methods = ["eigenx-snp", "ecdsa"]
 ${KNOWN_IMAGE}`
 
-const { publicKey } = createKeyPair('rsa', { modulusLength: 2048 })
+const { publicKey } = createTestRsaKeys()
 const spki = { type: 'spki', format: 'pem' } as const
 
 /** OpenSSL reads it, and fails to encrypt to it. */

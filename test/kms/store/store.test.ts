@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { chmod, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -8,7 +7,7 @@ import Database from 'libsql'
 import { afterAll, describe, expect, it } from 'vitest'
 import { createStoreKey, readStoreKey } from '../../../kms/custody/store-key.ts'
 import { openLibsqlStore } from '../../../kms/store/libsql.ts'
-import { bytesToHex, fromUintBE, uintBE, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { uintBE, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { blobHash } from '../../../sdk/protocol/dealing.ts'
 import { createMemoryMedium, openMemoryStore } from '../../kit/memory-store.ts'
 import { body, describeStore, share, value } from './contract.ts'
@@ -194,53 +193,12 @@ describe('the libsql store', () => {
     expect(turns).toBeGreaterThan(0)
     await store.close()
   })
-
-  it('retains every acknowledged commit, complete, when its process is killed between any two writes', async () => {
-    const path = freshPath()
-    let next = 0
-    for (let round = 0; round < 4; round++) {
-      const acknowledged = await writeAndKill(path, next, 5 + 11 * round)
-      const store = await open(path)
-      const head = await store.head()
-      const last = Number(fromUintBE(head ?? new Uint8Array()))
-      expect(last).toBeGreaterThanOrEqual(acknowledged)
-      expect(await store.secretNames('share')).toHaveLength(last + 1)
-      expect(await store.blobHashes()).toHaveLength(last + 1)
-      expect(await store.secret({ kind: 'share', epoch: acknowledged, id: 'x' })).toEqual(
-        uintBE(acknowledged, 8),
-      )
-      await store.close()
-      next = last + 1
-    }
-    expect(next).toBeGreaterThan(20)
-  })
 })
 
 function damage(path: string, sql: string): void {
   const database = new Database(path)
   database.exec(sql)
   database.close()
-}
-
-/** @returns The last number that the writer reported before it was killed. */
-function writeAndKill(path: string, first: number, commits: number): Promise<number> {
-  const script = new URL('crash-writer.ts', import.meta.url).pathname
-  const child = spawn(
-    process.execPath,
-    ['--import', 'tsx', script, path, bytesToHex(KEY), String(first)],
-    {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    },
-  )
-  return new Promise((resolve, reject) => {
-    let text = ''
-    child.stdout.on('data', (chunk: Buffer) => {
-      text += chunk.toString()
-      if (text.split('\n').length > commits) child.kill('SIGKILL')
-    })
-    child.on('error', reject)
-    child.on('exit', () => resolve(Number(text.trim().split('\n').at(-1))))
-  })
 }
 
 describe('the key file', () => {

@@ -2,13 +2,14 @@
  * Writes that a power cut left half done: the log beside the database cut off, or with other bytes
  * in it, at any place. What opens is the state after one of the commits, whole; or nothing opens.
  */
+import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { randomBytes } from '@noble/hashes/utils.js'
 import { afterAll, expect, it } from 'vitest'
 import { openLibsqlStore } from '../../../kms/store/libsql.ts'
-import { fromUintBE, uintBE } from '../../../sdk/bytes.ts'
+import { bytesToHex, fromUintBE, uintBE } from '../../../sdk/bytes.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 import { blobHash } from '../../../sdk/protocol/dealing.ts'
 import { createRandom } from '../../tools/fuzz/mutate.ts'
@@ -91,3 +92,44 @@ it('torn writes leave the state after some commit, or are refused', async () => 
   // Most places lie behind some commit.
   expect(seen.size).toBeGreaterThan(COMMITS / 2)
 })
+
+it('retains every acknowledged commit, complete, when its process is killed between any two writes', async () => {
+  const path = join(folder, 'killed.db')
+  let next = 0
+  for (let round = 0; round < 4; round++) {
+    const acknowledged = await writeAndKill(path, next, 5 + 11 * round)
+    const store = await open(path)
+    const head = await store.head()
+    const last = Number(fromUintBE(head ?? new Uint8Array()))
+    expect(last).toBeGreaterThanOrEqual(acknowledged)
+    expect(await store.secretNames('share')).toHaveLength(last + 1)
+    expect(await store.blobHashes()).toHaveLength(last + 1)
+    expect(await store.secret({ kind: 'share', epoch: acknowledged, id: 'x' })).toEqual(
+      uintBE(acknowledged, 8),
+    )
+    await store.close()
+    next = last + 1
+  }
+  expect(next).toBeGreaterThan(20)
+})
+
+/** @returns The last number that the writer reported before it was killed. */
+function writeAndKill(path: string, first: number, commits: number): Promise<number> {
+  const script = new URL('crash-writer.ts', import.meta.url).pathname
+  const child = spawn(
+    process.execPath,
+    ['--import', 'tsx', script, path, bytesToHex(KEY), String(first)],
+    {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    },
+  )
+  return new Promise((resolve, reject) => {
+    let text = ''
+    child.stdout.on('data', (chunk: Buffer) => {
+      text += chunk.toString()
+      if (text.split('\n').length > commits) child.kill('SIGKILL')
+    })
+    child.on('error', reject)
+    child.on('exit', () => resolve(Number(text.trim().split('\n').at(-1))))
+  })
+}

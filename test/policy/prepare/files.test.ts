@@ -1,9 +1,6 @@
-/** What else a manifest's file may hold. */
-import { spawnSync } from 'node:child_process'
 import { describe, expect, it } from 'vitest'
 import { parseAllDocuments, stringify } from 'yaml'
 import { parsePod } from '../../../policy/prepare/pod.ts'
-import { ROOT } from '../../kit/child.ts'
 import { appOf, container, podYaml, prepare } from './kit.ts'
 
 const workload = (kind: string): string =>
@@ -35,12 +32,4 @@ it('a pinned ConfigMap leaves without folded text, to which Helm 4 would add bla
   expect(used).toContain('A: |-')
   expect(parseAllDocuments(used ?? '')[0]?.toJS().data.A).toBe(appOf(release).env.A)
   expect(other).toBe(map('other'))
-})
-
-it('a manifest that a small heap cannot hold is refused instead of ending the process', () => {
-  const script = `import { parsePod } from './policy/prepare/pod.ts'
-    try { parsePod('[' + '[[]],'.repeat(200_000) + ']') } catch (error) { console.log(error.message) }`
-  const flags = ['--max-old-space-size=96', '--import=tsx', '--input-type=module']
-  const { stdout } = spawnSync(process.execPath, [...flags, '-e', script], { cwd: ROOT })
-  expect(String(stdout)).toContain('the limit for this size of heap')
 })

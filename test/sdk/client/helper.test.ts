@@ -2,10 +2,10 @@
 
 import { expect, test } from 'vitest'
 import type { Client } from '../../../sdk/client/client.ts'
-import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { clientOf, identityOf, makeCluster, makeHelper } from '../../helper/kit.ts'
+import { createTestRsaKeys } from '../../kit/rsa-keys.ts'
 
-const pair = createKeyPair('rsa', { modulusLength: 2048 })
+const pair = createTestRsaKeys()
 const privateKey = pair.privateKey.export({ type: 'pkcs8', format: 'der' })
 const publicKey = pair.publicKey.export({ type: 'spki', format: 'der' })
 const identity = identityOf({

@@ -1,4 +1,3 @@
-import 'reflect-metadata'
 import {
   checkPrimeSync,
   constants,
@@ -10,14 +9,12 @@ import {
   sign,
   verify,
 } from 'node:crypto'
-import { createSecureContext } from 'node:tls'
-import * as x509 from '@peculiar/x509'
 import { describe, expect, test } from 'vitest'
 import { uintBE } from '../../../sdk/bytes.ts'
 import { createStream, searchRsaKey } from '../../../sdk/crypto/rsa.ts'
 import { rsaSeed } from '../../../sdk/crypto/rsa-seed.ts'
-import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { toPkcs12 } from '../../../sdk/pkcs12.ts'
+import { selfSigned } from '../pkcs12-kit.ts'
 import { expectKnown, makeRsa, RSA_CASES, searchWithForge } from './rsa-cases.ts'
 import { hex } from './vectors.ts'
 
@@ -95,49 +92,16 @@ describe('the RSA search finds the key of node-forge', () => {
   })
 })
 
-describe('PKCS#12', () => {
-  test('OpenSSL opens it with the password and only with it', async () => {
-    const input = {
-      privateKey: pair.privateKey,
-      certificates: [await selfSigned()],
-      password: 'correct horse',
-      friendlyName: 'app',
-    }
-    const pfx = Buffer.from(toPkcs12(input))
-    expect(() => createSecureContext({ pfx, passphrase: 'correct horse' })).not.toThrow()
-    expect(() => createSecureContext({ pfx, passphrase: 'wrong' })).toThrow()
-    expect(Buffer.from(toPkcs12(input)).equals(pfx)).toBe(false)
-  })
-
-  test('an empty password, parts that do not parse and the certificate of another key are refused', async () => {
-    const good = {
-      privateKey: pair.privateKey,
-      certificates: [await selfSigned()],
-      password: 'x',
-    }
-    expect(() => toPkcs12({ ...good, password: '' })).toThrow(refused('password'))
-    for (const bad of [new Uint8Array(), pair.publicKey, pair.privateKey.slice(0, -1)])
-      expect(() => toPkcs12({ ...good, privateKey: bad })).toThrow(refused('privateKey'))
-    const other = createKeyPair('rsa', { modulusLength: 2048 })
-    for (const bad of [[], ['no'], [await selfSigned(other.privateKey, other.publicKey)]])
-      expect(() => toPkcs12({ ...good, certificates: bad })).toThrow(refused('certificates'))
-  })
+test('in PKCS#12, an empty password, parts that do not parse and the certificate of another key are refused', async () => {
+  const good = {
+    privateKey: pair.privateKey,
+    certificates: [await selfSigned(pair)],
+    password: 'x',
+  }
+  expect(() => toPkcs12({ ...good, password: '' })).toThrow(refused('password'))
+  for (const bad of [new Uint8Array(), pair.publicKey, pair.privateKey.slice(0, -1)])
+    expect(() => toPkcs12({ ...good, privateKey: bad })).toThrow(refused('privateKey'))
+  const other = await searchRsaKey(createStream(new Uint8Array(32)), 1024)
+  for (const bad of [[], ['no'], [await selfSigned(other)]])
+    expect(() => toPkcs12({ ...good, certificates: bad })).toThrow(refused('certificates'))
 })
-
-async function selfSigned(ofPrivate = privateKey, ofPublic = publicKey): Promise<string> {
-  const algorithm = { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' }
-  const key = ofPrivate.export({ type: 'pkcs8', format: 'der' })
-  const spki = ofPublic.export({ type: 'spki', format: 'der' })
-  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    serialNumber: '01',
-    name: 'CN=app',
-    notBefore: new Date(0),
-    notAfter: new Date(4e12),
-    signingAlgorithm: algorithm,
-    keys: {
-      privateKey: await crypto.subtle.importKey('pkcs8', key, algorithm, false, ['sign']),
-      publicKey: await crypto.subtle.importKey('spki', spki, algorithm, true, ['verify']),
-    },
-  })
-  return certificate.toString('pem')
-}

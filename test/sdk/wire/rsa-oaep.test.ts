@@ -10,8 +10,9 @@ import {
   wrapPartial,
 } from '../../../sdk/wire/rsa-oaep.ts'
 import { encodeWrappedPartial } from '../../../sdk/wire/secrets.ts'
+import { createTestRsaKeys } from '../../kit/rsa-keys.ts'
 
-const { privateKey, publicKey } = createKeyPair('rsa', { modulusLength: 2048 })
+const { privateKey, publicKey } = createTestRsaKeys()
 const pemOf = (key: KeyObject, type: 'spki' | 'pkcs1' = 'spki') =>
   key.export({ type, format: 'pem' }).toString()
 const pem = utf8ToBytes(pemOf(publicKey))
@@ -41,7 +42,7 @@ describe('a partial key on its way to the pod', () => {
 
   test('does not open with another key, cut, longer or changed', () => {
     const sealed = wrapPartial(parseRsaPublicKeyPem(pem), { partial })
-    const other = createKeyPair('rsa', { modulusLength: 2048 }).privateKey
+    const other = createTestRsaKeys().privateKey
     const failed = expect.objectContaining({ code: 'CIPHERTEXT_INVALID' })
     expect(() => unwrapPartial(other, sealed)).toThrow(failed)
     // Cut at the end: without a leading zero byte it would be the same number.

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { VERSION } from '../../../sdk/version.ts'
 import { runCli } from '../../kit/cli.ts'
 
@@ -127,8 +127,7 @@ test.each([
 })
 
 test('a reader that stops reading, as head does, is no failure', async () => {
-  const main = fileURLToPath(new URL('../../../toolkit/cli/main.ts', import.meta.url))
-  const child = spawn(process.execPath, ['--import', 'tsx', main, '--help'])
+  const child = spawn(process.execPath, [await locateCli(), '--help'])
   child.stdout.destroy()
   let errors = ''
   child.stderr.on('data', (chunk: Buffer) => {

@@ -3,6 +3,7 @@
 import { toBase64, utf8ToBytes } from '../../../../sdk/bytes.ts'
 import type { ErrorCode } from '../../../../sdk/errors.ts'
 import { createKeyPair } from '../../../../sdk/node/key-pair.ts'
+import { createTestRsaKeys } from '../../../kit/rsa-keys.ts'
 import { type Attack, altered, field } from '../table.ts'
 
 const bad = (
@@ -125,7 +126,7 @@ const json: readonly Attack[] = [
 const pem = (text: string | Buffer) => toBase64(utf8ToBytes(text.toString()))
 const spki = { type: 'spki', format: 'pem' } as const
 const rsa1024 = createKeyPair('rsa', { modulusLength: 1024 })
-const rsa2048 = createKeyPair('rsa', { modulusLength: 2048 })
+const rsa2048 = createTestRsaKeys()
 const ec = createKeyPair('ec', { namedCurve: 'P-256' })
 const key = (name: string, text: string) =>
   bad(`the RSA key is ${name}`, field('rsa_pubkey_tmp', text), 500, 'RSA_KEY_INVALID')

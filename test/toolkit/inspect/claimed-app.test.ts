@@ -1,11 +1,15 @@
 /** An app id that only a server has named gets no CAA record: see live.test.ts. */
-import { expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { inspectApp, stateOf } from '../../../toolkit/inspect/inspect.ts'
 import { parseEarlier } from '../../../toolkit/inspect/since.ts'
+import * as open from '../../../toolkit/network/open.ts'
 import { APP_ID } from '../../helper/kit.ts'
 import { appOf, setOf } from './kit.ts'
 
-vi.mock('../../../toolkit/network/open.ts', () => ({ withNetworkChain: async () => 'no chain' }))
+beforeAll(() => {
+  vi.spyOn(open, 'withNetworkChain').mockResolvedValue('no chain')
+})
+afterAll(() => void vi.restoreAllMocks())
 
 test.each([
   [true, undefined, true],

@@ -1,44 +1,45 @@
 /** `network status` on four operators that run the file's policy, without a chain or sockets. */
-import { expect, test, vi } from 'vitest'
+import { afterAll, expect, test, vi } from 'vitest'
 import { hashPolicy, publishPolicy } from '../../../kms/config/published-policy.ts'
 import { parseTable } from '../../../kms/network/file.ts'
-import { fetchHealth, type Health } from '../../../kms/peer/health.ts'
-import { fetchPolicy } from '../../../kms/peer/policy.ts'
-import { probePeer } from '../../../kms/peer/probe.ts'
-import { followLog } from '../../../sdk/chain/follow-log.ts'
-import { readOperatorSet } from '../../../sdk/chain/operators.ts'
+import * as health from '../../../kms/peer/health.ts'
+import * as peerPolicy from '../../../kms/peer/policy.ts'
+import * as peerProbe from '../../../kms/peer/probe.ts'
+import * as epochLog from '../../../sdk/chain/follow-log.ts'
+import * as operatorSet from '../../../sdk/chain/operators.ts'
 import { status } from '../../../toolkit/cli/network.ts'
-import { readNetwork, withNetworkChain } from '../../../toolkit/network/open.ts'
+import * as open from '../../../toolkit/network/open.ts'
 import { A, configOf, ENTRIES, NOW } from '../../kms/config/policy-kit.ts'
 import { probeOf } from '../release/service-kit.ts'
 
-vi.mock('../../../kms/peer/health.ts')
-vi.mock('../../../kms/peer/policy.ts')
-vi.mock('../../../kms/peer/probe.ts')
-vi.mock('../../../sdk/chain/follow-log.ts')
-vi.mock('../../../sdk/chain/operators.ts')
-vi.mock('../../../toolkit/network/open.ts')
+afterAll(() => void vi.restoreAllMocks())
 
 const MIXED = `[attestation]\nmethods = ["eigenx-snp", "eigenx-tdx"]\nrequire_crl = true\ncrl_dir = "crls"\n${A}${ENTRIES.tdx('b')}`
 const [SNP, TDX] = ['aaaa', 'bbbb']
 const URLS = ['https://a.example', 'http://127.0.0.1:1', 'http://c.example', '']
 
-async function run(guest: string, collateral: Health['collateral']) {
+async function run(guest: string, collateral: health.Health['collateral']) {
   const config = configOf(MIXED)
   const policy = publishPolicy(config)
   const operators = URLS.map((socket, at) => ({ address: `0x${String(at).repeat(40)}`, socket }))
-  vi.mocked(readNetwork).mockResolvedValue({ config, document: parseTable(MIXED, '') } as never)
-  vi.mocked(withNetworkChain).mockImplementation((network, _, work) =>
+  vi.spyOn(open, 'readNetwork').mockResolvedValue({
+    config,
+    document: parseTable(MIXED, ''),
+  } as never)
+  vi.spyOn(open, 'withNetworkChain').mockImplementation((network, _, work) =>
     work({ network, config, reader: {} } as never),
   )
-  vi.mocked(readOperatorSet).mockResolvedValue({ operators, block: { number: 1n } } as never)
-  vi.mocked(followLog).mockResolvedValue({ log: { winners: [] } } as never)
-  vi.mocked(fetchPolicy).mockResolvedValue(policy)
-  vi.mocked(fetchHealth).mockResolvedValue({ operator: '', finality: null, collateral })
+  vi.spyOn(operatorSet, 'readOperatorSet').mockResolvedValue({
+    operators,
+    block: { number: 1n },
+  } as never)
+  vi.spyOn(epochLog, 'followLog').mockResolvedValue({ log: { winners: [] } } as never)
+  vi.spyOn(peerPolicy, 'fetchPolicy').mockResolvedValue(policy)
+  vi.spyOn(health, 'fetchHealth').mockResolvedValue({ operator: '', finality: null, collateral })
   const probe = probeOf()
   if (probe.kind !== 'report') throw new Error('expected a report')
   probe.report.policyHash = hashPolicy(policy)
-  vi.mocked(probePeer).mockResolvedValue(probe)
+  vi.spyOn(peerProbe, 'probePeer').mockResolvedValue(probe)
   const lines: string[] = []
   const print = (line: string): void => void lines.push(line)
   const io = { out: print, err: print, now: () => new Date(1000 * NOW) }

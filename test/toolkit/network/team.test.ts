@@ -1,25 +1,24 @@
 /** The files that `network create --team` writes, without a chain. */
 import { generateIdentity, identityToRecipient } from 'age-encryption'
-import { expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
+import * as registration from '../../../kms/membership/registration.ts'
 import { parseTable } from '../../../kms/network/file.ts'
+import * as reader from '../../../sdk/chain/reader.ts'
 import type { Io } from '../../../toolkit/io.ts'
+import * as administer from '../../../toolkit/network/administer.ts'
 import { findMissingTdxSettings } from '../../../toolkit/network/hardware.ts'
 import { readNetwork } from '../../../toolkit/network/open.ts'
 import { foundTeam, type TeamOptions } from '../../../toolkit/network/team.ts'
 import { APP, type Files, readerOf } from '../release/kit.ts'
 
-vi.mock('../../../sdk/chain/reader.ts', async (original) => ({
-  ...(await original<object>()),
-  createChainReader: () => ({ latestBlock: async () => ({}), close: () => {} }),
-}))
-vi.mock('../../../kms/membership/registration.ts', async (original) => ({
-  ...(await original<object>()),
-  readMembers: async () => [],
-}))
-vi.mock('../../../toolkit/network/administer.ts', () => ({
-  allowOperators: async () => ({ status: 'unsigned' }),
-}))
+beforeAll(() => {
+  const chain = { latestBlock: async () => ({}), close: () => {} }
+  vi.spyOn(reader, 'createChainReader').mockReturnValue(chain as never)
+  vi.spyOn(registration, 'readMembers').mockResolvedValue([])
+  vi.spyOn(administer, 'allowOperators').mockResolvedValue({ status: 'unsigned' } as never)
+})
+afterAll(() => void vi.restoreAllMocks())
 
 const CONTRACTS = ['allocation_manager', 'key_registrar', 'app_controller', 'epoch_log', 'avs']
 const NETWORK = `[network]

@@ -1,21 +1,20 @@
-import { expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { checkNetwork } from '../../../kms/network/file.ts'
 import { ACPI_PARAMETER, VERITY_OPTIONS } from '../../../toolkit/image/extension/hardening.ts'
+import * as extension from '../../../toolkit/image/extension/run.ts'
+import * as firmwares from '../../../toolkit/image/firmware/known.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { applySettings } from '../../../toolkit/network/settings.ts'
 import { makeFirmware, makeKernel } from '../../certs/launch/kit.ts'
 import { runCli } from '../../kit/cli.ts'
 
 // The real firmware and a recipe take minutes to build, and have tests of their own.
-const known = vi.hoisted(() => ({ firmware: true }))
-vi.mock('../../../toolkit/image/firmware/known.ts', async (original) => ({
-  ...(await original<object>()),
-  isHardenedFirmware: () => known.firmware,
-}))
-vi.mock('../../../toolkit/image/extension/run.ts', () => ({
-  describeFinding: String,
-  findCmdlineProblems: () => [],
-}))
+const known = { firmware: true }
+beforeAll(() => {
+  vi.spyOn(firmwares, 'isHardenedFirmware').mockImplementation(() => known.firmware)
+  vi.spyOn(extension, 'findCmdlineProblems').mockReturnValue([] as never)
+})
+afterAll(() => void vi.restoreAllMocks())
 
 const files = { 'OVMF.fd': makeFirmware(), vmlinuz: makeKernel(), initrd: 'initrd' }
 const ROOT = `root=/dev/dm-0 dm-mod.create="dm-verity,,,ro,0 8000 verity 1 /dev/vda1 /dev/vda2 4096 4096 1000 0 sha256 ${'ab'.repeat(32)} cd ${VERITY_OPTIONS}"`
