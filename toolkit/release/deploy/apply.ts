@@ -106,12 +106,20 @@ function keepLiveInitdata(yaml: string, live: readonly LiveObject[]): string {
   return edits.length === 0 ? yaml : formatManifest(file, edits)
 }
 
+/** kubectl applies in the file's order, and a pod that precedes its ConfigMap reports a failed mount. */
+const isPrerequisite = ({ value }: YamlDocument): boolean =>
+  listObjects([value]).some(({ kind }) => kind === 'Namespace' || kind === 'ConfigMap')
+
 function formatManifest(
-  { documents }: ManifestFile,
+  { documents, workloads }: ManifestFile,
   edits: readonly ManifestEdit[],
   isWanted: (document: YamlDocument) => boolean = () => true,
 ): string {
-  const texts = documents.flatMap((one, index) =>
+  const firstWorkload = workloads[0]?.object.document ?? documents.length
+  const rank = ([index, one]: [number, YamlDocument]): number =>
+    index < firstWorkload || isPrerequisite(one) ? 0 : 1
+  const ordered = [...documents.entries()].sort((a, b) => rank(a) - rank(b))
+  const texts = ordered.flatMap(([index, one]) =>
     !isWanted(one)
       ? []
       : one.write(
