@@ -50,6 +50,7 @@ export function planPorts(
     .sort()
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
   if (open.length > MAX_OPEN_PORTS) refuse('too-many-ports', 'spec.containers', MAX_OPEN_PORTS)
+  const proxied = containers.flatMap((one) => proxiedPortOf(one) ?? [])
   return {
     toml: `open_ports = ${JSON.stringify(open)}\n`,
     findings: [
@@ -63,7 +64,7 @@ export function planPorts(
         .filter(({ port }) => !declared.includes(port))
         .map(({ port, path }) => finding('PROBE_PORT_OPEN', `pod.yaml#${path}`, port)),
       ...containers.flatMap((one) => reportBypasses(one, uses)),
-      ...reportExposed('PORT_CLOSED', containers, open, configOf),
+      ...reportExposed('PORT_CLOSED', containers, [...open, ...proxied], configOf),
       ...listServiceTargets(manifest)
         .filter(({ port }) => isPort(port) && !open.includes(port))
         .map(({ port, path }) => finding('SERVICE_PORT_CLOSED', `pod.yaml#${path}`, port)),
@@ -149,13 +150,15 @@ function reportShared(pod: Pod, configOf: ConfigOf): Finding[] {
 }
 
 /** The HTTPS sidecar is known by its two required variables. */
-function reportBypasses({ name, env = [] }: PodContainer, uses: readonly PortUse[]): Finding[] {
+function proxiedPortOf({ env = [] }: PodContainer): string | undefined {
   const values = new Map(env.map((variable) => [variable.name, variable.value]))
-  if (!values.has('DOMAIN')) return []
+  return values.has('DOMAIN') ? `${values.get('APP_PORT')}/tcp` : undefined
+}
+
+function reportBypasses(container: PodContainer, uses: readonly PortUse[]): Finding[] {
+  const proxied = proxiedPortOf(container)
   return uses
-    .filter(
-      ({ port, path }) => port === `${values.get('APP_PORT')}/tcp` && !path.startsWith(`${name}.`),
-    )
+    .filter(({ port, path }) => port === proxied && !path.startsWith(`${container.name}.`))
     .map(({ port, path }) => finding('PORT_WITHOUT_TLS', `pod.yaml#${path}`, port))
 }
 

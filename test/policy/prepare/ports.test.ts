@@ -112,6 +112,16 @@ describe('with declared_ports_only', () => {
     expect([...warnings('8000'), ...warnings('8443')]).toEqual([])
   })
 
+  it('prepare does not suggest opening the port behind the HTTPS sidecar', () => {
+    const env = [
+      { name: 'DOMAIN', value: 'app.test' },
+      { name: 'APP_PORT', value: '8000' },
+    ]
+    expect(release({ env }, ON, ['8000/tcp', '9000/tcp']).said.slice(1)).toEqual([
+      expect.stringMatching(/^info PORT_CLOSED .* exposes 9000\/tcp, which/),
+    ])
+  })
+
   const many = Array.from({ length: MAX_OPEN_PORTS }, (_, index) => ({ containerPort: index + 1 }))
   it.each<[Manifest, Partial<PrepareInput>, string]>([
     [{}, { guardedStart: false }, 'needs guarded start'],
