@@ -58,7 +58,10 @@ export const isBooting = (pod: Pod): boolean =>
 export function listAwaitedContainers(pod: Pod): string[] {
   const unready = containersOf(pod).filter(({ ready }) => !ready)
   const begun = unready.filter(({ state }) => state.waiting?.reason !== 'PodInitializing')
-  return (begun.length > 0 ? begun : unready.slice(0, 1)).map(({ name }) => name)
+  // The kubelet sorts the main containers by name, and reports none until it has tried them all.
+  const isInitialized = pod.status.initContainerStatuses.every(({ ready }) => ready)
+  const next = isInitialized ? unready : unready.slice(0, 1)
+  return (begun.length > 0 ? begun : next).map(({ name }) => name)
 }
 
 /** A time in which a pod is ready, and none of its containers restarts. */

@@ -127,3 +127,12 @@ test('a container that only waits for an init container is not named', () => {
     )
   expect([{ state: { running: {} } }, waiting].map(awaitedWith)).toEqual([['migrate'], ['migrate']])
 })
+
+test('after the init containers, every main container is named, because their order is unknown', () => {
+  const waiting = { state: { waiting: { reason: 'PodInitializing' } } }
+  const pod = podOf('web', false, {
+    initContainerStatuses: [{ name: 'db', ...UP }],
+    containerStatuses: ['https', 'web'].map((name) => ({ name, ...waiting })),
+  })
+  expect(listAwaitedContainers(pod)).toEqual(['https', 'web'])
+})
