@@ -106,7 +106,13 @@ export type Difference = keyof typeof DIFFERENCES
 /** Their cases are commands, each on a line of its own. */
 const AS_LINES: readonly string[] = ['build', 'to-set'] satisfies Difference[]
 
-export const LASTING: readonly Difference[] = ['override', 'dollar', 'not-copied', 'maybe-private']
+export const LASTING: readonly Difference[] = [
+  'pinned',
+  'override',
+  'dollar',
+  'not-copied',
+  'maybe-private',
+]
 
 export function describeDifferences(
   found: ReadonlyMap<string, ReadonlySet<string>>,

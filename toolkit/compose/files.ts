@@ -131,15 +131,16 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
     return { ...file, text: formatFile(reader, reader.secrets.mark(secret), place) }
   }
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
-  checkPin(reader, node, local)
-  return { ...file, text: formatFile(reader, text, place), isLiteral: isLiteral(text) }
+  const { pinned } = reader.project.earlier ?? {}
+  const isNew = !pinned?.has(id) || (pinned.get(id) ?? path) !== path
+  if (isNew) checkPin(reader, node, local)
+  return { ...file, text: formatFile(reader, text, place, isNew), isLiteral: isLiteral(text) }
 }
 
 /** Only `init` newly pins a file that may be private: `deploy` would publish it before the user could read a warning. */
-function checkPin(reader: Reader, node: Node, { id, path, written }: LocalFile): void {
+function checkPin(reader: Reader, node: Node, { path, written }: LocalFile): void {
   const { project, findings } = reader
   const { mayPublish, pinned } = project.earlier ?? {}
-  if (pinned?.has(id) && (pinned.get(id) ?? path) === path) return
   // A mount of the whole project says nothing about its files.
   const isData = [...findings.dataPaths].some(
     (folder) => isBelow(path, folder) && !isBelow(`${project.folder}/`, folder),
@@ -161,10 +162,18 @@ function formatFile(
   reader: Reader,
   template: string,
   place: { node: Node; name: string; wholeName: string },
+  hasNewSource = false,
 ): string {
   const text = formatValue(reader, template, { kind: 'file', ...place })
-  if (isSealed(text)) reader.findings.sealedFiles.add(mountId(reader.service, place.name))
-  reader.differ(isSealed(text) ? 'sealed-file' : 'pinned', `${reader.service}:${show(place.name)}`)
+  const id = mountId(reader.service, place.name)
+  const shown = `${reader.service}:${show(place.name)}`
+  const wasPinned = reader.project.earlier?.mounts.some(({ files }) =>
+    files.some((one) => one.id === id && !one.isSealed),
+  )
+  if (isSealed(text)) {
+    reader.findings.sealedFiles.add(id)
+    reader.differ('sealed-file', shown)
+  } else if (hasNewSource || !wasPinned) reader.differ('pinned', shown)
   return text
 }
 

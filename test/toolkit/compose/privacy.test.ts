@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
@@ -87,4 +88,31 @@ it('git decides what is ignored, also behind a link', async () => {
   expect(await why('link')).toBe('git ignores it')
   await writeFile(at('.gitignore'), '*')
   expect(await why('new.sql')).toBeUndefined()
+})
+
+it('a repository that git cannot read makes no file public', async () => {
+  const folder = await realpath(await mkdtemp(join(tmpdir(), 'privacy-')))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const at = (name: string) => join(folder, name)
+  const stat = async (path: string) =>
+    path.startsWith(folder) && existsSync(path) ? { realPath: path, mode: 0, uid: 0 } : undefined
+  const places = { folder, compose: at('compose.yaml'), lock: at(LOCK) }
+  const why = (git = runGit) => findWhyPrivate({ ...ioOf({}), git, stat }, places, at('users'))
+  for (const name of ['compose.yaml', 'users', '.gitignore']) await writeFile(at(name), 'users')
+  expect(await why()).toBeUndefined()
+  await runGit(['init'], folder)
+  await writeFile(at('.git/index'), 'damaged')
+  expect(await why()).toMatch(/git cannot read its repository/)
+  expect(await why(async () => undefined)).toBeUndefined()
+})
+
+it.each([IMPORT, INIT])('%s names only the newly pinned files', async (command) => {
+  const app = await withNewFile({})
+  expect(await app.run(command)).toContain('read-only files: app:/etc/shop/db/users.txt.')
+  const lock = app.text(LOCK)
+  expect(await app.run(command)).not.toContain('Pinned as public')
+  expect(app.text(LOCK)).toBe(lock)
+  app.files['other/a.ini'] = 'b'
+  app.edit('compose.yaml', './config', './other')
+  expect(await app.run(command)).toContain('read-only files: app:/etc/shop/a.ini.')
 })
