@@ -50,7 +50,8 @@ export function planPorts(
     .sort()
     .sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
   if (open.length > MAX_OPEN_PORTS) refuse('too-many-ports', 'spec.containers', MAX_OPEN_PORTS)
-  const proxied = containers.flatMap((one) => proxiedPortOf(one) ?? [])
+  const proxiedTo = (app: PodContainer): string[] =>
+    containers.filter((one) => one !== app).flatMap((one) => proxiedPortOf(one) ?? [])
   return {
     toml: `open_ports = ${JSON.stringify(open)}\n`,
     findings: [
@@ -64,7 +65,9 @@ export function planPorts(
         .filter(({ port }) => !declared.includes(port))
         .map(({ port, path }) => finding('PROBE_PORT_OPEN', `pod.yaml#${path}`, port)),
       ...containers.flatMap((one) => reportBypasses(one, uses)),
-      ...reportExposed('PORT_CLOSED', containers, [...open, ...proxied], configOf),
+      ...containers.flatMap((one) =>
+        reportExposed('PORT_CLOSED', [one], [...open, ...proxiedTo(one)], configOf),
+      ),
       ...listServiceTargets(manifest)
         .filter(({ port }) => isPort(port) && !open.includes(port))
         .map(({ port, path }) => finding('SERVICE_PORT_CLOSED', `pod.yaml#${path}`, port)),

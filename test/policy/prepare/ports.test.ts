@@ -117,9 +117,13 @@ describe('with declared_ports_only', () => {
       { name: 'DOMAIN', value: 'app.test' },
       { name: 'APP_PORT', value: '8000' },
     ]
-    expect(release({ env }, ON, ['8000/tcp', '9000/tcp']).said.slice(1)).toEqual([
+    const exposed = ['8000/tcp', '9000/tcp']
+    const beside = podYaml({}, [{ ...APP, env }, container({ name: 'db', image: DB })])
+    expect(release({}, { ...ON, podYaml: beside }, exposed).said.slice(1)).toEqual([
       expect.stringMatching(/^info PORT_CLOSED .* exposes 9000\/tcp, which/),
     ])
+    // An ordinary app may have both variables itself.
+    expect(release({ env }, ON, exposed).said[1]).toContain('exposes 8000/tcp, 9000/tcp')
   })
 
   const many = Array.from({ length: MAX_OPEN_PORTS }, (_, index) => ({ containerPort: index + 1 }))
