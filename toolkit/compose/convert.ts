@@ -204,9 +204,12 @@ function convertService(
   reportRestarts(service, image)
   return {
     ...(role === 'sidecar' && { restartPolicy: 'Always' }),
-    ...{ ...command, workingDir, ports: ifAny([...ports.values()]) },
+    ...command,
+    workingDir,
+    ports: ifAny([...ports.values()]),
     env: ifAny(formatVariables(reader, context.variables)),
-    ...{ startupProbe, lifecycle },
+    startupProbe,
+    lifecycle,
     securityContext: convertSecurity(reader, fields, image),
     resources: convertResources(reader, fields),
   }

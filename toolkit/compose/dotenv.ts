@@ -11,8 +11,16 @@ const NAME = /^[\p{L}\p{N}_.[\]-]+$/u
 const MAYBE_KEY =
   'This line looks like base64, and would become a public name. Write each value on one line after NAME=, and an empty value as NAME="".'
 const ESCAPES: Readonly<Record<string, string>> = {
-  ...{ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' },
-  ...{ $: '$$', '\\': '\\', '"': '"' },
+  a: '\x07',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  $: '$$',
+  '\\': '\\',
+  '"': '"',
 }
 
 export type DotenvOptions = {

@@ -48,7 +48,8 @@ export function readDefinedFile(
   if (labels) reader.differ('ignored', `${kind}s.${show(definition.key)}.labels`)
   for (const one of Object.values(drivers)) reader.refuse(one, `A pod has no ${one.key}.`)
   const format = (node: Node, template: string): File => ({
-    ...{ path: '', mode },
+    path: '',
+    mode,
     text: formatFile(reader, template, { node, name: target, wholeName: name }),
     isLiteral: isLiteral(template),
   })

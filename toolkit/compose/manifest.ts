@@ -38,7 +38,9 @@ export const protocolOf = (protocol: string): { protocol?: string } =>
 export function formatManifest(parts: Parts): string {
   const { name, storage, ports, isOwnHosts } = parts
   const claim = {
-    ...{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: `${name}-data` } },
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { name: `${name}-data` },
     spec: {
       accessModes: ['ReadWriteOnce'],
       ...(isOwnHosts && { volumeMode: 'Block' }),
@@ -71,7 +73,9 @@ function makeDeployment({ name, settings, storage, ...pod }: Parts): object {
   const sysctls = ifAny([...settings.sysctls].map(([name, value]) => ({ name, value })))
   const supplementalGroups = ifAny([...settings.groups])
   return {
-    ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name } },
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    metadata: { name },
     spec: {
       replicas: 1,
       ...(storage.hasClaim && { strategy: { type: 'Recreate' } }),
@@ -102,7 +106,10 @@ function makeConfigMap({ name, storage }: Parts): object {
     return ifAny(entries) && Object.fromEntries(entries)
   }
   return {
-    ...{ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: `${name}-files` } },
-    ...{ data: section(false), binaryData: section(true) },
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: `${name}-files` },
+    data: section(false),
+    binaryData: section(true),
   }
 }

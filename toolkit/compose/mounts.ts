@@ -79,8 +79,10 @@ function readVolume(service: Service, node: Node, definitions: Definitions): Mou
   const templateOf = (one: Node | undefined): string => (one ? reader.template(one) : '')
   const spec = long
     ? {
-        ...{ type: reader.peek(long.type), isReadOnly: reader.flag(long.read_only) },
-        ...{ source: templateOf(long.source), target: templateOf(long.target) },
+        type: reader.peek(long.type),
+        isReadOnly: reader.flag(long.read_only),
+        source: templateOf(long.source),
+        target: templateOf(long.target),
       }
     : splitVolume(reader, node)
   const bind = reader.fields(long?.bind, [

@@ -83,8 +83,10 @@ function isActive(reader: Reader, { entries }: Node): boolean {
 function listDependencies({ reader, fields }: Service): Dependency[] {
   const { depends_on, links, volumes_from, network_mode } = fields
   const started = (node: Node, name: string): Dependency => ({
-    ...{ node, name },
-    ...{ condition: 'service_started', isRequired: true },
+    node,
+    name,
+    condition: 'service_started',
+    isRequired: true,
   })
   const stated = depends_on?.entries
     ? reader.entries(depends_on).map((node) => {

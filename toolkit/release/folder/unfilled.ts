@@ -86,17 +86,23 @@ function listTexts(
   const { fixed } = makeEnvironment(manifest, { ...container, env: written }, [], () => {})
   return [
     ...[...fixed].map(([name, text]) => ({
-      ...{ kind: 'variable' as const, path: `${prefix}.env.${name}`, name, text },
+      kind: 'variable' as const,
+      path: `${prefix}.env.${name}`,
+      name,
+      text,
       canFill: true,
     })),
     ...volumeMounts.flatMap((mount) =>
       listMountedTexts(manifest, mount).map((file) => ({
-        ...{ kind: 'file' as const, path: `${prefix}.volumeMounts`, ...file },
+        kind: 'file' as const,
+        path: `${prefix}.volumeMounts`,
+        ...file,
         canFill: pinnedMounts.includes(mount.mountPath),
       })),
     ),
     ...Object.entries(fields).map(([name, value]) => ({
-      ...{ kind: 'field' as const, name: `The field ${name}` },
+      kind: 'field' as const,
+      name: `The field ${name}`,
       path: ['command', 'args'].includes(name) ? `${prefix}.command` : prefix,
       text: withoutEscapes(listStrings(value).join(' ')),
       canFill: false,

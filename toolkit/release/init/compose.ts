@@ -12,7 +12,7 @@ import {
 import { followCompose } from '../env/compose/follow.ts'
 import { readOwners } from '../env/owners.ts'
 import { COMPOSE_FILE } from '../folder/compose-sources.ts'
-import { DEFAULT_MANIFEST, nameOf, withAppName } from '../prepare/deployment.ts'
+import { DEFAULT_MANIFEST, nameFromImage, withAppName } from '../prepare/deployment.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
 import { type Draft, isNameTaken, type NewApp } from './image.ts'
 
@@ -37,7 +37,7 @@ export async function locateCompose(
 }
 
 export const deploymentName = (composeName: string, app?: string): string =>
-  withAppName(nameOf(composeName.toLowerCase().replace(/[/:@]/g, '-')), app)
+  withAppName(nameFromImage(composeName.toLowerCase().replace(/[/:@]/g, '-')), app)
 
 /** @throws UsageError, which names every obstacle */
 export async function draftFromCompose(given: Io, folder: string, app: ComposeApp): Promise<Draft> {

@@ -15,7 +15,7 @@ import {
   DEFAULT_MANIFEST,
   formatDeployment,
   type NewVolume,
-  nameOf,
+  nameFromImage,
 } from '../prepare/deployment.ts'
 import { checkLogRecipient, MANIFEST } from '../prepare/prepare.ts'
 
@@ -72,7 +72,7 @@ export async function draftDeployment(
   const isSecret = (one: string): boolean => !credentials.includes(one) && !isRuntimeSetting(one)
   const exposed = await readExposedPorts(io, image)
   const ports = exposed && keepLowest(exposed)
-  const isTaken = await isNameTaken(io, nameOf(image), neighbours)
+  const isTaken = await isNameTaken(io, nameFromImage(image), neighbours)
   const app = name ?? (isTaken ? basename(resolve(folder)) : undefined)
   const text = formatDeployment(image, Object.keys(env).filter(isSecret), {
     app,

@@ -38,7 +38,7 @@ export function formatDeployment(
 ): string {
   if (parseImageReference(image) === undefined)
     throw new UsageError('--image: expected a name such as registry.example.com/my-app:1.0')
-  const label = withAppName(nameOf(image), app)
+  const label = withAppName(nameFromImage(image), app)
   const [name, claim] = [scalar(label), `${label}-data`]
   const ifVolume = (lines: string): string => (volume ? lines : '')
   const subPath = volume?.subPath ? `, subPath: ${volume.subPath}` : ''
@@ -121,7 +121,7 @@ const toLabel = (text: string, length: number): string =>
     ?.join('-') ?? 'app'
 
 /** Returns the last part of the image's repository as a DNS label: `my-app` for `org/my_app:1.0`. */
-export function nameOf(image: string): string {
+export function nameFromImage(image: string): string {
   const last = image.split('@')[0]?.split('/').at(-1)?.split(':')[0] ?? ''
   return toLabel(last, MAX_NAME)
 }
