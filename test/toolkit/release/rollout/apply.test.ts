@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { applyManifest } from '../../../../toolkit/release/deploy/apply.ts'
 import type { Kubectl } from '../../../../toolkit/release/rollout/kubectl.ts'
 
-it('applies the ConfigMaps after their namespace, and before the pods that mount them', async () => {
+it('applies Namespaces and ConfigMaps in the file’s order, and before the pods', async () => {
   const yaml = ['ServiceAccount', 'Pod', 'ConfigMap', 'Service', 'Namespace', 'ConfigMap']
     .map((kind, index) => `apiVersion: v1\nkind: ${kind}\nmetadata: { name: object-${index} }\n`)
     .join('---\n')
