@@ -94,7 +94,7 @@ function provide(
   let name = own
   const holdsIt = (): boolean => {
     const template = variables.get(name)?.template ?? ''
-    return template.includes(MARK) && reader.secrets.fill(template) === value
+    return template.includes(MARK) && reader.secrets.forSealing(template) === value
   }
   if (!holdsIt())
     do name = `SEALED_${name}`

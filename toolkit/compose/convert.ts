@@ -116,7 +116,7 @@ function convert(root: Reader): Draft | undefined {
   const top = root.fields(file, TOP_KEYS)
   if (top.include) root.refuse(top.include, `include is not supported. ${MERGE_FIRST}`)
   root.ignore(top.models)
-  if (top.name) root.findings.projectName = root.text(top.name)
+  if (top.name) root.findings.projectName = root.forManifest(top.name)
   reportOverride(root)
   loadPrivateFiles(root, top)
   const services = listServices(root, root.entries(top.services))
@@ -191,7 +191,7 @@ function convertService(
   // Kubernetes allows no hook in an init container.
   if (role === 'init') reader.ignore(fields.post_start, fields.pre_stop)
   const lifecycle = role === 'init' ? undefined : convertHooks(context, fields)
-  const workingDir = (fields.working_dir && reader.text(fields.working_dir)) || undefined
+  const workingDir = (fields.working_dir && reader.forManifest(fields.working_dir)) || undefined
   if (fields.working_dir && workingDir?.startsWith('/') === false)
     reader.refuse(fields.working_dir, 'working_dir must begin with /.')
   const own = published.filter((one) => one.service === service)

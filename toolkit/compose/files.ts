@@ -60,7 +60,7 @@ export function readDefinedFile(
   }
   if (content && kind === 'config') return format(content, reader.template(content))
   if (environment) {
-    const variable = reader.text(environment)
+    const variable = reader.forManifest(environment)
     const marker = reader.lookUp(variable)?.marker
     if (marker !== undefined) return format(environment, marker)
     return reader.refuse(
@@ -76,7 +76,7 @@ export function readDefinedFile(
       `The ${title} needs a file${kind === 'config' ? ', content' : ''} or environment.`,
     )
   }
-  const [written, given] = [show(file.text), reader.peek(file)]
+  const [written, given] = [show(file.text), reader.forDecision(file)]
   const { path, id } = reader.locate(reader.template(file))
   if (kind === 'config' && (given.startsWith('~') || !isInProject(reader, path)))
     return reader.refuse(

@@ -22,7 +22,7 @@ export function convertHosts(
 ): { ip: string; hostnames: string[] }[] {
   for (const network of root.entries(networks)) {
     const { name, ...settings } = root.fields(network, NETWORK_KEYS)
-    if ([settings.driver, name].some((one) => root.peek(one) === 'host'))
+    if ([settings.driver, name].some((one) => root.forDecision(one) === 'host'))
       root.refuse(network, 'This is the host’s network, which a pod in its own VM cannot join.')
     if (network.key !== 'default' || Object.keys(settings).length > 0)
       root.differ('networks', show(network.key))
@@ -65,11 +65,11 @@ export function convertHosts(
 
 /** Docker publishes no port of a service that has no network, or only internal ones. */
 export function isIsolated({ reader, fields }: Service, networks: Node | undefined): boolean {
-  const mode = reader.peek(fields.network_mode)
+  const mode = reader.forDecision(fields.network_mode)
   if (mode !== '') return mode === 'none'
   const names = fields.networks?.entries
     ? [...fields.networks.entries.keys()]
-    : reader.list(fields.networks).map((node) => reader.peek(node))
+    : reader.list(fields.networks).map((node) => reader.forDecision(node))
   return (names.length > 0 ? names : ['default']).every((name) => {
     const internal = networks?.entries?.get(name)?.entries?.get('internal')
     return internal !== undefined && !isNull(internal) && reader.flag(internal)
@@ -78,9 +78,9 @@ export function isIsolated({ reader, fields }: Service, networks: Node | undefin
 
 function checkMode({ reader, fields }: Service, services: readonly Service[]): void {
   const { network_mode: node } = fields
-  const mode = reader.peek(node)
+  const mode = reader.forDecision(node)
   const isOwn = (one: Service): boolean =>
-    mode === `container:${one.reader.peek(one.fields.container_name)}`
+    mode === `container:${one.reader.forDecision(one.fields.container_name)}`
   if (node === undefined || /^(?:|bridge|default|service:.*)$/.test(mode) || services.some(isOwn))
     return
   if (mode === 'host')
@@ -104,10 +104,10 @@ function listAliases({ reader, fields }: Service): [Node, string][] {
   })
   const named = [container_name ?? [], hostname ?? [], aliases].flat()
   return [
-    ...named.map((node): [Node, string] => [node, reader.text(node)]),
+    ...named.map((node): [Node, string] => [node, reader.forManifest(node)]),
     ...reader
       .list(links)
-      .map((node): [Node, string] => [node, reader.text(node).split(':')[1] ?? '']),
+      .map((node): [Node, string] => [node, reader.forManifest(node).split(':')[1] ?? '']),
   ]
 }
 
@@ -119,10 +119,12 @@ function listExtraHosts(
     return reader
       .entries(node)
       .flatMap((entry) =>
-        reader.list(entry).map((ip): [Node, string, string] => [ip, entry.key, reader.text(ip)]),
+        reader
+          .list(entry)
+          .map((ip): [Node, string, string] => [ip, entry.key, reader.forManifest(ip)]),
       )
   return reader.list(node).map((item) => {
-    const [name = '', ip = ''] = reader.text(item).split(/[=:](.*)/s)
+    const [name = '', ip = ''] = reader.forManifest(item).split(/[=:](.*)/s)
     return [item, name, ip]
   })
 }

@@ -16,9 +16,12 @@ export function convertImage(
   { image, build, platform }: ServiceFields,
   container: string,
 ): Image {
-  if (platform && !/^(?:linux|(?:linux\/)?(?:amd64|x86_64)(?:\/v\d)?)$/.test(reader.peek(platform)))
+  if (
+    platform &&
+    !/^(?:linux|(?:linux\/)?(?:amd64|x86_64)(?:\/v\d)?)$/.test(reader.forDecision(platform))
+  )
     reader.differ('platform')
-  const name = image ? reader.text(image) : ''
+  const name = image ? reader.forManifest(image) : ''
   const reference = parseImageReference(name)
   if (build === undefined) {
     if (image && reference === undefined)

@@ -37,7 +37,7 @@ export function readMounts(
 ): Mount[] {
   const { reader, fields } = service
   const inherited = reader.list(fields.volumes_from).flatMap((node) => {
-    const [name = '', mode] = reader.peek(node).split(':')
+    const [name = '', mode] = reader.forDecision(node).split(':')
     if (name === 'container') reader.refuse(node, 'volumes_from must name a service of this file.')
     return (earlier.get(name) ?? [])
       .filter((mount) => mount.node.key === 'volumes')
@@ -79,7 +79,7 @@ function readVolume(service: Service, node: Node, definitions: Definitions): Mou
   const templateOf = (one: Node | undefined): string => (one ? reader.template(one) : '')
   const spec = long
     ? {
-        type: reader.peek(long.type),
+        type: reader.forDecision(long.type),
         isReadOnly: reader.flag(long.read_only),
         source: templateOf(long.source),
         target: templateOf(long.target),
@@ -94,39 +94,42 @@ function readVolume(service: Service, node: Node, definitions: Definitions): Mou
   const { subpath, labels } = reader.fields(long?.volume, ['nocopy', 'subpath', 'labels'])
   const { size, mode } = reader.fields(long?.tmpfs, ['size', 'mode'])
   reader.ignore(bind.propagation, bind.recursive, labels, mode)
-  const target = reader.text(node, spec.target)
+  const target = reader.forManifest(node, spec.target)
   const own = `${service.container}${posix.resolve('/', target)}`
   let source: Source | undefined
   // `config --no-interpolate` calls every source that begins with a variable a volume.
-  const isPath = spec.type === 'volume' && PATH.test(reader.secrets.reveal(spec.source))
+  const isPath = spec.type === 'volume' && PATH.test(reader.secrets.forDecision(spec.source))
   if (spec.type === 'bind' || isPath) source = findLocal(reader, node, spec.source)
   else if (spec.type === 'tmpfs')
     source = { kind: 'memory', name: own, size: size && reader.size(size) }
   else if (spec.type !== 'volume')
     reader.refuse(node, 'A mount’s type must be volume, bind or tmpfs.')
   else if (spec.source === '') source = { kind: 'volume', folder: `@anonymous/${own}` }
-  else source = findVolume(reader, node, reader.text(node, spec.source), definitions)
+  else source = findVolume(reader, node, reader.forManifest(node, spec.source), definitions)
   if (source?.kind === 'volume' && subpath)
-    source.folder += posix.resolve('/', reader.text(subpath)).replace(/\/$/, '')
+    source.folder += posix.resolve('/', reader.forManifest(subpath)).replace(/\/$/, '')
   return source && { node, target, isReadOnly: spec.isReadOnly, source }
 }
 
 /** `[SOURCE:]TARGET[:OPTIONS]` */
 function splitVolume(reader: Reader, node: Node): Spec {
   const template = reader.template(node)
-  const revealed = reader.secrets.reveal(template)
+  const revealed = reader.secrets.forDecision(template)
   const isSplitBySecret = template.split(':').length !== revealed.split(':').length
-  const parts = (isSplitBySecret ? reader.text(node, template) : template).split(':')
+  const parts = (isSplitBySecret ? reader.forManifest(node, template) : template).split(':')
   const [source = '', target = '', options = ''] = parts.length === 1 ? ['', ...parts] : parts
   // A drive of Windows.
   if (/^[a-z]:(?:\\|\/[^:]*:\/)/i.test(revealed))
     return { type: 'bind', source: '~', target: options, isReadOnly: false }
-  const flags = reader.secrets.reveal(options).split(',')
+  const flags = reader.secrets.forDecision(options).split(',')
   if (parts.length > 3 || (parts.length > 1 && source === ''))
     reader.refuse(node, 'A mount must be written as SOURCE:TARGET or SOURCE:TARGET:ro.')
   if (!flags.every((flag) => PLAIN_OPTION.test(flag)))
-    reader.differ('ignored', `the options of ${reader.service}:${show(reader.text(node, target))}`)
-  const type = PATH.test(reader.secrets.reveal(source)) ? 'bind' : 'volume'
+    reader.differ(
+      'ignored',
+      `the options of ${reader.service}:${show(reader.forManifest(node, target))}`,
+    )
+  const type = PATH.test(reader.secrets.forDecision(source)) ? 'bind' : 'volume'
   return { type, source, target, isReadOnly: flags.includes('ro') }
 }
 
@@ -144,15 +147,15 @@ function findVolume(
   const device = option('device')
   if (labels) reader.differ('ignored', `volumes.${name}.labels`)
   if (external?.entries || reader.flag(external)) reader.differ('external', name)
-  if (reader.peek(option('type')) === 'tmpfs')
+  if (reader.forDecision(option('type')) === 'tmpfs')
     return {
       kind: 'memory',
       name,
-      size: sizeIn(reader, node, option('o') ? reader.text(option('o') ?? node) : ''),
+      size: sizeIn(reader, node, option('o') ? reader.forManifest(option('o') ?? node) : ''),
     }
-  if (device && reader.peek(option('o')).split(',').includes('bind'))
+  if (device && reader.forDecision(option('o')).split(',').includes('bind'))
     return findLocal(reader, { ...node, text: device.text ?? '' }, reader.template(device))
-  if (driver_opts?.entries?.size || !['', 'local'].includes(reader.peek(driver)))
+  if (driver_opts?.entries?.size || !['', 'local'].includes(reader.forDecision(driver)))
     return reader.refuse(
       node,
       `The volume ${name} has a driver or driver_opts, and a pod mounts no storage of the host. Remove them.`,
@@ -166,7 +169,7 @@ export const isInProject = ({ project }: Reader, path: string): boolean =>
 
 function findLocal(reader: Reader, node: Node, template: string): Source | undefined {
   const { secrets, project } = reader
-  const revealed = secrets.reveal(template)
+  const revealed = secrets.forDecision(template)
   const { path, id } = reader.locate(template)
   // A value of .env stays out of messages and of the folder's name.
   const spelled = secrets.render(template, ({ name }) => `$${name}`)
@@ -194,7 +197,7 @@ function findLocal(reader: Reader, node: Node, template: string): Source | undef
 }
 
 function readTmpfs({ reader, container }: Service, node: Node): Mount {
-  const [target = '', options = ''] = reader.text(node).split(':')
+  const [target = '', options = ''] = reader.forManifest(node).split(':')
   if (options.split(',').some((one) => !/^(?:|rw|size=.*)$/.test(one)))
     reader.differ('ignored', `the options of ${reader.service}:${show(target)}`)
   const size = sizeIn(reader, node, options)
@@ -221,16 +224,16 @@ function readGrant(reader: Reader, node: Node, definitions: Node | undefined): M
     gid,
     mode,
   } = node.entries ? reader.fields(node, ['source', 'target', 'uid', 'gid', 'mode']) : {}
-  const name = reader.text(source)
+  const name = reader.forManifest(source)
   const definition = definitions?.entries?.get(name)
   if (definition === undefined)
     return reader.refuse(node, `The ${kind} ${show(name)} is not defined under ${node.key}.`)
   const path = posix.resolve(
     kind === 'secret' ? '/run/secrets' : '/',
-    target ? reader.text(target) : name,
+    target ? reader.forManifest(target) : name,
   )
   // A number counts as YAML reads it, and a text is octal.
-  const digits = mode ? reader.text(mode).replace(/^0o/, '') : '444'
+  const digits = mode ? reader.forManifest(mode).replace(/^0o/, '') : '444'
   const isNumber =
     mode?.source !== undefined &&
     /^(?:0o?[0-7]+|[1-9]\d*)$/.test(mode.source) &&

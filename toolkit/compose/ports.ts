@@ -28,7 +28,7 @@ export function convertPorts(
     const { reader, fields } = service
     const ports = [...(imageOf(service)?.exposedPorts ?? [])]
     for (const node of reader.list(fields.expose)) {
-      const { target, protocol } = splitMapping(reader.peek(node))
+      const { target, protocol } = splitMapping(reader.forDecision(node))
       // A port that comes from .env is named in no message.
       if (reader.secrets.listIn(reader.template(node)).length === 0)
         ports.push(...(expand(target) ?? []).map((port) => `${port}/${protocol}`))
@@ -96,16 +96,16 @@ function readPorts(
 }
 
 function readMapping(reader: Reader, node: Node): Mapping {
-  if (node.entries === undefined) return splitMapping(reader.text(node))
+  if (node.entries === undefined) return splitMapping(reader.forManifest(node))
   const { target, published, host_ip, protocol, ...others } = reader.fields(node, PORT_KEYS)
   // `docker compose config` gives every port the default mode.
   for (const one of Object.values(others))
-    if (one.key !== 'mode' || reader.peek(one) !== 'ingress')
+    if (one.key !== 'mode' || reader.forDecision(one) !== 'ingress')
       reader.differ('ignored', reader.place(`ports.${one.key}`))
   const textOf = (one: Node | undefined): string =>
-    one ? reader.text({ ...one, key: node.key }) : ''
+    one ? reader.forManifest({ ...one, key: node.key }) : ''
   return {
-    address: reader.peek(host_ip),
+    address: reader.forDecision(host_ip),
     published: textOf(published),
     target: textOf(target),
     protocol: textOf(protocol).toLowerCase() || 'tcp',

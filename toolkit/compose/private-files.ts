@@ -27,7 +27,7 @@ export function loadPrivateFiles(
   const pathOf = (node: Node | undefined): string[] =>
     node?.text === undefined
       ? []
-      : [reader.resolve(reader.peek(node))].filter((path) => isInProject(reader, path))
+      : [reader.resolve(reader.forDecision(node))].filter((path) => isInProject(reader, path))
   const addText = (path: string): string => {
     const entry = project.entry(path)
     const text = (entry.kind === 'file' && parseUtf8(entry.bytes)) || ''

@@ -198,7 +198,7 @@ export class Reader {
         const { value, marker = '' } = this.dotenv.get(name) ?? {}
         if (value === operand) this.findings.defaults.add(name)
         // With a value, the text would be another one.
-        if (value === '') this.secrets.reveal(marker)
+        if (value === '') this.secrets.forDecision(marker)
       },
       onUnset: (name) => this.differ('unset', show(name)),
       onFault: (message) => this.refuse(node, message),
@@ -206,12 +206,12 @@ export class Reader {
   }
 
   /** A value that only steers the conversion. It must reach no message, and not the manifest. */
-  peek(node: Node | undefined): string {
-    return node === undefined ? '' : this.secrets.reveal(this.template(node))
+  forDecision(node: Node | undefined): string {
+    return node === undefined ? '' : this.secrets.forDecision(this.template(node))
   }
 
-  /** A value for the manifest, at a place that cannot hold a secret. */
-  text(node: Node, template: string = this.template(node)): string {
+  /** For a place that cannot hold a secret: each value of `.env` in the text becomes public. */
+  forManifest(node: Node, template: string = this.template(node)): string {
     return this.secrets.render(template, ({ name, value = '' }) => {
       if (holdsCredential(name, value) || this.project.controlsApp(name, value))
         return (
@@ -228,21 +228,21 @@ export class Reader {
 
   flag(node: Node | undefined, otherwise = false): boolean {
     if (node === undefined) return otherwise
-    const text = this.peek(node)
+    const text = this.forDecision(node)
     if (!TRUE.test(text) && !FALSE.test(text))
       this.refuse(node, `${show(node.key)} must be true or false.`)
     return TRUE.test(text)
   }
 
   count(node: Node): number {
-    const text = this.text(node)
+    const text = this.forManifest(node)
     if (/^\d{1,9}$/.test(text)) return Number(text)
     return this.refuse(node, `${show(node.key)} must be a whole number.`) ?? 1
   }
 
   /** Go's durations, such as `1m30s`, rounded up. */
   seconds(node: Node): number {
-    const text = this.text(node)
+    const text = this.forManifest(node)
     const units = { ns: 1e-9, us: 1e-6, µs: 1e-6, ms: 1e-3, s: 1, m: 60, h: 3600, d: 86_400 }
     let sum = 0
     const rest = text.replace(/([\d.]{1,12})([nuµm]?s|[mhd])/g, (_, digits, unit: 's') => {
@@ -254,7 +254,7 @@ export class Reader {
   }
 
   /** Docker's sizes, such as `512m`, as a quantity of Kubernetes. */
-  size(node: Node, text: string = this.text(node)): string | undefined {
+  size(node: Node, text: string = this.forManifest(node)): string | undefined {
     const [, digits, unit = ''] = /^(\d{1,15}(?:\.\d{1,9})?) ?([kmgt]?)i?b?$/i.exec(text) ?? []
     if (digits !== undefined)
       return Number(digits) ? digits + (unit && `${unit.toUpperCase()}i`) : undefined
@@ -286,7 +286,7 @@ export class Reader {
 
   locate(template: string): Location {
     const { secrets, project } = this
-    const path = this.resolve(secrets.reveal(template))
+    const path = this.resolve(secrets.forDecision(template))
     const relative = posix.relative(project.folder, path) || '.'
     if (relative === DOTENV || !template.includes(MARK)) return { path, id: toId(relative) }
     const spelled = secrets.render(template, ({ name }) => `\${${name}}`, toId)

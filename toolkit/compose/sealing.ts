@@ -59,7 +59,7 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
   const template = secrets.render(given, (secret) => {
     if (secret.value !== '') return secrets.mark(secret)
     reader.differ('empty-secret', `${show(secret.name)} in ${place}`)
-    return secrets.reveal(secrets.mark(secret))
+    return secrets.forDecision(secrets.mark(secret))
   })
   const wasSealed =
     kind === 'file' &&
@@ -67,7 +67,7 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
     reader.findings.sealedFiles.has(mountId(reader.service, name))
   if (wasSealed || !canFill(reader, template, kind)) {
     if (!wasSealed) reader.differ('sealed-whole', place)
-    const value = secrets.fill(template)
+    const value = secrets.forSealing(template)
     const origin = textOrigin(`${reader.service} ${name}`)
     const parts = listParts(reader, template)
     return formatWhole({ name: target.wholeName, value, origin, source: place, parts })

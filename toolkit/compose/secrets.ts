@@ -30,14 +30,14 @@ export type Secrets = {
     onText?: (text: string) => string,
   ) => string
   /** The text, as the value of a secret. */
-  fill: (template: string) => string
-  /** The text, for a decision of the conversion. */
-  reveal: (template: string) => string
+  forSealing: (template: string) => string
+  /** The text, which must not become public. The lock file lists its variables as `decisive`. */
+  forDecision: (template: string) => string
   /** The name under which the secret is sealed. Call it only for a secret that must be sealed. */
   nameOf: (secret: Secret) => string
   /** By origin, the secrets that have been given a name. */
   named: ReadonlyMap<string, Secret>
-  /** The variables of `.env` that have been revealed. */
+  /** The variables of `.env` that `forDecision` has read. */
   decisive: ReadonlySet<string>
 }
 
@@ -62,8 +62,8 @@ export function createSecrets(names: ReadonlyMap<string, string>): Secrets {
     listIn: (template) =>
       template.split(MARK).flatMap((part, at) => (at % 2 === 1 && marked[Number(part)]) || []),
     render,
-    fill: (template) => render(template, ({ value = '' }) => value),
-    reveal: (template) =>
+    forSealing: (template) => render(template, ({ value = '' }) => value),
+    forDecision: (template) =>
       render(template, ({ origin, value = '' }) => {
         decisive.add(dotenvNameOf(origin) ?? origin)
         return value

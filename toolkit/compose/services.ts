@@ -66,15 +66,16 @@ export function listServices(root: Reader, nodes: readonly Node[]): Service[] {
 }
 
 function isActive(reader: Reader, { entries }: Node): boolean {
-  const profiles = reader.list(entries?.get('profiles')).map((one) => reader.peek(one))
+  const profiles = reader.list(entries?.get('profiles')).map((one) => reader.forDecision(one))
   const { marker = '' } = (profiles.length > 0 && reader.lookUp('COMPOSE_PROFILES')) || {}
   const wanted = reader.secrets
-    .reveal(marker)
+    .forDecision(marker)
     .split(',')
     .map((one) => one.trim())
   const replicas = entries?.get('deploy')?.entries?.get('replicas') ?? entries?.get('scale')
   const isChosen = profiles.length === 0 || [...profiles, '*'].some((one) => wanted.includes(one))
-  if (isChosen && (replicas?.text === undefined || reader.peek(replicas) !== '0')) return true
+  if (isChosen && (replicas?.text === undefined || reader.forDecision(replicas) !== '0'))
+    return true
   reader.differ('profiles')
   return false
 }
@@ -96,19 +97,23 @@ function listDependencies({ reader, fields }: Service): Dependency[] {
           'restart',
         ])
         if (reader.flag(restart)) reader.differ('ignored', reader.place('depends_on.restart'))
-        const text = condition ? reader.peek(condition) : 'service_started'
+        const text = condition ? reader.forDecision(condition) : 'service_started'
         if (!CONDITIONS.includes(text))
           reader.refuse(node, `condition must be one of ${CONDITIONS.join(', ')}.`)
         return { node, name: node.key, condition: text, isRequired: reader.flag(required, true) }
       })
-    : reader.list(depends_on).map((node) => started(node, reader.text(node)))
+    : reader.list(depends_on).map((node) => started(node, reader.forManifest(node)))
   const implied = [...reader.list(links), ...reader.list(volumes_from)].flatMap((node) => {
-    const [name = ''] = reader.text(node).split(':')
+    const [name = ''] = reader.forManifest(node).split(':')
     return name === 'container' ? [] : started(node, name)
   })
-  const mode = reader.peek(network_mode)
+  const mode = reader.forDecision(network_mode)
   const shared = network_mode && mode.startsWith('service:') ? network_mode : undefined
-  return [...stated, ...implied, ...(shared ? [started(shared, reader.text(shared).slice(8))] : [])]
+  return [
+    ...stated,
+    ...implied,
+    ...(shared ? [started(shared, reader.forManifest(shared).slice(8))] : []),
+  ]
 }
 
 export const toLabel = (text: string): string =>

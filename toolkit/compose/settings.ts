@@ -32,7 +32,7 @@ export function refuseHostAccess(reader: Reader, fields: ServiceFields): void {
   if (use_api_socket && reader.flag(use_api_socket))
     reader.refuse(use_api_socket, 'use_api_socket needs Docker’s socket, and a pod has no Docker.')
   for (const node of [pid, ipc, uts, cgroup, userns_mode]) {
-    const mode = reader.peek(node)
+    const mode = reader.forDecision(node)
     // The containers of a pod share their IPC namespace in any case.
     if (node === undefined || (node === ipc && /^(?:shareable$|service:)/.test(mode))) continue
     if (/^(?:host$|service:|container:)/.test(mode))
@@ -42,7 +42,7 @@ export function refuseHostAccess(reader: Reader, fields: ServiceFields): void {
       )
     else reader.ignore(node)
   }
-  if (runtime && /nvidia|amd|rocm|habana/i.test(reader.peek(runtime)))
+  if (runtime && /nvidia|amd|rocm|habana/i.test(reader.forDecision(runtime)))
     reader.refuse(runtime, `This runtime is for GPUs. ${NO_DEVICES}`)
   else reader.ignore(runtime)
 }
@@ -54,7 +54,7 @@ export function convertSecurity(
   image: ImageConfig | undefined,
 ): object | undefined {
   const namesIn = (node: Node | undefined): string[] =>
-    reader.list(node).map((item) => reader.text(item).toUpperCase().replace(/^CAP_/, ''))
+    reader.list(node).map((item) => reader.forManifest(item).toUpperCase().replace(/^CAP_/, ''))
   const [add, drop] = [namesIn(cap_add), namesIn(cap_drop)]
   if (cap_add) {
     const container = { name: '', image: '', securityContext: { capabilities: { add } } }
@@ -68,7 +68,7 @@ export function convertSecurity(
   }
   let isConfined = false
   for (const option of reader.list(security_opt))
-    if (/^no-new-privileges(?:[:=]true)?$/.test(reader.peek(option))) isConfined = true
+    if (/^no-new-privileges(?:[:=]true)?$/.test(reader.forDecision(option))) isConfined = true
     else reader.differ('ignored', `${reader.place(option.key)} ${show(option.text)}`)
   const context = {
     ...(user && convertUser(reader, user, image)),
@@ -83,7 +83,7 @@ export function convertSecurity(
 
 /** Kubernetes takes only numbers, so names are looked up in the image, as Docker does. */
 function convertUser(reader: Reader, node: Node, image: ImageConfig = {}): object | undefined {
-  const [user = '', group = ''] = reader.text(node).split(':')
+  const [user = '', group = ''] = reader.forManifest(node).split(':')
   if (user === '' && group === '') return undefined
   const find = (file: string | undefined, who: string): string[] | undefined =>
     `${file ?? ''}\nroot:x:0:0`
@@ -111,7 +111,7 @@ export function addPodSettings(
 ): void {
   for (const { node: item, name, template = '' } of reader.pairs(sysctls)) {
     const node = { ...item, key: show(name) }
-    const value = reader.text(node, template)
+    const value = reader.forManifest(node, template)
     const securityContext = { sysctls: [{ name, value }] }
     checkPod({ containers: [], securityContext }, refuseAt(reader, node))
     if ((pod.sysctls.get(name) ?? value) !== value)
@@ -139,7 +139,7 @@ export function convertResources(
 ): object | undefined {
   const { replicas = scale, resources, ...others } = reader.fields(deploy, DEPLOY_KEYS)
   reader.ignore(...Object.values(others).map((one) => ({ ...one, key: `deploy.${one.key}` })))
-  if (Number(reader.peek(replicas)) > 1) reader.differ('replicas')
+  if (Number(reader.forDecision(replicas)) > 1) reader.differ('replicas')
   const { limits, reservations } = reader.fields(resources, ['limits', 'reservations'])
   const memoryOf = (node: Node | undefined, otherwise: Node | undefined): object | undefined => {
     const keys = ['memory', 'cpus', 'pids', 'devices', 'generic_resources'] as const

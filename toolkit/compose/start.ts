@@ -45,7 +45,7 @@ export function reportOrder(services: readonly Service[]): void {
 export function reportRestarts(service: Service, image: ImageConfig | undefined): void {
   const { reader, fields, role } = service
   const condition = fields.deploy?.entries?.get('restart_policy')?.entries?.get('condition')
-  const policy = reader.peek(condition) || reader.peek(fields.restart)
+  const policy = reader.forDecision(condition) || reader.forDecision(fields.restart)
   if (role === 'init' || /^(?:always|unless-stopped|any)$/.test(policy)) return
   const publishesPorts = reader.list(fields.ports).length > 0
   const runsImageServer = !fields.command && !fields.entrypoint && image?.exposedPorts?.length

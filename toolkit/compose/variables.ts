@@ -61,7 +61,7 @@ export function readVariables(
     const { template } = own.findLast((one) => one.name === name) ?? {}
     return (
       reader.lookUpPrivately(name) ??
-      (template === undefined ? undefined : reader.secrets.fill(template))
+      (template === undefined ? undefined : reader.secrets.forSealing(template))
     )
   }
   for (const node of reader.list(env_file)) {
@@ -97,7 +97,7 @@ function readEnvFile(
   const entry = reader.project.entry(location.path)
   if (entry.kind === 'folder' || (entry.kind === 'missing' && reader.flag(required, true)))
     reader.refuse(node, `The env_file ${source} does not exist. Create it.`)
-  if (format !== undefined && reader.peek(format) !== 'raw')
+  if (format !== undefined && reader.forDecision(format) !== 'raw')
     reader.refuse(format, 'The only known format is raw.')
   const found = reader.variablesIn(entry, source, {
     ...options,
