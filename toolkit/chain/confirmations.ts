@@ -124,9 +124,13 @@ const TABLE = {
   'listen-address': { since: '0.9', optIns: [] },
   /** A pod that only may exceed AWS's user data gets the short form too, which needs a newer podVM. */
   'short-initdata': { since: '0.9', optIns: [] },
+  /** The user says which mounted files of a Compose app are public. */
+  'file-answers': { since: '0.10', optIns: [] },
+  /** `${sealed.NAME}` in a mounted file of a Compose app is filled, which changes the initdata. */
+  'file-placeholders': { since: '0.10', optIns: [] },
 } as const satisfies Record<string, Row | Rule>
 
-type Check = keyof typeof TABLE
+export type Check = keyof typeof TABLE
 export type Confirmation = { [K in Check]: (typeof TABLE)[K] extends Row ? K : never }[Check]
 export const CONFIRMATIONS = Object.fromEntries(
   Object.entries(TABLE).filter(([, row]) => 'flag' in row),
@@ -151,7 +155,7 @@ export const FIRST_STRICT = '0.6'
 /** What `init` writes. */
 export const NEWEST_STRICT = newestOf([
   VERSION.split('.', 2).join('.'),
-  ...Object.values(CONFIRMATIONS).map(({ since }) => since),
+  ...Object.values(TABLE).map(({ since }) => since),
 ])
 
 /** @param strict - The app's setting, as a version; `undefined` without one. */

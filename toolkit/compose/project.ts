@@ -42,6 +42,10 @@ export type Project = {
   /** @returns `undefined` if the image cannot be read. */
   image: (name: string, withUsers: boolean) => ImageConfig | undefined
   earlier?: Earlier
+  /** The app's setting, as a version. Test it with `Reader.enforces`. */
+  strict: string | undefined
+  /** This is the first conversion in a folder that has no manifest yet. */
+  isNew: boolean
   /** Unless the file has a `name`. Default: the folder's name. */
   projectName?: string | undefined
   /** The HTTPS sidecar serves this port, so no Service publishes it. */

@@ -7,6 +7,7 @@ import { posix } from 'node:path'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { printable } from '../../sdk/node/printable.ts'
 import { decodeText } from '../../sdk/node/text.ts'
+import { type Check, isEnforced } from '../chain/confirmations.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import type { Difference } from './differences.ts'
 import { type DotenvOptions, parseDotenv } from './dotenv.ts'
@@ -110,6 +111,11 @@ export class Reader {
 
   forService(name: string): Reader {
     return new Reader(this.project, this, name)
+  }
+
+  /** Whether the app's `strict` turns this rule on. */
+  enforces(rule: Check): boolean {
+    return isEnforced(rule, { strict: this.project.strict, optIns: [] })
   }
 
   refuse({ line }: { line: number }, message: string, file = this.project.file): undefined {

@@ -21,6 +21,8 @@ export function attempt(text: string, files: Files = {}, { images = {}, ...world
   }
   return convertCompose({
     ...{ file: 'compose.yaml', text, folder: '/app', roots: ['/app'], entry },
+    strict: '0.10',
+    isNew: true,
     image: (name) => images[name],
     controlsApp: (name) => name === 'EIGENX_PRIVATE_KEY',
     ...{ nameOf: () => 'shop', isOwnHosts: false, isAws: false, ...world },

@@ -3,6 +3,7 @@ import { applyStrictness, type Change, missingFlags } from '../../../toolkit/cha
 import {
   CONFIRMATIONS,
   type Confirmation,
+  isEnforced,
   needs,
   type OptIn,
 } from '../../../toolkit/chain/confirmations.ts'
@@ -37,11 +38,25 @@ test.each<[Confirmation, string, OptIn[], boolean]>([
   expect([settled.isRefused, settled.warnings.length]).toEqual([isRefused, isRefused ? 0 : 1])
 })
 
-test.each(['0.7', '0.8'])('strict = "%s" enforces every row up to that version', (version) => {
-  const rows = Object.keys(CONFIRMATIONS) as Confirmation[]
-  expect(rows.filter((row) => !settle(row, `"${version}"`).isRefused)).toEqual(
-    rows.filter((row) => CONFIRMATIONS[row].since > version),
-  )
+test.each(['0.7', '0.8', '0.9', '0.10'])(
+  'strict = "%s" enforces every row up to that version',
+  (version) => {
+    const rows = Object.keys(CONFIRMATIONS) as Confirmation[]
+    expect(rows.filter((row) => !settle(row, `"${version}"`).isRefused)).toEqual(
+      rows.filter((row) => Number(CONFIRMATIONS[row].since.slice(2)) > Number(version.slice(2))),
+    )
+  },
+)
+
+test.each([
+  ['"0.1"', false, false],
+  ['"0.9"', true, false],
+  ['"0.10"', true, true],
+  ['"0.10.0"', true, true],
+])('strict = %s has the rules of 0.9: %s, and of 0.10: %s', (value, ...expected) => {
+  const strictness = { strict: strictOf(value), optIns: [] }
+  const rules = ['unfilled-placeholder', 'file-answers'] as const
+  expect(rules.map((rule) => isEnforced(rule, strictness))).toEqual(expected)
 })
 
 test('a warning names the setting, unless the command has the flag', () => {
@@ -52,6 +67,7 @@ test('a warning names the setting, unless the command has the flag', () => {
 
 test.each([
   ['0.7', 'in quotes'],
+  ['0.10', 'in quotes'],
   ['"yes"', 'in quotes'],
   ['"0.100"', 'update eigenx-tee'],
 ])('strict = %s is refused', (value, advice) => {

@@ -1,5 +1,6 @@
 /** `init --compose`: what the first conversion of an app is given, and a preview of its result. @module */
 import { basename, dirname, join, relative, resolve } from 'node:path'
+import { NEWEST_STRICT } from '../../chain/confirmations.ts'
 import type { Project } from '../../compose/project.ts'
 import { DOTENV } from '../../compose/sources.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
@@ -50,10 +51,17 @@ export async function draftFromCompose(given: Io, folder: string, app: ComposeAp
     ...place,
     isOwnHosts,
     isAws,
+    isNew: true,
     nameOf: (written) => deploymentName(written, appName),
   })
   const preview = async (setup: Setup) => {
-    const converted = await convertProject(io, { app: folder, setup, env, owners })
+    const converted = await convertProject(io, {
+      app: folder,
+      setup,
+      env,
+      owners,
+      strict: NEWEST_STRICT,
+    })
     return { ...requireConversion(converted, env), ...converted, setup }
   }
   let result = await preview(setupOf(name))
