@@ -1,9 +1,12 @@
 /** The headers that the app and its visitors get. Pure. @module */
 import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 
-/** The last two are other spellings of the headers that frame a body. */
+/**
+ * The server has already responded to `Expect`, with which Node.js would also garble other headers.
+ * The last two are other spellings of the headers that frame a body.
+ */
 const HOP_HEADERS =
-  /^(connection|keep-alive|te|trailer|upgrade|proxy.*|content[^-]length|transfer[^-]encoding)$/
+  /^(connection|expect|keep-alive|te|trailer|upgrade|proxy.*|content[^-]length|transfer[^-]encoding)$/
 /** An app trusts these because a proxy sets them. Many servers read `_` and `.` as `-`. */
 const PROXY_HEADERS =
   /forwarded|(real|client|connecting|remote).(ip|addr)|^x.(original|rewrite|envoy).|^x.(url.)?scheme$|^front.end.https$/

@@ -9,6 +9,8 @@ import { hasBody } from './headers.ts'
 export const LIMITS = {
   connections: 2000,
   headerBytes: 16 * 1024,
+  /** Each header costs far more memory than its bytes. */
+  headers: 200,
   /** For the TLS handshake, and again for the headers of each request. */
   headerMs: 10_000,
   /** Between requests. */
@@ -19,6 +21,8 @@ export const LIMITS = {
   /** Requests that a client has sent on one connection, and that have no response yet. */
   pipelined: 8,
 }
+
+const TOO_MANY_HEADERS = 'HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\n\r\n'
 
 type Connection = {
   /** The TLS socket, once there is one. */
@@ -31,6 +35,7 @@ type Connection = {
   moved?: number | undefined
 }
 
+/** After `close`, each connection ends with its last open request. */
 export function createLimitedServer(
   tls: ServerOptions,
   onRequest: (request: IncomingMessage, response: ServerResponse) => void,
@@ -49,7 +54,11 @@ export function createLimitedServer(
     // TCP then finds the clients of silent streams and WebSockets that have gone.
     keepAlive: true,
     keepAliveInitialDelay: limits.idleMs,
+    // A request that Node.js refuses by itself would escape the limits below.
+    requireHostHeader: false,
   })
+  // Node.js hides further headers, but still obeys those that announce a body.
+  server.maxHeadersCount = limits.headers + 1
   /** By TCP's addresses, which both sockets report. Oldest first. */
   const connections = new Map<string, Connection>()
 
@@ -75,10 +84,14 @@ export function createLimitedServer(
 
   function admit(request: IncomingMessage): Connection | undefined {
     const connection = connections.get(keyOf(request.socket))
-    if (connection && ++connection.active <= limits.pipelined) return connection
-    return void request.socket.destroy()
+    if (request.rawHeaders.length > 2 * limits.headers) {
+      if (connection?.active === 0) request.socket.write(TOO_MANY_HEADERS)
+    } else if (connection && ++connection.active <= limits.pipelined) return connection
+    request.socket.destroy()
+    // This discards the pieces of the body that the parser has yet to push.
+    return void request.destroy()
   }
-  server.on('request', (request, response) => {
+  function accept(request: IncomingMessage, response: ServerResponse, refusal?: number): void {
     const connection = admit(request)
     if (connection === undefined) return
     connection.request = request
@@ -87,19 +100,30 @@ export function createLimitedServer(
       closeAfterBody(request)
     }
     // Node.js never closes a queued response whose client has gone, so the app must not work on it yet.
-    const start = () => onRequest(request, response)
+    const start = () => (refusal ? response.writeHead(refusal).end() : onRequest(request, response))
     response.on('close', () => {
       connection.active--
       if (connection.request === request && request.complete) connection.request = undefined
+      if (!server.listening && connection.active === 0) connection.socket.destroySoon()
     })
     if (response.socket) start()
     else response.once('socket', () => process.nextTick(start))
+  }
+  server.on('request', (request, response) => {
+    const lacksHost = request.httpVersion === '1.1' && request.headers.host === undefined
+    accept(request, response, lacksHost ? 400 : undefined)
   })
+  server.on('checkExpectation', (request, response) => accept(request, response, 417))
   server.on('upgrade', (request, client, head) => {
     const connection = admit(request)
     if (connection?.active === 1) onUpgrade(request, client, head)
     else client.destroy()
   })
+
+  // `close` calls this. Node's own method spares a client that has not sent a whole request.
+  server.closeIdleConnections = () => {
+    for (const { socket, active } of connections.values()) if (active === 0) socket.destroy()
+  }
 
   const sweep = setInterval(() => {
     for (const connection of connections.values()) closeIfStalled(connection, limits.stallBytes)

@@ -13,9 +13,6 @@ import { log, throttle } from './log.ts'
 import { createProxy } from './proxy.ts'
 import { createSite, type Site } from './site.ts'
 
-/** After SIGTERM, for the requests in progress. */
-const DRAIN_MS = 10_000
-
 /** @param options - As for `holdFirstOrder`. */
 export async function serve(
   openStore: (eigenx: Client) => Promise<CertificateStore>,
@@ -74,8 +71,8 @@ function listenOnFirstUse({ server, useCertificate }: Site, port: number, host?:
   }
 }
 
+/** kubelet kills the process at the end of the pod's grace period. */
 function drainAndExit(server: Server | undefined): void {
-  const exit = () => process.exit()
-  server?.close(exit)
-  setTimeout(exit, server ? DRAIN_MS : 0)
+  if (server === undefined) process.exit()
+  server.close(() => process.exit())
 }

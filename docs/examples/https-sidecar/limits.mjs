@@ -6,6 +6,8 @@ import { hasBody } from "./headers.mjs";
 export const LIMITS = {
   connections: 2e3,
   headerBytes: 16 * 1024,
+  /** Each header costs far more memory than its bytes. */
+  headers: 200,
   /** For the TLS handshake, and again for the headers of each request. */
   headerMs: 1e4,
   /** Between requests. */
@@ -16,6 +18,7 @@ export const LIMITS = {
   /** Requests that a client has sent on one connection, and that have no response yet. */
   pipelined: 8
 };
+const TOO_MANY_HEADERS = "HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\n\r\n";
 export function createLimitedServer(tls, onRequest, onUpgrade, limits = LIMITS) {
   const server = createServer({
     ...tls,
@@ -28,8 +31,11 @@ export function createLimitedServer(tls, onRequest, onUpgrade, limits = LIMITS) 
     requestTimeout: 0,
     // TCP then finds the clients of silent streams and WebSockets that have gone.
     keepAlive: true,
-    keepAliveInitialDelay: limits.idleMs
+    keepAliveInitialDelay: limits.idleMs,
+    // A request that Node.js refuses by itself would escape the limits below.
+    requireHostHeader: false
   });
+  server.maxHeadersCount = limits.headers + 1;
   const connections = /* @__PURE__ */ new Map();
   server.on("connection", (socket) => {
     if (connections.size >= limits.connections && !evictIdle(connections)) return socket.destroy();
@@ -51,10 +57,13 @@ export function createLimitedServer(tls, onRequest, onUpgrade, limits = LIMITS) 
   });
   function admit(request) {
     const connection = connections.get(keyOf(request.socket));
-    if (connection && ++connection.active <= limits.pipelined) return connection;
-    return void request.socket.destroy();
+    if (request.rawHeaders.length > 2 * limits.headers) {
+      if (connection?.active === 0) request.socket.write(TOO_MANY_HEADERS);
+    } else if (connection && ++connection.active <= limits.pipelined) return connection;
+    request.socket.destroy();
+    return void request.destroy();
   }
-  server.on("request", (request, response) => {
+  function accept(request, response, refusal) {
     const connection = admit(request);
     if (connection === void 0) return;
     connection.request = request;
@@ -62,19 +71,28 @@ export function createLimitedServer(tls, onRequest, onUpgrade, limits = LIMITS) 
       joinChunks(request);
       closeAfterBody(request);
     }
-    const start = () => onRequest(request, response);
+    const start = () => refusal ? response.writeHead(refusal).end() : onRequest(request, response);
     response.on("close", () => {
       connection.active--;
       if (connection.request === request && request.complete) connection.request = void 0;
+      if (!server.listening && connection.active === 0) connection.socket.destroySoon();
     });
     if (response.socket) start();
     else response.once("socket", () => process.nextTick(start));
+  }
+  server.on("request", (request, response) => {
+    const lacksHost = request.httpVersion === "1.1" && request.headers.host === void 0;
+    accept(request, response, lacksHost ? 400 : void 0);
   });
+  server.on("checkExpectation", (request, response) => accept(request, response, 417));
   server.on("upgrade", (request, client, head) => {
     const connection = admit(request);
     if (connection?.active === 1) onUpgrade(request, client, head);
     else client.destroy();
   });
+  server.closeIdleConnections = () => {
+    for (const { socket, active } of connections.values()) if (active === 0) socket.destroy();
+  };
   const sweep = setInterval(() => {
     for (const connection of connections.values()) closeIfStalled(connection, limits.stallBytes);
   }, limits.stallMs).unref();

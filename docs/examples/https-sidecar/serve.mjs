@@ -6,7 +6,6 @@ import { followCertificate, selfSignKey } from "./certificate.mjs";
 import { log, throttle } from "./log.mjs";
 import { createProxy } from "./proxy.mjs";
 import { createSite } from "./site.mjs";
-const DRAIN_MS = 1e4;
 export async function serve(openStore, { ordersAtOnce }) {
   let site;
   process.on("SIGTERM", () => drainAndExit(site?.server));
@@ -54,7 +53,6 @@ function listenOnFirstUse({ server, useCertificate }, port, host) {
   };
 }
 function drainAndExit(server) {
-  const exit = () => process.exit();
-  server?.close(exit);
-  setTimeout(exit, server ? DRAIN_MS : 0);
+  if (server === void 0) process.exit();
+  server.close(() => process.exit());
 }

@@ -21,6 +21,13 @@ test('the HTTPS sidecar’s hash and contents are recorded (npm run contents)', 
   )
 })
 
+test.each([
+  ['0.8.0', 'bb6d095dfe3f97e5964ef9d4d648ea3f6e248fc5fe2e55a73ed3d42b3dcc0996'],
+  ['0.9.0', '85679e286ed43c3ca588fd329a1139c5ae293121dec10d37ce0b3ee941a389e5'],
+])('the HTTPS sidecar of %s is still recognised', (version, sha256) => {
+  expect(findSidecarVersion(sha256)).toBe(version)
+})
+
 test('the S3 example has the sidecar’s code (npm run contents), and imports nothing else', async () => {
   const files = await compileExample()
   const own = [...files.keys()].map((path) => `./${basename(path)}`)

@@ -64,6 +64,38 @@ test('headers above 16 KiB get status 431', async () => {
   expect(await firstChunk(await open(withHeader(16_400)))).toContain(' 431 ')
 })
 
+test.each([
+  [200, 200, 'content-length: 2\r\n\r\nok'],
+  [201, 431, 'content-length: 2\r\n\r\nok'],
+  [1100, 431, 'transfer-encoding: chunked\r\n\r\n1\r\na\r\n'],
+  [1100, 431, 'connection: upgrade\r\nupgrade: websocket\r\n\r\n'],
+])('a request with %i headers gets status %i (%j)', async (count, status, rest) => {
+  const { open } = await start()
+  const socket = await open(`POST / HTTP/1.1\r\nhost: a\r\n${'a: b\r\n'.repeat(count - 2)}${rest}`)
+  expect(await firstChunk(socket)).toContain(` ${status} `)
+})
+
+test.each([
+  [400, 'GET / HTTP/1.1\r\n\r\n'],
+  [417, GET.replace('host', 'expect: other\r\nhost')],
+])('requests that get status %i count as pipelined', async (status, sent) => {
+  const { open } = await start({}, () => {})
+  expect(await firstChunk(await open(sent))).toContain(` ${status} `)
+  expect(await text(await open(GET + sent.repeat(LIMITS.pipelined)))).toBe('')
+})
+
+test('a closing server waits for open requests, and for no other connection', async () => {
+  const never = 3_600_000
+  const { app, server, target, open } = await start({ headerMs: never, idleMs: never }, () => {})
+  const others = [watch(connectTcp(target)), await open(), await open('GET / HT')]
+  const [busy, [, response]] = await Promise.all([open(GET), once(app, 'request')])
+  const closed = once(server.close(), 'close')
+  await Promise.all(others.map((one) => one.resume().ended))
+  response.end('finished')
+  expect(await text(busy)).toMatch(/finished$/)
+  await closed
+})
+
 test('a handshake that trickles is ended', async () => {
   const { target } = await start({ headerMs: 100 })
   const socket = watch(connectTcp(target)).resume()

@@ -26,11 +26,19 @@ const NETWORK = `const http = require('node:http'), { get } = http
 const lookup = (_, { all }, done) => setImmediate(() => require('node:fs').existsSync('record')
   ? done(null, all ? [{ address: '127.0.0.1', family: 4 }] : '127.0.0.1', 4) : done(new Error('no record')))
 http.get = (options, done) => get({ ...options, lookup, port: process.env.HTTP_PORT }, done)`
+/** Writes the process id. From SIGTERM on, every new timer fires at once. */
+const HASTE = `console.log('pid', process.pid)
+process.on('SIGTERM', () => {
+  const { setTimeout } = globalThis
+  globalThis.setTimeout = (run) => setTimeout(run)
+  setTimeout(() => console.log('timers have fired'), 50)
+})`
 
 const root = await mkdtemp(join(tmpdir(), 'eigenx-sidecar-'))
 afterAll(() => rm(root, { recursive: true, force: true }))
 await writeFile(join(root, 'sidecar.cjs'), (await bundleHttpsSidecar()).program)
 await writeFile(join(root, 'network.cjs'), NETWORK)
+await writeFile(join(root, 'haste.cjs'), HASTE)
 const helper = await createTestHelper()
 afterAll(helper.stop)
 const key = await tlsKeyOf(helper.client, domain)
@@ -48,8 +56,8 @@ async function setUp() {
     ACME_DIRECTORY: ca.directoryUrl,
     EIGENX_SIMULATOR_ENDPOINT: helper.endpoint,
   }
-  function start({ isFull = false, store = '.' } = {}) {
-    const script = `${isFull ? 'ulimit -f 0;' : ''} exec "$0" -r ../network.cjs ../sidecar.cjs ${store}`
+  function start({ isFull = false, store = '.', flags = '' } = {}) {
+    const script = `${isFull ? 'ulimit -f 0;' : ''} exec "$0" ${flags} -r ../network.cjs ../sidecar.cjs ${store}`
     const args = ['-c', script, process.execPath]
     const sidecar = startProgram({ name: 'sidecar', command: 'sh', args, env, cwd: folder })
     onTestFinished(sidecar.kill)
@@ -79,7 +87,7 @@ async function setUp() {
   }
   const visitPlain = () => fetch(`http://127.0.0.1:${httpPort}/`, { redirect: 'manual' })
   const addRecord = () => writeFile(join(folder, 'record'), '')
-  return { folder, ca, start, visit, visitPlain, storeDueCertificate, addRecord }
+  return { app, folder, ca, start, visit, visitPlain, storeDueCertificate, addRecord }
 }
 
 test('both ports listen before the DNS record exists, and serve the app only with a certificate', async () => {
@@ -143,4 +151,19 @@ test('both ports stay open while the store cannot be read', async () => {
   await sidecar.until('serves only the proof')
   expect((await visitPlain()).status).toBe(308)
   expect((await visit()).body).toContain('no certificate yet')
+})
+
+test('after SIGTERM, no timer cuts a request, and the sidecar ends with the last one', async () => {
+  const { app, start, visit, storeDueCertificate } = await setUp()
+  await storeDueCertificate()
+  const sidecar = start({ flags: '-r ../haste.cjs' })
+  const pid = Number((await sidecar.until('pid')).split(' ').at(-1))
+  await sidecar.until('Listening')
+  const page = visit('/', { connection: 'keep-alive' })
+  const [, response] = await once(app.removeAllListeners('request'), 'request')
+  process.kill(pid, 'SIGTERM')
+  await sidecar.until('timers have fired')
+  response.end('finished')
+  expect((await page).body).toBe('finished')
+  await vi.waitFor(() => expect(() => process.kill(pid, 0)).toThrow('ESRCH'), PATIENCE)
 })

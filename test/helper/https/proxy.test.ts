@@ -123,6 +123,15 @@ test('no character of Content-Disposition becomes a line break', async () => {
   expect(headers['content-length']).toBe('2')
 })
 
+test('Expect is dropped, and other headers keep their bytes', async () => {
+  const { app, send } = await start()
+  const seen = once(app, 'request')
+  await send('PUT /', 'host: a\r\nexpect: 100-continue\r\nname: 日本\r\ncontent-length: 2', 'ok')
+  const [{ headers }] = await seen
+  expect(headers.expect).toBeUndefined()
+  expect(Buffer.from(headers.name, 'latin1').toString()).toBe('日本')
+})
+
 test('Connection cannot remove the forwarded headers', async () => {
   const { send } = await start()
   expect(await send('GET /', 'host: a\r\nconnection: x-forwarded-for')).toContain('"127.0.0.1"')
