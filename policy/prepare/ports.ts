@@ -9,7 +9,7 @@ import type { Manifest } from './pod.ts'
 import { allContainers, HOOKS, type Pod, type PodContainer, PROBES } from './pod-spec.ts'
 import { type Refuse, WHOLE_FILE } from './refusals.ts'
 import { asRecord } from './resources.ts'
-import { findSharedPorts } from './shared-ports.ts'
+import { findSharedPorts, listImagePorts } from './shared-ports.ts'
 
 /** An image can expose a range of thousands. */
 const MAX_NAMED = 16
@@ -144,7 +144,7 @@ function reportShared(pod: Pod, configOf: ConfigOf): Finding[] {
       name: one.name,
       ports: [
         ...listDeclared(one).map(({ port }) => port),
-        ...(configOf(one)?.exposedPorts ?? []),
+        ...listImagePorts(configOf(one), one.command?.[0]),
       ].filter(isPort),
     }))
   return findSharedPorts(listeners).map(({ port, names }) =>

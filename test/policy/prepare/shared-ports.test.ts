@@ -3,8 +3,11 @@ import { container, podYaml, prepare } from './kit.ts'
 
 const on = (name: string, containerPort: number, more: object = {}) =>
   container({ name, ports: [{ containerPort }], ...more })
-const sharedIn = (yaml: string, exposedPorts: string[] = []) =>
-  prepare({ podYaml: yaml, imageConfigs: { [String(container().image)]: { exposedPorts } } })
+const sharedIn = (yaml: string, exposedPorts: string[] = [], image = {}) =>
+  prepare({
+    podYaml: yaml,
+    imageConfigs: { [String(container().image)]: { exposedPorts, ...image } },
+  })
     .findings.filter(({ code }) => code === 'PORT_SHARED')
     .map(({ severity, message }) => `${severity} ${message.split(',')[0]}`)
 
@@ -25,4 +28,15 @@ it('a sidecar holds its port, and an init container does not', () => {
     [],
     ['warn api and db use 80/tcp'],
   ])
+})
+
+it.each([
+  [['/usr/sbin/sshd'], 0],
+  [['/usr/sbin/nginx'], 1],
+  [['/entrypoint.sh'], 1],
+  [undefined, 1],
+])('a second container of an image with the command %j gets %i warnings', (command, count) => {
+  const yaml = podYaml({}, [on('web', 80), on('admin', 2222, { command })])
+  const image = { entrypoint: ['/entrypoint.sh'], cmd: ['nginx'] }
+  expect(sharedIn(yaml, ['80/tcp'], image)).toHaveLength(count)
 })
