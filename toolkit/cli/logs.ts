@@ -21,7 +21,9 @@ export async function decryptLogs(
       `${keyPath ?? SECRETS_KEY} does not exist; pass a secrets key or an age identity with --key`,
     )
   if (file === '-' && process.stdin.isTTY)
-    throw new UsageError('expected logs on standard input: kubectl logs POD | eigenx-tee logs')
+    throw new UsageError(
+      'expected logs on standard input: kubectl logs POD --all-containers --prefix | eigenx-tee logs',
+    )
   if (wallet) return printWallet(io, readChunks(file), key.identities, release)
   // The author of a log line must not control the reader's terminal, nor begin a line as our notices do.
   const show = (text: string): string => text.split('\t').map(printable).join('\t')

@@ -129,3 +129,8 @@ test('the CAA record names Let’s Encrypt only for its own accounts', () => {
   expect(recordOf('acme.letsencrypt.org')).toContain('CAA 0 issue "letsencrypt.org; accounturi=')
   expect(recordOf('letsencrypt.org.example')).toContain('"DOMAIN-OF-THE-CA;')
 })
+
+test('the check of the CAA record is a step before the address record', async () => {
+  const { text } = await deploy([{}])
+  expect(text).toMatch(/^2\. Check that "dig CAA .*\n.*records of its own.*\n3\. .*address/m)
+})

@@ -27,8 +27,8 @@ export function addLogsCommand(program: Command, { io, exit }: Context): void {
       'after',
       help(
         'Each record keeps its time and pod, repeated records are printed once, and lines that are not encrypted pass unchanged. Gaps and the wallet’s verified addresses are reported on standard error. Exit code 1 if a line cannot be decrypted, or if the input has only other lines.',
-        '$ kubectl logs wallet --follow | eigenx-tee logs',
-        '$ kubectl logs deployment/wallet | eigenx-tee logs --wallet',
+        '$ kubectl logs wallet --all-containers --prefix --follow | eigenx-tee logs',
+        '$ kubectl logs deployment/wallet --all-containers | eigenx-tee logs --wallet',
         '$ kubectl logs wallet --previous --timestamps | eigenx-tee logs --key identity.txt',
       ),
     )
