@@ -6,18 +6,24 @@
 import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { pinnedGenerations } from '../../policy/judge/generations.ts'
 import { PIN_KEYS, releaseDemand } from '../../policy/judge/release.ts'
+import type { Initdata } from '../../policy/types.ts'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import type { PublishedRelease } from '../../sdk/chain/app-history.ts'
 import type { ReleaseContent } from '../../sdk/chain/app-releases.ts'
 import type { Release } from '../../sdk/chain/types.ts'
 import { unlessRefused } from '../../sdk/errors.ts'
 import { findBypasses } from '../chain/delay.ts'
-import { listPinnedHashes, parseDisclosedFiles } from '../chain/disclosed-files.ts'
+import {
+  type FileContents,
+  listPinnedHashes,
+  parseDisclosedFiles,
+} from '../chain/disclosed-files.ts'
 import { generationsOf } from '../chain/generations.ts'
 import { isPin, pinItems } from '../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../chain/release-info.ts'
 import { type ExpectedIdentity, findOtherIdentity, reviewIdentity } from './identity.ts'
 import { type Line, PHRASES } from './labels.ts'
+import { listSidecarHashes, UNKNOWN_SIDECAR } from './sidecar.ts'
 import {
   type Detail,
   failed,
@@ -31,6 +37,7 @@ import {
 import { toWorkload, type Workload } from './workload.ts'
 
 export const SECRETS_LINE: Line = ['secrets', PHRASES.secrets]
+const OTHER_FILES = failed('discloses other files than those that it pins')
 const PASSED = {
   code: passed('runs only its images, with the settings that are shown'),
   custody: passed('admits only its pinned code'),
@@ -67,8 +74,8 @@ export type Trust = {
 type Documents = {
   known: ReadonlyMap<string, Workload>
   disclosed: ReadonlyMap<string, Workload | undefined>
-  /** The releases that disclose other files than their initdata pins. */
-  mismatched: ReadonlySet<ReleaseContent>
+  /** The failure of each release that does not disclose exactly the files that its initdata pins. */
+  mismatched: ReadonlyMap<ReleaseContent, Verdict>
 }
 
 /**
@@ -125,20 +132,20 @@ export function withoutReviews(release: Assessed): Assessed {
 
 function openDocuments(releases: readonly ReleaseContent[], given: readonly Workload[]): Documents {
   const texts = new Set(releases.flatMap(({ publicEnv }) => publicEnv[DISCLOSURE] ?? []))
-  const mismatched = new Set<ReleaseContent>()
+  const mismatched = new Map<ReleaseContent, Verdict>()
   const withFiles = releases.filter(({ publicEnv }) => DISCLOSED_FILES in publicEnv)
   const open = (text: string): Workload | undefined =>
     unlessRefused(() => {
       const initdata = parseInitdata(utf8ToBytes(text))
-      const pinned = listPinnedHashes(initdata.data)
       const files = new Map<string, Buffer>()
       for (const release of withFiles) {
         const { [DISCLOSURE]: own, [DISCLOSED_FILES]: entry = '' } = release.publicEnv
         if (own !== text) continue
         const contents = parseDisclosedFiles(entry)
-        if (contents === undefined || [...contents.keys()].sort().join() !== pinned.join())
-          mismatched.add(release)
-        else for (const [hash, bytes] of contents) files.set(hash, bytes)
+        const failure = contents ? checkFiles(contents, initdata.data) : OTHER_FILES
+        if (failure) mismatched.set(release, failure)
+        if (failure !== OTHER_FILES)
+          for (const [hash, bytes] of contents ?? []) files.set(hash, bytes)
       }
       return toWorkload(initdata, files)
     })
@@ -149,6 +156,15 @@ function openDocuments(releases: readonly ReleaseContent[], given: readonly Work
     mismatched,
     known: new Map([...given, ...opened].map((one) => [one.sha384, one])),
   }
+}
+
+function checkFiles(disclosed: FileContents, data: Initdata['data']): Verdict | undefined {
+  const pinned = listPinnedHashes(data)
+  if ([...disclosed.keys()].some((hash) => !pinned.includes(hash))) return OTHER_FILES
+  const missing = pinned.filter((hash) => !disclosed.has(hash))
+  if (missing.length === 0) return undefined
+  const sidecars = listSidecarHashes(data)
+  return missing.every((hash) => sidecars.includes(hash)) ? UNKNOWN_SIDECAR : OTHER_FILES
 }
 
 function assess(release: ReleaseContent, documents: Documents, trust: Trust): Assessment {
@@ -167,9 +183,7 @@ function assess(release: ReleaseContent, documents: Documents, trust: Trust): As
     ? worstVerdict(
         PASSED.code,
         checkDisclosure(release, pins, documents),
-        documents.mismatched.has(release)
-          ? failed('discloses other files than those that it pins')
-          : undefined,
+        documents.mismatched.get(release),
         workloads.length < pins.length
           ? unknown(`does not disclose ${workloads.length === 0 ? 'its' : 'all its'} configuration`)
           : undefined,

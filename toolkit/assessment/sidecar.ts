@@ -4,8 +4,10 @@ import {
   listFilledFiles,
   type PinnedFile,
   pathInContainer,
+  readGuardTable,
 } from '../../policy/guard-table.ts'
 import { isWithin } from '../../policy/mount-path.ts'
+import type { Initdata } from '../../policy/types.ts'
 import { findSidecarVersion, SIDECAR_PATH } from '../built/https-sidecar.ts'
 import type { Line } from './labels.ts'
 import type { Container } from './policy-data.ts'
@@ -45,9 +47,19 @@ export function assumeKnownSidecar(container: Container): Container {
   return { ...container, guarded: { ...guarded, hiddenFiles } }
 }
 
+/** The hashes of the files at SIDECAR_PATH. A version that knows such a file does not disclose it. */
+export function listSidecarHashes(data: Initdata['data']): string[] {
+  const mounts = [...(readGuardTable(data)?.values() ?? [])].flatMap((entry) => entry.mounts)
+  return mounts.flatMap((mount) =>
+    mount.files.flatMap((file) =>
+      'sha256' in file && pathInContainer(mount, file) === SIDECAR_PATH ? file.sha256 : [],
+    ),
+  )
+}
+
 /** Any owner can put any program at that path, so the release still fails. */
 export const UNKNOWN_SIDECAR: Verdict = {
   result: 'failed',
-  reason: `runs code from ${SIDECAR_PATH}, which the release does not disclose. A newer eigenx-tee may know that file as its HTTPS sidecar: update, and trust the app only if it passes then`,
+  reason: `has the program ${SIDECAR_PATH}, which the release does not disclose. A newer eigenx-tee may know that file as its HTTPS sidecar: update, and trust the app only if it passes then`,
   needsNewerVersion: true,
 }

@@ -27,6 +27,7 @@ import { listHelperAccess, mayRemoveFilter } from './helper-access.ts'
 import { type Label, type Line, PHRASES } from './labels.ts'
 import { BoundedPolicyData, type Container, type PolicyData } from './policy-data.ts'
 import { assumeKnownSidecar, UNKNOWN_SIDECAR } from './sidecar.ts'
+import { rewordForUsers } from './user-texts.ts'
 import { parseVariable } from './variables.ts'
 import { type Detail, failed, type Review, reviewOf, unknown, type Verdict } from './verdict.ts'
 import {
@@ -112,7 +113,7 @@ export function toWorkload(
     isWalletDerived: config?.mnemonic === 'derived',
   }
   const listed = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
-  const open = findings.filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
+  const open = findings.filter(({ code }) => !ASSESSED_BY_FIELD.has(code)).map(rewordForUsers)
   const settings = listGuestSettings(data, findings)
   const question = 'These files change how the guest pulls images or opens secrets. Is that safe?'
   return {

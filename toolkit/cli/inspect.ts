@@ -84,7 +84,7 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
     replacedRoots: Object.entries(roots).flatMap(([flag, path]) => (path ? flag : [])),
     now: io.now,
   })
-  const isBrief = io.isTerminal === true && options.verbose !== true
+  const isBrief = (io.isTerminal === true || options.strict === true) && options.verbose !== true
   if (options.json) io.out(JSON.stringify(report, null, 2))
   else for (const line of formatReport(report, createPaint(io.color), isBrief)) io.out(line)
   const unmatched = describeUnmatched(report, accepted)

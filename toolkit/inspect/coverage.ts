@@ -29,6 +29,8 @@ export type Coverage = {
   reviews: ReviewEntry[]
   unreviewed: Detail[]
   unattested: string[]
+  /** The ids of the releases whose code passes only with a review. */
+  reviewed: ReadonlySet<bigint>
   /** The same facts, in which a release that differs from its images needs a review. */
   app: AppFacts
 }
@@ -48,7 +50,7 @@ export async function checkCoverage(
     sources.map(({ image }) => image),
     options.readImageConfig,
   )
-  const { entries, openSettings, hasOpenImages, unreviewed } = (
+  const { entries, openSettings, reviewed, hasOpenImages, unreviewed } = (
     strict ? reviewStrictly : reviewKnownRisks
   )({
     holders,
@@ -61,7 +63,7 @@ export async function checkCoverage(
     accepted,
   })
   const settle = (one: Assessed): Assessed => (strict ? withoutReviews(one) : one)
-  const reviewed = new Map(
+  const settled = new Map(
     holders.map((one) => [one, openSettings.has(one) ? withOpenReview(settle(one)) : settle(one)]),
   )
   const warnings = [
@@ -72,7 +74,7 @@ export async function checkCoverage(
     row.result === 'passed'
       ? worstVerdict(
           evaluateSources(app, holders.map(settle), sources, repositories),
-          hasOpenImages ? toReview('An image without provenance needs a review.') : undefined,
+          hasOpenImages ? toReview('Such an image needs a review with its settings.') : undefined,
         )
       : row
   const reason = verdict === row ? row.reason : `${row.reason} ${verdict.reason}`.trim()
@@ -86,7 +88,8 @@ export async function checkCoverage(
     reviews: entries,
     unreviewed,
     unattested,
-    app: replaceReleases(app, reviewed),
+    reviewed: new Set([...reviewed].map(({ id }) => id)),
+    app: replaceReleases(app, settled),
   }
 }
 

@@ -37,7 +37,7 @@ ol { list-style: none; padding: 0 }
 .chain li.failed { border-color: var(--bad) } .chain li.unknown { border-style: dashed }
 .chain li + li::before { content: "→"; position: absolute; left: -1.4rem; top: 40%; width: 1.4rem;
   text-align: center; color: var(--soft) }
-.check { display: grid; grid-template-columns: 6.2rem 14.5rem 1fr; gap: .75rem; padding: .7rem 1.1rem }
+.check { display: grid; grid-template-columns: 6.8rem 14.5rem 1fr; gap: .75rem; padding: .7rem 1.1rem }
 .check + .check { border-top: 1px solid var(--line) }
 .badge, .tag { padding: .12rem .6rem; border-radius: 1rem; font-size: .8rem; white-space: nowrap }
 .badge { font-weight: 600; color: var(--tone); background: color-mix(in srgb, var(--tone) 13%, var(--card)) }

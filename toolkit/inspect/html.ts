@@ -9,6 +9,7 @@ import { formatTime } from '../chain/status.ts'
 import { shorten } from '../terminal.ts'
 import { STYLE } from './html-style.ts'
 import {
+  CHANGES_TITLE,
   count,
   type Detail,
   describeEarlierImages,
@@ -16,6 +17,7 @@ import {
   listCaveats,
   listLimits,
   nameReleases,
+  nameResult,
   type ReleaseEntry,
   type Report,
   type ReviewEntry,
@@ -114,8 +116,8 @@ ${operators(report)}
 const dateOf = (seconds: number): string =>
   `${formatTime(Math.floor(seconds)).slice(0, 16).replace('T', ' ')} UTC`
 
-const badge = ({ result, needsReview }: Pick<Row, 'result' | 'needsReview'>): Html =>
-  html`<span class="badge ${result}">${MARKS[result]} ${needsReview ? 'review' : result}</span>`
+const badge = (one: Row): Html =>
+  html`<span class="badge ${one.result}">${MARKS[one.result]} ${nameResult(one)}</span>`
 
 const table = (details: readonly Detail[]): Html =>
   html`<table class="lines">${details.map(
@@ -125,14 +127,21 @@ const table = (details: readonly Detail[]): Html =>
 
 function reviews({ reviews = [], isStrict }: Report): Html | '' {
   if (reviews.length === 0) return ''
+  const isAllAccepted = reviews.every(({ isAccepted }) => isAccepted)
   const card = (review: ReviewEntry): Html => {
-    const { hash, question, isAccepted } = review
+    const { hash, question, isAccepted, changes } = review
+    const whole = table(withFirstRelease(review))
+    const settings =
+      changes || (isAccepted && !isAllAccepted)
+        ? html`${changes && table(changes)}<details><summary>The whole review, of ${nameReleases(review)}</summary>${whole}</details>`
+        : html`<p><small>${nameReleases(review)}</small></p>${whole}`
     const acceptance = html`${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code>`
     return html`<section class="card padded review ${isAccepted ? 'passed' : 'unknown'}">
-  <p><b>${question}</b> <small>${nameReleases(review)}</small></p>${table(withFirstRelease(review))}
+  <p><b>${question}</b></p>${settings}
   <p class="finding">${isStrict ? acceptance : html`${isAccepted && 'Accepted. '}For the whole review and its hash, pass <code>--strict</code>`}</p></section>`
   }
-  return html`<h2>${reviews.every(({ isAccepted }) => isAccepted) ? 'Accepted reviews' : 'To review'}</h2>${reviews.map(card)}`
+  const open = reviews.some(({ changes }) => changes) ? CHANGES_TITLE : 'To review'
+  return html`<h2>${isAllAccepted ? 'Accepted reviews' : open}</h2>${reviews.map(card)}`
 }
 
 /** The release behind the URL comes first, since it may be the previous one. */

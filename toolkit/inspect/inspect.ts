@@ -11,7 +11,7 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { listSecretAddresses } from '../assessment/guarded.ts'
 import type { ReadImageConfig } from '../assessment/overrides.ts'
-import { keysOf } from '../assessment/release.ts'
+import { findHolders, keysOf } from '../assessment/release.ts'
 import { activeOf } from '../chain/generations.ts'
 import { withStoredReleases } from '../chain/stored-releases.ts'
 import { UsageError } from '../io.ts'
@@ -38,6 +38,7 @@ import {
   type Assessed,
   allHoldersOf,
   comingOf,
+  hasVolume,
   runningOf,
   type Workload,
 } from './releases.ts'
@@ -136,14 +137,20 @@ export async function evaluateApp(
   const containers = [...runningOf(app), ...comingOf(app)].flatMap(({ workloads }) =>
     workloads.flatMap((workload) => workload.containers),
   )
+  const hasCodeReview = ({ id }: Assessed): boolean => source.reviewed.has(id)
+  const hasReview = (one: Assessed): boolean =>
+    hasCodeReview(one) || one.reviews.identity.length > 0
   return {
     rows: [
       operatorsRow(set),
       controlRow(app, input.minDelay),
-      due(releaseRow(app)),
-      source.row,
-      due(historyRow(app, set, generations)),
-      due(pendingRow(app, set)),
+      markAccepted(due(releaseRow(app)), runningOf(app).some(hasReview)),
+      markAccepted(source.row, source.unattested.length > 0),
+      markAccepted(
+        due(historyRow(app, set, generations)),
+        findHolders(app.releases, generations).some(hasCodeReview),
+      ),
+      markAccepted(due(pendingRow(app, set)), comingOf(app).some(hasReview)),
       ...live.rows,
     ],
     state,
@@ -157,6 +164,7 @@ export async function evaluateApp(
     unattested: source.unattested,
     trustedClouds: listTrustedClouds(holders, set.methods ?? []),
     secretAddresses: [...new Set(containers.flatMap(listSecretAddresses))],
+    hasVolume: hasVolume(holders),
     isOwnerRegistrar: [app.owner, ...(app.admins ?? [])].some(
       (account) => account.toLowerCase() === set.registrar?.toLowerCase(),
     ),
@@ -164,6 +172,9 @@ export async function evaluateApp(
     changes: input.earlier ? changesSince(input.earlier.state, state) : null,
   }
 }
+
+const markAccepted = (one: Row, hasReview: boolean): Row =>
+  hasReview && one.result === 'passed' ? { ...one, isAccepted: true } : one
 
 /** @returns The reason instead, if the providers fail or disagree. */
 function readChain({ network, rpcUrls, initdata = [], accepted, now }: Inspection, app: Address) {

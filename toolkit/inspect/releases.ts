@@ -47,6 +47,14 @@ export function allHoldersOf(app: AppFacts, generations: readonly number[]): Ass
   return app.releases.filter((one) => held.includes(one) || ahead.includes(one))
 }
 
+/** @returns `null` if none is known to have a volume, but not every eigenx.toml can be read. */
+export function hasVolume(releases: readonly Assessed[]): boolean | null {
+  if (releases.some(({ workloads }) => workloads.some(({ config }) => config?.volume))) return true
+  const isKnown = ({ pins, workloads }: Assessed): boolean =>
+    pins.length > 0 && workloads.filter(({ config }) => config).length === pins.length
+  return releases.every(isKnown) ? false : null
+}
+
 /** The worst verdict, with one sentence for each of the first releases that share it. */
 export function evaluateAll(
   releases: readonly Assessed[],

@@ -35,6 +35,8 @@ export type Row = {
   reason: string
   /** It is unknown only because a review has not been accepted. */
   needsReview?: true
+  /** It passed only because the user accepted a review. */
+  isAccepted?: true
   /** The exit code is 1 unless it passed: the user requested it, or the chain was read only in part. */
   required: boolean
   warnings: readonly string[]
@@ -61,6 +63,8 @@ export type ReleaseEntry = {
 
 export type ReviewEntry = Omit<Review, 'lines'> & {
   lines: readonly Detail[]
+  /** If the user accepted an earlier hash of this review: what has changed since that hash. */
+  changes?: readonly Detail[]
   releases: readonly string[]
   isAccepted: boolean
 }
@@ -142,6 +146,8 @@ export type Findings = Subject & {
   trustedClouds?: readonly string[]
   /** Sealed variables that are named like addresses, and placeholders in or beside a host. */
   secretAddresses?: readonly string[]
+  /** Whether a holder has a persistent volume; `null` if the holders do not disclose that. */
+  hasVolume?: boolean | null
   /** The app's owner, or one of its admins, also admits and removes the operators. */
   isOwnerRegistrar?: boolean
   /** The release whose pod served the URL, if that was verified. */
@@ -157,11 +163,16 @@ export type Report = Findings & {
   exitCode: 0 | 1
 }
 
-/** The limits of every verdict. */
-export function listLimits({ url }: Findings): string[] {
+/** What the verdict does not cover. */
+export function listLimits({ url, hasVolume = false }: Findings): string[] {
+  const volume = [
+    `${hasVolume ? 'The app’s volume' : 'A volume, if the app has one'}. A host that can make the app store its bytes can read and replace the volume’s files, including a database’s. On a public app, the host always can.`,
+    'Whether stored data is current. The host can roll a volume back, or clone it.',
+  ]
   return [
     'Whether the code is benign: read the commits that built it.',
     'The values of secrets. The owner chooses them, and they can change what the code does.',
+    ...(hasVolume === false ? [] : volume),
     'Whether enough operators collude, or served a weaker guest or ignored pins in the past.',
     url === null
       ? 'Which server and wallet belong to the app: inspect its URL for that.'
@@ -186,6 +197,12 @@ export const rowOf = (name: Row['name'], verdict: Verdict, extras?: Extras): Row
   ...verdict,
 })
 
+/** The word with which a report shows a row's result. */
+export function nameResult({ result, needsReview, isAccepted }: Row): string {
+  if (needsReview) return 'review'
+  return isAccepted ? 'accepted' : result
+}
+
 export const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`
 
 /** Also makes every text safe for a terminal. */
@@ -198,7 +215,7 @@ export function conclude(findings: Findings): Report {
   const report: Report = { version: 1, verdict, exitCode, ...others }
   return {
     ...mapTexts(report, (text) => printable(cut(text)).replace(HIDDEN, escapeCharacter)),
-    reviews: reviews.map((one) => ({ ...one, lines: mapTexts(one.lines, escapeInvisible) })),
+    reviews: reviews.map((one) => ({ ...mapTexts(one, escapeInvisible), question: one.question })),
     unreviewed: mapTexts(unreviewed, (text) => cut(escapeInvisible(text))),
   }
 }
@@ -252,6 +269,8 @@ export function describeEarlierImages({
   return length === 0 ? '' : ` (${length} only in earlier releases)`
 }
 
+export const CHANGES_TITLE = 'Changed since the review that you accepted'
+
 /** A review of changing settings begins with those of its first release. */
 export const withFirstRelease = ({ lines, releases }: ReviewEntry): readonly Detail[] =>
   lines.some(([label]) => label === 'release')
@@ -293,8 +312,9 @@ export function describeUnmatched(
   accepted: readonly string[],
 ): string | undefined {
   const unmatched = accepted.filter((hash) => !reviews.some((review) => review.hash === hash))
-  if (unmatched.length === 0 || reviews.every(({ isAccepted }) => isAccepted)) return undefined
-  return `The hash of --accept is not the current review’s: ${unmatched.join(', ')}. A hash changes with the app’s settings, and with --strict. Read the review again before you accept it.`
+  if (unmatched.length === 0 || reviews.every((one) => one.isAccepted || one.changes))
+    return undefined
+  return `The hash of --accept is not the current review’s: ${unmatched.join(', ')}. The report cannot show what has changed since that hash, so read the whole review.`
 }
 
 /** Three or more consecutive ids are named as a range. */

@@ -3,18 +3,21 @@ import { KNOWN_RULE_SETS } from '../../policy/rule-sets/known.ts'
 import { linesOf, type Section } from '../assessment/differences.ts'
 import type { Line } from '../assessment/labels.ts'
 import { type Detail, uniqueLines, withoutLines } from '../assessment/verdict.ts'
+import { diff } from './diff.ts'
 import type { Step } from './history.ts'
 
 /** The distinct settings that a release admits. With several, the host chooses among them. */
 export type Choices = readonly (readonly Section[])[]
 
 /** Settings with other containers than before, or with another order of them, are listed in full. */
-export function describeStep({ release, cause }: Step, before: Choices, after: Choices): Detail[] {
-  const again = release === cause ? '' : `, because release ${cause.id} makes it valid again`
-  const title = (text: string): Detail => ['release', `${release.id} ${text}${again}`]
+export function describeStep(step: Step, before: Choices, after: Choices): Detail[] {
+  const title = (text: string): Detail => titleOf(step, text)
   const [[old], [next = [], ...others]] = [before, after]
   if (old && before.length === 1 && others.length === 0 && haveSameHeadings(old, next))
-    return [title('changes the settings above'), ...listChanges(old, next)]
+    return [
+      title('changes the settings above'),
+      ...next.flatMap((one, at) => compareSections(old[at], one)),
+    ]
   return [
     ...(old ? [title('has these settings instead')] : []),
     ...next.flatMap(show),
@@ -25,21 +28,50 @@ export function describeStep({ release, cause }: Step, before: Choices, after: C
   ]
 }
 
+/** For a reader who has accepted `before`, and so does not need an unchanged container again. */
+export function describeChange(step: Step, before: Choices, after: Choices): Detail[] {
+  const [old, next] = [before, after].map(indexByHeading)
+  if (!old || !next) return describeStep(step, before, after)
+  const keys = [...new Set([...old.keys(), ...next.keys()])]
+  const lines = keys.flatMap((key) => compareSections(old.get(key), next.get(key)))
+  const [oldNames, names] = [listContainers(old), listContainers(next)]
+  if (oldNames !== names) lines.unshift(['-', oldNames], ['+', names])
+  return [titleOf(step, 'changes these settings'), ...lines]
+}
+
+function titleOf({ release, cause }: Step, text: string): Detail {
+  const again = release === cause ? '' : `, because release ${cause.id} makes it valid again`
+  return ['release', `${release.id} ${text}${again}`]
+}
+
+/** @returns `undefined` if the host has a choice, or if two containers have one name. */
+function indexByHeading([sections = [], ...others]: Choices): Map<string, Section> | undefined {
+  const index = new Map(sections.map((one) => [String(one.heading), one]))
+  return others.length === 0 && index.size === sections.length ? index : undefined
+}
+
+function listContainers(index: ReadonlyMap<string, Section>): string {
+  const names = [...index.values()].flatMap(({ container, heading }) =>
+    container ? heading[1] : [],
+  )
+  return `containers: ${JSON.stringify(names)}`
+}
+
 function haveSameHeadings(before: readonly Section[], after: readonly Section[]): boolean {
   const [old, next = []] = [before, after].map((all) => all.map(({ heading }) => heading))
   return uniqueLines(next).length === next.length && JSON.stringify(old) === JSON.stringify(next)
 }
 
-function listChanges(before: readonly Section[], after: readonly Section[]): Detail[] {
-  return after.flatMap((section, at): Detail[] => {
-    const [old, next] = [show(before[at] ?? section), show(section)]
-    const lines = [
-      ...withoutLines(old, next).map((line): Detail => ['-', line.join(': ')]),
-      ...withoutLines(next, old).map((line): Detail => ['+', line.join(': ')]),
-    ]
-    return lines.length === 0 ? [] : [section.heading, ...lines]
-  })
+function compareSections(before: Section | undefined, after: Section | undefined): Detail[] {
+  const [old = [], next = []] = [before, after].map((one) => one && show(one).slice(1))
+  const lines = diff(old, next, keyOf).map(([sign, line]): Detail => [sign, line.join(': ')])
+  const heading = (after ?? before)?.heading
+  return heading && lines.length > 0 ? [heading, ...lines] : []
 }
+
+/** Without the number of a file's line, so that one inserted line does not change all that follow. */
+const keyOf = ([label, value]: Detail): string =>
+  `${label}: ${label === 'content' ? value.replace(/:\d+: /, '\0') : value}`
 
 const show = (section: Section): Detail[] =>
   withoutLines(linesOf(section), section.repeats).map(explain)

@@ -16,7 +16,7 @@ import {
 import { type History, type Step, walkHistory } from './history.ts'
 import type { Assessed } from './releases.ts'
 import type { ReviewEntry } from './report.ts'
-import { type Choices, describeStep, explain } from './review-text.ts'
+import { type Choices, describeChange, describeStep, explain } from './review-text.ts'
 
 export type ReviewInput = History & {
   /** Those that are served now, or after the pending upgrade. */
@@ -30,6 +30,8 @@ export type Reviews = {
   entries: ReviewEntry[]
   /** The releases that differ from their images in a way that the user has not accepted. */
   openSettings: ReadonlySet<Assessed>
+  /** The releases whose code passes only with a review, accepted or not. */
+  reviewed: ReadonlySet<Assessed>
   /** Whether an image without provenance has not been accepted. */
   hasOpenImages: boolean
   /** What only `--strict` would put up for review. */
@@ -45,7 +47,7 @@ export function reviewStrictly(input: ReviewInput): Reviews {
   const digest = createHash('sha256').update('eigenx-tee/strict-review/1')
   const needed = new Map<Assessed, number>()
   const hashes: string[] = []
-  const parts: Detail[][] = []
+  const parts: { step: Step; before: Choices; after: Choices; position: number }[] = []
   let previous: Settings = { choices: [], text: '' }
   for (const step of walkHistory(input)) {
     const { choices, text } = settingsOf(step)
@@ -54,23 +56,30 @@ export function reviewStrictly(input: ReviewInput): Reviews {
       // An app needs no review until it has its first setting.
       if (hashes.length > 0 || !choices.every(runsAsBuilt))
         hashes.push(digest.update(text).copy().digest('hex'))
-      parts.push(describeStep(step, previous.choices, choices))
+      parts.push({ step, before: previous.choices, after: choices, position: hashes.length - 1 })
       previous = { choices, text }
     }
     needed.set(step.holder, hashes.length - 1)
   }
   const covered = hashes.findLastIndex((hash) => accepted.includes(hash))
-  const open = [...needed].flatMap(([release, position]) => (position > covered ? release : []))
+  const releasesAfter = (last: number): Assessed[] =>
+    [...needed].flatMap(([release, position]) => (position > last ? release : []))
+  const open = releasesAfter(covered)
+  const changes = parts
+    .filter(({ position }) => covered >= 0 && position > covered)
+    .flatMap(({ step, before, after }) => describeChange(step, before, after))
   return {
     entries: hashes.slice(-1).map((hash) => ({
       hash,
       question:
         'No provenance covers these settings. Can the owner or the host use them to run other code, or to get the key?',
-      lines: parts.flat(),
+      lines: parts.flatMap(({ step, before, after }) => describeStep(step, before, after)),
+      ...(changes.length > 0 && { changes }),
       releases: [...needed.keys()].map(({ id }) => String(id)),
       isAccepted: open.length === 0,
     })),
     openSettings: new Set(open),
+    reviewed: new Set(releasesAfter(-1)),
     hasOpenImages: open.some(({ images }) => images.some((image) => unattested.has(image))),
     unreviewed: [],
   }
@@ -94,6 +103,7 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   const isOpen = ({ hash }: Review): boolean => !accepted.includes(hash)
   const entries = new Map<string, ReviewEntry>()
   const openSettings = new Set<Assessed>()
+  const reviewed = new Set<Assessed>()
   let hasOpenImages = false
   const wallets = new Set<string>()
   const allWallets = new Set(holders.flatMap(containersOf).flatMap(listWalletVariables))
@@ -108,6 +118,8 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
       .filter((review) => review !== undefined)
     const images = reviewUnattested(release, input)
     if (overrides.some(isOpen)) openSettings.add(holder)
+    if (overrides.length > 0) reviewed.add(holder)
+    if (release.reviews.code.length > 0) reviewed.add(release)
     hasOpenImages ||= images.some(isOpen)
     const identity = ahead.includes(release) ? release.reviews.identity : []
     for (const review of [...release.reviews.code, ...identity, ...overrides, ...images]) {
@@ -116,7 +128,7 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
     }
   }
   const unreviewed = uniqueLines(steps.toReversed().flatMap((one) => listUnreviewed(one, input)))
-  return { entries: [...entries.values()], openSettings, hasOpenImages, unreviewed }
+  return { entries: [...entries.values()], openSettings, reviewed, hasOpenImages, unreviewed }
 }
 
 const containersOf = ({ workloads }: Assessed): Container[] =>

@@ -1,6 +1,6 @@
 /** The Source row: from which repository and commit each image was built. @module */
 import * as z from 'zod'
-import { parseImageReference } from '../../policy/image.ts'
+import { parseImageReference, repositoryOf } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { RESERVED_HOST } from '../assessment/overrides.ts'
 import { shortenDigest } from '../oci/placeholder.ts'
@@ -89,11 +89,25 @@ export async function sourceRow(
     return conclude('unknown', `Only ${MAX_IMAGES} of ${images.length} images were checked.`)
   if (!isWhole || listed.length === 0)
     return conclude('unknown', 'Not every image of the release is known.')
-  const repositories = [...new Set(sources.map(({ repository }) => repository))]
-  const more = repositories.length - MAX_NAMED
-  const named = repositories.slice(0, MAX_NAMED).join(', ') + (more > 0 ? ` and ${more} more` : '')
+  const named = nameSome(sources.map(({ repository }) => repository))
   const built = `GitHub Actions built ${count(sources.length, 'image')} from ${named}.`
-  return conclude('passed', `${sources.length > 0 ? built : ''} ${describe(missing)}`.trim())
+  return conclude('passed', `${sources.length > 0 ? built : ''} ${describeMissing(missing)}`.trim())
+}
+
+function nameSome(all: readonly string[]): string {
+  const names = [...new Set(all)]
+  const more = names.length - MAX_NAMED
+  return names.slice(0, MAX_NAMED).join(', ') + (more > 0 ? ` and ${more} more` : '')
+}
+
+const shortenReason = (reason: string): string =>
+  reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason
+
+/** Without digests, because the review has them. */
+function describeMissing(missing: readonly Problem[]): string {
+  if (missing.length === 0) return ''
+  const names = nameSome(missing.map(({ image }) => repositoryOf(image)))
+  return `The source of ${names} is unknown: ${nameSome(missing.map(({ reason }) => shortenReason(reason)))}.`
 }
 
 /** Invalid provenance comes first. Releases share the names of their images, so digests are shown. */
@@ -103,7 +117,7 @@ function describe(problems: readonly Problem[]): string {
     .slice(0, MAX_NAMED)
     .map(({ image, reason }) => {
       const name = image.replace(/sha256:[0-9a-f]{64}$/, (digest) => shortenDigest(digest, ''))
-      return `${name}: ${reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason}.`
+      return `${name}: ${shortenReason(reason)}.`
     })
   const more = problems.length - named.length
   return [...named, ...(more > 0 ? [`${count(more, 'more image')} did not pass.`] : [])].join(' ')
@@ -157,7 +171,7 @@ function createFinder({ bundles, sigstoreRoot }: SourceOptions): (image: string)
     if (reference?.digest === undefined)
       return { bundles: [], fault: 'it names no repository and digest' }
     if (RESERVED_HOST.test(reference.domain ?? ''))
-      return { bundles: [], fault: 'its registry is only an example name' }
+      return { bundles: [], fault: 'an example registry has no provenance' }
     return read({ ...reference, digest: reference.digest })
   }
   return async (image) => {

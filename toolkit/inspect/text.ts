@@ -4,11 +4,13 @@ import { uniqueLines } from '../assessment/verdict.ts'
 import { formatTime } from '../chain/status.ts'
 import type { Paint } from '../terminal.ts'
 import {
+  CHANGES_TITLE,
   type Detail,
   describeRoots,
   listCaveats,
   listLimits,
   nameReleases,
+  nameResult,
   type Report,
   type ReviewEntry,
   type Row,
@@ -17,7 +19,6 @@ import {
 } from './report.ts'
 
 const STYLES = { passed: 'green', failed: 'red', unknown: 'yellow' } as const
-const INDENT = ' '.repeat(21)
 /** `--json` and `--html` have all. */
 const LISTED_RELEASES = 10
 const LISTED_SETTINGS = 50
@@ -30,8 +31,8 @@ const ALWAYS_SHOWN = /^(?:open ports|helper access|[A-Z_]+)$/
 const REVIEWED_FINDING = /^(?:LOG_RECIPIENT|RULES_SUPERSEDED|CONTAINER_PRIVILEGED|SYSCTL): /
 
 /**
- * @param isBrief - For a person: leaves out the details of the checks that passed, an accepted strict
- *   review, and the hashes that `--strict` does not accept. An open review stays whole.
+ * @param isBrief - For a person: leaves out the details of the checks that passed, the settings that
+ *   the user has accepted, and the hashes that `--strict` does not accept.
  */
 export function formatReport(report: Report, paint: Paint, isBrief = false): string[] {
   const { app, url, chainId, block, changes } = report
@@ -41,15 +42,16 @@ export function formatReport(report: Report, paint: Paint, isBrief = false): str
     `${url === null ? 'On' : `At ${url}, on`} chain ${chainId}${block === null ? '' : `, block ${block}`}`,
     '',
   ]
-  const isInReview = isBrief && report.isStrict && report.reviews?.some((one) => !one.isAccepted)
+  const width = Math.max('unknown'.length, ...report.rows.map((row) => nameResult(row).length))
+  const indent = ' '.repeat(width + 14)
   for (const row of report.rows) {
-    const { name, result, needsReview, reason } = row
-    const warnings = row.warnings.filter((one) => !(isInReview && REVIEWED_FINDING.test(one)))
+    const { name, result, reason } = row
+    const warnings = row.warnings.filter((one) => !(isBrief && isSaidBelow(report, row, one)))
     const all = listDetails(report, row, isBrief)
     lines.push(
-      `${paint(STYLES[result], (needsReview ? 'review' : result).padEnd(7))}  ${paint('bold', name.padEnd(10))}  ${reason}`,
-      ...warnings.map((warning) => `${INDENT}${paint('yellow', `warning: ${warning}`)}`),
-      ...layoutColumns(all).map((line) => `${INDENT}${paint('dim', line)}`),
+      `${paint(STYLES[result], nameResult(row).padEnd(width))}  ${paint('bold', name.padEnd(10))}  ${reason}`,
+      ...warnings.map((warning) => `${indent}${paint('yellow', `warning: ${warning}`)}`),
+      ...layoutColumns(all).map((line) => `${indent}${paint('dim', line)}`),
     )
   }
   for (const review of report.reviews ?? [])
@@ -76,6 +78,14 @@ export function formatReport(report: Report, paint: Paint, isBrief = false): str
   ]
 }
 
+/** Whether the review, a caveat or a limit of the brief report says what the warning says. */
+function isSaidBelow({ isStrict, reviews = [] }: Report, { name }: Row, warning: string): boolean {
+  if (name === 'Source') return true
+  if (REVIEWED_FINDING.test(warning))
+    return isStrict === true && reviews.some((one) => !one.isAccepted && !one.changes)
+  return warning.startsWith('PERSISTENT_VOLUME: ')
+}
+
 function listDetails(report: Report, { name, result, details }: Row, isBrief: boolean): Detail[] {
   const all = [...details, ...listsOf(report, name)]
   if (!isBrief || name === 'Wallet') return all
@@ -91,14 +101,22 @@ function formatReview(
   isBrief: boolean,
   isStrict = false,
 ): string[] {
-  const { hash, question, isAccepted } = review
-  const lines = withFirstRelease(review)
-  const title = `${isAccepted ? 'Accepted' : 'Review'} for ${nameReleases(review)}.`
-  if (isBrief && isStrict && isAccepted)
-    return [paint('green', `You accepted the settings of ${nameReleases(review)}.`)]
-  return [
+  const { hash, question, isAccepted, changes } = review
+  if (isBrief && isAccepted)
+    return [
+      paint(
+        'green',
+        `You accepted ${isStrict ? 'the settings' : 'a review'} of ${nameReleases(review)}.`,
+      ),
+    ]
+  const part = (title: string, lines: readonly Detail[]): string[] => [
     `${paint(isAccepted ? 'green' : 'yellow', title)} ${question}`,
     ...layoutColumns(lines).map((line) => `  ${line}`),
+  ]
+  const title = `${isAccepted ? 'Accepted' : 'Review'} for ${nameReleases(review)}.`
+  return [
+    ...(isBrief && changes ? [] : part(title, withFirstRelease(review))),
+    ...(changes ? part(`${CHANGES_TITLE}.`, changes) : []),
     ...(isAccepted || (isBrief && !isStrict) ? [] : [`  Once you have read it: --accept ${hash}`]),
   ]
 }

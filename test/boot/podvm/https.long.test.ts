@@ -119,7 +119,7 @@ cp -L --parents $(ldd usr/bin/node | grep -o '/[^ ]*') .`,
     const review = await team.type(`${inspect} 2>&1 || true`)
     expect(review).toContain('the HTTPS sidecar of eigenx-tee')
     const accept = /--accept [0-9a-f]+/.exec(review)?.[0] ?? expect.unreachable(review)
-    const report = await team.type(`${inspect} ${accept} 2>&1 || true`)
+    const report = await team.type(`${inspect} ${accept} --verbose 2>&1 || true`)
     expect(report).toMatch(/passed +Live.*passed +Connection.*^Verified/ms)
     expect(report).toMatch(/app\.example\.test\. CAA 0 issue ".*accounturi=https:\/\/ca\.test/s)
     expect(report).not.toContain('Browsers refuse')

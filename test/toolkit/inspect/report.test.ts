@@ -183,6 +183,14 @@ test('plain HTTP verifies nothing, and ends with exit code 1', async () => {
   expect(out.filter((line) => line.startsWith('passed'))).toEqual([])
 })
 
+test('with --strict, a pipe gets the report of a terminal, and without it the verbose one', async () => {
+  const print = async (isTerminal: boolean, ...flags: string[]) =>
+    (await runCli(['inspect', 'http://127.0.0.1:1', ...flags], files, { isTerminal })).out
+  expect(await print(false, '--strict')).toEqual(await print(true, '--strict'))
+  expect(await print(false, '--strict')).not.toEqual(await print(false, '--strict', '--verbose'))
+  expect(await print(false)).toEqual(await print(true, '--verbose'))
+})
+
 test('the brief report omits only the details of passed rows', () => {
   const rows = [
     row('Control', 'passed', '', { warnings: ['a warning'], details: [['owner', 'omitted']] }),

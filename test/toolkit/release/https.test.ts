@@ -1,4 +1,5 @@
 /** The setting `https` in `init`, `prepare`, the plan and the assessment. */
+import { gzipSync } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import type { GuardedContainer } from '../../../policy/guard-table.ts'
@@ -14,6 +15,7 @@ import known from '../../../toolkit/built/https-sidecars.json' with { type: 'jso
 import { readHttpsSidecar } from '../../../toolkit/built/programs.ts'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import { discloseFiles } from '../../../toolkit/chain/disclosed-files.ts'
+import { DISCLOSED_FILES } from '../../../toolkit/chain/release-info.ts'
 import { historyRow } from '../../../toolkit/inspect/chain-rows.ts'
 import { applyManifest } from '../../../toolkit/release/deploy/apply.ts'
 import { parseHttpsFlag, planInitHttps } from '../../../toolkit/release/init/https.ts'
@@ -180,6 +182,34 @@ describe('the assessment', () => {
     const history = historyOf(releaseOf(newer))
     expect(history).toMatchObject(says('failed', /does not disclose. A newer eigenx-tee/))
     expect(history.reason).not.toContain('rotates')
+  })
+
+  describe('an unknown program beside a pinned script', async () => {
+    const mounted = withLines(
+      'ports: [{ containerPort: 3000 }]\ncommand: [sh, /conf/a]\nvolumeMounts: [{ name: v, mountPath: /conf }]',
+    ).replace(/^( +)containers:/m, '$1volumes: [{ name: v, configMap: { name: v } }]\n$&')
+    const { initdataToml } = await prepare(
+      `${mounted}---\n{ apiVersion: v1, kind: ConfigMap, metadata: { name: v }, data: { a: script } }`,
+    )
+    const toml = initdataToml.replace(HASH, other.sha256)
+    const disclosing = (files: string[], text = toml) =>
+      historyOf(
+        releaseOf(text, { [DISCLOSED_FILES]: gzipSync(JSON.stringify(files)).toString('base64') }),
+      )
+
+    test('fails with the advice of a newer verifier, even if no command names the program', () => {
+      for (const text of [toml, toml.replace(SIDECAR_PATH, '/other.cjs')])
+        expect(disclosing(['script'], text)).toMatchObject(
+          says('failed', /A newer eigenx-tee.*then\.$/),
+        )
+    })
+
+    test.each([[[]], [['other']], [['script', 'other']]])(
+      'does not excuse the files %j',
+      (files) => {
+        expect(disclosing(files)).toMatchObject(says('failed', /discloses other files.*rotates/))
+      },
+    )
   })
 
   test('an unknown program hides no other exposure of the key', () => {

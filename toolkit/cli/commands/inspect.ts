@@ -35,7 +35,7 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
     )
     .option(
       '--accept <hash>',
-      'accept a review that you have read in the report; repeatable',
+      'accept a review that you have read; with --strict, the report then shows only later changes; repeatable',
       collect,
     )
     .option('--since <file>', 'exit with code 1 on any change since this output of --json')
@@ -50,7 +50,7 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
     .addHelpText(
       'after',
       help(
-        'Each check is passed, failed or unknown. Exit code 0 means that none failed, that the chain was read whole, and that the URL and everything you required passed. Without --strict, other checks may still be unknown.',
+        'Each check is passed, failed or unknown; one that depends on a review says "review", and then "accepted". Exit code 0 means that none failed, that the chain was read whole, and that the URL and everything you required passed. Without --strict, other checks may still be unknown.',
         '$ eigenx-tee inspect https://app.example.com --strict --app 0x… --repo https://github.com/acme/app --min-delay 48h',
         '$ eigenx-tee inspect 0x… --strict --accept HASH --json > seen.json',
         '$ eigenx-tee inspect 0x… --strict --accept HASH --since seen.json   from cron',
