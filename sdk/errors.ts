@@ -27,7 +27,7 @@ export const ERRORS = {
   OVERLOADED: ['request', 503, { limit: 'number', retryAfterSeconds: 'number' }],
   /** An operation timed out; `afterMs` in milliseconds. */
   TIMEOUT: ['agent', 504, { what: 'string', afterMs: 'number' }],
-  /** A route or attestation method exists but is disabled in this operator's configuration. */
+  /** A route or attestation method exists but the operator or the release has disabled it. */
   METHOD_DISABLED: ['request', 403, { method: 'string' }],
   /** No such attestation method. */
   METHOD_UNKNOWN: ['request', 400, { method: 'string' }],
@@ -128,8 +128,9 @@ export const ERRORS = {
   /** The recombined key does not match the master public key. */
   KEY_MISMATCH: ['quorum', 500, {}],
 
-  /** A point, scalar or share is outside its group, not canonical, zero or repeated. */
+  /** A curve point, such as a public key, is malformed, outside its group or at infinity. */
   POINT_INVALID: ['crypto', 400, { reason: 'string' }],
+  /** A key share or another scalar is out of range, not canonical, zero or repeated. */
   SHARE_INVALID: ['crypto', 400, { reason: 'string' }],
   /** A ciphertext or sealed blob is malformed or does not open. */
   CIPHERTEXT_INVALID: ['crypto', 400, { reason: 'string' }],
@@ -138,10 +139,13 @@ export const ERRORS = {
 
   /** A message between operators is not signed by a member for this purpose. */
   PEER_UNAUTHENTICATED: ['protocol', 401, { reason: 'string' }],
-  /** A dealing, complaint, candidate or certificate breaks the protocol. */
+  /** An operator's contribution to a DKG or reshare breaks the protocol. */
   DEALING_INVALID: ['protocol', 400, { dealer: 'string', reason: 'string' }],
+  /** An operator's complaint does not prove that a dealer sent it a bad share. */
   COMPLAINT_INVALID: ['protocol', 400, { reason: 'string' }],
+  /** The proposed output of a DKG or reshare is invalid. */
   CANDIDATE_INVALID: ['protocol', 400, { reason: 'string' }],
+  /** The operators' signatures on an epoch's output are invalid or too few. */
   CERTIFICATE_INVALID: ['protocol', 400, { reason: 'string' }],
   /** No peer serves the message body with this hash. */
   BODY_UNAVAILABLE: ['protocol', 404, { hash: 'string' }],
@@ -206,12 +210,13 @@ export function isStage(value: unknown): value is Stage {
 }
 
 export type ErrorExtras = {
-  /** What the reader can do about it, one sentence. */
+  /** What the reader can do about it, one sentence. @default none */
   hint?: string | undefined
-  /** The caller's id of the request that failed. */
+  /** The caller's id of the request that failed. @default none */
   requestId?: string | undefined
+  /** The underlying error, which `toJSON` leaves out. @default none */
   cause?: unknown
-  /** Where it arose, if not where errors of this code usually do. */
+  /** Where the error arose. @default the usual stage of its code */
   stage?: Stage
 }
 

@@ -4,8 +4,10 @@
  */
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { ERRORS } from '../../../sdk/errors.ts'
+import { ERRORS, type ErrorCode } from '../../../sdk/errors.ts'
+import { ERROR_REMEDIES } from './codes/error-remedies.ts'
 import { describeCommands } from './command-line.ts'
+import { describeFindingCodes } from './findings.ts'
 import { readGuideCommands } from './guides.ts'
 import { describeSdk } from './sdk.ts'
 
@@ -29,6 +31,7 @@ try {
 /** The function that writes each page, by the page's path in the repository. */
 export const PAGES: Readonly<Record<string, () => string>> = {
   'docs/reference/errors.md': errors,
+  'docs/reference/findings.md': () => page('Finding codes', ...describeFindingCodes()),
   'docs/reference/command-line.md': commandLine,
   'docs/reference/sdk.md': sdk,
 }
@@ -42,15 +45,18 @@ function errors(): string {
   const source = readFileSync(new URL('sdk/errors.ts', ROOT), 'utf8')
   const rows = Object.entries(ERRORS).map(([code, [, status, fields]]) => {
     const before = source.slice(0, source.indexOf(`\n  ${code}: [`))
+    if (!before.endsWith('*/'))
+      throw new Error(`${code} has no comment of its own in sdk/errors.ts`)
     const comment = before.slice(before.lastIndexOf('/**') + 3, before.lastIndexOf('*/'))
     const meaning = comment.replace(/\s*\n\s*\*\s*/g, ' ').trim()
     const details = Object.keys(fields).map((name) => `\`${name}\``)
-    return `| \`${code}\` | ${status} | ${meaning} | ${details.join(', ')} |`
+    return `| \`${code}\` | ${status} | ${meaning}${details.length > 0 ? ` Details: ${details.join(', ')}.` : ''} | ${ERROR_REMEDIES[code as ErrorCode]} |`
   })
   return page(
     'Error codes',
-    'Every failure has a code, and a code never changes its meaning. HTTP responses carry it as problem JSON (`application/problem+json`); the SDK throws an `EigenxError` with the same members.',
-    `| Code | HTTP | Meaning | Details |\n|---|---|---|---|\n${rows.join('\n')}`,
+    'Every failure has a code, and a code never changes its meaning. HTTP responses carry it as problem JSON (`application/problem+json`); the SDK throws an `EigenxError` with the same members. An error’s `hint` is more specific than the remedy here. The codes of warnings are under [Finding codes](findings.md).',
+    `| Code | HTTP | Meaning | Remedy |\n|---|---|---|---|\n${rows.join('\n')}`,
+    'An entry of `refusals` can also have the code `OPERATOR_UNREACHABLE` or `OPERATOR_PROTOCOL`: see [Troubleshoot a pod](../how-to/troubleshooting-a-pod.md#read-the-error).',
   )
 }
 
