@@ -38,7 +38,11 @@ export type VerifyAttestationInput = {
   generation?: number | undefined
   /** What the pod sent, as parsed JSON. */
   attestation: unknown
-  /** The VCEK (DER), where SNP evidence has none or an outdated one: see `missingVceks` and `vcekUrl`. */
+  /**
+   * The VCEK (DER), where SNP evidence has none or an outdated one: see `missingVceks` and
+   * `vcekUrl`.
+   * @default none
+   */
   certificates?: readonly Uint8Array[]
   /** TDX needs Intel's collateral: `trustVendors({ findCollateral })`. @default trustVendors() */
   trust?: EvidenceTrust
@@ -47,7 +51,7 @@ export type VerifyAttestationInput = {
    * @default an operator's default policy
    */
   policy?: EvidencePolicy
-  /** Unix seconds. @default now */
+  /** The time at which certificates must be valid, in Unix seconds. @default now */
   nowSeconds?: number
 }
 

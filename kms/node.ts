@@ -43,8 +43,9 @@ export type RunningOperator = {
 }
 
 export type OperatorOptions = {
+  /** The operator's process log, from `createLog`. */
   log: Log
-  /** Unix milliseconds. */
+  /** The clock, in Unix milliseconds. @default Date.now */
   now?: () => number
 }
 

@@ -138,8 +138,9 @@ export type LoadMasterPublicKeyInput = {
    * code.
    */
   pin: string
-  /** @default 10000, in milliseconds */
+  /** The request's time limit, in milliseconds. @default 10000 */
   timeoutMs?: number | undefined
+  /** Sends the request. @default globalThis.fetch */
   fetch?: typeof globalThis.fetch | undefined
 }
 

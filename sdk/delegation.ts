@@ -75,15 +75,19 @@ export type DelegationKey = {
 
 /**
  * The key to which secrets are encrypted for a reader.
- * @param options.sealed - Each operator encrypts its partial result to the reader, and the tenant's
- *   manager sees nothing.
  * @example
  * ```ts
  * const { encryptionPubKey, privateKey } = await createDelegationKey({ sealed: true })
  * ```
  */
 export async function createDelegationKey(
-  options: { sealed?: boolean | undefined } = {},
+  options: {
+    /**
+     * Each operator encrypts its partial result to the reader, and the tenant's manager sees nothing.
+     * @default false
+     */
+    sealed?: boolean | undefined
+  } = {},
 ): Promise<DelegationKey> {
   const { subtle } = globalThis.crypto
   const algorithm = { ...RSA, modulusLength: RSA_BITS }
@@ -98,10 +102,12 @@ export async function createDelegationKey(
 export type DecryptDelegatedInput = Pick<Delegable, 'iv' | 'ciphertext'> & {
   /** The tenant's response for this ciphertext. */
   encryptedSharedSecret: Hex
+  /** The reader's key, from `createDelegationKey`. */
   privateKey: CryptoKey
   /**
    * What an operator that you trust serves at `GET /v2/output?key=…`. It is loaded only if a
    * partial result is invalid, to identify the operator.
+   * @default none, so an invalid partial result makes the call throw
    */
   loadOutput?: (() => Promise<Uint8Array>) | undefined
 }
@@ -190,6 +196,7 @@ async function requireOutput({ loadOutput }: DecryptDelegatedInput): Promise<Uin
 export type EncryptStreamInput = {
   /** As for `encryptForKey`. */
   publicKey: Hex
+  /** The plaintext. */
   data: ReadableStream<Uint8Array>
 }
 

@@ -28,7 +28,10 @@ import { enforcesPeerChecks } from './peers/self-test.ts'
 export type PeersOptions = {
   /** Apps whose pods may be at the other end. @default this app */
   appIds?: readonly string[] | undefined
-  /** Of their operators, 192 hex digits. @default that of this app */
+  /**
+   * The master public key of those apps' operators, as 192 hex digits.
+   * @default that of this app
+   */
   masterPublicKey?: string | undefined
   /**
    * Accepted key generations, by app id. List two only during a planned rotation: a leaked key

@@ -11,7 +11,9 @@ export type Pkcs12Input = {
   privateKey: Uint8Array
   /** PEM, the leaf first; of RSA keys, all of them. */
   certificates: readonly string[]
+  /** Encrypts the private key in the file. It must not be empty. */
   password: string
+  /** The entry's name in a keystore, which Java calls its alias. @default none */
   friendlyName?: string
 }
 

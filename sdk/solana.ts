@@ -11,7 +11,7 @@ import type { Client } from './client/client.ts'
 import { solanaAccount } from './crypto/wallets.ts'
 
 export type SolanaOptions = {
-  /** i of m/44'/501'/i'/0'. @default 0 */
+  /** Selects the account: i in the derivation path m/44'/501'/i'/0'. @default 0 */
   index?: number | undefined
 }
 

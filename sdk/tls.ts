@@ -30,22 +30,26 @@ export type TlsCertificateOptions = AcmeAccountOptions & {
   /**
    * Keeps the certificate across restarts and replicas. Without it each start orders a new one, and
    * Let's Encrypt issues five a week. Entries are authenticated and hold no secret.
+   * @default none
    */
   store?: CertificateStore | undefined
   /** For HTTP-01 challenges. Other requests there are redirected to HTTPS. @default 80 */
   port?: number | undefined
-  /** Use DNS-01 in place of HTTP-01. */
+  /** Writes the DNS records of DNS-01 challenges. @default none, so HTTP-01 is used */
   dns?: DnsProvider | undefined
   /**
    * Called for each failure that is not thrown, such as a failed renewal. The current certificate
    * stays in service. @default a line on standard error
    */
   onError?: ((error: EigenxError<'TLS_CERTIFICATE_UNAVAILABLE'>) => unknown) | undefined
-  /** Called when a new certificate is served. `explanationUrl` is the CA's reason for the timing. */
+  /**
+   * Called when a new certificate is served. `explanationUrl` is the CA's reason for the timing.
+   * @default none
+   */
   onRenewal?:
     | ((renewal: { cert: string; explanationUrl: string | undefined }) => unknown)
     | undefined
-  /** Stops renewal and closes the port. */
+  /** Stops renewal and closes the port. @default none */
   signal?: AbortSignal | undefined
 }
 

@@ -11,7 +11,7 @@ import { type EigenxError, requestInvalid } from './errors.ts'
 export { appControllerAbi } from './chain/abi/app-controller.ts'
 
 export type ViemAccountOptions = {
-  /** i of m/44'/60'/0'/0/i. @default 0 */
+  /** Selects the account: i in the derivation path m/44'/60'/0'/0/i. @default 0 */
   index?: number | undefined
 }
 

@@ -9,9 +9,12 @@ const INTERVAL_MS = 1000
 export const nonceStatement = (nonce: string): string => `eigenx-tee/well-known/v1 ${nonce}`
 
 export type WellKnownOptions = {
-  /** As for `getTlsCertificate`. Without it, users cannot verify their TLS connection. */
+  /**
+   * The domain whose TLS key the app proves.
+   * @default none, so users cannot verify their TLS connection
+   */
   domain?: string | undefined
-  /** As for `getTlsKey`. @default 0 */
+  /** The version of that TLS key, as for `getTlsKey`. @default 0 */
   version?: number | undefined
 }
 

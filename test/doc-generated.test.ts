@@ -21,3 +21,20 @@ test('every function of eigenx-tee-sdk has an example', () => {
   const names = without.map((part) => part.split('\n')[0])
   expect(names.filter((name) => !introduction.includes(`${name}(`))).toEqual([])
 })
+
+test('every option in the SDK reference says what it does, and its default', () => {
+  const sections = read('docs/reference/sdk.md').split('\n### ')
+  const options = sections
+    .filter((part) => /^(?:\w+Options|\w+Input|Client|ErrorExtras|[a-z]\w+)\n/.test(part))
+    .flatMap((part) => [
+      ...part.matchAll(
+        /(?:\/\*\*((?:(?!\*\/).)*)\*\/\n|[\n{;]) +(?!options)(\w+)\?:(?![^\n]*,\n)/gs,
+      ),
+    ])
+  expect(options.length).toBeGreaterThan(40)
+  const unexplained = options.filter(([, comment = '']) => !/\w\W+@default \S/.test(comment))
+  expect(unexplained.map(([, , name]) => name)).toEqual([])
+  expect(sections.find((part) => part.startsWith('MnemonicOptions'))).toContain(
+    '12 words are another wallet',
+  )
+})

@@ -35,15 +35,19 @@ export type TdxEvidence = { quote: Uint8Array; collateral?: TdxCollateral }
 
 /** The verifier's own collateral and revocation state. */
 export type TdxSources = {
-  /** The operator's own collateral for a platform, which takes precedence over the sender's. */
+  /**
+   * The operator's own collateral for a platform, which takes precedence over the sender's.
+   * @default none
+   */
   findCollateral?: (platform: TdxPlatform) => TdxCollateral | undefined
   /**
    * The highest evaluation number that the operator has seen for a platform, and the minimum for
    * the sender's collateral. Intel keeps signing older evaluations, under which an outdated
    * platform passes.
+   * @default none
    */
   leastEvaluationNumber?: (platform: TdxPlatform) => number
-  /** Keeps the newest CRLs, so that an older one cannot undo a revocation. */
+  /** Keeps the newest CRLs, so that an older one cannot undo a revocation. @default none */
   crls?: CrlMemory
 }
 

@@ -30,11 +30,11 @@ const SECRET_FIELDS = [
 ]
 
 export type LogOptions = {
-  /** `silent` is for tests: an operator's configuration has no such level. */
+  /** The lowest level that is logged. `silent` is for tests: operator.toml has no such level. */
   level: 'debug' | 'info' | 'warn' | 'error' | 'silent'
-  /** Operator address, on every line. */
+  /** Operator address, on every line. @default none */
   operator?: string
-  /** Default: standard output, without blocking. */
+  /** Where the lines go. @default standard output, without blocking */
   destination?: DestinationStream
 }
 

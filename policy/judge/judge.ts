@@ -52,7 +52,9 @@ import { PIN_KEYS } from './release.ts'
 import { checkVolume, nameVolumeMounts } from './volume.ts'
 
 export type JudgeInput = {
+  /** The pod's initdata, from `parseInitdata`. */
   initdata: Initdata
+  /** What the release requires of its pods. */
   demand: ReleaseDemand
   /** The operator serves releases whose commands nothing pins. */
   allowDigestOnly: boolean

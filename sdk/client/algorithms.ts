@@ -1,5 +1,9 @@
 /** The names of the algorithms that `getKey` takes, and of what `proveKey` proves. @module */
 
+/** The kinds of key that `getKey` derives. `raw` is 32 bytes without a public key. */
+export type KeyAlgorithm =
+  'secp256k1' | 'ed25519' | 'x25519' | 'p256' | 'raw' | 'rsa-2048' | 'rsa-3072' | 'rsa-4096'
+
 export const KEY_ALGORITHMS = [
   'secp256k1',
   'ed25519',
@@ -9,8 +13,7 @@ export const KEY_ALGORITHMS = [
   'rsa-2048',
   'rsa-3072',
   'rsa-4096',
-] as const
-export type KeyAlgorithm = (typeof KEY_ALGORITHMS)[number]
+] as const satisfies readonly KeyAlgorithm[]
 
 export type RsaAlgorithm = Extract<KeyAlgorithm, `rsa-${string}`>
 

@@ -43,25 +43,48 @@ import type {
 
 export type ClientOptions = {
   /**
-   * Socket path or http(s) base URL. Default: EIGENX_SIMULATOR_ENDPOINT, then
-   * `/run/eigenx/eigenx.sock`, and `http://127.0.0.1:8010` where the pod has no such folder.
+   * The helper's socket path or http(s) base URL.
+   * @default $EIGENX_SIMULATOR_ENDPOINT, else `/run/eigenx/eigenx.sock`, or `http://127.0.0.1:8010`
+   * if the pod has no such folder
    */
   endpoint?: string | undefined
   /**
-   * For each request, in milliseconds. The first waits for attestation, and for up to 55 s
-   * through transient failures.
+   * The time limit of each call, in milliseconds. The first call waits for attestation, and for up
+   * to 55 s through transient failures.
    * @default 60000, for RSA keys 600000
    */
   timeoutMs?: number | undefined
-  /** `false`: get a transient failure as soon as it happens, instead of waiting. @default true */
+  /**
+   * Whether a call waits for a helper that is down, and through the helper's transient failures.
+   * With `false`, the call fails at once in both cases.
+   * @default true
+   */
   retry?: boolean | undefined
-  /** Ends every call of this client, with AGENT_UNREACHABLE. */
+  /** Ends every call of this client, with AGENT_UNREACHABLE. @default none */
   signal?: AbortSignal | undefined
-  /** Replaces the socket, e.g. in tests or browsers. */
+  /**
+   * Sends the requests in place of the socket, as in tests or browsers.
+   * @default HTTP to `endpoint`
+   */
   transport?: Transport | undefined
 }
 
-export type MnemonicOptions = { words?: 12 | 24 | undefined; scope?: KeyScope | undefined }
+/** Without options, you get the app's wallet: the one that `getAddresses` returns and `deploy` verifies. */
+export type MnemonicOptions = {
+  /**
+   * The number of words. **12 words are another wallet, with other addresses,** and not a shorter
+   * form of the 24. An imported mnemonic has only its own length: another length throws
+   * REQUEST_INVALID.
+   * @default 24, or the length of an imported mnemonic
+   */
+  words?: 12 | 24 | undefined
+  /**
+   * Every scope but `app` gives another wallet, which is derived even if the app imports its
+   * mnemonic.
+   * @default 'app'
+   */
+  scope?: KeyScope | undefined
+}
 
 export type Client = {
   /**
@@ -80,21 +103,29 @@ export type Client = {
    */
   getMnemonicInfo(options?: MnemonicOptions): Promise<Mnemonic>
   /**
-   * EVM and Solana addresses of the mnemonic.
+   * EVM and Solana addresses of the mnemonic that `getMnemonic()` returns without options.
    * @example const { evm, solana } = await eigenx.getAddresses({ count: 2 })
    */
   getAddresses(options?: {
+    /** How many addresses of each chain to return, from 1 to 100. @default 1 */
     count?: number | undefined
+    /** The index of the first address, up to 1,000,000. @default 0 */
     start?: number | undefined
   }): Promise<AddressesAnswer>
   /**
    * A key pair for a label. The same label, algorithm and scope give the same key. The helper needs
    * a few seconds to generate an RSA key for the first time, so request it early.
+   * @param path - The label: 1 to 256 printable ASCII characters. It is not a BIP-32 path.
    * @example const { privateKey } = await eigenx.getKey('queue', { algorithm: 'ed25519' })
    */
   getKey(
     path: string,
-    options?: { algorithm?: KeyAlgorithm | undefined; scope?: KeyScope | undefined },
+    options?: {
+      /** The kind of key. @default 'secp256k1' */
+      algorithm?: KeyAlgorithm | undefined
+      /** Another scope gives another key for the same label. @default 'app' */
+      scope?: KeyScope | undefined
+    },
   ): Promise<DerivedKey>
   /**
    * Proves to anybody that a key is this app's: the public key that `getKey` gives for this path,
@@ -105,9 +136,11 @@ export type Client = {
   proveKey(
     path: string,
     options?: {
+      /** The kind of key or address to prove. @default 'secp256k1' */
       algorithm?: Exclude<KeyAlgorithm, 'raw'> | 'evm' | 'solana' | 'tls' | undefined
+      /** The scope that you passed to `getKey`. @default 'app' */
       scope?: KeyScope | undefined
-      /** Of a TLS key. */
+      /** With `tls`: the version that you passed to `getTlsKey`. @default 0 */
       version?: number | undefined
     },
   ): Promise<KeyProof>
@@ -119,12 +152,21 @@ export type Client = {
    */
   attest(data: Uint8Array | string): Promise<Attestation>
   /**
-   * A stable P-256 key as PEM: for a domain, or the ACME account. Raise `version` (0 to 16777215)
-   * to rotate.
+   * A stable P-256 key as PEM: for a domain, or the ACME account.
    * @example const { privateKey } = await eigenx.getTlsKey({ domain: 'app.example.com' })
    */
   getTlsKey(
-    options: { domain: string; version?: number | undefined } | { kind: 'acme-account' },
+    options:
+      | {
+          /** The domain that the key serves. Each domain has its own key. */
+          domain: string
+          /** From 0 to 16777215. Raise the version to rotate the key. @default 0 */
+          version?: number | undefined
+        }
+      | {
+          /** Requests the key of the app's ACME account. */
+          kind: 'acme-account'
+        },
   ): Promise<TlsKeyAnswer>
   /**
    * 32 bytes for data at rest; without a name the key that EigenCompute apps know.
@@ -201,6 +243,9 @@ const REFRESH_MS = 300_000
 const OF_GENERATION = /^(Get(?!Secret)|ProveKey|Attest|Info)/
 
 /**
+ * Creates the client with which an app gets its wallet, keys and secrets from the helper in its pod.
+ * Nothing connects before the first call, which waits until the pod has attested. A failed call
+ * throws an `EigenxError`. Outside a pod, start the app with `eigenx-tee sim -- COMMAND`.
  * @example
  * ```ts
  * const client = createClient()

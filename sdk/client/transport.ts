@@ -28,7 +28,7 @@ const LONGEST_PAUSE_MS = 500
 /**
  * Nothing is read or opened before the first request. Every request only reads, so one whose
  * connection breaks is sent again. An app may start before the helper has its socket: then the
- * first request waits for it.
+ * first request waits for it, unless `retry` is false.
  * @param endpoint - Takes precedence over the simulator's variable, which takes precedence over the
  *   pod's socket.
  */
@@ -45,13 +45,21 @@ export function createHelperTransport(endpoint: string | undefined): Transport {
         const mayRetry = isEigenxError(error, 'AGENT_UNREACHABLE') && error.cause !== undefined
         if (!mayRetry) throw error
         const pauseMs = exponentialDelayMs(attempt, FIRST_PAUSE_MS, LONGEST_PAUSE_MS)
-        if (performance.now() + pauseMs > deadline || !mayStillStart(target, error.cause))
+        const mayWait =
+          request.retry === false
+            ? attempt === 1 && isClosedConnection(error.cause)
+            : mayStillStart(target, error.cause)
+        if (performance.now() + pauseMs > deadline || !mayWait)
           throw helperUnreachable(target, error.cause)
         await new Promise((resolve) => setTimeout(resolve, pauseMs))
       }
     }
   }
 }
+
+/** A healthy helper closes an idle connection too, perhaps just as a request reuses it. */
+const isClosedConnection = (cause: unknown): boolean =>
+  errorCode(cause) === 'ECONNRESET' || errorCode(cause) === 'EPIPE'
 
 /**
  * Whether waiting can help. A permission error is permanent. In a pod, the folder of the socket is
@@ -107,7 +115,7 @@ function helperUnreachable({ name }: Endpoint, cause: unknown): EigenxError<'AGE
     {
       hint: isClosed
         ? 'Run the app as the owner of the socket, or the helper with --socket-mode 660 and a common group.'
-        : `In a pod, mount the helper's socket; on a laptop start the app with "npx eigenx-tee sim -- COMMAND".`,
+        : `In a pod, mount the helper's socket; on a laptop start the app with "eigenx-tee sim -- COMMAND".`,
       cause,
     },
   )

@@ -181,8 +181,9 @@ export type TransportRequest = {
   body: string
   /** In milliseconds. */
   timeoutMs: number
-  /** `false`: the helper should not wait through retries. */
+  /** `false`: neither the transport nor the helper should wait through failures. @default true */
   retry?: boolean | undefined
+  /** Aborts the request. @default none */
   signal?: AbortSignal | undefined
 }
 

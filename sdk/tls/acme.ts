@@ -16,9 +16,10 @@ export type AcmeAccountOptions = {
   /**
    * External account binding (EAB), for CAs that require it: the key identifier and the base64url
    * MAC key. Used only to create the account.
+   * @default none
    */
   externalAccountBinding?: { kid: string; hmacKey: string } | undefined
-  /** Contact address of a new account. Some CAs require one. */
+  /** Contact address of a new account. Some CAs require one. @default none */
   email?: string | undefined
 }
 

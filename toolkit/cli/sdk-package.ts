@@ -11,7 +11,7 @@ export async function writeSdkPackage(io: Io, folder: string): Promise<void> {
   const built = fileURLToPath(new URL(`../../${name}`, import.meta.url))
   const bytes = await io.readFile(built, TARBALL).catch(() => {
     throw new UsageError(
-      'this copy has no SDK package: in a checkout, run "npm run build" and then "npx eigenx-tee sdk"',
+      'this copy has no SDK package: in a checkout, run "npm run build" and then "npx --no eigenx-tee sdk"',
     )
   })
   const path = join(folder, name)

@@ -35,8 +35,12 @@ export type SimulatorOptions = {
   tee?: PlatformRow['shortName'] | undefined
   /** Use the registries of `network create`, not stand-ins for EigenLayer's. @default false */
   ownContracts?: boolean | undefined
-  /** Also serve the API on this loopback port, as a guest does on 8010. 0 picks a free port. */
+  /**
+   * Also serve the API on this loopback port, as a guest does on 8010. 0 picks a free port.
+   * @default none
+   */
   port?: number | undefined
+  /** Aborts the simulator's start. Use `stop` to end a running simulator. @default none */
   signal?: AbortSignal | undefined
 }
 

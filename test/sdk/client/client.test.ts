@@ -415,16 +415,22 @@ describe('over real sockets', () => {
     expect(connections.size).toBeLessThan(64)
   })
 
-  test('a call succeeds even if the helper closes a reused connection', async () => {
-    const used = new Set<unknown>()
-    const endpoint = await helperAt(join(folder, 'closing.sock'), (request, response) => {
-      if (used.has(request.socket)) request.socket.destroy()
-      else version(request, response)
-      used.add(request.socket)
-    })
-    const client = createClient({ endpoint })
-    for (let call = 0; call < 3; call++) expect((await client.version()).name).toBe('helper')
-  })
+  test.each([true, false])(
+    'a call survives a closed reused connection (retry: %s)',
+    async (retry) => {
+      const used = new Set<unknown>()
+      const endpoint = await helperAt(
+        join(folder, `closing-${retry}.sock`),
+        (request, response) => {
+          if (used.has(request.socket)) request.socket.destroy()
+          else version(request, response)
+          used.add(request.socket)
+        },
+      )
+      const client = createClient({ endpoint, retry })
+      for (let call = 0; call < 3; call++) expect((await client.version()).name).toBe('helper')
+    },
+  )
 
   test('an app that starts before the helper waits for its socket', async () => {
     const endpoint = join(folder, 'late.sock')
@@ -434,6 +440,17 @@ describe('over real sockets', () => {
     })
     await helperAt(endpoint, version)
     expect((await asked).name).toBe('helper')
+  })
+
+  test('retry: false does not wait for a helper that is down, and the hint names no npx', async () => {
+    const broken = await helperAt(join(folder, 'broken.sock'), ({ socket }) => socket.destroy())
+    for (const endpoint of [join(folder, 'down.sock'), 'http://127.0.0.1:1', broken]) {
+      const client = createClient({ endpoint, retry: false, timeoutMs: 3_600_000 })
+      await expect(client.getMnemonic()).rejects.toMatchObject({
+        code: 'AGENT_UNREACHABLE',
+        hint: expect.stringContaining('"eigenx-tee sim -- COMMAND"'),
+      })
+    }
   })
 
   test('many calls may share a signal', async () => {
