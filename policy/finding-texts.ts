@@ -476,7 +476,7 @@ export const FINDING_TEXTS = {
   ),
   IMAGE_VOLUME_LOST: warn(
     (path: string) =>
-      `The image declares the volume ${path}. Its data ends with the pod, and at each restart of the container. To keep the data, mount a claim there (docs/how-to/use-a-persistent-volume.md). If the data may end with the pod, mount an emptyDir there.`,
+      `Each restart loses the data in the image’s volume ${path}. To keep the data, mount a claim there, or in a Compose file a named volume (docs/how-to/use-a-persistent-volume.md).`,
   ),
   SUB_PATH_UNKNOWN: warn(
     (path: string) =>

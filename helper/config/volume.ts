@@ -1,7 +1,7 @@
 /** The `[volume]` table of eigenx.toml, which `release prepare` writes for a claim. @module */
 import * as z from 'zod'
 
-const MAX_VOLUME_MOUNTS = 64
+export const MAX_VOLUME_MOUNTS = 64
 const MAX_MOUNT_PATH = 1024
 /** 2^32 - 1 tells chown(2) to leave the owner unchanged. */
 const MAX_OWNER_ID = 0xfffffffe

@@ -16,7 +16,8 @@ const text = (message: string, hint: string): Text => ({ message, hint })
 const fixed = (message: string, hint: string) => (): Text => text(message, hint)
 
 const REMOVE = 'Remove the field.'
-const USE_OWN_VOLUME = 'Use an emptyDir, or for persistent data a PersistentVolumeClaim.'
+const USE_OWN_VOLUME = 'Use a PersistentVolumeClaim for data, or an emptyDir for temporary files.'
+const IMAGE_VOLUMES = 'docs/reference/manifests-and-agent-policy.md#an-images-volume'
 const USE_STORAGE = 'keep the data in object storage (eigenx-tee/storage)'
 const USE_SEALED = 'Run "secrets set NAME", and write the sealed value that it prints.'
 const SET_USER = 'Set runAsUser and runAsGroup.'
@@ -135,13 +136,13 @@ const REFUSALS = {
   'claim-second': (first: string) =>
     text(
       `A pod can have one persistent volume, and it already mounts ${first}.`,
-      'Mount a folder of that volume here, with subPath, or use an emptyDir with medium: Memory.',
+      'Mount a folder of that volume here, with subPath.',
     ),
   'claim-server-name': (object: string) =>
     text(`The volume’s disk server needs the name of the file’s ${object}.`, 'Rename that object.'),
   'claim-shared': fixed(
     'A sidecar or second main container can mount the persistent volume only in a peer pod. A local runtime unplugs the disk when a container that uses it ends.',
-    'Mount it in one main container and in init containers only. Share files through an emptyDir with medium: Memory.',
+    'Mount it in one main container and in init containers only. Share temporary files through an emptyDir with medium: Memory.',
   ),
   'claim-size': (name: string, mebibytes: number) =>
     text(
@@ -221,7 +222,7 @@ const REFUSALS = {
   'image-volume': (path: string) =>
     text(
       `The image declares the volume "${path}", and the host would fill it.`,
-      `Mount an emptyDir at ${path}.`,
+      `Mount the persistent volume at ${path}: a named volume in a Compose file, or a claim in a manifest. See ${IMAGE_VOLUMES}`,
     ),
   'image-without-digest': (image: string) =>
     text(
@@ -355,7 +356,7 @@ const REFUSALS = {
     ),
   'sealed-in-volume': fixed(
     'Others write files into this volume, and the guest would open sealed values there.',
-    'Use an emptyDir with medium: Memory, or seal with "secrets set --app-only".',
+    'Seal with "secrets set --app-only". For temporary files, an emptyDir with medium: Memory works too.',
   ),
   'secret-of-host': fixed(
     'Variables of a Secret would come from the host, which must not know them.',
@@ -440,7 +441,7 @@ const REFUSALS = {
   'pinned-in-image-volume': (path: string, volume: string) =>
     text(
       `The pinned ${path} lies in the image’s volume ${volume}, where the host could hide it.`,
-      `Mount an emptyDir at ${volume.slice(1, -1)}.`,
+      `Mount the file outside ${volume.slice(1, -1)}, or put the file into the image. See ${IMAGE_VOLUMES}`,
     ),
   'guard-table-size': (size: number, limit: number) =>
     text(

@@ -124,6 +124,8 @@ const TABLE = {
   'listen-address': { since: '0.9', optIns: [] },
   /** A pod that only may exceed AWS's user data gets the short form too, which needs a newer podVM. */
   'short-initdata': { since: '0.9', optIns: [] },
+  /** A Compose app's pod gets a service's `hostname`, and keeps the VOLUME of a new service's image. */
+  'compose-data': { since: '0.10', optIns: [] },
   /** The user says which mounted files of a Compose app are public. */
   'file-answers': { since: '0.10', optIns: [] },
   /** `${sealed.NAME}` in a mounted file of a Compose app is filled, which changes the initdata. */

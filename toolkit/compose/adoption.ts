@@ -1,8 +1,8 @@
 /** What a `pod.yaml` without a lock file tells about its conversion. Pure. @module */
 import { asRecord } from '../../policy/prepare/resources.ts'
 import type { Fields } from './merge.ts'
+import { CLAIM_VOLUME } from './mounts.ts'
 import { listOf, podOf, withPod } from './objects.ts'
-import { CLAIM_VOLUME } from './volumes.ts'
 
 /**
  * The base of the first merge has only what no Compose file decides, such as the claim's size or a

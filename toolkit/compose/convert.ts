@@ -7,7 +7,9 @@ import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { describeLargeParts } from '../../policy/prepare/large-parts.ts'
 import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
 import { convertCommand, convertHealthCheck, convertHooks } from './commands.ts'
+import { reportDataKeys } from './data-keys.ts'
 import { describeDifferences, LASTING } from './differences.ts'
+import { convertHostname } from './hostname.ts'
 import { convertHosts } from './hosts.ts'
 import { convertImage } from './images.ts'
 import { formatManifest, ifAny, protocolOf } from './manifest.ts'
@@ -28,7 +30,7 @@ import {
 import { listOverrideFiles, variableOrigin } from './sources.ts'
 import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
 import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
-import { convertVolumes } from './volumes.ts'
+import { convertVolumes, mountsClaim } from './volumes.ts'
 import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
 
 export type Conversion = {
@@ -131,12 +133,14 @@ function convert(root: Reader): Draft | undefined {
   )
   const ports = convertPorts(root, services, top.networks, (one) => images.get(one)?.config)
   const hostAliases = convertHosts(root, services, top.networks)
-  const storage = convertVolumes(root, services, top, name)
+  const storage = convertVolumes(root, images, top, name)
+  const hostname = convertHostname(root, services, (one) => mountsClaim(storage, one))
   const settings: PodSettings = { sysctls: new Map(), groups: new Set() }
   const containers = new Map(
     services.map((one) => {
       const { name: image = '', config } = images.get(one) ?? {}
       addPodSettings(one.reader, one.fields, settings)
+      reportDataKeys(one, config, mountsClaim(storage, one))
       const volumeMounts = ifAny(storage.mounts.get(one) ?? [])
       return [
         one,
@@ -157,6 +161,7 @@ function convert(root: Reader): Draft | undefined {
     name,
     manifest: formatManifest({
       name,
+      hostname,
       hostAliases,
       settings,
       storage,

@@ -26,6 +26,8 @@ const DIFFERENCES = {
   'lower-case': (names) =>
     `note: some images resolve these host names only in lower case: ${names}.`,
   'shared-settings': (keys) => `note: these apply to every container of the pod: ${keys}.`,
+  hostname: (name) =>
+    `note: every container has the host name ${name}, which resolves to 127.0.0.1. A server with a published port must listen on 0.0.0.0.`,
   renamed: (names) => `note: Kubernetes needs other names for these containers: ${names}.`,
   volume: (folders) => `note: one encrypted volume keeps ${folders}.`,
   nested: (paths) => `note: ${paths} lasts as part of the folder around it, without a mount.`,
@@ -86,6 +88,26 @@ const DIFFERENCES = {
   'not-copied': describeUncopied,
   'maybe-file': (paths) =>
     `warning: ${paths} does not exist, so it becomes a folder, as in Docker.`,
+  'image-volume': (paths) =>
+    `warning: each restart loses the data in the image’s VOLUME ${paths}. To keep the data, mount a named volume there.`,
+  'image-volume-unfit': (paths) =>
+    `warning: each restart loses the data in the image’s VOLUME ${paths}, where this pod cannot mount its volume: docs/how-to/compose.md#data-that-compose-keeps`,
+  'hostname-not-strict': (names) =>
+    `warning: the hostname of ${names} is not applied, so data under that name, such as RabbitMQ’s, is lost with each pod. Write strict = "0.10" in eigenx.release.toml.`,
+  'hostname-unfit': (names) =>
+    `warning: the hostname of ${names} is not applied, so data under that name, such as RabbitMQ’s, can be lost. Use one hostname for all services, of letters, digits and hyphens.`,
+  'hostname-changed': (name) =>
+    `warning: the pod’s host name is no longer ${name}, so a program such as RabbitMQ starts without its data. To undo that, give a service "hostname: ${name}".`,
+  domainname: (names) =>
+    `warning: the domainname of ${names} is not applied, so data under the full host name is not found. Set the node’s name in the program’s own settings.`,
+  'stop-signal': (names) =>
+    `warning: the stop_signal of ${names} is not applied, so a stop can lose unsaved data. Send that signal in a pre_stop command, or set the image’s STOPSIGNAL.`,
+  'no-init': (names) =>
+    `warning: "init: true" is not applied to ${names}. A program that ignores SIGTERM as process 1 is killed, and can lose unsaved data. If so, start it with tini.`,
+  'oom-kill': (names) =>
+    `warning: oom_kill_disable is not applied to ${names}, so a lack of memory can lose unsaved data. Give the pod enough memory.`,
+  'log-driver': (names) =>
+    `warning: the logging driver of ${names} is not applied, so the logs are lost with the pod. Collect them in the cluster: docs/how-to/read-logs.md`,
   external: (names) => `warning: the data of the external volume ${names} is not copied.`,
   replicas: (names) => `warning: ${names} runs once, whatever its number of replicas.`,
   platform: (names) => `warning: the pod runs the linux/amd64 image of ${names}.`,
@@ -111,6 +133,7 @@ export const LASTING: readonly Difference[] = [
   'override',
   'dollar',
   'not-copied',
+  'hostname-not-strict',
   'maybe-private',
 ]
 

@@ -1,5 +1,6 @@
 /** What a conversion keeps of the earlier ones: names, folders, and which files are sealed. Pure. @module */
 import { listMounts, listSealedFiles } from './earlier-mounts.ts'
+import { readEarlierPod } from './earlier-pod.ts'
 import { sealedDotenv } from './edits.ts'
 import { type Lock, manifestOf } from './lock.ts'
 import type { Earlier } from './project.ts'
@@ -28,6 +29,7 @@ export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: 
       adopted: used,
       sealedFiles: listSealedFiles(own),
       mounts: own,
+      pod: readEarlierPod(lock, manifest, own),
       dataFolderOf: (_, usual) => own.find(({ subPath }) => subPath === usual)?.subPath,
       mayPublish: false,
     }
@@ -50,6 +52,11 @@ export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: 
     sealed,
     sealedFiles: [...lock.sealedFiles, ...byUser],
     mounts,
+    pod: readEarlierPod(
+      lock,
+      manifest,
+      own.filter(({ id }) => !mounts.some((one) => one.id === id)),
+    ),
     pinned,
     dataPaths: folders
       .filter(({ id, name }) => !pinned.has(id) || mounts.some(({ subPath }) => subPath === name))

@@ -95,7 +95,6 @@ function checkMode({ reader, fields }: Service, services: readonly Service[]): v
 
 function listAliases({ reader, fields }: Service): [Node, string][] {
   const { container_name, hostname, networks, links } = fields
-  if (hostname) reader.differ('ignored', `${reader.place('hostname')} (but the name resolves)`)
   const attachments = networks?.entries ? reader.entries(networks) : []
   const aliases = attachments.flatMap((network) => {
     const { aliases, ...others } = isNull(network) ? {} : reader.fields(network, ATTACHMENT_KEYS)

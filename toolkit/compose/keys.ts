@@ -16,11 +16,14 @@ const CONVERTED = [
 const IGNORED = [
   ...['annotations', 'attach', 'blkio_config', 'cgroup_parent', 'cpu_count', 'cpu_percent'],
   ...['cpu_period', 'cpu_quota', 'cpu_rt_period', 'cpu_rt_runtime', 'cpu_shares', 'cpus', 'cpuset'],
-  ...['develop', 'dns', 'dns_opt', 'dns_search', 'domainname', 'init', 'isolation', 'label_file'],
-  ...['labels', 'logging', 'mac_address', 'mem_swappiness', 'memswap_limit', 'oom_kill_disable'],
+  ...['develop', 'dns', 'dns_opt', 'dns_search', 'isolation', 'label_file'],
+  ...['labels', 'mac_address', 'mem_swappiness', 'memswap_limit'],
   ...['oom_score_adj', 'pids_limit', 'pull_policy', 'pull_refresh_after', 'shm_size'],
-  ...['stdin_open', 'stop_signal', 'storage_opt', 'tty', 'ulimits'],
+  ...['stdin_open', 'storage_opt', 'tty', 'ulimits'],
 ] as const
+
+/** Not applied either: see data-keys.ts. */
+const DATA_KEYS = ['stop_signal', 'init', 'domainname', 'oom_kill_disable', 'logging'] as const
 
 export const NO_DEVICES = 'A pod gets no GPU, and no other device of the host.'
 const REFUSED = {
@@ -36,12 +39,12 @@ const REFUSED = {
     'Make each step a service, and depend on it with the condition service_completed_successfully.',
 }
 
-export type ServiceFields = Fields<(typeof CONVERTED)[number]>
+export type ServiceFields = Fields<(typeof CONVERTED | typeof DATA_KEYS)[number]>
 
 /** Reports the keys that are not converted. */
 export function readServiceFields(reader: Reader, service: Node): ServiceFields {
   const refused = Object.keys(REFUSED) as (keyof typeof REFUSED)[]
-  const fields = reader.fields(service, [...CONVERTED, ...IGNORED, ...refused])
+  const fields = reader.fields(service, [...CONVERTED, ...DATA_KEYS, ...IGNORED, ...refused])
   const ifUsed = (node: Node | undefined): Node | undefined =>
     node?.items?.length === 0 || node?.text === 'false' ? undefined : node
   reader.ignore(...IGNORED.map((key) => ifUsed(fields[key])))

@@ -9,6 +9,7 @@ export type Parts = {
   name: string
   containers: readonly object[]
   initContainers: readonly object[]
+  hostname: string | undefined
   hostAliases: readonly object[]
   settings: PodSettings
   storage: Storage
@@ -87,6 +88,7 @@ function makeDeployment({ name, settings, storage, ...pod }: Parts): object {
           enableServiceLinks: false,
           terminationGracePeriodSeconds: settings.graceSeconds,
           securityContext: (sysctls ?? supplementalGroups) && { sysctls, supplementalGroups },
+          hostname: pod.hostname,
           hostAliases: ifAny(pod.hostAliases),
           volumes: ifAny(storage.volumes),
           initContainers: ifAny(pod.initContainers),

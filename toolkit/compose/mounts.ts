@@ -17,6 +17,7 @@ export type Source =
 export type Mount = { node: Node; target: string; isReadOnly: boolean; source: Source }
 export type Definitions = Fields<'volumes' | 'configs' | 'secrets'>
 
+export const CLAIM_VOLUME = 'data'
 const MAX_MOUNTS = 256
 const PATH = /^[./~]/
 const DSTACK_SOCKET = /\/(?:dstack|tappd)\.sock$|^\/(?:var\/)?run\/dstack$/
@@ -28,6 +29,9 @@ const MOUNT_KEYS = [
 const VOLUME_KEYS = ['name', 'driver', 'driver_opts', 'external', 'labels'] as const
 /** These concern only Docker's host, or are what a pod does anyway. */
 const PLAIN_OPTION = /^(?:|r[ow]|[zZ]|nocopy|cached|delegated|consistent|r?private)$/
+
+export const anonymousFolder = ({ container }: Service, target: string): string =>
+  `@anonymous/${container}${posix.resolve('/', target)}`
 
 /** @param earlier - The mounts of the services that this one depends on. */
 export function readMounts(
@@ -104,7 +108,7 @@ function readVolume(service: Service, node: Node, definitions: Definitions): Mou
     source = { kind: 'memory', name: own, size: size && reader.size(size) }
   else if (spec.type !== 'volume')
     reader.refuse(node, 'A mount’s type must be volume, bind or tmpfs.')
-  else if (spec.source === '') source = { kind: 'volume', folder: `@anonymous/${own}` }
+  else if (spec.source === '') source = { kind: 'volume', folder: anonymousFolder(service, target) }
   else source = findVolume(reader, node, reader.forManifest(node, spec.source), definitions)
   if (source?.kind === 'volume' && subpath)
     source.folder += posix.resolve('/', reader.forManifest(subpath)).replace(/\/$/, '')

@@ -1,7 +1,7 @@
 /** The ports that the services publish, and those on which two of them would listen. @module */
 import { MAX_OPEN_PORTS } from '../../policy/open-ports.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
-import { findSharedPorts } from '../../policy/prepare/shared-ports.ts'
+import { findSharedPorts, listImagePorts } from '../../policy/prepare/shared-ports.ts'
 import { isIsolated } from './hosts.ts'
 import type { Reader } from './reader.ts'
 import type { Service } from './services.ts'
@@ -26,7 +26,8 @@ export function convertPorts(
   const open: Published[] = []
   const listeners = services.map((service) => {
     const { reader, fields } = service
-    const ports = [...(imageOf(service)?.exposedPorts ?? [])]
+    const [program] = reader.list(fields.entrypoint)[0]?.text?.match(/[^\s'"]+/) ?? []
+    const ports = [...listImagePorts(imageOf(service), program)]
     for (const node of reader.list(fields.expose)) {
       const { target, protocol } = splitMapping(reader.forDecision(node))
       // A port that comes from .env is named in no message.

@@ -1,6 +1,7 @@
 /** What the conversion of a Compose file is given. The caller does all I/O. @module */
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import type { EarlierMount } from './earlier-mounts.ts'
+import type { EarlierPod } from './earlier-pod.ts'
 import type { EarlierSecrets } from './secret-names.ts'
 
 export type Entry =
@@ -14,6 +15,7 @@ export type Earlier = EarlierSecrets & {
   /** As in the lock file. */
   sealedFiles: readonly string[]
   mounts: readonly EarlierMount[]
+  pod?: EarlierPod
   /**
    * @param usual - The folder in the volume that a first conversion chooses.
    * @returns The folder in the volume, if the path or a folder above it has ever been one, and is not pinned.
@@ -48,6 +50,7 @@ export type Project = {
   isNew: boolean
   /** Unless the file has a `name`. Default: the folder's name. */
   projectName?: string | undefined
+  hasHttps?: boolean
   /** The HTTPS sidecar serves this port, so no Service publishes it. */
   httpsPort?: number | undefined
   /** Whether the value controls the app's releases or secrets, so that no pod may get it. */

@@ -2,7 +2,8 @@
 import { posix } from 'node:path'
 import type { EarlierMount } from './earlier-mounts.ts'
 import { type File, readDefinedFile, readLocalFile, readLocalFolder } from './files.ts'
-import { type Definitions, type Mount, readMounts } from './mounts.ts'
+import { addImageVolumes, type ReadImage } from './image-volumes.ts'
+import { CLAIM_VOLUME, type Definitions, type Mount, readMounts } from './mounts.ts'
 import { type Reader, show } from './reader.ts'
 import { mountId } from './sealing.ts'
 import { type Service, toLabel, uniqueName } from './services.ts'
@@ -21,7 +22,6 @@ export type Storage = {
   hasClaim: boolean
 }
 
-export const CLAIM_VOLUME = 'data'
 /** Kubernetes takes 1 MiB, and base64 adds a third. */
 const MAX_FILE_BYTES = 768 * 1024
 /** A folder here is configuration even without `:ro`. Elsewhere its files may be private data. */
@@ -29,10 +29,11 @@ const CONFIGURATION = /^\/(?:etc\/|usr\/local\/etc\/|docker-entrypoint|usr\/shar
 
 export function convertVolumes(
   root: Reader,
-  services: readonly Service[],
+  images: ReadonlyMap<Service, ReadImage>,
   definitions: Definitions,
   name: string,
 ): Storage {
+  const services = [...images.keys()]
   const read = new Map<string, Mount[]>()
   for (const service of services) read.set(service.name, readMounts(service, definitions, read))
   const all = [...read.values()].flat()
@@ -51,6 +52,7 @@ export function convertVolumes(
   const folders = new Map<Mount, string | undefined>()
   for (const { name: key, reader } of services)
     for (const mount of read.get(key) ?? []) folders.set(mount, findFolder(reader, mount, all))
+  addImageVolumes(images, { mounts: read, folders })
   for (const service of services) {
     const { reader } = service
     const mounts = read.get(service.name) ?? []
@@ -75,15 +77,15 @@ export function convertVolumes(
     })
     storage.mounts.set(service, converted)
   }
-  const users = services.filter(
-    (one) =>
-      one.role !== 'init' && storage.mounts.get(one)?.some(({ name }) => name === CLAIM_VOLUME),
-  )
+  const users = services.filter((one) => one.role !== 'init' && mountsClaim(storage, one))
   if (users.length > 1 || users[0]?.role === 'sidecar')
     for (const { reader } of users)
       reader.differ(root.project.isOwnHosts ? 'own-hosts' : 'peer-only')
   return storage
 }
+
+export const mountsClaim = ({ mounts }: Storage, service: Service): boolean =>
+  mounts.get(service)?.some(({ name }) => name === CLAIM_VOLUME) === true
 
 /** @returns The folder of the persistent volume, if the mount holds data. */
 function findFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string | undefined {

@@ -72,6 +72,9 @@ it('an image’s VOLUME gets a warning that its data is lost, unless the pod mou
   expect(findings.filter(({ code }) => code === 'IMAGE_VOLUME_LOST')).toMatchObject([
     { severity: 'warn', message: expect.stringContaining('/ledger') },
   ])
+  expect(findings.find(({ code }) => code === 'IMAGE_VOLUME_LOST')?.message).not.toContain(
+    'emptyDir',
+  )
 })
 
 it.each(['hosts', 'hostname', 'resolv.conf', 'termination-log', '.containerenv'])(

@@ -18,7 +18,10 @@ import { MANIFEST } from '../prepare/prepare.ts'
 import { type Draft, isNameTaken, type NewApp } from './image.ts'
 
 type ComposeApp = Pick<NewApp, 'name' | 'owner' | 'neighbours'> &
-  Pick<Project, 'file' | 'isOwnHosts' | 'isAws'> & { envFile: string | undefined }
+  Pick<Project, 'file' | 'isOwnHosts' | 'isAws'> & {
+    envFile: string | undefined
+    hasHttps: boolean
+  }
 
 /** @param file - As the user has typed it. @throws UsageError */
 export async function locateCompose(
@@ -57,6 +60,7 @@ export async function draftFromCompose(given: Io, folder: string, app: ComposeAp
   const preview = async (setup: Setup) => {
     const converted = await convertProject(io, {
       app: folder,
+      hasHttps: app.hasHttps,
       setup,
       env,
       owners,

@@ -30,7 +30,7 @@ export const readEnvFile = async (io: Io, file: string): Promise<EnvFile> => ({
 export type Setup = Pick<Lock, 'file' | 'folder' | 'root' | 'isOwnHosts' | 'isAws'> &
   Pick<Project, 'text' | 'nameOf' | 'projectName' | 'isNew'>
 
-export type ProjectInput = Pick<Project, 'earlier' | 'httpsPort' | 'strict'> & {
+export type ProjectInput = Pick<Project, 'earlier' | 'hasHttps' | 'httpsPort' | 'strict'> & {
   /** The app's folder, at which the paths of `setup` begin. */
   app: string
   setup: Setup
